@@ -180,6 +180,14 @@ export class State {
     return isRoundOver
   }
 
+  /** Call this if {@link packIdle} is not called again soon: an unfinished round takes more memory with each transaction. */
+  stopPacking(): void {
+    this.sessions.stopPacking()
+    this.locks.owners.stopPacking()
+    this.#sessionsDone = false
+    this.#ownersDone = false
+  }
+
   /** Frees some memory of packed transactions that have ended. Returns whether to go on. */
   reclaim(): boolean {
     if (this.isIncomplete) return false

@@ -25,6 +25,7 @@ export class IdlePacker {
     if (now < this.#next) return
     this.#next = now + ROUND_MS
     if (state.objects <= FEW) {
+      state.stopPacking()
       if (state.reclaim()) this.#next = now + PAUSE_MS
       return
     }

@@ -4,6 +4,7 @@ import { DEFAULT_LIMITS } from '../../tc-core/base/limits.ts'
 import { SessionBegun } from '../../tc-core/core/effects.ts'
 import { State } from '../../tc-core/core/state.ts'
 import { IdlePacker } from '../../tc-core/replica/idle-packer.ts'
+import { collectGarbage } from '../core/garbage.ts'
 
 function world(count: number) {
   const state = new State(0, DEFAULT_LIMITS)
@@ -47,4 +48,29 @@ test('after a pause, transactions get a whole round in which somebody can ask fo
   wait(60_000)
   pass(900)
   t.is(state.objects, 12_000)
+})
+
+test('after a peak, transactions that come and go leave nothing in memory', (t) => {
+  const { state, pass } = world(6_000)
+  const lock = (xid: string) => state.locks.lock(xid, 1n, 'r', [{ table: 't', pk: xid }], 0)
+  for (let n = 0; n < 6_000; n++) lock(`x:1:${n}`)
+  // Packing stops in the middle of a round, because few objects are left.
+  pass(5_000)
+  t.true(state.objects > 9_000 && state.objects <= 10_000, `${state.objects} objects`)
+  const session = state.sessions.get('x:1:0')!
+  let n = 0
+  const heapAfter = (transactions: number) => {
+    pass(transactions, () => {
+      const xid = `x:2:${n++}`
+      state.apply({ ...session, type: SessionBegun.code, xid })
+      lock(xid)
+      state.locks.unlock(xid, 0n)
+      state.sessions.delete(xid)
+    })
+    collectGarbage()
+    return process.memoryUsage().heapUsed
+  }
+  const before = heapAfter(20_000)
+  const growth = heapAfter(100_000) - before
+  t.true(growth < 1_500_000, `${growth} bytes`)
 })

@@ -210,6 +210,11 @@ export abstract class PackedMap<T extends Packable> {
     return false
   }
 
+  /** Gives up the current round. An iterator that stands still keeps every table that V8 builds for the Map from then on. */
+  stopPacking(): void {
+    this.#round = null
+  }
+
   /** Frees some memory of packed items that are gone. Returns whether to go on. */
   reclaim(): boolean {
     return this.records.reclaim()
