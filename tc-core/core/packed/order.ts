@@ -62,7 +62,11 @@ export class Order {
     page.count--
     this.size--
     if (page.count === 0) this.#pages.splice(at, 1)
-    else if (page.count < PAGE / 4) this.#merge(at)
+    else if (page.count < PAGE / 4) {
+      this.#merge(at)
+      // Mostly the oldest are removed: then the next page is still full, and a few have stayed in the previous one.
+      if (at > 0) this.#merge(at - 1)
+    }
   }
 
   /** The first entry after this sequence; null if there is none. The next call changes the same object. */
@@ -89,8 +93,7 @@ export class Order {
   }
 
   /** Joins a page with the next one if both have few entries. */
-  #merge(at: number): void {
-    const first = Math.min(at, this.#pages.length - 2)
+  #merge(first: number): void {
     const [page, next] = [this.#pages[first], this.#pages[first + 1]]
     if (!page || !next || page.count + next.count > PAGE / 2) return
     page.sequences.set(next.sequences.subarray(0, next.count), page.count)

@@ -6,6 +6,7 @@ import { hashBytes, hashText } from '../../../tc-core/core/packed/hash.ts'
 import { HashIndex } from '../../../tc-core/core/packed/hash-index.ts'
 import { Order } from '../../../tc-core/core/packed/order.ts'
 import { Records } from '../../../tc-core/core/packed/records.ts'
+import { collectGarbage } from '../garbage.ts'
 import { random } from '../random.ts'
 
 test('a text has the hash of its bytes', (t) => {
@@ -187,4 +188,22 @@ test('records keep their bytes, and the memory of removed ones is used again', (
   for (const number of known.keys()) records.remove(number)
   t.is(records.size, 0)
   t.true(records.held <= 1024 * 1024)
+})
+
+test('a few numbers that stay while all others come and go take little memory', (t) => {
+  const bytes = () => {
+    collectGarbage()
+    return process.memoryUsage().arrayBuffers
+  }
+  const before = bytes()
+  const order = new Order()
+  for (let sequence = 1; sequence <= 310_000; sequence++) {
+    order.set(sequence, 0)
+    const oldest = sequence - 10_000
+    if (oldest > 0 && oldest % 3_000 > 0) order.delete(oldest)
+  }
+  const growth = bytes() - before
+  t.true(growth < 1_000_000, `${growth} bytes`)
+  t.is(order.size, 10_100)
+  for (let n = 0; n < 100; n++) t.is(order.after(n * 3_000)?.sequence, (n + 1) * 3_000)
 })
