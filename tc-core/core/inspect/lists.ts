@@ -75,11 +75,9 @@ class First {
 
   get all(): Session[] {
     const order = this.#order
-    const sessions = this.#items.map((item) => (item instanceof SeenSession ? item.session : item))
-    return sessions
-      .filter((session) => session !== undefined)
-      .sort((a, b) => order * compareNewest(placeOf(b), placeOf(a)))
-      .slice(0, this.#max)
+    // One that has ended keeps its place, because those after it may have been dropped.
+    const sessions = this.#items.map((item) => (item instanceof SeenSession ? (item.session ?? item.asSeen()) : item))
+    return sessions.sort((a, b) => order * compareNewest(placeOf(b), placeOf(a))).slice(0, this.#max)
   }
 }
 

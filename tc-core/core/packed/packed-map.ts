@@ -157,6 +157,13 @@ export abstract class PackedMap<T extends Packable> {
     return this.read(reader, this.records.sequenceOf(number), notes)
   }
 
+  /** Returns a function that makes such a copy later, also when the item is gone: the bytes of a record are never overwritten. */
+  protected copyLater({ number, sequence }: Packed): () => T {
+    const notes = this.records.open(number, reader)
+    const { bytes, pos, end } = reader
+    return () => this.read(reader.reset(bytes, pos, end), sequence, notes)
+  }
+
   /** Writes a packed item as a snapshot does. */
   writePacked(w: Writer, { number }: Packed): void {
     this.records.copy(number, w)

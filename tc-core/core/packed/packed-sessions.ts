@@ -22,13 +22,16 @@ export interface SessionTimers {
 export class SeenSession {
   readonly status = GlobalStatus.Begin
   readonly beginTime: number
+  /** A copy of the session as it was seen. */
+  readonly asSeen: () => Session
   readonly #sessions: PackedSessions
   readonly #sequence: number
 
-  constructor(sessions: PackedSessions, sequence: number, beginTime: number) {
+  constructor(sessions: PackedSessions, sequence: number, beginTime: number, asSeen: () => Session) {
     this.#sessions = sessions
     this.#sequence = sequence
     this.beginTime = beginTime
+    this.asSeen = asSeen
   }
 
   /** Undefined if it has ended. */
@@ -69,7 +72,9 @@ export class PackedSessions extends PackedMap<Session> {
   *seen(): Generator<Session | SeenSession> {
     const line = this.line()
     for (let next = line.after(0); next; next = line.after(next.sequence)) {
-      yield next instanceof Packed ? new SeenSession(this, next.sequence, this.deadlines.begunAt(next.number)) : next
+      yield next instanceof Packed
+        ? new SeenSession(this, next.sequence, this.deadlines.begunAt(next.number), this.copyLater(next))
+        : next
     }
   }
 

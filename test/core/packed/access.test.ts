@@ -4,8 +4,8 @@ import { Writer } from '../../../tc-core/base/bytes.ts'
 import { DEFAULT_LIMITS } from '../../../tc-core/base/limits.ts'
 import { Conflicts } from '../../../tc-core/core/conflicts.ts'
 import { BranchAdded, SessionBegun, SessionEnded } from '../../../tc-core/core/effects.ts'
-import type { Led } from '../../../tc-core/core/inspect/led.ts'
-import { locks } from '../../../tc-core/core/inspect/lists.ts'
+import type { Led, Sliced } from '../../../tc-core/core/inspect/led.ts'
+import { locks, overview, transactions } from '../../../tc-core/core/inspect/lists.ts'
 import type { Row } from '../../../tc-core/core/lock-key.ts'
 import { openTransactions } from '../../../tc-core/core/open-transactions.ts'
 import { hashText } from '../../../tc-core/core/packed/hash.ts'
@@ -211,4 +211,35 @@ test('when most packed transactions have ended, their memory is free', (t) => {
   for (; now < 3_000; now++) packer.turn(state)
   t.true(state.packedBytes.held < held / 4, `${state.packedBytes.held} of ${held}`)
   for (let n = 1_000; n <= 40_000; n += 1_000) t.is(state.sessions.get(`x:1:${n}`)?.branches.length, 1)
+})
+
+/** Asks about 10,000 packed transactions, of which the n-th began at n. One of them ends after the first slice. */
+function answerWhileEnding<T>(xid: string, ask: (led: Led) => Sliced<T>): T {
+  const state = new State(0, DEFAULT_LIMITS)
+  for (let n = 1; n <= 10_000; n++)
+    state.apply({ type: SessionBegun.code, xid: `x:1:${n}`, ...NAMES, timeout: 60_000, beginTime: n })
+  packAll(state)
+  const settings = { rpcTcRequestTimeout: 1, protocol: { inUse: 1 } } as Led['settings']
+  const slices = ask({ state, settings, conflicts: new Conflicts(), since: 0, inherited: 0 })
+  let answer = slices.next()
+  state.apply({ type: SessionEnded.code, xid, status: 9 })
+  // It takes the number of the one that has ended.
+  add(state, 'x:2:1')
+  state.sessions.pack(state.sessions.get('x:2:1')!)
+  state.sessions.delete('x:2:1')
+  while (!answer.done) answer = slices.next()
+  return answer.value
+}
+
+test('an overview has an oldest transaction also if that one is packed and ends meanwhile', (t) => {
+  t.is(answerWhileEnding('x:1:1', (led) => overview(led, 10_000)).oldest?.xid, 'x:1:1')
+})
+
+test('a page is full also if one of its packed transactions ends meanwhile: a shorter one would be the last', (t) => {
+  const question = { filter: {}, limit: 50, after: { begun: 1_051, xid: 'x:1:1051' } }
+  const { items } = answerWhileEnding('x:1:1040', (led) => transactions(led, question, 10_000))
+  t.deepEqual(
+    items.map(({ xid }) => xid),
+    Array.from({ length: 50 }, (_, n) => `x:1:${1_050 - n}`)
+  )
 })
