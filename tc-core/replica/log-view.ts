@@ -3,7 +3,6 @@
 
 import type { Clock } from '../base/runtime.ts'
 import { readEffects } from '../core/effects.ts'
-import type { PackedBytes } from '../core/packed/packed-map.ts'
 import { Restoration } from '../core/snapshot.ts'
 import { State } from '../core/state.ts'
 import type { FragmentHistory } from '../history/fragment-history.ts'
@@ -59,7 +58,7 @@ export class LogView {
     if (previous) this.lastLead = previous.lastLead
     this.replay = new Replay(fragment, clock, options.logger)
     this.packer = new IdlePacker(clock)
-    memory.countPacked(this)
+    if (!previous) memory.countPacked(this.state)
     this.log = {
       lane: storage.lane(String(fragment)),
       keys: new Keys(cluster, fragment),
@@ -89,10 +88,6 @@ export class LogView {
     return this.#over
   }
 
-  get packedBytes(): PackedBytes {
-    return this.state.packedBytes
-  }
-
   end(): void {
     this.#over = true
     for (const wake of [...this.#asleep]) wake()
@@ -119,6 +114,7 @@ export class LogView {
   #load(state: State): SnapshotLoader {
     const restoration = new Restoration(state)
     this.state = state
+    memory.countPacked(state)
     this.lastLead = NO_LEAD
     return {
       take: (chunk) => {
