@@ -20,8 +20,8 @@ export interface OpenFragments {
 }
 
 /**
- * How long a gateway waits before transactions begin in an added fragment (ms). By then all gateways and nodes know it. One that does not would take its
- * transactions for unknown ones, and a client would take that for a success.
+ * How long a gateway waits before transactions begin in an added fragment (ms). By then all gateways and nodes usually know it. For those that do not,
+ * see tc-core/cluster/stray-requests.ts.
  */
 const ADDED_MS = 2_000
 

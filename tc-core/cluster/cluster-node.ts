@@ -18,7 +18,7 @@ import { countersOf } from './automation/counters.ts'
 import { changeSettings, type SettingsAnswer } from './change-settings.ts'
 import { ClusterFollower } from './cluster-follower.ts'
 import type { ClusterNodeHealth, ClusterNodeOptions } from './cluster-node-options.ts'
-import { settingsOf, sharedLimits } from './cluster-settings.ts'
+import { sharedLimits } from './cluster-settings.ts'
 import type { ClusterEvent, ClusterState } from './cluster-state.ts'
 import { type ClusterStatus, statusOf } from './cluster-status.ts'
 import { confirmUpgrade, type UpgradeAnswer } from './confirm-upgrade.ts'
@@ -31,6 +31,8 @@ import { Replicas } from './replicas.ts'
 import { RmDirectory } from './rm-directory.ts'
 import { DEFAULT_SNAPSHOTS, INFLIGHT, WINDOW } from './single-node.ts'
 import { StoreHeartbeat } from './store-heartbeat.ts'
+import { StrayRequests } from './stray-requests.ts'
+import { viewFrame } from './view-frame.ts'
 
 export type { ClusterNodeHealth, ClusterNodeOptions } from './cluster-node-options.ts'
 
@@ -55,6 +57,7 @@ export class ClusterNode {
   readonly #cluster: ClusterFollower
   readonly #heartbeats: StoreHeartbeat
   readonly #replicas: Replicas
+  readonly #strays: StrayRequests
   readonly #scratch = new Writer(1024)
   #homes: LockHomes | null = null
   #address: AddressInfo | null = null
@@ -106,6 +109,7 @@ export class ClusterNode {
       storeSilence: () => this.#cluster.log.silence,
       create: (fragment) => this.#create(fragment, state)
     })
+    this.#strays = new StrayRequests(this.#cluster, this.#replicas, runtime)
     this.groups = new GroupKeeper({
       ...{ storage, cluster, node: name, writer, runtime },
       replicas: () => this.#replicas.all(),
@@ -188,7 +192,7 @@ export class ClusterNode {
   #gatewayOwner() {
     return {
       directory: this.#directory,
-      request: this.#replicas.request.bind(this.#replicas),
+      request: this.#strays.request.bind(this.#strays),
       resources: (resourceIds: readonly string[]) => this.#replicas.resources(resourceIds),
       placeChanged: () => this.#sendGateways(),
       used: (gateway: GatewayLink) => {
@@ -214,7 +218,7 @@ export class ClusterNode {
 
   /** Sends a new peer or gateway everything that it has to know. */
   #introduce(other: { send(frame: f.LinkFrame): void }): void {
-    other.send(this.#view())
+    other.send(viewFrame(this.#cluster.log))
     other.send({ type: f.Leads.code, list: this.#replicas.ledFragments() })
     other.send(this.#replicas.followsFrame())
   }
@@ -223,15 +227,6 @@ export class ClusterNode {
   #sendGateways(): void {
     const places = [...this.#gateways].flatMap(({ place }) => place ?? [])
     for (const gateway of this.#gateways) gateway.send({ type: f.Gateways.code, json: JSON.stringify(places) })
-  }
-
-  #view(): f.LinkFrame {
-    const { state, version, clusterId: born } = this.#cluster.log
-    const { fragments, total, lockParts, protocol } = state
-    const members = [...state.members.values()]
-    const { growAbove } = settingsOf(state.settings)
-    const view = { born, version, fragments, total, closed: [...state.closed], growAbove, lockParts, protocol, members }
-    return { type: f.View.code, json: JSON.stringify(view) }
   }
 
   /** Handles a frame from another node, on the link that the other node dialled. */
@@ -314,7 +309,7 @@ export class ClusterNode {
     const list = members.map(({ name, role }) => (role === 'member' ? name : `${name} (${role})`))
     this.#options.logger.info({ members: list, version }, 'the cluster has changed')
     this.#peers.set(members)
-    const view = this.#view()
+    const view = viewFrame(this.#cluster.log)
     for (const gateway of this.#gateways) gateway.send(view)
     this.#peers.sendAll(view)
     this.#options.historySettings?.share(state.total)

@@ -71,3 +71,16 @@ export function fragmentOf(xid: string): number {
   const fragment = Math.floor((id.high * 1e9 + id.low) / FRAGMENT_SHIFT)
   return fragment > MAX_FRAGMENT ? -1 : fragment
 }
+
+/** The same for an XID in `bytes[start, end)`, without making a string of it. */
+export function fragmentIn(bytes: Uint8Array, start: number, end: number): number {
+  let id = 0
+  let i = end - 1
+  for (let scale = 1; i >= start && bytes[i] !== COLON; i--, scale *= 10) {
+    const digit = bytes[i]! - ZERO
+    if (digit < 0 || digit > 9 || end - i > MAX_DIGITS) return -1
+    id += digit * scale
+  }
+  const fragment = Math.floor(id / FRAGMENT_SHIFT)
+  return i === end - 1 || fragment > MAX_FRAGMENT ? -1 : fragment
+}
