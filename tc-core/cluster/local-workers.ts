@@ -1,5 +1,5 @@
 // The workers of a coordinator on one machine are members of its cluster log. This prepares the log for those that a start has.
-import { type ClusterEffect, type ClusterState, NodeLeft, SettingChanged } from './cluster-state.ts'
+import { type ClusterEffect, type ClusterState, NodeLeft, NodeRole, ROLES, SettingChanged } from './cluster-state.ts'
 import { placementChanges } from './placement.ts'
 
 /** Copies of each fragment: the second one takes over within milliseconds if a worker dies. */
@@ -34,13 +34,16 @@ export function adaptToWorkers(state: ClusterState, workers: LocalWorkers | null
     // The first worker records what is not known yet.
     return known === undefined || known === value ? [] : [{ type: SettingChanged.code, name, value } as const]
   })
-  if (gone.length === 0) return changed
-  const staying = state.named('member').filter((name) => !gone.includes(name))
+  // The workers that took over their fragments may be among those that are gone.
+  const drained = state.named('draining').filter((name) => NAME.test(name) && !gone.includes(name))
+  if (gone.length === 0 && drained.length === 0) return changed
+  const staying = [...state.named('member'), ...drained].filter((name) => !gone.includes(name))
   const { fragments, lockParts } = state
   const rules = { fragments, lockParts, replicas: LOCAL_REPLICAS }
   return [
     ...changed,
     ...gone.map((name) => ({ type: NodeLeft.code, name }) as const),
+    ...drained.map((name) => ({ type: NodeRole.code, name, role: ROLES.indexOf('member') }) as const),
     ...placementChanges(state, staying, rules, undefined, LOCAL_REPLICAS)
   ]
 }

@@ -11,7 +11,7 @@ import { Place } from '../../plugin/workers/place.ts'
 import { WorkersStore } from '../../plugin/workers/store.ts'
 import { ClusterState } from '../../tc-core/cluster/cluster-state.ts'
 import { adaptToWorkers, hasWorkers, workerName } from '../../tc-core/cluster/local-workers.ts'
-import { join } from '../../tc-core/cluster/placement.ts'
+import { become, join } from '../../tc-core/cluster/placement.ts'
 import { lockFolder } from '../../tc-core/storage/shared/folder-lock.ts'
 import { temporaryDirectory } from '../e2e/servers.ts'
 
@@ -149,4 +149,19 @@ test('the options of a start count also if its store has recorded others, and me
   for (const effect of adaptToWorkers(state, null)) state.apply(effect)
   t.is(state.members.size, 0)
   t.false(hasWorkers(state))
+})
+
+test('drained workers lead again after a start, because the others may be gone', (t) => {
+  for (const count of [2, 3]) {
+    const state = new ClusterState()
+    const rules = { fragments: 6, lockParts: 1, replicas: 2 }
+    const names = [1, 2, 3].map(workerName)
+    for (const name of names)
+      for (const effect of join(state, { name, link: name, http: name }, rules)) state.apply(effect)
+    for (const name of names.slice(0, 2))
+      for (const effect of become(state, name, 'draining', rules)) state.apply(effect)
+    for (const effect of adaptToWorkers(state, { count, maxTransactions: 100 })) state.apply(effect)
+    t.deepEqual(state.named('member'), names.slice(0, count))
+    for (let fragment = 0; fragment < 6; fragment++) t.is(state.nodesOf(fragment).length, 2)
+  }
 })
