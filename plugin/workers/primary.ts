@@ -91,26 +91,37 @@ export class Primary {
     }
     this.#workers.set(number, running)
     worker.on('message', (message: FromWorker) => this.#hear(number, running, message))
-    worker.on('error', (error) => logger.error({ worker: number, err: error }, 'a worker cannot be reached'))
-    worker.once('exit', (code, signal) => {
+    const ended = (reason: string) => {
+      if (this.#workers.get(number) !== running) return
       running.idle.resolve()
       running.quiet.resolve()
       running.ended.resolve()
       this.#workers.delete(number)
       if (this.#stopping.signal.aborted) return
       this.#tellOthers()
-      const reason = signal || `exit code ${code}`
       if (!this.#ready.has(number))
         return this.#started.reject(new Error(`worker ${number} ended before it was ready: ${reason}`))
       logger.error({ worker: number, reason }, 'a worker has ended, and is replaced')
       void this.#replace(number, performance.now() - since < SETTLED_MS ? PAUSE_MS : 0)
+    }
+    worker.once('exit', (code, signal) => ended(signal || `exit code ${code}`))
+    worker.on('error', (error) => {
+      // A process that could not be created need not have an exit.
+      if (worker.process.pid === undefined) ended(error.message)
+      else logger.error({ worker: number, err: error }, 'a worker cannot be reached')
     })
   }
 
   async #replace(number: number, pause: number): Promise<void> {
     const { signal } = this.#stopping
     await sleep(pause, undefined, { signal }).catch(() => {})
-    if (!signal.aborted) this.#fork(number)
+    try {
+      if (!signal.aborted) this.#fork(number)
+    } catch (error) {
+      // Node.js throws some failures, such as a lack of memory. The other workers must go on.
+      this.#options.logger.error({ worker: number, reason: (error as Error).message }, 'a worker could not start')
+      void this.#replace(number, PAUSE_MS)
+    }
   }
 
   #hear(number: number, running: Running, message: FromWorker): void {

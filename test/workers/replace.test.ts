@@ -1,0 +1,27 @@
+// A dead worker is replaced, also if the machine makes that difficult.
+import { join } from 'node:path'
+import test from 'ava'
+import { eventually } from '../cluster/harness.ts'
+import { temporaryDirectory } from '../e2e/servers.ts'
+import { WorkersProcess } from './servers.ts'
+
+/** Kills the first worker, and waits until its successor has joined. */
+async function replace(server: WorkersProcess): Promise<void> {
+  const pid = server.pids.get(1)!
+  process.kill(pid, 'SIGKILL')
+  const joined = new RegExp(`"pid":(?!${pid},).*"worker":1,.*the cluster has changed`)
+  await eventually(() => joined.test(server.stderr), 'a new worker joining', 30_000)
+}
+
+test.serial('a process that cannot be created is tried again', async (t) => {
+  t.timeout(90_000)
+  const env = {
+    TMPDIR: temporaryDirectory(t),
+    NODE_OPTIONS: `--import ${join(import.meta.dirname, 'failing-fork.ts')}`
+  }
+  const server = new WorkersProcess(t, 2, 'memory:', [], env)
+  await server.ready()
+  await replace(server)
+  t.regex(server.stderr, /ENOENT.*ENOMEM/s)
+  t.is((await server.kill('SIGTERM')).code, 0)
+})
