@@ -48,7 +48,7 @@ interface Running {
 export class Primary {
   readonly #options: PrimaryOptions
   readonly #store: WorkersStore | null
-  readonly #assignment: Omit<Assignment, 'number'>
+  readonly #assignment: Omit<Assignment, 'number' | 'kv'>
   readonly #workers = new Map<number, Running>()
   /** The numbers of the workers that have served. */
   readonly #ready = new Set<number>()
@@ -64,7 +64,7 @@ export class Primary {
     const key = randomBytes(32).toString('hex')
     const isWhole = command === 'start'
     this.#assignment = {
-      ...{ command, workers, name: nameOf(command, config), kv: this.#store?.kv ?? '' },
+      ...{ command, workers, name: nameOf(command, config) },
       config: isWhole ? { ...config, clusterKey: commonKey(config, key, logger) } : config,
       // The nodes of a cluster have links to other machines, and so the key of the cluster.
       linkKey: isWhole ? key : ''
@@ -115,7 +115,9 @@ export class Primary {
   async #replace(number: number, pause: number): Promise<void> {
     const { signal } = this.#stopping
     await sleep(pause, undefined, { signal }).catch(() => {})
+    if (signal.aborted) return
     try {
+      await this.#store?.keepReachable()
       if (!signal.aborted) this.#fork(number)
     } catch (error) {
       // Node.js throws some failures, such as a lack of memory. The other workers must go on.
@@ -125,7 +127,7 @@ export class Primary {
   }
 
   #hear(number: number, running: Running, message: FromWorker): void {
-    if ('hears' in message) send(running.process, { start: { ...this.#assignment, number } })
+    if ('hears' in message) send(running.process, { start: { ...this.#assignment, number, kv: this.#store?.kv ?? '' } })
     else if ('listening' in message)
       void this.#openStore().then(() => send(running.process, { store: true }), this.#started.reject)
     else if ('state' in message) {

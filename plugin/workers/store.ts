@@ -1,11 +1,12 @@
 // The store of several workers: the primary opens it, and serves it to them.
-import { mkdtempSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Logger } from '../../tc-core/base/logger.ts'
 import { bootstrap } from '../../tc-core/cluster/bootstrap.ts'
 import { whenStoreAnswers } from '../../tc-core/cluster/open-store.ts'
 import { openStorage } from '../../tc-core/storage/open.ts'
+import type { Storage } from '../../tc-core/storage/port.ts'
 import { lockFolder } from '../../tc-core/storage/shared/folder-lock.ts'
 import { serveStorage } from '../../tc-core/storage/shared/server.ts'
 import type { Config } from '../config.ts'
@@ -21,16 +22,18 @@ function temporaryFolder(): string {
   return process.platform === 'win32' || Buffer.byteLength(folder) <= MAX_TEMPORARY_BYTES ? folder : '/tmp'
 }
 
-export class WorkersStore {
-  /** A folder that only this user may enter. */
-  readonly #folder = mkdtempSync(join(temporaryFolder(), 'fastify-seata-'))
-  readonly #path = join(this.#folder, 'store')
-  #close = async () => {}
+/** A path in a new folder that only this user may enter. */
+function socketPath(): string {
+  const folder = mkdtempSync(join(temporaryFolder(), 'fastify-seata-'))
+  // Also after a start that fails.
+  process.once('exit', () => rmSync(folder, { recursive: true, force: true }))
+  return join(folder, 'store')
+}
 
-  constructor() {
-    // Also after a start that fails.
-    process.once('exit', () => rmSync(this.#folder, { recursive: true, force: true }))
-  }
+export class WorkersStore {
+  #path = socketPath()
+  #served: Storage | null = null
+  #close = async () => {}
 
   /** The URL for the workers. */
   get kv(): string {
@@ -56,7 +59,18 @@ export class WorkersStore {
       const prepare = () => bootstrap(storage, cluster, 'primary', layout, undefined, undefined, wanted)
       await whenStoreAnswers(prepare, { logger, signal })
     }
-    const server = await serveStorage(storage, this.#path)
+    await this.#serve(storage, this.#path)
+  }
+
+  /** Systems remove old temporary files. Connections outlast that, but a new worker needs another socket, and so `kv` changes. */
+  async keepReachable(): Promise<void> {
+    if (this.#served && !existsSync(this.#path)) await this.#serve(this.#served, socketPath())
+  }
+
+  async #serve(storage: Storage, path: string): Promise<void> {
+    const server = await serveStorage(storage, path)
+    this.#served = storage
+    this.#path = path
     const closeStorage = this.#close
     this.#close = async () => {
       await server.close()

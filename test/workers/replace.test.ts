@@ -1,4 +1,5 @@
 // A dead worker is replaced, also if the machine makes that difficult.
+import { readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
 import { eventually } from '../cluster/harness.ts'
@@ -24,4 +25,16 @@ test.serial('a process that cannot be created is tried again', async (t) => {
   await replace(server)
   t.regex(server.stderr, /ENOENT.*ENOMEM/s)
   t.is((await server.kill('SIGTERM')).code, 0)
+})
+
+test.serial('a new worker reaches the store after the temporary files were removed', async (t) => {
+  t.timeout(90_000)
+  const folder = temporaryDirectory(t)
+  const ours = () => readdirSync(folder).filter((name) => name.startsWith('fastify-seata-'))
+  const server = new WorkersProcess(t, 2, 'memory:', [], { TMPDIR: folder })
+  await server.ready()
+  rmSync(join(folder, ours()[0]!), { recursive: true })
+  await replace(server)
+  t.is((await server.kill('SIGTERM')).code, 0)
+  t.deepEqual(ours(), [])
 })
