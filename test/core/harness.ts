@@ -35,6 +35,8 @@ export interface HarnessOptions extends Partial<Omit<Settings, 'limits'>> {
   readonly packed?: boolean
 }
 
+const FEW_OBJECTS = 200
+
 export class Harness {
   now = 1_800_000_000_000
   fragment: Fragment
@@ -77,10 +79,16 @@ export class Harness {
     const w = new Writer()
     for (const effect of out.effects) writeEffect(w, effect)
     readEffects(Buffer.from(w.written), (effect) => this.#follower.apply(effect))
-    if (this.#isPacked) packAll(this.state)
+    if (this.#isPacked) this.#pack()
     for (const { call, release } of out.calls) this.calls.push({ ...call, release })
     this.notes.push(...out.notes.map((note) => note.text))
     return out.replies.map(({ message, release }) => ({ ...(message as Answer), release }))
+  }
+
+  /** Looking at thousands that cannot be packed after each step would take minutes, so many are packed a few at a time. */
+  #pack(): void {
+    if (this.state.objects <= FEW_OBJECTS) packAll(this.state)
+    else this.state.packIdle(FEW_OBJECTS)
   }
 
   /** Sends a request and returns its reply; undefined if that comes later (see `late`). */
