@@ -32,9 +32,11 @@ const DRAWS = 32
 const FULL_MS = 100
 /** So many fragments are asked for a begin. If all refuse it, others are probably full as well, and asking them costs what they lack. */
 const MAX_ASKED = 4
-/** At most one begin per interval is followed, to learn which rows its transaction locks. */
+/** One begin per interval is followed, to learn which rows its transaction locks. */
 const FOLLOW_MS = 10
-const MAX_FOLLOWED = 64
+/** So is one of this many begins whose home is not known: the first of an interval is often of the same few kinds. */
+const FOLLOW_UNKNOWN = 31
+const MAX_FOLLOWED = 1_024
 /** Kinds of transactions whose home is remembered. The one learned longest ago is dropped first. */
 const MAX_KINDS = 256
 /** A kind consists of this many bytes of the begin (its timeout and name), and as many characters of the application id. */
@@ -51,6 +53,7 @@ export class Begins {
   /** The kinds of the followed transactions, by XID. */
   readonly #followed = new Map<string, string>()
   #followAt = 0
+  #unknown = 0
 
   /**
    * A transaction that locks rows in its own fragment needs one log record there and asks no other fragment. A begin does not say which rows will be
@@ -65,7 +68,8 @@ export class Begins {
     let refused = NO_FRAGMENT
     if (homes !== null) {
       const near = this.#homeOf.get(kindOf(pending))
-      if (near !== undefined && open.includes(near)) {
+      if (near === undefined) this.#unknown++
+      else if (open.includes(near)) {
         if (takes(context, near)) return near
         refused = near
       }
@@ -115,8 +119,9 @@ export class Begins {
 
   /** Called when a begin was given its XID, `pending.proposed`. */
   follow(pending: Pending): void {
-    if (pending.arrivedAt < this.#followAt) return
-    this.#followAt = pending.arrivedAt + FOLLOW_MS
+    if (this.#unknown >= FOLLOW_UNKNOWN) this.#unknown = 0
+    else if (pending.arrivedAt >= this.#followAt) this.#followAt = pending.arrivedAt + FOLLOW_MS
+    else return
     remember(this.#followed, pending.proposed, kindOf(pending), MAX_FOLLOWED)
   }
 

@@ -124,6 +124,22 @@ test('one begin per 10 ms is followed, and the others are not examined', (t) => 
   t.deepEqual(s.places('buy()'), [5])
 })
 
+test('all kinds are learned, also those that are never the first of the begins that arrive together', (t) => {
+  const s = new Script()
+  const homes = Array.from({ length: 64 }, (_, kind) => kind % 8)
+  const together = () => {
+    s.now += 20
+    return homes.map((home, kind) => {
+      s.now -= 20
+      const { xid, fragment } = s.begin(`kind ${kind}`)
+      s.registers(xid, `t${home}:1`)
+      return fragment
+    })
+  }
+  for (let round = 0; round < 200; round++) together()
+  t.deepEqual(together(), homes)
+})
+
 test('an unreadable branch registration of a followed transaction is reported', (t) => {
   const s = new Script()
   const { xid } = s.begin('buy()')
@@ -133,7 +149,7 @@ test('an unreadable branch registration of a followed transaction is reported', 
 test('limit: remembered kinds and followed transactions; the oldest is forgotten', (t) => {
   const s = new Script()
   const first = s.begin('kind 0')
-  for (let i = 1; i <= 64; i++) s.begin(`kind ${i}`)
+  for (let i = 1; i <= 1_024; i++) s.begin(`kind ${i}`)
   s.registers(first.xid, 't1:1')
   t.deepEqual(s.places('kind 0'), ALL)
   for (let i = 0; i < 257; i++) s.registers(s.begin(`kind ${i}`).xid, 't1:1')
