@@ -22,6 +22,17 @@ export function hashBytes(bytes: Uint8Array, start: number, end: number): number
   return mixed(hash)
 }
 
+/** The hash that the text has when it is read: damaged bytes are not UTF-8, and become other characters. */
+export function hashStored(bytes: Buffer, start: number, end: number): number {
+  let hash = FIRST
+  for (let i = start; i < end; i++) {
+    const byte = bytes[i]!
+    if (byte > 0x7f) return hashText(bytes.toString('utf8', start, end))
+    hash = Math.imul(hash ^ byte, PRIME)
+  }
+  return mixed(hash)
+}
+
 /** The hash of several texts in this order. */
 export function joined(first: number, second: number): number {
   return mixed((Math.imul(first, 0x9e3779b1) + second) | 0)

@@ -43,8 +43,11 @@ export class Order {
         place -= half
       }
     }
-    page.sequences.copyWithin(place + 1, place, page.count)
-    page.numbers.copyWithin(place + 1, place, page.count)
+    // Also without anything to copy, these calls take longer than all the rest.
+    if (place < page.count) {
+      page.sequences.copyWithin(place + 1, place, page.count)
+      page.numbers.copyWithin(place + 1, place, page.count)
+    }
     page.sequences[place] = sequence
     page.numbers[place] = number
     page.count++

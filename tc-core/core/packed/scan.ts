@@ -1,7 +1,8 @@
 // Reads of a session or lock owner in a snapshot only what has to be known while it is packed. A restart reads a million of each, so this creates no
 // objects, and follows snapshot-format.ts by hand.
 import type { Reader } from '../../base/bytes.ts'
-import { hashBytes, hashText, joined } from './hash.ts'
+import { clearList } from '../../base/collections.ts'
+import { hashStored, joined } from './hash.ts'
 import { MAX_PACKED_BYTES } from './packed-map.ts'
 
 /** Skips a text and returns where it begins. */
@@ -11,12 +12,6 @@ function text16(r: Reader): number {
 
 function text32(r: Reader): number {
   return r.skip(r.i32())
-}
-
-/** The hash that the text has when it is read: damaged bytes are not UTF-8, and become other characters. */
-function hashOf(bytes: Buffer, start: number, end: number): number {
-  for (let i = start; i < end; i++) if (bytes[i]! > 0x7f) return hashText(bytes.toString('utf8', start, end))
-  return hashBytes(bytes, start, end)
 }
 
 /** The session that was scanned last. */
@@ -37,7 +32,7 @@ export class SessionScan {
   read(r: Reader): boolean {
     const most = r.pos + MAX_PACKED_BYTES
     const xid = text16(r)
-    this.xid = hashOf(r.bytes, xid, r.pos)
+    this.xid = hashStored(r.bytes, xid, r.pos)
     this.#readNames(r)
     text16(r)
     this.timeout = r.i32()
@@ -96,20 +91,20 @@ export class OwnerScan {
     const { bytes } = r
     const most = r.pos + MAX_PACKED_BYTES
     const xid = text16(r)
-    this.xid = hashOf(bytes, xid, r.pos)
+    this.xid = hashStored(bytes, xid, r.pos)
     this.fragment = r.u16()
     this.rollbacking = r.u8()
     this.holdings = r.u16()
-    this.hashes.length = 0
+    clearList(this.hashes)
     for (let left = this.holdings; left > 0; left--) {
       r.skip(8)
       const start = text16(r)
-      const resource = hashOf(bytes, start, r.pos)
+      const resource = hashStored(bytes, start, r.pos)
       for (let rows = r.i32(); rows > 0; rows--) {
         const name = text16(r)
-        const table = joined(resource, hashOf(bytes, name, r.pos))
+        const table = joined(resource, hashStored(bytes, name, r.pos))
         const pk = text32(r)
-        this.hashes.push(joined(table, hashOf(bytes, pk, r.pos)))
+        this.hashes.push(joined(table, hashStored(bytes, pk, r.pos)))
         if (r.pos > most) return false
       }
     }
