@@ -34,6 +34,9 @@ export class Snapshot implements SnapshotWatch {
   readonly #sessions: Capture<SessionImage, Session | Packed>
   readonly #owners: Capture<OwnerImage, Owner | Packed>
   readonly #outcomes: FrozenOutcomes
+  /** Sessions and lock owners: all, and those that have had their turn. */
+  readonly #items: number
+  #itemsDone = 0
   #part = 0
   /** An item that is too large for one piece and partly written. */
   #writing: Iterator<void> | null = null
@@ -48,6 +51,7 @@ export class Snapshot implements SnapshotWatch {
     this.#sessions = new Capture(state.sessions.line(), state.lastSequence, copySession)
     this.#owners = new Capture(state.locks.owners.line(), state.locks.lastSequence, copyOwner)
     this.#outcomes = state.outcomes.freeze()
+    this.#items = state.sessions.size + state.locks.owners.size
     writeFields(HeaderFields, this.#out, { type: 1, format: FORMAT, lastBranch: state.lastBranch } as never, DIALECT)
     const { decision, closed } = state.closure
     if (decision > 0) {
@@ -66,11 +70,19 @@ export class Snapshot implements SnapshotWatch {
     if (owner) this.#owners.keep(owner)
   }
 
-  /** Writes about `bytes` of the next chunk, so that the caller can do other work in between. True: the chunk is complete. */
-  prepare(bytes: number): boolean {
-    const end = Math.min(this.#out.pos + bytes, this.#chunkBytes)
-    while (!this.#ended && this.#out.pos < end) this.#piece()
-    return this.#ended || this.#out.pos >= this.#chunkBytes
+  /**
+   * Writes about `bytes` of the next chunk, so that the caller can do other work in between. True: the chunk is complete.
+   * @param share goes on within the chunk until this share of all sessions and lock owners is written; above 1, also what follows them
+   */
+  prepare(bytes: number, share = 0): boolean {
+    const out = this.#out
+    const end = out.pos + bytes
+    const items = share > 1 ? Number.POSITIVE_INFINITY : Math.floor(share * this.#items)
+    while (!this.#ended && out.pos < this.#chunkBytes) {
+      if (out.pos >= end && this.#itemsDone >= items) return false
+      this.#piece()
+    }
+    return true
   }
 
   /** The next chunk: {@link CHUNK_BYTES} long, the last one shorter. Writes what `prepare` has not written yet. */
@@ -99,6 +111,7 @@ export class Snapshot implements SnapshotWatch {
     switch (this.#part) {
       case 0: {
         const session = this.#sessions.next()
+        if (session) this.#itemsDone++
         if (session instanceof Packed) this.#state.sessions.writePacked(out, session)
         else if (session) this.#write(writeSession(out, this.#lasting(session, sessionSize, copySession), most))
         else this.#part++
@@ -107,6 +120,7 @@ export class Snapshot implements SnapshotWatch {
       case 1: {
         const { locks, fragment } = this.#state
         const owner = this.#owners.next()
+        if (owner) this.#itemsDone++
         if (owner instanceof Packed) return locks.owners.writePacked(out, owner)
         if (owner) {
           const image = this.#lasting(owner, ownerSize, copyOwner)

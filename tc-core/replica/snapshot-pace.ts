@@ -1,9 +1,9 @@
 // Divides the time between requests and snapshots. A snapshot is written in slices, and all fragments of a process share the time for them.
 import type { Clock } from '../base/runtime.ts'
 
-/** What is written without a break (bytes): it takes a quarter of a millisecond at most. */
-const SLICE_BYTES = 8 * 1024
-/** From the beginning of one slice to that of the next (ms). So snapshots get a tenth of the time at most. */
+/** What is written without a break, unless the snapshot is behind the log (bytes): it takes a quarter of a millisecond at most. */
+export const SLICE_BYTES = 8 * 1024
+/** From the beginning of one slice to that of the next (ms). So such slices take about a tenth of the time. */
 const PERIOD_MS = 2
 
 export class SnapshotPace {
@@ -19,11 +19,11 @@ export class SnapshotPace {
   }
 
   /**
-   * Resolves when a slice may be written, with its size in bytes. Requests always get a turn before.
+   * Resolves when a slice may be written. Requests always get a turn before.
    * @param growth length of the log since the snapshot was begun, as a share of the length at which the next one is due. The pauses become shorter with
-   * it. From 1 on there are none, and the slices grow, so that the snapshot ends under any load.
+   * it. From 1 on there are none.
    */
-  async slice(growth: number): Promise<number> {
+  async turn(growth: number): Promise<void> {
     const clock = this.#clock
     const now = clock.steady()
     let pause = 0
@@ -35,6 +35,5 @@ export class SnapshotPace {
     // Timers count whole ms. The rest is not lost, because it counts for the next slice.
     if (pause >= 1) await this.#sleep(Math.floor(pause))
     else await new Promise<void>((resolve) => clock.defer(resolve))
-    return SLICE_BYTES * Math.max(1, growth)
   }
 }

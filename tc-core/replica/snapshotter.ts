@@ -9,7 +9,7 @@ import { findLeads, type SnapshotSource, saveSnapshot, trim } from '../replicati
 import { searchLeftovers } from '../replication/chunk-sweep.ts'
 import type { LogContext } from '../replication/context.ts'
 import { Abandoned } from '../replication/slot.ts'
-import { SnapshotPace } from './snapshot-pace.ts'
+import { SLICE_BYTES, SnapshotPace } from './snapshot-pace.ts'
 
 export interface SnapshotPolicy {
   /** A snapshot is due after this many records, bytes of effects, or ms, whichever comes first. */
@@ -80,14 +80,17 @@ export class Snapshotter {
     }
   }
 
-  /** Requests get their turn between the slices of a chunk. */
+  /**
+   * Requests get their turn between the slices of a chunk. The snapshot keeps pace with the log, so that it ends about when the next one is due: a
+   * restart has to read all that was logged meanwhile.
+   */
   #sliced(snapshot: Snapshot): SnapshotSource {
     const { log } = this.#options
     const next = async () => {
       for (let isComplete = false; !isComplete; ) {
-        const bytes = await this.#pace.slice(this.#growth)
+        await this.#pace.turn(this.#growth)
         if (log.abandoned()) throw new Abandoned()
-        isComplete = snapshot.prepare(bytes)
+        isComplete = snapshot.prepare(SLICE_BYTES, this.#growth)
       }
       return snapshot.next()
     }

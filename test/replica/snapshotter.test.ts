@@ -58,7 +58,7 @@ test('all snapshots of a process together get one slice in 2 ms, each its part o
     const pace = new SnapshotPace(clock, clock.sleep)
     const run = async () => {
       for (;;) {
-        t.true((await pace.slice(0)) <= 8192)
+        await pace.turn(0)
         slices[i]!++
       }
     }
@@ -81,13 +81,13 @@ test('a snapshot pauses for the requests, and is complete', async (t) => {
   t.deepEqual(failures, [])
 })
 
-test('limit: a snapshot ends before the log is three times as long as at its beginning, whatever the load', async (t) => {
-  const { clock, take, position } = leader(2_000)
+test('limit: a snapshot keeps pace with a log that grows fast, and ends about when the next one is due', async (t) => {
+  const { clock, take, position } = leader(5_000)
   await turnsUntil(take(), clock, () => {
-    position.records += RECORDS / 100
+    if (position.snapshot === 0) position.records += RECORDS / 100
   })
   t.is(position.snapshot, 1)
-  t.true(position.records < 3 * RECORDS, `${position.records} records since it began`)
+  t.true(position.records < 1.1 * RECORDS, `${position.records} records since it began`)
 })
 
 test('a snapshot of a leader that has ended is given up at once', async (t) => {
