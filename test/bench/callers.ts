@@ -50,7 +50,7 @@ class Caller {
   readonly tm: Channel
   readonly rm: Channel
   /** The rows of its transactions are in this table. */
-  readonly table: string
+  table: string
   /** Id of the request under way, 0 when idle. */
   waiting = 0
   /** When the transaction began, or should have. */
@@ -135,9 +135,7 @@ export class Callers {
     this.#rows = new Rows(options.workload)
     this.#fields = branchFields(options.workload)
     for (let i = 0; i < options.callers; i++) {
-      const { tables } = options.workload
-      const table = tables === 1 ? 't' : `t${i % tables}`
-      this.#callers.push(new Caller(i, table, tms[i % tms.length]!, rms[i % rms.length]!))
+      this.#callers.push(new Caller(i, this.#rows.table(i), tms[i % tms.length]!, rms[i % rms.length]!))
     }
     for (const channel of [...tms, ...rms]) channel.onMessage = (message, id) => this.#onMessage(channel, message, id)
   }
@@ -199,6 +197,8 @@ export class Callers {
       const caller = this.#free.pop()
       if (!caller && !shed) return
       this.#due++
+      // The same few callers are free again and again, and would use only their tables.
+      if (caller) caller.table = this.#rows.table(this.#due)
       if (caller) this.#begin(caller, at)
       else if (this.#measuring) this.skipped++
     }

@@ -11,7 +11,8 @@ import { formatted } from './report.ts'
 import { addMeasured, type Measured, RESULTS } from './results.ts'
 import { type Round, type RoundOptions, runRound } from './round.ts'
 import { makeDir, ours, type Server } from './servers.ts'
-import { measureWorkers, WORKER_CALLERS, WORKER_SHARE } from './workers.ts'
+import { CALLERS, peaksTable, SHARE } from './shares.ts'
+import { measureWorkers } from './workers.ts'
 import { WORKLOADS } from './workloads.ts'
 
 const { values } = parseArgs({
@@ -22,7 +23,7 @@ const { values } = parseArgs({
     warmup: { type: 'string', default: '5' },
     /** Points of every curve, at most; for a short look. */
     points: { type: 'string', default: '100' },
-    /** Of clusters with fixed shares of the CPU. */
+    /** Of workers and clusters with fixed shares of the CPU. */
     rounds: { type: 'string', default: '3' },
     results: { type: 'string', default: RESULTS },
     dir: { type: 'string', default: join(import.meta.dirname, 'data') }
@@ -31,7 +32,6 @@ const { values } = parseArgs({
 const seconds = Number(values.seconds)
 const warmup = Number(values.warmup)
 const WORKLOAD = 'at'
-const CALLERS = 256
 
 const count = (value: number | null, digits = 0) => (value === null ? '' : formatted(value, digits))
 const perTx = (value: number | null, { transactions }: Round) => (value === null ? null : value / transactions)
@@ -113,6 +113,7 @@ async function sessions(): Promise<Measured> {
   const points = await over([1_000, 10_000, 100_000, 1_000_000], async (x) => {
     const round = await run(server, { held: x - live, warmup: 1 })
     live = x
+    process.kill(server.pids[0]!, 'SIGKILL')
     await server.stop()
     const stopped = performance.now()
     server = await side.start()
@@ -125,7 +126,7 @@ async function sessions(): Promise<Measured> {
     'Throughput of short transactions while this number of others stays open in the same fragment, each with one AT branch and one locked row.'
   return measured('Live transactions', what, 'live transactions', points, {
     'resident bytes per live transaction': (point) => (point.x < 100_000 ? '' : count(grown(point))),
-    'restart, s': ({ x }) => count(restarts.get(x)!, 1)
+    'restart after kill -9, s': ({ x }) => count(restarts.get(x)!, 1)
   })
 }
 
@@ -143,34 +144,12 @@ async function clients(): Promise<Measured> {
 }
 
 async function workers(): Promise<Measured> {
-  const all = await measureWorkers(values.dir, Number(values.points), run)
-  const perSecond = (workload: string, count: number) =>
-    all.find((one) => one.workload === workload && one.workers === count)!.round.txPerSecond
-  const head = [
-    'workers',
-    'one transaction',
-    'tx/s',
-    'compared with one',
-    'p50 ms',
-    'p99 ms',
-    'CPU µs of the workers per tx',
-    'errors'
-  ]
-  const rows = all.map(({ workload, workers, round }) => [
-    count(workers),
-    WORKLOADS[workload]!.what,
-    count(round.txPerSecond),
-    `${count(round.txPerSecond / perSecond(workload, 1), 2)} ×`,
-    count(round.latencyMs.p50, 1),
-    count(round.latencyMs.p99, 1),
-    count((round.roleCpuSeconds.workers! / round.transactions) * 1e6),
-    count(round.errors)
-  ])
-  const what = `Each worker may use ${WORKER_SHARE * 100} % of a core; the process that has the store is not limited. ${WORKER_CALLERS} callers for each worker. A single worker has the store itself.`
+  const all = await measureWorkers(values.dir, Number(values.points), Number(values.rounds), run)
+  const what = `Each worker may use ${SHARE * 100} % of a core; the process that has the store is not limited. ${CALLERS} callers for each worker, medians of ${values.rounds} rounds. A single worker has the store itself, and no replicas. \`tables\`: ${WORKLOADS.tables!.what}.`
   return {
     date: new Date().toISOString(),
     commit: machine.commit,
-    table: { title: 'Workers', what, head, rows },
+    table: { title: 'Workers', what, ...peaksTable(all, 'workers') },
     raw: all
   }
 }

@@ -1,9 +1,9 @@
 // Estimates what clusters can do that do not fit on this machine: from the CPU time that a transaction takes of gateway, nodes and store.
 import { ETCD_NODES, type NodesMeasured } from './nodes.ts'
-import { cpuOf } from './nodes-tables.ts'
 import { formatted } from './report.ts'
 import type { Measured } from './results.ts'
 import type { Round } from './round.ts'
+import { cpuOf } from './shares.ts'
 
 /** Cores that one process can use: Node's and Redis' do one thing at a time, etcd's members share their work out. */
 const CORES = { gateway: 1, node: 1, etcd: 4, redis: 1 }

@@ -1,16 +1,11 @@
 // Makes the tables and curves of the docs from what nodes.ts measured: CPU time per transaction, latency by load, and throughput at equal latency.
-import { COMPARED_LOAD, type Costs, LOADS, type Loaded, type NodesMeasured, RATE, SHARE } from './nodes.ts'
+import { COMPARED_LOAD, type Costs, LOADS, type Loaded, type NodesMeasured, RATE } from './nodes.ts'
 import { formatted, spread } from './report.ts'
 import type { Measured, Table } from './results.ts'
 import type { Round } from './round.ts'
+import { CALLERS, cpuOf, peaksTable, SHARE } from './shares.ts'
 
 type Point = NonNullable<Measured['curve']>['points'][number]
-
-/** CPU time per transaction (µs) of all processes with this role; of all roles if there is none. */
-export function cpuOf({ roleCpuSeconds, serverCpuSeconds, transactions }: Round, role?: string): number {
-  const seconds = role === undefined ? serverCpuSeconds : roleCpuSeconds[role]
-  return ((seconds ?? 0) / transactions) * 1e6
-}
 
 const ratio = (value: number) => `${formatted(value, 2)} ×`
 
@@ -42,6 +37,14 @@ function costsTable(costs: readonly Costs[]): Table {
       formatted(steady.errors + full.errors, 0),
       formatted(cpuOf(full, 'nodes'), 0)
     ])
+  }
+}
+
+function peakTable(peak: readonly Round[]): Table {
+  return {
+    title: 'Peak throughput with several nodes',
+    what: `Closed loop with ${CALLERS} callers for each node. Each node may use ${SHARE * 100} % of a core. Each fragment is on up to three nodes, so larger clusters do more for a transaction than one node. \`tables\` has 64 tables; \`at\` has a single one, and is measured once.`,
+    ...peaksTable(peak, 'nodes')
   }
 }
 
@@ -94,7 +97,7 @@ export function throughputs(loaded: readonly Loaded[]): { limit: number; points:
   return { limit, points }
 }
 
-export function nodesTables({ costs, loaded }: NodesMeasured, commit: string): Record<string, Measured> {
+export function nodesTables({ costs, peak, loaded }: NodesMeasured, commit: string): Record<string, Measured> {
   const date = new Date().toISOString()
   const cpu = {
     title: 'CPU time per transaction',
@@ -102,8 +105,6 @@ export function nodesTables({ costs, loaded }: NodesMeasured, commit: string): R
     yName: 'µs',
     points: costs.map(({ nodes, steady }) => ({ x: nodes, y: cpuOf(steady) }))
   }
-  const measured = { cpu: { date, commit, table: costsTable(costs), curve: cpu, raw: costs } }
-  if (loaded.length === 0) return measured
   const { limit, points } = throughputs(loaded)
   const title = 'Throughput with several nodes'
   const table = {
@@ -113,7 +114,8 @@ export function nodesTables({ costs, loaded }: NodesMeasured, commit: string): R
     rows: points.map(({ x, y }) => [String(x), formatted(y, 0), ratio(y / points[0]!.y)])
   }
   return {
-    ...measured,
+    cpu: { date, commit, table: costsTable(costs), curve: cpu, raw: costs },
+    peak: { date, commit, table: peakTable(peak), raw: peak },
     latency: { date, commit, table: latencyTable(loaded), raw: loaded },
     nodes: { date, commit, table, curve: { title, xName: 'nodes', yName: 'tx/s', points }, raw: null }
   }

@@ -1,26 +1,24 @@
 // Measures how a cluster grows with its nodes: the CPU time of a transaction when the load grows with the nodes, and the latency at several loads when
 // each node has a fixed share of a core.
-import { limitCpu } from './cgroup.ts'
 import { ourCluster } from './cluster-side.ts'
-import type { Round, RoundOptions } from './round.ts'
+import { spreadOf } from './report.ts'
+import type { Round } from './round.ts'
 import type { Server } from './servers.ts'
+import { CALLERS, peaks, type Run, sizeOf, warmUp, warmupOf, withShares } from './shares.ts'
 
 export const NODES = [1, 2, 4, 8]
 /** Clusters whose nodes get fixed shares. With more nodes, two cores would be the limit. */
 const LIMITED_NODES = [1, 2, 4]
 /** Transactions per second for each node, when only their CPU time counts. */
 export const RATE = 120
-/** Of one core, for each node. */
-export const SHARE = 0.2
 /** Loads per node, as shares of the throughput of one node alone. */
-export const LOADS = [0.3, 0.5, 0.7, 0.9]
+export const LOADS = [0.15, 0.3, 0.5, 0.7]
 /** The load of one node whose p99 larger clusters are compared at. */
 export const COMPARED_LOAD = 0.7
-const CALLERS = 256
 /** Enough to keep all nodes busy. */
 const FULL_CALLERS = 512
-/** No further round begins that would end later than this (ms), so that a slow machine does not need much longer. */
-const MOST_MS = 7.5 * 60_000
+/** Until gateways have noticed that the node of a hot table is busier than others (s). */
+const HOT_WARMUP = 20
 /** Nodes in the cluster on etcd, which shows what that store costs. */
 export const ETCD_NODES = 4
 
@@ -46,7 +44,8 @@ export interface Loaded {
 export interface NodesMeasured {
   readonly costs: readonly Costs[]
   readonly etcd: Round
-  /** Empty where no control groups can be made. */
+  /** Closed loops with fixed shares. */
+  readonly peak: readonly Round[]
   readonly loaded: readonly Loaded[]
 }
 
@@ -54,16 +53,11 @@ export interface NodesOptions {
   /** Numbers of nodes, at most; for a short look. */
   readonly points: number
   readonly rounds: number
-  run(server: Server, more: Partial<RoundOptions>): Promise<Round>
+  readonly run: Run
 }
-
-type Run = NodesOptions['run']
 
 /** With a single table, all transactions would begin and lock their rows at one node, until that is too busy. */
 const WORKLOAD = 'tables'
-
-/** Until the compilers of all nodes are done, more or less: they share the cores of this machine. */
-const warmupOf = (nodes: number) => 6 + nodes
 
 const full = (run: Run, server: Server, nodes: number) =>
   run(server, { workload: WORKLOAD, callers: FULL_CALLERS, warmup: warmupOf(nodes), seconds: 4 })
@@ -91,49 +85,44 @@ async function costsOnEtcd(run: Run): Promise<Round> {
   return round
 }
 
-/** All clusters run at the same time, and take turns: so what else this machine does affects all of them. */
-async function loadedClusters(
-  all: readonly number[],
-  { run, rounds: most }: NodesOptions,
-  until: number
-): Promise<Loaded[]> {
-  const clusters: { nodes: number; server: Server }[] = []
-  for (const nodes of all) {
-    console.log(` ${nodes} nodes with ${SHARE * 100} % of a core each, warm-up:`)
-    const server = await ourCluster('redis', nodes).start()
-    await run(server, { workload: WORKLOAD, callers: CALLERS, warmup: warmupOf(nodes), seconds: 1 })
-    clusters.push({ nodes, server })
-  }
-  const lifts = clusters.map(({ server }) => limitCpu(server.roles!.nodes!, SHARE))
-  const loaded: Loaded[] = []
-  if (lifts.includes(null)) console.log('no control groups can be made here: without fixed shares this says nothing')
-  else {
-    console.log(' throughput of one node:')
-    const { txPerSecond } = await run(clusters[0]!.server, { callers: CALLERS, warmup: 2, seconds: 4 })
-    const loads = clusters.flatMap(({ nodes, server }) =>
-      LOADS.map((load) => ({ nodes, server, load, rate: Math.round(load * txPerSecond), rounds: [] as Round[] }))
-    )
-    let duration = 0
-    for (let round = 1; round <= most && (round === 1 || performance.now() + duration < until); round++) {
-      const began = performance.now()
-      for (const { nodes, server, rate, rounds } of loads) {
-        console.log(` round ${round}, ${nodes} nodes, ${rate} tx/s each:`)
-        const callers = CALLERS * nodes
-        rounds.push(await run(server, { workload: WORKLOAD, callers, rate: rate * nodes, warmup: 1, seconds: 3 }))
-      }
-      duration = performance.now() - began
+/** Open loops. @param most transactions per second of one node alone */
+async function atLoads(servers: readonly Server[], most: number, { run, rounds }: NodesOptions): Promise<Loaded[]> {
+  const loads = LOADS.flatMap((load) =>
+    servers.map((server) => {
+      const nodes = sizeOf(server, 'nodes')
+      return { server, loaded: { nodes, load, rate: Math.round(load * most), rounds: [] as Round[] } }
+    })
+  )
+  for (let round = 1; round <= rounds; round++) {
+    for (const { server, loaded } of loads) {
+      const { nodes, rate } = loaded
+      console.log(` round ${round}, ${nodes} nodes, ${rate} tx/s each:`)
+      const load = { workload: WORKLOAD, callers: CALLERS * nodes, rate: rate * nodes }
+      loaded.rounds.push(await run(server, { ...load, warmup: 1, seconds: 3 }))
     }
-    loaded.push(...loads.map(({ nodes, load, rate, rounds }) => ({ nodes, load, rate, rounds })))
   }
-  for (const lift of lifts) lift?.()
-  for (const { server } of clusters) await server.stop()
-  return loaded
+  return loads.map(({ loaded }) => loaded)
+}
+
+async function limitedClusters(options: NodesOptions): Promise<Pick<NodesMeasured, 'peak' | 'loaded'>> {
+  const { run, rounds, points } = options
+  const servers: Server[] = []
+  for (const nodes of LIMITED_NODES.slice(0, points)) servers.push(await ourCluster('redis', nodes).start())
+  await warmUp(servers, 'nodes', WORKLOAD, run)
+  const measured = await withShares(servers, 'nodes', async () => {
+    const spread = await peaks(servers, 'nodes', { workload: WORKLOAD, rounds }, run)
+    const loaded = await atLoads(servers, spreadOf(spread, '1', 'tx/s')!.median, options)
+    const hot = await peaks(servers, 'nodes', { workload: 'at', rounds: 1, warmup: HOT_WARMUP }, run)
+    return { peak: [...spread, ...hot], loaded }
+  })
+  for (const server of servers) await server.stop()
+  return measured
 }
 
 export async function measureNodes(options: NodesOptions): Promise<NodesMeasured> {
-  const until = performance.now() + MOST_MS
+  // First, because not every machine allows it.
+  const limited = await limitedClusters(options)
   const costs: Costs[] = []
   for (const nodes of NODES.slice(0, options.points)) costs.push(await costsOf(nodes, options.run))
-  const etcd = await costsOnEtcd(options.run)
-  return { costs, etcd, loaded: await loadedClusters(LIMITED_NODES.slice(0, options.points), options, until) }
+  return { ...limited, costs, etcd: await costsOnEtcd(options.run) }
 }

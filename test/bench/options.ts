@@ -11,6 +11,10 @@ export const SIDES = [
   'redis',
   'calm',
   'snapshots',
+  'plain',
+  'tls',
+  'one-fragment',
+  'eight-fragments',
   'peer',
   'peer-info',
   'peer-db',
@@ -36,7 +40,8 @@ ${parts.join('\n')}
 Options, also beside a part's own:
   --sides LIST           of ${SIDES.join(',')}; default ours,peer:
                          ours in one process; ours in a cluster of three nodes and a gateway over etcd or redis; ours in one process
-                         without snapshots or with one every 2 s; the peer at WARN or INFO, or in a mode of its
+                         without snapshots or with one every 2 s; without or with TLS; with one fragment or eight;
+                         the peer at WARN or INFO, or in a mode of its
                          own; the same process as the peer, behind a gateway of ours; the stub that does nothing, at once or when the disk
                          has flushed
   --only LIST            of ${Object.keys(WORKLOADS).join(',')}; default empty,tcc,at

@@ -9,6 +9,8 @@ export interface Part {
 
 // A Java server may take 15 s until its compilers are done.
 const SHORT = ['--rounds', '5', '--seconds', '5', '--warmup', '1', '--first-warmup', '20']
+// For small differences between two of ours.
+const MANY = ['--rounds', '7', '--seconds', '2', '--warmup', '0.5', '--first-warmup', '6']
 const RAFT = ['--apart', '--keep', '--sides', 'etcd,redis,peer', '--peer-mode', 'raft', '--first-warmup', '40']
 // With so many callers, the Java server always has something to do. It gets less than a core, because the gateway and the load program share the other
 // one, and must not be the limit. On one core its compilers take longer.
@@ -79,5 +81,15 @@ export const PARTS: Readonly<Record<string, Part>> = {
     what: 'others while a snapshot of 100,000 live transactions is taken',
     minutes: 2,
     options: [...SHORT, '--sides', 'calm,snapshots', '--only', 'live']
+  },
+  fragments: {
+    what: 'one process with eight fragments beside one with a single fragment',
+    minutes: 2,
+    options: [...MANY, '--sides', 'one-fragment,eight-fragments', '--only', 'empty,at', '--callers', '256']
+  },
+  tls: {
+    what: '32 encrypted connections beside 32 plain ones',
+    minutes: 6,
+    options: [...MANY, '--sides', 'plain,tls', '--only', 'empty,at', '--connections', '16', '--rate', '500']
   }
 }

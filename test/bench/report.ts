@@ -155,7 +155,7 @@ export const COUNTERPARTS = { 'peer db': 'ours', 'peer raft': 'ours etcd', 'peer
 
 /** With whom all others are compared, if there is such a one. */
 export function baseOf(servers: readonly string[]): string | undefined {
-  return ['peer', 'no snapshots'].find((name) => servers.includes(name))
+  return ['peer', 'no snapshots', 'plain', '1 fragment'].find((name) => servers.includes(name))
 }
 
 /** Who is compared with whom. */

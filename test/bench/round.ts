@@ -67,6 +67,7 @@ function loadArguments(server: Server, o: RoundOptions): string[] {
     if (o[name] !== null) args.push(`--${name}`, String(o[name]))
   }
   if (!o.merge) args.push('--no-merge')
+  if (server.tlsCa) args.push('--tls-ca', server.tlsCa)
   if (o.shed) args.push('--shed')
   return args
 }

@@ -15,6 +15,8 @@ export interface Server {
   readonly pids: readonly number[]
   /** The same by what they are, where there are several kinds. */
   readonly roles?: Readonly<Record<string, readonly number[]>>
+  /** The file with the authority of its certificate, if clients encrypt. */
+  readonly tlsCa?: string
   /** See {@link Alone}. */
   readonly appendMs?: Alone['appendMs']
   stop(): Promise<void>

@@ -5,6 +5,7 @@ import type { Options, SideName } from './options.ts'
 import { peer } from './peer-side.ts'
 import { flushingStub, ours, running, type Side, stub, traced } from './servers.ts'
 import { withStoreAlone } from './store-alone.ts'
+import { encrypted } from './tls-side.ts'
 
 /** None by chance: as far away as can be said. */
 const NEVER = ['--snapshot-interval', '86400', '--snapshot-records', '1000000000', '--snapshot-bytes', '100000000000']
@@ -21,6 +22,14 @@ export function sideOf(name: SideName, o: Options): Side {
       return ours(dir, { kv, name: 'no snapshots', options: NEVER })
     case 'snapshots':
       return ours(dir, { kv, name: 'snapshots', options: ['--snapshot-interval', '2'] })
+    case 'plain':
+      return ours(dir, { kv, name: 'plain' })
+    case 'tls':
+      return encrypted(dir, kv)
+    case 'one-fragment':
+      return ours(dir, { kv, name: '1 fragment', options: ['--fragments', '1'] })
+    case 'eight-fragments':
+      return ours(dir, { kv, name: '8 fragments', options: ['--fragments', '8'] })
     case 'peer':
       return peer(dir, { ...o.peer, logLevel: 'WARN' }, 'peer')
     case 'peer-info':

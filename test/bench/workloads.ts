@@ -103,13 +103,19 @@ export function branchFields({ branchType }: Workload): { resourceId: string; ap
 export class Rows {
   readonly #rows: number
   readonly #hot: number
+  readonly #tables: number
   /** Of rows that nobody else has, in this run or another. */
   #own = Date.now() * 1000
   #drawn = 1
 
-  constructor({ rows, hot }: Workload) {
+  constructor({ rows, hot, tables }: Workload) {
+    this.#tables = tables
     this.#rows = rows
     this.#hot = hot
+  }
+
+  table(n: number): string {
+    return this.#tables === 1 ? 't' : `t${n % this.#tables}`
   }
 
   next(table = 't'): string {

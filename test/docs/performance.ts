@@ -41,7 +41,9 @@ const TITLES: Readonly<Record<string, string>> = {
   open: 'Latency below peak load',
   published: 'Scenarios that Seata publishes figures for',
   steady: 'Ten minutes of constant load',
-  live: 'During snapshots'
+  live: 'During snapshots',
+  fragments: 'Eight fragments in one process',
+  tls: 'Cost of TLS'
 }
 
 interface Column {
@@ -55,6 +57,7 @@ interface Column {
 const LATENCY: readonly Column[] = [
   { head: 'p50 ms', figure: 'p50 ms', digits: 2 },
   { head: 'p99 ms', figure: 'p99 ms', digits: 2, compared: true },
+  { head: 'longest, ms', figure: 'max ms', digits: 0 },
   { head: 'append to the idle store, p50 ms', figure: 'append to the idle store, p50 ms', digits: 2 },
   { head: 'standard deviation of tx/s, %', figure: 'tx/s by the second, deviation %', digits: 1 },
   { head: 'tx/s, phase two included', figure: 'tx/s, phase two included', digits: 0, compared: true },
