@@ -16,8 +16,8 @@ const server = createCertificate({ name: 'store', by: authority })
 const known = createCertificate({ name: 'known', by: authority })
 const stranger = createCertificate({ name: 'stranger' })
 
-/** With some versions of TLS, a server only closes the connection. */
-const REFUSED = /certificate|ECONNRESET|closed/
+/** The client reads the server's alert, or notices first that the connection is closed. */
+const REFUSED = /certificate|alert unknown ca|ECONNRESET|EPIPE|closed/
 
 /** The command line of a store, in a folder that has its `server.pem`, `server.key` and `ca.pem`. */
 const STORES: Record<string, (port: number) => string[]> = {
