@@ -62,6 +62,7 @@ export class ManagedEtcd {
   /** Id of the etcd cluster that holds the data. */
   #cluster: string | null = null
   #hasEnded = false
+  #votes = false
   /** The nodes that were silent for so long that the cluster has replaced them. */
   #replaced: readonly string[] = []
   #stopLog = () => {}
@@ -85,7 +86,7 @@ export class ManagedEtcd {
     const failed = this.#supervise(folder).then(() => new Promise<never>(() => {}))
     // After the start, a failure is only logged: the node has the other members.
     failed.catch((error: Error) => this.#closing.signal.aborted || this.#options.logger.error({}, error.message))
-    await Promise.race([hasData ? this.#waitForOwn() : this.#waitForCopies(), failed])
+    await Promise.race([hasData ? this.#waitForOwn() : this.#waitForCopies().then(() => this.#waitForVote()), failed])
     this.#solved()
     return this.#url()
   }
@@ -205,6 +206,7 @@ export class ManagedEtcd {
         else if (self.isLearner) await promoteLearner(others, self.ID)
         else if (self.clientURLs?.length) {
           folder.note({ member: { cluster: members.cluster, id: self.ID }, clients: clientsOf(members.list) })
+          this.#votes = true
           return
         }
       } catch {
@@ -252,6 +254,16 @@ export class ManagedEtcd {
       if (this.#process) this.#remind(`the etcd cluster has ${copies} of the ${needed} members that it needs to begin`)
       if (!(await this.#pause(POLL_MS))) this.#closing.signal.throwIfAborted()
     }
+  }
+
+  /**
+   * When all nodes in `join` are ready, people rely on the cluster outliving one of them, so their members have to vote by then. If that takes long, the
+   * node begins without it. Other nodes do not wait: only a running one knows whether it may take the place of a lost member.
+   */
+  async #waitForVote(): Promise<void> {
+    if (this.#options.place.founders.length === 0) return
+    for (const until = performance.now() + OWN_MS; performance.now() < until && !this.#hasEnded && !this.#votes; )
+      if (!(await this.#pause(OWN_POLL_MS))) this.#closing.signal.throwIfAborted()
   }
 
   /**

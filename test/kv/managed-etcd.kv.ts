@@ -39,7 +39,7 @@ async function commits(t: ExecutionContext, nodes: ManagedNodes, more: readonly 
 }
 
 /** The first two wait for the last one, and say so. */
-async function beginInAnyOrder(nodes: ManagedNodes): Promise<void> {
+async function beginInAnyOrder(t: ExecutionContext, nodes: ManagedNodes): Promise<void> {
   // The first in the list is the one that creates the cluster of etcd.
   const order = [...ALL].sort((a, b) => (nodes.link(a) < nodes.link(b) ? -1 : 1))
   const [first, second, last] = order as [string, string, string]
@@ -50,13 +50,13 @@ async function beginInAnyOrder(nodes: ManagedNodes): Promise<void> {
     await eventually(() => waits.test(nodes.processes.get(name)!.stderr), `${name} waiting for ${last}`, LONG_MS)
   nodes.start(last, order)
   await Promise.all(order.map((name) => nodes.ready(name)))
-  await members(nodes, first, ALL)
+  t.deepEqual(await nodes.members(first), [...ALL], 'all nodes are ready, but the loss of one would stop etcd')
 }
 
 test('a cluster begins when all nodes have been started, in any order, and outlives kills, restarts and a lost node', async (t) => {
   t.timeout(5 * LONG_MS)
   const nodes = await ManagedNodes.prepare(t, [...ALL, 'n4'])
-  await beginInAnyOrder(nodes)
+  await beginInAnyOrder(t, nodes)
   const commit = await commits(t, nodes)
   await commit()
 
