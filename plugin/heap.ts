@@ -21,6 +21,9 @@ const YOUNG_BYTES = 6 * 1024 * 1024
  */
 export function tuneHeap(set: (flag: string) => void = setFlagsFromString, cores = availableParallelism()): void {
   if (cores <= FEW_CORES) set('--no-parallel-scavenge')
+  // Once most objects of a kind have survived a collection, as during a peak, V8 creates all further ones in the old generation. Dead ones there keep the
+  // young objects that they refer to alive, and each collection copies those: pauses of 25 to 35 ms instead of 5.
+  set('--no-allocation-site-pretenuring')
   let growing = false
   const decide = () => {
     if (getHeapStatistics().used_heap_size < SMALL_BYTES === growing) return

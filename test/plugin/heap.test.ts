@@ -20,6 +20,7 @@ test('a small heap may grow much before it is collected, and a large one as V8 d
     collectGarbage()
     return next
   }
+  t.is(told.shift(), '--no-allocation-site-pretenuring')
   t.deepEqual(told, ['--heap-growing-percent=400'])
   const alive: number[][] = Array.from({ length: 100 }, () => new Array(131_072).fill(1.5))
   await collected()
