@@ -89,7 +89,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
   },
   tls: {
     what: '32 encrypted connections beside 32 plain ones',
-    minutes: 6,
+    minutes: 5,
     options: [...MANY, '--sides', 'plain,tls', '--only', 'empty,at', '--connections', '16', '--rate', '500']
   }
 }
