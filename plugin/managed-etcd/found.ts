@@ -11,6 +11,7 @@ import {
   clientsOf,
   type EtcdMember,
   type EtcdMembers,
+  isRunning,
   LIST_PATH,
   look,
   readMembers,
@@ -40,13 +41,13 @@ export interface FoundOptions {
   protect(server: Server): () => void
   /** Whether the cluster has replaced a node, because it was silent for too long. */
   isReplaced(node: string): boolean
-  /** Is told what the node waits for. */
-  waits(reason: string): void
+  /** Is told what the node waits for. `isLeftOut`: it gets no member until another one is gone or back, so it should begin without one. */
+  waits(reason: string, isLeftOut?: boolean): void
 }
 
 const POLL_MS = 500
 /** More members make etcd slower and not safer. */
-const MAX_MEMBERS = 7
+export const MAX_MEMBERS = 7
 /** A new member that has not begun after this time keeps others from joining, because etcd accepts one at a time (ms). */
 const STALE_LEARNER_MS = 60_000
 
@@ -166,7 +167,7 @@ async function joinCluster(
       list = list.filter((member) => member !== lost)
     }
     if (list.length >= MAX_MEMBERS) {
-      waits(`the etcd cluster has ${list.length} members, which is enough: this node uses them`)
+      waits(`the etcd cluster has ${list.length} members, which is enough: this node uses them`, true)
       return null
     }
     await removeStaleLearner(addresses, list, blocked)
@@ -176,7 +177,11 @@ async function joinCluster(
     const ids = { cluster: members.cluster, id: member.ID }
     return { state: 'existing', cluster: named.flat().join(','), token: randomUUID(), member: ids }
   } catch (error) {
-    waits(`the etcd cluster does not take in this member yet: ${(error as Error).message}`)
+    // A member without an address has only just joined.
+    const others = list.filter((member) => member.name !== name && !member.isLearner && member.clientURLs?.length)
+    const [silent] = await withoutAnswer(others)
+    const when = silent ? `while ${silent.name} does not answer` : 'yet'
+    waits(`the etcd cluster does not take in this member ${when}: ${(error as Error).message}`, silent !== undefined)
     return null
   }
 }
@@ -198,8 +203,8 @@ async function withoutAnswer(list: readonly EtcdMember[]): Promise<EtcdMember[]>
 }
 
 async function answers(member: EtcdMember): Promise<boolean> {
-  const all = await Promise.all(clientsOf([member]).map(look))
-  return all.some((answer) => answer !== null)
+  const asked = clientsOf([member]).flatMap((client) => [look(client), isRunning(client)])
+  return (await Promise.all(asked)).some(Boolean)
 }
 
 async function removeStaleLearner(addresses: readonly string[], list: readonly EtcdMember[], blocked: Blocked) {

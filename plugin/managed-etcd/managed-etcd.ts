@@ -9,7 +9,7 @@ import type { Member } from '../../tc-core/cluster/cluster-state.ts'
 import type { Config } from '../config.ts'
 import { argumentsOf, environmentFor } from './arguments.ts'
 import { Folder } from './folder.ts'
-import { begin } from './found.ts'
+import { begin, MAX_MEMBERS } from './found.ts'
 import {
   clientsOf,
   type EtcdMember,
@@ -50,6 +50,7 @@ const OWN_POLL_MS = 100
 /** How often the nodes are compared with the members (ms). */
 const FOLLOW_MS = 2_000
 const OLDEST = [3, 4] as const
+const NO_VOTE = 'the etcd member does not vote yet, so stopping another node may stop the store'
 
 export class ManagedEtcd {
   readonly #options: ManagedEtcdOptions
@@ -62,7 +63,10 @@ export class ManagedEtcd {
   /** Id of the etcd cluster that holds the data. */
   #cluster: string | null = null
   #hasEnded = false
+  /** The running etcd is known to be a full member. */
   #votes = false
+  /** The others have no place for this member at present. */
+  #isLeftOut = false
   /** The nodes that were silent for so long that the cluster has replaced them. */
   #replaced: readonly string[] = []
   #stopLog = () => {}
@@ -86,7 +90,7 @@ export class ManagedEtcd {
     const failed = this.#supervise(folder).then(() => new Promise<never>(() => {}))
     // After the start, a failure is only logged: the node has the other members.
     failed.catch((error: Error) => this.#closing.signal.aborted || this.#options.logger.error({}, error.message))
-    await Promise.race([hasData ? this.#waitForOwn() : this.#waitForCopies().then(() => this.#waitForVote()), failed])
+    await Promise.race([hasData ? this.#waitForOwn() : this.#waitForNew(), failed])
     this.#solved()
     return this.#url()
   }
@@ -154,7 +158,10 @@ export class ManagedEtcd {
             ...{ name, place, peerUrl, logger, protect, signal: this.#closing.signal },
             former: (folder.notes.clients ?? []).filter((client) => client !== place.own.client),
             isReplaced: (name) => this.#replaced.includes(name),
-            waits: (reason) => this.#remind(reason)
+            waits: (reason, isLeftOut = false) => {
+              this.#isLeftOut = isLeftOut
+              this.#remind(reason)
+            }
           })
       // It will be another member than before.
       if (beginning) folder.note({ member: beginning.member })
@@ -172,7 +179,9 @@ export class ManagedEtcd {
         'etcd was started'
       )
     }
-    this.#trouble = null
+    this.#votes = false
+    this.#isLeftOut = false
+    this.#solved()
     folder.note({ etcd: { pid: this.#process.pid, args } })
     void this.#settle(folder, this.#process)
   }
@@ -207,6 +216,7 @@ export class ManagedEtcd {
         else if (self.clientURLs?.length) {
           folder.note({ member: { cluster: members.cluster, id: self.ID }, clients: clientsOf(members.list) })
           this.#votes = true
+          this.#solved()
           return
         }
       } catch {
@@ -241,7 +251,7 @@ export class ManagedEtcd {
   /** A new cluster is used when most of the nodes in `join` have a copy, so that nothing is lost with one disk. */
   async #waitForCopies(): Promise<void> {
     const { founders, others } = this.#options.place
-    const needed = Math.floor((founders.length || others.length) / 2) + 1
+    const needed = Math.floor(Math.min(founders.length || others.length, MAX_MEMBERS) / 2) + 1
     for (;;) {
       const members = await readMembers(this.#clients())
       const copies = members?.list.filter(({ isLearner }) => !isLearner).length ?? 0
@@ -256,25 +266,30 @@ export class ManagedEtcd {
     }
   }
 
-  /**
-   * When all nodes in `join` are ready, people rely on the cluster outliving one of them, so their members have to vote by then. If that takes long, the
-   * node begins without it. Other nodes do not wait: only a running one knows whether it may take the place of a lost member.
-   */
-  async #waitForVote(): Promise<void> {
-    if (this.#options.place.founders.length === 0) return
-    for (const until = performance.now() + OWN_MS; performance.now() < until && !this.#hasEnded && !this.#votes; )
-      if (!(await this.#pause(OWN_POLL_MS))) this.#closing.signal.throwIfAborted()
+  /** When all nodes in `join` are ready, people rely on the cluster outliving one of them, so their members have to vote by then. */
+  async #waitForNew(): Promise<void> {
+    await this.#waitForCopies()
+    if (this.#options.place.founders.length > 0) await this.#waitForOwn()
   }
 
   /**
-   * Whoever restarts one node after the other may stop the next one when this one is ready, so its etcd has to be ready by then. If it does not work, the
-   * node begins without it.
+   * Whoever restarts one node after the other may stop the next one when this one is ready, so its member has to answer and vote by then. If that takes
+   * long, the node begins without it. One that is left out does not wait: only a running node learns that it may take the place of a lost member.
    */
   async #waitForOwn(): Promise<void> {
-    this.#cluster = this.#folder!.notes.member?.cluster ?? null
-    for (const until = performance.now() + OWN_MS; performance.now() < until && !this.#hasEnded; ) {
-      const answer = await look(this.#options.place.own.client)
-      if (answer && 'cluster' in answer) return void (this.#cluster = answer.cluster)
+    const { place, logger } = this.#options
+    this.#cluster ??= this.#folder!.notes.member?.cluster ?? null
+    for (const until = performance.now() + OWN_MS; !this.#hasEnded && !this.#isLeftOut; ) {
+      const answer = await look(place.own.client)
+      if (answer && 'cluster' in answer) {
+        this.#cluster = answer.cluster
+        if (this.#votes) return
+      }
+      if (performance.now() >= until)
+        return logger.warn(
+          { waitedMs: OWN_MS },
+          `the node begins without its etcd member: ${this.#trouble ?? 'it does not answer'}`
+        )
       if (!(await this.#pause(OWN_POLL_MS))) this.#closing.signal.throwIfAborted()
     }
   }
@@ -309,7 +324,7 @@ export class ManagedEtcd {
   }
 
   #solved(): void {
-    if (this.#process) this.#trouble = null
+    if (this.#process) this.#trouble = this.#votes ? null : NO_VOTE
   }
 
   /** Says what is waited for, at once when it changes and now and then while it lasts. */

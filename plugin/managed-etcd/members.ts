@@ -52,6 +52,13 @@ export async function look(address: string): Promise<Answer> {
   return answer && { cluster: answer.header.cluster_id, asked: answer.header.member_id, list: answer.members }
 }
 
+/** Whether etcd runs at this address. A learner refuses to list the members, but tells its status. */
+export const isRunning = (address: string): Promise<boolean> =>
+  ask(address, 'maintenance/status', {}).then(
+    () => true,
+    () => false
+  )
+
 /** Resolves with the first complete list, or null. A read through the leader comes first: after it, a member knows of all earlier changes. */
 export async function readMembers(addresses: readonly string[]): Promise<EtcdMembers | null> {
   const lists = addresses.map(async (address) => {
