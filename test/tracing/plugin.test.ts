@@ -1,4 +1,5 @@
 // The plugin in an app with its own SDK: it uses that SDK, follows the sampling decisions of clients, and costs nothing without an SDK.
+import { mock } from 'node:test'
 import { trace } from '@opentelemetry/api'
 import {
   AlwaysOnSampler,
@@ -51,6 +52,17 @@ async function start(
   const root = (xid: string) => named('seata.transaction').find((span) => span.attributes['seata.xid'] === xid)
   const over = (xid: string) => eventually(() => root(xid) !== undefined, `the span of ${xid}`)
   return { app, tm, spans, named, root, over }
+}
+
+/**
+ * Hardly any time passes for the coordinator during `work`, however busy the machine is. The clock does not stand still, because a record may wait
+ * a few ms for further requests.
+ */
+async function quickly<R>(work: () => Promise<R>): Promise<R> {
+  const real = performance.now.bind(performance)
+  let now = real()
+  const clock = mock.method(performance, 'now', () => (now = Math.min(now + 0.05, real())))
+  return work().finally(() => clock.mock.restore())
 }
 
 const OFF = { OTEL_TRACES_SAMPLER: 'traceidratio', OTEL_TRACES_SAMPLER_ARG: '0' }
@@ -148,8 +160,11 @@ test.serial(
   'a transaction that rolls back, times out or is slow is traced from that moment, whatever the sampling',
   async (t) => {
     const { tm, spans, root, over, named } = await start(t, 'ours', OFF, { traceSlow: 300 })
-    const fast = await tm.begin()
-    await tm.commit(fast.xid)
+    const fast = await quickly(async () => {
+      const begun = await tm.begin()
+      await tm.commit(begun.xid)
+      return begun
+    })
     const back = await tm.begin()
     await tm.register(back.xid, 'db', 0, 't:1')
     t.is(spans().length, 0)
@@ -157,8 +172,11 @@ test.serial(
     await over(back.xid)
     t.is(root(back.xid)!.attributes['error.type'], 'rolled-back')
     t.is(named('seata.RM/BranchRollback').length, 1)
-    const late = await tm.begin('late', 200)
-    await tm.register(late.xid, 'db', 0, 't:2')
+    const late = await quickly(async () => {
+      const begun = await tm.begin('late', 200)
+      await tm.register(begun.xid, 'db', 0, 't:2')
+      return begun
+    })
     await over(late.xid)
     t.is(root(late.xid)!.attributes['error.type'], 'timed-out')
     const step = named('seata.fragment.step').find((s) => s.attributes['seata.trigger'] === 'tick')!
