@@ -25,7 +25,7 @@ test.serial('a slow answer is waited for', async (t) => {
 test.serial('rows of another filter are no answer to this one', async (t) => {
   const fake = await startFake(t)
   const { page } = await open(t, `${fake.url}#/locks`)
-  await page.getByRole('cell', { name: 'storage_tbl:4711' }).waitFor()
+  await page.getByRole('cell', { name: 'storage_tbl:4711', exact: true }).waitFor()
   fake.broken = 503
   await page.getByLabel('Primary key').fill('17')
   await page.keyboard.press('Enter')
@@ -174,11 +174,14 @@ test.serial('of a fragment that is missing, the reason is given', async (t) => {
 
 test.serial('a page that does not understand the server says so, and the others work', async (t) => {
   const fake = await startFake(t)
-  const { page } = await open(t, fake.url)
+  // Not the overview: it reads the cluster too, and could be the page that says so.
+  const { page } = await open(t, 'about:blank')
   await page.route('**/api/v1/cluster', (route) => route.fulfill({ json: { members: 'of another version' } }))
   await page.goto(`${fake.url}#/cluster`)
   await page.getByText('This page does not understand the server.').waitFor()
   await page.getByRole('link', { name: 'Locks', exact: true }).click()
-  await page.getByRole('cell', { name: 'storage_tbl:4711' }).waitFor()
+  // The page is complete when it has read what may be done with the row.
+  await page.getByRole('button', { name: 'Free the row storage_tbl:4711' }).waitFor()
+  await page.getByRole('cell', { name: 'storage_tbl:4711', exact: true }).waitFor()
   t.pass()
 })
