@@ -42,6 +42,9 @@ test('only what can be computed with little memory is taken for a password hash'
   t.true(isPasswordHash(hash))
   for (const wrong of ['secret', '', hash.replace('ln=4', 'ln=30'), hash.replace('p=1', 'p=0'), `${hash}$x`])
     t.false(isPasswordHash(wrong), wrong)
+  // scrypt itself allows no more for so small a block.
+  t.true(isPasswordHash(hash.replace('ln=4,r=8', 'ln=15,r=1')))
+  t.false(isPasswordHash(hash.replace('ln=4,r=8', 'ln=16,r=1')))
 })
 
 test('many clients with the same user log in at once, because the password is only computed once', async (t) => {
@@ -106,4 +109,24 @@ test('passwords of unknown users are computed as well, and a flood of logins is 
   t.deepEqual(await check('one more', 'a guess'), { wait: 5_000 })
   t.true((await Promise.all(waiting)).every((one) => 'wrong' in one))
   t.like(await check(vera.name, PASSWORD), { user: vera })
+})
+
+test('a remembered password cannot be guessed while other logins wait', async (t) => {
+  const { check } = open()
+  t.like(await check(vera.name, PASSWORD, '10.0.0.2'), { user: vera })
+  // None of these has been computed when the right one arrives, and most never are.
+  const guesses = Array.from({ length: 2 * MAX_WAITING }, (_, i) => check(vera.name, `guess ${i}`))
+  const [last, usual] = [check(vera.name, PASSWORD), check(vera.name, PASSWORD, '10.0.0.2')]
+  t.true('wait' in (await last))
+  t.like(await usual, { user: vera }, 'the user does not wait behind them')
+  await Promise.all(guesses)
+})
+
+test('equal logins at the same time count for each of their addresses', async (t) => {
+  const { check } = open()
+  await Promise.all(Array.from({ length: MAX_OF_ADDRESS }, (_, i) => check(vera.name, `guess ${i}`)))
+  const all = await Promise.all([2, 1, 3].map((host) => check(vera.name, PASSWORD, `10.0.0.${host}`)))
+  t.deepEqual(all, [{ user: vera }, { wait: 60_000 }, { user: vera }])
+  await Promise.all(Array.from({ length: MAX_OF_USER }, (_, i) => check(vera.name, `guess ${i}`, `10.1.0.${i}`)))
+  t.like(await check(vera.name, PASSWORD, '10.0.0.3'), { user: vera }, 'the address is known')
 })

@@ -45,7 +45,11 @@ function parse(text: string): { cost: Cost; salt: Buffer; expected: Buffer } | n
   const cost = { ln: Number(ln), r: Number(r), p: Number(p) }
   const isPossible =
     cost.ln > 0 && cost.r > 0 && cost.p > 0 && cost.p <= MAX_PARALLEL && 128 * 2 ** cost.ln * cost.r <= MAX_MEMORY
-  return isPossible ? { cost, salt: Buffer.from(salt, 'base64'), expected: Buffer.from(expected, 'base64') } : null
+  // scrypt is not defined for more rounds than a block can count.
+  const isDefined = cost.ln < 16 * cost.r
+  return isPossible && isDefined
+    ? { cost, salt: Buffer.from(salt, 'base64'), expected: Buffer.from(expected, 'base64') }
+    : null
 }
 
 /** Costs as much to check as a real one, and no password fits. */

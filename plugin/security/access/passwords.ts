@@ -21,6 +21,8 @@ export type Checked =
 interface Attempt {
   /** In one Unicode form. */
   readonly name: string
+  /** Stands for the name where attempts are counted. */
+  readonly id: string
   readonly password: string
   readonly address: string
   /** Undefined if nobody has this name. */
@@ -34,9 +36,14 @@ interface Attempt {
 export class Passwords {
   readonly #users: () => readonly User[]
   readonly #attempts: Attempts
+  /**
+   * Attempts that found no shortcut. A shortcut tells at once that a password is right, long before wrong ones are computed and counted, and those that
+   * are turned away never are. So after a few misses, everything from there waits for its turn.
+   */
+  readonly #misses: Attempts
   /** Digests of the last logins. Java clients wait for a second only, and many of them use the same user. */
   readonly #remembered = new Map<string, Buffer>()
-  /** By digest. */
+  /** By digest, and by digest and address. */
   readonly #running = new Map<string, Promise<Checked>>()
   readonly #secret = randomBytes(32)
   #waiting = 0
@@ -45,48 +52,61 @@ export class Passwords {
   constructor(users: () => readonly User[], now: () => number = () => performance.now()) {
     this.#users = users
     this.#attempts = new Attempts(now)
+    this.#misses = new Attempts(now)
   }
 
-  check(given: string, password: string, address: string): Promise<Checked> {
+  async check(given: string, password: string, address: string): Promise<Checked> {
     const name = sameText(given)
+    // Names that nobody has may be long, and thousands of them are counted.
+    const id = this.#digestOf(name).toString('base64')
+    const wait = this.#attempts.waitOf(id, address)
+    if (wait > 0) return { wait }
     const user = this.#users().find((one) => sameText(one.name) === name)
     const stored = user?.password ?? this.#standIn(name)
-    const text = JSON.stringify([name, stored, sameText(password)])
-    const digest = this.#digestOf(text)
-    const id = digest.toString('base64')
-    // Many clients may start at the same time. The same attempt again tells nobody anything new, so it does not count.
-    const running = this.#running.get(id)
-    if (running) return running
-    const checked = this.#check({ name, password, address, user, stored, digest })
-    this.#running.set(id, checked)
-    return checked.finally(() => this.#running.delete(id))
+    const digest = this.#digestOf(JSON.stringify([name, stored, sameText(password)]))
+    const attempt = { name, id, password, address, user, stored, digest }
+    const checked = await (this.#shortcut(attempt) ?? this.#compute(attempt))
+    if ('user' in checked) {
+      this.#attempts.know(id, address)
+      this.#misses.know(id, address)
+      this.#remembered.set(name, digest)
+    }
+    return checked
   }
 
   #digestOf(text: string): Buffer {
     return createHmac('sha256', this.#secret).update(text).digest()
   }
 
-  async #check({ name, password, address, user, stored, digest }: Attempt): Promise<Checked> {
-    // Names that nobody has may be long, and thousands of them are counted.
-    const id = this.#digestOf(name).toString('base64')
-    const wait = this.#attempts.waitOf(id, address)
-    if (wait > 0) return { wait }
-    const isRemembered = timingSafeEqual(this.#remembered.get(name) ?? this.#secret, digest)
-    if (!isRemembered && this.#waiting >= MAX_WAITING) return { wait: BUSY_MS }
-    const compute = async (): Promise<Checked> => {
+  /** The answer without a computation of its own; null if there is none. Many clients may start at the same time, with the same password. */
+  #shortcut({ name, id, address, user, digest }: Attempt): Checked | Promise<Checked> | null {
+    if (this.#misses.waitOf(id, address) > 0) return null
+    if (timingSafeEqual(this.#remembered.get(name) ?? this.#secret, digest) && user) return { user }
+    const running = this.#running.get(digest.toString('base64'))
+    if (!running) this.#misses.fail(id, address)
+    return running ?? null
+  }
+
+  async #compute({ id, password, address, user, stored, digest }: Attempt): Promise<Checked> {
+    const key = digest.toString('base64')
+    const own = `${key} ${address}`
+    // The same attempt again tells nobody anything new, so it does not count.
+    const again = this.#running.get(own)
+    if (again) return again
+    if (this.#waiting >= MAX_WAITING) return { wait: BUSY_MS }
+    const checked = this.#inTurn(async () => {
       // Others from this address may have been wrong since. Only what was wrong counts: many users can have one address.
       const wait = this.#attempts.waitOf(id, address)
       if (wait > 0) return { wait }
       if ((await isPassword(password, stored)) && user) return { user }
       this.#attempts.fail(id, address)
       return { wrong: user }
-    }
-    const checked = isRemembered && user ? { user } : await this.#inTurn(compute)
-    if ('user' in checked) {
-      this.#attempts.know(id, address)
-      this.#remembered.set(name, digest)
-    }
-    return checked
+    })
+    const keys = this.#running.has(key) ? [own] : [own, key]
+    for (const one of keys) this.#running.set(one, checked)
+    return checked.finally(() => {
+      for (const one of keys) this.#running.delete(one)
+    })
   }
 
   /** For a name that nobody has, always the password of the same user: it takes as long as that of a real one. */
