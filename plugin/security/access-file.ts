@@ -20,16 +20,17 @@ const SCHEMA = {
   properties: { ...HTTP_PROPERTIES, clients: CLIENTS_SCHEMA }
 } as const
 
+const QUOTES = 'Texts with special characters need quotes'
+
 export type AccessFile = WatchedFiles<AccessRules>
 
 /** Throws SEATA_OPTION_INVALID. */
 export function openAccessFile(path: string, logger: Logger): AccessFile {
-  const { parse } = require('yaml') as typeof import('yaml')
   const validate = new Ajv({ allErrors: true, allowUnionTypes: true }).compile<AccessRules>(SCHEMA)
   return new WatchedFiles(
     [path],
     ([bytes]) => {
-      const rules = read(parse, decoded(bytes!))
+      const rules = read(decoded(bytes!))
       // Whoever writes a file often empties it first. That must not take all rules away, not even for a moment.
       if (rules === null || rules === undefined) throw new Error('the file is empty')
       const mistakes = validate(rules) ? mistakesIn(rules) : validate.errors!.map(mistakeOf)
@@ -40,12 +41,21 @@ export function openAccessFile(path: string, logger: Logger): AccessFile {
   )
 }
 
-function read(parse: (text: string) => unknown, text: string): unknown {
+/** The messages of the parser repeat parts of the file, perhaps a secret. So only their kind and place are told. */
+function read(text: string): unknown {
+  const { parseDocument } = require('yaml') as typeof import('yaml')
+  const document = parseDocument(text, { logLevel: 'error' })
+  // What follows an exclamation mark would be left out of the value, with only a warning.
+  const mistake = document.errors[0] ?? document.warnings.find(({ code }) => code === 'TAG_RESOLVE_FAILED')
+  if (mistake) {
+    const { line, col } = mistake.linePos![0]
+    const kind = mistake.code === 'TAB_AS_INDENT' ? 'tabs as indent' : mistake.code.toLowerCase().replaceAll('_', ' ')
+    throw new Error(`no valid YAML at line ${line}, column ${col} (${kind}). ${QUOTES}`)
+  }
   try {
-    return parse(text)
-  } catch (error) {
-    // The further lines repeat a part of the file, perhaps with a secret.
-    throw new Error((error as Error).message.split('\n', 1)[0]!.replace(/:$/, ''))
+    return document.toJS()
+  } catch {
+    throw new Error(`a value that begins with * names no anchor, or there are too many of them. ${QUOTES}`)
   }
 }
 

@@ -46,6 +46,16 @@ const MISTAKES = {
     FILE.replace('grafana', '"véra"'.normalize('NFD')).replace('vera', 'véra'),
     /the name véra is there twice/
   ],
+  'a token twice, which would have only one of its roles': [
+    FILE.replace('open:', `  - { name: deploy, role: admin, hash: "${tool!.hash}" }\nopen:`),
+    /the token deploy has the hash of another one/
+  ],
+  'a secret that begins with a star': [`${FILE}clients:\n  keys:\n    a:\n      secret: *my-secret\n`, /quotes/],
+  'a secret that begins with an exclamation mark': [
+    `${FILE}clients:\n  keys:\n    a:\n      secret: !my-secret too\n`,
+    /line 11.*quotes/
+  ],
+  'a secret that begins with a bar': [`${FILE}clients:\n  keys:\n    a:\n      secret: |my-secret\n`, /line 11/],
   'a tab': [FILE.replace('    role', '\trole'), /[Tt]abs/],
   'a password that is not hashed': [FILE.replace(vera!.password, 'my secret'), /the password of vera is not as/],
   'a token that is not hashed': [FILE.replace(tool!.hash, 'my secret'), /the hash of the token grafana is not as/],
@@ -64,6 +74,6 @@ const MISTAKES = {
 for (const [name, [content, message]] of Object.entries(MISTAKES)) {
   test(`a mistake is named: ${name}`, (t) => {
     const error = t.throws(() => read(t, content), { code: 'SEATA_OPTION_INVALID', message })!
-    t.notRegex(error.message, /my secret|\$scrypt/)
+    t.notRegex(error.message, /my.secret|\$scrypt/)
   })
 }

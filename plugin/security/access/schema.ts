@@ -96,9 +96,12 @@ export function mistakesIn({ users = [], tokens = [], oidc }: HttpRules): string
   const seen = new Set<string>()
   const names = [...users, ...tokens].map(({ name }) => sameText(name))
   const twice = new Set(names.filter((name) => seen.size === seen.add(name).size))
+  const hashes = new Set<string>()
+  const copies = tokens.filter(({ hash }) => hashes.size === hashes.add(hash).size)
   return [
     ...(oidc && !URL.canParse(oidc.issuer) ? [`oidc.issuer is ${oidc.issuer}, and that is not a URL`] : []),
     ...[...twice].map((name) => `the name ${name} is there twice`),
+    ...copies.map(({ name }) => `the token ${name} has the hash of another one`),
     ...users
       .filter(({ password }) => !isPasswordHash(password))
       .map(({ name }) => `the password of ${name} is not as \`fastify-seata password\` prints it`),
