@@ -1,16 +1,20 @@
 // Files that are read again when they change, such as certificates. What cannot be read later leaves everything as it was.
 import { readFileSync } from 'node:fs'
+import { isDeepStrictEqual } from 'node:util'
 import type { Logger } from '../../tc-core/base/logger.ts'
 import { invalid } from '../invalid.ts'
 
 /** How often the files are read (ms). File events would miss the symbolic links that Kubernetes and certbot change. */
 const CHECK_MS = 2_000
+/** How long a change has to stay before it is used (ms). The first half of a file often has no mistake, but lacks rules. */
+const SETTLE_MS = 500
 
 export class WatchedFiles<Content> {
   readonly #paths: readonly string[]
   readonly #parse: (bytes: readonly Buffer[]) => Content
   readonly #logger: Logger
   readonly #timer: NodeJS.Timeout
+  #settling: NodeJS.Timeout | undefined
   #bytes: readonly Buffer[]
   #content: Content
   #trouble = ''
@@ -45,19 +49,21 @@ export class WatchedFiles<Content> {
     this.#named = new Map(paths.map((path) => [path, readIfPossible(path)]))
   }
 
-  #haveNamedChanged(): boolean {
-    return [...this.#named].some(([path, text]) => readIfPossible(path) !== text)
-  }
-
   #read(): Buffer[] {
     return this.#paths.map((path) => readFileSync(path))
   }
 
-  #check(): void {
+  /** @param seen what all files contained a moment ago, when a change was found */
+  #check(seen?: unknown): void {
     try {
       const bytes = this.#read()
-      const isSame = bytes.every((one, i) => one.equals(this.#bytes[i]!))
-      if (isSame && !this.#haveNamedChanged()) return this.#tell('')
+      const found = [bytes, [...this.#named.keys()].map(readIfPossible)]
+      if (isDeepStrictEqual(found, [this.#bytes, [...this.#named.values()]])) return this.#tell('')
+      if (!isDeepStrictEqual(found, seen)) {
+        clearTimeout(this.#settling)
+        this.#settling = setTimeout(() => this.#check(found), SETTLE_MS).unref()
+        return
+      }
       // A certificate is replaced before its key, or the other way round: then both are read again at the next check.
       const content = this.#parse(bytes)
       this.#bytes = bytes
@@ -80,6 +86,7 @@ export class WatchedFiles<Content> {
 
   close(): void {
     clearInterval(this.#timer)
+    clearTimeout(this.#settling)
   }
 }
 

@@ -58,6 +58,14 @@ test('what is wrong with a file is said', (t) => {
   t.throws(() => read(own.cert, own.key, own.key), { message: /authorities has no certificate/ })
 })
 
+test('a file that ends within a certificate is refused, because a part of the chain or an authority is missing', (t) => {
+  const message = /is incomplete/
+  for (const cut of [middle.cert.slice(0, 15), middle.cert.slice(0, 200), middle.cert.trimEnd().slice(0, -1)]) {
+    t.throws(() => read(own.cert + cut, own.key), { message })
+    t.throws(() => read(own.cert, own.key, root.cert + cut), { message })
+  }
+})
+
 test('options that do not fit together are refused', (t) => {
   const none = { tls: 'optional', tlsClients: '', tlsCert: '', tlsKey: '', tlsCa: '' }
   const open = (options: Partial<typeof none>) => openTls({ ...none, ...options }, silent, NO_AUDIT)

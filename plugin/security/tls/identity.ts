@@ -52,6 +52,9 @@ function readKey(pem: string): KeyObject {
 function certificatesIn(file: Buffer, what: string): X509Certificate[] {
   const certificates = blocksIn(file, /CERTIFICATE$/).map((pem) => new X509Certificate(pem))
   if (certificates.length === 0) throw new Error(`${what} has no certificate in PEM format`)
+  // Otherwise a file that is only half written would be used, without the rest of the chain or some authorities.
+  if ((file.toString().match(/^\uFEFF?-----BEGIN/gm)?.length ?? 0) > blocksIn(file, /./).length)
+    throw new Error(`${what} is incomplete: a block has no end`)
   return certificates
 }
 
