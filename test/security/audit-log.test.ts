@@ -1,6 +1,6 @@
 // The audit log: its lines, and what happens when they cannot be written.
 import { execFileSync } from 'node:child_process'
-import { mkdirSync, readFileSync, renameSync, statSync } from 'node:fs'
+import { mkdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Writable } from 'node:stream'
 import test from 'ava'
@@ -167,6 +167,19 @@ test('a line that was cut off by a full disk is written again as a whole', (t) =
   const results = execFileSync(process.execPath, ['--input-type=module', '-e', script], { encoding: 'utf8' })
   t.is(results, '1,failed,failed,1,1,2,1')
   t.is(readFileSync(path, 'utf8'), `"a line"\n"a l\n${'"a line"\n'.repeat(4)}"a l\n"a line"\n`)
+})
+
+test('a line that an earlier process could not finish does not spoil the first one of the next', async (t) => {
+  for (const [before, after] of [
+    ['"whole"\n"cut o', '"whole"\n"cut o\n"next"\n'],
+    ['"whole"\n', '"whole"\n"next"\n'],
+    ['', '"next"\n']
+  ] as const) {
+    const path = join(temporaryDirectory(t), 'audit.log')
+    writeFileSync(path, before)
+    t.is(await new FileSink(path).write(['"next"\n']), 1)
+    t.is(readFileSync(path, 'utf8'), after)
+  }
 })
 
 test('a pipe that nobody reads is refused at once', async (t) => {

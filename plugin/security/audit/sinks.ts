@@ -1,5 +1,5 @@
 // Where the lines of the audit log go.
-import { constants } from 'node:fs'
+import { constants, type Stats } from 'node:fs'
 import { open } from 'node:fs/promises'
 import type { Writable } from 'node:stream'
 import { withoutBlocking } from '../../log-stream.ts'
@@ -19,8 +19,8 @@ const LINE_BREAK = 0x0a
 /** The file is opened for each write, so it may be renamed or removed at any time. */
 export class FileSink implements Sink {
   readonly #path: string
-  /** The last line was cut off by a full disk. It will be written again as a whole. */
-  #isTorn = false
+  /** The last line was cut off by a full disk. It will be written again as a whole. Undefined until it is known how an earlier process left the file. */
+  #isTorn: boolean | undefined
 
   constructor(path: string) {
     this.#path = path
@@ -29,6 +29,7 @@ export class FileSink implements Sink {
   async write(lines: readonly string[]): Promise<number> {
     const file = await open(this.#path, FLAGS, MODE)
     try {
+      this.#isTorn ??= await endsWithinLine(this.#path, await file.stat())
       const ended = this.#isTorn ? ['\n', ...lines] : lines
       const bytes = Buffer.from(ended.join(''))
       const { bytesWritten } = await file.write(bytes)
@@ -40,6 +41,18 @@ export class FileSink implements Sink {
     } finally {
       await file.close()
     }
+  }
+}
+
+/** False if that cannot be found out: a pipe has no end, and the file may be open for writing only. */
+async function endsWithinLine(path: string, stats: Stats): Promise<boolean> {
+  if (!stats.isFile() || stats.size === 0) return false
+  try {
+    const file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK)
+    const { bytesRead, buffer } = await file.read(Buffer.alloc(1), 0, 1, stats.size - 1).finally(() => file.close())
+    return bytesRead === 1 && buffer[0] !== LINE_BREAK
+  } catch {
+    return false
   }
 }
 
