@@ -1,5 +1,4 @@
 // What protects the ports of a process: encryption, logins, rules for Seata clients, and the audit log.
-import type { Admission } from '../../gateway/admission.ts'
 import { type Audit, NO_AUDIT } from '../../tc-core/base/audit.ts'
 import type { Logger } from '../../tc-core/base/logger.ts'
 import type { Config } from '../config.ts'
@@ -8,6 +7,7 @@ import { KeyAccess } from './access/key-access.ts'
 import { acceptedKeys, openAccess } from './access/open.ts'
 import { openAccessFile } from './access-file.ts'
 import { type AuditHealth, openAuditLog } from './audit/audit-log.ts'
+import type { ClientAdmission } from './clients/client-admission.ts'
 import { openAdmission } from './clients/open.ts'
 import { openTls, type Tls, type TlsHealth } from './tls.ts'
 
@@ -19,7 +19,7 @@ export interface Security {
   readonly access: Access | null
   /** Used instead while there are no logins. */
   readonly keyAccess: Access
-  readonly admission: Admission | null
+  readonly admission: ClientAdmission | null
   readonly audit: Audit
   /** For `/health/detail`. */
   health(): { readonly tls?: TlsHealth; readonly audit?: AuditHealth }

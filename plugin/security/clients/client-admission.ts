@@ -16,7 +16,7 @@ import { notAllowed } from './names.ts'
 import { Rate } from './rates.ts'
 import { type Admitted, type Candidate, Rules } from './rules.ts'
 import type { ClientRules, RateLimit } from './schema.ts'
-import { isValid, keyOfTm, type ShownKey, ShownKeys } from './shown-keys.ts'
+import { isValid, keyOfTm, type SharedKey, type ShownKey, ShownKeys } from './shown-keys.ts'
 
 const RATE_LIMITED: Overload = ['SEATA_RATE_LIMITED']
 const NO_TM = 'no TM with an access key is connected from there'
@@ -101,9 +101,25 @@ export class ClientAdmission implements Admission {
     return null
   }
 
+  /** For the other workers. */
+  get sharedKeys(): readonly SharedKey[] {
+    return this.#shownKeys.shared
+  }
+
+  /** @param keys the `sharedKeys` of all other workers */
+  useKeysOfOthers(keys: readonly SharedKey[]): void {
+    this.#shownKeys.setElsewhere(keys)
+    this.#retryEarlyRms()
+  }
+
+  #retryEarlyRms(): void {
+    this.#earlyRms.retry((rm, applicationId) => this.#shownKeys.beside(rm, applicationId, this.#keys).length > 0)
+  }
+
   /** An RM keeps the keys with which it was admitted, also when the TM is gone. */
   #keysOfRm(session: ClientSession, applicationId: string): ShownKey[] {
-    const all = [...(this.#entries.get(session)?.shown ?? []), ...this.#shownKeys.beside(session, applicationId)]
+    const beside = this.#shownKeys.beside(session, applicationId, this.#keys)
+    const all = [...(this.#entries.get(session)?.shown ?? []), ...beside]
     return [...new Map(all.map((key) => [key.name, key])).values()]
   }
 
@@ -150,6 +166,7 @@ export class ClientAdmission implements Admission {
         session.destroy()
       }
     }
+    this.#retryEarlyRms()
   }
 
   refuseBegin(session: ClientSession): Overload | null {

@@ -50,8 +50,13 @@ export class EarlyRms {
     this.#waiting.delete(rm)
   }
 
+  /** Registers those again for which there may be a key now. */
+  retry(hasKey: (rm: ClientSession, applicationId: string) => boolean): void {
+    for (const [rm, early] of this.#waiting) if (hasKey(rm, early.applicationId)) early.again()
+  }
+
   /** A TM has shown a key. */
   tmCame(tm: ClientSession, applicationId: string): void {
-    for (const [rm, early] of this.#waiting) if (rm.ip === tm.ip && early.applicationId === applicationId) early.again()
+    this.retry((rm, application) => rm.ip === tm.ip && application === applicationId)
   }
 }

@@ -1,5 +1,4 @@
 // Opens the rules for Seata clients: the part `clients` of the access file, and the options that limit new transactions.
-import type { Admission } from '../../../gateway/admission.ts'
 import type { Audit } from '../../../tc-core/base/audit.ts'
 import type { Logger } from '../../../tc-core/base/logger.ts'
 import { systemRuntime } from '../../../tc-core/base/runtime.ts'
@@ -10,7 +9,12 @@ import { ClientAdmission } from './client-admission.ts'
 import type { ClientRules } from './schema.ts'
 
 /** Returns null if nothing is configured. Throws SEATA_OPTION_INVALID. */
-export function openAdmission(config: Config, file: AccessFile | null, audit: Audit, logger: Logger): Admission | null {
+export function openAdmission(
+  config: Config,
+  file: AccessFile | null,
+  audit: Audit,
+  logger: Logger
+): ClientAdmission | null {
   // Nodes have no port for clients, and need not know the secrets of access keys.
   if (!('port' in config)) return null
   const { beginRate, beginBurst } = config

@@ -1,6 +1,6 @@
 // Which access keys clients have shown. Only TMs sign. An RM counts as having the keys of all TMs that are connected from the same address for the same
 // application: usually one of them is in its process.
-import { randomUUID } from 'node:crypto'
+import { createHash, randomUUID } from 'node:crypto'
 import type { ClientSession } from '../../../gateway/client-session.ts'
 import type { ClientIdentity } from '../../../gateway/registration.ts'
 import { type AccessKey, type AccessKeys, readSigned, refuteSignature } from './access-key.ts'
@@ -8,12 +8,24 @@ import { type AccessKey, type AccessKeys, readSigned, refuteSignature } from './
 /** It counts as long as the key has this secret. */
 export interface ShownKey {
   readonly name: string
-  readonly secret: string
+  /** A hash of the secret. */
+  readonly mark: string
+}
+
+/** A key that a TM has shown, for the other workers: they get connections in turn, so its RM is usually at one of them. */
+export interface SharedKey extends ShownKey {
+  /** Address and application. */
+  readonly place: string
+}
+
+function markOf({ secret }: AccessKey): string {
+  return createHash('sha256').update(secret).digest('base64')
 }
 
 /** Whether the key still exists, with the same secret. */
-export function isValid(keys: AccessKeys, { name, secret }: ShownKey): boolean {
-  return keys.get(name)?.secret === secret
+export function isValid(keys: AccessKeys, { name, mark }: ShownKey): boolean {
+  const key = keys.get(name)
+  return key !== undefined && markOf(key) === mark
 }
 
 /** Stands for keys that do not exist, so that the answer does not tell which ones do. */
@@ -31,13 +43,30 @@ export function keyOfTm(
   if (!signed.ak || signed.ak === 'null') return 'the client has no access key'
   const key = keys.get(signed.ak) ?? NO_KEY
   const why = refuteSignature(key, signed, transactionServiceGroup, address, now)
-  return why ?? { name: signed.ak, secret: key.secret }
+  return why ?? { name: signed.ak, mark: markOf(key) }
 }
 
 export class ShownKeys {
   /** By application and address. */
   readonly #tms = new Map<string, Map<ClientSession, ShownKey>>()
   readonly #places = new Map<ClientSession, string>()
+  /** Null after a change. */
+  #shared: readonly SharedKey[] | null = null
+  /** Those at other workers, by application and address. */
+  #elsewhere = new Map<string, SharedKey[]>()
+
+  /** The keys of the TMs here, each once for a place. */
+  get shared(): readonly SharedKey[] {
+    this.#shared ??= [...this.#tms].flatMap(([place, here]) => [
+      ...new Map([...here.values()].map((key) => [key.name, { ...key, place }])).values()
+    ])
+    return this.#shared
+  }
+
+  /** Replaces what is known of the other workers. */
+  setElsewhere(keys: readonly SharedKey[]): void {
+    this.#elsewhere = Map.groupBy(keys, ({ place }) => place)
+  }
 
   /** The key of a TM that has registered. */
   set(tm: ClientSession, applicationId: string, key: ShownKey | null): void {
@@ -48,12 +77,14 @@ export class ShownKeys {
     if (!here) this.#tms.set(place, (here = new Map()))
     here.set(tm, key)
     this.#places.set(tm, place)
+    this.#shared = null
   }
 
   delete(tm: ClientSession): void {
     const place = this.#places.get(tm)
     if (place === undefined) return
     this.#places.delete(tm)
+    this.#shared = null
     const here = this.#tms.get(place)!
     here.delete(tm)
     if (here.size === 0) this.#tms.delete(place)
@@ -64,9 +95,11 @@ export class ShownKeys {
     for (const [tm, place] of this.#places) if (!isValid(keys, this.#tms.get(place)!.get(tm)!)) this.delete(tm)
   }
 
-  /** The keys of the TMs beside an RM. */
-  beside(rm: ClientSession, applicationId: string): Iterable<ShownKey> {
-    return this.#tms.get(placeOf(applicationId, rm.ip))?.values() ?? []
+  /** The keys of the TMs beside an RM. Other workers may have read the access file earlier or later, so theirs are compared with `keys`. */
+  beside(rm: ClientSession, applicationId: string, keys: AccessKeys): ShownKey[] {
+    const place = placeOf(applicationId, rm.ip)
+    const elsewhere = this.#elsewhere.get(place)?.filter((key) => isValid(keys, key)) ?? []
+    return [...(this.#tms.get(place)?.values() ?? []), ...elsewhere]
   }
 }
 
