@@ -66,6 +66,12 @@ class Guide {
 const commandsWith = (start: string) =>
   [...PAGE.matchAll(/^ {4}(.*)$/gm)].map(([, command]) => command!).filter((command) => command.startsWith(start))
 
+/** The variables that the page sets, with secrets in place of the words in capitals. */
+function variablesWith(secrets: Readonly<Record<string, string>>): NodeJS.ProcessEnv {
+  const pairs = commandsWith('export').map((command) => command.split(/[ =]/).slice(1))
+  return Object.fromEntries(pairs.map(([name, word]) => [name, secrets[word!]]))
+}
+
 async function follow(t: ExecutionContext): Promise<{ guide: Guide; token: string }> {
   const etcd = await EtcdServers.start(1)
   t.teardown(() => etcd.stop())
@@ -84,7 +90,7 @@ async function follow(t: ExecutionContext): Promise<{ guide: Guide; token: strin
   guide.write('seata.yml', 'clusterKey:', [JSON.stringify((await guide.sh('openssl rand -base64 32')).stdout.trim())])
   for (const command of commandsWith('fastify-seata')) {
     const args = guide.local(command).split(' ').slice(1)
-    const server = new ServerProcess(t, args, { SHOP_SECRET: SECRET }, guide.folder)
+    const server = new ServerProcess(t, args, variablesWith({ SECRET }), guide.folder)
     await server.line(/fastify-seata \S+: /)
   }
   return { guide, token }
@@ -142,11 +148,11 @@ async function rolesDoWhatTheyShould(t: ExecutionContext, guide: Guide, token: s
 test('a cluster that was locked down as the guide says', async (t) => {
   const { guide, token } = await follow(t)
   const tried: Output[] = []
-  for (const command of commandsWith('curl')) tried.push(await guide.sh(command, '', { SEATA_TOKEN: token }))
+  for (const command of commandsWith('curl')) tried.push(await guide.sh(command, '', variablesWith({ TOKEN: token })))
   const [health, refused, overview] = tried.map(({ stdout }) => stdout)
   t.regex(health!, /ok/)
   t.regex(refused!, /error/)
-  t.regex(overview!, /^\{"live":|"transactions"|\{/)
+  t.regex(overview!, /^\{"stages":/)
   await refusesStrangers(t, guide)
   await rolesDoWhatTheyShould(t, guide, token)
 
