@@ -10,10 +10,17 @@ const ROUND_MS = 1_000
 /** Work of one turn, see State.packIdle: about a millisecond. Then requests have this time (ms). */
 const WORK = 4_000
 const PAUSE_MS = 10
+/**
+ * The pause also ends when so many transactions have begun: fewer than a turn packs. Otherwise a peak of transactions that stay open would remain objects
+ * for minutes.
+ */
+const PAUSE_BEGINS = 40
 
 export class IdlePacker {
   readonly #clock: Pick<Clock, 'steady'>
   #next = 0
+  /** The pause also ends when the state has this `lastSequence`. */
+  #nextSequence = Number.POSITIVE_INFINITY
 
   constructor(clock: Pick<Clock, 'steady'>) {
     this.#clock = clock
@@ -22,13 +29,16 @@ export class IdlePacker {
   /** Call this when nobody is changing the state. */
   turn(state: State): void {
     const now = this.#clock.steady()
-    if (now < this.#next) return
+    if (now < this.#next && state.lastSequence < this.#nextSequence) return
     this.#next = now + ROUND_MS
+    this.#nextSequence = Number.POSITIVE_INFINITY
     if (state.objects <= FEW) {
       state.stopPacking()
       if (state.reclaim()) this.#next = now + PAUSE_MS
       return
     }
-    this.#next = now + (state.packIdle(WORK) ? ROUND_MS : PAUSE_MS)
+    if (state.packIdle(WORK)) return
+    this.#next = now + PAUSE_MS
+    this.#nextSequence = state.lastSequence + PAUSE_BEGINS
   }
 }

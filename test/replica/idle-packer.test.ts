@@ -74,3 +74,16 @@ test('after a peak, transactions that come and go leave nothing in memory', (t) 
   const growth = heapAfter(100_000) - before
   t.true(growth < 1_500_000, `${growth} bytes`)
 })
+
+test('limit: packing keeps pace with a peak of transactions that stay open', (t) => {
+  const { state, pass } = world(0)
+  const names = { applicationId: 'a', transactionServiceGroup: 'g', transactionName: 'n', idempotencyKey: 0n }
+  const begin = () => {
+    const xid = `x:1:${state.lastSequence}`
+    state.apply({ type: SessionBegun.code, xid, ...names, timeout: 60_000, beginTime: 1 })
+  }
+  pass(10_000, () => {
+    for (let n = 0; n < 20; n++) begin()
+  })
+  t.true(state.objects < 100_000, `${state.objects} of 200,000 are objects`)
+})
