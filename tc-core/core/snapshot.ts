@@ -10,6 +10,7 @@ import type { Session } from './global-session.ts'
 import type { Owner } from './lock-owner.ts'
 import { type FrozenOutcomes, OUTCOME_BYTES } from './outcomes.ts'
 import { Packed } from './packed/packed-map.ts'
+import type { Records } from './packed/records.ts'
 import { DIALECT, FORMAT, HeaderFields, Part } from './snapshot-format.ts'
 import {
   type OwnerImage,
@@ -19,17 +20,23 @@ import {
   writeOwner,
   writeSession
 } from './snapshot-items.ts'
+import type { Reuse } from './snapshot-reuse.ts'
 import type { SnapshotWatch, State } from './state.ts'
 
 export { Restoration, restore } from './restoration.ts'
 
 /** Bytes of outcomes that are written at a time. */
 const OUTCOMES_PIECE = 64 * 1024
+/** The most that is written in one go to reach a share. A chunk is no limit, because a delta may leave out a million items within one. */
+const MAX_CATCH_UP_BYTES = CHUNK_BYTES / 2
+/** Leaving out an item takes about as long as writing this many bytes. */
+const LEFT_OUT_BYTES = 4
 
 /** The state at one moment, as chunks that the caller asks for one by one. It ends when `next` returns null or `stop` is called. */
 export class Snapshot implements SnapshotWatch {
   readonly #state: State
   readonly #chunkBytes: number
+  readonly #reuse: Reuse | null
   readonly #out = new Writer(CHUNK_BYTES * 2)
   readonly #sessions: Capture<SessionImage, Session | Packed>
   readonly #owners: Capture<OwnerImage, Owner | Packed>
@@ -37,6 +44,9 @@ export class Snapshot implements SnapshotWatch {
   /** Sessions and lock owners: all, and those that have had their turn. */
   readonly #items: number
   #itemsDone = 0
+  #leftOut = 0
+  /** Bytes of the chunks that were returned. */
+  #returned = 0
   #part = 0
   /** An item that is too large for one piece and partly written. */
   #writing: Iterator<void> | null = null
@@ -45,8 +55,9 @@ export class Snapshot implements SnapshotWatch {
   #ended = false
 
   /** @param chunkBytes smaller than usual only in tests */
-  constructor(state: State, chunkBytes = CHUNK_BYTES) {
+  constructor(state: State, chunkBytes = CHUNK_BYTES, reuse: Reuse | null = null) {
     this.#state = state
+    this.#reuse = reuse
     this.#chunkBytes = chunkBytes
     this.#sessions = new Capture(state.sessions.line(), state.lastSequence, copySession)
     this.#owners = new Capture(state.locks.owners.line(), state.locks.lastSequence, copyOwner)
@@ -72,27 +83,38 @@ export class Snapshot implements SnapshotWatch {
 
   /**
    * Writes about `bytes` of the next chunk, so that the caller can do other work in between. True: the chunk is complete.
-   * @param share goes on within the chunk until this share of all sessions and lock owners is written; above 1, also what follows them
+   * @param share goes on, within limits, until this share of all sessions and lock owners is written; above 1, also what follows them
    */
   prepare(bytes: number, share = 0): boolean {
     const out = this.#out
-    const end = out.pos + bytes
+    const end = this.#work + bytes
+    const most = end + MAX_CATCH_UP_BYTES
     const items = share > 1 ? Number.POSITIVE_INFINITY : Math.floor(share * this.#items)
     while (!this.#ended && out.pos < this.#chunkBytes) {
-      if (out.pos >= end && this.#itemsDone >= items) return false
+      if (this.#work >= end && (this.#itemsDone >= items || this.#work >= most)) return false
       this.#piece()
     }
     return true
   }
 
+  get #work(): number {
+    return this.#out.pos + this.#leftOut * LEFT_OUT_BYTES
+  }
+
+  /** Bytes so far. */
+  get size(): number {
+    return this.#returned + this.#out.pos
+  }
+
   /** The next chunk: {@link CHUNK_BYTES} long, the last one shorter. Writes what `prepare` has not written yet. */
   next(): Buffer | null {
-    this.prepare(this.#chunkBytes)
+    this.prepare(Number.POSITIVE_INFINITY)
     const length = Math.min(this.#out.pos, this.#chunkBytes)
     if (length === 0) return null
     const chunk = Buffer.from(this.#out.bytes.subarray(0, length))
     this.#out.bytes.copyWithin(0, length, this.#out.pos)
     this.#out.pos -= length
+    this.#returned += length
     return chunk
   }
 
@@ -112,7 +134,7 @@ export class Snapshot implements SnapshotWatch {
       case 0: {
         const session = this.#sessions.next()
         if (session) this.#itemsDone++
-        if (session instanceof Packed) this.#state.sessions.writePacked(out, session)
+        if (session instanceof Packed) this.#writePacked(this.#state.sessions.records, session)
         else if (session) this.#write(writeSession(out, this.#lasting(session, sessionSize, copySession), most))
         else this.#part++
         return
@@ -121,7 +143,7 @@ export class Snapshot implements SnapshotWatch {
         const { locks, fragment } = this.#state
         const owner = this.#owners.next()
         if (owner) this.#itemsDone++
-        if (owner instanceof Packed) return locks.owners.writePacked(out, owner)
+        if (owner instanceof Packed) return this.#writePacked(locks.owners.records, owner)
         if (owner) {
           const image = this.#lasting(owner, ownerSize, copyOwner)
           return this.#write(writeOwner(out, image, owner.fragment === fragment, most))
@@ -136,6 +158,11 @@ export class Snapshot implements SnapshotWatch {
         this.#out.u8(Part.End)
         this.stop()
     }
+  }
+
+  #writePacked(records: Records, { number }: Packed): void {
+    if (this.#reuse?.leavesOut(records, number, this.size)) this.#leftOut++
+    else records.copy(number, this.#out)
   }
 
   /** What is written in several pieces may change meanwhile. */

@@ -25,6 +25,7 @@ import { withNote } from './notes.ts'
 import { Outcomes } from './outcomes.ts'
 import type { PackedBytes } from './packed/packed-map.ts'
 import { PackedSessions } from './packed/packed-sessions.ts'
+import type { Records } from './packed/records.ts'
 import { StringPool } from './string-pool.ts'
 
 /** Called just before a session or a lock owner changes while a snapshot is taken, so that the snapshot can keep the old version. */
@@ -155,6 +156,11 @@ export class State {
   /** Sessions and lock owners that are not packed. */
   get objects(): number {
     return this.sessions.awakeSize + this.locks.owners.awakeSize
+  }
+
+  /** The bytes of packed sessions and of packed lock owners. */
+  get records(): readonly Records[] {
+    return [this.sessions.records, this.locks.owners.records]
   }
 
   /** Bytes that packed sessions and lock owners take, and that they would take as objects. */

@@ -10,6 +10,8 @@ export const RELEASE_PROTOCOL = 5
 export const NOTES_PROTOCOL = 5
 /** Since this one, nodes tell each other their load, and the cluster log has settings and events, and can add fragments. */
 export const AUTOMATION_PROTOCOL = 5
+/** Since this one, a snapshot may be a delta. */
+export const DELTA_PROTOCOL = 5
 /**
  * Raise it with the first new frame, field, effect or record of a release. Whoever writes the new format must check `Protocol.inUse`; whoever reads it
  * need not.

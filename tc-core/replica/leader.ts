@@ -70,6 +70,7 @@ export class Leader {
     this.#snapshots = new Snapshotter({
       ...options,
       policy: options.snapshots,
+      protocol: options.fragment.settings.protocol,
       onFailure: (error) => this.#failed(error)
     })
     options.metrics?.leadChanged(options.fragment.state, 1)

@@ -1,14 +1,18 @@
 // A leader's snapshots: decides when one is due, writes it while the fragment keeps working, and deletes what it replaces.
 
+import { CHUNK_BYTES } from '../base/limits.ts'
 import type { Logger } from '../base/logger.ts'
 import type { Clock } from '../base/runtime.ts'
 import { Snapshot } from '../core/snapshot.ts'
+import { Delta, NewBase } from '../core/snapshot-reuse.ts'
 import type { State } from '../core/state.ts'
 import type { Recorder } from '../history/recorder.ts'
+import { DELTA_PROTOCOL, type Protocol } from '../link/protocol.ts'
 import { findLeads, type SnapshotSource, saveSnapshot, trim } from '../replication/barrier.ts'
 import { searchLeftovers } from '../replication/chunk-sweep.ts'
 import type { LogContext } from '../replication/context.ts'
 import { Abandoned } from '../replication/slot.ts'
+import { SnapshotBase } from './snapshot-base.ts'
 import { SLICE_BYTES, SnapshotPace } from './snapshot-pace.ts'
 
 export interface SnapshotPolicy {
@@ -20,12 +24,18 @@ export interface SnapshotPolicy {
 
 /** How long a new leader waits before it cleans up after its predecessor (ms): waiting clients come first. */
 const TIDY_MS = 2_000
+/**
+ * What a replica that starts is assumed to read (bytes per ms). It has to begin again if it has not finished before the next snapshot is saved. A full
+ * snapshot takes longer to write than to read, but a delta does not, and so it waits.
+ */
+const READ_RATE = 40_000
 
 export interface SnapshotterOptions {
   readonly log: LogContext
   readonly clock: Clock
   readonly logger: Logger
   readonly policy: SnapshotPolicy
+  readonly protocol: Pick<Protocol, 'inUse'>
   readonly recorder?: Pick<Recorder, 'saved'> | undefined
   onFailure(error: unknown): void
 }
@@ -37,6 +47,9 @@ export class Snapshotter {
   #tidied = false
   /** When the last snapshot was taken, or this node became the leader (ms). */
   #at: number
+  #base: SnapshotBase | null = null
+  /** No snapshot is taken before this time (ms). */
+  #notBefore = 0
 
   constructor(options: SnapshotterOptions) {
     this.#options = options
@@ -46,7 +59,8 @@ export class Snapshotter {
 
   get isDue(): boolean {
     const { clock, policy } = this.#options
-    return !this.#busy && (this.#growth >= 1 || clock.steady() - this.#at >= policy.ms)
+    const now = clock.steady()
+    return !this.#busy && now >= this.#notBefore && (this.#growth >= 1 || now - this.#at >= policy.ms)
   }
 
   /** The log since the last barrier, as a share of the length at which a snapshot is due. */
@@ -58,20 +72,28 @@ export class Snapshotter {
 
   /** To be called when the state is exactly that after record `index`. */
   async take(state: State, index: number, confirmed: Promise<void>): Promise<void> {
-    const { log, clock, logger, recorder, onFailure } = this.#options
+    const { log, clock, logger, recorder, protocol, onFailure } = this.#options
     this.#busy = true
     this.#at = clock.steady()
     // Keep the current term: a transfer record may raise it before the snapshot is saved.
     const { term } = log.position
     let snapshot: Snapshot | null = null
     try {
-      snapshot = new Snapshot(state)
+      const base = protocol.inUse >= DELTA_PROTOCOL && this.#base?.takesDelta(state.records) ? this.#base : null
+      this.#base = base
+      const delta = base && new Delta()
+      snapshot = new Snapshot(state, CHUNK_BYTES, delta ?? new NewBase(state.records))
       await confirmed
       // Whoever starts from the snapshot does not see what ended before it.
       if (recorder && !(await recorder.saved(index)) && log.abandoned()) return
-      if (!(await saveSnapshot(log, index, term, this.#sliced(snapshot)))) return
+      const source = { ...this.#sliced(snapshot), ...(delta && { delta: { base: base.chunks, ranges: delta.ranges } }) }
+      const manifest = await saveSnapshot(log, index, term, source)
+      if (!manifest) return
+      const bytes = snapshot.size
+      this.#base ??= new SnapshotBase(manifest, bytes)
+      this.#notBefore = base ? this.#at + (base.bytes + bytes) / READ_RATE : 0
       await this.#trim()
-      logger.info({ fragment: state.fragment, index }, 'snapshot saved, log trimmed')
+      logger.info({ fragment: state.fragment, index, bytes, base: base?.chunks.index }, 'snapshot saved, log trimmed')
     } catch (error) {
       onFailure(error)
     } finally {

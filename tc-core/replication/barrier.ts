@@ -3,11 +3,12 @@
 import { crc32 } from 'node:zlib'
 import { deleteChunks, sweep } from './chunk-sweep.ts'
 import type { LogContext } from './context.ts'
+import { type Range, writeRanges } from './delta.ts'
 import { noteManifest } from './follow.ts'
 import { decodeRecord, RecordKind } from './record.ts'
 import { keeps } from './rules.ts'
 import { Abandoned, readAll, retry } from './slot.ts'
-import { linkManifest, newestManifest, readHint, writeHint } from './snapshots.ts'
+import { type Chunks, chunksOf, linkManifest, type Manifest, newestManifest, readHint, writeHint } from './snapshots.ts'
 
 /** Records that are deleted at once, and the pause after them (ms). Appends wait meanwhile, and more records would delay them noticeably. */
 const TRIM_BATCH = 32
@@ -19,35 +20,34 @@ const RETRY_MS = 5
 /** A snapshot in progress. Its chunks are made in order, when they are requested. */
 export interface SnapshotSource {
   next(): Promise<Buffer | null> | Buffer | null
+  /** Only of a delta. `base` is the last full snapshot that this leader has saved; the ranges are complete after the last chunk. */
+  readonly delta?: { readonly base: Chunks; readonly ranges: readonly Range[] } | undefined
 }
 
 /**
- * Saves the state after record `index` and adds it to the chain of snapshots. All replicas have the same state there, so writing its chunks twice is
- * harmless. False: a newer snapshot exists.
+ * Saves the state after record `index` and adds it to the chain of snapshots. Only the leader that wrote this record does so. Null: a newer snapshot
+ * exists.
  */
 export async function saveSnapshot(
   log: LogContext,
   index: number,
   term: number,
   source: SnapshotSource
-): Promise<boolean> {
-  let checksum = 0
-  let chunks = 0
-  for (let chunk = await source.next(); chunk; chunk = await source.next()) {
-    const key = log.keys.chunk(index, chunks++)
-    const bytes = chunk
-    checksum = crc32(bytes, checksum)
-    await retry(log, () => log.lane.set(key, bytes))
-    // The next leader may be writing a snapshot of the same state by now.
-    if (log.abandoned()) throw new Abandoned()
+): Promise<Manifest | null> {
+  const own = await writeChunks(log, index, 0, () => source.next())
+  let content: Omit<Manifest, 'k'> = { index, term, ...own }
+  if (source.delta) {
+    const ranges = writeRanges(source.delta.ranges)
+    const table = await writeChunks(log, index, own.chunks, () => ranges.next().value ?? null)
+    content = { ...content, delta: { base: source.delta.base, table } }
   }
   if (!keeps(log, 'manifest-first')) await deleteRecords(log, index)
   const { position, keys } = log
   while (position.snapshot < index || !keeps(log, 'chain-rises')) {
-    const manifest = { k: position.manifest + 1, index, term, chunks, checksum }
+    const manifest = { k: position.manifest + 1, ...content }
     if (await linkManifest(log, keys, manifest)) {
       noteManifest(log, manifest)
-      return true
+      return manifest
     }
     // The manifest of an earlier leader has this place. A replica that receives its records over links has not read it.
     await learnManifests(log)
@@ -55,8 +55,27 @@ export async function saveSnapshot(
     if (position.manifest < manifest.k) await log.sleep(RETRY_MS)
     if (log.abandoned()) throw new Abandoned()
   }
-  if (position.snapshot > index) await deleteChunks(log, index, chunks)
-  return false
+  if (position.snapshot > index) await deleteChunks(log, index, chunksOf(content))
+  return null
+}
+
+/** Writes chunks from number `first` on. */
+async function writeChunks(
+  log: LogContext,
+  index: number,
+  first: number,
+  next: SnapshotSource['next']
+): Promise<Omit<Chunks, 'index'>> {
+  let checksum = 0
+  let chunks = 0
+  for (let chunk = await next(); chunk; chunk = await next()) {
+    const key = log.keys.chunk(index, first + chunks++)
+    const bytes = chunk
+    checksum = crc32(bytes, checksum)
+    await retry(log, () => log.lane.set(key, bytes))
+    if (log.abandoned()) throw new Abandoned()
+  }
+  return { chunks, checksum }
 }
 
 /** Looks up the newest snapshot. */

@@ -1,6 +1,8 @@
-// Deletes the chunks of all snapshots before the newest one, because no reader needs them. Most of these snapshots have a manifest. Others were left
-// by a leader that died or was deposed before it could write one, and can never get one (the rule `chain-rises`).
+// Deletes the chunks of all snapshots before the newest one, except its base, because no reader needs them. Most of these snapshots have a manifest.
+// Others were left by a leader that died or was deposed before it could write one, and can never get one (the rule `chain-rises`).
+// A base that the newest snapshot does not need is never needed again: a leader writes deltas only of its own last full snapshot.
 import type { LogContext } from './context.ts'
+import { keeps } from './rules.ts'
 import { Abandoned, readAll, retry } from './slot.ts'
 import { manifestAt, readSwept, writeSwept } from './snapshots.ts'
 
@@ -18,12 +20,14 @@ const SEARCH_NOTE = 500
 /** Deletes the chunks of all older snapshots that this replica knows. */
 export async function sweep(log: LogContext): Promise<void> {
   const { position } = log
-  const { snapshot, barriers } = position
   const swept = await sweptUpTo(log)
-  const due = barriers.filter((index) => index >= swept && index < snapshot)
+  const { snapshot, base, bases, barriers } = position
+  const isOver = (index: number) => index < snapshot && (index !== base || !keeps(log, 'base-stays'))
+  const due = [...barriers.filter((index) => index >= swept), ...bases].filter(isOver)
   // Delete each snapshot twice, one snapshot interval apart: a process that was frozen while writing chunks may have continued meanwhile.
   for (const index of new Set([...position.deleted, ...due])) await deleteChunks(log, index, position.chunks)
   position.deleted = due
+  position.bases = position.bases.filter((index) => !due.includes(index))
   position.barriers = position.barriers.filter((index) => index >= snapshot)
   if (swept >= position.from) await saveProgress(log, snapshot)
 }
@@ -76,19 +80,25 @@ async function search(log: LogContext, indexes: readonly number[]): Promise<void
     log,
     indexes.map((index) => log.keys.chunk(index, 0))
   )
-  for (const [i, chunk] of found.entries()) if (chunk) await deleteChunks(log, indexes[i]!, log.position.chunks)
+  for (const [i, index] of indexes.entries()) {
+    // The sweep deletes a base when its time has come.
+    if (found[i] && !log.position.bases.includes(index)) await deleteChunks(log, index, log.position.chunks)
+  }
   await log.sleep(SEARCH_PAUSE_MS)
   if (log.abandoned()) throw new Abandoned()
 }
 
 async function sweptUpTo(log: LogContext): Promise<number> {
-  log.position.swept ??= await readSwept(log, log.keys)
-  return log.position.swept
+  const { position } = log
+  if (position.swept !== null) return position.swept
+  const { index, bases } = await readSwept(log, log.keys)
+  position.bases = [...new Set([...position.bases, ...bases])]
+  return (position.swept = index)
 }
 
 async function saveProgress(log: LogContext, index: number): Promise<void> {
   log.position.swept = index
-  await writeSwept(log, log.keys, index)
+  await writeSwept(log, log.keys, { index, bases: log.position.bases })
 }
 
 /**

@@ -41,13 +41,17 @@ export interface Position {
   leads: number[]
   /** Number of chunks of the newest known snapshot. */
   chunks: number
+  /** Index of the base of that snapshot; 0 if it is a full one. */
+  base: number
+  /** Bases whose chunks may be left, however old they are. */
+  bases: readonly number[]
   /** The snapshot from which this replica started. It has read every record after it. */
   from: number
   /** Indexes of the barriers since then. A snapshot was begun after each of them, and may have left chunks with or without a manifest. */
   barriers: number[]
   /** Snapshots whose chunks were deleted last time. A process that was frozen meanwhile may have written more of them. */
   deleted: number[]
-  /** No chunks are left of snapshots before this index; null: not looked up yet. */
+  /** No chunks are left of snapshots before this index, except `bases`; null: not looked up yet. */
   swept: number | null
 }
 
@@ -74,7 +78,7 @@ export interface LogContext extends SlotOptions {
 export function startPosition(): Position {
   return {
     ...{ index: 0, term: 0, manifest: 0, snapshot: 0, records: 0, bytes: 0, trimmed: 0, leads: [] },
-    ...{ batch: MAX_BATCH, chunks: 0, from: 0, barriers: [], deleted: [], swept: null }
+    ...{ batch: MAX_BATCH, chunks: 0, base: 0, bases: [], from: 0, barriers: [], deleted: [], swept: null }
   }
 }
 

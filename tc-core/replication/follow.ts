@@ -1,10 +1,11 @@
 // Reads the log forward: the newest snapshot first, then all records up to the end.
 import { SeataError } from '../base/errors.ts'
 import { type LogContext, MAX_BATCH, type Position } from './context.ts'
+import { loadSnapshot } from './load-snapshot.ts'
 import { decodeRecord, type Record, RecordKind } from './record.ts'
 import { keeps } from './rules.ts'
 import { retry } from './slot.ts'
-import { loadSnapshot, type Manifest, manifestAt, newestManifest, readHint } from './snapshots.ts'
+import { chunksOf, type Manifest, manifestAt, newestManifest, readHint } from './snapshots.ts'
 
 /** Reads from the current position to the end of the log. Throws SEATA_RECORD_CORRUPT and SEATA_SNAPSHOT_CORRUPT. */
 export async function catchUp(log: LogContext): Promise<void> {
@@ -71,10 +72,13 @@ export function advance(
 }
 
 export function noteManifest(log: LogContext, manifest: Manifest): void {
-  log.position.manifest = manifest.k
-  log.position.snapshot = manifest.index
-  log.position.chunks = manifest.chunks
-  if (!log.position.barriers.includes(manifest.index)) log.position.barriers.push(manifest.index)
+  const { position } = log
+  position.manifest = manifest.k
+  position.snapshot = manifest.index
+  position.chunks = chunksOf(manifest)
+  position.base = manifest.delta?.base.index ?? 0
+  if (!position.barriers.includes(manifest.index)) position.barriers.push(manifest.index)
+  if (position.base > 0 && !position.bases.includes(position.base)) position.bases = [...position.bases, position.base]
 }
 
 async function loadNewestSnapshot(log: LogContext, newest: Manifest): Promise<boolean> {

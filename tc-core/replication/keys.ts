@@ -3,7 +3,7 @@
 //   {cluster:fragment}:s:<k>           the k-th snapshot manifest, a chain that is never trimmed
 //   {cluster:fragment}:c:<g>:<chunk>   a chunk of the snapshot of the state after record g
 //   {cluster:fragment}:hint            where the search for the newest snapshot begins; may be outdated
-//   {cluster:fragment}:swept           the snapshot up to which no older chunks are left
+//   {cluster:fragment}:swept           the snapshot up to which no older chunks are left, and the bases that are
 //   {cluster:fragment}:alive           a liveness probe for the leader, or its answer
 //   {cluster:fragment}:h:<n>           a segment of the history of ended transactions
 // Numbers are padded, so that an ordered store keeps neighbours together.

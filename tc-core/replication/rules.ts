@@ -12,7 +12,8 @@ export const RULES = {
   'stale-skipped': 'a record of a lower term than one already seen is skipped by every reader',
   'same-bytes': 'an append that meets bytes at its index compares them: other bytes mean that another node leads',
   'chain-rises': 'a manifest is added only behind one of an older state: the last one in the chain is the newest',
-  'manifest-first': 'records are deleted only after the manifest that covers them is confirmed'
+  'manifest-first': 'records are deleted only after the manifest that covers them is confirmed',
+  'base-stays': 'the chunks of a snapshot stay as long as the newest one is a delta of it'
 } as const
 
 /** Further rules for leaders and readers. */

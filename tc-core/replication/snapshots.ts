@@ -2,21 +2,30 @@
 import { crc32 } from 'node:zlib'
 import { Reader, Writer } from '../base/bytes.ts'
 import { SeataError } from '../base/errors.ts'
-import type { LogContext } from './context.ts'
 import type { Keys } from './keys.ts'
 import { findLast } from './last-key.ts'
-import { Abandoned, retry, type SlotOptions, writeSlot } from './slot.ts'
+import { retry, type SlotOptions, writeSlot } from './slot.ts'
 
-export interface Manifest {
-  /** Position in the chain, starting at 1. */
-  readonly k: number
+export interface Chunks {
   /** The snapshot is the state after this record. */
   readonly index: number
-  /** Highest term up to this record. */
-  readonly term: number
   readonly chunks: number
   /** Checksum of all chunks in order. */
   readonly checksum: number
+}
+
+export interface Manifest extends Chunks {
+  /** Position in the chain, starting at 1. */
+  readonly k: number
+  /** Highest term up to the snapshot's record. */
+  readonly term: number
+  /** Only of a delta, see delta.ts. The chunks of its table follow the others. */
+  readonly delta?: { readonly base: Chunks; readonly table: Omit<Chunks, 'index'> }
+}
+
+/** How many chunks the snapshot has under its own index. */
+export function chunksOf({ chunks, delta }: Pick<Manifest, 'chunks' | 'delta'>): number {
+  return chunks + (delta?.table.chunks ?? 0)
 }
 
 /** Where to begin the search for the newest snapshot. A process that was frozen may set it back: then the search takes longer, but finds the same. */
@@ -27,6 +36,7 @@ export interface Hint {
 }
 
 const MANIFEST_BYTES = 26
+const DELTA_MANIFEST_BYTES = 49
 
 export function encodeManifest(m: Manifest): Buffer {
   const w = new Writer(64)
@@ -34,17 +44,25 @@ export function encodeManifest(m: Manifest): Buffer {
   w.u53(m.term)
   w.i32(m.chunks)
   w.i32(m.checksum)
+  if (m.delta) {
+    const { base, table } = m.delta
+    w.u53(base.index)
+    for (const number of [base.chunks, base.checksum, table.chunks, table.checksum]) w.i32(number)
+  }
   w.i32(crc32(w.written))
   return Buffer.from(w.written)
 }
 
 export function decodeManifest(bytes: Buffer, k: number, key: string): Manifest {
   const body = bytes.subarray(0, -4)
-  if (bytes.length !== MANIFEST_BYTES || bytes.readUInt32BE(body.length) !== crc32(body)) {
+  const isDelta = bytes.length === DELTA_MANIFEST_BYTES
+  if ((bytes.length !== MANIFEST_BYTES && !isDelta) || bytes.readUInt32BE(body.length) !== crc32(body)) {
     throw new SeataError('SEATA_SNAPSHOT_CORRUPT', [key, 'the manifest does not match its checksum'])
   }
   const r = new Reader(body)
-  return { k, index: r.u53(), term: r.u53(), chunks: r.i32(), checksum: r.u32() }
+  const chunks = () => ({ chunks: r.i32(), checksum: r.u32() })
+  const manifest = { k, index: r.u53(), term: r.u53(), ...chunks() }
+  return isDelta ? { ...manifest, delta: { base: { index: r.u53(), ...chunks() }, table: chunks() } } : manifest
 }
 
 export function manifestAt(keys: Keys, k: number, bytes: Buffer): Manifest {
@@ -60,41 +78,6 @@ export async function newestManifest(
 ): Promise<Manifest | null> {
   const last = await findLast(options, (k) => keys.manifest(k), known)
   return last ? manifestAt(keys, last.n, last.bytes) : newest
-}
-
-/** Loads the chunks of a snapshot one by one. False: the snapshot was replaced and deleted meanwhile, so look up the newest one again. */
-export async function loadSnapshot(log: LogContext, m: Manifest): Promise<boolean> {
-  const { keys, lane, machine } = log
-  const loading = machine.load()
-  const damaged = (why: string) => new SeataError('SEATA_SNAPSHOT_CORRUPT', [keys.chunk(m.index, 0), why])
-  let checksum = 0
-  let failure: Error | null = null
-  const read = (i: number) => {
-    const chunk = retry(log, () => lane.get(keys.chunk(m.index, i)))
-    // Whoever awaits it learns of its failure. Nobody does if an earlier chunk is missing.
-    chunk.catch(() => {})
-    return chunk
-  }
-  let next = m.chunks > 0 ? read(0) : null
-  for (let i = 0; i < m.chunks; i++) {
-    const chunk = await next
-    if (!chunk) return false
-    // The store reads the next one meanwhile.
-    next = i + 1 < m.chunks ? read(i + 1) : null
-    checksum = crc32(chunk, checksum)
-    try {
-      if (!failure) loading.take(chunk)
-    } catch (error) {
-      // The chunk is damaged, or written by a later version. Only the checksum of all chunks tells which.
-      failure = error as Error
-    }
-    await log.progress?.('snapshot', i + 1, m.chunks)
-    if (log.abandoned()) throw new Abandoned()
-  }
-  if (checksum !== m.checksum) throw damaged('the chunks do not match their checksum')
-  if (failure) throw failure
-  loading.end()
-  return true
 }
 
 /** Adds a manifest to the chain. False: another snapshot has this place. */
@@ -116,14 +99,24 @@ export async function writeHint(options: SlotOptions, keys: Keys, hint: Hint): P
   await retry(options, () => options.lane.set(keys.hint, w.written))
 }
 
-/** The index before which no snapshot has chunks left; 0: not determined yet. */
-export async function readSwept(options: SlotOptions, keys: Keys): Promise<number> {
-  const bytes = await retry(options, () => options.lane.get(keys.swept))
-  return bytes?.length === 7 ? new Reader(bytes).u53() : 0
+/** How far the chunks of old snapshots are deleted. */
+export interface Swept {
+  /** No snapshot before this index has chunks left; 0: not determined yet. */
+  readonly index: number
+  /** Except these, which were still needed as the base of a delta. */
+  readonly bases: readonly number[]
 }
 
-export async function writeSwept(options: SlotOptions, keys: Keys, index: number): Promise<void> {
-  const w = new Writer(8)
-  w.u53(index)
+export async function readSwept(options: SlotOptions, keys: Keys): Promise<Swept> {
+  const bytes = await retry(options, () => options.lane.get(keys.swept))
+  if (!bytes || bytes.length % 7 !== 0) return { index: 0, bases: [] }
+  const r = new Reader(bytes)
+  const [index = 0, ...bases] = Array.from({ length: bytes.length / 7 }, () => r.u53())
+  return { index, bases }
+}
+
+export async function writeSwept(options: SlotOptions, keys: Keys, { index, bases }: Swept): Promise<void> {
+  const w = new Writer(16)
+  for (const one of [index, ...bases]) w.u53(one)
   await retry(options, () => options.lane.set(keys.swept, w.written))
 }

@@ -1,6 +1,7 @@
 // A snapshot takes a small share of the time, and ends under any load.
 import { setImmediate as turn } from 'node:timers/promises'
 import test from 'ava'
+import { NEWEST_PROTOCOL, OLDEST_PROTOCOL } from '../../tc-core/link/protocol.ts'
 import { SnapshotPace } from '../../tc-core/replica/snapshot-pace.ts'
 import { Snapshotter } from '../../tc-core/replica/snapshotter.ts'
 import { type LogContext, startPosition } from '../../tc-core/replication/context.ts'
@@ -8,16 +9,20 @@ import { Keys } from '../../tc-core/replication/keys.ts'
 import { MemoryData, openMemory } from '../../tc-core/storage/memory.ts'
 import { BranchType } from '../../tc-core/wire/codes.ts'
 import { recordingLog } from '../cluster/harness.ts'
-import { Harness } from '../core/harness.ts'
+import { Harness, packAll } from '../core/harness.ts'
 import { TestClock } from '../plugin/recent/clock.ts'
 
 const RECORDS = 1_000
 
-/** A leader's snapshots, with transactions of 1 KB each. */
+/** Adds transactions of 1 KB each. */
+function open(core: Harness, count: number): void {
+  for (let i = 0; i < count; i++) core.register(core.begin(), BranchType.TCC, { applicationData: 'x'.repeat(1_000) })
+}
+
+/** A leader's snapshots. */
 function leader(transactions: number) {
   const core = new Harness()
-  for (let i = 0; i < transactions; i++)
-    core.register(core.begin(), BranchType.TCC, { applicationData: 'x'.repeat(1_000) })
+  open(core, transactions)
   const clock = new TestClock()
   const data = new MemoryData()
   const life = { over: false }
@@ -30,11 +35,21 @@ function leader(transactions: number) {
   } as unknown as LogContext
   const policy = { records: RECORDS, bytes: Number.POSITIVE_INFINITY, ms: Number.POSITIVE_INFINITY }
   const failures: unknown[] = []
-  const options = { log, clock, policy, logger: recordingLog(), onFailure: (error: unknown) => failures.push(error) }
+  const protocol = { inUse: NEWEST_PROTOCOL }
+  const onFailure = (error: unknown) => failures.push(error)
+  const options = { log, clock, policy, protocol, logger: recordingLog(), onFailure }
   const { state } = core
-  const take = () => new Snapshotter(options).take(state, 1, Promise.resolve())
+  const snapshotter = new Snapshotter(options)
+  const take = () => snapshotter.take(state, position.index, Promise.resolve())
+  /** Takes the next snapshot as fast as possible, and tells its kind. */
+  const next = async () => {
+    position.index++
+    position.records = 2 * RECORDS
+    await turnsUntil(take(), clock)
+    return position.base === 0 ? 'full' : 'delta'
+  }
   const chunks = () => [...data.values.keys()].filter((key) => key.includes(':c:')).length
-  return { clock, position, state, life, take, chunks, failures }
+  return { core, clock, position, protocol, state, life, snapshotter, take, next, chunks, failures }
 }
 
 /** Lets time pass, one turn of the event loop after the other, until the promise is settled. Resolves with the number of turns. */
@@ -103,4 +118,52 @@ test('a snapshot of a leader that has ended is given up at once', async (t) => {
   t.is(state.watch, null)
   t.is(chunks(), 1)
   t.is(position.snapshot, 0)
+})
+
+test('idle transactions are written once, and later snapshots are deltas', async (t) => {
+  const { state, next, position, failures } = leader(5_000)
+  packAll(state)
+  t.deepEqual([await next(), await next(), await next()], ['full', 'delta', 'delta'])
+  t.is(position.chunks, 2)
+  t.deepEqual(failures, [])
+})
+
+test('there are no deltas before the upgrade is confirmed, and none for a few transactions', async (t) => {
+  const [old, few] = [leader(5_000), leader(3_000)]
+  old.protocol.inUse = OLDEST_PROTOCOL
+  for (const { state, next } of [old, few]) {
+    packAll(state)
+    t.deepEqual([await next(), await next()], ['full', 'full'])
+  }
+})
+
+test('a full snapshot replaces a base of which more than half is outdated', async (t) => {
+  const { state, next } = leader(10_000)
+  const xids = [...state.sessions.values()].map(({ xid }) => xid)
+  packAll(state)
+  await next()
+  for (const xid of xids.slice(0, 4_900)) state.sessions.get(xid)
+  t.is(await next(), 'delta')
+  for (const xid of xids.slice(0, 5_100)) state.sessions.get(xid)
+  t.is(await next(), 'full')
+})
+
+test('a full snapshot replaces a base when the deltas have repeated as much as it holds', async (t) => {
+  const { core, state, next } = leader(5_000)
+  packAll(state)
+  await next()
+  open(core, 2_000)
+  packAll(state)
+  t.deepEqual([await next(), await next(), await next(), await next()], ['delta', 'delta', 'full', 'delta'])
+})
+
+test('limit: after a delta, a replica that starts has the time to read its base', async (t) => {
+  const { clock, state, next, snapshotter } = leader(10_000)
+  packAll(state)
+  await next()
+  t.true(snapshotter.isDue)
+  await next()
+  t.false(snapshotter.isDue)
+  clock.pass(300)
+  t.true(snapshotter.isDue)
 })

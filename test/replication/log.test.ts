@@ -171,7 +171,7 @@ test('a snapshot with its manifest, the trim, and a start from it; the chunks of
       await appender.append(RecordKind.Data, Buffer.from(`${round}.${i}`))
     }
     const text = JSON.stringify(history)
-    t.true(await saveSnapshot(log, log.position.index, log.position.term, chunksOf(text, 10)))
+    t.truthy(await saveSnapshot(log, log.position.index, log.position.term, chunksOf(text, 10)))
     await trim(log)
   }
   const entries = [...data.values.keys()].filter((key) => key.includes(':e:'))

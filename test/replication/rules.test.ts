@@ -12,7 +12,7 @@ const WALKS_WITHOUT_ONE = 500
 const LOST = /^n\d acknowledging has [\d,]*, but [\d,]+ stands$/
 /** A record was applied to another history than the one on which it was decided. */
 const MISPLACED = /^\d+ was decided after \d+, not after [\d,]*$/
-/** The last snapshot in the chain is not the newest, and its chunks were deleted. */
+/** Chunks that the last snapshot in the chain needs were deleted. */
 const GONE = /^n\d: Error: the snapshot at \S+ is damaged: chunks are missing$/m
 
 /** The breach that is expected without each rule. Any other breach would be another bug. */
@@ -26,7 +26,8 @@ const BREACHES: Readonly<Record<keyof typeof RULES, RegExp>> = {
   'stale-skipped': MISPLACED,
   'same-bytes': LOST,
   'chain-rises': GONE,
-  'manifest-first': LOST
+  'manifest-first': LOST,
+  'base-stays': GONE
 }
 
 async function firstBreach(walks: number, without?: keyof typeof RULES, kind = /./): Promise<string | null> {
@@ -56,12 +57,15 @@ test('the random walks are effective: leaders change, snapshots are taken and va
   t.true(keys.filter((key) => key.includes(':e:')).length < world.lastValue)
 })
 
-test('the random walks are effective: leads are transferred and accepted', async (t) => {
+test('the random walks are effective: leads are transferred and accepted, and snapshots are deltas', async (t) => {
   let takenOver = 0
-  for (let seed = 1; seed <= 20; seed++) {
+  let deltas = 0
+  for (let seed = 1; seed <= 40; seed++) {
     const world = new World(seed)
     await world.run(STEPS)
     takenOver += world.takenOver
+    deltas += world.deltas
   }
   t.true(takenOver > 10, `${takenOver} times`)
+  t.true(deltas > 10, `${deltas} deltas`)
 })

@@ -1,86 +1,18 @@
 // Snapshots leave only the newest one in the store, even if processes died, were frozen or lost the lead while writing another one. The newest
 // snapshot is found in a few reads, however many there were.
 import test from 'ava'
-import { Appender } from '../../tc-core/replication/append.ts'
 import { findLeads, saveSnapshot, trim } from '../../tc-core/replication/barrier.ts'
 import { searchLeftovers } from '../../tc-core/replication/chunk-sweep.ts'
 import { appendTransfer, claim } from '../../tc-core/replication/claim.ts'
-import { type LogContext, startPosition } from '../../tc-core/replication/context.ts'
+import { startPosition } from '../../tc-core/replication/context.ts'
 import { applyRecord, catchUp } from '../../tc-core/replication/follow.ts'
-import { Keys } from '../../tc-core/replication/keys.ts'
 import { findLast } from '../../tc-core/replication/last-key.ts'
-import { decodeRecord, RecordKind } from '../../tc-core/replication/record.ts'
+import { decodeRecord } from '../../tc-core/replication/record.ts'
 import { encodeManifest, newestManifest } from '../../tc-core/replication/snapshots.ts'
 import { MemoryData, openMemory } from '../../tc-core/storage/memory.ts'
 import { type Lane, StorageError } from '../../tc-core/storage/port.ts'
 import { controlled } from '../cluster/harness.ts'
-import { whole } from './loading.ts'
-
-const keys = new Keys('test', 0)
-
-interface Replica extends LogContext {
-  confirmed?: (bytes: Buffer) => void
-  history: string[]
-}
-
-function replica(data: MemoryData, name: string, lane: Lane = openMemory(data).lane('0')): Replica {
-  const log: Replica = {
-    lane,
-    keys,
-    ...{ node: name, writer: BigInt(name.charCodeAt(0)), window: 2, inflight: 1, position: startPosition() },
-    history: [],
-    machine: {
-      apply: ({ kind, payload }) => void (kind === RecordKind.Lead || log.history.push(String(payload))),
-      load: () => whole((chunks) => (log.history = JSON.parse(String(Buffer.concat([...chunks]))) as string[]))
-    },
-    sleep: () => Promise.resolve(),
-    onTrouble: () => {},
-    abandoned: () => false
-  }
-  return log
-}
-
-/** A snapshot in chunks of 4 bytes. `until` stops the writer after this many, as if its process had died. */
-function chunksOf(log: Replica, until = Number.POSITIVE_INFINITY) {
-  const text = JSON.stringify(log.history)
-  let n = 0
-  return {
-    next: () => {
-      if (n >= until) throw new Error('died')
-      const chunk = text.slice(4 * n, 4 * ++n)
-      return chunk === '' ? null : Buffer.from(chunk)
-    }
-  }
-}
-
-/** Writes records, the last one a barrier. Resolves with its index. */
-async function write(log: Replica, values: readonly string[]): Promise<number> {
-  const appender = new Appender(log, () => {})
-  for (const [i, value] of values.entries()) {
-    const isLast = i === values.length - 1
-    log.history.push(value)
-    await appender.append(isLast ? RecordKind.Barrier : RecordKind.Data, Buffer.from(value))
-  }
-  return log.position.index
-}
-
-async function snapshot(log: Replica, values: readonly string[]): Promise<number> {
-  const index = await write(log, values)
-  await findLeads(log)
-  if (!(await saveSnapshot(log, index, log.position.term, chunksOf(log)))) throw new Error('it was thrown away')
-  await trim(log)
-  return index
-}
-
-const snapshotsIn = (data: MemoryData) => [
-  ...new Set([...data.values.keys()].flatMap((key) => /:c:(\d+):/.exec(key)?.slice(1).map(Number) ?? []))
-]
-
-async function readsAll(data: MemoryData, history: readonly string[]): Promise<boolean> {
-  const reader = replica(data, 'reader')
-  await catchUp(reader)
-  return JSON.stringify(reader.history) === JSON.stringify(history)
-}
+import { chunksOf, keys, readsAll, replica, snapshot, snapshotsIn, write } from './replicas.ts'
 
 test('the last key of a sequence is found in a few reads, however long it is', async (t) => {
   const data = new MemoryData()
@@ -119,7 +51,7 @@ test('what is too much for one read is read in parts', async (t) => {
     Array.from({ length: 300 }, (_, i) => `${i}`)
   )
   t.is((await findLast(replica(data, 'b', narrow), (n) => keys.entry(n), 0))!.n, index)
-  t.true(await saveSnapshot(first, index, first.position.term, chunksOf(first)))
+  t.truthy(await saveSnapshot(first, index, first.position.term, chunksOf(first)))
   // It died before it trimmed, so the next leader has to search what is left.
   const second = replica(data, 'b', narrow)
   await catchUp(second)
@@ -145,7 +77,7 @@ test('a transfer target that never read the store saves its first snapshot, and 
   })
   target.history = [...first.history]
   const index = await write(target, ['b', 'B'])
-  t.true(await saveSnapshot(target, index, target.position.term, chunksOf(target)))
+  t.truthy(await saveSnapshot(target, index, target.position.term, chunksOf(target)))
   await findLeads(target)
   await trim(target)
   t.deepEqual(snapshotsIn(data), [index])
@@ -179,7 +111,7 @@ test('a process that was frozen while writing a snapshot cannot add it after a n
   await catchUp(second)
   await claim(second)
   const index = await snapshot(second, ['5', '6'])
-  t.false(await saveSnapshot(sleeper, late, sleeper.position.term, chunksOf(sleeper)))
+  t.falsy(await saveSnapshot(sleeper, late, sleeper.position.term, chunksOf(sleeper)))
   t.deepEqual(snapshotsIn(data), [index])
   // A process of an earlier version does not clean up after itself.
   await second.lane.set(keys.chunk(late, 1), Buffer.from('late'))
@@ -279,8 +211,8 @@ test('a manifest that a deposed leader wrote late is valid as long as it is the 
   await catchUp(young)
   await claim(young)
   const next = await write(young, ['3', '4'])
-  t.true(await saveSnapshot(old, index, old.position.term, chunksOf(old)))
-  t.true(await saveSnapshot(young, next, young.position.term, chunksOf(young)))
+  t.truthy(await saveSnapshot(old, index, old.position.term, chunksOf(old)))
+  t.truthy(await saveSnapshot(young, next, young.position.term, chunksOf(young)))
   await findLeads(young)
   await trim(young)
   t.deepEqual(snapshotsIn(data), [next])

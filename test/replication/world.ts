@@ -3,6 +3,7 @@
 // everything applied or acknowledged is a prefix of it, and every value was decided on exactly the history to which it is applied.
 import { Appender } from '../../tc-core/replication/append.ts'
 import { findLeads, saveSnapshot, trim } from '../../tc-core/replication/barrier.ts'
+import { searchLeftovers } from '../../tc-core/replication/chunk-sweep.ts'
 import { appendTransfer, claim } from '../../tc-core/replication/claim.ts'
 import { type LogContext, type SnapshotLoader, startPosition } from '../../tc-core/replication/context.ts'
 import { readOn } from '../../tc-core/replication/follow.ts'
@@ -12,7 +13,7 @@ import { keeps, type Rule } from '../../tc-core/replication/rules.ts'
 import { Abandoned } from '../../tc-core/replication/slot.ts'
 import { type Lane, StorageError } from '../../tc-core/storage/port.ts'
 import { type Random, random } from '../core/random.ts'
-import { whole } from './loading.ts'
+import { type Saved, sourceOf, whole } from './loading.ts'
 
 export class Breach extends Error {}
 
@@ -22,6 +23,13 @@ const KEYS = new Keys('test', 0)
 interface Op {
   readonly replica: number
   run(): void
+}
+
+/** Those of one leader. */
+interface Snapshots {
+  readonly all: Promise<void>[]
+  isBusy: boolean
+  base: Saved | null
 }
 
 export class World {
@@ -40,7 +48,11 @@ export class World {
   handOvers = 0
   /** Leads that were accepted without a claim. */
   takenOver = 0
+  /** Snapshots that were saved as a delta. */
+  deltas = 0
   closed = false
+  /** Scales the chance of a new leader. In some walks leaders stay long enough for several snapshots. */
+  readonly #unrest: number
   #awake: readonly number[] = [0, 1, 2]
   /** The state of each live replica, and the index of a transfer record that names it, once it has heard of it. */
   readonly #lives: ({ readonly writer: bigint; passed: number } | null)[] = [null, null, null]
@@ -48,6 +60,7 @@ export class World {
   constructor(seed: number, without?: Rule) {
     this.r = random(seed)
     this.without = without
+    this.#unrest = seed % 4 === 0 ? 0.05 : 1
     for (let replica = 0; replica < 3; replica++) void this.#live(replica)
   }
 
@@ -172,17 +185,17 @@ export class World {
         this.takenOver++
         return true
       }
-      if (!more && this.r.next() < 0.3) return claim(log)
+      if (!more && this.r.next() < 0.3 * this.#unrest) return claim(log)
     }
   }
 
   async #lead(replica: number, log: LogContext, machine: Machine): Promise<void> {
     let deposed = false
     const appender = new Appender(log, () => (deposed = true))
-    const snapshots: Promise<void>[] = []
+    const snapshots: Snapshots = { all: [], isBusy: false, base: null }
     while (!deposed && !log.abandoned()) {
       const silent = appender.inflight === 0 || !keeps(log, 'last-word')
-      if (silent && this.r.next() < 0.1) {
+      if (silent && this.r.next() < 0.1 * this.#unrest) {
         const target = (replica + 1 + this.r.below(2)) % 3
         const { writer } = this.#lives[target]!
         if (await appendTransfer(log, { node: `n${target}`, writer })) {
@@ -207,20 +220,32 @@ export class World {
         if (!deposed) this.check(`n${replica} acknowledging`, history)
       })
       acknowledged.catch(() => {})
-      if (barrier && snapshots.length === 0) snapshots.push(this.#snapshot(log, index, history, confirmed))
+      if (barrier && !snapshots.isBusy) snapshots.all.push(this.#snapshot(log, index, history, confirmed, snapshots))
       if (this.r.next() < 0.5) await this.#later(replica, () => {})
     }
-    await Promise.all(snapshots)
+    await Promise.all(snapshots.all)
   }
 
-  async #snapshot(log: LogContext, index: number, history: readonly number[], confirmed: Promise<void>): Promise<void> {
+  async #snapshot(
+    log: LogContext,
+    index: number,
+    history: readonly number[],
+    confirmed: Promise<void>,
+    snapshots: Snapshots
+  ): Promise<void> {
     const { term } = log.position
+    snapshots.isBusy = true
     try {
       await confirmed
       await findLeads(log)
-      const chunks = [Buffer.from(JSON.stringify(history))]
-      const saved = await saveSnapshot(log, index, term, { next: () => chunks.shift() ?? null })
-      if (saved) await trim(log)
+      const text = JSON.stringify(history)
+      const base = this.r.next() < 0.7 ? snapshots.base : null
+      const manifest = await saveSnapshot(log, index, term, sourceOf(text, base, text.length))
+      snapshots.base = base ?? (manifest && { manifest, text })
+      if (manifest && base) this.deltas++
+      if (manifest) await trim(log)
+      if (this.r.next() < 0.1) await searchLeftovers(log)
+      snapshots.isBusy = false
     } catch (error) {
       if (!(error instanceof Abandoned)) throw error
     }

@@ -45,6 +45,7 @@ export const BREACHES: Readonly<Record<Mutation, RegExp>> = {
   'same-bytes': LOST,
   'chain-rises': /chunks are missing|is not the same on|SNAPSHOT/,
   'manifest-first': ASTRAY,
+  'base-stays': /chunks are missing/,
   'reply-after-log': LOST,
   'prove-reads': /was said to be|were lockable/,
   'stop-at-hole': LOST,
@@ -68,7 +69,8 @@ export const BREACHES: Readonly<Record<Mutation, RegExp>> = {
   'empty-goes': /there is left: .*transaction|the TM was told 15, and the log says/,
   'packed-rows': /both own|is owned by/,
   'packed-deadline': /there is left: .*transaction|belong to nobody/,
-  'packed-needed': /is not the same on|the fragment is stopped/
+  'packed-needed': /is not the same on|the fragment is stopped/,
+  'packed-delta': /is not the same on|the fragment is stopped/
 }
 
 /** Mutations that only certain faults reveal. Their runs have no other faults. */
@@ -95,7 +97,9 @@ export const FAULTS_OF: Partial<Readonly<Record<Mutation, readonly string[]>>> =
   'replace-lost': ['partial', 'wall'],
   'take-in': ['longPause'],
   'first-homes': ['crashLeader'],
-  'packed-needed': ['crashLeader']
+  'packed-needed': ['crashLeader'],
+  'packed-delta': ['crashLeader'],
+  'base-stays': ['crashLeader']
 }
 
 const OPERATED = { operated: true, unstable: false }
@@ -131,7 +135,9 @@ export const SITUATION_OF: Partial<Readonly<Record<Mutation, Partial<Situation>>
   'first-homes': GROWING,
   'empty-goes': { ...GROWING, longTransactions: true },
   'packed-rows': { longTransactions: true },
-  'packed-needed': { snapshots: true, longTransactions: true }
+  'packed-needed': { snapshots: true, longTransactions: true },
+  'packed-delta': { snapshots: true, longTransactions: true },
+  'base-stays': { snapshots: true, longTransactions: true }
 }
 
 export function isMutation(name: string): name is Mutation {

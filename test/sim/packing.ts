@@ -1,9 +1,12 @@
-// Replicas pack idle transactions in most runs, each one when it wants to, and far more often than in production. Also the deliberate bugs of packing.
+// Replicas pack idle transactions in most runs, each one when it wants to, and far more often than in production, and leaders write deltas however
+// little they save. Also the deliberate bugs of packing.
 import { Deadlines } from '../../tc-core/core/packed/deadlines.ts'
 import { Packed } from '../../tc-core/core/packed/packed-map.ts'
 import { PackedOwners } from '../../tc-core/core/packed/packed-owners.ts'
 import { PackedSessions } from '../../tc-core/core/packed/packed-sessions.ts'
+import { Records } from '../../tc-core/core/packed/records.ts'
 import { IdlePacker } from '../../tc-core/replica/idle-packer.ts'
+import { SnapshotBase } from '../../tc-core/replica/snapshot-base.ts'
 import { packAll } from '../core/harness.ts'
 import type { Random } from '../core/random.ts'
 
@@ -19,10 +22,20 @@ export function packOften(random: Random, aim: string | undefined, bug: string |
   const { set } = Deadlines.prototype
   const { wakeOwners } = PackedOwners.prototype
   const { line } = PackedSessions.prototype
-  const share = aim?.startsWith('packed-') ? 1 : random.pick(SHARES)
+  const { takesDelta } = SnapshotBase.prototype
+  const { remove } = Records.prototype
+  const share = aim?.startsWith('packed-') || aim === 'base-stays' ? 1 : random.pick(SHARES)
   IdlePacker.prototype.turn = (state) => {
     if (share > 0 && random.next() < share) packAll(state)
   }
+  SnapshotBase.prototype.takesDelta = (all) => all.some(({ inBase }) => inBase > 0)
+  if (bug === 'packed-delta')
+    Records.prototype.remove = function (number) {
+      const start = this.startInBase(number)
+      remove.call(this, number)
+      if (start > 0 && this.size > 0) this.noteInBase(number, start)
+      return false
+    }
   if (bug === 'packed-rows') PackedOwners.prototype.wakeOwners = () => {}
   if (bug === 'packed-deadline')
     Deadlines.prototype.set = function (number, begun, timeout) {
@@ -45,6 +58,8 @@ export function packOften(random: Random, aim: string | undefined, bug: string |
     }
   return () => {
     IdlePacker.prototype.turn = turn
+    SnapshotBase.prototype.takesDelta = takesDelta
+    Records.prototype.remove = remove
     Deadlines.prototype.set = set
     PackedOwners.prototype.wakeOwners = wakeOwners
     Reflect.deleteProperty(PackedSessions.prototype, 'line')

@@ -36,7 +36,8 @@ export const PLANTED = {
   'empty-goes': 'an added fragment is removed only if it has no transactions, and these have no rows elsewhere',
   'packed-rows': 'packed transactions keep their rows',
   'packed-deadline': 'packed transactions time out',
-  'packed-needed': 'a snapshot has the transactions that are needed while it is written'
+  'packed-needed': 'a snapshot has the transactions that are needed while it is written',
+  'packed-delta': 'a delta leaves out only the transactions that have not changed since its base'
 } as const
 
 export type Planted = keyof typeof PLANTED

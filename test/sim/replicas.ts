@@ -6,8 +6,8 @@ import type { Cluster } from './cluster.ts'
 import type { Judges } from './judges.ts'
 import type { Kv } from './kv.ts'
 
-/** Snapshots whose chunks may be in the store: the newest, one that is being written, and one with late writes. */
-const SNAPSHOTS = 3
+/** Snapshots whose chunks may be in the store: the newest, its base, one that is being written, and one with late writes. */
+const SNAPSHOTS = 4
 /** Maximum number of records in the store at the end of a run. */
 const RECORDS = 600
 

@@ -17,6 +17,9 @@ export class Order {
   /** None is empty. */
   readonly #pages: Page[] = []
   readonly #entry: Entry = { sequence: 0, number: 0 }
+  /** Where {@link after} found its entry. Snapshots ask for one after the other, a million times. */
+  #page = 0
+  #place = 0
   size = 0
 
   /** Adds a number, or replaces the one with this sequence. */
@@ -74,16 +77,19 @@ export class Order {
 
   /** The first entry after this sequence; null if there is none. The next call changes the same object. */
   after(sequence: number): Readonly<Entry> | null {
-    let at = Math.max(0, this.#pageOf(sequence))
+    const isNext = isAt(this.#pages[this.#page], this.#place, sequence)
+    let at = isNext ? this.#page : Math.max(0, this.#pageOf(sequence))
     let page = this.#pages[at]
     if (!page) return null
-    let place = placeOf(page, sequence)
-    if (page.sequences[place] === sequence && place < page.count) place++
+    let place = isNext ? this.#place : placeOf(page, sequence)
+    if (isAt(page, place, sequence)) place++
     if (place === page.count) {
       page = this.#pages[++at]
       place = 0
     }
     if (!page) return null
+    this.#page = at
+    this.#place = place
     this.#entry.sequence = page.sequences[place]!
     this.#entry.number = page.numbers[place]!
     return this.#entry
@@ -120,6 +126,10 @@ export class Order {
 
 function newPage(): Page {
   return { sequences: new Float64Array(PAGE), numbers: new Uint32Array(PAGE), count: 0 }
+}
+
+function isAt(page: Page | undefined, place: number, sequence: number): boolean {
+  return page !== undefined && place < page.count && page.sequences[place] === sequence
 }
 
 /** Index of the first entry of this sequence or a later one. */

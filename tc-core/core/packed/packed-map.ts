@@ -53,7 +53,7 @@ export abstract class PackedMap<T extends Packable> {
   readonly #woken = new Map<number, T>()
   /** Sequence of the newest item. */
   #newest = 0
-  protected readonly records = new Records()
+  readonly records = new Records()
   /** What the packed items would take on the heap, besides their texts (bytes). */
   #weight = 0
   readonly #byXid = new HashIndex()
@@ -164,11 +164,6 @@ export abstract class PackedMap<T extends Packable> {
     return () => this.read(reader.reset(bytes, pos, end), sequence, notes)
   }
 
-  /** Writes a packed item as a snapshot does. */
-  writePacked(w: Writer, { number }: Packed): void {
-    this.records.copy(number, w)
-  }
-
   line(): Line<T> {
     let awake = this.#awake.values()
     const packed = new Packed()
@@ -188,7 +183,9 @@ export abstract class PackedMap<T extends Packable> {
         const entry = this.#order.size === 0 ? null : this.#order.after(sequence)
         if (!entry || (ahead && ahead.sequence < entry.sequence)) return ahead ?? null
         if (entry.number === WOKEN) return this.#woken.get(entry.sequence)!
-        return Object.assign(packed, entry)
+        packed.sequence = entry.sequence
+        packed.number = entry.number
+        return packed
       }
     }
   }

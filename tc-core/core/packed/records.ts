@@ -20,6 +20,16 @@ interface Table {
   /** For each record: its segment, where it begins there, its length, and the length of the notes after it. A free one has the next free number. */
   readonly places: Uint32Array
   readonly sequences: Float64Array
+  /** Where it begins in the base of the next snapshots, see snapshot-reuse.ts; 0 if it is not there. */
+  readonly starts: Float64Array
+}
+
+function newTable(): Table {
+  return {
+    places: new Uint32Array(TABLE * COLUMNS),
+    sequences: new Float64Array(TABLE),
+    starts: new Float64Array(TABLE)
+  }
 }
 
 export class Records {
@@ -37,6 +47,7 @@ export class Records {
   #held = 0
   #live = 0
   #reclaimed = 0
+  #inBase = 0
   size = 0
 
   /** Bytes of memory, without the tables. */
@@ -47,6 +58,11 @@ export class Records {
   /** Bytes of the records. */
   get live(): number {
     return this.#live
+  }
+
+  /** Bytes of those that are in the base. */
+  get inBase(): number {
+    return this.#inBase
   }
 
   /** @param end of the record; notes follow until the writer's position */
@@ -78,6 +94,28 @@ export class Records {
 
   sequenceOf(number: number): number {
     return this.#tables[Math.floor(number / TABLE)]!.sequences[number % TABLE]!
+  }
+
+  /** Without its notes. */
+  lengthOf(number: number): number {
+    return this.#tables[Math.floor(number / TABLE)]!.places[(number % TABLE) * COLUMNS + 2]!
+  }
+
+  startInBase(number: number): number {
+    return this.#tables[Math.floor(number / TABLE)]!.starts[number % TABLE]!
+  }
+
+  /** @param start above 0, because a snapshot begins with a header */
+  noteInBase(number: number, start: number): void {
+    const { places, starts } = this.#tables[Math.floor(number / TABLE)]!
+    const column = (number % TABLE) * COLUMNS
+    starts[number % TABLE] = start
+    this.#inBase += places[column + 2]! + places[column + 3]!
+  }
+
+  forgetBase(): void {
+    if (this.#inBase > 0) for (const { starts } of this.#tables) starts.fill(0)
+    this.#inBase = 0
   }
 
   /** Whether this text is in the record at `place`, after its length in two bytes. */
@@ -118,9 +156,12 @@ export class Records {
 
   /** Returns false, for callers that could not use it. */
   remove(number: number): false {
-    const { places } = this.#tables[Math.floor(number / TABLE)]!
+    const { places, starts } = this.#tables[Math.floor(number / TABLE)]!
     const column = (number % TABLE) * COLUMNS
-    this.#leave(places[column]!, places[column + 2]! + places[column + 3]!)
+    const bytes = places[column + 2]! + places[column + 3]!
+    this.#leave(places[column]!, bytes)
+    if (starts[number % TABLE] !== 0) this.#inBase -= bytes
+    starts[number % TABLE] = 0
     places[column] = this.#free
     places[column + 2] = 0
     this.#free = number + 1
@@ -166,8 +207,7 @@ export class Records {
   #enter(sequence: number, segment: number, start: number, length: number, notes: number): number {
     const number = this.#free > 0 ? this.#free - 1 : this.#used++
     const table = Math.floor(number / TABLE)
-    if (table === this.#tables.length)
-      this.#tables.push({ places: new Uint32Array(TABLE * COLUMNS), sequences: new Float64Array(TABLE) })
+    if (table === this.#tables.length) this.#tables.push(newTable())
     const { places, sequences } = this.#tables[table]!
     const column = (number % TABLE) * COLUMNS
     if (this.#free > 0) this.#free = places[column]!
