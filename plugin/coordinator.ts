@@ -115,6 +115,7 @@ export async function mount(app: FastifyInstance, config: Config, prefix = '', p
     registries: registries.health
   })
   place?.hasClients(ownClients)
+  place?.hasAdmission(security.admission)
   const health = () => ({ ...backend.health(), ...(place?.clients ?? ownClients()) })
   let address: AddressInfo | null = null
   app.decorate('seata', {

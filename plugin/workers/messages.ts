@@ -2,6 +2,7 @@
 import type { RegistrationHealth } from '../../gateway/registry/registration.ts'
 import type { Config } from '../config.ts'
 import type { Command } from '../option.ts'
+import type { SharedKey } from '../security/clients/shown-keys.ts'
 
 /** What a worker has to do. */
 export interface Assignment {
@@ -26,6 +27,8 @@ export interface WorkerState {
   /** What is wrong with its node, in words. */
   readonly troubles: readonly string[]
   readonly clients: ClientsHealth
+  /** The access keys that its TMs have shown. */
+  readonly keys: readonly SharedKey[]
 }
 
 export interface ClientsHealth {

@@ -3,6 +3,7 @@ import { connectingInProcess } from '../../tc-core/base/in-process.ts'
 import { type Runtime, systemRuntime } from '../../tc-core/base/runtime.ts'
 import { workerName } from '../../tc-core/cluster/local-workers.ts'
 import type { GatewayAddress } from '../../tc-core/link/contract.ts'
+import type { ClientAdmission } from '../security/clients/client-admission.ts'
 import type { Assignment, ClientsHealth, WorkerState } from './messages.ts'
 
 const NO_CLIENTS: ClientsHealth = { connections: 0, parked: 0, registries: [] }
@@ -22,6 +23,7 @@ export class Place {
   /** Called when that holds for the gateway of this worker. */
   onIdle = () => {}
   #isIdle = false
+  #admission: ClientAdmission | null = null
   readonly #urls: string[] = []
   #troubles: () => readonly string[] = () => []
   #clients: () => ClientsHealth = () => NO_CLIENTS
@@ -61,6 +63,17 @@ export class Place {
     this.#clients = clients
   }
 
+  /** The RM of a client is admitted with the key of its TM, which may be at another worker. */
+  hasAdmission(admission: ClientAdmission | null): void {
+    this.#admission = admission
+    this.hears(this.others)
+  }
+
+  hears(others: readonly WorkerState[]): void {
+    this.others = others
+    this.#admission?.useKeysOfOthers(others.flatMap(({ keys }) => keys))
+  }
+
   controlledAt(own: string, shared: string): void {
     this.#control = { own, shared }
   }
@@ -78,7 +91,8 @@ export class Place {
   }
 
   get state(): WorkerState {
-    return { urls: this.#urls, troubles: this.#troubles(), clients: this.#clients() }
+    const keys = this.#admission?.sharedKeys ?? []
+    return { urls: this.#urls, troubles: this.#troubles(), clients: this.#clients(), keys }
   }
 
   get #all(): WorkerState[] {

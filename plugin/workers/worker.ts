@@ -64,7 +64,7 @@ class Worker {
   }
 
   hear(message: Exclude<ToWorker, { start: unknown }>): void {
-    if ('others' in message) this.#place.others = message.others
+    if ('others' in message) this.#place.hears(message.others)
     else if ('store' in message) this.#store.resolve()
     else if ('stop' in message) void this.#stop()
     else if ('leave' in message) this.#place.areAllIdle = true

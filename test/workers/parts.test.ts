@@ -66,7 +66,7 @@ test('any worker tells of all: troubles once, clients together, and one gateway'
   one.answersAt('http://a')
   one.hasNode(() => ['the disk is full'])
   one.hasClients(() => clients(2))
-  one.others = [{ urls: ['http://b'], troubles: ['the disk is full', 'fragment 1'], clients: clients(3) }]
+  one.others = [{ keys: [], urls: ['http://b'], troubles: ['the disk is full', 'fragment 1'], clients: clients(3) }]
   t.deepEqual(one.urls, ['http://a', 'http://b'])
   t.deepEqual(one.troubles, ['the disk is full', 'fragment 1'])
   t.deepEqual(one.clients, { connections: 5, parked: 2, registries: [] })

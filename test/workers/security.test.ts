@@ -8,9 +8,11 @@ import { text } from 'node:stream/consumers'
 import { connect } from 'node:tls'
 import test from 'ava'
 import { SeataClient } from '../client/client.ts'
+import { RawClient } from '../client/raw.ts'
 import { temporaryDirectory } from '../e2e/servers.ts'
 import { accessFile, bearer, PASSWORD, TOKENS } from '../security/access-files.ts'
 import { createCertificate } from '../security/certificates.ts'
+import { rm, signed, tm } from '../security/clients.ts'
 import { WorkersProcess } from './servers.ts'
 
 const WORKERS = 3
@@ -63,4 +65,17 @@ test('a login at one worker is valid at all, and a certificate of any kind does 
   }
   t.is((await client.commit(xid)).resultCode, 1)
   t.is((await server.kill('SIGTERM')).code, 0)
+})
+
+test('an RM is admitted with the access key of its TM, whichever worker has its connection', async (t) => {
+  t.timeout(120_000)
+  const access = accessFile(t, 'clients: { allow: [{ keys: [shop] }], keys: { shop: { secret: secret } } }')
+  const server = new WorkersProcess(t, 2, 'memory:', ['--access', access])
+  const { port } = await server.ready()
+  // Connections go to the workers in turn.
+  for (const message of [tm({ extraData: signed('shop', 'secret') }), rm('db'), rm('db')]) {
+    const client = await RawClient.connect(port)
+    t.teardown(() => client.destroy())
+    t.like(await client.request(message, { id: 1 }), { identified: true })
+  }
 })
