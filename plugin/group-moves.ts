@@ -76,10 +76,10 @@ export class GroupMoves {
       gateways,
       serves: (place) => upstreams.servesAt(place),
       openAt: (place) => this.#openAt.get(place),
-      moved: (groups, { to, by = '', from = '' }) => {
+      moved: (groups, { to, by = '', from = '', reason = '' }) => {
         for (const subject of groups) {
           this.#note({ kind: 'group', event: 'moved', subject, text: to }, by)
-          this.#audit.record({ result: 'done', action: 'move', subject, who: by, from, reason: '', after: to })
+          this.#audit.record({ result: 'done', action: 'move', subject, who: by, from, reason, after: to })
         }
       },
       id: randomUUID

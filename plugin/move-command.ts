@@ -30,6 +30,7 @@ long, everything stays as it was.
   --when-quiet         wait for a moment in which no transaction has been open for longer than a second
   --gone NAME          a gateway that has ended for good, although its machine does not answer; can be repeated
   --by NAME            your name, if it is not that of your user
+  --reason TEXT        why, for the audit log
   --at HOST:PORT       HTTP side of any gateway (default 127.0.0.1:7091), or the URL of its routes
 ${CREDENTIAL_HELP}`
 
@@ -89,6 +90,7 @@ function read(args: readonly string[], env: NodeJS.ProcessEnv): Call {
         to: { type: 'string' },
         at: { type: 'string' },
         by: { type: 'string' },
+        reason: { type: 'string' },
         within: { type: 'string' },
         gone: { type: 'string', multiple: true },
         'when-quiet': { type: 'boolean' },
@@ -108,7 +110,8 @@ function read(args: readonly string[], env: NodeJS.ProcessEnv): Call {
       quietBelow: values['when-quiet'] ? QUIET_MS : 0,
       dryRun: values['dry-run'] ?? false,
       gone: values.gone ?? [],
-      by: (values.by ?? userOf(env)).slice(0, 100)
+      by: (values.by ?? userOf(env)).slice(0, 100),
+      reason: values.reason ?? ''
     }
     return { request, at: values.at ?? '127.0.0.1:7091', credentials: credentialsOf(values, env) }
   } catch (error) {

@@ -20,6 +20,7 @@ fastify-seata confirm-upgrade [--at HOST:PORT]
 
   --at HOST:PORT       HTTP side of any node or gateway (default 127.0.0.1:7191)
   --by NAME            your name, if it is not that of your user
+  --reason TEXT        why, for the audit log
 ${CREDENTIAL_HELP}`
 
 interface Target {
@@ -27,6 +28,8 @@ interface Target {
   readonly name: string
   /** Who calls the command. */
   readonly by: string
+  /** Why; empty if that is not said. */
+  readonly reason: string
   readonly client: NodeClient
 }
 
@@ -40,18 +43,19 @@ export function operatorCommand(
   return command === 'confirm-upgrade' ? confirmUpgrade(target) : changeMember(command, target)
 }
 
-async function confirmUpgrade({ client, by }: Target): Promise<string> {
-  const answer = client.post<{ protocol: number; changed: boolean }>(CONFIRM_UPGRADE, { by }, 'confirm an upgrade')
+async function confirmUpgrade({ client, by, reason }: Target): Promise<string> {
+  const body = { by, reason }
+  const answer = client.post<{ protocol: number; changed: boolean }>(CONFIRM_UPGRADE, body, 'confirm an upgrade')
   const { protocol, changed } = await answer
   if (changed) return `the cluster uses protocol ${protocol} from now on`
   return `there is nothing to confirm: the cluster already uses protocol ${protocol}`
 }
 
 async function changeMember(action: MemberAction, target: Target): Promise<string> {
-  const { name, by, client } = target
+  const { name, by, reason, client } = target
   const path = `/members/${name}/${action}`
   for (;;) {
-    const { replicas } = await client.post<{ replicas: number }>(path, { by }, `${action} a node`, name)
+    const { replicas } = await client.post<{ replicas: number }>(path, { by, reason }, `${action} a node`, name)
     if (action === 'leave') return `${name} has left the cluster`
     if (action === 'promote') return `${name} may lead from now on`
     if (replicas === 0) return `${name} is drained: stop it, and remove it with leave, or take it in again with promote`
@@ -63,14 +67,14 @@ function read(args: readonly string[], env: NodeJS.ProcessEnv, needsName: boolea
   try {
     const { values, positionals } = parseArgs({
       args: [...args],
-      options: { at: { type: 'string' }, by: { type: 'string' }, ...CREDENTIAL_OPTIONS },
+      options: { at: { type: 'string' }, by: { type: 'string' }, reason: { type: 'string' }, ...CREDENTIAL_OPTIONS },
       allowPositionals: true
     })
     if (positionals.length !== (needsName ? 1 : 0))
       throw new Error(needsName ? 'one NAME of a node is needed' : 'this command takes no NAME')
     const [name = ''] = positionals
     const client = new NodeClient(values.at ?? AT, credentialsOf(values, env))
-    return { name, by: values.by ?? userOf(env), client }
+    return { name, by: values.by ?? userOf(env), reason: values.reason ?? '', client }
   } catch (error) {
     throw new SeataError('SEATA_OPTION_INVALID', [(error as Error).message])
   }

@@ -4,13 +4,13 @@ import type { FastifyInstance } from 'fastify'
 import { addressOf } from '../gateway/caller.ts'
 import { CHANGE_PATH, OPEN_PATH } from '../gateway/groups/node-record.ts'
 import { requireKey } from '../gateway/groups/signed-post.ts'
-import { type AuditRecord, NO_AUDIT } from '../tc-core/base/audit.ts'
+import { type AuditRecord, failed, NO_AUDIT } from '../tc-core/base/audit.ts'
 import type { ClusterNode } from '../tc-core/cluster/cluster-node.ts'
 import type { UpgradeAnswer } from '../tc-core/cluster/confirm-upgrade.ts'
 import type { MemberAnswer } from '../tc-core/cluster/membership.ts'
 import { GROUP_CHANGES, type GroupChange } from '../tc-core/link/group-state.ts'
 import { clusterRoutes } from './operate/cluster-routes.ts'
-import { whoActs } from './operate/who-acts.ts'
+import { whoActs, whyActs } from './operate/who-acts.ts'
 import type { Change, NoteChange } from './recent/change.ts'
 
 export const MEMBER_ACTIONS = ['drain', 'leave', 'promote'] as const
@@ -67,11 +67,12 @@ export function operatorRoutes(
       // A drain is repeated until it is complete, but begins only once.
       const before = node.health.members.find((member) => member.name === name)?.role
       const who = whoActs(request)
+      const reason = whyActs(request)
       const answer = await act(name, who)
       const action = path.slice(path.lastIndexOf('/') + 1)
       const isRepeated = action === 'drain' && before === 'draining'
       const caller = { who, from: addressOf(request) }
-      if (!isRepeated) audit.record({ action, subject: name, ...caller, ...resultOf(answer, before) })
+      if (!isRepeated) audit.record({ action, subject: name, ...caller, ...resultOf(answer, reason, before) })
       if (!('refused' in answer)) {
         const change = changeOf(answer, before)
         if (change) note(change, who)
@@ -93,11 +94,12 @@ export function operatorRoutes(
 
 function resultOf(
   answer: MemberAnswer | UpgradeAnswer,
+  reason: string,
   before = ''
-): Pick<AuditRecord, 'result' | 'reason' | 'before' | 'after'> {
-  if ('refused' in answer) return { result: 'failed', reason: answer.reason, before }
-  if ('protocol' in answer) return { result: 'done', reason: '', after: `protocol ${answer.protocol}` }
-  return { result: 'done', reason: '', before, after: `${answer.role}, ${answer.replicas} replicas` }
+): Pick<AuditRecord, 'result' | 'reason' | 'callerReason' | 'before' | 'after'> {
+  if ('refused' in answer) return { ...failed(answer.reason, reason), before }
+  if ('protocol' in answer) return { result: 'done', reason, after: `protocol ${answer.protocol}` }
+  return { result: 'done', reason, before, after: `${answer.role}, ${answer.replicas} replicas` }
 }
 
 /** What an action has changed; null if nothing. */

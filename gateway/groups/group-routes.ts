@@ -1,7 +1,7 @@
 // HTTP routes of a gateway with several upstreams: shows where transaction groups belong, and moves them.
 import { Readable } from 'node:stream'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
-import type { Audit } from '../../tc-core/base/audit.ts'
+import { type Audit, failed, MAX_REASON } from '../../tc-core/base/audit.ts'
 import type { GroupState } from '../../tc-core/link/group-state.ts'
 import { actorOf, addressOf } from '../caller.ts'
 import type { GroupPlaces } from './group-places.ts'
@@ -27,7 +27,8 @@ const MOVE = {
     quietBelow: { type: 'number', minimum: 0, default: 0 },
     dryRun: { type: 'boolean', default: false },
     gone: { ...TEXTS, default: [] },
-    by: { type: 'string', maxLength: 100 }
+    by: { type: 'string', maxLength: 100 },
+    reason: { type: 'string', maxLength: MAX_REASON }
   }
 } as const
 const ADOPT = {
@@ -74,10 +75,10 @@ export function groupRoutes(app: FastifyInstance, options: GroupRoutesOptions): 
       reply.type('application/x-ndjson')
       const given = incoming.body as MoveRequest
       const request = { ...given, by: actorOf(incoming, given.by), from: addressOf(incoming) }
-      const refused = (reason: string) => {
-        const { groups, to, by: who, from, dryRun } = request
+      const refused = (why: string) => {
+        const { groups, to, by: who, from, reason, dryRun } = request
         const subject = groups.join(', ')
-        if (!dryRun) audit.record({ result: 'failed', action: 'move', subject, who, from, reason, after: to })
+        if (!dryRun) audit.record({ ...failed(why, reason), action: 'move', subject, who, from, after: to })
       }
       return reply.send(Readable.from(progress(mover, request, () => incoming.socket.destroyed, refused)))
     })

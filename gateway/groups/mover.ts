@@ -65,6 +65,8 @@ export interface MoveRequest {
   readonly gone: readonly string[]
   /** Who asks for it. */
   readonly by?: string
+  /** Why, for the audit log. */
+  readonly reason?: string
   /** Where the request came from. */
   readonly from?: string
 }

@@ -1,9 +1,9 @@
 // What the HTTP API is asked, as JSON schemas.
+import { MAX_REASON } from '../../tc-core/base/audit.ts'
 import { ACTIONS, STAGES } from '../../tc-core/link/operator.ts'
 import { flag, object, oneOf, text, time, whole } from './schema.ts'
 
 export const MAX_LIMIT = 1_000
-const MAX_TEXT = 1_000
 
 /** Larger numbers, such as 1e999, would not arrive as they are. */
 const SAFE = { maximum: Number.MAX_SAFE_INTEGER }
@@ -52,7 +52,7 @@ export const XID_PARAM = object({ xid: text('Id of the transaction, percent-enco
 
 const OUTCOMES = ['committed', 'rolled-back'] as const
 const outcome = oneOf(OUTCOMES, 'For mark: what the data are now. It must be what was decided')
-const reason = text('Why. Everybody who looks at the transaction sees it', { minLength: 1, maxLength: MAX_TEXT })
+const reason = text('Why. Everybody who looks at the transaction sees it', { minLength: 1, maxLength: MAX_REASON })
 const by = text('Who acts; the IP address of the caller if it is missing', { minLength: 1, maxLength: 200 })
 
 const planned = {

@@ -1,4 +1,5 @@
 // Describes the routes for OpenAPI that have no schemas of their own, by method and path. Routes that gateways use among themselves are left out.
+import { MAX_REASON } from '../../tc-core/base/audit.ts'
 import { REPLICA } from './cluster-view.ts'
 import { flag, list, object, oneOf, orNull, type Schema, text, whole } from './schema.ts'
 
@@ -78,7 +79,7 @@ const DETAIL = object(
         waiting: whole('Lines that are not written yet'),
         lost: whole('Lines that were never written')
       },
-      'The audit log, if there is one'
+      'The audit log, if there is one; with workers, the logs of all together'
     ),
     store: text('In one process: URL of the store, without secrets'),
     fsyncs: orNull(whole('In one process: flushes to disk since the start; null if the store does not count them')),
@@ -196,7 +197,8 @@ export const OTHER_ROUTES: Readonly<Record<string, Described | undefined>> = {
         patience: whole('How long new transactions may wait (ms)'),
         quietBelow: whole('Wait until no transaction has been open for longer than this (ms)'),
         dryRun: flag('Only say what would be done'),
-        gone: list(text('Name'), 'Gateways that have ended for good')
+        gone: list(text('Name'), 'Gateways that have ended for good'),
+        reason: text('Why, for the audit log', { maxLength: MAX_REASON })
       }
     ),
     response: { 200: text('A line of JSON for each step, with `progress`, or `refused` if the move was not made') }

@@ -4,8 +4,8 @@ import type { Backend } from '../backend-port.ts'
 import { refusal, type SingleResult } from '../seata-console/results.ts'
 import { CHANGE_CLUSTER } from './cluster-paths.ts'
 
-/** `list` as Seata has it in `raftClusterStr`; `by` wants it. */
-export type ChangeMembers = (list: string, by: string) => Promise<SingleResult<null>>
+/** `list` as Seata has it in `raftClusterStr`; `by` wants it, for `reason`. */
+export type ChangeMembers = (list: string, by: string, reason: string) => Promise<SingleResult<null>>
 
 /** Longer than a node waits until another one is empty. */
 const ANSWER_MS = 30_000
@@ -20,12 +20,12 @@ export function changeMembersOf(
     const state = health()
     return 'nodes' in state ? state.nodes.flatMap(({ node, up }) => (up && httpOf(node)) || []) : []
   }
-  return async (list, by) => {
+  return async (list, by, reason) => {
     const query = new URLSearchParams({ raftClusterStr: list })
     let last = 'no node can be reached'
     for (const http of nodes()) {
       try {
-        return await signedPost(`http://${http}${CHANGE_CLUSTER}?${query}`, { by }, key, ANSWER_MS)
+        return await signedPost(`http://${http}${CHANGE_CLUSTER}?${query}`, { by, reason }, key, ANSWER_MS)
       } catch (error) {
         const isOld = error instanceof PostFailed && error.status === 404
         last = `the node at ${http} fails: ${isOld ? 'it has an older version, so upgrade it' : (error as Error).message}`

@@ -5,7 +5,7 @@ import { CLUSTER_SETTINGS, SETTING_NAMES, type SettingName } from '../../tc-core
 import type { ClusterEvent } from '../../tc-core/cluster/cluster-state.ts'
 import type { ClusterStatus } from '../../tc-core/cluster/cluster-status.ts'
 import { sameName } from '../values.ts'
-import { invalid } from './call.ts'
+import { FLAG, invalid, TEXT } from './call.ts'
 import { CLUSTER, CLUSTER_EVENTS, CLUSTER_SETTINGS as SETTINGS_PATH } from './cluster-paths.ts'
 import { eventTable, statusText } from './cluster-views.ts'
 import { CREDENTIAL_HELP, CREDENTIAL_OPTIONS, credentialsOf } from './credentials.ts'
@@ -27,12 +27,14 @@ ${SETTINGS.join('\n')}
 
   --at HOST:PORT       HTTP side of any node or gateway (default ${AT})
   --by NAME            your name, if it is not that of your user
+  --reason TEXT        why, for the audit log
 ${CREDENTIAL_HELP}  --json               print what the HTTP API answers
 `
 
 interface Target {
   readonly client: NodeClient
   readonly by: string
+  readonly reason: string
   readonly json: boolean
 }
 
@@ -54,10 +56,11 @@ async function show<Answer>({ client, json }: Target, path: string, textOf: (ans
   return json ? [JSON.stringify(answer)] : textOf(answer)
 }
 
-async function set({ client, by, json }: Target, settings: Readonly<Record<string, number>>): Promise<string[]> {
+async function set(target: Target, settings: Readonly<Record<string, number>>): Promise<string[]> {
+  const { client, by, reason, json } = target
   const answer = await client.post<{ changed: readonly SettingChange[] }>(
     SETTINGS_PATH,
-    { settings, by },
+    { settings, by, reason },
     'change settings'
   )
   if (json) return [JSON.stringify(answer)]
@@ -83,11 +86,12 @@ function read(args: readonly string[], env: NodeJS.ProcessEnv): { target: Target
   try {
     const { values, positionals } = parseArgs({
       args: [...args],
-      options: { at: { type: 'string' }, by: { type: 'string' }, json: { type: 'boolean' }, ...CREDENTIAL_OPTIONS },
+      options: { at: TEXT, by: TEXT, reason: TEXT, json: FLAG, ...CREDENTIAL_OPTIONS },
       allowPositionals: true
     })
     const client = new NodeClient(values.at ?? AT, credentialsOf(values, env))
-    return { target: { client, by: values.by ?? userOf(env), json: values.json ?? false }, words: positionals }
+    const { by = userOf(env), reason = '', json = false } = values
+    return { target: { client, by, reason, json }, words: positionals }
   } catch (error) {
     throw invalid((error as Error).message)
   }

@@ -2,7 +2,7 @@
 import type { FastifyInstance, FastifyRequest } from 'fastify'
 import { addressOf } from '../../gateway/caller.ts'
 import { requireKey } from '../../gateway/groups/signed-post.ts'
-import type { Audit } from '../../tc-core/base/audit.ts'
+import { type Audit, failed } from '../../tc-core/base/audit.ts'
 import { systemRuntime } from '../../tc-core/base/runtime.ts'
 import { type Adapted, adaptMembers } from '../../tc-core/cluster/adapt-members.ts'
 import type { ClusterNode } from '../../tc-core/cluster/cluster-node.ts'
@@ -10,7 +10,7 @@ import type { NoteChange } from '../recent/change.ts'
 import { refusal, single } from '../seata-console/results.ts'
 import { CHANGE_CLUSTER, CLUSTER, CLUSTER_EVENTS, CLUSTER_SETTINGS } from './cluster-paths.ts'
 import { readMembers } from './member-list.ts'
-import { whoActs } from './who-acts.ts'
+import { whoActs, whyActs } from './who-acts.ts'
 
 const SETTINGS = {
   type: 'object',
@@ -42,21 +42,23 @@ export function clusterRoutes(
   const onRequest = requireKey(key)
   app.post(CLUSTER_SETTINGS, { onRequest, schema: { body: SETTINGS } }, async (request, reply) => {
     const caller = callerOf(request)
+    const reason = whyActs(request)
     const answer = await node.changeSettings((request.body as Settings).settings, caller.who)
     const about = { action: 'settings', subject: '', ...caller }
     if ('refused' in answer) {
-      audit.record({ ...about, result: 'failed', reason: answer.reason })
+      audit.record({ ...about, ...failed(answer.reason, reason) })
       return reply.code(answer.refused === 'invalid' ? 400 : 409).send({ error: answer.reason })
     }
     const { changed } = answer
     if (changed.length === 0) return answer
     const textOf = (when: 'before' | 'after') => changed.map((one) => `${one.name}=${one[when]}`).join(' ')
-    audit.record({ ...about, result: 'done', reason: '', before: textOf('before'), after: textOf('after') })
+    audit.record({ ...about, result: 'done', reason, before: textOf('before'), after: textOf('after') })
     note({ kind: 'settings', event: 'changed', subject: '', text: textOf('after') }, caller.who)
     return answer
   })
   app.post(CHANGE_CLUSTER, { onRequest }, async (request) => {
     const caller = callerOf(request)
+    const reason = whyActs(request)
     const { raftClusterStr = '' } = request.query as { raftClusterStr?: string }
     const listed = readMembers(String(raftClusterStr))
     if (typeof listed === 'string') return refusal(listed)
@@ -65,12 +67,12 @@ export function clusterRoutes(
     const answer = await adaptMembers({ membership, members, me, clock: systemRuntime }, listed, caller.who)
     const about = { action: 'members', subject: '', ...caller }
     if ('refused' in answer) {
-      audit.record({ ...about, result: 'failed', reason: answer.reason })
+      audit.record({ ...about, ...failed(answer.reason, reason) })
       return refusal(answer.reason)
     }
     const text = describe(answer)
     if (answer.promoted.length + answer.removed.length > 0)
-      audit.record({ ...about, result: 'done', reason: '', after: text })
+      audit.record({ ...about, result: 'done', reason, after: text })
     return single(null, text)
   })
 }

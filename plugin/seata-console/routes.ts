@@ -8,6 +8,7 @@ import { type Action, STAGES } from '../../tc-core/link/operator.ts'
 import { checkOfTexts } from '../api/validation.ts'
 import type { ChangeMembers } from '../operate/change-members.ts'
 import { CHANGE_CLUSTER } from '../operate/cluster-paths.ts'
+import { whyActs } from '../operate/who-acts.ts'
 import { BRANCH_ACTIONS, carryOut, GLOBAL_ACTIONS, releaseOf } from './actions.ts'
 import { callerOf, namingServerUser } from './caller.ts'
 import { listLocks } from './locks.ts'
@@ -141,7 +142,7 @@ function others(app: FastifyInstance, operations: Operations, options: SeataCons
     if (!options.changeMembers) return single(null, NO_RAFT)
     requireProof(request, options, 'members', '')
     const { raftClusterStr = '' } = request.query as { raftClusterStr?: string }
-    return options.changeMembers(raftClusterStr, callerOf(request))
+    return options.changeMembers(raftClusterStr, callerOf(request), whyActs(request))
   })
   // The naming server takes every answer with the HTTP status 200 for a success.
   for (const path of ['addVGroup', 'removeVGroup'])

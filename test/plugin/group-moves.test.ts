@@ -31,14 +31,14 @@ for (const [name, { prefix = '', listen }] of Object.entries(APPS)) {
     const begin = async () => (await client.begin('tx', 60_000)).xid
     await eventually(() => app.seata.health().ok, 'the Java server is reached')
     t.notRegex(await begin(), /^127\.0\.0\.9/, 'it begins at the Java server')
-    const payload = { groups: [GROUP], to: 'nodes', by: 'Kim' }
+    const payload = { groups: [GROUP], to: 'nodes', by: 'Kim', reason: 'the trial is over' }
     const { body } = await app.inject({ method: 'POST', url: `${prefix}/groups/move`, payload })
     t.regex(body, /moved to nodes/)
     t.regex(await begin(), /^127\.0\.0\.9:8091:/)
     const { items } = (await app.inject(`${prefix}/api/v1/events?local=true`)).json()
     t.like(items.at(-1), { kind: 'group', event: 'moved', subject: GROUP, text: 'nodes', by: 'Kim' })
     await eventually(() => existsSync(auditLog) && statSync(auditLog).size > 0, 'the line in the audit log')
-    const moved = { result: 'done', action: 'move', subject: GROUP, who: 'Kim', after: 'nodes' }
+    const moved = { result: 'done', action: 'move', subject: GROUP, who: 'Kim', reason: payload.reason, after: 'nodes' }
     t.like(JSON.parse(readFileSync(auditLog, 'utf8')), moved)
   })
 }

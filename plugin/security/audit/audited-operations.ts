@@ -1,14 +1,14 @@
 // Records every action on a transaction, whichever way it came: the API, the commands, the pages or the endpoints of Seata's console. An action on many
 // transactions is one action on each.
 import { type Operations, withAct } from '../../../gateway/operations/operations.ts'
-import type { Audit } from '../../../tc-core/base/audit.ts'
+import { type Audit, failed } from '../../../tc-core/base/audit.ts'
 import type { Action, ActionPlan, Actor } from '../../../tc-core/link/operator.ts'
 
 export function audited(operations: Operations, audit: Audit): Operations {
   const record = (action: Action, actor: Actor, { refused, status }: ActionPlan) => {
     const { before, after } = status
     const common = { ...commonOf(action, actor), before }
-    if (refused) audit.record({ ...common, result: 'failed', reason: refused.text })
+    if (refused) audit.record({ ...common, ...failed(refused.text, actor.reason) })
     else audit.record({ ...common, result: 'done', reason: actor.reason, after })
   }
   const act: Operations['act'] = async (action, actor) => {
@@ -18,7 +18,7 @@ export function audited(operations: Operations, audit: Audit): Operations {
       return plan
     } catch (error) {
       // Nobody answered, so it is possible that it was done.
-      audit.record({ ...commonOf(action, actor), result: 'failed', reason: (error as Error).message })
+      audit.record({ ...commonOf(action, actor), ...failed((error as Error).message, actor.reason) })
       throw error
     }
   }

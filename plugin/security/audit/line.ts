@@ -16,12 +16,12 @@ export function shortened(what: AuditRecord): AuditRecord {
  * @param times how many equal refusals the line stands for
  */
 export function lineOf(what: AuditRecord, process: string, now: number, times = 1): string {
-  const { result, action, subject, who, from, reason, before, after } = what
+  const { result, action, subject, who, from, reason, callerReason, before, after } = what
   const line = {
     log: 'audit',
     time: new Date(now).toISOString(),
     process,
-    ...{ result, action, subject, who, from, reason, before, after },
+    ...{ result, action, subject, who, from, reason, callerReason, before, after },
     ...(times > 1 && { times })
   }
   return `${safeJson(JSON.stringify(line))}\n`
