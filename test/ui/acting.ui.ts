@@ -76,9 +76,11 @@ test.serial('the key is asked for once, and a wrong one again', async (t) => {
   // Nodes check the path without that of the gateway.
   await page.goto(`${fake.url}#/cluster`)
   await page.getByRole('button', { name: 'Drain n2' }).click()
+  await page.getByRole('dialog').getByLabel('Reason').fill(' a new disk ')
   await page.getByRole('dialog').getByRole('button', { name: 'Drain' }).click()
   await page.getByText('n2 is being drained: 2 replicas left.').waitFor()
   t.is(fake.posts.at(-1)!.path, '/behind/a%20prefix/nodes/n1/members/n2/drain')
+  t.like(fake.posts.at(-1)!.body, { reason: 'a new disk' })
 })
 
 test.serial('without the key, nothing is done, and the reason is shown', async (t) => {

@@ -18,6 +18,7 @@ export function MemberDialog({ wanted: { node, action }, members, onClose, onDon
   const { busy, error, ask } = useRequest()
   const { by, field, keep } = useName()
   const [typed, setTyped] = useState('')
+  const [reason, setReason] = useState('')
   const isReady = !busy && by !== '' && (action !== 'leave' || typed.trim() === node.name)
   const act = () =>
     isReady &&
@@ -27,7 +28,7 @@ export function MemberDialog({ wanted: { node, action }, members, onClose, onDon
       const asked = members.find(({ name, up }) => up && name !== node.name) ?? node
       const path = `members/${node.name}/${action}`
       const url = `nodes/${encodeURIComponent(asked.name)}/${path}`
-      const { replicas } = await post(url, { by }, { signed: `/${path}` })
+      const { replicas } = await post(url, { by, reason: reason.trim() }, { signed: `/${path}` })
       onDone(t(`node.${action}.done`, { node: visible(node.name), count: replicas }))
     }, true)
   return html`<${Dialog}
@@ -40,6 +41,7 @@ export function MemberDialog({ wanted: { node, action }, members, onClose, onDon
     ${error !== '' && html`<${Notice} tone="bad">${error}<//>`}
     <div class="fields">
       ${field}
+      <label class="field">${t('node.reason')} <input maxlength="500" value=${reason} onInput=${valueTo(setReason)} /></label>
       ${
         action === 'leave' &&
         html`<label class="field">

@@ -322,6 +322,7 @@ export const en = {
   'node.promote': 'Promote',
   'node.promote.about': 'The node may lead fragments, and gets its share of them.',
   'node.promote.done': '{node} is a full member again.',
+  'node.reason': 'Reason (optional)',
   'node.confirm': 'To confirm, type the name of the node:',
 
   'server.row': 'It waits for row {row}, which {holder} has locked.',

@@ -310,6 +310,7 @@ export const zh = {
   'node.promote': '提升',
   'node.promote.about': '此节点可以成为分片的主节点，并分担相应的分片。',
   'node.promote.done': '{node} 已是正式成员。',
+  'node.reason': '理由（可选）',
   'node.confirm': '请输入节点名称以确认：',
 
   'server.row': '等待行 {row}，该行被 {holder} 锁定。',
