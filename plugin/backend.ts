@@ -5,6 +5,7 @@ import { NodeRecord } from '../gateway/groups/node-record.ts'
 import { Links } from '../gateway/links.ts'
 import type { Metadata } from '../gateway/metadata.ts'
 import { routeFamily } from '../gateway/metrics.ts'
+import type { Audit } from '../tc-core/base/audit.ts'
 import type { Logger } from '../tc-core/base/logger.ts'
 import type { GatewayAddress } from '../tc-core/link/contract.ts'
 import { NodeMetrics } from '../tc-core/replica/metrics.ts'
@@ -13,7 +14,7 @@ import type { Backend, NodesBackend } from './backend-port.ts'
 import type { Config } from './config.ts'
 import { DeferredNode } from './deferred-node.ts'
 import { withJavaServers } from './java-servers.ts'
-import type { Tls } from './security/security.ts'
+import type { Security, Tls } from './security/security.ts'
 import type { Place } from './workers/place.ts'
 
 export function backendOf(
@@ -21,20 +22,20 @@ export function backendOf(
   logger: Logger,
   metadata: Metadata,
   tracing: Tracing,
-  tls: Tls | null,
+  { tls, audit }: Pick<Security, 'tls' | 'audit'>,
   place?: Place
 ): Backend {
   const own =
     config.nodes !== ''
       ? cluster(config, logger, metadata, tls, place)
       : config.kv !== ''
-        ? oneProcess(config, logger, metadata, tracing)
+        ? oneProcess(config, logger, metadata, tracing, audit)
         : null
   if (own && config.upstream === '') return own
   return withJavaServers(own, { upstream: config.upstream, key: config.clusterKey, logger, metadata })
 }
 
-function oneProcess(config: Config, logger: Logger, metadata: Metadata, tracing: Tracing): NodesBackend {
+function oneProcess(config: Config, logger: Logger, metadata: Metadata, tracing: Tracing, audit: Audit): NodesBackend {
   const gateways: GatewayAddress[] = []
   const metrics = new NodeMetrics()
   const node = new DeferredNode({
@@ -47,6 +48,7 @@ function oneProcess(config: Config, logger: Logger, metadata: Metadata, tracing:
     history: { days: config.historyDays, bytes: config.historyBytes },
     snapshots: { records: config.snapshotRecords, bytes: config.snapshotBytes, ms: config.snapshotInterval * 1000 },
     logger,
+    audit,
     metrics,
     tracing
   })

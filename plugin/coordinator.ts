@@ -102,9 +102,9 @@ export async function mount(app: FastifyInstance, config: Config, prefix = '', p
     transactionGroups: () => transactionGroupsOf(gateway.sessions)
   })
   const tracing = joinTracing(config, process.env)
-  const security = openSecurity(config, app.log)
+  const security = openSecurity(config, app.log, place)
   if (place?.isWhole) security.tls?.leavePeersPlain()
-  const backend = backendOf(config, app.log, metadata, tracing, security.tls, place)
+  const backend = backendOf(config, app.log, metadata, tracing, security, place)
   const http = httpOnSeataPort(app)
   const gateway = gatewayOf(config, backend.upstream, app.log, tracing, http, security, place)
   // Several workers have one address.

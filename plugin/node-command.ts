@@ -66,7 +66,7 @@ export async function startNode(given: Config, app: FastifyInstance, worker?: No
   const { host, port } = parseAddress(config.link)!
   const metrics = new NodeMetrics()
   const name = config.name || (place?.isShared ? nameWithPort(hostname(), port) : hostname())
-  const security = openSecurity(config, app.log)
+  const security = openSecurity(config, app.log, worker?.place)
   const { tls } = security
   const runtime = worker?.place.together?.runtime ?? tls?.links
   const etcd =

@@ -2,6 +2,7 @@
 import { type Audit, NO_AUDIT } from '../../tc-core/base/audit.ts'
 import type { Logger } from '../../tc-core/base/logger.ts'
 import type { Config } from '../config.ts'
+import type { Place } from '../workers/place.ts'
 import type { Access } from './access/access.ts'
 import { KeyAccess } from './access/key-access.ts'
 import { acceptedKeys, openAccess } from './access/open.ts'
@@ -27,8 +28,10 @@ export interface Security {
   close(): Promise<void>
 }
 
-export function openSecurity(config: Config, logger: Logger): Security {
+/** @param place if this process is one of several workers */
+export function openSecurity(config: Config, logger: Logger, place?: Place): Security {
   const auditLog = config.auditLog === '' ? null : openAuditLog(config, logger)
+  if (auditLog) place?.hasAuditLog(auditLog)
   const audit = auditLog ?? NO_AUDIT
   const tls = openTls(config, logger, audit)
   const accessFile = config.access === '' ? null : openAccessFile(config.access, logger)
@@ -38,7 +41,7 @@ export function openSecurity(config: Config, logger: Logger): Security {
     keyAccess: new KeyAccess(acceptedKeys(config), audit),
     admission: openAdmission(config, accessFile, audit, logger),
     audit,
-    health: () => ({ ...(tls && { tls: tls.health }), ...(auditLog && { audit: auditLog.health }) }),
+    health: () => ({ ...(tls && { tls: tls.health }), ...(auditLog && { audit: place?.audit ?? auditLog.health }) }),
     close: async () => {
       tls?.close()
       accessFile?.close()

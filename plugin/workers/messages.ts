@@ -2,6 +2,7 @@
 import type { RegistrationHealth } from '../../gateway/registry/registration.ts'
 import type { Config } from '../config.ts'
 import type { Command } from '../option.ts'
+import type { AuditHealth } from '../security/audit/audit-log.ts'
 import type { SharedKey } from '../security/clients/shown-keys.ts'
 
 /** What a worker has to do. */
@@ -29,6 +30,8 @@ export interface WorkerState {
   readonly clients: ClientsHealth
   /** The access keys that its TMs have shown. */
   readonly keys: readonly SharedKey[]
+  /** Its gateway and its node each write to the audit log, if there is one. */
+  readonly auditLogs: readonly AuditHealth[]
 }
 
 export interface ClientsHealth {

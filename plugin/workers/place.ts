@@ -3,6 +3,7 @@ import { connectingInProcess } from '../../tc-core/base/in-process.ts'
 import { type Runtime, systemRuntime } from '../../tc-core/base/runtime.ts'
 import { workerName } from '../../tc-core/cluster/local-workers.ts'
 import type { GatewayAddress } from '../../tc-core/link/contract.ts'
+import type { AuditHealth } from '../security/audit/audit-log.ts'
 import type { ClientAdmission } from '../security/clients/client-admission.ts'
 import type { Assignment, ClientsHealth, WorkerState } from './messages.ts'
 
@@ -25,6 +26,7 @@ export class Place {
   #isIdle = false
   #admission: ClientAdmission | null = null
   readonly #urls: string[] = []
+  readonly #auditLogs: { readonly health: AuditHealth }[] = []
   #troubles: () => readonly string[] = () => []
   #clients: () => ClientsHealth = () => NO_CLIENTS
   /** `host:port` of the HTTP server with which this worker answers other gateways, and of the one that all workers share. */
@@ -63,6 +65,10 @@ export class Place {
     this.#clients = clients
   }
 
+  hasAuditLog(log: { readonly health: AuditHealth }): void {
+    this.#auditLogs.push(log)
+  }
+
   /** The RM of a client is admitted with the key of its TM, which may be at another worker. */
   hasAdmission(admission: ClientAdmission | null): void {
     this.#admission = admission
@@ -92,7 +98,8 @@ export class Place {
 
   get state(): WorkerState {
     const keys = this.#admission?.sharedKeys ?? []
-    return { urls: this.#urls, troubles: this.#troubles(), clients: this.#clients(), keys }
+    const auditLogs = this.#auditLogs.map(({ health }) => health)
+    return { urls: this.#urls, troubles: this.#troubles(), clients: this.#clients(), keys, auditLogs }
   }
 
   get #all(): WorkerState[] {
@@ -107,6 +114,18 @@ export class Place {
   /** What is wrong with the nodes of all workers. */
   get troubles(): string[] {
     return [...new Set(this.#all.flatMap(({ troubles }) => troubles))]
+  }
+
+  /** The audit logs of all workers. A log notices trouble only when it has something to write. */
+  get audit(): AuditHealth {
+    const all = this.#all.flatMap(({ auditLogs }) => auditLogs)
+    const sum = (of: 'waiting' | 'lost') => all.reduce((total, log) => total + log[of], 0)
+    const troubles = new Set(all.flatMap(({ trouble }) => trouble ?? []))
+    return {
+      trouble: troubles.size === 0 ? null : [...troubles].join('; '),
+      waiting: sum('waiting'),
+      lost: sum('lost')
+    }
   }
 
   /** The clients of all workers. */

@@ -37,7 +37,7 @@ export interface ClusterNodeOptions extends Pick<ReplicaOptions, 'historySetting
   readonly settings?: Partial<Settings>
   readonly snapshots?: Partial<SnapshotPolicy>
   readonly logger: Logger
-  /** Is told of refused links. */
+  /** Is told of refused links, and of requests that an application may not make. */
   readonly audit?: Audit
   readonly runtime?: Runtime
   /** Default: tracing is off. */

@@ -146,7 +146,7 @@ export class ClusterNode {
 
   #create(fragment: number, state: ClusterState): Replica {
     const { cluster, name, storage, settings, snapshots, logger, inflight } = this.#options
-    const { tracing, metrics, without, historySettings } = this.#options
+    const { audit, tracing, metrics, without, historySettings } = this.#options
     // They never change, and all fragments share them: it takes milliseconds to build them.
     const homes = state.fragments > 1 ? (this.#homes ??= lockHomes(state)) : onlyHome(fragment)
     return new Replica({
@@ -166,7 +166,7 @@ export class ClusterNode {
       snapshots: { ...DEFAULT_SNAPSHOTS, ...snapshots },
       clock: this.#runtime,
       logger,
-      ...{ tracing, metrics, without, historySettings },
+      ...{ audit, tracing, metrics, without, historySettings },
       downstream: () => this.#directory,
       between: (from, to, term, message, trace) => this.#between(from, to, term, message, trace),
       changed: () => this.#decideSoon(),

@@ -1,5 +1,6 @@
 // The node of a coordinator without a cluster: it holds all fragments and serves the gateway of the same process.
 
+import type { Audit } from '../base/audit.ts'
 import { DEFAULT_LIMITS } from '../base/limits.ts'
 import type { Logger } from '../base/logger.ts'
 import { type Runtime, systemRuntime } from '../base/runtime.ts'
@@ -37,6 +38,8 @@ export interface SingleNodeOptions {
   readonly protocol?: Protocol
   readonly snapshots?: Partial<SnapshotPolicy>
   readonly logger: Logger
+  /** Is told of requests that an application may not make. */
+  readonly audit?: Audit | undefined
   readonly runtime?: Runtime
   /** Default: tracing is off. */
   readonly tracing?: Tracing | undefined
@@ -132,6 +135,7 @@ export class SingleNode implements Upstream {
             snapshots: { ...DEFAULT_SNAPSHOTS, ...options.snapshots },
             clock,
             logger: options.logger,
+            audit: options.audit,
             tracing: options.tracing,
             metrics: options.metrics,
             historySettings,

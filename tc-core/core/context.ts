@@ -1,5 +1,6 @@
 // What the handlers of a step get of the fragment: its state, the time of the step, and the ways to change, answer and send.
 // Fragment implements it. Handlers do not import Fragment, which imports all of them.
+import type { AuditRecord } from '../base/audit.ts'
 import type { AnyMessage } from '../base/schema.ts'
 import type { Calls } from './calls.ts'
 import type { Conflicts } from './conflicts.ts'
@@ -35,6 +36,8 @@ export interface Context {
   send(to: number, message: HomeMessage, release: Release): void
   /** Logs a line for the operator. */
   note(level: 'info' | 'warn' | 'error', xid: string, text: string): void
+  /** Adds a line to the audit log. */
+  audit(what: AuditRecord): void
   /** Whether an earlier leader registered the branch, and may have acknowledged it. */
   inherits(branchId: bigint): boolean
   /** Returns an id that no branch of this fragment has ever had. */

@@ -1,5 +1,6 @@
 // A fragment as its leader runs it: state, time and input in, outputs out. It has no clock, socket, random number or await.
 
+import type { AuditRecord } from '../base/audit.ts'
 import { MAX_I32, MAX_RECORD_BYTES } from '../base/limits.ts'
 import type { AnyMessage, MessageOf } from '../base/schema.ts'
 import { GlobalStatus } from '../wire/codes.ts'
@@ -232,6 +233,10 @@ export class Fragment implements Context {
 
   note(level: 'info' | 'warn' | 'error', xid: string, text: string): void {
     this.out.notes.push({ level, xid, text })
+  }
+
+  audit(what: AuditRecord): void {
+    this.out.notes.push(what)
   }
 
   /**

@@ -1,5 +1,6 @@
 // What comes out of a fragment's step.
 
+import type { AuditRecord } from '../base/audit.ts'
 import { clearList } from '../base/collections.ts'
 import type { AnyMessage } from '../base/schema.ts'
 import type { BranchCall } from '../link/contract.ts'
@@ -43,7 +44,8 @@ export class Outputs {
   readonly replies: Reply[] = []
   readonly calls: { readonly call: BranchCall; readonly release: Release }[] = []
   readonly sends: Send[] = []
-  readonly notes: Note[] = []
+  /** For the log and the audit log. Both are rare, and a list for each would cost time in every step. */
+  readonly notes: (Note | AuditRecord)[] = []
   /** For metrics and traces: the state does not have these sessions any more. */
   readonly ended: Ended[] = []
 

@@ -8,6 +8,13 @@ import type { Context } from './context.ts'
 import type { Request } from './inputs.ts'
 
 const ENDS: readonly number[] = [GlobalCommit.code, GlobalRollback.code, GlobalReport.code]
+/** What the audit log calls the requests that can be refused. */
+const ACTIONS: Readonly<Record<number, string>> = {
+  [GlobalCommit.code]: 'global-commit',
+  [GlobalRollback.code]: 'global-rollback',
+  [GlobalReport.code]: 'global-report',
+  [BranchReport.code]: 'branch-report'
+}
 
 export class Ownership {
   readonly #log = new RateLimited()
@@ -17,8 +24,17 @@ export class Ownership {
     const { message, client } = request
     const owner = ownerOf(f, message as MessageOf<typeof BranchReport>)
     if (owner === undefined || owner === client.applicationId) return false
-    const { xid } = message as MessageOf<typeof BranchReport>
+    const { type, xid, branchId } = message as MessageOf<typeof BranchReport>
     f.reply(request, failure(message, client, 'SEATA_OTHER_APPLICATION', [xid]), 'confirmed')
+    // Each one, because the audit log counts repeated refusals itself.
+    f.audit({
+      result: 'refused',
+      action: ACTIONS[type]!,
+      subject: type === BranchReport.code ? `${xid}, branch ${branchId}` : xid,
+      who: client.applicationId,
+      from: client.clientId.slice(client.applicationId.length + 1),
+      reason: `it belongs to the application ${owner}`
+    })
     const text = `${client.clientId} tried to end or change what belongs to the application ${owner}, and was refused`
     this.#log.pass(f.now, (held) => f.note('warn', xid, held > 0 ? `${text}; so were ${held} requests before` : text))
     return true

@@ -1,5 +1,6 @@
 // The options of a fragment's leader.
 
+import type { Audit } from '../base/audit.ts'
 import type { Logger } from '../base/logger.ts'
 import type { Clock } from '../base/runtime.ts'
 import type { Fragment } from '../core/fragment.ts'
@@ -19,6 +20,8 @@ export interface LeaderOptions {
   readonly log: LogContext
   readonly clock: Clock
   readonly logger: Logger
+  /** Is told of requests that an application may not make. */
+  readonly audit?: Audit | undefined
   readonly storage: Pick<Storage, 'linearizableReads' | 'embedded'>
   readonly snapshots: SnapshotPolicy
   readonly packer: Pick<IdlePacker, 'turn'>

@@ -151,8 +151,9 @@ export class Leader {
     }
     this.#options.metrics?.stepped(out, this.#fragment.state, now)
     memory.transactionsEnded(out.ended.length)
-    for (const { level, xid, text } of out.notes)
-      this.#options.logger[level](logFields(this.#fragment.state, xid, tracing !== null), text)
+    for (const note of out.notes)
+      if ('result' in note) this.#options.audit?.record(note)
+      else this.#options.logger[note.level](logFields(this.#fragment.state, note.xid, tracing !== null), note.text)
     out.clear()
     this.#options.packer.turn(this.#fragment.state)
     this.#schedule()

@@ -1,5 +1,6 @@
 // The options of a replica.
 
+import type { Audit } from '../base/audit.ts'
 import type { Logger } from '../base/logger.ts'
 import type { Clock } from '../base/runtime.ts'
 import type { HomeMessage } from '../core/lock-messages.ts'
@@ -27,6 +28,8 @@ export interface ReplicaOptions {
   readonly snapshots: SnapshotPolicy
   readonly clock: Clock
   readonly logger: Logger
+  /** Is told of requests that an application may not make. */
+  readonly audit?: Audit | undefined
   readonly tracing?: Tracing | undefined
   readonly metrics?: NodeMetrics | undefined
   /** Default: ended transactions are forgotten. */

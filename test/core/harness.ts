@@ -81,7 +81,7 @@ export class Harness {
     readEffects(Buffer.from(w.written), (effect) => this.#follower.apply(effect))
     if (this.#isPacked) this.#pack()
     for (const { call, release } of out.calls) this.calls.push({ ...call, release })
-    this.notes.push(...out.notes.map((note) => note.text))
+    this.notes.push(...out.notes.flatMap((note) => ('text' in note ? note.text : [])))
     return out.replies.map(({ message, release }) => ({ ...(message as Answer), release }))
   }
 

@@ -3,9 +3,10 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { authorization } from '../../gateway/signature.ts'
+import { BranchStatus, BranchType, GlobalStatus } from '../../tc-core/wire/codes.ts'
 import { eventually } from '../cluster/harness.ts'
-import { temporaryDirectory } from '../e2e/servers.ts'
-import { at, startApi } from '../plugin/api/app.ts'
+import { connect, temporaryDirectory } from '../e2e/servers.ts'
+import { at, RESOURCE, startApi } from '../plugin/api/app.ts'
 
 type Line = Readonly<Record<string, string>>
 
@@ -40,7 +41,7 @@ test('an action on a transaction is recorded with the state before and after it'
 
   t.is((await post(`${at(xid)}/act`, { action: 'rollback', reason: REASON })).status, 409)
   const [impossible] = await next()
-  t.like(impossible, { result: 'failed', action: 'rollback', subject: xid })
+  t.like(impossible, { result: 'failed', action: 'rollback', subject: xid, callerReason: REASON })
   t.not(impossible!.reason, REASON, 'it says why it was not possible')
 
   const url = `/api/v1/console/globalSession/stopGlobalSession?xid=${encodeURIComponent(xid)}`
@@ -80,6 +81,34 @@ test('what needs the cluster key is refused without it, and accepted with the ol
   })
   t.like((await next())[0], { result: 'refused', action: 'pause', subject: xid })
   t.notRegex(JSON.stringify(lines()), /the (new|old) key/)
+})
+
+test('what separateApplications refuses is recorded, and equal refusals together', async (t) => {
+  const { app, port, client, lines } = await start(t, { separateApplications: true })
+  const { xid } = await client.begin()
+  const { branchId } = await client.register(xid, RESOURCE, BranchType.TCC)
+  const other = await connect(t, { port, applicationId: 'other:app' })
+  await other.registerTM()
+  const from = `127.0.0.1:${other.socket.localPort}`
+  for (let i = 0; i < 3; i++) await other.commit(xid)
+  await other.rollback(xid)
+  await other.request({ type: 17, xid, extraData: '', globalStatus: GlobalStatus.Committed })
+  const branch = { xid, branchId, resourceId: RESOURCE, branchType: BranchType.TCC, applicationData: '' }
+  await other.request({ type: 13, ...branch, branchStatus: BranchStatus.PhaseOne_Failed })
+  await client.commit(xid)
+  await app.close()
+  t.deepEqual(
+    lines().map(({ action, subject, times }) => [action, subject, times ?? 1]),
+    [
+      ['global-commit', xid, 1],
+      ['global-rollback', xid, 1],
+      ['global-report', xid, 1],
+      ['branch-report', `${xid}, branch ${branchId}`, 1],
+      ['global-commit', xid, 2]
+    ]
+  )
+  const reason = 'it belongs to the application test-app'
+  for (const line of lines()) t.like(line, { result: 'refused', who: 'other:app', from, reason })
 })
 
 test('a second cluster key without a first one is refused, because it would protect nothing', async (t) => {

@@ -66,7 +66,11 @@ test('any worker tells of all: troubles once, clients together, and one gateway'
   one.answersAt('http://a')
   one.hasNode(() => ['the disk is full'])
   one.hasClients(() => clients(2))
-  one.others = [{ keys: [], urls: ['http://b'], troubles: ['the disk is full', 'fragment 1'], clients: clients(3) }]
+  one.hasAuditLog({ health: { trouble: null, waiting: 1, lost: 0 } })
+  const auditLogs = ['ENOSPC', 'ENOSPC', 'EIO'].map((trouble) => ({ trouble, waiting: 2, lost: 3 }))
+  const troubles = ['the disk is full', 'fragment 1']
+  one.others = [{ keys: [], urls: ['http://b'], troubles, clients: clients(3), auditLogs }]
+  t.deepEqual(one.audit, { trouble: 'ENOSPC; EIO', waiting: 7, lost: 9 })
   t.deepEqual(one.urls, ['http://a', 'http://b'])
   t.deepEqual(one.troubles, ['the disk is full', 'fragment 1'])
   t.deepEqual(one.clients, { connections: 5, parked: 2, registries: [] })
