@@ -1,8 +1,8 @@
 // Effects are what the log holds. A fragment's state is its effects applied in order, and nothing else changes it.
-// Each effect has a schema, as messages have. Codes never change.
+// Each effect has a schema, as messages have. Codes never change. The first field is always the XID.
 import { Reader, type Writer } from '../base/bytes.ts'
 import { bool8, type Dialect, i32, i64, str32, text16, u8, u16, u53 } from '../base/fields.ts'
-import { type MessageOf, Registry, readFields, schema, writeFields } from '../base/schema.ts'
+import { type MessageOf, Registry, readFields, type Schema, schema, skipFields, writeFields } from '../base/schema.ts'
 import { list, share } from './lock-messages.ts'
 
 /** A global transaction begins. `beginTime` is Unix ms, and `timeout` is in ms after it. `idempotencyKey` is 0 if the request has none. */
@@ -160,13 +160,23 @@ export function writeEffect(w: Writer, effect: Effect): void {
   writeFields(effects.find(effect.type)!, w, effect, DIALECT)
 }
 
-/** Reads the effects of a record in order. Throws on an unknown effect, which a newer version wrote: skipping it would let the replicas diverge. */
+/** Throws on an unknown effect, which a newer version wrote: skipping it would let the replicas diverge. */
+function readSchema(r: Reader): Schema {
+  const code = r.u8()
+  const t = effects.find(code)
+  if (!t) throw new Error(`effect ${code} is not known to this version`)
+  return t
+}
+
+export function readEffect(r: Reader): Effect {
+  return readFields(readSchema(r), r, DIALECT) as Effect
+}
+
+export function skipEffect(r: Reader): void {
+  skipFields(readSchema(r), r)
+}
+
+/** Reads the effects of a record in order. */
 export function readEffects(payload: Buffer, take: (effect: Effect) => void): void {
-  const r = new Reader(payload)
-  while (r.left > 0) {
-    const code = r.u8()
-    const t = effects.find(code)
-    if (!t) throw new Error(`effect ${code} is not known to this version`)
-    take(readFields(t, r, DIALECT) as Effect)
-  }
+  for (const r = new Reader(payload); r.left > 0; ) take(readEffect(r))
 }

@@ -49,6 +49,8 @@ export class State {
   lastSequence = 0
   /** Called for each transaction that ends, with its final status, before it is removed. */
   onEnded: ((session: Session, status: number) => void) | null = null
+  /** Whether `onEnded` would keep a transaction without notes that ends now. If not, a {@link Backlog} does not call it. */
+  wantsEnded: ((beginTime: number, status: number) => boolean) | null = null
   /** The snapshot that is being taken. */
   watch: SnapshotWatch | null = null
 
@@ -70,6 +72,10 @@ export class State {
     this.lastBranch += BRANCH_ID_GAP
   }
 
+  useBranchId(id: bigint): void {
+    this.lastBranch = Math.max(this.lastBranch, branchNumber(id))
+  }
+
   apply(effect: Effect): void {
     switch (effect.type) {
       case SessionBegun.code:
@@ -79,7 +85,7 @@ export class State {
         const session = this.#change(effect.xid)
         const branch = branchOf(effect, BranchStatus.Registered, this.texts)
         session.add(branch)
-        this.lastBranch = Math.max(this.lastBranch, branchNumber(effect.branchId))
+        this.useBranchId(effect.branchId)
         if (effect.rowsLocked) {
           this.watch?.ownerChanges(effect.xid)
           const rows = rowsHere(effect.lockKey, effect.homes)

@@ -111,18 +111,32 @@ export class FragmentHistory {
     logger.info({ ordinary, notable }, 'more transactions end per second than the history records')
   }
 
+  /** For State.wantsEnded. */
+  wants(beginTime: number, status: number): boolean {
+    const at = this.#endOf(beginTime)
+    const kind = kindOf(null, status, at - beginTime > this.#options.settings.slow)
+    return this.#rateOf(kind).admits(this.#isReplaying ? at : this.#options.clock.steady())
+  }
+
+  /** When a transaction ends that is ending now (Unix ms). */
+  #endOf(beginTime: number): number {
+    return this.#isReplaying ? (this.#replayed = Math.max(this.#replayed, beginTime)) : this.#options.clock.now()
+  }
+
+  #rateOf(kind: Kind): Rate {
+    const { leading, following } = this.#options.settings
+    return (this.#recorder ? leading : this.#isReplaying ? this.#rates : following)[kind]
+  }
+
   /** For State.onEnded. @param index the record that is being applied; ignored on a leader */
   ended(session: Session, status: number, index: number): void {
     const { settings, clock } = this.#options
     const recorder = this.#recorder
-    const isReplaying = this.#isReplaying
     // Another node leads, so all that is known here is what the log says.
     if (!recorder) recall(session)
-    if (isReplaying && session.beginTime > this.#replayed) this.#replayed = session.beginTime
-    const at = isReplaying ? this.#replayed : clock.now()
-    const kind = kindOf(session, status, at - session.beginTime > settings.slow)
-    const rates = recorder ? settings.leading : isReplaying ? this.#rates : settings.following
-    if (!rates[kind].pass(isReplaying ? at : clock.steady())) {
+    const at = this.#endOf(session.beginTime)
+    const kind = kindOf(session.notes, status, at - session.beginTime > settings.slow)
+    if (!this.#rateOf(kind).pass(this.#isReplaying ? at : clock.steady())) {
       if (!recorder) return
       this.#options.metrics?.historyLeftOut()
       if (settings.leftOut === 1) this.#tellLimit()
@@ -139,7 +153,7 @@ export class FragmentHistory {
 }
 
 /** Which transactions people ask for later. */
-function kindOf({ notes }: Session, status: number, isSlow: boolean): Kind {
+function kindOf(notes: Session['notes'], status: number, isSlow: boolean): Kind {
   if (isSlow || (status !== GlobalStatus.Committed && status !== GlobalStatus.Finished)) return NOTABLE
   if (!notes) return ORDINARY
   return notes.attempts > 0 || notes.cause?.kind === 'operator' || notes.list.some(({ kind }) => kind === 'action')

@@ -18,15 +18,20 @@ export class Rate {
    * @param now ms; an earlier time than before counts as no time
    */
   pass(now: number): boolean {
-    if (now > this.#at) {
-      this.#credit = Math.min(this.#perSecond * 1000, this.#credit + (now - this.#at) * this.#perSecond)
-      this.#at = now
-    }
-    if (this.#credit < 1000) {
+    if (!this.admits(now)) {
       this.refused++
       return false
     }
     this.#credit -= 1000
     return true
+  }
+
+  /** Whether one would pass. */
+  admits(now: number): boolean {
+    if (now > this.#at) {
+      this.#credit = Math.min(this.#perSecond * 1000, this.#credit + (now - this.#at) * this.#perSecond)
+      this.#at = now
+    }
+    return this.#credit >= 1000
   }
 }

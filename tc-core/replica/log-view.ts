@@ -2,6 +2,7 @@
 // started with it (a read, a claim, a snapshot) can no longer change the fragment.
 
 import type { Clock } from '../base/runtime.ts'
+import { Backlog } from '../core/backlog.ts'
 import { readEffects } from '../core/effects.ts'
 import { Restoration } from '../core/snapshot.ts'
 import { State } from '../core/state.ts'
@@ -23,6 +24,7 @@ import { Replay } from './replay.ts'
 import type { ReplicaOptions } from './replica-options.ts'
 
 const NO_LEAD = { node: '', index: 0, writer: 0n }
+const NO_EFFECTS = Buffer.alloc(0)
 
 export class LogView {
   readonly log: LogContext
@@ -38,6 +40,8 @@ export class LogView {
   /** Wakes the operations that are sleeping when the view ends. */
   readonly #asleep = new Set<() => void>()
   #over = false
+  /** Index of the record that is being applied. */
+  #applying = 0
 
   /**
    * @param onTrouble receives every error of the store, and `null` when it works again
@@ -73,6 +77,7 @@ export class LogView {
       confirmed: (bytes) => options.confirmed?.(bytes),
       machine: {
         apply: (record) => this.#apply(record),
+        applyAll: (records) => this.#applyAll(records),
         load: () => this.#load(this.#watched(new State(fragment, settings.limits)))
       }
     }
@@ -80,7 +85,9 @@ export class LogView {
 
   #watched(state: State): State {
     const history = this.#history
-    if (history) state.onEnded = (session, status) => history.ended(session, status, this.position.index)
+    if (!history) return state
+    state.onEnded = (session, status) => history.ended(session, status, this.#applying)
+    state.wantsEnded = (beginTime, status) => history.wants(beginTime, status)
     return state
   }
 
@@ -130,10 +137,25 @@ export class LogView {
 
   #apply(record: Record): void {
     this.#check()
-    if (record.kind === RecordKind.Lead) {
-      this.state.led()
-      this.lastLead = record
-    } else readEffects(record.payload, (effect) => this.state.apply(effect))
+    this.#applying = record.index
+    if (record.kind === RecordKind.Lead) this.#led(record)
+    else readEffects(record.payload, (effect) => this.state.apply(effect))
     this.packer.turn(this.state)
+  }
+
+  #applyAll(records: readonly Record[]): void {
+    this.#check()
+    const backlog = new Backlog(records.map(({ kind, payload }) => (kind === RecordKind.Lead ? NO_EFFECTS : payload)))
+    for (const [i, record] of records.entries()) {
+      this.#applying = record.index
+      if (record.kind === RecordKind.Lead) this.#led(record)
+      else backlog.apply(i, this.state)
+      this.packer.turn(this.state)
+    }
+  }
+
+  #led(record: Record): void {
+    this.state.led()
+    this.lastLead = record
   }
 }

@@ -11,6 +11,8 @@ export const MAX_BATCH = 31
 export interface Machine {
   /** Applies a record (Lead, Data or Barrier). Called once for each record, in order, for records of other nodes and during replay. */
   apply(record: Record): void
+  /** The same for several records. Nobody sees the state between them, so this may take shortcuts. */
+  applyAll?(records: readonly Record[]): void
   /** Begins to replace the whole state by a snapshot. */
   load(): SnapshotLoader
 }

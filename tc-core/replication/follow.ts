@@ -40,23 +40,36 @@ export async function readOn(log: LogContext): Promise<boolean> {
   if (newer && newer.index > position.index && usesSnapshot) return loadNewestSnapshot(log, newer)
   if (newer && newer.index <= position.index) noteManifest(log, newer)
   let read = 0
-  for (const [i, bytes] of values.entries()) {
-    if (!bytes && keeps(log, 'stop-at-hole')) break
-    if (!bytes) continue
-    applyRecord(log, decodeRecord(bytes, first + i, names[i]!))
-    read++
+  const records: Record[] = []
+  try {
+    for (const [i, bytes] of values.entries()) {
+      if (!bytes && keeps(log, 'stop-at-hole')) break
+      if (!bytes) continue
+      const record = decodeRecord(bytes, first + i, names[i]!)
+      if (passRecord(log, record)) records.push(record)
+      read++
+    }
+  } finally {
+    // Also before a damaged record: the position has passed these.
+    if (log.machine.applyAll && records.length > 1) log.machine.applyAll(records)
+    else for (const record of records) log.machine.apply(record)
   }
   return read === names.length
 }
 
-/** Applies the record at the next index. A record with a lower term than one seen before is from a deposed leader and is ignored. */
+/** Applies the record at the next index. */
 export function applyRecord(log: LogContext, record: Record): void {
+  if (passRecord(log, record)) log.machine.apply(record)
+}
+
+/** Moves behind the record, and returns whether to apply it. One with a lower term than one seen before is from a deposed leader and is ignored. */
+function passRecord(log: LogContext, record: Record): boolean {
   const { position } = log
   advance(position, record)
   if (record.kind === RecordKind.Lead) position.leads.push(record.index)
-  if (record.term < position.term && keeps(log, 'stale-skipped')) return
+  if (record.term < position.term && keeps(log, 'stale-skipped')) return false
   position.term = Math.max(position.term, record.term)
-  if (record.kind !== RecordKind.Seal) log.machine.apply(record)
+  return record.kind !== RecordKind.Seal
 }
 
 /** Moves the position to a record that is in the log, like every earlier one. */

@@ -70,7 +70,8 @@ export const BREACHES: Readonly<Record<Mutation, RegExp>> = {
   'packed-rows': /both own|is owned by/,
   'packed-deadline': /there is left: .*transaction|belong to nobody/,
   'packed-needed': /is not the same on|the fragment is stopped/,
-  'packed-delta': /is not the same on|the fragment is stopped/
+  'packed-delta': /is not the same on|the fragment is stopped/,
+  'skipped-outcomes': /is not the same on|the TM was told 15, and the log says/
 }
 
 /** Mutations that only certain faults reveal. Their runs have no other faults. */
@@ -99,7 +100,8 @@ export const FAULTS_OF: Partial<Readonly<Record<Mutation, readonly string[]>>> =
   'first-homes': ['crashLeader'],
   'packed-needed': ['crashLeader'],
   'packed-delta': ['crashLeader'],
-  'base-stays': ['crashLeader']
+  'base-stays': ['crashLeader'],
+  'skipped-outcomes': ['crashLeader']
 }
 
 const OPERATED = { operated: true, unstable: false }

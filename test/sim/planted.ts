@@ -1,5 +1,6 @@
 // Bugs of earlier versions that cannot be injected by disabling a rule of the product. They are injected at the borders of a process, and look from
 // outside like bugs of the product.
+import { Backlog } from '../../tc-core/core/backlog.ts'
 import { isPaused } from '../../tc-core/core/direction.ts'
 import { SessionEnded, SessionNoted } from '../../tc-core/core/effects.ts'
 import { Fragment } from '../../tc-core/core/fragment.ts'
@@ -8,6 +9,7 @@ import { DECIDE } from '../../tc-core/core/operator/actions.ts'
 import type { Change } from '../../tc-core/core/operator/plan.ts'
 import { Outcomes } from '../../tc-core/core/outcomes.ts'
 import type { Outputs } from '../../tc-core/core/outputs.ts'
+import { State } from '../../tc-core/core/state.ts'
 import type { Action } from '../../tc-core/link/operator.ts'
 import type { Lane, Storage } from '../../tc-core/storage/port.ts'
 import { GlobalStatus } from '../../tc-core/wire/codes.ts'
@@ -37,7 +39,8 @@ export const PLANTED = {
   'packed-rows': 'packed transactions keep their rows',
   'packed-deadline': 'packed transactions time out',
   'packed-needed': 'a snapshot has the transactions that are needed while it is written',
-  'packed-delta': 'a delta leaves out only the transactions that have not changed since its base'
+  'packed-delta': 'a delta leaves out only the transactions that have not changed since its base',
+  'skipped-outcomes': 'a replica that skips short transactions of the log remembers their outcomes'
 } as const
 
 export type Planted = keyof typeof PLANTED
@@ -70,6 +73,28 @@ export function forgetAddresses(): () => void {
     add.call(this, bare(xid), status)
   }
   return () => Object.assign(Outcomes.prototype, { get, add })
+}
+
+/** Forgets the outcomes of skipped transactions, until the returned function is called. */
+export function forgetSkipped(bug: string | undefined): () => void {
+  if (bug !== 'skipped-outcomes') return () => {}
+  const { apply } = Backlog.prototype
+  Backlog.prototype.apply = function (record, state) {
+    const { outcomes } = state
+    let isApplying = false
+    outcomes.add = (xid, status) => {
+      if (isApplying) Outcomes.prototype.add.call(outcomes, xid, status)
+    }
+    state.apply = (effect) => {
+      isApplying = true
+      State.prototype.apply.call(state, effect)
+      isApplying = false
+    }
+    apply.call(this, record, state)
+    Reflect.deleteProperty(outcomes, 'add')
+    Reflect.deleteProperty(state, 'apply')
+  }
+  return () => Object.assign(Backlog.prototype, { apply })
 }
 
 type Order = { ask: string; action: Action }

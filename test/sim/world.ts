@@ -20,7 +20,7 @@ import { type Names, ODD, PLAIN } from './names.ts'
 import { Network } from './network.ts'
 import { isRemoved, Operator } from './operator.ts'
 import { packOften } from './packing.ts'
-import { CallNumbers, ChainKv, forgetAddresses, operateWrongly } from './planted.ts'
+import { CallNumbers, ChainKv, forgetAddresses, forgetSkipped, operateWrongly } from './planted.ts'
 import { findRecorded } from './recorded.ts'
 import { Repairs } from './repairs.ts'
 import { Replicas } from './replicas.ts'
@@ -209,6 +209,7 @@ class World implements Stage {
     const heals = [
       without === 'whole-xid' ? forgetAddresses() : operateWrongly(without),
       overlookCounters(without),
+      forgetSkipped(without),
       packOften(random(seed * 16), aim, without),
       growWrongly(without, this.cluster.options.fragments)
     ]
