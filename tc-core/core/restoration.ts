@@ -23,6 +23,8 @@ import {
 import type { State } from './state.ts'
 
 const NOTHING = Buffer.alloc(0)
+/** The beginning of a chunk that is copied, to complete the item with which the previous one ends. The rest is read in place. */
+const JOINT_BYTES = 4096
 
 /** A step reads one small item. If bytes are missing, it throws ShortInput and has changed nothing. */
 type Step = () => void
@@ -41,14 +43,27 @@ export class Restoration {
     state.isIncomplete = true
   }
 
-  /** Throws if a newer version wrote the snapshot. */
+  /** Packed transactions may stay in the chunk, so nobody may change it. Throws if a newer version wrote the snapshot. */
   take(chunk: Buffer): void {
+    // A chunk within a larger buffer is copied, because it would keep all of that in memory.
+    if (chunk.length < chunk.buffer.byteLength) return this.#readJoined(chunk)
+    const joint = chunk.subarray(0, JOINT_BYTES)
+    this.#readJoined(joint)
+    const { left } = this.#r
+    if (left <= joint.length) this.#read(chunk, joint.length - left)
+    else this.#readJoined(chunk.subarray(joint.length))
+  }
+
+  /** Reads what is left of earlier bytes together with these. */
+  #readJoined(bytes: Buffer): void {
+    this.#read(Buffer.concat([this.#r.raw(this.#r.left), bytes]), 0)
+  }
+
+  #read(bytes: Buffer, from: number): void {
     const r = this.#r
-    // A copy, because packed transactions stay in it, and the chunk may belong to the store.
-    const bytes = Buffer.concat([r.raw(r.left), chunk])
     this.#adoption.take(bytes)
-    r.reset(bytes, 0, bytes.length)
-    let at = 0
+    r.reset(bytes, from, bytes.length)
+    let at = from
     try {
       for (; !this.#isDone; at = r.pos) this.#next()
     } catch (error) {

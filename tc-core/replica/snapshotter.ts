@@ -29,6 +29,8 @@ const TIDY_MS = 2_000
  * snapshot takes longer to write than to read, but a delta does not, and so it waits.
  */
 const READ_RATE = 40_000
+/** A delta is little work, so it ends long before the next snapshot is due. */
+const DELTA_HASTE = 8
 
 export interface SnapshotterOptions {
   readonly log: LogContext
@@ -86,7 +88,10 @@ export class Snapshotter {
       await confirmed
       // Whoever starts from the snapshot does not see what ended before it.
       if (recorder && !(await recorder.saved(index)) && log.abandoned()) return
-      const source = { ...this.#sliced(snapshot), ...(delta && { delta: { base: base.chunks, ranges: delta.ranges } }) }
+      const source = {
+        ...this.#sliced(snapshot, delta ? DELTA_HASTE : 1),
+        ...(delta && { delta: { base: base.chunks, ranges: delta.ranges } })
+      }
       const manifest = await saveSnapshot(log, index, term, source)
       if (!manifest) return
       const bytes = snapshot.size
@@ -105,14 +110,15 @@ export class Snapshotter {
   /**
    * Requests get their turn between the slices of a chunk. The snapshot keeps pace with the log, so that it ends about when the next one is due: a
    * restart has to read all that was logged meanwhile.
+   * @param haste how many times faster it is
    */
-  #sliced(snapshot: Snapshot): SnapshotSource {
+  #sliced(snapshot: Snapshot, haste: number): SnapshotSource {
     const { log } = this.#options
     const next = async () => {
       for (let isComplete = false; !isComplete; ) {
-        await this.#pace.turn(this.#growth)
+        await this.#pace.turn(this.#growth * haste)
         if (log.abandoned()) throw new Abandoned()
-        isComplete = snapshot.prepare(SLICE_BYTES, this.#growth)
+        isComplete = snapshot.prepare(SLICE_BYTES, this.#growth * haste)
       }
       return snapshot.next()
     }

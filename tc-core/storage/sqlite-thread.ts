@@ -80,7 +80,7 @@ class Transactions {
       if (isDiskError(error)) this.#commits.markFailed()
       refuse(count, (error as Error).message, replies)
     }
-    for (const reply of replies) messages.postMessage(reply)
+    for (const reply of replies) messages.postMessage(reply, buffersOf(reply))
     queue.answer(count)
     return this.#pages
   }
@@ -141,6 +141,13 @@ function receiveMessages(count: number): ThreadMessage[] {
     if (queue.kind(n) === Kind.Message)
       received.push((receiveMessageOnPort(messages) as { message: ThreadMessage }).message)
   return received
+}
+
+/** Values that were read are moved to the process instead of being copied. Each has memory of its own. */
+function buffersOf({ value }: ThreadReply): ArrayBuffer[] {
+  return Array.isArray(value)
+    ? value.flatMap((one: Uint8Array<ArrayBuffer> | null) => (one?.length ? one.buffer : []))
+    : []
 }
 
 /** Replaces the replies with an error for each operation. */

@@ -9,8 +9,8 @@ const FULL = 1280
 /** An entry is not added this far from its place, and there are not more entries of one hash: the hashes were chosen to be alike. */
 const MAX_DISTANCE = 256
 const MAX_EQUAL = 32
-/** Entries of a page when many are added at once: then few pages are split soon. */
-const HALF_FULL = 800
+/** Most entries of a page on average when many are added at once: then hardly any page has to be split for them. */
+const NEARLY_FULL = 1150
 /** Entries of a page on average. When there are fewer, splitting pages does not help, because too many hashes are alike. */
 const SPARSE = 64
 
@@ -102,7 +102,7 @@ export class HashIndex {
     // A few entries may follow thousands of times, between objects of a snapshot.
     if (this.#later.length > LATER) this.#later = NOTHING
     this.#laterSize = 0
-    if (this.size === 0) this.#clear(Math.ceil(Math.log2(Math.max(1, entries.length / 2 / HALF_FULL))))
+    if (this.size === 0) this.#clear(Math.ceil(Math.log2(Math.max(1, entries.length / 2 / NEARLY_FULL))))
     const ordered = entries.length > 2 * this.#pages.length ? this.#byPage(entries) : entries
     const failed: number[] = []
     for (let i = 0; i < ordered.length; i += 2)

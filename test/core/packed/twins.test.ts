@@ -100,11 +100,13 @@ test('what is open stays packed when a snapshot is read, whatever the size of it
     for (let n = 0; n < 50; n++) h.at(h.begin(), `free:${n}`)
     const whole = Buffer.concat(chunksOf(h.state))
     const restored = new State(0, DEFAULT_LIMITS)
-    const size = 1 + random(seed).below(3000)
+    const size = 1 + random(seed).below(seed % 2 === 0 ? 3000 : 9000)
     const count = Math.ceil(whole.length / size)
+    // Chunks with memory of their own are read in place.
+    const cut = (part: Buffer) => (seed % 2 === 0 ? part : Buffer.from(new Uint8Array(part).buffer))
     restore(
       restored,
-      Array.from({ length: count }, (_, i) => whole.subarray(i * size, (i + 1) * size))
+      Array.from({ length: count }, (_, i) => cut(whole.subarray(i * size, (i + 1) * size)))
     )
     t.true(restored.objects <= h.state.objects - 100, `seed ${seed}: ${restored.objects} of ${h.state.objects}`)
     t.is(restored.locks.count, h.state.locks.count)
