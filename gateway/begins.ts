@@ -3,6 +3,7 @@ import type { Reader } from '../tc-core/base/bytes.ts'
 import type { Dialect } from '../tc-core/base/fields.ts'
 import { readFields, schema } from '../tc-core/base/schema.ts'
 import type { Upstream } from '../tc-core/link/contract.ts'
+import { type KindHome, kindOf } from '../tc-core/link/kinds.ts'
 import type { LockHomes } from '../tc-core/link/lock-homes.ts'
 import { BranchRegister } from '../tc-core/wire/messages/index.ts'
 import type { Pending } from './pending.ts'
@@ -39,8 +40,8 @@ const FOLLOW_UNKNOWN = 31
 const MAX_FOLLOWED = 1_024
 /** Kinds of transactions whose home is remembered. The one learned longest ago is dropped first. */
 const MAX_KINDS = 256
-/** A kind consists of this many bytes of the begin (its timeout and name), and as many characters of the application id. */
-const KIND_LENGTH = 256
+/** Where the name is in a begin: behind the type, the timeout and its length. */
+const NAME_AT = 8
 
 export class Begins {
   /** The current batch: its fragment, how many begins it still takes, and when it ends (ms). */
@@ -49,9 +50,9 @@ export class Begins {
   /** Fragments that were full, and until when they get no begins (ms). */
   readonly #full = new Map<number, number>()
   /** By kind of transaction: the fragment that guards the first rows that one of this kind locked. */
-  readonly #homeOf = new Map<string, number>()
+  readonly #homeOf = new Map<number, number>()
   /** The kinds of the followed transactions, by XID. */
-  readonly #followed = new Map<string, string>()
+  readonly #followed = new Map<string, number>()
   #followAt = 0
   #unknown = 0
 
@@ -67,7 +68,7 @@ export class Begins {
     const open = this.#withRoom(context.open, pending.arrivedAt)
     let refused = NO_FRAGMENT
     if (homes !== null) {
-      const near = this.#homeOf.get(kindOf(pending))
+      const near = this.#homeOf.get(kindOfBegin(pending))
       if (near === undefined) this.#unknown++
       else if (open.includes(near)) {
         if (takes(context, near)) return near
@@ -122,7 +123,7 @@ export class Begins {
     if (this.#unknown >= FOLLOW_UNKNOWN) this.#unknown = 0
     else if (pending.arrivedAt >= this.#followAt) this.#followAt = pending.arrivedAt + FOLLOW_MS
     else return
-    remember(this.#followed, pending.proposed, kindOf(pending), MAX_FOLLOWED)
+    remember(this.#followed, pending.proposed, kindOfBegin(pending), MAX_FOLLOWED)
   }
 
   /** Called when a transaction registers a branch; `r` is positioned after the XID. Throws if the rest of the body cannot be read. */
@@ -134,6 +135,11 @@ export class Begins {
     if (colon < 0) return
     this.#followed.delete(xid)
     remember(this.#homeOf, kind, homes.of(resourceId, lockKey.slice(0, colon), ''), MAX_KINDS)
+  }
+
+  /** Called with what a leader has seen: the branches may have come through another gateway. */
+  learnHomes(kinds: readonly KindHome[]): void {
+    for (const [kind, home] of kinds) remember(this.#homeOf, kind, home, MAX_KINDS)
   }
 
   /** Called when the set of open fragments changes. */
@@ -159,13 +165,12 @@ function closestOf(open: readonly number[], context: BeginContext, refused: numb
 const { xid: _, ...fields } = BranchRegister.fields
 const AFTER_XID = schema(BranchRegister.code, BranchRegister.name, fields)
 
-function kindOf({ client, bytes, start, end }: Pending): string {
-  const begin = bytes.toString('latin1', start, Math.min(end, start + KIND_LENGTH))
-  return `${client.applicationId.slice(0, KIND_LENGTH)} ${begin}`
+function kindOfBegin({ client, bytes, start, end }: Pending): number {
+  return kindOf(client.applicationId, bytes, start + NAME_AT, end)
 }
 
 /** Adds an entry as the newest one. Above `max` entries, the oldest one is dropped. */
-function remember<V>(known: Map<string, V>, key: string, value: V, max: number): void {
+function remember<K>(known: Map<K, number>, key: K, value: number, max: number): void {
   known.delete(key)
   known.set(key, value)
   if (known.size > max) known.delete(known.keys().next().value!)

@@ -57,7 +57,7 @@ export class Gateway implements Downstream, IntakeTarget {
   /** Covers all fragments, with and without a leader: it takes milliseconds to build, and leaders change more often than the number of fragments. */
   #ring: ShardingStrategy
   #timers: (() => void)[] = []
-  readonly #begins = new Begins()
+  readonly begins = new Begins()
   readonly #overload: OverloadGuard
   /** The idempotency keys of this gateway count up from here. It is random, so that no two gateways ever use the same key. */
   readonly #firstIdempotencyKey: bigint
@@ -181,7 +181,7 @@ export class Gateway implements Downstream, IntakeTarget {
   dispatch(pending: Pending): void {
     if (treatmentOf(pending.type) === 'begin') {
       if (this.#draining) return this.#fail(pending, 'SEATA_SHUTTING_DOWN')
-      pending.fragment = this.#begins.pickFragment(pending, this.#beginContext(pending))
+      pending.fragment = this.begins.pickFragment(pending, this.#beginContext(pending))
       return this.#send(pending, '')
     }
     let xid: string
@@ -192,7 +192,7 @@ export class Gateway implements Downstream, IntakeTarget {
       const foreign = admission ? foreignResource(admission, pending, reader) : null
       if (foreign !== null) return this.#fail(pending, 'SEATA_RESOURCE_REFUSED', foreign)
       const homes = pending.type === BranchRegister.code ? this.#homes : null
-      if (homes) this.#begins.learnHome(xid, reader, pending.dialect, homes)
+      if (homes) this.begins.learnHome(xid, reader, pending.dialect, homes)
     } catch (error) {
       if (!isBadBody(error)) throw error
       return this.#fail(pending, 'SEATA_BODY_UNREADABLE', error.message)
@@ -211,7 +211,7 @@ export class Gateway implements Downstream, IntakeTarget {
 
   beginElsewhere(pending: Pending): boolean {
     const all = this.#options.upstream.openFragments(pending.client, true)
-    const fragment = this.#begins.pickOther(pending, this.#beginContext(pending), all, this.now())
+    const fragment = this.begins.pickOther(pending, this.#beginContext(pending), all, this.now())
     if (fragment === NO_FRAGMENT) return false
     this.metrics.refused('full')
     pending.spans?.refused('full')
@@ -240,7 +240,7 @@ export class Gateway implements Downstream, IntakeTarget {
         this.#runtime.now(),
         this.#tracing.enabled && this.#tracing.takes(pending)
       )
-      if (this.#homes && this.#options.upstream.exists(fragment)) this.#begins.follow(pending)
+      if (this.#homes && this.#options.upstream.exists(fragment)) this.begins.follow(pending)
     }
     if (this.#tracing.enabled) this.#tracing.dispatched(pending, isBegin ? pending.proposed : xid, isBegin)
     this.#forward(pending)
@@ -329,7 +329,7 @@ export class Gateway implements Downstream, IntakeTarget {
     const all = allFragments(this)
     if (all.length !== this.#ring.getAllGroups().length) this.#ring = shardingStrategy(this.#options.strategy, all)
     this.#park.fragmentsChanged(all.length)
-    this.#begins.endBatch()
+    this.begins.endBatch()
     const movable = this.#park.takeIf((pending) => pending.fragment === NO_FRAGMENT || this.#canMoveBegin(pending))
     this.#unpark(movable, (pending) => this.dispatch(pending))
   }

@@ -1,6 +1,5 @@
 // The gateway's view of the cluster: its links to the nodes, the leader of each fragment, and the other gateways.
 
-import type { Logger } from '../tc-core/base/logger.ts'
 import { every, type Runtime, systemRuntime } from '../tc-core/base/runtime.ts'
 import type { CallDone, Client, Downstream, GatewayAddress, LinkRequest, Upstream } from '../tc-core/link/contract.ts'
 import type { LinkIdentity } from '../tc-core/link/link-attempt.ts'
@@ -9,28 +8,11 @@ import { type LockHomes, lockHomes, tablesHaveHomes } from '../tc-core/link/lock
 import { OLDEST_PROTOCOL, Protocol } from '../tc-core/link/protocol.ts'
 import { ResourceList } from '../tc-core/wire/resource-list.ts'
 import { type ClusterView, totalOf } from './cluster-view.ts'
+import type { LinksOptions } from './links-options.ts'
 import { LoadShares } from './load-shares.ts'
 import { NodeLink, type NodeLinkOwner } from './node-link.ts'
 import { AddedFragments, type OpenFragments, openFragments } from './open-fragments.ts'
 import { resourceFrames } from './resource-frames.ts'
-
-export interface LinksOptions {
-  /** `host:port` of some nodes. They report the others. */
-  readonly nodes: readonly string[]
-  readonly cluster: string
-  /** The name of this gateway, for people. */
-  readonly name: string
-  readonly logger: Logger
-  /** The key of the cluster; empty or undefined if there is none. */
-  readonly key?: string
-  /** Another key that is accepted too, while the cluster changes its key. */
-  readonly acceptedKey?: string
-  readonly runtime?: Runtime
-  /** The name of the node in the same process; undefined if there is none. */
-  readonly ownNode?: string
-  /** Only for tests: the newest protocol that this gateway supports. */
-  readonly newestProtocol?: number
-}
 
 /** The state of a link, for people. */
 export interface LinkState {
@@ -278,6 +260,7 @@ export class Links implements Upstream, NodeLinkOwner {
 
   loadsChanged(link: NodeLink): void {
     this.#shares.sample(link, [...this.#links.values()])
+    for (const { misplaced = [] } of link.loads.values()) this.downstream?.begins?.learnHomes(misplaced)
     this.#updateOpenFragments()
   }
 
@@ -291,7 +274,7 @@ export class Links implements Upstream, NodeLinkOwner {
 
   #updateOpenFragments(): void {
     const leaderOf = (fragment: number) => this.#leaders.get(fragment)?.link
-    const open = openFragments(this.#view, this.#added.known, leaderOf, this.#options.ownNode)
+    const open = openFragments(this.#view, this.#added.known, leaderOf, this.#options.ownNode?.name)
     if (JSON.stringify(open) === JSON.stringify(this.#open)) return
     this.#open = open
     this.downstream?.fragmentsChanged()
@@ -361,6 +344,8 @@ export class Links implements Upstream, NodeLinkOwner {
 
   request(request: LinkRequest): void {
     const leader = this.#leaders.get(request.fragment)
+    const { ownNode } = this.#options
+    if (ownNode && leader?.link.node === ownNode.name && ownNode.takes(request)) return
     if (!leader?.link.request(request)) request.refuse('unavailable')
   }
 

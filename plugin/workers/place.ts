@@ -2,6 +2,7 @@
 import { connectingInProcess } from '../../tc-core/base/in-process.ts'
 import { type Runtime, systemRuntime } from '../../tc-core/base/runtime.ts'
 import { workerName } from '../../tc-core/cluster/local-workers.ts'
+import { NodeBeside } from '../../tc-core/cluster/node-beside.ts'
 import type { GatewayAddress } from '../../tc-core/link/contract.ts'
 import type { AuditHealth } from '../security/audit/audit-log.ts'
 import type { ClientAdmission } from '../security/clients/client-admission.ts'
@@ -14,7 +15,7 @@ export class Place {
   readonly kv: string
   readonly linkKey: string
   /** For the links of a gateway and a node that are in the same process; null: there is only one of them. */
-  readonly together: { readonly ownNode: string; readonly runtime: Runtime } | null
+  readonly together: { readonly ownNode: NodeBeside; readonly runtime: Runtime } | null
   /** The name of its gateway, or of its node. */
   readonly name: string
   /** The state of the other workers. */
@@ -37,7 +38,9 @@ export class Place {
     this.number = number
     this.kv = kv
     this.linkKey = linkKey
-    this.together = this.isWhole ? { ownNode: workerName(number), runtime: connectingInProcess(systemRuntime) } : null
+    this.together = this.isWhole
+      ? { ownNode: new NodeBeside(workerName(number)), runtime: connectingInProcess(systemRuntime) }
+      : null
   }
 
   /** All nodes and gateways of the cluster are workers of this command. */

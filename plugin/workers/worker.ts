@@ -111,6 +111,7 @@ class Worker {
       await this.#listens()
     }
     const { node, store } = await startNode(localNode(config, this.#place), app, { place: this.#place, listening })
+    this.#place.together!.ownNode.node = node
     await this.#startGateway(gateway!)
     await this.#settled(node)
     return this.#line(store)

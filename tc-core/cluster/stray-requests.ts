@@ -21,7 +21,7 @@ const WITH_XID: ReadonlySet<number> = new Set(
 )
 const XID_AT = 4
 
-function isStray({ bytes, start, end, fragment }: LinkRequest): boolean {
+export function isStray({ bytes, start, end, fragment }: LinkRequest): boolean {
   const at = start + XID_AT
   if (at > end || !WITH_XID.has(bytes.readUInt16BE(start))) return false
   const named = fragmentIn(bytes, at, Math.min(end, at + bytes.readUInt16BE(start + 2)))

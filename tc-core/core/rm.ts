@@ -99,6 +99,8 @@ function planBranch(f: Context, message: Register, session: Session, branchId: b
 function add(f: Context, request: Request, message: Register, session: Session, plan: Plan): void {
   const { branchId, lockKey, here, away } = plan
   const isAway = away.size > 0
+  if (isAway && here.length === 0 && session.branches.every((earlier) => earlier.lockKey === ''))
+    f.state.misplaced.add(session, away.keys().next().value!)
   f.emit({
     type: BranchAdded.code,
     xid: message.xid,

@@ -21,6 +21,7 @@ import {
 import { branchOf, isOwed, Session } from './global-session.ts'
 import { parseLockKey, rowsHere } from './lock-key.ts'
 import { Locks } from './locks.ts'
+import { Misplaced } from './misplaced.ts'
 import { withNote } from './notes.ts'
 import { Outcomes } from './outcomes.ts'
 import type { PackedBytes } from './packed/packed-map.ts'
@@ -41,6 +42,7 @@ export class State {
   /** Texts that many sessions and branches share. */
   readonly texts = new StringPool()
   readonly sessions = new PackedSessions(this.texts)
+  readonly misplaced = new Misplaced()
   /** Highest branch number in the log. A new leader starts {@link BRANCH_ID_GAP} above it. */
   lastBranch = 0
   /** Whether the fragment takes no new transactions, and the decision that says so. */

@@ -1,6 +1,7 @@
 // The contract between gateways and nodes: requests go up, phase-two calls go down. In one process these are plain method calls; between processes,
 // links carry them.
 import type { Dialect } from '../base/fields.ts'
+import type { KindHome } from './kinds.ts'
 import type { LockHomes } from './lock-homes.ts'
 
 /** A client connection with the data of its registration. */
@@ -136,6 +137,13 @@ export interface Upstream {
   downstream: Downstream | null
 }
 
+/** A node in the process of a gateway. Their link is needed for all but the ordinary requests, which need not be encoded. */
+export interface OwnNode {
+  readonly name: string
+  /** False: the request has to go over the link, where its answer is in order with news of leaders and fragments. */
+  takes(request: LinkRequest): boolean
+}
+
 /**
  * Takes the outcome of a call, and what the RM says of a failure, with at most MAX_MESSAGE_BYTES. It returns false if the caller has ended in the meantime.
  */
@@ -153,4 +161,6 @@ export interface Downstream extends Callee {
   servingChanged(fragment: number): void
   /** The set of fragments changed, or the set of those that accept new transactions. */
   fragmentsChanged(): void
+  /** Learns from leaders where transactions of some kinds lock their rows. */
+  readonly begins?: { learnHomes(kinds: readonly KindHome[]): void }
 }

@@ -4,6 +4,7 @@ import type { Writer } from '../base/bytes.ts'
 import { bool8, type Dialect, type Field, i32, i64, str16, str32, text16, u8, u16, u53 } from '../base/fields.ts'
 import { MAX_I32 } from '../base/limits.ts'
 import { type MessageOf, Registry, schema } from '../base/schema.ts'
+import type { KindHome } from './kinds.ts'
 import { OLDEST_PROTOCOL } from './protocol.ts'
 
 /** All remaining bytes of the frame, not copied: valid only as long as the frame. */
@@ -179,6 +180,8 @@ export interface FragmentLoad {
   readonly lastGuest: number
   /** The decision that has closed the fragment, if it has no transactions and no history any more. 0: it is in use. */
   readonly finished: number
+  /** Kinds of transactions that began here since the last sample, and would better begin elsewhere. */
+  readonly misplaced?: readonly KindHome[]
   /** Undefined if it has all its replicas. */
   readonly missing?: MissingReplicas | undefined
 }

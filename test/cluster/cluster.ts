@@ -1,7 +1,8 @@
 // A cluster in this process: nodes on one memory store with real links between them, a gateway in front, and a record of its answers.
 import { Gateway } from '../../gateway/gateway.ts'
 import type { GatewayOptions } from '../../gateway/gateway-options.ts'
-import { Links, type LinksOptions } from '../../gateway/links.ts'
+import { Links } from '../../gateway/links.ts'
+import type { LinksOptions } from '../../gateway/links-options.ts'
 import { DEFAULT_LIMITS } from '../../tc-core/base/limits.ts'
 import { ClusterNode, type ClusterNodeOptions } from '../../tc-core/cluster/cluster-node.ts'
 import type { PlacementRules } from '../../tc-core/cluster/placement.ts'

@@ -2,7 +2,7 @@
 import type { FragmentLoad } from '../../link/link-frames.ts'
 import type { Replica } from '../../replica/replica.ts'
 
-/** Requests are counted since the start. */
+/** Requests are counted since the start, misplaced kinds since the last time. */
 export type FragmentCounters = Omit<FragmentLoad, 'busy'>
 
 export function countersOf(replica: Replica): FragmentCounters {
@@ -12,6 +12,7 @@ export function countersOf(replica: Replica): FragmentCounters {
   return {
     ...{ fragment, transactions, maxTransactions, locks, requests },
     lastGuest: led?.state.locks.lastGuest ?? -1,
+    misplaced: led?.state.misplaced.take() ?? [],
     // After the closure in the log, no transaction begins. So this stays true, whoever leads next. Only a closed fragment has to look into its history.
     finished: closure?.closed && transactions === 0 && replica.settled ? closure.decision : 0
   }

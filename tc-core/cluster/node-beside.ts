@@ -1,0 +1,24 @@
+// Gives the requests of a gateway to the node in the same process, without their link.
+import type { LinkRequest, OwnNode } from '../link/contract.ts'
+import type { ClusterNode } from './cluster-node.ts'
+import { isStray } from './stray-requests.ts'
+
+export class NodeBeside implements OwnNode {
+  readonly name: string
+  /** Null until the node has started. */
+  node: Pick<ClusterNode, 'fragment'> | null = null
+
+  constructor(name: string) {
+    this.name = name
+  }
+
+  takes(request: LinkRequest): boolean {
+    const replica = this.node?.fragment(request.fragment)
+    if (!replica?.serving || isStray(request)) return false
+    // If this leader is lost, the request is sent to the next one.
+    request.keep()
+    request.hop?.(this.name)
+    replica.request(request)
+    return true
+  }
+}
