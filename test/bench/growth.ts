@@ -32,6 +32,8 @@ const { values } = parseArgs({
 const seconds = Number(values.seconds)
 const warmup = Number(values.warmup)
 const WORKLOAD = 'at'
+/** Long enough for several snapshots, which come every few seconds at full load. */
+const SNAPSHOTS_SECONDS = 8 * seconds
 
 const count = (value: number | null, digits = 0) => (value === null ? '' : formatted(value, digits))
 const perTx = (value: number | null, { transactions }: Round) => (value === null ? null : value / transactions)
@@ -111,7 +113,7 @@ async function sessions(): Promise<Measured> {
   let live = 0
   const restarts = new Map<number, number>()
   const points = await over([1_000, 10_000, 100_000, 1_000_000], async (x) => {
-    const round = await run(server, { held: x - live, warmup: 1 })
+    const round = await run(server, { held: x - live, warmup: 1, seconds: SNAPSHOTS_SECONDS })
     live = x
     process.kill(server.pids[0]!, 'SIGKILL')
     await server.stop()
@@ -122,8 +124,7 @@ async function sessions(): Promise<Measured> {
   })
   await server.stop()
   const grown = ({ x, round }: Point) => ((round.memory!.rssMb - before.memory!.rssMb) * 2 ** 20) / x
-  const what =
-    'Throughput of short transactions while this number of others stays open in the same fragment, each with one AT branch and one locked row.'
+  const what = `Throughput of short transactions while this number of others stays open in the same fragment, each with one AT branch and one locked row. The window of ${SNAPSHOTS_SECONDS} s begins a second after the last of them, and the process is killed at its end.`
   return measured('Live transactions', what, 'live transactions', points, {
     'resident bytes per live transaction': (point) => (point.x < 100_000 ? '' : count(grown(point))),
     'restart after kill -9, s': ({ x }) => count(restarts.get(x)!, 1)

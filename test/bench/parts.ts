@@ -15,6 +15,7 @@ const RAFT = ['--apart', '--keep', '--sides', 'etcd,redis,peer', '--peer-mode', 
 // With so many callers, the Java server always has something to do. It gets less than a core, because the gateway and the load program share the other
 // one, and must not be the limit. On one core its compilers take longer.
 const BUSY = ['--callers', '256', '--first-warmup', '30', '--peer-share', '0.4']
+const SATURATED = ['--connections', '16', '--callers', '256']
 const GATEWAY = ['--rounds', '6', '--sides', 'peer,relay,gateway', '--pin', '--no-merge', '--rate', '500', ...BUSY]
 
 export const PARTS: Readonly<Record<string, Part>> = {
@@ -91,5 +92,11 @@ export const PARTS: Readonly<Record<string, Part>> = {
     what: '32 encrypted connections beside 32 plain ones',
     minutes: 5,
     options: [...MANY, '--sides', 'plain,tls', '--only', 'empty,at', '--connections', '16', '--rate', '500']
+  },
+  // With the usual callers, each connection carries two to four transactions, and the server often waits for them.
+  'tls-peak': {
+    what: 'the same with so many callers that the server is the limit',
+    minutes: 4,
+    options: [...MANY, '--rounds', '11', '--sides', 'plain,tls', '--only', 'empty,tcc,at', ...SATURATED]
   }
 }

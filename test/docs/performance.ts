@@ -43,7 +43,8 @@ const TITLES: Readonly<Record<string, string>> = {
   steady: 'Ten minutes of constant load',
   live: 'During snapshots',
   fragments: 'Eight fragments in one process',
-  tls: 'Cost of TLS'
+  tls: 'Cost of TLS',
+  'tls-peak': 'Cost of TLS at peak load'
 }
 
 interface Column {
