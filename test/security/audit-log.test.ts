@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { Writable } from 'node:stream'
 import test from 'ava'
 import { AuditLog } from '../../plugin/security/audit/audit-log.ts'
-import { MAX_KINDS, Refusals } from '../../plugin/security/audit/refusals.ts'
+import { MAX_KINDS, MAX_SUBJECTS, Refusals } from '../../plugin/security/audit/refusals.ts'
 import { FileSink, type Sink, StreamSink } from '../../plugin/security/audit/sinks.ts'
 import type { AuditRecord } from '../../tc-core/base/audit.ts'
 import { eventually, recordingLog } from '../cluster/harness.ts'
@@ -214,4 +214,22 @@ test('equal refusals that came through a proxy are written together, too', (t) =
     ['[::1]:5001 for ::7:2', false]
   ] as const)
     t.is(refusals.holds({ ...REFUSED, from }), isHeld, from)
+})
+
+test('limit: one caller that is refused for thousands of subjects does not hide the refusals of others', (t) => {
+  const refusals = new Refusals()
+  const one = {
+    result: 'refused',
+    action: 'global-commit',
+    who: 'shop',
+    from: '10.0.0.1:1',
+    reason: 'not its own'
+  } as const
+  const held = Array.from({ length: 2 * MAX_KINDS }, (_, n) => refusals.holds({ ...one, subject: `xid ${n}` }))
+  t.is(held.indexOf(true), MAX_SUBJECTS + 1)
+  t.false(refusals.holds({ ...one, subject: 'xid 0', who: 'another' }))
+  t.deepEqual(
+    refusals.take().map(({ times }) => times),
+    [2 * MAX_KINDS - MAX_SUBJECTS - 1]
+  )
 })
