@@ -7,11 +7,20 @@ import type { Session } from './global-session.ts'
 const MAX_COUNTED = 1_024
 const MAX_REPORTED = 64
 
+type Named = Pick<Session, 'applicationId' | 'transactionName'>
+
 export class Misplaced {
+  /** `count`: by how many the misplaced transactions outnumber the others. */
   readonly #kinds = new Map<number, { home: number; count: number }>()
 
-  add({ applicationId, transactionName }: Pick<Session, 'applicationId' | 'transactionName'>, home: number): void {
-    const kind = kindOf(applicationId, Buffer.from(transactionName))
+  /** A transaction has locked its first rows here. A few exceptions must not move its kind away. */
+  addWellPlaced(session: Named): void {
+    const known = this.#kinds.size > 0 && this.#kinds.get(kindOfSession(session))
+    if (known) known.count--
+  }
+
+  add(session: Named, home: number): void {
+    const kind = kindOfSession(session)
     const known = this.#kinds.get(kind)
     if (known) {
       known.home = home
@@ -26,4 +35,8 @@ export class Misplaced {
     repeated.sort(([, a], [, b]) => b.count - a.count)
     return repeated.slice(0, MAX_REPORTED).map(([kind, { home }]) => [kind, home])
   }
+}
+
+function kindOfSession({ applicationId, transactionName }: Named): number {
+  return kindOf(applicationId, Buffer.from(transactionName))
 }

@@ -99,8 +99,7 @@ function planBranch(f: Context, message: Register, session: Session, branchId: b
 function add(f: Context, request: Request, message: Register, session: Session, plan: Plan): void {
   const { branchId, lockKey, here, away } = plan
   const isAway = away.size > 0
-  if (isAway && here.length === 0 && session.branches.every((earlier) => earlier.lockKey === ''))
-    f.state.misplaced.add(session, away.keys().next().value!)
+  notePlace(f, session, plan)
   f.emit({
     type: BranchAdded.code,
     xid: message.xid,
@@ -117,6 +116,13 @@ function add(f: Context, request: Request, message: Register, session: Session, 
   session.branches.at(-1)!.since = f.now - session.beginTime
   if (isAway) new LockRound(f, request, session, session.branch(branchId)!, false)
   else f.reply(request, success(message, { branchId }), 'confirmed')
+}
+
+/** Only the first rows of a transaction count, because it can begin in one fragment only. */
+function notePlace({ state }: Context, session: Session, { here, away }: Plan): void {
+  if (here.length + away.size === 0 || session.branches.some(({ lockKey }) => lockKey !== '')) return
+  if (here.length > 0) state.misplaced.addWellPlaced(session)
+  else state.misplaced.add(session, away.keys().next().value!)
 }
 
 const NOWHERE: readonly Share[] = []

@@ -42,6 +42,15 @@ test('a kind is reported once, with its latest home, and only if it was repeated
   t.deepEqual(misplaced.take(), [])
 })
 
+test('a kind stays where most of its transactions lock their rows', (t) => {
+  const misplaced = new Misplaced()
+  for (let n = 0; n < 100; n++) {
+    if (n % 10 === 0) misplaced.add(named('buy'), 1)
+    else misplaced.addWellPlaced(named('buy'))
+  }
+  t.deepEqual(misplaced.take(), [])
+})
+
 test('limit: of thousands of kinds, the 64 most frequent among the first 1,024 are reported', (t) => {
   const misplaced = new Misplaced()
   for (let n = 0; n < 2_000; n++) for (let times = 0; times < 2 + (n >> 3); times++) misplaced.add(named(`${n}`), n)
