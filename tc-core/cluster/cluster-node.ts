@@ -29,7 +29,7 @@ import { Notices } from './notices.ts'
 import { Peers } from './peers.ts'
 import { Replicas } from './replicas.ts'
 import { RmDirectory } from './rm-directory.ts'
-import { DEFAULT_SNAPSHOTS, INFLIGHT, WINDOW } from './single-node.ts'
+import { DEFAULT_SNAPSHOTS, INFLIGHT, READ_RATE, WINDOW } from './single-node.ts'
 import { StoreHeartbeat } from './store-heartbeat.ts'
 import { StrayRequests } from './stray-requests.ts'
 import { viewFrame } from './view-frame.ts'
@@ -163,7 +163,7 @@ export class ClusterNode {
         ...settings,
         limits: sharedLimits(settings?.limits ?? DEFAULT_LIMITS, state.settings)
       },
-      snapshots: { ...DEFAULT_SNAPSHOTS, ...snapshots },
+      snapshots: { ...DEFAULT_SNAPSHOTS, readRate: READ_RATE, ...snapshots },
       clock: this.#runtime,
       logger,
       ...{ audit, tracing, metrics, without, historySettings },

@@ -62,6 +62,8 @@ export const WINDOW = 2
 export const INFLIGHT = 1
 
 export const DEFAULT_SNAPSHOTS: SnapshotPolicy = { records: 200_000, bytes: 64 * 1024 * 1024, ms: 600_000 }
+/** For clusters, see SnapshotPolicy. A node reads ten times as much, but for several fragments at once, and then their logs. */
+export const READ_RATE = 10_000
 
 export class SingleNode implements Upstream {
   downstream: Downstream | null = null

@@ -20,15 +20,15 @@ export interface SnapshotPolicy {
   readonly records: number
   readonly bytes: number
   readonly ms: number
+  /**
+   * What another replica is assumed to read (bytes per ms); missing if there are none. One that starts has to begin again if the next snapshot is saved
+   * before it has finished. A full snapshot takes longer to write than to read, but a delta does not, so it waits until its base can have been read.
+   */
+  readonly readRate?: number
 }
 
 /** How long a new leader waits before it cleans up after its predecessor (ms): waiting clients come first. */
 const TIDY_MS = 2_000
-/**
- * What a replica that starts is assumed to read (bytes per ms). It has to begin again if it has not finished before the next snapshot is saved. A full
- * snapshot takes longer to write than to read, but a delta does not, and so it waits.
- */
-const READ_RATE = 40_000
 /** A delta is little work, so it ends long before the next snapshot is due. */
 const DELTA_HASTE = 8
 
@@ -74,7 +74,7 @@ export class Snapshotter {
 
   /** To be called when the state is exactly that after record `index`. */
   async take(state: State, index: number, confirmed: Promise<void>): Promise<void> {
-    const { log, clock, logger, recorder, protocol, onFailure } = this.#options
+    const { log, clock, logger, recorder, policy, protocol, onFailure } = this.#options
     this.#busy = true
     this.#at = clock.steady()
     // Keep the current term: a transfer record may raise it before the snapshot is saved.
@@ -96,7 +96,8 @@ export class Snapshotter {
       if (!manifest) return
       const bytes = snapshot.size
       this.#base ??= new SnapshotBase(manifest, bytes)
-      this.#notBefore = base ? this.#at + (base.bytes + bytes) / READ_RATE : 0
+      const reused = state.records.reduce((sum, { inBase }) => sum + inBase, 0)
+      this.#notBefore = clock.steady() + Math.floor(reused / (policy.readRate ?? Number.POSITIVE_INFINITY))
       await this.#trim()
       logger.info({ fragment: state.fragment, index, bytes, base: base?.chunks.index }, 'snapshot saved, log trimmed')
     } catch (error) {

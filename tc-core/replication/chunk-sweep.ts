@@ -25,9 +25,11 @@ export async function sweep(log: LogContext): Promise<void> {
   const isOver = (index: number) => index < snapshot && (index !== base || !keeps(log, 'base-stays'))
   const due = [...barriers.filter((index) => index >= swept), ...bases].filter(isOver)
   // Delete each snapshot twice, one snapshot interval apart: a process that was frozen while writing chunks may have continued meanwhile.
-  for (const index of new Set([...position.deleted, ...due])) await deleteChunks(log, index, position.chunks)
-  position.deleted = due
-  position.bases = position.bases.filter((index) => !due.includes(index))
+  for (const [index, count] of position.deleted) await deleteChunks(log, index, count)
+  const deleted = new Map<number, number>()
+  for (const index of new Set(due)) deleted.set(index, await deleteChunks(log, index, position.chunks))
+  position.deleted = deleted
+  position.bases = position.bases.filter((index) => !deleted.has(index))
   position.barriers = position.barriers.filter((index) => index >= snapshot)
   if (swept >= position.from) await saveProgress(log, snapshot)
 }
@@ -103,17 +105,18 @@ async function saveProgress(log: LogContext, index: number): Promise<void> {
 
 /**
  * Deletes the chunks of one snapshot, the last one first: after an interruption, the first ones show that there are more. There are `count` chunks,
- * or more if one is found behind them.
+ * or more if one is found behind them. Returns the number of keys that were deleted.
  */
-export async function deleteChunks(log: LogContext, index: number, count: number): Promise<void> {
+export async function deleteChunks(log: LogContext, index: number, count: number): Promise<number> {
   const { lane, keys } = log
-  let end = Math.max(1, count)
-  while (await retry(log, () => lane.get(keys.chunk(index, end)))) end += BATCH
-  for (; end > 0; end -= DELETE_BATCH) {
+  let all = Math.max(1, count)
+  while (await retry(log, () => lane.get(keys.chunk(index, all)))) all += BATCH
+  for (let end = all; end > 0; end -= DELETE_BATCH) {
     const first = Math.max(0, end - DELETE_BATCH)
     const names = Array.from({ length: end - first }, (_, i) => keys.chunk(index, first + i))
     await retry(log, () => lane.delete(names))
     await log.sleep(DELETE_PAUSE_MS)
     if (log.abandoned()) throw new Abandoned()
   }
+  return all
 }

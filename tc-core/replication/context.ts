@@ -51,8 +51,8 @@ export interface Position {
   from: number
   /** Indexes of the barriers since then. A snapshot was begun after each of them, and may have left chunks with or without a manifest. */
   barriers: number[]
-  /** Snapshots whose chunks were deleted last time. A process that was frozen meanwhile may have written more of them. */
-  deleted: number[]
+  /** Snapshots whose chunks were deleted last time, and how many. A process that was frozen meanwhile may have written more of them. */
+  deleted: ReadonlyMap<number, number>
   /** No chunks are left of snapshots before this index, except `bases`; null: not looked up yet. */
   swept: number | null
 }
@@ -80,7 +80,7 @@ export interface LogContext extends SlotOptions {
 export function startPosition(): Position {
   return {
     ...{ index: 0, term: 0, manifest: 0, snapshot: 0, records: 0, bytes: 0, trimmed: 0, leads: [] },
-    ...{ batch: MAX_BATCH, chunks: 0, base: 0, bases: [], from: 0, barriers: [], deleted: [], swept: null }
+    ...{ batch: MAX_BATCH, chunks: 0, base: 0, bases: [], from: 0, barriers: [], deleted: new Map(), swept: null }
   }
 }
 

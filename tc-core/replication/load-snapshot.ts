@@ -6,9 +6,6 @@ import { joinDelta } from './delta.ts'
 import { Abandoned, retry } from './slot.ts'
 import { type Chunks, chunksOf, type Manifest } from './snapshots.ts'
 
-/** Chunks that the store reads while an earlier one is used. */
-const READ_AHEAD = 4
-
 /** A chunk is not in the store. */
 class Missing extends Error {}
 
@@ -51,17 +48,18 @@ async function* read(
   progress: () => Promise<void> | undefined
 ): AsyncGenerator<Buffer> {
   const get = (i: number) => {
+    if (i === chunks) return null
     const chunk = retry(log, () => log.lane.get(log.keys.chunk(index, first + i)))
     // Whoever awaits it learns of its failure. Nobody does if an earlier chunk is missing.
     chunk.catch(() => {})
     return chunk
   }
   let found = 0
-  const ahead = Array.from({ length: Math.min(READ_AHEAD, chunks) }, (_, i) => get(i))
-  for (let i = 0; i < chunks; i++) {
-    const chunk = await ahead.shift()
+  for (let i = 0, next = get(0); next; ) {
+    const chunk = await next
     if (!chunk) throw new Missing()
-    if (i + READ_AHEAD < chunks) ahead.push(get(i + READ_AHEAD))
+    // The store reads the next one meanwhile. More at once could all time out on a slow network.
+    next = get(++i)
     found = crc32(chunk, found)
     yield chunk
     await progress()

@@ -33,7 +33,7 @@ function leader(transactions: number) {
     onTrouble: () => {},
     abandoned: () => life.over
   } as unknown as LogContext
-  const policy = { records: RECORDS, bytes: Number.POSITIVE_INFINITY, ms: Number.POSITIVE_INFINITY }
+  const policy = { records: RECORDS, bytes: Number.POSITIVE_INFINITY, ms: Number.POSITIVE_INFINITY, readRate: 10_000 }
   const failures: unknown[] = []
   const protocol = { inUse: NEWEST_PROTOCOL }
   const onFailure = (error: unknown) => failures.push(error)
@@ -157,13 +157,14 @@ test('a full snapshot replaces a base when the deltas have repeated as much as i
   t.deepEqual([await next(), await next(), await next(), await next()], ['delta', 'delta', 'full', 'delta'])
 })
 
-test('limit: after a delta, a replica that starts has the time to read its base', async (t) => {
+test('limit: before a delta, a replica that starts has the time to read its base', async (t) => {
   const { clock, state, next, snapshotter } = leader(10_000)
   packAll(state)
-  await next()
-  t.true(snapshotter.isDue)
-  await next()
-  t.false(snapshotter.isDue)
-  clock.pass(300)
-  t.true(snapshotter.isDue)
+  for (const kind of ['full', 'delta']) {
+    t.is(await next(), kind)
+    clock.pass(900)
+    t.false(snapshotter.isDue)
+    clock.pass(300)
+    t.true(snapshotter.isDue)
+  }
 })

@@ -127,6 +127,19 @@ test('a base is deleted although the leader that replaced it died before its tri
   t.deepEqual(snapshotsIn(data), indexes(full))
 })
 
+test('a late chunk of a large snapshot is deleted although the newest snapshot is a small delta', async (t) => {
+  const { data, first } = await withDeltas(0)
+  const orphan = await write(first, ['of a leader that is frozen while it writes its snapshot'])
+  for (let n = 0; n < 15; n++) data.values.set(keys.chunk(orphan, n), Buffer.from('left'))
+  const second = await successor(data, 'b')
+  const base = await save(second)
+  await trim(second)
+  data.values.set(keys.chunk(orphan, 15), Buffer.from('late'))
+  const delta = await save(second, base)
+  await trim(second)
+  t.deepEqual(snapshotsIn(data), indexes(base, delta))
+})
+
 for (const part of ['base', 'own bytes', 'table'] as const) {
   const keyOf = ({ manifest: base }: Saved, { manifest: delta }: Saved) =>
     part === 'base' ? keys.chunk(base.index, 1) : keys.chunk(delta.index, part === 'table' ? delta.chunks : 0)
