@@ -13,7 +13,7 @@ import type { ShardingStrategy } from './ring.ts'
 export interface BeginContext {
   /** Fragments that take new transactions. */
   readonly open: readonly number[]
-  /** Knows which fragments are close, and which are too busy to get all that would be best there. */
+  /** Knows which fragments are close, and whether they are too busy to get all begins without known rows. */
   readonly upstream: Pick<Upstream, 'closest' | 'takes'>
   readonly ring: ShardingStrategy
   /** Tells which fragment guards the rows of a table. Null if that is not one fragment, or if begins are to be spread in any case. */
@@ -66,19 +66,16 @@ export class Begins {
     const { homes } = context
     if (context.open.length <= 1) return context.open[0] ?? NO_FRAGMENT
     const open = this.#withRoom(context.open, pending.arrivedAt)
-    let refused = NO_FRAGMENT
     if (homes !== null) {
       const near = this.#homeOf.get(kindOfBegin(pending))
       if (near === undefined) this.#unknown++
-      else if (open.includes(near)) {
-        if (takes(context, near)) return near
-        refused = near
-      }
+      // Also if that leader is the busiest: locking rows for another fragment costs it about as much as the whole transaction.
+      else if (open.includes(near)) return near
     }
     const batch = this.#batch
     const now = pending.arrivedAt
     if (batch.left === 0 || now >= batch.until || !open.includes(batch.fragment)) {
-      batch.fragment = this.#draw(now, closestOf(open, context, refused), context.ring)
+      batch.fragment = this.#draw(now, closestOf(open, context), context.ring)
       batch.left = BATCH_SIZE
       batch.until = now + BATCH_MS
     }
@@ -148,17 +145,10 @@ export class Begins {
   }
 }
 
-function takes({ upstream, waiting }: BeginContext, fragment: number): boolean {
-  return upstream.takes?.(fragment, waiting) ?? true
-}
-
-/**
- * The fragments in this process cost least, unless it is too busy.
- * @param refused the fragment whose leader was too busy for this transaction
- */
-function closestOf(open: readonly number[], context: BeginContext, refused: number): readonly number[] {
-  const closest = (context.upstream.closest ?? []).filter((fragment) => open.includes(fragment))
-  const isFree = closest[0] !== undefined && !closest.includes(refused) && takes(context, closest[0])
+/** The fragments in this process cost least, unless it is too busy. */
+function closestOf(open: readonly number[], { upstream, waiting }: BeginContext): readonly number[] {
+  const closest = (upstream.closest ?? []).filter((fragment) => open.includes(fragment))
+  const isFree = closest[0] !== undefined && (upstream.takes?.(closest[0], waiting) ?? true)
   return isFree ? closest : open
 }
 

@@ -43,7 +43,7 @@ function costsTable(costs: readonly Costs[]): Table {
 function peakTable(peak: readonly Round[]): Table {
   return {
     title: 'Peak throughput with several nodes',
-    what: `Closed loop with ${CALLERS} callers for each node. Each node may use ${SHARE * 100} % of a core. Each fragment is on up to three nodes, so larger clusters do more for a transaction than one node. \`tables\` has 64 tables; \`at\` has a single one, and is measured once.`,
+    what: `Closed loop with ${CALLERS} callers for each node. Each node may use ${SHARE * 100} % of a core. Each fragment is on up to three nodes, so larger clusters do more for a transaction than one node. \`tables\` has 64 tables; \`at\` has a single one.`,
     ...peaksTable(peak, 'nodes')
   }
 }

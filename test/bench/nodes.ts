@@ -17,8 +17,6 @@ export const LOADS = [0.15, 0.3, 0.5, 0.7]
 export const COMPARED_LOAD = 0.7
 /** Enough to keep all nodes busy. */
 const FULL_CALLERS = 512
-/** Until gateways have noticed that the node of a hot table is busier than others (s). */
-const HOT_WARMUP = 20
 /** Nodes in the cluster on etcd, which shows what that store costs. */
 export const ETCD_NODES = 4
 
@@ -56,7 +54,7 @@ export interface NodesOptions {
   readonly run: Run
 }
 
-/** With a single table, all transactions would begin and lock their rows at one node, until that is too busy. */
+/** With a single table, all transactions would begin and lock their rows at one node. */
 const WORKLOAD = 'tables'
 
 const full = (run: Run, server: Server, nodes: number) =>
@@ -112,7 +110,7 @@ async function limitedClusters(options: NodesOptions): Promise<Pick<NodesMeasure
   const measured = await withShares(servers, 'nodes', async () => {
     const spread = await peaks(servers, 'nodes', { workload: WORKLOAD, rounds }, run)
     const loaded = await atLoads(servers, spreadOf(spread, '1', 'tx/s')!.median, options)
-    const hot = await peaks(servers, 'nodes', { workload: 'at', rounds: 1, warmup: HOT_WARMUP }, run)
+    const hot = await peaks(servers, 'nodes', { workload: 'at', rounds }, run)
     return { peak: [...spread, ...hot], loaded }
   })
   for (const server of servers) await server.stop()

@@ -1,7 +1,6 @@
 // Where transactions begin: near the rows that they will lock, or in a batch with others.
 import test from 'ava'
 import { type BeginContext, Begins } from '../../gateway/begins.ts'
-import { LoadShares } from '../../gateway/load-shares.ts'
 import type { Pending } from '../../gateway/pending.ts'
 import { shardingStrategy } from '../../gateway/ring.ts'
 import { Reader, Writer } from '../../tc-core/base/bytes.ts'
@@ -90,10 +89,9 @@ test('begins are spread if that fragment is not open, or if the rows of a table 
   t.deepEqual(s.places('buy()', { homes: null }), ALL)
 })
 
-test('a busy leader gets only some of the transactions that lock its rows', (t) => {
+test('a busy leader still gets the transactions that lock its rows', (t) => {
   const s = learned()
-  t.deepEqual(s.places('buy()', { upstream: { takes: () => false } }), ALL)
-  t.deepEqual(s.places('buy()', { upstream: { takes: (fragment) => fragment === 5 } }), [5])
+  t.deepEqual(s.places('buy()', { upstream: { takes: () => false } }), [5])
 })
 
 test('other transactions begin in this process, unless it is too busy or has no open fragment', (t) => {
@@ -102,17 +100,6 @@ test('other transactions begin in this process, unless it is too busy or has no 
   t.deepEqual(s.places('buy()', { upstream: { closest: [2, 6] } }), [5])
   t.deepEqual(s.places('sell()', { upstream: { closest: [2, 6], takes: () => false } }), ALL)
   t.deepEqual(s.places('sell()', { open: [0, 1], upstream: { closest: [2, 6] } }), [0, 1])
-})
-
-test('what this process is too busy for begins elsewhere, and not here after all', (t) => {
-  const s = learned()
-  const shares = new LoadShares()
-  const leader = { busy: 95 }
-  shares.sample(leader, [leader, { busy: 40 }])
-  const upstream = { closest: [5], takes: (fragment: number) => fragment !== 5 || shares.takes(leader, 0) }
-  const here = Array.from({ length: 400 }, () => s.begin('buy()', { upstream }).fragment).filter((one) => one === 5)
-  // Half of them, and an eighth of the others.
-  t.true(here.length > 190 && here.length < 280, `${here.length} of 400`)
 })
 
 test('one begin per 10 ms is followed, and the others are not examined', (t) => {
