@@ -80,8 +80,8 @@ export const PARTS: Readonly<Record<string, Part>> = {
   },
   live: {
     what: 'others while a snapshot of 100,000 live transactions is taken',
-    minutes: 2,
-    options: [...SHORT, '--sides', 'calm,snapshots', '--only', 'live']
+    minutes: 4,
+    options: [...SHORT, '--rounds', '11', '--sides', 'calm,snapshots', '--only', 'live']
   },
   fragments: {
     what: 'one process with eight fragments beside one with a single fragment',
