@@ -1,6 +1,7 @@
 // Seeds that failed once, with the cause. After changes of the workload or the faults a seed gives a different run, but they are cheap to keep.
 export const FAILED_SEEDS: Readonly<Record<number, string>> = {
   18: 'an RM that never answers was not counted, so the call to it was reported as a leftover',
+  700087: 'the time for coming to rest also had to suffice for the 300 snapshots that follow',
   700159:
     'writes that arrived after both deletions of a snapshot were counted as chunks that the product had not deleted',
   1007379230: 'a client waited 12 s for its registration at a dead gateway, but all fragments must serve within 5 s',

@@ -313,9 +313,9 @@ class World implements Stage {
       const dead = this.#dead
       if (dead.length > 0) this.#fail(new Breach(`${LIVE_MS} ms after the last fault fragments ${dead} serve nobody`))
     })
-    time.after(REST_MS, () =>
-      this.#fail(new Breach(`${REST_MS} ms after the last fault there is left: ${this.#left()}`))
-    )
+    // The snapshots before the last failover take about as long again.
+    const ms = this.#situation.old ? 2 * REST_MS : REST_MS
+    time.after(ms, () => this.#fail(new Breach(`${ms} ms after the last fault there is left: ${this.#left()}`)))
   }
 
   /** The fragments that have committed nothing since the last fault. Added ones may be closed. */
