@@ -38,6 +38,9 @@ test('in a cluster of version 0.1 nothing is sent, and the first node reports th
   const newestProtocol = AUTOMATION_PROTOCOL - 1
   for (const name of NAMES) await cluster.node(name, { newestProtocol })
   await cluster.settled()
+  // A node that has just joined does not hear all others yet, and would take itself for the first.
+  const hearsAll = ({ status }: ClusterNode) => status.members.filter(({ up }) => up).length === NAMES.length
+  await eventually(() => [...cluster.nodes.values()].every(hearsAll), 'all nodes hearing each other')
   const sources = [...cluster.nodes].map(([name, node]) => ({ name, source: sourceOf(node) }))
   const found = () =>
     sources.flatMap(({ name, source }) => {
