@@ -226,6 +226,8 @@ export class Replicas {
     const isLed = leader?.peer.alive === true && leader.term >= status.replica.term
     this.#noticeSuccessor(status)
     status.observeLeader(isLed, now)
+    const recorded = leader?.peer.loads.find((load) => load.fragment === fragment)?.recorded
+    status.replica.history?.recordedElsewhere(recorded ?? 0)
     const view = this.#view(fragment, status, isLed, now)
     if (inDoubt(view)) status.leaderlessSince = now
     const isTarget = now < status.acceptUntil && !isLed

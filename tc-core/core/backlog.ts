@@ -1,6 +1,7 @@
-// Applies several records of the log at once, as a replica does that starts. Most of their transactions begin and end within them, and leave nothing in the
-// state but their outcome and their branch ids. So their effects are skipped without being read, which takes a fraction of the time.
+// Records of the log that wait to be applied: on a replica that starts, and on a follower. Most of their transactions begin and end within them, and leave
+// nothing in the state but their outcome and their branch ids. So their effects are skipped without being read, which takes a fraction of the time.
 import { Reader } from '../base/bytes.ts'
+import { SlotMap } from '../base/collections.ts'
 import {
   BranchAdded,
   BranchChanged,
@@ -28,100 +29,124 @@ const XID = 3
 interface Place {
   readonly bytes: Buffer
   readonly start: number
-  /** Where its XID ends. */
-  readonly rest: number
-  readonly end: number
-  transaction: Transaction | null
 }
 
-/** One that begins in these records. */
-interface Transaction {
-  readonly places: Place[]
+/** One that begins in these records, at this place. */
+interface Transaction extends Place {
+  /** Where the effect of its begin ends. */
+  readonly end: number
+  readonly hash: number
   isSkipped: boolean
+  /** Its later effects that have been skipped so far. */
+  skipped: Place[] | null
+}
+
+/** The effects of a record. It may wait for a second, so there is no object for each effect that the garbage collector would have to copy. */
+export interface Scanned {
+  readonly bytes: Buffer
+  readonly starts: readonly number[]
+  readonly transactions: readonly (Transaction | null)[]
 }
 
 export class Backlog {
   readonly #r = new Reader(Buffer.alloc(0))
-  /** For each record. */
-  readonly #places: Place[][]
-  /** By a hash of the XID. */
-  readonly #open = new Map<number, Transaction>()
+  /** Those that may still be skipped, by a hash of the XID. */
+  readonly #open = new SlotMap<number, Transaction>()
 
-  /** @param payloads the effects of consecutive records. Throws on an unknown effect. */
-  constructor(payloads: readonly Buffer[]) {
-    this.#places = payloads.map((bytes) => this.#scan(bytes))
-  }
-
-  #scan(bytes: Buffer): Place[] {
-    const places: Place[] = []
+  /** @param bytes the effects of the next record. Throws on an unknown one. */
+  scan(bytes: Buffer): Scanned {
+    const starts: number[] = []
+    const transactions: (Transaction | null)[] = []
     for (const r = this.#r.reset(bytes, 0, bytes.length); r.left > 0; ) {
       const start = r.pos
       skipEffect(r)
-      const rest = start + XID + ((bytes[start + 1]! << 8) | bytes[start + 2]!)
-      const place = { bytes, start, rest, end: r.pos, transaction: null }
-      this.#follow(place)
-      places.push(place)
+      starts.push(start)
+      transactions.push(this.#transactionOf(bytes, start, r.pos))
     }
-    return places
+    return { bytes, starts, transactions }
   }
 
-  #follow(place: Place): void {
-    const code = place.bytes[place.start]!
-    const hash = hashOf(place)
-    const known = this.#open.get(hash)
+  #transactionOf(bytes: Buffer, start: number, end: number): Transaction | null {
+    const code = bytes[start]!
+    const hash = hashOf(bytes, start)
     if (code === SessionBegun.code) {
+      const begun = { bytes, start, end, hash, isSkipped: false, skipped: null }
       // If another one has the same hash, that one is no longer followed.
-      place.transaction = { places: [place], isSkipped: false }
-      this.#open.set(hash, place.transaction)
-    } else if (known && hasSameXid(known.places[0]!, place)) {
-      place.transaction = known
-      known.places.push(place)
-      known.isSkipped = code === SessionEnded.code
-      if (!FLEETING.has(code)) this.#open.delete(hash)
+      this.#open.set(hash, begun)
+      return begun
+    }
+    const known = this.#open.get(hash)
+    if (!known || !hasXidOf(known, bytes, start)) return null
+    known.isSkipped = code === SessionEnded.code
+    if (!FLEETING.has(code)) this.#open.delete(hash)
+    return known
+  }
+
+  /** Call this for all scanned records in order. The state is that of the log only when none is left. */
+  apply({ bytes, starts, transactions }: Scanned, state: State): void {
+    for (let i = 0; i < starts.length; i++) {
+      const start = starts[i]!
+      const transaction = transactions[i]
+      if (transaction?.isSkipped) this.#skip(transaction, { bytes, start }, state)
+      else {
+        // Its end comes too late.
+        if (transaction && this.#open.get(transaction.hash) === transaction) this.#open.delete(transaction.hash)
+        state.apply(this.#read({ bytes, start }))
+      }
     }
   }
 
-  /** Applies the record with this number. Call it for all in order: only after the last one, the state is that of the log. */
-  apply(record: number, state: State): void {
-    for (const place of this.#places[record]!) {
-      const { bytes, start, rest, end, transaction } = place
-      if (!transaction?.isSkipped) state.apply(this.#read(place))
-      else if (bytes[start] === BranchAdded.code) state.useBranchId(this.#r.reset(bytes, rest, end).i64())
-      else if (bytes[start] === SessionEnded.code) this.#end(transaction, place, state)
-    }
+  #skip(transaction: Transaction, place: Place, state: State): void {
+    const { bytes, start } = place
+    const code = bytes[start]
+    if (code === SessionBegun.code) return
+    if (code === SessionEnded.code) return this.#end(transaction, place, state)
+    if (code === BranchAdded.code) state.useBranchId(this.#r.reset(bytes, endOfXid(bytes, start), bytes.length).i64())
+    if (transaction.skipped) transaction.skipped.push(place)
+    else transaction.skipped = [place]
   }
 
-  #end({ places }: Transaction, { bytes, start, rest }: Place, state: State): void {
+  #end(transaction: Transaction, ended: Place, state: State): void {
+    const { bytes, start } = ended
+    const rest = endOfXid(bytes, start)
     const status = bytes[rest]!
-    if (!state.wantsEnded?.(this.#beginTimeOf(places[0]!), status))
+    const { skipped } = transaction
+    // The transaction may be in the old generation by now, and would keep the list alive.
+    transaction.skipped = null
+    if (!state.wantsEnded?.(this.#beginTimeOf(transaction), status))
       return state.outcomes.add(bytes.toString('utf8', start + XID, rest), status)
     // It is applied late, for the history. Others may have its rows by now.
-    for (const place of places) {
+    for (const place of [transaction, ...(skipped ?? []), ended]) {
       const effect = this.#read(place)
       state.apply(effect.type === BranchAdded.code ? { ...effect, rowsLocked: false } : effect)
     }
   }
 
-  #read({ bytes, start, end }: Place): Effect {
-    return readEffect(this.#r.reset(bytes, start, end))
+  #read({ bytes, start }: Place): Effect {
+    return readEffect(this.#r.reset(bytes, start, bytes.length))
   }
 
   /** Only the idempotency key follows it. */
-  #beginTimeOf({ bytes, end }: Place): number {
+  #beginTimeOf({ bytes, end }: Transaction): number {
     return this.#r.reset(bytes, end - 15, end).u53()
   }
 }
 
+function endOfXid(bytes: Buffer, start: number): number {
+  return start + XID + ((bytes[start + 1]! << 8) | bytes[start + 2]!)
+}
+
 /** Of the last digits, in which XIDs differ. */
-function hashOf({ bytes, start, rest }: Place): number {
+function hashOf(bytes: Buffer, start: number): number {
+  const end = endOfXid(bytes, start)
   let hash = 0
-  for (let i = Math.max(start + XID, rest - 9); i < rest; i++) hash = (hash * 10 + bytes[i]!) & 0x3fff_ffff
+  for (let i = Math.max(start + XID, end - 9); i < end; i++) hash = (hash * 10 + bytes[i]!) & 0x3fff_ffff
   return hash
 }
 
-function hasSameXid(one: Place, other: Place): boolean {
-  const length = one.rest - one.start
-  if (other.rest - other.start !== length) return false
-  for (let i = XID; i < length; i++) if (one.bytes[one.start + i] !== other.bytes[other.start + i]) return false
+/** Compares the lengths too, because they precede the texts. */
+function hasXidOf(one: Place, bytes: Buffer, start: number): boolean {
+  const length = endOfXid(bytes, start) - start
+  for (let i = 1; i < length; i++) if (one.bytes[one.start + i] !== bytes[start + i]) return false
   return true
 }

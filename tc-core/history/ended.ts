@@ -1,4 +1,4 @@
-// Transactions that have ended and are not in the history yet. On a follower, nobody knows which these are, so it keeps those of the last minute: if it
+// Transactions that have ended and are not in the history yet. A follower keeps them until the leader says so, at most a minute: if it
 // takes the lead, it adds what its predecessor had not written.
 import { type Branch, branchOf, Session } from '../core/global-session.ts'
 import type { End } from '../core/inspect/summary.ts'

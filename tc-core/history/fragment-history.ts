@@ -14,7 +14,7 @@ import { type Log, Recorder } from './recorder.ts'
 import type { HistorySettings } from './settings.ts'
 
 /**
- * A follower keeps what ended in this time (ms): far longer than a leader waits before it writes. Pauses count only in part, because there may have been an
+ * Unless the leader says what it has recorded, a follower keeps what ended in this time (ms): far longer than a leader waits before it writes. Pauses count only in part, because there may have been an
  * outage of the store.
  */
 const KEEP_MS = 60_000
@@ -111,16 +111,27 @@ export class FragmentHistory {
     logger.info({ ordinary, notable }, 'more transactions end per second than the history records')
   }
 
+  /** The last record whose transactions are all in the store, as far as this node knows; 0 unless it leads. */
+  get recorded(): number {
+    return this.#recorder?.recorded ?? 0
+  }
+
+  /** Another node says that {@link recorded} is this index. Its followers need not keep those transactions. */
+  recordedElsewhere(index: number): void {
+    if (!this.#recorder) this.#ended.written(index)
+  }
+
   /** For State.wantsEnded. */
-  wants(beginTime: number, status: number): boolean {
-    const at = this.#endOf(beginTime)
+  wants(beginTime: number, status: number, ago = 0): boolean {
+    const at = this.#endOf(beginTime, ago)
     const kind = kindOf(null, status, at - beginTime > this.#options.settings.slow)
     return this.#rateOf(kind).admits(this.#isReplaying ? at : this.#options.clock.steady())
   }
 
-  /** When a transaction ends that is ending now (Unix ms). */
-  #endOf(beginTime: number): number {
-    return this.#isReplaying ? (this.#replayed = Math.max(this.#replayed, beginTime)) : this.#options.clock.now()
+  /** When a transaction ends whose end is being applied (Unix ms). */
+  #endOf(beginTime: number, ago: number): number {
+    if (!this.#isReplaying) return this.#options.clock.now() - ago
+    return (this.#replayed = Math.max(this.#replayed, beginTime))
   }
 
   #rateOf(kind: Kind): Rate {
@@ -128,13 +139,17 @@ export class FragmentHistory {
     return (this.#recorder ? leading : this.#isReplaying ? this.#rates : following)[kind]
   }
 
-  /** For State.onEnded. @param index the record that is being applied; ignored on a leader */
-  ended(session: Session, status: number, index: number): void {
+  /**
+   * For State.onEnded.
+   * @param index the record that is being applied; ignored on a leader
+   * @param ago when that record arrived (ms)
+   */
+  ended(session: Session, status: number, index: number, ago = 0): void {
     const { settings, clock } = this.#options
     const recorder = this.#recorder
     // Another node leads, so all that is known here is what the log says.
     if (!recorder) recall(session)
-    const at = this.#endOf(session.beginTime)
+    const at = this.#endOf(session.beginTime, ago)
     const kind = kindOf(session.notes, status, at - session.beginTime > settings.slow)
     if (!this.#rateOf(kind).pass(this.#isReplaying ? at : clock.steady())) {
       if (!recorder) return

@@ -101,6 +101,11 @@ export class Recorder {
     })
   }
 
+  /** All transactions that ended up to this record are in the store. */
+  get recorded(): number {
+    return this.#segments.catalog.upTo
+  }
+
   /** A record is on its way to the store. @param isAll everything that has ended so far is in the log up to it */
   appended(index: number, isAll: boolean): void {
     this.#sent = index

@@ -182,6 +182,8 @@ export interface FragmentLoad {
   readonly finished: number
   /** Kinds of transactions that began here since the last sample, and would better begin elsewhere. */
   readonly misplaced?: readonly KindHome[]
+  /** The transactions that ended up to this record are in the history. */
+  readonly recorded?: number
   /** Undefined if it has all its replicas. */
   readonly missing?: MissingReplicas | undefined
 }

@@ -2,8 +2,6 @@
 // started with it (a read, a claim, a snapshot) can no longer change the fragment.
 
 import type { Clock } from '../base/runtime.ts'
-import { Backlog } from '../core/backlog.ts'
-import { readEffects } from '../core/effects.ts'
 import { Restoration } from '../core/snapshot.ts'
 import { State } from '../core/state.ts'
 import type { FragmentHistory } from '../history/fragment-history.ts'
@@ -14,21 +12,33 @@ import {
   type SnapshotLoader,
   startPosition
 } from '../replication/context.ts'
+import { passRecord } from '../replication/follow.ts'
 import { Keys } from '../replication/keys.ts'
-import { type Record, RecordKind } from '../replication/record.ts'
+import { decodeRecord, type Record, RecordKind } from '../replication/record.ts'
 import { Abandoned } from '../replication/slot.ts'
 import type { StorageError } from '../storage/port.ts'
 import { memory } from '../telemetry/memory.ts'
+import { Alarm } from './alarm.ts'
 import { IdlePacker } from './idle-packer.ts'
 import { Replay } from './replay.ts'
 import type { ReplicaOptions } from './replica-options.ts'
+import { WaitingRecords } from './waiting-records.ts'
 
 const NO_LEAD = { node: '', index: 0, writer: 0n }
-const NO_EFFECTS = Buffer.alloc(0)
+/** When no more records arrive, the last ones are applied this much later than they are due (ms). */
+const IDLE_MS = 100
+
+export interface ViewEvents {
+  /** Receives every error of the store, and `null` when it works again. */
+  trouble(error: StorageError | null): void
+  /** A record that had waited could not be applied. */
+  failed(error: unknown): void
+}
 
 export class LogView {
   readonly log: LogContext
   readonly position: Position
+  /** On a follower, the newest records are missing in it: see {@link complete}. */
   state: State
   /** The newest lead record that was read; empty when there was none, or a snapshot covers it. */
   lastLead: Pick<Record, 'node' | 'index' | 'writer'> = NO_LEAD
@@ -40,20 +50,17 @@ export class LogView {
   /** Wakes the operations that are sleeping when the view ends. */
   readonly #asleep = new Set<() => void>()
   #over = false
-  /** Index of the record that is being applied. */
+  readonly #waiting: WaitingRecords
+  readonly #alarm: Alarm
+  /** Index of the record that is being applied, and for how long it has waited (ms). */
   #applying = 0
+  #waited = 0
 
   /**
-   * @param onTrouble receives every error of the store, and `null` when it works again
    * @param history learns which transactions end
    * @param previous a view with a complete state to continue from; otherwise the log is read from its beginning
    */
-  constructor(
-    options: ReplicaOptions,
-    onTrouble: (error: StorageError | null) => void,
-    history: FragmentHistory | null,
-    previous?: LogView
-  ) {
+  constructor(options: ReplicaOptions, events: ViewEvents, history: FragmentHistory | null, previous?: LogView) {
     const { cluster, fragment, node, writer, window, inflight, storage, clock, settings, without } = options
     this.#clock = clock
     this.#history = history
@@ -62,6 +69,14 @@ export class LogView {
     if (previous) this.lastLead = previous.lastLead
     this.replay = new Replay(fragment, clock, options.logger)
     this.packer = new IdlePacker(clock)
+    this.#waiting = new WaitingRecords(clock, (record, waited, effects) => this.#apply(record, waited, effects))
+    this.#alarm = new Alarm(clock, () => {
+      try {
+        this.#applyDue()
+      } catch (error) {
+        events.failed(error)
+      }
+    })
     if (!previous) memory.countPacked(this.state)
     this.log = {
       lane: storage.lane(String(fragment)),
@@ -71,12 +86,12 @@ export class LogView {
       progress: (part, done, of) => this.replay.report(this.log, part, done, of),
       // An operation of an ended view may fail last: nothing would ever report that this error is over.
       onTrouble: (error) => {
-        if (!this.#over) onTrouble(error)
+        if (!this.#over) events.trouble(error)
       },
       abandoned: () => this.#over,
       confirmed: (bytes) => options.confirmed?.(bytes),
       machine: {
-        apply: (record) => this.#apply(record),
+        apply: (record) => this.#applyAll([record]),
         applyAll: (records) => this.#applyAll(records),
         load: () => this.#load(this.#watched(new State(fragment, settings.limits)))
       }
@@ -86,8 +101,8 @@ export class LogView {
   #watched(state: State): State {
     const history = this.#history
     if (!history) return state
-    state.onEnded = (session, status) => history.ended(session, status, this.#applying)
-    state.wantsEnded = (beginTime, status) => history.wants(beginTime, status)
+    state.onEnded = (session, status) => history.ended(session, status, this.#applying, this.#waited)
+    state.wantsEnded = (beginTime, status) => history.wants(beginTime, status, this.#waited)
     return state
   }
 
@@ -97,6 +112,7 @@ export class LogView {
 
   end(): void {
     this.#over = true
+    this.#alarm.stop()
     for (const wake of [...this.#asleep]) wake()
   }
 
@@ -119,6 +135,7 @@ export class LogView {
 
   /** Drops the previous state first: there may not be enough memory for both. */
   #load(state: State): SnapshotLoader {
+    this.complete()
     const restoration = new Restoration(state)
     this.state = state
     memory.countPacked(state)
@@ -135,27 +152,45 @@ export class LogView {
     }
   }
 
-  #apply(record: Record): void {
-    this.#check()
-    this.#applying = record.index
-    if (record.kind === RecordKind.Lead) this.#led(record)
-    else readEffects(record.payload, (effect) => this.state.apply(effect))
-    this.packer.turn(this.state)
+  /**
+   * Accepts the next record from the leader, and applies it a little later. Throws SEATA_RECORD_CORRUPT if it is not the next one.
+   * @param bytes are copied
+   */
+  receive(bytes: Buffer): void {
+    const record = decodeRecord(Buffer.from(bytes), this.position.index + 1, 'of a link')
+    if (!passRecord(this.log, record)) return
+    // Elections depend on who leads.
+    if (record.kind === RecordKind.Lead) return this.#applyAll([record])
+    this.#waiting.add(record)
+    this.#applyDue()
+  }
+
+  #applyDue(): void {
+    this.#waiting.applyDue()
+    // While records keep arriving, each of them applies those that are due.
+    this.#alarm.set(this.#waiting.dueAt + IDLE_MS)
+  }
+
+  /** The state, with every record up to the position. */
+  complete(): State {
+    if (!this.#over) this.#waiting.applyAll()
+    return this.state
   }
 
   #applyAll(records: readonly Record[]): void {
     this.#check()
-    const backlog = new Backlog(records.map(({ kind, payload }) => (kind === RecordKind.Lead ? NO_EFFECTS : payload)))
-    for (const [i, record] of records.entries()) {
-      this.#applying = record.index
-      if (record.kind === RecordKind.Lead) this.#led(record)
-      else backlog.apply(i, this.state)
-      this.packer.turn(this.state)
-    }
+    for (const record of records) this.#waiting.add(record)
+    this.#waiting.applyAll()
   }
 
-  #led(record: Record): void {
-    this.state.led()
-    this.lastLead = record
+  #apply(record: Record, waited: number, applyEffects: (state: State) => void): void {
+    this.#applying = record.index
+    this.#waited = waited
+    if (record.kind === RecordKind.Lead) {
+      this.state.led()
+      this.lastLead = record
+    } else applyEffects(this.state)
+    this.#waited = 0
+    this.packer.turn(this.state)
   }
 }

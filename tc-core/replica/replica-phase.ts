@@ -1,9 +1,10 @@
 // The phases of a replica. Each one holds everything that belongs to it and ends with it.
 
-import type { Role } from './fragment-health.ts'
+import type { FragmentHealth, Role } from './fragment-health.ts'
 import type { Leader } from './leader.ts'
 import type { LogView } from './log-view.ts'
 import type { RecordBuffer } from './record-buffer.ts'
+import type { ReplicaOptions } from './replica-options.ts'
 
 interface Base {
   readonly view: LogView
@@ -69,4 +70,35 @@ export function endPhase(phase: Phase, next: Phase): void {
 export function roleOf({ name }: Phase): Role {
   if (name === 'draining') return 'leader'
   return name === 'closed' ? 'starting' : name
+}
+
+/**
+ * @param storeError the store's current error
+ * @param isConfirmed the store confirms the appends of the leader
+ */
+export function healthOf(
+  phase: Phase,
+  { fragment, settings }: ReplicaOptions,
+  storeError: string | null,
+  isConfirmed: boolean
+): FragmentHealth {
+  const { position, state, replay } = phase.view
+  const leader = leaderOf(phase)
+  const failure = phase.name === 'stopped' || phase.name === 'starting' ? phase.failure : null
+  const stalled = leader && !isConfirmed ? 'the store does not confirm writes' : null
+  return {
+    fragment,
+    role: roleOf(phase),
+    term: position.term,
+    index: position.index,
+    trouble: failure ?? storeError ?? stalled,
+    progress: replay.progress,
+    transactions: state.sessions.size,
+    maxTransactions: settings.limits.maxTransactions,
+    locks: state.locks.count,
+    requests: leader?.requests ?? 0,
+    appends: leader?.log.appends ?? 0,
+    inflight: leader?.log.inflight ?? 0,
+    snapshotIndex: position.snapshot
+  }
 }

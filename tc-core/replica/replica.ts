@@ -10,8 +10,8 @@ import { FragmentHistory } from '../history/fragment-history.ts'
 import type { LinkRequest } from '../link/contract.ts'
 import { isNearlyFull } from '../link/room.ts'
 import { claim } from '../replication/claim.ts'
-import { applyRecord, catchUp } from '../replication/follow.ts'
-import { decodeRecord, indexOf } from '../replication/record.ts'
+import { catchUp } from '../replication/follow.ts'
+import { indexOf } from '../replication/record.ts'
 import { Abandoned } from '../replication/slot.ts'
 import type { StorageError } from '../storage/port.ts'
 import type { FragmentHealth, Role } from './fragment-health.ts'
@@ -19,10 +19,19 @@ import { Leader } from './leader.ts'
 import { LeaderTracing } from './leader-tracing.ts'
 import { waitUntilDrained, writeTransfer } from './leader-transfer.ts'
 import { answerProbes } from './liveness-probe.ts'
-import { LogView } from './log-view.ts'
+import { LogView, type ViewEvents } from './log-view.ts'
 import { RecordBuffer } from './record-buffer.ts'
 import type { ReplicaOptions, TransferTarget } from './replica-options.ts'
-import { endPhase, type Following, type Leading, leaderOf, type Phase, roleOf, type Starting } from './replica-phase.ts'
+import {
+  endPhase,
+  type Following,
+  healthOf,
+  type Leading,
+  leaderOf,
+  type Phase,
+  roleOf,
+  type Starting
+} from './replica-phase.ts'
 
 /** When an append takes longer than this (ms), the replica accepts no requests. */
 const STALL_MS = 400
@@ -76,9 +85,13 @@ export class Replica {
     return this.serving ? { state, term: position.term } : null
   }
 
+  get history(): Pick<FragmentHistory, 'recorded' | 'recordedElsewhere'> | null {
+    return this.#history
+  }
+
   /** A digest of the state, equal on all replicas at the same index. It reads the whole state: only for tests. */
   get hash(): string {
-    return stateHash(this.#phase.view.state)
+    return stateHash(this.#phase.view.complete())
   }
 
   /** The only place that changes the phase. */
@@ -155,7 +168,7 @@ export class Replica {
     }
   }
 
-  /** Applies a record received from the leader. False: earlier records are missing, and `readOn` has to fetch them. */
+  /** Accepts a record received from the leader. False: earlier records are missing, and `readOn` has to fetch them. */
   appended(bytes: Buffer): boolean {
     const phase = this.#phase
     if (phase.name !== 'follower') return false
@@ -165,7 +178,7 @@ export class Replica {
     }
     if (indexOf(bytes) <= this.index) return true
     try {
-      applyRecord(phase.view.log, decodeRecord(bytes, this.index + 1, 'of a link'))
+      phase.view.receive(bytes)
       return true
     } catch (error) {
       if (!(error instanceof SeataError)) this.#fail(phase.view, error)
@@ -216,7 +229,7 @@ export class Replica {
   }
 
   #lead(view: LogView): void {
-    const fragment = new Fragment(view.state, this.#options.settings)
+    const fragment = new Fragment(view.complete(), this.#options.settings)
     const recorder = this.#history?.lead(view.log, fragment)
     const leader = new Leader({
       ...this.#options,
@@ -339,31 +352,17 @@ export class Replica {
   }
 
   get health(): FragmentHealth {
-    const phase = this.#phase
-    const { position, state } = phase.view
-    const leader = leaderOf(phase)
-    const failure = phase.name === 'stopped' || phase.name === 'starting' ? phase.failure : null
-    const stalled = leader && !this.leading ? 'the store does not confirm writes' : null
-    return {
-      fragment: this.#options.fragment,
-      role: this.role,
-      term: position.term,
-      index: position.index,
-      trouble: failure ?? this.#trouble ?? stalled,
-      progress: phase.view.replay.progress,
-      transactions: state.sessions.size,
-      maxTransactions: this.#options.settings.limits.maxTransactions,
-      locks: state.locks.count,
-      requests: leader?.requests ?? 0,
-      appends: leader?.log.appends ?? 0,
-      inflight: leader?.log.inflight ?? 0,
-      snapshotIndex: position.snapshot
-    }
+    return healthOf(this.#phase, this.#options, this.#trouble, this.leading)
   }
 
   #view(previous?: LogView): LogView {
     if (!previous) this.#history?.replay()
-    return new LogView(this.#options, (error) => this.#onTrouble(error), this.#history, previous)
+    const events: ViewEvents = {
+      trouble: (error) => this.#onTrouble(error),
+      failed: (error) => this.#fail(view, error)
+    }
+    const view: LogView = new LogView(this.#options, events, this.#history, previous)
+    return view
   }
 
   #onTrouble(error: StorageError | null): void {

@@ -24,7 +24,7 @@ export interface SnapshotLoader {
 }
 
 export interface Position {
-  /** Every record up to this index is applied, or covered by the loaded snapshot. */
+  /** Every record up to this index was given to the machine, or is covered by the loaded snapshot. */
   index: number
   /** Highest known term. */
   term: number

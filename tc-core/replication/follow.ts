@@ -63,7 +63,7 @@ export function applyRecord(log: LogContext, record: Record): void {
 }
 
 /** Moves behind the record, and returns whether to apply it. One with a lower term than one seen before is from a deposed leader and is ignored. */
-function passRecord(log: LogContext, record: Record): boolean {
+export function passRecord(log: LogContext, record: Record): boolean {
   const { position } = log
   advance(position, record)
   if (record.kind === RecordKind.Lead) position.leads.push(record.index)

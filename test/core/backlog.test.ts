@@ -2,7 +2,7 @@
 import test from 'ava'
 import { Writer } from '../../tc-core/base/bytes.ts'
 import { DEFAULT_LIMITS } from '../../tc-core/base/limits.ts'
-import { Backlog } from '../../tc-core/core/backlog.ts'
+import { Backlog, type Scanned } from '../../tc-core/core/backlog.ts'
 import {
   type Effect,
   effects,
@@ -54,8 +54,8 @@ function watched(wants: (beginTime: number, status: number) => boolean) {
 }
 
 function applyAll(state: State, records: readonly Effect[][]): void {
-  const backlog = new Backlog(records.map(payloadOf))
-  for (const n of records.keys()) backlog.apply(n, state)
+  const backlog = new Backlog()
+  for (const scanned of records.map((some) => backlog.scan(payloadOf(some)))) backlog.apply(scanned, state)
 }
 
 test('after any number of records at once, state and history are those of single effects', (t) => {
@@ -78,6 +78,27 @@ test('after any number of records at once, state and history are those of single
     skipped += single.seen.applied - together.seen.applied
   }
   t.true(skipped > 1000, `${skipped} effects were skipped`)
+})
+
+test('records may be scanned while earlier ones are applied', (t) => {
+  for (let seed = 1; seed <= 60; seed++) {
+    const walk = new Walk(seed, { packed: false })
+    const log = logOf(walk.h)
+    for (let i = 0; i < 500; i++) walk.step()
+    const wants = (beginTime: number, status: number) => (beginTime + status) % 3 === 0
+    const [single, delayed] = [watched(wants), watched(wants)]
+    const chance = random(seed)
+    const backlog = new Backlog()
+    const waiting: Scanned[] = []
+    for (const some of log) {
+      for (const effect of some) single.state.apply(effect)
+      waiting.push(backlog.scan(payloadOf(some)))
+      while (waiting.length > seed + chance.below(40)) backlog.apply(waiting.shift()!, delayed.state)
+    }
+    for (const scanned of waiting) backlog.apply(scanned, delayed.state)
+    t.is(stateHash(delayed.state), stateHash(single.state), `seed ${seed}`)
+    t.deepEqual(delayed.seen.ended, single.seen.ended, `seed ${seed}`)
+  }
 })
 
 /** The records of a transaction that locks a row and commits, with this XID. */
@@ -118,5 +139,5 @@ test('a transaction with a note is never skipped', (t) => {
 
 test('every effect begins with its XID, and an unknown one is refused', (t) => {
   for (const { name, entries } of effects.schemas) t.is(entries[0]![0], 'xid', name)
-  t.throws(() => new Backlog([Buffer.from([99, 0, 0])]), { message: 'effect 99 is not known to this version' })
+  t.throws(() => new Backlog().scan(Buffer.from([99, 0, 0])), { message: 'effect 99 is not known to this version' })
 })

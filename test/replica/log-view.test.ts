@@ -16,6 +16,8 @@ const OPTIONS = {
   settings: { limits: DEFAULT_LIMITS }
 } as unknown as ReplicaOptions
 
+const EVENTS = { trouble() {}, failed() {} }
+
 /** Returns the bytes that it would take as an object. */
 function packOwner(state: State): number {
   state.locks.lock('x:1:1', 1n, 'r', [{ table: 't', pk: '1' }], 0)
@@ -25,11 +27,11 @@ function packOwner(state: State): number {
 
 test('packed transactions count once, also while an unanswered call keeps the view of a former leader', (t) => {
   const counted = () => memory.unpacked({ heap: 0, heapLimit: 1, outside: 0, available: 1 }).heap
-  const led = new LogView(OPTIONS, () => {}, null)
+  const led = new LogView(OPTIONS, EVENTS, null)
   const bytes = packOwner(led.state)
   t.true(bytes > 0)
   led.end()
-  const followed = new LogView(OPTIONS, () => {}, null, led)
+  const followed = new LogView(OPTIONS, EVENTS, null, led)
   t.is(counted(), bytes)
   followed.log.machine.load()
   followed.state.isIncomplete = false

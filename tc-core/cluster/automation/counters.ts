@@ -13,6 +13,7 @@ export function countersOf(replica: Replica): FragmentCounters {
     ...{ fragment, transactions, maxTransactions, locks, requests },
     lastGuest: led?.state.locks.lastGuest ?? -1,
     misplaced: led?.state.misplaced.take() ?? [],
+    recorded: replica.history?.recorded ?? 0,
     // After the closure in the log, no transaction begins. So this stays true, whoever leads next. Only a closed fragment has to look into its history.
     finished: closure?.closed && transactions === 0 && replica.settled ? closure.decision : 0
   }
