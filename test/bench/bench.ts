@@ -4,6 +4,7 @@ import { execFileSync } from 'node:child_process'
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { measureAlone } from './alone.ts'
+import { keepAwake } from './awake.ts'
 import { limitCpu } from './cgroup.ts'
 import { startCollector } from './collector.ts'
 import { leaveJavaCore } from './cores.ts'
@@ -155,6 +156,7 @@ const options = optionsOrExit()
 mkdirSync(options.dir, { recursive: true })
 const collector = options.traced.length > 0 ? await startCollector() : null
 const sides = sidesOf(options, collector?.endpoint ?? null)
+if (options.awake) keepAwake()
 const machine = { ...describeMachine(options.dir), java: javaVersion() }
 if (options.peer.pinned) leaveJavaCore()
 const date = new Date().toISOString()

@@ -3,6 +3,7 @@
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
+import { keepAwake } from './awake.ts'
 import { model } from './model.ts'
 import { measureNodes } from './nodes.ts'
 import { nodesTables } from './nodes-tables.ts'
@@ -25,6 +26,8 @@ const { values } = parseArgs({
     points: { type: 'string', default: '100' },
     /** Of workers and clusters with fixed shares of the CPU. */
     rounds: { type: 'string', default: '3' },
+    /** See awake.ts. */
+    awake: { type: 'boolean', default: false },
     results: { type: 'string', default: RESULTS },
     dir: { type: 'string', default: join(import.meta.dirname, 'data') }
   }
@@ -164,6 +167,7 @@ async function nodes(): Promise<void> {
 const CURVES: Readonly<Record<string, () => Promise<Measured>>> = { fragments, sessions, clients, workers }
 
 mkdirSync(values.dir, { recursive: true })
+if (values.awake) keepAwake()
 const machine = describeMachine(values.dir)
 const sides = [{ name: 'ours', what: 'fastify-seata' }]
 let file = ''

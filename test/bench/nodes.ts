@@ -110,6 +110,8 @@ async function limitedClusters(options: NodesOptions): Promise<Pick<NodesMeasure
   const measured = await withShares(servers, 'nodes', async () => {
     const spread = await peaks(servers, 'nodes', { workload: WORKLOAD, rounds }, run)
     const loaded = await atLoads(servers, spreadOf(spread, '1', 'tx/s')!.median, options)
+    // Gateways need a sample of the load before they relieve a node, and the code for that is not compiled yet.
+    await warmUp(servers, 'nodes', 'at', run)
     const hot = await peaks(servers, 'nodes', { workload: 'at', rounds }, run)
     return { peak: [...spread, ...hot], loaded }
   })

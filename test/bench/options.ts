@@ -68,6 +68,7 @@ Options, also beside a part's own:
   --peer-jvm=OPTIONS     further options of the peer's JVM
   --pin                  the peer gets a core of its own, and everything else shares another one
   --peer-share SHARE     the peer gets only so much of its core in closed loops, so that nothing else is the limit: 0.4
+  --awake                keeps the cores from sleeping, for virtual machines that wake slowly
   --dir DIR              where servers write; default test/bench/data
   --results DIR          where results go; default test/bench/results, or without a part --dir`
 
@@ -99,6 +100,7 @@ export interface Options {
     readonly pinned: boolean
     readonly share: number | null
   }
+  readonly awake: boolean
   readonly dir: string
   readonly results: string | undefined
 }
@@ -145,6 +147,7 @@ export function readOptions(args: readonly string[]): Options | null {
       'peer-jvm': { type: 'string', default: '' },
       pin: { type: 'boolean', default: false },
       'peer-share': { type: 'string' },
+      awake: { type: 'boolean', default: false },
       dir: { type: 'string', default: join(import.meta.dirname, 'data') },
       results: { type: 'string' },
       help: { type: 'boolean', default: false }
@@ -180,6 +183,7 @@ export function readOptions(args: readonly string[]): Options | null {
       pinned: values.pin,
       share: number(values['peer-share'])
     },
+    awake: values.awake,
     dir: resolve(values.dir),
     results: values.results
   }

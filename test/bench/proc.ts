@@ -2,6 +2,7 @@
 import { execFileSync } from 'node:child_process'
 import { readdirSync, readFileSync, statfsSync } from 'node:fs'
 import { availableParallelism, cpus, loadavg, release, totalmem } from 'node:os'
+import { spinners } from './awake.ts'
 
 /** USER_HZ: what /proc counts CPU time in, 100 on every Linux that Node runs on. */
 const TICKS_PER_SECOND = 100
@@ -57,7 +58,7 @@ export function sampleProcesses(pids: readonly number[]): ProcessSample | null {
  */
 export function machineBusySeconds(): number {
   let ticks = Number(readFileSync('/proc/stat', 'utf8').split('\n')[0]!.split(/\s+/)[STEAL_COLUMN] ?? 0)
-  for (const pid of readdirSync('/proc').filter((name) => /^\d+$/.test(name))) {
+  for (const pid of readdirSync('/proc').filter((name) => /^\d+$/.test(name) && !spinners.has(Number(name)))) {
     const fields = statFields(pid)
     for (let i = UTIME; i < UTIME + 4; i++) ticks += Number(fields?.[i] ?? 0)
   }
@@ -84,6 +85,8 @@ export interface Machine {
   /** Of the project, with a + when the checkout differs from it. */
   readonly commit: string
   readonly java?: string | null
+  /** See awake.ts. */
+  readonly awake?: boolean
 }
 
 /** What the bench itself changes does not make another product. */
@@ -107,6 +110,7 @@ export function describeMachine(dir: string): Machine {
     node: process.version,
     fileSystem: FILE_SYSTEMS[type] ?? `type 0x${type.toString(16)}`,
     loadAverage: loadavg()[0]!,
+    awake: spinners.size > 0,
     commit: `${git('rev-parse', '--short', 'HEAD') || 'none'}${git('status', '--porcelain', '--', ':/', ...MADE) ? '+' : ''}`
   }
 }

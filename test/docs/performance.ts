@@ -176,9 +176,9 @@ function alone(rounds: readonly Round[]): string {
 }
 
 function place({ machine, date }: Pick<PartResult, 'machine' | 'date'>): string {
-  const { cores, cpu, memoryGb, kernel, node, fileSystem, java } = machine
+  const { cores, cpu, memoryGb, kernel, node, fileSystem, java, awake } = machine
   const with_ = java ? `, Java ${/\d[\d._]*/.exec(java)?.[0] ?? java}` : ''
-  return `${date.slice(0, 10)}, ${cores} cores (${cpu}), ${memoryGb} GB, Linux ${kernel}, ${fileSystem}, Node ${node}${with_}.`
+  return `${date.slice(0, 10)}, ${cores} cores (${cpu}), ${memoryGb} GB, Linux ${kernel}, ${fileSystem}, Node ${node}${with_}${awake ? ', cores kept awake' : ''}.`
 }
 
 function section(part: string, folder: string): string {
