@@ -13,8 +13,8 @@ import type { ShardingStrategy } from './ring.ts'
 export interface BeginContext {
   /** Fragments that take new transactions. */
   readonly open: readonly number[]
-  /** Knows which fragments are close, and whether they are too busy to get all begins without known rows. */
-  readonly upstream: Pick<Upstream, 'closest' | 'takes'>
+  /** Knows which fragments are close, and which are too busy to get all begins. */
+  readonly upstream: Pick<Upstream, 'closest' | 'takes' | 'fragmentFor'>
   readonly ring: ShardingStrategy
   /** Tells which fragment guards the rows of a table. Null if that is not one fragment, or if begins are to be spread in any case. */
   readonly homes: LockHomes | null
@@ -69,8 +69,10 @@ export class Begins {
     if (homes !== null) {
       const near = this.#homeOf.get(kindOfBegin(pending))
       if (near === undefined) this.#unknown++
-      // Also if that leader is the busiest: locking rows for another fragment costs it about as much as the whole transaction.
-      else if (open.includes(near)) return near
+      else if (open.includes(near)) {
+        const fragment = context.upstream.fragmentFor?.(near) ?? near
+        return fragment === near || open.includes(fragment) ? fragment : near
+      }
     }
     const batch = this.#batch
     const now = pending.arrivedAt

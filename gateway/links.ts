@@ -8,6 +8,7 @@ import { type LockHomes, lockHomes, tablesHaveHomes } from '../tc-core/link/lock
 import { OLDEST_PROTOCOL, Protocol } from '../tc-core/link/protocol.ts'
 import { ResourceList } from '../tc-core/wire/resource-list.ts'
 import { type ClusterView, totalOf } from './cluster-view.ts'
+import { HotNode } from './hot-node.ts'
 import type { LinksOptions } from './links-options.ts'
 import { LoadShares } from './load-shares.ts'
 import { NodeLink, type NodeLinkOwner } from './node-link.ts'
@@ -48,6 +49,7 @@ export class Links implements Upstream, NodeLinkOwner {
   tableHomes: LockHomes | null = null
   readonly #added: AddedFragments
   readonly #shares = new LoadShares()
+  readonly #hot = new HotNode((fragment) => this.#leaders.get(fragment)?.link)
   #closed = false
   reachedAt = 0
   #relayTurn = 0
@@ -272,9 +274,14 @@ export class Links implements Upstream, NodeLinkOwner {
     return this.#shares.takes(this.#leaders.get(fragment)?.link, waiting)
   }
 
+  fragmentFor(home: number): number {
+    return this.#hot.fragmentFor(home)
+  }
+
   #updateOpenFragments(): void {
     const leaderOf = (fragment: number) => this.#leaders.get(fragment)?.link
     const open = openFragments(this.#view, this.#added.known, leaderOf, this.#options.ownNode?.name)
+    this.#hot.fragmentsChanged([...open.closest, ...open.roomy])
     if (JSON.stringify(open) === JSON.stringify(this.#open)) return
     this.#open = open
     this.downstream?.fragmentsChanged()

@@ -88,6 +88,11 @@ export class NodeLink {
     return this.isUp && load ? load.busy : null
   }
 
+  /** Requests that the node has not answered yet. */
+  get waiting(): number {
+    return this.#requests.size
+  }
+
   get isUp(): boolean {
     return this.#link.isUp
   }

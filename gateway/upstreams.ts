@@ -119,6 +119,10 @@ export class Upstreams implements Upstream {
     return this.#options.nodes?.takes?.(fragment, waiting) ?? true
   }
 
+  fragmentFor(home: number): number {
+    return this.#options.nodes?.fragmentFor?.(home) ?? home
+  }
+
   /** The Java servers with this name; undefined if the place is our nodes. */
   #javaAt(place: string | null): JavaUpstream | undefined {
     return this.java.find(({ name }) => name === place)

@@ -22,6 +22,7 @@ import { sharedLimits } from './cluster-settings.ts'
 import type { ClusterEvent, ClusterState } from './cluster-state.ts'
 import { type ClusterStatus, statusOf } from './cluster-status.ts'
 import { confirmUpgrade, type UpgradeAnswer } from './confirm-upgrade.ts'
+import { deferredCalls } from './deferred-calls.ts'
 import { GatewayLink } from './gateway-link.ts'
 import { GroupKeeper } from './group-keeper.ts'
 import { Membership } from './membership.ts'
@@ -58,6 +59,7 @@ export class ClusterNode {
   readonly #heartbeats: StoreHeartbeat
   readonly #replicas: Replicas
   readonly #strays: StrayRequests
+  readonly #later: (then: () => void) => void
   readonly #scratch = new Writer(1024)
   #homes: LockHomes | null = null
   #address: AddressInfo | null = null
@@ -78,6 +80,7 @@ export class ClusterNode {
     const { cluster, name, storage, rules, key = '', acceptedKey = '', logger, runtime = systemRuntime } = options
     this.#options = options
     this.#runtime = runtime
+    this.#later = deferredCalls(runtime)
     const writer = (this.#writer = runtime.id())
     const protocol = (this.#protocol = new Protocol(options.newestProtocol))
     this.#directory = new RmDirectory(() => runtime.steady())
@@ -180,7 +183,7 @@ export class ClusterNode {
   #between(from: number, to: number, term: number, message: HomeMessage, trace: string): void {
     const local = this.#replicas.get(to)
     // Deferred, because the other fragment may be in the middle of a step.
-    if (local?.role === 'leader') return this.#runtime.defer(() => local.between(from, term, message, trace))
+    if (local?.role === 'leader') return this.#later(() => local.between(from, term, message, trace))
     const leader = this.#peers.leaderOf(to)
     if (!leader) return
     this.#scratch.pos = 0

@@ -17,6 +17,7 @@ import { openStorage } from '../storage/open.ts'
 import type { Storage } from '../storage/port.ts'
 import type { Tracing } from '../telemetry/tracing.ts'
 import { bootstrap, type StoredLayout } from './bootstrap.ts'
+import { deferredCalls } from './deferred-calls.ts'
 import { GroupKeeper } from './group-keeper.ts'
 import { type StoreWaitOptions, whenStoreAnswers } from './open-store.ts'
 import { Standalone } from './standalone.ts'
@@ -102,6 +103,7 @@ export class SingleNode implements Upstream {
     this.#storage = options.metrics?.measured(options.storage) ?? options.storage
     const clock = options.runtime ?? systemRuntime
     const writer = clock.id()
+    const later = deferredCalls(clock)
     this.groups = new GroupKeeper({
       ...{ storage: this.#storage, cluster: options.cluster, node: options.name, writer, runtime: clock },
       replicas: () => this.#fragments.map(({ replica }, fragment) => [fragment, replica] as const),
@@ -144,7 +146,7 @@ export class SingleNode implements Upstream {
             downstream: () => this.downstream,
             // Deferred, because the other fragment may be in the middle of a step.
             between: (from, to, term, message, trace) =>
-              clock.defer(() => this.#fragments[to]?.replica.between(from, term, message, trace)),
+              later(() => this.#fragments[to]?.replica.between(from, term, message, trace)),
             changed: () => this.downstream?.servingChanged(fragment)
           },
           // One process leads all fragments. Otherwise their clients would have to know two processes.

@@ -8,6 +8,7 @@ import type { Effect } from './effects.ts'
 import type { Call, Session } from './global-session.ts'
 import type { Request } from './inputs.ts'
 import type { HomeMessage } from './lock-messages.ts'
+import type { Progress } from './progress.ts'
 import type { Release } from './release.ts'
 import type { Rounds } from './rounds.ts'
 import type { Settings } from './settings.ts'
@@ -21,6 +22,8 @@ export interface Context {
   readonly timers: Timers<Session | Call | Due>
   readonly calls: Calls
   readonly rounds: Rounds
+  /** How far the homes are with freeing rows. */
+  readonly unlocking: Progress
   readonly conflicts: Conflicts
   /** The term in which this replica leads. */
   readonly term: number

@@ -48,6 +48,7 @@ import type { Outputs } from './outputs.ts'
 import { Ownership } from './ownership.ts'
 import { PackedTimer } from './packed/packed-timer.ts'
 import { resume } from './phase-two.ts'
+import { Progress } from './progress.ts'
 import type { Release } from './release.ts'
 import { register, report } from './rm.ts'
 import { Rounds } from './rounds.ts'
@@ -71,6 +72,7 @@ export class Fragment implements Context {
   readonly timers = new Timers<Session | Call | Due>()
   readonly calls = new Calls(this)
   readonly rounds = new Rounds()
+  readonly unlocking = new Progress()
   readonly conflicts = new Conflicts()
   readonly #sweep = new Sweep(this)
   /** The term in which this replica leads. */

@@ -130,6 +130,7 @@ const NONE: never[] = []
 
 /** Returns a test for the debts of this home for these branches. It uses a set, because there may be thousands of both. */
 export function isOwed(home: number, branchIds: readonly bigint[]): (debt: Debt) => boolean {
+  if (branchIds.length === 1) return (debt) => debt.home === home && debt.branchId === branchIds[0]
   const ids = new Set(branchIds)
   return (debt) => debt.home === home && ids.has(debt.branchId)
 }
@@ -204,7 +205,7 @@ export class Session implements Timed {
   /** What people want to know of it; null if nothing was noted. */
   notes: Notes<Branch> | null = null
   /** Tells the homes to free rows until there are no debts. */
-  unlock: (Due & { begin(): void }) | null = null
+  unlock: (Due & { begin(): void; confirmed(home: number): void }) | null = null
 
   /** Branches by idempotency key, if there are too many to search. */
   #byRequest: Map<bigint, Branch> | null = null

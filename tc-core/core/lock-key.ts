@@ -118,16 +118,21 @@ function add(rows: Row[], table: string, pk: string): void {
 export function parseLockKey(lockKey: string): Row[] {
   const rows: Row[] = []
   if (lockKey === '') return rows
-  for (const part of lockKey.split(';')) {
+  for (const part of split(lockKey, ';')) {
     const colon = part.indexOf(':')
     if (colon < 0) break
     const name = part.slice(0, colon)
     const table = sizeOf(name) > MAX_TEXT_BYTES ? shortened(name) : name
     const keys = part.slice(colon + 1)
     if (keys.trim() === '') break
-    for (const pk of keys.split(',')) if (pk.trim() !== '') rows.push({ table, pk })
+    for (const pk of split(keys, ',')) if (pk.trim() !== '') rows.push({ table, pk })
   }
   return rows
+}
+
+/** Most lock keys name one row, and V8 takes long to find that there is nothing to split. */
+function split(text: string, separator: string): string[] {
+  return text.includes(separator) ? text.split(separator) : [text]
 }
 
 /** The rows of a branch's lock key that its own fragment guards. Those of other homes are the last ones. */

@@ -13,7 +13,8 @@ export function list<T>(item: Field<T>): Field<readonly T[]> {
     initial: NOTHING,
     read(r, d) {
       const length = r.i32()
-      return length === 0 ? NOTHING : Array.from({ length }, () => item.read(r, d))
+      if (length === 0) return NOTHING
+      return length === 1 ? [item.read(r, d)] : Array.from({ length }, () => item.read(r, d))
     },
     write(w, items, d) {
       w.i32(items.length)

@@ -39,7 +39,7 @@ class QueryRound extends Round<MessageOf<typeof LockQueryResult>> {
     const { xid, resourceId } = message
     for (const [home, rows] of away) {
       const lockKey = writeLockKey(rows)
-      this.ask(home, (question) => ({ type: LockQuery.code, ...question, xid, resourceId, lockKey }))
+      this.ask(home, (term, round) => ({ type: LockQuery.code, term, round, xid, resourceId, lockKey }))
     }
   }
 

@@ -12,15 +12,17 @@ type Named = Pick<Session, 'applicationId' | 'transactionName'>
 export class Misplaced {
   /** `count`: by how many the misplaced transactions outnumber the others. */
   readonly #kinds = new Map<number, { home: number; count: number }>()
+  /** The last kind that was calculated. The next transaction is often of the same. */
+  #last = { applicationId: '', transactionName: '', kind: kindOf('', Buffer.alloc(0)) }
 
   /** A transaction has locked its first rows here. A few exceptions must not move its kind away. */
   addWellPlaced(session: Named): void {
-    const known = this.#kinds.size > 0 && this.#kinds.get(kindOfSession(session))
+    const known = this.#kinds.size > 0 && this.#kinds.get(this.#kindOf(session))
     if (known) known.count--
   }
 
   add(session: Named, home: number): void {
-    const kind = kindOfSession(session)
+    const kind = this.#kindOf(session)
     const known = this.#kinds.get(kind)
     if (known) {
       known.home = home
@@ -35,8 +37,10 @@ export class Misplaced {
     repeated.sort(([, a], [, b]) => b.count - a.count)
     return repeated.slice(0, MAX_REPORTED).map(([kind, { home }]) => [kind, home])
   }
-}
 
-function kindOfSession({ applicationId, transactionName }: Named): number {
-  return kindOf(applicationId, Buffer.from(transactionName))
+  #kindOf({ applicationId, transactionName }: Named): number {
+    if (this.#last.transactionName !== transactionName || this.#last.applicationId !== applicationId)
+      this.#last = { applicationId, transactionName, kind: kindOf(applicationId, Buffer.from(transactionName)) }
+    return this.#last.kind
+  }
 }

@@ -28,19 +28,20 @@ export function byHome(
   const { homes } = f.settings
   if (homes === ALL_HERE) return { here: rows, away: NONE }
   const here: Row[] = []
-  const away = new Map<number, Row[]>()
+  let away: Map<number, Row[]> | undefined
   for (const row of rows) {
     const home = homes.of(resourceId, row.table, row.pk)
     if (home === HERE || home === f.state.fragment) here.push(row)
-    else if (away.has(home)) away.get(home)!.push(row)
-    else away.set(home, [row])
+    else if (away?.has(home)) away.get(home)!.push(row)
+    else (away ??= new Map()).set(home, [row])
   }
-  return { here, away }
+  return { here, away: away ?? NONE }
 }
 
 /** The lock keys of a branch's rows in other fragments, by home. These rows are the last ones of its lock key. */
 function lockKeys({ homes, lockKey }: Branch): [number, string][] {
   const rows = parseLockKey(lockKey)
+  if (homes[0]?.rows === rows.length) return [[homes[0].home, lockKey]]
   let end = rows.length - homes.reduce((sum: number, share: Share) => sum + share.rows, 0)
   return homes.map((share) => [share.home, writeLockKey(rows.slice(end, (end += share.rows)))])
 }
@@ -61,7 +62,7 @@ export class LockRound extends Round<MessageOf<typeof LockResult>> {
     const { xid } = session
     const { branchId, resourceId } = branch
     for (const [home, lockKey] of lockKeys(branch)) {
-      this.ask(home, (question) => ({ type: LockRows.code, ...question, xid, branchId, resourceId, lockKey }))
+      this.ask(home, (term, round) => ({ type: LockRows.code, term, round, xid, branchId, resourceId, lockKey }))
     }
   }
 

@@ -90,7 +90,8 @@ function planBranch(f: Context, message: Register, session: Session, branchId: b
     return [code, xid, branchId, name, owner.xid, conflict.branchId]
   }
   // The log expects the rows of other fragments last.
-  const lockKey = away.size > 0 ? [here, ...away.values()].map(writeLockKey).filter(Boolean).join(';') : key.text
+  const isDivided = away.size > (here.length > 0 ? 0 : 1)
+  const lockKey = isDivided ? [here, ...away.values()].map(writeLockKey).filter(Boolean).join(';') : key.text
   const tooLarge = lockKey === message.lockKey ? null : bytesError(xid, lockKey, applicationData)
   return tooLarge ?? { branchId, lockKey, here, away }
 }
@@ -110,7 +111,7 @@ function add(f: Context, request: Request, message: Register, session: Session, 
     lockKey,
     applicationData: message.applicationData,
     rowsLocked: here.length > 0,
-    homes: isAway ? Array.from(away, ([home, { length }]) => ({ home, rows: length })) : NOWHERE,
+    homes: isAway ? [...away].map(([home, { length }]) => ({ home, rows: length })) : NOWHERE,
     idempotencyKey: request.idempotencyKey ?? 0n
   })
   session.branches.at(-1)!.since = f.now - session.beginTime

@@ -20,7 +20,7 @@ export abstract class Round<A extends RoundAnswer = RoundAnswer> implements Due 
   readonly requests: Request[]
   protected readonly f: Context
   readonly #id: number
-  readonly #deadline: number
+  readonly #askedAt: number
   /** The questions to homes that have not answered yet, by home. */
   readonly #open = new Map<number, HomeMessage>()
   #retryDelay = FIRST_RETRY_MS
@@ -29,17 +29,17 @@ export abstract class Round<A extends RoundAnswer = RoundAnswer> implements Due 
     this.f = f
     this.requests = [request]
     this.#id = f.rounds.add(this)
-    this.#deadline = f.now + TIMEOUT_MS
+    this.#askedAt = f.now
     f.timers.set(this, f.now + FIRST_RETRY_MS)
   }
 
   /**
-   * Asks a home. The home returns the `question` fields, by which its answer finds the round. The message need not wait for the log, because
+   * Asks a home. The home returns `term` and `round`, by which its answer finds the round. The message need not wait for the log, because
    * asking decides nothing.
    */
-  protected ask(home: number, message: (question: { term: number; round: number }) => HomeMessage): void {
+  protected ask(home: number, message: (term: number, round: number) => HomeMessage): void {
     const { f } = this
-    const asked = message({ term: f.term, round: this.#id })
+    const asked = message(f.term, this.#id)
     this.#open.set(home, asked)
     f.send(home, asked, 'now')
   }
@@ -53,6 +53,7 @@ export abstract class Round<A extends RoundAnswer = RoundAnswer> implements Due 
   /** Handles a home's answer. Only the first one of each home counts. */
   answered(home: number, answer: A): void {
     if (!this.#open.has(home)) return
+    this.f.rounds.progress.answered(home, this.#askedAt, this.f.now)
     if (!this.agrees(answer)) {
       this.close()
       return this.refused(answer)
@@ -65,14 +66,17 @@ export abstract class Round<A extends RoundAnswer = RoundAnswer> implements Due 
 
   due(): void {
     const { f } = this
-    if (f.now >= this.#deadline) {
+    const deadline = this.#askedAt + TIMEOUT_MS
+    if (f.now >= deadline) {
       const [home] = this.#open.keys()
       this.close()
       return this.silent(home!)
     }
-    for (const [home, message] of this.#open) f.send(home, message, 'now')
+    for (const [home, message] of this.#open) {
+      if (!f.rounds.progress.isBehind(home, this.#askedAt, f.now - this.#retryDelay / 2)) f.send(home, message, 'now')
+    }
     this.#retryDelay *= 2
-    f.timers.set(this, Math.min(f.now + this.#retryDelay, this.#deadline))
+    f.timers.set(this, Math.min(f.now + this.#retryDelay, deadline))
   }
 
   /** Ends the round: it asks no more, and ignores later answers. */

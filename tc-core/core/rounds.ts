@@ -4,6 +4,7 @@ import { MAX_WAITING_FOR_HOMES } from '../base/limits.ts'
 import type { MessageOf } from '../base/schema.ts'
 import type { Request } from './inputs.ts'
 import type { LockQueryResult, LockResult, StatusQueryResult } from './lock-messages.ts'
+import { Progress } from './progress.ts'
 
 /** A home's answer to the question of a round. */
 export type RoundAnswer =
@@ -21,6 +22,7 @@ export class Rounds {
   #lastId = 0
   /** Requests that wait for the outcome of a round. */
   waiting = 0
+  readonly progress = new Progress()
 
   get full(): boolean {
     return this.waiting >= MAX_WAITING_FOR_HOMES

@@ -21,18 +21,19 @@ import { keeps } from './rules.ts'
 /** Locks all rows or none. If a branch has any rows here, it has all that it asked for. */
 export function lockRows(f: Context, sweep: Sweep, owner: number, message: MessageOf<typeof LockRows>): void {
   const { term, round, xid, branchId, resourceId, lockKey } = message
-  const result = { type: LockResult.code, term, round, row: '', holder: '', holderBranchId: 0n, rollbacking: false }
+  const { code: type } = LockResult
+  const granted = { type, term, round, locked: true, row: '', holder: '', holderBranchId: 0n, rollbacking: false }
   if (!f.state.locks.holds(xid, branchId)) {
     const conflict = checkConflict(f, xid, resourceId, parseLockKey(lockKey))
     if (conflict) {
       const { xid: holder, rollbacking } = conflict.owner
       const named = { row: rowName(conflict.row), holder, holderBranchId: conflict.branchId, rollbacking }
-      return f.send(owner, { ...result, ...named, locked: false }, 'confirmed')
+      return f.send(owner, { ...granted, ...named, locked: false }, 'confirmed')
     }
     f.emit({ type: RowsLocked.code, xid, branchId, fragment: owner, resourceId, lockKey })
     sweep.locked(xid)
   }
-  f.send(owner, { ...result, locked: true }, keeps(f, 'wait-for-log') ? 'confirmed' : 'now')
+  f.send(owner, granted, keeps(f, 'wait-for-log') ? 'confirmed' : 'now')
 }
 
 export function unlockRows(f: Context, owner: number, message: MessageOf<typeof UnlockRows>): void {

@@ -21,6 +21,8 @@ export class Unlock implements Due {
   readonly #f: Context
   readonly #session: Session
   #repeat = FIRST_REPEAT_MS
+  /** When homes were told of the newest debts (Unix ms); 0 if an earlier leader did that. */
+  #toldAt = 0
 
   constructor(f: Context, session: Session) {
     this.#f = f
@@ -32,15 +34,26 @@ export class Unlock implements Due {
     const f = this.#f
     const { debts } = this.#session
     tellHomes(f, this.#session, debts.slice(debts.findLastIndex((debt) => debt.told) + 1))
+    this.#toldAt = f.now
     this.#repeat = FIRST_REPEAT_MS
     f.timers.set(this, f.now + this.#repeat)
   }
 
   due(): void {
     const f = this.#f
-    tellHomes(f, this.#session, this.#session.debts)
+    const isUnderWay = ({ home, told }: Debt) =>
+      told && f.unlocking.isBehind(home, this.#toldAt, f.now - this.#repeat / 2)
+    tellHomes(
+      f,
+      this.#session,
+      this.#session.debts.filter((debt) => !isUnderWay(debt))
+    )
     this.#repeat = Math.min(this.#repeat * 2, LAST_REPEAT_MS)
     f.timers.set(this, f.now + this.#repeat)
+  }
+
+  confirmed(home: number): void {
+    this.#f.unlocking.answered(home, this.#toldAt, this.#f.now)
   }
 }
 
@@ -82,7 +95,9 @@ export function resumeUnlock(f: Context, session: Session, now: number): void {
 /** Sends each home the branches whose rows it should free. The messages wait for the log: until it has the reason, the rows belong to the branch. */
 function tellHomes(f: Context, { xid }: Session, debts: readonly Debt[]): void {
   const release = keeps(f, 'decision-first') ? 'confirmed' : 'now'
-  for (const [home, owed] of Map.groupBy(debts, (debt) => debt.home)) {
+  // Most transactions have one debt, and grouping it takes longer than all the rest.
+  const byHome = debts.length === 1 ? [[debts[0]!.home, debts] as const] : Map.groupBy(debts, (debt) => debt.home)
+  for (const [home, owed] of byHome) {
     for (const branchIds of batches(owed)) f.send(home, { type: UnlockRows.code, xid, branchIds }, release)
     for (const debt of owed) debt.told = true
   }
@@ -94,6 +109,7 @@ export function rowsFreed(f: Context, home: number, { xid, branchIds }: MessageO
   if (!session) return
   const paid = session.debts.filter(isOwed(home, branchIds))
   if (paid.length === 0) return
+  session.unlock?.confirmed(home)
   const isLast = paid.length === session.debts.length
   if (isLast) f.timers.remove(session.unlock!)
   if (isLast && session.isOver) f.emit({ type: SessionEnded.code, xid, status: session.status })

@@ -114,6 +114,8 @@ export interface Upstream {
    * @param waiting requests that wait for an answer
    */
   takes?(fragment: number, waiting: number): boolean
+  /** The fragment for the next transaction whose rows `home` guards: another one only if its leader cannot keep up. Missing: always `home`. */
+  fragmentFor?(home: number): number
   /** The fragment that serves a transaction of this client. Missing if the XID always names it, see wire/xid.ts. */
   fragmentOf?(xid: string, client: Client): number | undefined
   /**

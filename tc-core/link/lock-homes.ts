@@ -57,17 +57,28 @@ export function lockHomes({ fragments, lockParts }: InitialLayout): LockHomes {
   const find = (key: string) => byName.get(ring.get(key))!
   // There are many rows, and few are looked up twice: a cache would only cost memory.
   if (lockParts === 0) return { of: (resourceId, table, pk) => find(`${resourceId}^^^${table}^^^${pk}`) }
-  const cache = new Map<string, number>()
+  // By resource, table and part: joining them would create and hash a long text for each row.
+  const cache = new Map<string, Map<string, Map<number, number>>>()
+  let remembered = 0
   return {
     of(resourceId, table, pk) {
-      const key = `${resourceId}^^^${table}^^^${lockParts === 1 ? 0 : crc32(pk) % lockParts}`
-      let home = cache.get(key)
-      if (home !== undefined) return home
-      home = find(key)
+      const part = lockParts === 1 ? 0 : crc32(pk) % lockParts
+      const known = cache.get(resourceId)?.get(table)?.get(part)
+      if (known !== undefined) return known
+      const key = `${resourceId}^^^${table}^^^${part}`
+      const home = find(key)
       if (key.length > MAX_NAME) return home
-      if (cache.size >= MAX_REMEMBERED) cache.clear()
-      cache.set(key, home)
+      if (++remembered % MAX_REMEMBERED === 0) cache.clear()
+      inner(inner(cache, resourceId), table).set(part, home)
       return home
     }
   }
+}
+
+/** The map that another one has for a text; a new one if there is none. */
+function inner<K, V>(outer: Map<string, Map<K, V>>, text: string): Map<K, V> {
+  const map = outer.get(text) ?? new Map()
+  // A copy, because the name of a table is a slice of a lock key, which would stay in memory with it.
+  outer.set(structuredClone(text), map)
+  return map
 }

@@ -122,7 +122,7 @@ class ReleaseRound extends Round<MessageOf<typeof StatusQueryResult>> {
     this.#order = order
     const { xid, row, actor } = order
     const noted = { action: actor ? textOf(row) : '', by: actor?.by ?? '', reason: actor?.reason ?? '' }
-    this.ask(owner, (question) => ({ type: StatusQuery.code, ...question, xid, ...noted }))
+    this.ask(owner, (term, round) => ({ type: StatusQuery.code, term, round, xid, ...noted }))
   }
 
   protected agrees({ status }: MessageOf<typeof StatusQueryResult>): boolean {
