@@ -17,7 +17,7 @@ import { memory } from '../telemetry/memory.ts'
 import { traceTime } from '../telemetry/tracing.ts'
 import { GlobalBegin, isBadBody, Operate, OperateResult, readBody, writeBody } from '../wire/messages/index.ts'
 import { Alarm } from './alarm.ts'
-import { BatchDelay } from './batch-delay.ts'
+import { AppendRounds } from './append-rounds.ts'
 import type { LeaderOptions } from './leader-options.ts'
 import { type LeaderTracing, logFields } from './leader-tracing.ts'
 import { type OpenRequest, OpenRequests } from './open-requests.ts'
@@ -35,7 +35,7 @@ export class Leader {
   readonly #appender: Appender
   readonly #snapshots: Snapshotter
   readonly #outbox: Outbox
-  readonly #batchDelay: BatchDelay
+  readonly #rounds: AppendRounds
   readonly #out = new Outputs()
   /** The input of the current step, and the inputs that arrived during it. */
   readonly #inputs: Input[] = []
@@ -46,7 +46,6 @@ export class Leader {
   #unconfirmedBytes = 0
   readonly #open = new OpenRequests()
   readonly #questions: Questions
-  #flushing = false
   #proving = false
   #verifying = false
   readonly #alarm: Alarm
@@ -64,7 +63,7 @@ export class Leader {
     this.#fragment = options.fragment
     this.#outbox = new Outbox(options.log)
     this.#alarm = new Alarm(options.clock, () => this.#wake())
-    this.#batchDelay = new BatchDelay(options.storage.embedded ?? false)
+    this.#rounds = AppendRounds.of(options.storage, options.clock)
     this.#appender = new Appender(options.log, () => this.#deposed())
     this.#questions = new Questions({ ...options, isOver: () => this.#stopped })
     this.#snapshots = new Snapshotter({
@@ -75,7 +74,7 @@ export class Leader {
     })
     options.metrics?.leadChanged(options.fragment.state, 1)
     this.#fragment.lead(options.clock.now(), options.log.position.term)
-    this.#schedule()
+    this.#rounds.schedule(this.#onTurn)
     void this.#snapshots.tidy(() => this.#stopped)
   }
 
@@ -139,7 +138,7 @@ export class Leader {
   #step(input: Input, now: number): void {
     const out = this.#out
     const tracing = this.#tracing
-    if (input.kind !== 'tick') this.#batchDelay.requestArrived()
+    if (input.kind !== 'tick') this.#rounds.requestArrived()
     const start = tracing ? traceTime() : 0
     try {
       this.#fragment.step(now, input, out)
@@ -156,7 +155,7 @@ export class Leader {
       else this.#options.logger[note.level](logFields(this.#fragment.state, note.xid, tracing !== null), note.text)
     out.clear()
     this.#options.packer.turn(this.#fragment.state)
-    this.#schedule()
+    this.#rounds.schedule(this.#onTurn)
   }
 
   #refuse(input: Input): void {
@@ -215,28 +214,29 @@ export class Leader {
     link.answer(w.written)
   }
 
-  /** Appends at the end of this turn of the event loop, so that all requests of the turn share one record. */
-  #schedule(): void {
-    if (this.#flushing) return
-    this.#flushing = true
-    this.#options.clock.defer(() => {
-      this.#flushing = false
-      this.#flush()
-    })
+  /** A fault stops this fragment, not those that share its rounds. */
+  readonly #onTurn = (isOpen: boolean): boolean => {
+    try {
+      return !this.#stopped && this.#flush(isOpen)
+    } catch (error) {
+      this.#failed(error)
+      return false
+    }
   }
 
-  #flush(): void {
-    if (this.#stopped) return
-    const now = this.#options.clock.steady()
-    const isDelayed = !this.#draining && this.#batchDelay.update(now)
-    const all = this.#draining || now >= this.#outbox.idleSince + MAX_IDLE_MS
-    while (!isDelayed && !this.#appender.full && (all || this.#outbox.isAwaited)) {
+  /** Returns whether effects wait for the next round. */
+  #flush(isOpen: boolean): boolean {
+    const mayAppend = isOpen || this.#draining
+    const all = this.#draining || this.#options.clock.steady() >= this.#outbox.idleSince + MAX_IDLE_MS
+    while (mayAppend && !this.#appender.full && (all || this.#outbox.isAwaited)) {
       const batch = this.#outbox.next()
       if (!batch) break
       this.#append(batch)
     }
     if (this.#outbox.hasReads && !this.#outbox.hasEffects && this.#appender.inflight === 0) void this.#prove()
-    this.#arm()
+    const waits = !mayAppend && this.#outbox.hasEffects
+    this.#arm(waits)
+    return waits
   }
 
   #append(batch: Batch): void {
@@ -247,24 +247,23 @@ export class Leader {
     const { next: index } = this.#appender
     this.#options.recorder?.appended(index, !this.#outbox.hasEffects)
     const storeCall = this.#tracing?.startStoreCall(batch.steps, index, payload.length, false)
-    const { clock } = this.#options
     const start = performance.now()
-    const sent = clock.steady()
+    const round = this.#rounds.begin()
     const confirmed = this.#appender.append(barrier ? RecordKind.Barrier : RecordKind.Data, payload)
     if (barrier) void this.#snapshots.take(this.#fragment.state, index, confirmed)
     const released = confirmed.then(
-      () => {
+      async () => {
         this.#unconfirmedBytes -= payload.length
         this.#outbox.confirmed(batch)
         if (storeCall) this.#tracing!.endStoreCall(storeCall)
         this.#options.metrics?.appended(this.#fragment.state.fragment, batch, performance.now() - start)
-        const now = clock.steady()
-        this.#batchDelay.recordConfirmed(batch.replies.length + batch.calls.length, now - sent, now)
-        // Send the next record before releasing the replies: the store is idle until it has one.
-        this.#flush()
+        await this.#rounds.end(round, batch.replies.length + batch.calls.length, this.#onTurn)
         this.#release(batch)
       },
-      (error) => this.#failed(error)
+      (error) => {
+        void this.#rounds.end(round, 0, this.#onTurn)
+        this.#failed(error)
+      }
     )
     // A fault in the lines above stops the fragment, not the process.
     released.catch((error) => this.#failed(error))
@@ -306,7 +305,7 @@ export class Leader {
     } finally {
       this.#proving = false
     }
-    this.#flush()
+    this.#rounds.schedule(this.#onTurn)
   }
 
   /** Checks whether another node leads. Appends in flight find out by themselves; without any, the next index is read. */
@@ -327,22 +326,22 @@ export class Leader {
       })
   }
 
-  /** Sets the alarm for the next deadline: of the state, a waiting request, idle effects or the batch delay. */
-  #arm(): void {
+  /** Sets the alarm for the next deadline: of the state, a waiting request or idle effects. */
+  #arm(waits: boolean): void {
     const { clock } = this.#options
     const now = clock.steady()
     // While the log accepts no more appends, only a confirmation helps.
-    const idleUntil = this.#appender.full ? Number.POSITIVE_INFINITY : this.#outbox.idleSince + MAX_IDLE_MS
+    const idleUntil = waits || this.#appender.full ? Number.POSITIVE_INFINITY : this.#outbox.idleSince + MAX_IDLE_MS
     // The state's deadlines are Unix times: convert them to the steady clock.
     const due = now + this.#fragment.timers.next - clock.now()
-    this.#alarm.set(Math.min(due, this.#open.nextTimeoutAt, idleUntil, this.#batchDelay.until))
+    this.#alarm.set(Math.min(due, this.#open.nextTimeoutAt, idleUntil))
   }
 
   #wake(): void {
     const { clock } = this.#options
     if (this.#open.nextTimeoutAt <= clock.steady()) this.#expire(clock.steady())
     if (this.#fragment.timers.next <= clock.now()) this.input({ kind: 'tick' })
-    else this.#flush()
+    else this.#rounds.schedule(this.#onTurn)
   }
 
   /** The log is stalled: answer clients before their own timeout. Whether their requests were executed is unknown. */
@@ -389,7 +388,7 @@ export class Leader {
   /** Accepts no more requests and calls no more RMs, so that soon nothing waits for the log. */
   drain(): void {
     this.#draining = true
-    this.#schedule()
+    this.#rounds.schedule(this.#onTurn)
   }
 
   /** True when nothing waits for the log. */

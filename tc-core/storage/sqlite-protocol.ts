@@ -101,7 +101,7 @@ export class CallerSide extends Side {
     return ((this.#asked - this.#answered) | 0) >= SLOTS
   }
 
-  /** Queues a write. Returns false if there is no space for its bytes. Must not be called when the queue is full. */
+  /** Queues a write, which the thread sees after `send`. Returns false if there is no space for its bytes. Must not be called when the queue is full. */
   write(kind: WriteKind, key: string, value: Uint8Array): boolean {
     const size = this.bytes.length
     const keyLength = Buffer.byteLength(key)
@@ -122,11 +122,15 @@ export class CallerSide extends Side {
     return true
   }
 
-  /** Queues a message that has already been posted, or the request to close. */
+  /** Queues a message that has already been posted, or the request to close. The thread sees it after `send`. */
   ask(kind: number): void {
     this.slots[this.slot(this.#asked) + KIND] = kind
     this.#ends[this.#asked & (SLOTS - 1)] = this.#end
     this.#asked = (this.#asked + 1) | 0
+  }
+
+  /** Passes everything that was queued to the thread, which executes it as one transaction. */
+  send(): void {
     Atomics.store(this.counts, ASKED, this.#asked)
     Atomics.notify(this.counts, ASKED)
   }

@@ -97,6 +97,7 @@ class SqliteThread {
   /** Calls that wait for space in the queue, in order. */
   readonly #overflow: (() => void)[] = []
   #listening = false
+  #sending = false
   #worker: Worker | null = null
   /** The memory for a thread that the system refused. Each refusal would otherwise keep its own. */
   #unused: Shared | null = null
@@ -179,7 +180,18 @@ class SqliteThread {
 
   #enqueue(ask: () => void): void {
     if (this.#overflow.length > 0 || this.#queue.isFull) this.#overflow.push(ask)
-    else ask()
+    else this.#ask(ask)
+  }
+
+  /** The thread would start at once, and flush the first of several calls alone. So it gets those that are made without a break together. */
+  #ask(ask: () => void): void {
+    ask()
+    if (this.#sending) return
+    this.#sending = true
+    queueMicrotask(() => {
+      this.#sending = false
+      this.#queue.send()
+    })
   }
 
   #listen(): void {
@@ -210,7 +222,7 @@ class SqliteThread {
       else reject(new StorageError(error))
     }
     this.#pending.splice(0, count)
-    while (this.#overflow.length > 0 && !queue.isFull) this.#overflow.shift()!()
+    while (this.#overflow.length > 0 && !queue.isFull) this.#ask(this.#overflow.shift()!)
   }
 
   /** The thread has ended. Whether its unanswered operations took effect is unknown. A new thread replaces it. */

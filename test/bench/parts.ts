@@ -85,8 +85,8 @@ export const PARTS: Readonly<Record<string, Part>> = {
   },
   fragments: {
     what: 'one process with eight fragments beside one with a single fragment',
-    minutes: 2,
-    options: [...MANY, '--sides', 'one-fragment,eight-fragments', '--only', 'empty,at', '--callers', '256']
+    minutes: 3,
+    options: [...MANY, '--sides', 'one-fragment,eight-fragments', '--only', 'empty,at,tables', '--callers', '256']
   },
   tls: {
     what: '32 encrypted connections beside 32 plain ones',

@@ -73,6 +73,8 @@ export class Kv {
   onCall: (machine: Machine, kind: keyof Lane, key: string) => void = () => {}
   /** Called when a deleted key is written again. */
   onReuse: (key: string) => void = () => {}
+  /** The leaders of a node append in common rounds. */
+  embedded = false
   /** The size limit of values in bytes. */
   maxValueBytes = SIZES.value
   /** Calls for keys with this prefix are not answered, as if one of several Raft groups had lost its quorum. Empty: none. */
@@ -120,6 +122,7 @@ export class Kv {
       url: 'sim:',
       linearizableReads: this.#linearizable,
       maxValueBytes: SIZES.value,
+      embedded: this.embedded,
       lane: () => this.#lane(machine),
       close: async () => {}
     }

@@ -110,6 +110,7 @@ class World implements Stage {
     this.kv = new StoreKind(this.network, chance(4), draw.next() < 0.75, (key, value) =>
       this.judges.history.first(key, value)
     )
+    this.kv.embedded = aim === undefined && seed % 4 === 1
     if (planted === 'record-fits') this.kv.maxValueBytes = 64 * 1024
     if (planted === 'chunks-go') this.kv.isUndeletable = (key) => key.includes(':c:')
     if (planted === 'records-go') this.kv.isUndeletable = (key) => key.includes(':e:')

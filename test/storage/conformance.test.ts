@@ -235,6 +235,17 @@ test('sqlite: calls keep their order when the queue is full', async (t) => {
   await t.throwsAsync(lane.get('k0'), { instanceOf: StorageError })
 })
 
+test('sqlite: calls that are made without a break are flushed once', async (t) => {
+  const storage = await openSqlite(join(directory, 'together'))
+  const lanes = Array.from({ length: 8 }, (_, i) => storage.lane(`${i}`))
+  for (let i = 0; i < 20; i++) {
+    const before = storage.flushes!
+    await Promise.all(lanes.map((lane, n) => lane.setIfAbsent(`${n}:${i}`, Buffer.alloc(600))))
+    t.is(storage.flushes! - before, 1)
+  }
+  await storage.close()
+})
+
 test('sqlite: operations that were answered before the thread ended are not reported as failed', async (t) => {
   const storage = await openSqlite(join(directory, 'ended'))
   const lane = storage.lane('0')
@@ -258,6 +269,7 @@ test('shared memory is not reused before the operation is answered', (t) => {
   const r = random(4)
   const asked: { key: string; value: Buffer; kind: number }[] = []
   const answer = (count: number) => {
+    asking.send()
     t.is(answering.wait(), asked.length)
     for (const [n, { key, value, kind }] of asked.slice(0, count).entries()) {
       if (answering.key(n) !== key || answering.kind(n) !== kind || !value.equals(answering.value(n))) t.fail(key)
