@@ -33,7 +33,7 @@ export class HotNode {
     this.#leaderOf = leaderOf
   }
 
-  /** @param open the fragments that take new transactions, the preferred ones first */
+  /** @param open the fragments that take new transactions */
   fragmentsChanged(open: readonly number[]): void {
     const firsts = [...Map.groupBy(open, (fragment) => this.#leaderOf(fragment)).values()].map(([first]) => first!)
     // The hot node may be one of them.

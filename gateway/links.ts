@@ -275,13 +275,14 @@ export class Links implements Upstream, NodeLinkOwner {
   }
 
   fragmentFor(home: number): number {
-    return this.#hot.fragmentFor(home)
+    // Workers do the work of gateways too, and what waits for their own node is not counted.
+    return this.#options.ownNode ? home : this.#hot.fragmentFor(home)
   }
 
   #updateOpenFragments(): void {
     const leaderOf = (fragment: number) => this.#leaders.get(fragment)?.link
     const open = openFragments(this.#view, this.#added.known, leaderOf, this.#options.ownNode?.name)
-    this.#hot.fragmentsChanged([...open.closest, ...open.roomy])
+    this.#hot.fragmentsChanged(open.roomy)
     if (JSON.stringify(open) === JSON.stringify(this.#open)) return
     this.#open = open
     this.downstream?.fragmentsChanged()

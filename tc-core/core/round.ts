@@ -24,6 +24,7 @@ export abstract class Round<A extends RoundAnswer = RoundAnswer> implements Due 
   /** The questions to homes that have not answered yet, by home. */
   readonly #open = new Map<number, HomeMessage>()
   #retryDelay = FIRST_RETRY_MS
+  #isRepeated = false
 
   constructor(f: Context, request: Request) {
     this.f = f
@@ -53,7 +54,7 @@ export abstract class Round<A extends RoundAnswer = RoundAnswer> implements Due 
   /** Handles a home's answer. Only the first one of each home counts. */
   answered(home: number, answer: A): void {
     if (!this.#open.has(home)) return
-    this.f.rounds.progress.answered(home, this.#askedAt, this.f.now)
+    if (!this.#isRepeated) this.f.rounds.progress.answered(home, this.#askedAt, this.f.now)
     if (!this.agrees(answer)) {
       this.close()
       return this.refused(answer)
@@ -73,7 +74,9 @@ export abstract class Round<A extends RoundAnswer = RoundAnswer> implements Due 
       return this.silent(home!)
     }
     for (const [home, message] of this.#open) {
-      if (!f.rounds.progress.isBehind(home, this.#askedAt, f.now - this.#retryDelay / 2)) f.send(home, message, 'now')
+      if (f.rounds.progress.isBehind(home, this.#askedAt, this.#retryDelay, f.now)) continue
+      this.#isRepeated = true
+      f.send(home, message, 'now')
     }
     this.#retryDelay *= 2
     f.timers.set(this, Math.min(f.now + this.#retryDelay, deadline))

@@ -23,6 +23,7 @@ export class Unlock implements Due {
   #repeat = FIRST_REPEAT_MS
   /** When homes were told of the newest debts (Unix ms); 0 if an earlier leader did that. */
   #toldAt = 0
+  #isRepeated = false
 
   constructor(f: Context, session: Session) {
     this.#f = f
@@ -41,19 +42,16 @@ export class Unlock implements Due {
 
   due(): void {
     const f = this.#f
-    const isUnderWay = ({ home, told }: Debt) =>
-      told && f.unlocking.isBehind(home, this.#toldAt, f.now - this.#repeat / 2)
-    tellHomes(
-      f,
-      this.#session,
-      this.#session.debts.filter((debt) => !isUnderWay(debt))
-    )
+    const isUnderWay = ({ home, told }: Debt) => told && f.unlocking.isBehind(home, this.#toldAt, this.#repeat, f.now)
+    const lost = this.#session.debts.filter((debt) => !isUnderWay(debt))
+    this.#isRepeated ||= lost.length > 0
+    tellHomes(f, this.#session, lost)
     this.#repeat = Math.min(this.#repeat * 2, LAST_REPEAT_MS)
     f.timers.set(this, f.now + this.#repeat)
   }
 
   confirmed(home: number): void {
-    this.#f.unlocking.answered(home, this.#toldAt, this.#f.now)
+    if (!this.#isRepeated) this.#f.unlocking.answered(home, this.#toldAt, this.#f.now)
   }
 }
 

@@ -89,9 +89,11 @@ test('begins are spread if that fragment is not open, or if the rows of a table 
   t.deepEqual(s.places('buy()', { homes: null }), ALL)
 })
 
-test('a busy leader still gets the transactions that lock its rows', (t) => {
+test('a busy leader still gets the transactions that lock its rows, unless an open fragment is to help it', (t) => {
   const s = learned()
   t.deepEqual(s.places('buy()', { upstream: { takes: () => false } }), [5])
+  t.deepEqual(s.places('buy()', { upstream: { fragmentFor: (home) => home + 1 } }), [6])
+  t.deepEqual(s.places('buy()', { upstream: { fragmentFor: () => 6 }, open: [4, 5] }), [5])
 })
 
 test('other transactions begin in this process, unless it is too busy or has no open fragment', (t) => {

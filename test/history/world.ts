@@ -155,6 +155,12 @@ export class HistoryWorld {
     if (await lead!.recorder.saved(index)) this.#snapshot = Math.max(this.#snapshot, lead!.over ? 0 : index)
   }
 
+  /** A replica says what it has recorded, also one that has been replaced as leader. */
+  #tell(i: number): void {
+    const { recorded } = this.replicas[i]!.history
+    for (const { history } of this.replicas) history.recordedElsewhere(recorded)
+  }
+
   /** Runs for so long, with faults. */
   async run(ms: number): Promise<void> {
     const { r, kv, time } = this
@@ -167,6 +173,7 @@ export class HistoryWorld {
       else if (chance < 0.04) void this.snapshot()
       else if (chance < 0.06) kv.conditions = r.pick([NORMAL, FAILING, FAILING, { ...FAILING, silent: true }])
       else if (chance < 0.1) this.end(r.below(3), 1, {}, GlobalStatus.Rollbacked)
+      else if (chance < 0.2) this.#tell(r.below(3))
       else this.end(r.below(3), r.below(4))
       time.after(r.below(1_000), act)
     }

@@ -71,7 +71,8 @@ export const BREACHES: Readonly<Record<Mutation, RegExp>> = {
   'packed-deadline': /there is left: .*transaction|belong to nobody/,
   'packed-needed': /is not the same on|the fragment is stopped/,
   'packed-delta': /is not the same on|the fragment is stopped/,
-  'skipped-outcomes': /is not the same on|the TM was told 15, and the log says/
+  'skipped-outcomes': /is not the same on|the TM was told 15, and the log says/,
+  'waiting-applied': /is not the same on|the fragment is stopped|the TM was told 15, and the log says/
 }
 
 /** Mutations that only certain faults reveal. Their runs have no other faults. */
@@ -101,7 +102,8 @@ export const FAULTS_OF: Partial<Readonly<Record<Mutation, readonly string[]>>> =
   'packed-needed': ['crashLeader'],
   'packed-delta': ['crashLeader'],
   'base-stays': ['crashLeader'],
-  'skipped-outcomes': ['crashLeader']
+  'skipped-outcomes': ['crashLeader'],
+  'waiting-applied': ['crashLeader']
 }
 
 const OPERATED = { operated: true, unstable: false }

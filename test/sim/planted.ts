@@ -11,6 +11,8 @@ import { Outcomes } from '../../tc-core/core/outcomes.ts'
 import type { Outputs } from '../../tc-core/core/outputs.ts'
 import { State } from '../../tc-core/core/state.ts'
 import type { Action } from '../../tc-core/link/operator.ts'
+import { WaitingRecords } from '../../tc-core/replica/waiting-records.ts'
+import { RecordKind } from '../../tc-core/replication/record.ts'
 import type { Lane, Storage } from '../../tc-core/storage/port.ts'
 import { GlobalStatus } from '../../tc-core/wire/codes.ts'
 import type { Message } from './client.ts'
@@ -40,7 +42,8 @@ export const PLANTED = {
   'packed-deadline': 'packed transactions time out',
   'packed-needed': 'a snapshot has the transactions that are needed while it is written',
   'packed-delta': 'a delta leaves out only the transactions that have not changed since its base',
-  'skipped-outcomes': 'a replica that skips short transactions of the log remembers their outcomes'
+  'skipped-outcomes': 'a replica that skips short transactions of the log remembers their outcomes',
+  'waiting-applied': 'a follower applies the records that wait before anybody takes the lead'
 } as const
 
 export type Planted = keyof typeof PLANTED
@@ -75,8 +78,30 @@ export function forgetAddresses(): () => void {
   return () => Object.assign(Outcomes.prototype, { get, add })
 }
 
-/** Forgets the outcomes of skipped transactions, until the returned function is called. */
+/** Drops the effects that wait at a follower when a lead record arrives, until the returned function is called. */
+function dropWaiting(): () => void {
+  const { add } = WaitingRecords.prototype
+  const { apply } = Backlog.prototype
+  const followers = new WeakSet<WaitingRecords>()
+  const { applyDue } = WaitingRecords.prototype
+  WaitingRecords.prototype.applyDue = function () {
+    followers.add(this)
+    applyDue.call(this)
+  }
+  WaitingRecords.prototype.add = function (record) {
+    if (record.kind === RecordKind.Lead && followers.has(this)) {
+      Backlog.prototype.apply = () => {}
+      this.applyAll()
+      Backlog.prototype.apply = apply
+    }
+    add.call(this, record)
+  }
+  return () => Object.assign(WaitingRecords.prototype, { add, applyDue })
+}
+
+/** Forgets the outcomes of skipped transactions, or all that waits, until the returned function is called. */
 export function forgetSkipped(bug: string | undefined): () => void {
+  if (bug === 'waiting-applied') return dropWaiting()
   if (bug !== 'skipped-outcomes') return () => {}
   const { apply } = Backlog.prototype
   Backlog.prototype.apply = function (record, state) {
