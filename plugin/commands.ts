@@ -1,4 +1,5 @@
 // The commands: fastify-seata start, node, gateway and kv-check, and those with which an operator changes a cluster.
+import module from 'node:module'
 import { hostname } from 'node:os'
 import type { FastifyInstance } from 'fastify'
 import { formatAddress } from '../tc-core/base/address.ts'
@@ -48,6 +49,7 @@ async function run(command: Command, args: readonly string[]): Promise<void> {
   const stopping = stopOnSignals(app)
   const stopSdk = await startSdk(process.env, command, config.name || `${hostname()}:${process.pid}`, VERSION, app.log)
   app.addHook('onClose', stopSdk)
+  saveCompiledCode()
   const workers = workersOf(config.workers)
   const running =
     workers > 1
@@ -66,12 +68,18 @@ async function run(command: Command, args: readonly string[]): Promise<void> {
   if (line && !stopping.aborted) process.stdout.write(`fastify-seata ${VERSION}: ${line}\n`)
 }
 
+/** Node.js would do so only at an orderly exit, and a quick start matters most after a crash. It blocks, so call it before anything is served. */
+function saveCompiledCode(): void {
+  module.flushCompileCache()
+}
+
 /**
  * Runs `start` and `gateway`. Both ports are opened before anything else is touched: otherwise another process that has them would lose its store.
  */
 async function runCoordinator(config: Config, app: FastifyInstance): Promise<string> {
   // Loaded here because a node needs no gateway and starts with a third fewer modules without it.
   const { mount } = await import('./coordinator.ts')
+  saveCompiledCode()
   const { httpPort, logLevel, workers, ...options } = config
   const coordinator = await mount(app, configure(options, 'plugin'))
   await listen(app, config.host, httpPort, coordinator.tls)

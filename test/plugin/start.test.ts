@@ -1,5 +1,6 @@
 // The start of the executable: compiled code is cached in the user's own folder, and without one it starts as well.
-import { spawnSync } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
 import { chmodSync, mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
@@ -31,6 +32,23 @@ test('compiled code is cached under XDG_CACHE_HOME or ~/.cache, and used at the 
     t.is(version({ [variable]: home }).status, 0)
     t.deepEqual(files(join(home, below, 'fastify-seata')), kept)
   }
+})
+
+test('compiled code is cached also if the process is killed', async (t) => {
+  t.timeout(60_000)
+  const home = temporaryDirectory(t)
+  const { NODE_COMPILE_CACHE: _, ...rest } = process.env
+  const args = [CLI, 'start', '--port', '0', '--http-port', '0', '--kv', 'memory:']
+  const child = spawn(process.execPath, args, {
+    env: { ...rest, XDG_CACHE_HOME: home },
+    stdio: ['ignore', 'pipe', 'ignore']
+  })
+  t.teardown(() => void child.kill('SIGKILL'))
+  await once(child.stdout, 'data')
+  child.kill('SIGKILL')
+  await once(child, 'exit')
+  const { length } = files(join(home, 'fastify-seata'))
+  t.true(length > 50, `${length} modules`)
 })
 
 test('the process starts if the cache cannot be written', (t) => {
