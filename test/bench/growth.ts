@@ -5,8 +5,8 @@ import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { keepAwake } from './awake.ts'
 import { model } from './model.ts'
-import { measureNodes } from './nodes.ts'
-import { nodesTables } from './nodes-tables.ts'
+import { measureHotTable, measureNodes } from './nodes.ts'
+import { hotTable, nodesTables } from './nodes-tables.ts'
 import { describeMachine } from './proc.ts'
 import { formatted } from './report.ts'
 import { addMeasured, type Measured, RESULTS } from './results.ts'
@@ -19,7 +19,7 @@ import { WORKLOADS } from './workloads.ts'
 const { values } = parseArgs({
   allowPositionals: true,
   options: {
-    only: { type: 'string', default: 'fragments,sessions,clients,workers,nodes' },
+    only: { type: 'string', default: 'fragments,sessions,clients,workers,nodes,hot' },
     seconds: { type: 'string', default: '5' },
     warmup: { type: 'string', default: '5' },
     /** Points of every curve, at most; for a short look. */
@@ -164,7 +164,12 @@ async function nodes(): Promise<void> {
   save('model', model(all, machine.commit))
 }
 
-const CURVES: Readonly<Record<string, () => Promise<Measured>>> = { fragments, sessions, clients, workers }
+async function hot(): Promise<Measured> {
+  const all = await measureHotTable({ points: Number(values.points), rounds: Number(values.rounds), run })
+  return { date: new Date().toISOString(), commit: machine.commit, table: hotTable(all), raw: all }
+}
+
+const CURVES: Readonly<Record<string, () => Promise<Measured>>> = { fragments, sessions, clients, workers, hot }
 
 mkdirSync(values.dir, { recursive: true })
 if (values.awake) keepAwake()

@@ -1,5 +1,5 @@
 // Makes the tables and curves of the docs from what nodes.ts measured: CPU time per transaction, latency by load, and throughput at equal latency.
-import { COMPARED_LOAD, type Costs, LOADS, type Loaded, type NodesMeasured, RATE } from './nodes.ts'
+import { COMPARED_LOAD, type Costs, HOT_WARMUP, LOADS, type Loaded, type NodesMeasured, RATE } from './nodes.ts'
 import { formatted, spread } from './report.ts'
 import type { Measured, Table } from './results.ts'
 import type { Round } from './round.ts'
@@ -43,8 +43,16 @@ function costsTable(costs: readonly Costs[]): Table {
 function peakTable(peak: readonly Round[]): Table {
   return {
     title: 'Peak throughput with several nodes',
-    what: `Closed loop with ${CALLERS} callers for each node. Each node may use ${SHARE * 100} % of a core. Each fragment is on up to three nodes, so larger clusters do more for a transaction than one node. \`tables\` has 64 tables; \`at\` has a single one.`,
+    what: `Closed loop with ${CALLERS} callers for each node. Each node may use ${SHARE * 100} % of a core. Each fragment is on up to three nodes, so larger clusters do more for a transaction than one node. \`tables\` has 64 tables.`,
     ...peaksTable(peak, 'nodes')
+  }
+}
+
+export function hotTable(rounds: readonly Round[]): Table {
+  return {
+    title: 'One hot table',
+    what: `As the peak throughput with several nodes, but all rows are in one table. Each window begins after ${HOT_WARMUP} s of load: until a gateway has learned that a node is overloaded, that node does all the work.`,
+    ...peaksTable(rounds, 'nodes')
   }
 }
 

@@ -17,6 +17,8 @@ export const LOADS = [0.15, 0.3, 0.5, 0.7]
 export const COMPARED_LOAD = 0.7
 /** Enough to keep all nodes busy. */
 const FULL_CALLERS = 512
+/** Seconds before each window on a hot table. A gateway relieves a node only after a whole sample of its load, which takes 5 s. */
+export const HOT_WARMUP = 10
 /** Nodes in the cluster on etcd, which shows what that store costs. */
 export const ETCD_NODES = 4
 
@@ -102,26 +104,36 @@ async function atLoads(servers: readonly Server[], most: number, { run, rounds }
   return loads.map(({ loaded }) => loaded)
 }
 
-async function limitedClusters(options: NodesOptions): Promise<Pick<NodesMeasured, 'peak' | 'loaded'>> {
-  const { run, rounds, points } = options
+/** Runs `measure` on warm clusters of all sizes whose nodes have fixed shares. */
+async function withLimitedClusters<T>(
+  { run, points }: NodesOptions,
+  workload: string,
+  measure: (servers: readonly Server[]) => Promise<T>
+): Promise<T> {
   const servers: Server[] = []
   for (const nodes of LIMITED_NODES.slice(0, points)) servers.push(await ourCluster('redis', nodes).start())
-  await warmUp(servers, 'nodes', WORKLOAD, run)
-  const measured = await withShares(servers, 'nodes', async () => {
-    const spread = await peaks(servers, 'nodes', { workload: WORKLOAD, rounds }, run)
-    const loaded = await atLoads(servers, spreadOf(spread, '1', 'tx/s')!.median, options)
-    // Gateways need a sample of the load before they relieve a node, and the code for that is not compiled yet.
-    await warmUp(servers, 'nodes', 'at', run)
-    const hot = await peaks(servers, 'nodes', { workload: 'at', rounds }, run)
-    return { peak: [...spread, ...hot], loaded }
-  })
+  await warmUp(servers, 'nodes', workload, run)
+  const measured = await withShares(servers, 'nodes', () => measure(servers))
   for (const server of servers) await server.stop()
   return measured
 }
 
+/** Closed loops on a single table. */
+export function measureHotTable(options: NodesOptions): Promise<Round[]> {
+  const { run, rounds } = options
+  return withLimitedClusters(options, 'at', async (servers) => {
+    // The code for rows of other fragments runs only under the limits, so it has not been compiled yet.
+    await warmUp(servers, 'nodes', 'at', run)
+    return peaks(servers, 'nodes', { workload: 'at', rounds, warmup: HOT_WARMUP }, run)
+  })
+}
+
 export async function measureNodes(options: NodesOptions): Promise<NodesMeasured> {
   // First, because not every machine allows it.
-  const limited = await limitedClusters(options)
+  const limited = await withLimitedClusters(options, WORKLOAD, async (servers) => {
+    const peak = await peaks(servers, 'nodes', { workload: WORKLOAD, rounds: options.rounds }, options.run)
+    return { peak, loaded: await atLoads(servers, spreadOf(peak, '1', 'tx/s')!.median, options) }
+  })
   const costs: Costs[] = []
   for (const nodes of NODES.slice(0, options.points)) costs.push(await costsOf(nodes, options.run))
   return { ...limited, costs, etcd: await costsOnEtcd(options.run) }

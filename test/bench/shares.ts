@@ -52,7 +52,7 @@ export async function withShares<T>(servers: readonly Server[], role: Role, meas
 export async function peaks(
   servers: readonly Server[],
   role: Role,
-  { workload, rounds }: { workload: string; rounds: number },
+  { workload, rounds, warmup = 2 }: { workload: string; rounds: number; warmup?: number },
   run: Run
 ): Promise<Round[]> {
   const all: Round[] = []
@@ -60,7 +60,7 @@ export async function peaks(
     for (const server of servers) {
       const size = sizeOf(server, role)
       console.log(` round ${round}, ${size} ${role}, ${workload}:`)
-      const result = await run(server, { ...loadOf(workload, size), warmup: 2, seconds: 4 })
+      const result = await run(server, { ...loadOf(workload, size), warmup, seconds: 4 })
       all.push({ ...result, round, server: String(size) })
     }
   }
