@@ -82,10 +82,11 @@ test('a restart finds everything that was acknowledged, from the log and from a 
       await h.request({ type: 7, xid, extraData: '' })
       committed.push(xid)
     }
+    // A stop abandons the snapshot that is being written, and a busy machine may not complete any.
+    if (round === 4) await eventually(() => entries(data) < 100, 'the log being trimmed')
     await h.node.stop(1000)
   }
   t.true([...data.values.keys()].some((key) => key.includes(':s:')))
-  t.true(entries(data) < 100, `${entries(data)} records are left`)
 })
 
 test('the count of records and bytes continues from one leader to the next, so a log is trimmed however often its process restarts', async (t) => {

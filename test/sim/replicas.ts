@@ -68,6 +68,8 @@ export class Replicas {
       if (indexes.size > 1) left.push(`fragment ${fragment} is at ${[...indexes]}`)
       for (const { name, host } of hosts) {
         if (!host) continue
+        // A follower counts only what it has applied, and this applies the records that wait.
+        if (host.role === 'follower') void host.hash
         const { transactions, locks, trouble } = host.health
         if (transactions + locks > 0)
           left.push(`${transactions} transactions and ${locks} rows of ${fragment} at ${name}`)

@@ -55,8 +55,8 @@ export interface Outcome {
 }
 
 const WORK_FROM_MS = 500
-/** Maximum time from the last fault until all fragments serve again (ms). */
-const LIVE_MS = 5_000
+/** Maximum time from the last fault until all fragments serve again (ms). A retried begin waits 5 s if its fragment was closed meanwhile. */
+const LIVE_MS = 6_000
 /** Maximum time from the last fault until everything is completed (ms). Unlock messages to homes are repeated after at most 10 s. */
 const REST_MS = 30_000
 /** How late messages arrive if faults delay none (ms). */
