@@ -55,8 +55,8 @@ export interface Outcome {
 }
 
 const WORK_FROM_MS = 500
-/** Maximum time from the last fault until all fragments serve again (ms). A retried begin waits 5 s if its fragment was closed meanwhile. */
-const LIVE_MS = 6_000
+/** Maximum time from the last fault until all fragments serve again (ms). */
+const LIVE_MS = 5_000
 /** Maximum time from the last fault until everything is completed (ms). Unlock messages to homes are repeated after at most 10 s. */
 const REST_MS = 30_000
 /** How late messages arrive if faults delay none (ms). */
@@ -308,8 +308,8 @@ class World implements Stage {
     time.after(100, () => {
       for (const app of this.apps) app.stopping = true
     })
-    this.#probeFragments().catch((error) => this.#fail(error))
-    this.#probeRows().catch((error) => this.#fail(error))
+    for (const probing of [this.#probeFragments(), this.#probeRows()]) probing.catch((error) => this.#fail(error))
+    time.after(LIVE_MS - 1_000, () => void this.#probeFragments().catch((error) => this.#fail(error)))
     time.after(LIVE_MS, () => {
       const dead = this.#dead
       if (dead.length > 0) this.#fail(new Breach(`${LIVE_MS} ms after the last fault fragments ${dead} serve nobody`))
@@ -324,7 +324,7 @@ class World implements Stage {
     return Array.from({ length: this.cluster.options.fragments }, (_, f) => f).filter((f) => !this.#live.has(f))
   }
 
-  /** Commits empty transactions until every fragment has committed one. */
+  /** Commits empty transactions until every fragment has committed one. It is started twice, because one retried begin may wait for 5 s. */
   async #probeFragments(): Promise<void> {
     while (this.#dead.length > 0) {
       const xid = await this.#probe.begin(3_000)
