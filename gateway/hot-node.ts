@@ -11,7 +11,7 @@ const BUSY = 80
 const MANY_WAITING = 256
 /** Help makes it less busy, so help ends only below this (percent). */
 const STILL_BUSY = 50
-/** More nodes would not help, because locking becomes the limit. They would only make records and packets smaller. */
+/** Locking soon becomes the limit, and each further node makes records and packets smaller. */
 const MAX_HELPERS = 4
 
 export interface Node {

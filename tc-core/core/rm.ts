@@ -89,7 +89,7 @@ function planBranch(f: Context, message: Register, session: Session, branchId: b
     note(f, session, 'refused', { text: owner.xid, row: name })
     return [code, xid, branchId, name, owner.xid, conflict.branchId]
   }
-  // The log expects the rows of other fragments last.
+  // The log expects the rows of other fragments last. If one fragment guards them all, any order will do.
   const isDivided = away.size > (here.length > 0 ? 0 : 1)
   const lockKey = isDivided ? [here, ...away.values()].map(writeLockKey).filter(Boolean).join(';') : key.text
   const tooLarge = lockKey === message.lockKey ? null : bytesError(xid, lockKey, applicationData)

@@ -14,8 +14,8 @@ import { type Log, Recorder } from './recorder.ts'
 import type { HistorySettings } from './settings.ts'
 
 /**
- * Unless the leader says what it has recorded, a follower keeps what ended in this time (ms): far longer than a leader waits before it writes. Pauses count only in part, because there may have been an
- * outage of the store.
+ * Unless the leader says what it has recorded, a follower keeps what ended in this time (ms): far longer than a leader waits before it writes. Pauses count
+ * only in part, because there may have been an outage of the store.
  */
 const KEEP_MS = 60_000
 const MAX_PAUSE_MS = 10_000
@@ -128,7 +128,7 @@ export class FragmentHistory {
     return this.#rateOf(kind).admits(this.#isReplaying ? at : this.#options.clock.steady())
   }
 
-  /** When a transaction ends whose end is being applied (Unix ms). */
+  /** When the transaction ended whose end is being applied (Unix ms). */
   #endOf(beginTime: number, ago: number): number {
     if (!this.#isReplaying) return this.#options.clock.now() - ago
     return (this.#replayed = Math.max(this.#replayed, beginTime))

@@ -58,14 +58,20 @@ function applyAll(state: State, records: readonly Effect[][]): void {
   for (const scanned of records.map((some) => backlog.scan(payloadOf(some)))) backlog.apply(scanned, state)
 }
 
+function randomLog(seed: number): Effect[][] {
+  const walk = new Walk(seed, { packed: false })
+  const log = logOf(walk.h)
+  for (let i = 0; i < 500; i++) walk.step()
+  return log
+}
+
+const wantsSome = (beginTime: number, status: number) => (beginTime + status) % 3 === 0
+
 test('after any number of records at once, state and history are those of single effects', (t) => {
   let skipped = 0
   for (let seed = 1; seed <= 60; seed++) {
-    const walk = new Walk(seed, { packed: false })
-    const log = logOf(walk.h)
-    for (let i = 0; i < 500; i++) walk.step()
-    const wants = (beginTime: number, status: number) => (beginTime + status) % 3 === 0
-    const [single, together] = [watched(wants), watched(wants)]
+    const log = randomLog(seed)
+    const [single, together] = [watched(wantsSome), watched(wantsSome)]
     const chance = random(seed)
     while (log.length > 0) {
       const records = log.splice(0, 1 + chance.below(300))
@@ -82,11 +88,8 @@ test('after any number of records at once, state and history are those of single
 
 test('records may be scanned while earlier ones are applied', (t) => {
   for (let seed = 1; seed <= 60; seed++) {
-    const walk = new Walk(seed, { packed: false })
-    const log = logOf(walk.h)
-    for (let i = 0; i < 500; i++) walk.step()
-    const wants = (beginTime: number, status: number) => (beginTime + status) % 3 === 0
-    const [single, delayed] = [watched(wants), watched(wants)]
+    const log = randomLog(seed)
+    const [single, delayed] = [watched(wantsSome), watched(wantsSome)]
     const chance = random(seed)
     const backlog = new Backlog()
     const waiting: Scanned[] = []
