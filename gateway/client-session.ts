@@ -1,5 +1,7 @@
 // One client connection: reads its frames, writes its answers, and knows who registered over it.
+
 import { Writer } from '../tc-core/base/bytes.ts'
+import { SlotMap } from '../tc-core/base/collections.ts'
 import type { Dialect } from '../tc-core/base/fields.ts'
 import { MAX_UNSENT_BYTES, MAX_UNSENT_BYTES_HARD } from '../tc-core/base/limits.ts'
 import { type ByteStream, exactNow } from '../tc-core/base/runtime.ts'
@@ -89,7 +91,7 @@ export class ClientSession {
   /** Input is being read, so more requests may be answered at once. */
   #isReading = false
   /** Ids of phase-two calls that the client has not answered yet. */
-  readonly calls = new Set<number>()
+  readonly calls = new SlotMap<number, true>()
   /** The client's answers to calls of other processes, while they are on their way to the leaders. */
   strayAnswers = 0
 
@@ -273,7 +275,7 @@ export class ClientSession {
 
   /** The client owes an answer to a phase-two call. It may be behind requests that were not read yet. */
   addCall(call: number): void {
-    this.calls.add(call)
+    this.calls.set(call, true)
     if (this.paused) this.#adjustReading()
   }
 

@@ -97,7 +97,7 @@ export class RmCalls {
   /** The connection is closed, so its calls will get no answer. */
   sessionClosed(session: ClientSession): void {
     this.#rms.remove(session)
-    for (const id of [...session.calls]) this.#end(id, 'no-answer')
+    for (const id of [...session.calls.keys()]) this.#end(id, 'no-answer')
   }
 
   call(call: BranchCall, done: CallDone): void {

@@ -1,13 +1,26 @@
 // Collections for entries that come and go thousands of times per second, designed to keep garbage collection pauses short.
 // V8 rebuilds the table of a Map or Set every few dozen changes, in the old generation. Everything that the previous table referenced stays alive
 // until the next major collection. With a small, busy Map, nearly all values therefore survive the minor collections, which copy them instead of
-// dropping them: pauses of 10 ms, several per second. So the Maps here hold only keys and numbers.
+// dropping them: pauses of 10 ms, several per second. And the dead tables fill the old generation, which causes major collections. So the Maps here hold
+// only keys and numbers, and are replaced by a copy now and then: V8 rebuilds a young table in the young generation.
+
+/** Deletions after which the Map is replaced: so many, and more for each entry, so that copying costs little. */
+const RENEW_AFTER = 256
+const RENEW_AFTER_EACH = 16
+/** A larger table does not stay in the young generation. */
+const MAX_RENEWED = 2_048
+/** An empty SlotMap keeps at most this many places. */
+const MAX_EMPTY = 1_024
 
 /** Works like a Map, with the same order. The values are in an array. */
 export class SlotMap<K extends string | number, V> {
-  readonly #slots = new Map<K, number>()
+  #slots = new Map<K, number>()
   #values: (V | undefined)[] = []
+  /** For each place: the serial number of its entry. With this, an iteration continues in a Map that has replaced its own. */
+  #serials: number[] = []
   #free: number[] = []
+  #added = 0
+  #deleted = 0
 
   get size(): number {
     return this.#slots.size
@@ -24,7 +37,11 @@ export class SlotMap<K extends string | number, V> {
 
   set(key: K, value: V): void {
     let place = this.#slots.get(key)
-    if (place === undefined) this.#slots.set(key, (place = this.#free.pop() ?? this.#values.length))
+    if (place === undefined) {
+      place = this.#free.pop() ?? this.#values.length
+      this.#slots.set(key, place)
+      this.#serials[place] = ++this.#added
+    }
     this.#values[place] = value
   }
 
@@ -34,28 +51,46 @@ export class SlotMap<K extends string | number, V> {
     this.#slots.delete(key)
     this.#values[place] = undefined
     this.#free.push(place)
+    const { size } = this.#slots
     // Free the memory of a peak.
-    if (this.#slots.size === 0 && this.#values.length > MAX_EMPTY) {
+    if (size === 0 && this.#values.length > MAX_EMPTY) {
       this.#values = []
+      this.#serials = []
       this.#free = []
+    }
+    if (size <= MAX_RENEWED && ++this.#deleted >= RENEW_AFTER + RENEW_AFTER_EACH * size) {
+      this.#slots = new Map(this.#slots)
+      this.#deleted = 0
     }
     return true
   }
 
-  keys(): IterableIterator<K> {
-    return this.#slots.keys()
+  keys(): Generator<K> {
+    return this.#each((key) => key)
   }
 
-  *values(): Generator<V> {
-    for (const place of this.#slots.values()) yield this.#values[place]!
+  values(): Generator<V> {
+    return this.#each((_, value) => value)
   }
 
-  *[Symbol.iterator](): Generator<[K, V]> {
-    for (const [key, place] of this.#slots) yield [key, this.#values[place]!]
+  [Symbol.iterator](): Generator<[K, V]> {
+    return this.#each((key, value) => [key, value])
+  }
+
+  *#each<T>(pick: (key: K, value: V) => T): Generator<T> {
+    let visited = 0
+    let slots: Map<K, number>
+    do {
+      slots = this.#slots
+      for (const [key, place] of slots) {
+        if (this.#serials[place]! <= visited) continue
+        visited = this.#serials[place]!
+        yield pick(key, this.#values[place]!)
+        if (slots !== this.#slots) break
+      }
+    } while (slots !== this.#slots)
   }
 }
-
-const MAX_EMPTY = 1024
 
 /**
  * Keeps at least the last `min` entries, at most twice as many, and forgets older ones all at once. Deleting the oldest key of a Map for each new one

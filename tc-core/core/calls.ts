@@ -31,7 +31,7 @@ export class Calls {
   readonly #f: Caller
   /** All calls that an RM may still answer, by id. */
   readonly #calls = new SlotMap<number, Call>()
-  readonly #queues = new Map<string, CallQueue<Call>>()
+  readonly #queues = new SlotMap<string, CallQueue<Call>>()
   /** Queues with many waiting calls. */
   readonly #long = new Set<CallQueue<Call>>()
   /** Sessions whose last pass found no connected RM, by resource. */

@@ -49,7 +49,7 @@ class Shared {
 type Held = Holding | Shared
 
 /** Rows by resource, then table, then primary key. */
-type Rows = Map<string, Map<string, SlotMap<string, Held>>>
+type Rows = SlotMap<string, SlotMap<string, SlotMap<string, Held>>>
 
 export class Locks {
   readonly owners: PackedOwners
@@ -62,7 +62,7 @@ export class Locks {
   readonly #guests = new Map<number, number>()
   readonly #fragment: number
   /** The rows whose owners are not packed. */
-  readonly #rows: Rows = new Map()
+  readonly #rows: Rows = new SlotMap()
 
   constructor(fragment: number, texts = new StringPool()) {
     this.#fragment = fragment
@@ -112,7 +112,7 @@ export class Locks {
   #take(holding: Holding, row: Row): boolean {
     const { owner, resourceId } = holding
     let tables = this.#rows.get(resourceId)
-    if (!tables) this.#rows.set(resourceId, (tables = new Map()))
+    if (!tables) this.#rows.set(resourceId, (tables = new SlotMap()))
     let keys = tables.get(row.table)
     if (!keys) tables.set(row.table, (keys = new SlotMap()))
     const held = keys.get(row.pk)

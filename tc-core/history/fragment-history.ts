@@ -159,9 +159,15 @@ export class FragmentHistory {
     }
     this.#busy += Math.min(MAX_PAUSE_MS, Math.max(0, at - this.#lastAt))
     this.#lastAt = at
-    const ended = { session: copyOf(session), end: { status, at }, kind, weight: weightOf(session), busy: this.#busy }
-    // A leader's record has no index yet.
-    this.#ended.add({ ...ended, index: recorder ? Number.POSITIVE_INFINITY : index })
+    this.#ended.add({
+      session: copyOf(session),
+      end: { status, at },
+      kind,
+      weight: weightOf(session),
+      busy: this.#busy,
+      // A leader's record has no index yet.
+      index: recorder ? Number.POSITIVE_INFINITY : index
+    })
     if (recorder) recorder.collected()
     else this.#ended.forgetBefore(this.#busy - KEEP_MS)
   }

@@ -33,7 +33,7 @@ export class AppendRounds {
   readonly #isCommon: boolean
   readonly #delay: BatchDelay
   readonly #alarm: Alarm
-  readonly #due = new Set<Flush>()
+  #due = new Set<Flush>()
   #isScheduled = false
   /** The newest round. */
   #round: Round | null = null
@@ -76,8 +76,9 @@ export class AppendRounds {
     const isDelayed = this.#delay.update(now)
     const isOpen = !isDelayed && now >= busyUntil
     if (isOpen) this.#round = null
-    const due = [...this.#due]
-    this.#due.clear()
+    const due = this.#due
+    // Clearing it would leave a table in the old generation each time: see base/collections.ts.
+    this.#due = new Set()
     for (const flush of due) if (flush(isOpen)) this.#due.add(flush)
     if (this.#due.size > 0) this.#alarm.set(isDelayed ? this.#delay.until : busyUntil)
   }

@@ -30,13 +30,15 @@ export class Channel {
   #refused: Call[] = []
   readonly #inFlight: Call[] = []
   #queue: Call[] = []
-  readonly #unfinished = new Set<Promise<unknown>>()
+  /** Calls that have not ended. */
+  #unfinished = 0
+  #onIdle = () => {}
   #bytes = 0
   #failuresInRow = 0
   /** The channel is connecting, or pausing before it connects. */
   #suspended = false
   #connecting: Promise<void> | null = null
-  #closed = false
+  #closing: Promise<void> | null = null
 
   constructor(leader: Leader, connect: (node: string) => Promise<Wire>, tuning: RedisTuning) {
     this.#leader = leader
@@ -48,8 +50,8 @@ export class Channel {
   call(read: boolean, args: readonly (string | Buffer)[]): Promise<Reply> {
     const { operationMs, maxCalls: maxWaiting, maxCallBytes: maxWaitingBytes } = this.#tuning
     const bytes = args.reduce((sum, arg) => sum + arg.length, 0)
-    const waiting = this.#unfinished.size
-    if (this.#closed) return refuse('the store is closed')
+    const waiting = this.#unfinished
+    if (this.#closing) return refuse('the store is closed')
     if (waiting >= maxWaiting) return refuse(`${waiting} requests wait for ${this.#leader.node}, and that is the limit`)
     if (waiting > 0 && this.#bytes + bytes > maxWaitingBytes) {
       return refuse(`${this.#bytes} bytes wait for ${this.#leader.node}, ${bytes} more are above the limit`)
@@ -61,15 +63,15 @@ export class Channel {
         if (call.ended) return
         call.ended = true
         clearTimeout(timer)
-        this.#unfinished.delete(ended)
         this.#bytes -= bytes
         if (error) reject(error)
         else resolve(reply)
+        if (--this.#unfinished === 0) this.#onIdle()
       }
       const call: Call = { args, read, end, ended: false }
       this.#queue.push(call)
     })
-    this.#unfinished.add(ended)
+    this.#unfinished++
     this.#pump()
     return ended
   }
@@ -153,9 +155,13 @@ export class Channel {
   }
 
   /** Accepts no more calls, and resolves when the remaining ones have ended, which takes a limited time. */
-  async close(): Promise<void> {
-    this.#closed = true
-    await Promise.allSettled(this.#unfinished)
+  close(): Promise<void> {
+    this.#closing ??= this.#close()
+    return this.#closing
+  }
+
+  async #close(): Promise<void> {
+    if (this.#unfinished > 0) await new Promise<void>((resolve) => (this.#onIdle = resolve))
     await this.#connecting
     this.#connection?.drop('closed')
   }
