@@ -66,12 +66,18 @@ export const DEFAULT_SNAPSHOTS: SnapshotPolicy = { records: 200_000, bytes: 64 *
 /** For clusters, see SnapshotPolicy. A node reads ten times as much, but for several fragments at once, and then their logs. */
 export const READ_RATE = 10_000
 
+/** Of the limit of a fragment: far less than the room that is left when it becomes nearly full. */
+const UNCHECKED_SHARE = 0.001
+
 export class SingleNode implements Upstream {
   downstream: Downstream | null = null
   readonly #storage: Storage
   readonly #ownsStorage: boolean
   readonly #fragments: readonly Standalone[]
   readonly #open: readonly number[]
+  /** While all fragments have room, so many begins pass before they are asked again. */
+  readonly #maxUnchecked: number
+  #unchecked = 0
   readonly tableHomes: LockHomes | null
   readonly groups: GroupKeeper
   #isClosed = false
@@ -116,6 +122,8 @@ export class SingleNode implements Upstream {
     const all = Array.from({ length: grown.total }, (_, fragment) => fragment)
     const historySettings = history && HistorySettings.of({ ...history, fragments: all.length })
     this.#open = all.filter((fragment) => !grown.closed.has(fragment))
+    const { maxTransactions } = options.settings?.limits ?? DEFAULT_LIMITS
+    this.#maxUnchecked = Math.floor(maxTransactions * UNCHECKED_SHARE)
     this.#fragments = all.map(
       (fragment) =>
         new Standalone(
@@ -191,7 +199,11 @@ export class SingleNode implements Upstream {
   clientGone(): void {}
 
   openFragments(_client?: Client, all = false): readonly number[] {
-    return all ? this.#open : withRoom(this.#open, (fragment) => this.#fragments[fragment]!.replica.nearlyFull)
+    if (all || this.#unchecked-- > 0) return this.#open
+    const open = withRoom(this.#open, (fragment) => this.#fragments[fragment]!.replica.nearlyFull)
+    const isRoomy = open === this.#open && !this.#fragments[open[0] ?? 0]!.replica.nearlyFull
+    this.#unchecked = isRoomy ? this.#maxUnchecked : 0
+    return open
   }
 
   serves(fragment: number): boolean {

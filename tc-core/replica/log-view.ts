@@ -27,6 +27,8 @@ import { WaitingRecords } from './waiting-records.ts'
 const NO_LEAD = { node: '', index: 0, writer: 0n }
 /** When no more records arrive, the last ones are applied this much later than they are due (ms). */
 const IDLE_MS = 100
+/** Chunks. With one, the thread of the store would fall asleep after each, and loading would wait for it a third of the time. */
+const EMBEDDED_READ_AHEAD = 8
 
 export interface ViewEvents {
   /** Receives every error of the store, and `null` when it works again. */
@@ -82,6 +84,7 @@ export class LogView {
       lane: storage.lane(String(fragment)),
       keys: new Keys(cluster, fragment),
       ...{ node, writer, window, inflight, without, position: this.position },
+      readAhead: storage.embedded ? EMBEDDED_READ_AHEAD : 1,
       sleep: (ms) => this.#sleep(ms),
       progress: (part, done, of) => this.replay.report(this.log, part, done, of),
       // An operation of an ended view may fail last: nothing would ever report that this error is over.

@@ -66,6 +66,8 @@ export interface LogContext extends SlotOptions {
   readonly window: number
   /** Maximum number of appends that this leader has in flight, at most the window. */
   readonly inflight: number
+  /** Chunks of a snapshot that the store reads while an earlier one is loaded; default 1. On a slow network, several could all time out. */
+  readonly readAhead?: number
   readonly machine: Machine
   readonly position: Position
   /** Receives every confirmed record of this leader, in order, so that followers need not read it from the store. */

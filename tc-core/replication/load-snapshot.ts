@@ -48,18 +48,22 @@ async function* read(
   progress: () => Promise<void> | undefined
 ): AsyncGenerator<Buffer> {
   const get = (i: number) => {
-    if (i === chunks) return null
     const chunk = retry(log, () => log.lane.get(log.keys.chunk(index, first + i)))
     // Whoever awaits it learns of its failure. Nobody does if an earlier chunk is missing.
     chunk.catch(() => {})
     return chunk
   }
+  const ahead: Promise<Buffer | null>[] = []
+  let asked = 0
+  const readAhead = () => {
+    while (asked < chunks && ahead.length < (log.readAhead ?? 1)) ahead.push(get(asked++))
+  }
   let found = 0
-  for (let i = 0, next = get(0); next; ) {
-    const chunk = await next
+  readAhead()
+  while (ahead.length > 0) {
+    const chunk = await ahead.shift()
     if (!chunk) throw new Missing()
-    // The store reads the next one meanwhile. More at once could all time out on a slow network.
-    next = get(++i)
+    readAhead()
     found = crc32(chunk, found)
     yield chunk
     await progress()

@@ -1,6 +1,7 @@
 // The SQLite engine, embedded, for one machine: Node's own node:sqlite in WAL mode, in a separate thread.
 // A commit flushes one file, which does not grow. LMDB needs two flushes, so an append is confirmed here in less than half the time.
 import { mkdirSync } from 'node:fs'
+import { getCompileCacheDir } from 'node:module'
 import { resolve } from 'node:path'
 import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from 'node:worker_threads'
 import { clearList } from '../base/collections.ts'
@@ -88,6 +89,12 @@ class SqliteLane implements Lane {
   }
 }
 
+/** A thread does not inherit a compile cache that the program has enabled, and would start more slowly. */
+function threadEnv(): NodeJS.ProcessEnv {
+  const folder = getCompileCacheDir()
+  return folder === undefined ? process.env : { NODE_COMPILE_CACHE: folder, ...process.env }
+}
+
 /** The process's side of sqlite-thread.ts. Answers arrive in call order. */
 class SqliteThread {
   readonly #path: string
@@ -127,7 +134,7 @@ class SqliteThread {
     // Node's command-line options, such as --import, are meant for the program. Only a CPU profile has to include this thread.
     const execArgv = process.execArgv.filter((option) => option.startsWith('--cpu-prof'))
     // Files that the thread leaves open must not be closed with it, see sqlite-flush.ts.
-    const options = { workerData, transferList: [port2], trackUnmanagedFds: false, execArgv }
+    const options = { workerData, transferList: [port2], trackUnmanagedFds: false, execArgv, env: threadEnv() }
     const worker = new Worker(new URL(`./sqlite-thread.${extension}`, import.meta.url), options)
     this.#unused = null
     return new Promise((resolve, reject) => {
