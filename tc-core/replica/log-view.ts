@@ -1,6 +1,7 @@
 // A view of a fragment's log: the state that its records produce, the position, and the last leader. Once a view has ended, operations that were
 // started with it (a read, a claim, a snapshot) can no longer change the fragment.
 
+import { lastingCopy } from '../base/lasting-copy.ts'
 import type { Clock } from '../base/runtime.ts'
 import { Restoration } from '../core/snapshot.ts'
 import { State } from '../core/state.ts'
@@ -22,7 +23,7 @@ import { Alarm } from './alarm.ts'
 import { IdlePacker } from './idle-packer.ts'
 import { Replay } from './replay.ts'
 import type { ReplicaOptions } from './replica-options.ts'
-import { WaitingRecords } from './waiting-records.ts'
+import { type Heading, type Lead, WaitingRecords } from './waiting-records.ts'
 
 const NO_LEAD = { node: '', index: 0, writer: 0n }
 /** When no more records arrive, the last ones are applied this much later than they are due (ms). */
@@ -43,7 +44,7 @@ export class LogView {
   /** On a follower, the newest records are missing in it: see {@link complete}. */
   state: State
   /** The newest lead record that was read; empty when there was none, or a snapshot covers it. */
-  lastLead: Pick<Record, 'node' | 'index' | 'writer'> = NO_LEAD
+  lastLead: Lead = NO_LEAD
   /** Reports progress when reading the log takes long. */
   readonly replay: Replay
   readonly packer: IdlePacker
@@ -160,11 +161,11 @@ export class LogView {
    * @param bytes are copied
    */
   receive(bytes: Buffer): void {
-    const record = decodeRecord(Buffer.from(bytes), this.position.index + 1, 'of a link')
+    const record = decodeRecord(bytes, this.position.index + 1, 'of a link')
     if (!passRecord(this.log, record)) return
     // Elections depend on who leads.
     if (record.kind === RecordKind.Lead) return this.#applyAll([record])
-    this.#waiting.add(record)
+    this.#waiting.add({ ...record, payload: lastingCopy(record.payload) })
     this.#applyDue()
   }
 
@@ -186,12 +187,12 @@ export class LogView {
     this.#waiting.applyAll()
   }
 
-  #apply(record: Record, waited: number, applyEffects: (state: State) => void): void {
-    this.#applying = record.index
+  #apply({ index, lead }: Heading, waited: number, applyEffects: (state: State) => void): void {
+    this.#applying = index
     this.#waited = waited
-    if (record.kind === RecordKind.Lead) {
+    if (lead) {
       this.state.led()
-      this.lastLead = record
+      this.lastLead = lead
     } else applyEffects(this.state)
     this.#waited = 0
     this.packer.turn(this.state)

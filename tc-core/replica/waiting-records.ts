@@ -12,15 +12,23 @@ export const MAX_WAITING_BYTES = 512 * 1024
 const RECORD_BYTES = 512
 const NO_EFFECTS = Buffer.alloc(0)
 
-interface Waiting {
-  readonly record: Record
+export type Lead = Pick<Record, 'node' | 'index' | 'writer'>
+
+/** What is kept of a record besides its effects. It may wait for long enough to be copied by the garbage collector, so it is little. */
+export interface Heading {
+  readonly index: number
+  /** Null unless it is a lead record. */
+  readonly lead: Lead | null
+}
+
+interface Waiting extends Heading {
   readonly effects: Scanned
   /** When it was accepted (ms, steady clock). */
   readonly since: number
 }
 
 /** Is given a record, for how long it has waited (ms), and a function that applies its effects. */
-export type Apply = (record: Record, waited: number, effects: (state: State) => void) => void
+export type Apply = (record: Heading, waited: number, effects: (state: State) => void) => void
 
 export class WaitingRecords {
   readonly #clock: Pick<Clock, 'steady'>
@@ -40,10 +48,11 @@ export class WaitingRecords {
   }
 
   /** Throws on an unknown effect. */
-  add(record: Record): void {
-    const effects = this.#backlog.scan(record.kind === RecordKind.Lead ? NO_EFFECTS : record.payload)
-    this.#list.push({ record, effects, since: this.#clock.steady() })
-    this.#bytes += record.payload.length + RECORD_BYTES
+  add({ kind, index, node, writer, payload }: Record): void {
+    const lead = kind === RecordKind.Lead ? { node, index, writer } : null
+    const effects = this.#backlog.scan(lead ? NO_EFFECTS : payload)
+    this.#list.push({ index, lead, effects, since: this.#clock.steady() })
+    this.#bytes += effects.bytes.length + RECORD_BYTES
   }
 
   applyDue(): void {
@@ -56,8 +65,9 @@ export class WaitingRecords {
   }
 
   #applyOldest(): void {
-    const { record, effects, since } = this.#list.shift()!
-    this.#bytes -= record.payload.length + RECORD_BYTES
+    const record = this.#list.shift()!
+    const { effects, since } = record
+    this.#bytes -= effects.bytes.length + RECORD_BYTES
     this.#apply(record, this.#clock.steady() - since, (state) => this.#backlog.apply(effects, state))
   }
 }
