@@ -61,6 +61,30 @@ test('an iteration over a SlotMap includes entries added meanwhile, and skips de
   t.deepEqual(seen, ['a', 'c', 'd'])
 })
 
+test('iterations over a busy SlotMap continue like those over a Map, however long they pause', (t) => {
+  for (let seed = 1; seed <= 20; seed++) {
+    const r = random(seed)
+    const table = new SlotMap<number, number>()
+    const map = new Map<number, number>()
+    const begin = () => [table[Symbol.iterator](), map.entries()] as const
+    const iterations = [begin(), begin(), begin()]
+    const [found, expected]: [unknown[], unknown[]] = [[], []]
+    for (let i = 0; i < 30_000; i++) {
+      // Some keys stay for long, and others return often.
+      const key = r.below(r.next() < 0.99 ? seed : 3 * seed)
+      if (r.next() < 0.5) for (const one of [table, map]) one.set(key, i)
+      else for (const one of [table, map]) one.delete(key)
+      const n = [0.2, 0.01, 0.001].findLastIndex((share) => r.next() < share)
+      if (n < 0) continue
+      const [own, other] = iterations[n]!.map((iteration) => iteration.next())
+      found.push(own!.value)
+      expected.push(other!.value)
+      if (other!.done) iterations[n] = begin()
+    }
+    t.deepEqual(found, expected, `seed ${seed}`)
+  }
+})
+
 test('a Bag contains what was added, and deletes each item only once', (t) => {
   const r = random(6)
   const bag = new Bag<{ place: number }>()
@@ -79,9 +103,23 @@ test('a Bag contains what was added, and deletes each item only once', (t) => {
   t.true(bag.all().every((item) => set.has(item)))
 })
 
+const oldBytes = () => getHeapSpaceStatistics().find((space) => space.space_name === 'old_space')!.space_used_size
+
+test('the tables of a busy SlotMap do not fill the old generation', (t) => {
+  const table = new SlotMap<number, true>()
+  collectGarbage()
+  const before = oldBytes()
+  let most = before
+  for (let i = 1; i <= 500_000; i++) {
+    table.set(i, true)
+    table.delete(i - 32)
+    if (i % 10_000 === 0) most = Math.max(most, oldBytes())
+  }
+  t.true(most - before < 2 * 2 ** 20, `${most - before} bytes`)
+})
+
 test('short-lived values of a SlotMap do not reach the old generation', (t) => {
   const table = new SlotMap<number, object>()
-  const oldBytes = () => getHeapSpaceStatistics().find((space) => space.space_name === 'old_space')!.space_used_size
   collectGarbage()
   const before = oldBytes()
   for (let i = 0; i < 40_000; i++) {

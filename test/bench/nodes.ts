@@ -15,6 +15,8 @@ export const RATE = 120
 export const LOADS = [0.15, 0.3, 0.5, 0.7]
 /** The load of one node whose p99 larger clusters are compared at. */
 export const COMPARED_LOAD = 0.7
+/** Transactions per second for each node. */
+const WARMUP_RATE = 500
 /** Enough to keep all nodes busy. */
 const FULL_CALLERS = 512
 /** Seconds before each window on a hot table. A gateway relieves a node only after a whole sample of its load, which takes 5 s. */
@@ -98,10 +100,19 @@ async function atLoads(servers: readonly Server[], most: number, { run, rounds }
       const { nodes, rate } = loaded
       console.log(` round ${round}, ${nodes} nodes, ${rate} tx/s each:`)
       const load = { workload: WORKLOAD, callers: CALLERS * nodes, rate: rate * nodes }
-      loaded.rounds.push(await run(server, { ...load, warmup: 1, seconds: 3 }))
+      loaded.rounds.push(await run(server, { ...load, warmup: 2, seconds: 3 }))
     }
   }
   return loads.map(({ loaded }) => loaded)
+}
+
+/** Small records take other paths through the code than large ones, and compiling these would use up the shares during the first rounds. */
+async function warmUpOpenLoop(servers: readonly Server[], workload: string, run: Run): Promise<void> {
+  for (const server of servers) {
+    const nodes = sizeOf(server, 'nodes')
+    console.log(` ${nodes} nodes, warm-up of the open loop:`)
+    await run(server, { workload, callers: CALLERS * nodes, rate: WARMUP_RATE * nodes, warmup: 4 + nodes, seconds: 1 })
+  }
 }
 
 /** Runs `measure` on warm clusters of all sizes whose nodes have fixed shares. */
@@ -113,6 +124,7 @@ async function withLimitedClusters<T>(
   const servers: Server[] = []
   for (const nodes of LIMITED_NODES.slice(0, points)) servers.push(await ourCluster('redis', nodes).start())
   await warmUp(servers, 'nodes', workload, run)
+  await warmUpOpenLoop(servers, workload, run)
   const measured = await withShares(servers, 'nodes', () => measure(servers))
   for (const server of servers) await server.stop()
   return measured

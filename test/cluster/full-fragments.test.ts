@@ -3,6 +3,7 @@ import test, { type ExecutionContext } from 'ava'
 import { Gateway } from '../../gateway/gateway.ts'
 import { DEFAULT_LIMITS } from '../../tc-core/base/limits.ts'
 import { SingleNode } from '../../tc-core/cluster/single-node.ts'
+import { lockHomes } from '../../tc-core/link/lock-homes.ts'
 import { openMemory } from '../../tc-core/storage/memory.ts'
 import { BranchType } from '../../tc-core/wire/codes.ts'
 import { fragmentOf } from '../../tc-core/wire/xid.ts'
@@ -12,10 +13,10 @@ import { recordingLog } from './harness.ts'
 
 const LIMITS = { ...DEFAULT_LIMITS, maxTransactions: 100 }
 
-async function singleProcess(t: ExecutionContext, fragments: number): Promise<SeataClient> {
+async function singleProcess(t: ExecutionContext, fragments: number, limits = LIMITS): Promise<SeataClient> {
   const logger = recordingLog()
   const node = new SingleNode({
-    ...{ cluster: 'test', name: 'n1', fragments, storage: openMemory(), settings: { limits: LIMITS }, logger }
+    ...{ cluster: 'test', name: 'n1', fragments, storage: openMemory(), settings: { limits }, logger }
   })
   const gateway = new Gateway({
     ...{ host: '127.0.0.1', port: 0, drain: 0, strategy: 'consistent-hash', nearRows: true, limits: LIMITS },
@@ -82,3 +83,15 @@ for (const [place, start] of Object.entries({ 'a single process': singleProcess,
     t.is((await client.begin('buy')).resultCode, 0)
   })
 }
+
+test('with a large limit, a single process still notices within a few begins that a fragment is nearly full', async (t) => {
+  const client = await singleProcess(t, 2, { ...LIMITS, maxTransactions: 4_000 })
+  await client.registerRM('db')
+  const { xid } = await client.begin('buy')
+  await client.register(xid, 'db', BranchType.AT, 'account:1')
+  await client.commit(xid)
+  const home = lockHomes({ fragments: 2, lockParts: 1 }).of('db', 'account', '')
+  let atHome = 0
+  for (let i = 0; i < 40; i++) atHome += (await beginMany(client, 100)).perFragment[home]!
+  t.true(atHome >= 3_600 && atHome <= 3_605, `${atHome} began near their rows`)
+})

@@ -7,7 +7,7 @@ import { claim } from '../../tc-core/replication/claim.ts'
 import { joinDelta, type Range, writeRanges } from '../../tc-core/replication/delta.ts'
 import { catchUp } from '../../tc-core/replication/follow.ts'
 import { decodeManifest, encodeManifest } from '../../tc-core/replication/snapshots.ts'
-import { MemoryData } from '../../tc-core/storage/memory.ts'
+import { MemoryData, openMemory } from '../../tc-core/storage/memory.ts'
 import { type Saved, sourceOf } from './loading.ts'
 import { keys, type Replica, readsAll, replica, snapshotsIn, write } from './replicas.ts'
 
@@ -88,6 +88,25 @@ test('the manifest of a delta is read as it was written', (t) => {
   const delta = { base, table: { chunks: 2, checksum: 2 ** 31 } }
   const manifest = { k: 9, index: 2 ** 46, term: 3, chunks: 1, checksum: 5, delta }
   t.deepEqual(decodeManifest(encodeManifest(manifest), 9, 'key'), manifest)
+})
+
+test('limit: chunks are read ahead as far as allowed, and loaded in order', async (t) => {
+  const { data, first } = await withDeltas(0)
+  await write(first, ['so long that the snapshot has many chunks of four bytes'])
+  await save(first)
+  for (const readAhead of [1, 8]) {
+    const lane = openMemory(data).lane('0')
+    const get = lane.get.bind(lane)
+    const reads = { open: 0, most: 0 }
+    lane.get = async (key) => {
+      reads.most = Math.max(reads.most, ++reads.open)
+      await new Promise(setImmediate)
+      return get(key).finally(() => reads.open--)
+    }
+    const reader = Object.assign(replica(data, 'reader', lane), { readAhead })
+    await catchUp(reader)
+    t.deepEqual([reader.history, reads.most], [first.history, readAhead])
+  }
 })
 
 test('the store keeps the newest delta and its base, and both go when a full snapshot follows', async (t) => {
