@@ -4,7 +4,7 @@
 // dropping them: pauses of 10 ms, several per second. And the dead tables fill the old generation, which causes major collections. So the Maps here hold
 // only keys and numbers, and are replaced by a copy now and then: V8 rebuilds a young table in the young generation.
 
-/** Deletions after which the Map is replaced: so many, and more for each entry, so that copying costs little. */
+/** The Map is replaced after `RENEW_AFTER + RENEW_AFTER_EACH * size` deletions, so copying costs little for each. */
 const RENEW_AFTER = 256
 const RENEW_AFTER_EACH = 16
 /** A larger table does not stay in the young generation. */
@@ -16,7 +16,7 @@ const MAX_EMPTY = 1_024
 export class SlotMap<K extends string | number, V> {
   #slots = new Map<K, number>()
   #values: (V | undefined)[] = []
-  /** For each place: the serial number of its entry. With this, an iteration continues in a Map that has replaced its own. */
+  /** For each place: the serial number of its entry. It lets an iteration find its position again after `#slots` was replaced. */
   #serials: number[] = []
   #free: number[] = []
   #added = 0
@@ -36,6 +36,13 @@ export class SlotMap<K extends string | number, V> {
   }
 
   set(key: K, value: V): void {
+    // Many have only one entry, and an array that grows from nothing reserves room for 17.
+    if (this.#values.length === 0) {
+      this.#slots.set(key, 0)
+      this.#values = [value]
+      this.#serials = [++this.#added]
+      return
+    }
     let place = this.#slots.get(key)
     if (place === undefined) {
       place = this.#free.pop() ?? this.#values.length

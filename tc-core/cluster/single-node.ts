@@ -66,7 +66,7 @@ export const DEFAULT_SNAPSHOTS: SnapshotPolicy = { records: 200_000, bytes: 64 *
 /** For clusters, see SnapshotPolicy. A node reads ten times as much, but for several fragments at once, and then their logs. */
 export const READ_RATE = 10_000
 
-/** Of the limit of a fragment: far less than the room that is left when it becomes nearly full. */
+/** Begins between two checks for room, as a share of `maxTransactions`: far less than the room that a nearly full fragment has left. */
 const UNCHECKED_SHARE = 0.001
 
 export class SingleNode implements Upstream {
@@ -75,7 +75,7 @@ export class SingleNode implements Upstream {
   readonly #ownsStorage: boolean
   readonly #fragments: readonly Standalone[]
   readonly #open: readonly number[]
-  /** While all fragments have room, so many begins pass before they are asked again. */
+  /** While all fragments have room, `openFragments` skips the check this many times. */
   readonly #maxUnchecked: number
   #unchecked = 0
   readonly tableHomes: LockHomes | null

@@ -28,8 +28,8 @@ import { type Heading, type Lead, WaitingRecords } from './waiting-records.ts'
 const NO_LEAD = { node: '', index: 0, writer: 0n }
 /** When no more records arrive, the last ones are applied this much later than they are due (ms). */
 const IDLE_MS = 100
-/** Chunks. With one, the thread of the store would fall asleep after each, and loading would wait for it a third of the time. */
-const EMBEDDED_READ_AHEAD = 8
+/** Chunks of a snapshot in one read. With one, loading would wait for the thread of the store a third of the time. */
+const EMBEDDED_READ_AHEAD = 4
 
 export interface ViewEvents {
   /** Receives every error of the store, and `null` when it works again. */
@@ -158,7 +158,7 @@ export class LogView {
 
   /**
    * Accepts the next record from the leader, and applies it a little later. Throws SEATA_RECORD_CORRUPT if it is not the next one.
-   * @param bytes are copied
+   * @param bytes are not kept: the payload is copied
    */
   receive(bytes: Buffer): void {
     const record = decodeRecord(bytes, this.position.index + 1, 'of a link')

@@ -14,7 +14,7 @@ const NO_EFFECTS = Buffer.alloc(0)
 
 export type Lead = Pick<Record, 'node' | 'index' | 'writer'>
 
-/** What is kept of a record besides its effects. It may wait for long enough to be copied by the garbage collector, so it is little. */
+/** What is kept of a record besides its effects. It may wait for long enough to be copied by the garbage collector, so it is kept small. */
 export interface Heading {
   readonly index: number
   /** Null unless it is a lead record. */

@@ -47,27 +47,28 @@ async function* read(
   first: number,
   progress: () => Promise<void> | undefined
 ): AsyncGenerator<Buffer> {
-  const get = (i: number) => {
-    const chunk = retry(log, () => log.lane.get(log.keys.chunk(index, first + i)))
-    // Whoever awaits it learns of its failure. Nobody does if an earlier chunk is missing.
-    chunk.catch(() => {})
-    return chunk
-  }
-  const ahead: Promise<Buffer | null>[] = []
-  let asked = 0
-  const readAhead = () => {
-    while (asked < chunks && ahead.length < (log.readAhead ?? 1)) ahead.push(get(asked++))
+  const { lane, keys, readAhead = 1 } = log
+  const get = (from: number) => {
+    const length = Math.min(readAhead, chunks - from)
+    if (length === 0) return null
+    const names = Array.from({ length }, (_, i) => keys.chunk(index, first + from + i))
+    const some = retry(log, async () => (length === 1 ? [await lane.get(names[0]!)] : lane.getMany(names)))
+    // Whoever awaits it learns of its failure. Nobody does if the reading is given up.
+    some.catch(() => {})
+    return some
   }
   let found = 0
-  readAhead()
-  while (ahead.length > 0) {
-    const chunk = await ahead.shift()
-    if (!chunk) throw new Missing()
-    readAhead()
-    found = crc32(chunk, found)
-    yield chunk
-    await progress()
-    if (log.abandoned()) throw new Abandoned()
+  for (let done = 0, next = get(0); next; ) {
+    const some = await next
+    if (!some.every((chunk) => chunk !== null)) throw new Missing()
+    // The store reads the next ones meanwhile.
+    next = get((done += some.length))
+    for (const chunk of some) {
+      found = crc32(chunk, found)
+      yield chunk
+      await progress()
+      if (log.abandoned()) throw new Abandoned()
+    }
   }
   if (found === checksum) return
   const key = log.keys.chunk(index, first)

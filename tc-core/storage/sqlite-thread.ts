@@ -1,5 +1,5 @@
 // The database thread. All operations that are waiting when it wakes up form one transaction, and are answered when that transaction is on disk.
-import { flushCompileCache } from 'node:module'
+import module from 'node:module'
 import type { DatabaseSync } from 'node:sqlite'
 import { type MessagePort, parentPort, receiveMessageOnPort, Worker, workerData } from 'node:worker_threads'
 import { OpenFiles } from './directory.ts'
@@ -247,7 +247,7 @@ try {
   const db = openDatabase(path)
   port.postMessage(null)
   // Node.js would do so only at an orderly exit.
-  flushCompileCache()
+  module.flushCompileCache()
   serve(db)
 } catch (error) {
   port.postMessage((error as Error).message)

@@ -1,7 +1,7 @@
 // The SQLite engine, embedded, for one machine: Node's own node:sqlite in WAL mode, in a separate thread.
 // A commit flushes one file, which does not grow. LMDB needs two flushes, so an append is confirmed here in less than half the time.
 import { mkdirSync } from 'node:fs'
-import { getCompileCacheDir } from 'node:module'
+import module from 'node:module'
 import { resolve } from 'node:path'
 import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from 'node:worker_threads'
 import { clearList } from '../base/collections.ts'
@@ -89,9 +89,9 @@ class SqliteLane implements Lane {
   }
 }
 
-/** A thread does not inherit a compile cache that the program has enabled, and would start more slowly. */
+/** A thread does not inherit the compile cache that the program has enabled. It gets one of its own in that folder, to start faster. */
 function threadEnv(): NodeJS.ProcessEnv {
-  const folder = getCompileCacheDir()
+  const folder = module.getCompileCacheDir()
   return folder === undefined ? process.env : { NODE_COMPILE_CACHE: folder, ...process.env }
 }
 

@@ -15,7 +15,7 @@ test('older versions get an error message, and all others none', (t) => {
 })
 
 /** Names that Node 20 does not have. An import of one fails before any of our code runs. */
-const NEW = /\b(enableCompileCache|zstd\w+)\b|node:sqlite/
+const NEW = /\b(\w+CompileCache\w*|zstd\w+)\b|node:sqlite/
 
 test('no module imports a name that an old Node.js lacks, so that the check comes first', (t) => {
   const seen = new Set<string>()

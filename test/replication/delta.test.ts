@@ -94,18 +94,17 @@ test('limit: chunks are read ahead as far as allowed, and loaded in order', asyn
   const { data, first } = await withDeltas(0)
   await write(first, ['so long that the snapshot has many chunks of four bytes'])
   await save(first)
-  for (const readAhead of [1, 8]) {
+  for (const readAhead of [1, 3, 4]) {
     const lane = openMemory(data).lane('0')
-    const get = lane.get.bind(lane)
-    const reads = { open: 0, most: 0 }
-    lane.get = async (key) => {
-      reads.most = Math.max(reads.most, ++reads.open)
-      await new Promise(setImmediate)
-      return get(key).finally(() => reads.open--)
+    const getMany = lane.getMany.bind(lane)
+    let most = 1
+    lane.getMany = (names) => {
+      most = Math.max(most, names.filter((name) => name.includes(':c:')).length)
+      return getMany(names)
     }
     const reader = Object.assign(replica(data, 'reader', lane), { readAhead })
     await catchUp(reader)
-    t.deepEqual([reader.history, reads.most], [first.history, readAhead])
+    t.deepEqual([reader.history, most], [first.history, readAhead])
   }
 })
 
