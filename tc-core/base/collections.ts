@@ -7,7 +7,7 @@
 /** The Map is replaced after `RENEW_AFTER + RENEW_AFTER_EACH * size` deletions, so copying costs little for each. */
 const RENEW_AFTER = 256
 const RENEW_AFTER_EACH = 16
-/** A larger table does not stay in the young generation. */
+/** With more places it is not replaced, until it has been empty: a large table does not stay young, and serial numbers would cost memory. */
 const MAX_RENEWED = 2_048
 /** An empty SlotMap keeps at most this many places. */
 const MAX_EMPTY = 1_024
@@ -16,7 +16,7 @@ const MAX_EMPTY = 1_024
 export class SlotMap<K extends string | number, V> {
   #slots = new Map<K, number>()
   #values: (V | undefined)[] = []
-  /** For each place: the serial number of its entry. It lets an iteration find its position again after `#slots` was replaced. */
+  /** For the first {@link MAX_RENEWED} places: the serial number of its entry. It lets an iteration find its position again after `#slots` was replaced. */
   #serials: number[] = []
   #free: number[] = []
   #added = 0
@@ -47,7 +47,7 @@ export class SlotMap<K extends string | number, V> {
     if (place === undefined) {
       place = this.#free.pop() ?? this.#values.length
       this.#slots.set(key, place)
-      this.#serials[place] = ++this.#added
+      if (place < MAX_RENEWED) this.#serials[place] = ++this.#added
     }
     this.#values[place] = value
   }
@@ -65,7 +65,7 @@ export class SlotMap<K extends string | number, V> {
       this.#serials = []
       this.#free = []
     }
-    if (size <= MAX_RENEWED && ++this.#deleted >= RENEW_AFTER + RENEW_AFTER_EACH * size) {
+    if (this.#values.length <= MAX_RENEWED && ++this.#deleted >= RENEW_AFTER + RENEW_AFTER_EACH * size) {
       this.#slots = new Map(this.#slots)
       this.#deleted = 0
     }
@@ -90,8 +90,11 @@ export class SlotMap<K extends string | number, V> {
     do {
       slots = this.#slots
       for (const [key, place] of slots) {
-        if (this.#serials[place]! <= visited) continue
-        visited = this.#serials[place]!
+        // An entry without a serial number was added after the last replacement, so it cannot have been visited before that.
+        if (place < MAX_RENEWED) {
+          if (this.#serials[place]! <= visited) continue
+          visited = this.#serials[place]!
+        }
         yield pick(key, this.#values[place]!)
         if (slots !== this.#slots) break
       }

@@ -74,6 +74,10 @@ test('iterations over a busy SlotMap continue like those over a Map, however lon
       const key = r.below(r.next() < 0.99 ? seed : 3 * seed)
       if (r.next() < 0.5) for (const one of [table, map]) one.set(key, i)
       else for (const one of [table, map]) one.delete(key)
+      // A peak begins, and ends later with everything else.
+      if (i % 10_000 === 5_000)
+        for (let more = 1; more <= 3_000; more++) for (const one of [table, map]) one.set(-more, i)
+      if (i % 10_000 === 6_000) for (const gone of [...map.keys()]) for (const one of [table, map]) one.delete(gone)
       const n = [0.2, 0.01, 0.001].findLastIndex((share) => r.next() < share)
       if (n < 0) continue
       const [own, other] = iterations[n]!.map((iteration) => iteration.next())
