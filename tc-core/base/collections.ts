@@ -4,11 +4,11 @@
 // dropping them: pauses of 10 ms, several per second. And the dead tables fill the old generation, which causes major collections. So the Maps here hold
 // only keys and numbers, and are replaced by a copy now and then: V8 rebuilds a young table in the young generation.
 
-/** The Map is replaced after `RENEW_AFTER + RENEW_AFTER_EACH * size` deletions, so copying costs little for each. */
-const RENEW_AFTER = 256
-const RENEW_AFTER_EACH = 16
-/** With more places it is not replaced, until it has been empty: a large table does not stay young, and serial numbers would cost memory. */
-const MAX_RENEWED = 2_048
+/** The Map is replaced after `REPLACE_AFTER + REPLACE_AFTER_EACH * size` deletions, so copying costs little for each. */
+const REPLACE_AFTER = 256
+const REPLACE_AFTER_EACH = 16
+/** After a peak of more entries, the Map is not replaced until it has been empty: a large table does not stay young, and serial numbers would cost memory. */
+const MAX_REPLACED = 2_048
 /** An empty SlotMap keeps at most this many places. */
 const MAX_EMPTY = 1_024
 
@@ -16,7 +16,7 @@ const MAX_EMPTY = 1_024
 export class SlotMap<K extends string | number, V> {
   #slots = new Map<K, number>()
   #values: (V | undefined)[] = []
-  /** For the first {@link MAX_RENEWED} places: the serial number of its entry. It lets an iteration find its position again after `#slots` was replaced. */
+  /** Serial numbers of the entries in the first {@link MAX_REPLACED} places. They let an iteration find its position again after `#slots` was replaced. */
   #serials: number[] = []
   #free: number[] = []
   #added = 0
@@ -47,7 +47,7 @@ export class SlotMap<K extends string | number, V> {
     if (place === undefined) {
       place = this.#free.pop() ?? this.#values.length
       this.#slots.set(key, place)
-      if (place < MAX_RENEWED) this.#serials[place] = ++this.#added
+      if (place < MAX_REPLACED) this.#serials[place] = ++this.#added
     }
     this.#values[place] = value
   }
@@ -65,7 +65,7 @@ export class SlotMap<K extends string | number, V> {
       this.#serials = []
       this.#free = []
     }
-    if (this.#values.length <= MAX_RENEWED && ++this.#deleted >= RENEW_AFTER + RENEW_AFTER_EACH * size) {
+    if (this.#values.length <= MAX_REPLACED && ++this.#deleted >= REPLACE_AFTER + REPLACE_AFTER_EACH * size) {
       this.#slots = new Map(this.#slots)
       this.#deleted = 0
     }
@@ -91,7 +91,7 @@ export class SlotMap<K extends string | number, V> {
       slots = this.#slots
       for (const [key, place] of slots) {
         // An entry without a serial number was added after the last replacement, so it cannot have been visited before that.
-        if (place < MAX_RENEWED) {
+        if (place < MAX_REPLACED) {
           if (this.#serials[place]! <= visited) continue
           visited = this.#serials[place]!
         }

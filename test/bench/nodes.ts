@@ -15,7 +15,7 @@ export const RATE = 120
 export const LOADS = [0.15, 0.3, 0.5, 0.7]
 /** The load of one node whose p99 larger clusters are compared at. */
 export const COMPARED_LOAD = 0.7
-/** Transactions per second for each node. */
+/** Transactions per second for each node while the open loop is warmed up. */
 const WARMUP_RATE = 500
 /** Enough to keep all nodes busy. */
 const FULL_CALLERS = 512
