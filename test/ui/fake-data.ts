@@ -294,7 +294,7 @@ export function cluster(): ClusterAnswer {
     address: `10.0.0.1${i}:9091`,
     role: 'member',
     up: true,
-    version: '0.2.0',
+    version: '0.3.0',
     trouble: null,
     replicas: [0, 1, 2].map((fragment) =>
       replica(fragment, fragment === leads, 18_204 - (i === 2 && fragment === 0 ? 3 : 0))
