@@ -7,7 +7,7 @@ import { join } from 'node:path'
 const root = join(import.meta.dirname, '../..')
 
 /** Every commit that users run: what it stored has to open, and its processes have to work beside ours. */
-export const RELEASED = ['b8c4942'] as const
+export const RELEASED = ['b8c4942', '73d68de'] as const
 
 /** A folder with the sources of `commit` and its dependencies, removed when the process ends. */
 export function checkout(commit: string): string {
