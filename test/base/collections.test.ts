@@ -2,8 +2,8 @@
 import { getHeapSpaceStatistics } from 'node:v8'
 import test from 'ava'
 import { Bag, RecentMap, SlotMap } from '../../tc-core/base/collections.ts'
-import { collectGarbage } from '../core/garbage.ts'
 import { random } from '../core/random.ts'
+import { collectGarbage } from '../support/garbage.ts'
 
 test('SlotMap behaves like a Map, including its order, under random changes', (t) => {
   const r = random(5)

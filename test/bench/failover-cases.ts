@@ -1,11 +1,11 @@
 // The failures of bench:failover: each on a cluster of its own under load, with what clients noticed of it and what the judge says.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { PARK_MS } from '../../gateway/park.ts'
-import { eventually } from '../cluster/harness.ts'
 import { Cluster, type NodeProcess } from '../e2e/cluster.ts'
-import { freePort } from '../e2e/ports.ts'
 import { TcpProxy } from '../e2e/proxy.ts'
 import { EtcdServers } from '../kv/etcd.ts'
+import { eventually } from '../support/eventually.ts'
+import { freePort } from '../support/ports.ts'
 import { FailoverLoad } from './failover-load.ts'
 import { killStoreLeader, type StoreSettings } from './store-leader.ts'
 

@@ -4,8 +4,8 @@ import { Misplaced } from '../../tc-core/core/misplaced.ts'
 import { kindOf } from '../../tc-core/link/kinds.ts'
 import { BranchType } from '../../tc-core/wire/codes.ts'
 import { fragmentOf } from '../../tc-core/wire/xid.ts'
+import { eventually } from '../support/eventually.ts'
 import { TestCluster } from './cluster.ts'
-import { eventually } from './harness.ts'
 
 test('a gateway learns from the leaders where transactions lock rows whose RMs it never sees', async (t) => {
   const cluster = new TestCluster(t)

@@ -7,9 +7,9 @@ import { FragmentsCreated } from '../../tc-core/cluster/cluster-state.ts'
 import { SingleNode } from '../../tc-core/cluster/single-node.ts'
 import { NEWEST_PROTOCOL, OLDEST_PROTOCOL, Protocol } from '../../tc-core/link/protocol.ts'
 import { MemoryData, openMemory } from '../../tc-core/storage/memory.ts'
-import { temporaryDirectory } from '../e2e/servers.ts'
+import { temporaryDirectory } from '../support/directory.ts'
+import { recordingLog } from '../support/log.ts'
 import { TestCluster } from './cluster.ts'
-import { recordingLog } from './harness.ts'
 
 const four = { fragments: 4, lockParts: 1 }
 const eight = { fragments: 8, lockParts: 16 }

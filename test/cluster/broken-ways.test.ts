@@ -1,13 +1,13 @@
 // Phase two when connections change meanwhile: links that break, and RMs that answer over another gateway than the one that called them.
+
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import test from 'ava'
 import { BranchStatus, BranchType, GlobalStatus } from '../../tc-core/wire/codes.ts'
 import { FrameReader } from '../../tc-core/wire/frame.ts'
 import type { BranchEnd } from '../client/client.ts'
+import type { TestContext } from '../support/context.ts'
+import { eventually } from '../support/eventually.ts'
 import { TestCluster } from './cluster.ts'
-import { eventually } from './harness.ts'
-
-type T = { teardown(then: () => unknown): void }
 
 async function listening(server: ReturnType<typeof createServer>): Promise<number> {
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
@@ -15,7 +15,7 @@ async function listening(server: ReturnType<typeof createServer>): Promise<numbe
 }
 
 /** A node behind a proxy, and the connections of the proxy. */
-async function behindProxy(t: T) {
+async function behindProxy(t: TestContext) {
   const free = createServer()
   const target = await listening(free)
   free.close()

@@ -5,7 +5,7 @@ import { join, leave } from '../../tc-core/cluster/placement.ts'
 import { Keys } from '../../tc-core/replication/keys.ts'
 import { encodeRecord, RecordKind } from '../../tc-core/replication/record.ts'
 import { MemoryData, openMemory } from '../../tc-core/storage/memory.ts'
-import { recordingLog } from './harness.ts'
+import { recordingLog } from '../support/log.ts'
 
 const rules = { fragments: 4, lockParts: 1, replicas: 3 }
 const member = (name: string, link = `${name}:9091`) => ({ name, link, http: `${name}:7191` })

@@ -10,7 +10,8 @@ import { Abandoned } from '../../tc-core/replication/slot.ts'
 import { type Faults, MemoryData, openMemory } from '../../tc-core/storage/memory.ts'
 import type { Lane, Storage, StorageError } from '../../tc-core/storage/port.ts'
 import { type Random, random } from '../core/random.ts'
-import { controlled, eventually } from './harness.ts'
+import { eventually } from '../support/eventually.ts'
+import { controlled } from '../support/storage.ts'
 
 const keys = new Keys('test', 'meta')
 const rules = { fragments: 4, lockParts: 1, replicas: 3 }

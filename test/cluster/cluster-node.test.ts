@@ -1,20 +1,20 @@
 // Nodes of a cluster: which one leads what, and that no request is lost while nodes stop, die, join, or lose their store.
+
 import test from 'ava'
 import { openMemory } from '../../tc-core/storage/memory.ts'
 import { GlobalStatus } from '../../tc-core/wire/codes.ts'
+import type { TestContext } from '../support/context.ts'
+import { eventually } from '../support/eventually.ts'
 import { Load, TestCluster } from './cluster.ts'
-import { eventually } from './harness.ts'
 
-type T = { teardown(then: () => unknown): void }
-
-async function three(t: T) {
+async function three(t: TestContext) {
   const cluster = new TestCluster(t)
   for (const name of ['n1', 'n2', 'n3']) await cluster.node(name)
   await cluster.settled()
   return cluster
 }
 
-async function loaded(t: T, cluster: TestCluster) {
+async function loaded(t: TestContext, cluster: TestCluster) {
   const gateway = await cluster.gateway()
   const client = await gateway.client()
   await client.registerRM('db')

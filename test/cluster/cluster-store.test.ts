@@ -3,8 +3,9 @@ import test from 'ava'
 import { StorageError } from '../../tc-core/storage/port.ts'
 import { BranchType, GlobalStatus } from '../../tc-core/wire/codes.ts'
 import { fragmentOf } from '../../tc-core/wire/xid.ts'
+import { eventually } from '../support/eventually.ts'
+import { controlled } from '../support/storage.ts'
 import { Load, TestCluster } from './cluster.ts'
-import { controlled, eventually } from './harness.ts'
 
 /** A store to which one node can lose access. What the node wrote while the store hung takes effect afterwards. */
 function fragile(cluster: TestCluster) {

@@ -1,4 +1,5 @@
 // A cluster in this process: nodes on one memory store with real links between them, a gateway in front, and a record of its answers.
+
 import { Gateway } from '../../gateway/gateway.ts'
 import type { GatewayOptions } from '../../gateway/gateway-options.ts'
 import { Links } from '../../gateway/links.ts'
@@ -10,9 +11,10 @@ import { MemoryData } from '../../tc-core/storage/memory.ts'
 import type { Storage } from '../../tc-core/storage/port.ts'
 import { BranchType, GlobalStatus } from '../../tc-core/wire/codes.ts'
 import { type ClientOptions, SeataClient } from '../client/client.ts'
-import { controlled, eventually, recordingLog } from './harness.ts'
-
-type T = { teardown(then: () => unknown): void }
+import type { TestContext } from '../support/context.ts'
+import { eventually } from '../support/eventually.ts'
+import { recordingLog } from '../support/log.ts'
+import { controlled } from '../support/storage.ts'
 
 /** A store that takes some ms for a write, like real ones: records fill up meanwhile. */
 function slow(data: MemoryData): Storage {
@@ -24,10 +26,14 @@ export class TestCluster {
   readonly data: MemoryData
   readonly nodes = new Map<string, ClusterNode>()
   readonly log = recordingLog()
-  readonly #t: T
+  readonly #t: TestContext
   readonly #rules: PlacementRules
 
-  constructor(t: T, rules: PlacementRules = { fragments: 8, lockParts: 1, replicas: 3 }, data = new MemoryData()) {
+  constructor(
+    t: TestContext,
+    rules: PlacementRules = { fragments: 8, lockParts: 1, replicas: 3 },
+    data = new MemoryData()
+  ) {
     this.#t = t
     this.data = data
     this.#rules = rules
@@ -153,7 +159,7 @@ export class Load {
   readonly carriedOut = new Map<bigint, number>()
   done = 0
 
-  constructor(t: T, client: SeataClient, callers = 8) {
+  constructor(t: TestContext, client: SeataClient, callers = 8) {
     this.#client = client
     t.teardown(() => {
       this.#stopped = true

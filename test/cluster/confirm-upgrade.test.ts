@@ -8,8 +8,9 @@ import { ProtocolConfirmed } from '../../tc-core/cluster/cluster-state.ts'
 import { NEWEST_PROTOCOL, Protocol } from '../../tc-core/link/protocol.ts'
 import { openMemory } from '../../tc-core/storage/memory.ts'
 import { StorageError } from '../../tc-core/storage/port.ts'
+import { eventually } from '../support/eventually.ts'
+import { controlled, gate } from '../support/storage.ts'
 import { TestCluster } from './cluster.ts'
-import { controlled, eventually, gate } from './harness.ts'
 
 const NEXT = NEWEST_PROTOCOL + 1
 const RULES = { fragments: 2, lockParts: 1, replicas: 3 }

@@ -1,8 +1,8 @@
 // How a cluster forms: in any order of starts, with any number of fragments, and with log lines that explain it.
 import { readFileSync } from 'node:fs'
 import test from 'ava'
+import { eventually } from '../support/eventually.ts'
 import { Load, TestCluster } from './cluster.ts'
-import { eventually } from './harness.ts'
 
 /** Open connections to a port of this machine according to the kernel, seen from the side that dialled. */
 function connectionsTo(port: number): number {

@@ -8,8 +8,8 @@ import { openMemory } from '../../tc-core/storage/memory.ts'
 import { BranchType } from '../../tc-core/wire/codes.ts'
 import { fragmentOf } from '../../tc-core/wire/xid.ts'
 import { SeataClient } from '../client/client.ts'
+import { recordingLog } from '../support/log.ts'
 import { TestCluster } from './cluster.ts'
-import { recordingLog } from './harness.ts'
 
 const LIMITS = { ...DEFAULT_LIMITS, maxTransactions: 100 }
 

@@ -4,8 +4,9 @@ import { bootstrap } from '../../tc-core/cluster/bootstrap.ts'
 import { MemoryData, openMemory } from '../../tc-core/storage/memory.ts'
 import { BranchType, GlobalStatus } from '../../tc-core/wire/codes.ts'
 import { fragmentOf } from '../../tc-core/wire/xid.ts'
+import { eventually } from '../support/eventually.ts'
 import { TestCluster } from './cluster.ts'
-import { eventually, type Message, NodeHarness } from './harness.ts'
+import { type Message, NodeHarness } from './harness.ts'
 
 const SETTINGS = { maxTransactions: 100, sampleInterval: 100, growAbove: 80, closeAfter: 1, maxFragments: 3 }
 

@@ -1,24 +1,12 @@
 // A node under the control of a test, which sends requests like a gateway and receives the phase-two calls.
 
 import { Reader, Writer } from '../../tc-core/base/bytes.ts'
-import type { Logger } from '../../tc-core/base/logger.ts'
 import { SingleNode, type SingleNodeOptions } from '../../tc-core/cluster/single-node.ts'
 import type { BranchCall, CallOutcome, Client, LinkRequest, Refusal } from '../../tc-core/link/contract.ts'
-import { type MemoryData, openMemory } from '../../tc-core/storage/memory.ts'
-import type { Lane, Storage } from '../../tc-core/storage/port.ts'
+import type { Storage } from '../../tc-core/storage/port.ts'
 import { readBody, writeBody } from '../../tc-core/wire/messages/index.ts'
 import { clientOf } from '../core/harness.ts'
-
-export interface Logged {
-  readonly level: string
-  readonly text: string
-  readonly fields?: Readonly<Record<string, any>>
-}
-
-export function recordingLog(lines: Logged[] = []): Logger & { lines: Logged[] } {
-  const write = (level: string) => (fields: object, text: string) => void lines.push({ level, text, fields })
-  return { lines, debug: write('debug'), info: write('info'), warn: write('warn'), error: write('error') }
-}
+import { recordingLog } from '../support/log.ts'
 
 export interface Message {
   readonly type: number
@@ -97,62 +85,5 @@ export class NodeHarness {
   /** The outcome of a transaction. Its status is only Finished then, but a repeated decision is answered with the outcome. */
   async outcome(xid: string): Promise<number> {
     return ((await this.request({ type: 9, xid, extraData: '' })) as Message).globalStatus as number
-  }
-}
-
-/** A memory store that passes each operation to the test. `read` is a getMany that is about to be answered. */
-export function controlled(
-  data: MemoryData,
-  control: { before(kind: string, key: string): Promise<void> | void }
-): Storage {
-  const storage = openMemory(data)
-  return {
-    ...storage,
-    lane: (name) => {
-      const lane = storage.lane(name)
-      const through = async <T>(kind: string, key: string, operation: () => Promise<T>): Promise<T> => {
-        await control.before(kind, key)
-        return operation()
-      }
-      const wrapped: Lane = {
-        setIfAbsent: (key, value) => through('setIfAbsent', key, () => lane.setIfAbsent(key, value)),
-        get: (key) => through('get', key, () => lane.get(key)),
-        getMany: async (keys) => {
-          const values = await through('getMany', keys[0] ?? '', () => lane.getMany(keys))
-          await control.before('read', keys[0] ?? '')
-          return values
-        },
-        set: (key, value) => through('set', key, () => lane.set(key, value)),
-        delete: (keys) => through('delete', keys[0] ?? '', () => lane.delete(keys))
-      }
-      return wrapped
-    }
-  }
-}
-
-/** A gate: operations wait while it is closed. */
-export function gate() {
-  let waiting: (() => void)[] = []
-  let closed = false
-  return {
-    close: () => void (closed = true),
-    open: () => {
-      closed = false
-      for (const go of waiting) go()
-      waiting = []
-    },
-    get waiting() {
-      return waiting.length
-    },
-    pass: (): Promise<void> => (closed ? new Promise((resolve) => waiting.push(resolve)) : Promise.resolve())
-  }
-}
-
-/** Resolves when the condition holds. Rejects after a generous time. */
-export async function eventually(condition: () => boolean | Promise<boolean>, what = 'it', ms = 10_000): Promise<void> {
-  const until = performance.now() + ms
-  while (!(await condition())) {
-    if (performance.now() > until) throw new Error(`${what} did not happen in ${ms} ms`)
-    await new Promise((resolve) => setTimeout(resolve, 2))
   }
 }

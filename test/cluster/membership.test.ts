@@ -1,14 +1,15 @@
 // Learners, and nodes that an operator drains and removes: which nodes lead then, which commands are refused, and that no request fails.
+
 import test from 'ava'
 import type { ClusterNode } from '../../tc-core/cluster/cluster-node.ts'
 import type { MemberAnswer } from '../../tc-core/cluster/membership.ts'
 import { GlobalStatus } from '../../tc-core/wire/codes.ts'
+import type { TestContext } from '../support/context.ts'
+import { eventually } from '../support/eventually.ts'
+import { controlled, gate } from '../support/storage.ts'
 import { Load, TestCluster } from './cluster.ts'
-import { controlled, eventually, gate } from './harness.ts'
 
-type T = { teardown(then: () => unknown): void }
-
-async function start(t: T, names: readonly string[], rules = { fragments: 8, lockParts: 1, replicas: 3 }) {
+async function start(t: TestContext, names: readonly string[], rules = { fragments: 8, lockParts: 1, replicas: 3 }) {
   const cluster = new TestCluster(t, rules)
   for (const name of names) await cluster.node(name)
   await cluster.settled()

@@ -1,9 +1,10 @@
 // Processes of one cluster that are configured differently. The wrong one is refused or reported, and the others go on.
 import test from 'ava'
 import { type Config, configure } from '../../plugin/config.ts'
-import { freePort } from '../e2e/ports.ts'
+import { eventually } from '../support/eventually.ts'
+import { freePort } from '../support/ports.ts'
+import { controlled, gate } from '../support/storage.ts'
 import { TestCluster } from './cluster.ts'
-import { controlled, eventually, gate } from './harness.ts'
 
 test('a gateway refuses an application id that no node could store, and keeps its links', async (t) => {
   const cluster = new TestCluster(t)

@@ -1,14 +1,16 @@
 // A gateway in front of real nodes learns the homes of rows, and begins transactions there.
+
 import test from 'ava'
 import { lockHomes } from '../../tc-core/link/lock-homes.ts'
 import { BranchType } from '../../tc-core/wire/codes.ts'
 import { fragmentOf } from '../../tc-core/wire/xid.ts'
 import type { SeataClient } from '../client/client.ts'
+import type { TestContext } from '../support/context.ts'
 import { TestCluster } from './cluster.ts'
 
 const TABLES = ['account', 'orders', 'stock', 't5']
 
-async function start(t: { teardown(then: () => unknown): void }, lockParts: number) {
+async function start(t: TestContext, lockParts: number) {
   const cluster = new TestCluster(t, { fragments: 8, lockParts, replicas: 3 })
   for (const name of ['n1', 'n2']) await cluster.node(name)
   await cluster.settled()

@@ -4,8 +4,9 @@ import { NodeBeside } from '../../tc-core/cluster/node-beside.ts'
 import type { LinkRequest } from '../../tc-core/link/contract.ts'
 import { GlobalStatus } from '../../tc-core/wire/codes.ts'
 import { transactionId } from '../../tc-core/wire/xid.ts'
+import { eventually } from '../support/eventually.ts'
+import { controlled } from '../support/storage.ts'
 import { TestCluster } from './cluster.ts'
-import { controlled, eventually } from './harness.ts'
 
 /** One fragment, led by the node beside the gateway. */
 async function setUp(t: ExecutionContext) {

@@ -5,8 +5,8 @@ import type { TroubledTransactions } from '../../plugin/alerts/transactions.ts'
 import type { ClusterNode } from '../../tc-core/cluster/cluster-node.ts'
 import { AUTOMATION_PROTOCOL } from '../../tc-core/link/protocol.ts'
 import { StoreAnswers } from '../../tc-core/replica/store-answers.ts'
+import { eventually } from '../support/eventually.ts'
 import { TestCluster } from './cluster.ts'
-import { eventually } from './harness.ts'
 
 const NAMES = ['n1', 'n2', 'n3']
 

@@ -8,7 +8,7 @@ import { whenStoreAnswers } from '../../tc-core/cluster/open-store.ts'
 import { SingleNode } from '../../tc-core/cluster/single-node.ts'
 import { Abandoned } from '../../tc-core/replication/slot.ts'
 import { openStorage } from '../../tc-core/storage/open.ts'
-import { recordingLog } from './harness.ts'
+import { recordingLog } from '../support/log.ts'
 
 const away = () => new SeataError('SEATA_STORE_OPEN_FAILED', ['etcd:', 'nobody answers'], new Abandoned())
 

@@ -1,13 +1,13 @@
 // A gateway that reaches only some nodes is relayed to the others, and every request and every call arrives.
+
 import { connect, createServer } from 'node:net'
 import test from 'ava'
 import { type Runtime, systemRuntime } from '../../tc-core/base/runtime.ts'
 import type { ClusterNode } from '../../tc-core/cluster/cluster-node.ts'
 import { BranchStatus, BranchType, GlobalStatus } from '../../tc-core/wire/codes.ts'
+import type { TestContext } from '../support/context.ts'
+import { eventually } from '../support/eventually.ts'
 import { TestCluster } from './cluster.ts'
-import { eventually } from './harness.ts'
-
-type T = { teardown(then: () => unknown): void }
 
 /** A network in which a gateway reaches only the named nodes. Connections may be opened and closed later. */
 function network(cluster: TestCluster, reached: readonly string[]) {
@@ -26,7 +26,7 @@ function network(cluster: TestCluster, reached: readonly string[]) {
   }
 }
 
-async function three(t: T, key = '') {
+async function three(t: TestContext, key = '') {
   const cluster = new TestCluster(t)
   for (const name of ['n1', 'n2', 'n3']) await cluster.node(name, { key })
   await cluster.settled()

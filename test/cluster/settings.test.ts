@@ -3,8 +3,8 @@ import test from 'ava'
 import { DEFAULT_LIMITS } from '../../tc-core/base/limits.ts'
 import type { ClusterNode } from '../../tc-core/cluster/cluster-node.ts'
 import { AUTOMATION_PROTOCOL } from '../../tc-core/link/protocol.ts'
+import { eventually } from '../support/eventually.ts'
 import { Load, TestCluster } from './cluster.ts'
-import { eventually } from './harness.ts'
 
 const RULES = { fragments: 4, lockParts: 1, replicas: 3 }
 const EARLIER = AUTOMATION_PROTOCOL - 1

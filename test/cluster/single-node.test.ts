@@ -4,7 +4,9 @@ import { Keys } from '../../tc-core/replication/keys.ts'
 import { MemoryData, openMemory } from '../../tc-core/storage/memory.ts'
 import { StorageError } from '../../tc-core/storage/port.ts'
 import { BranchStatus, BranchType, GlobalStatus } from '../../tc-core/wire/codes.ts'
-import { controlled, eventually, gate, type Message, NodeHarness } from './harness.ts'
+import { eventually } from '../support/eventually.ts'
+import { controlled, gate } from '../support/storage.ts'
+import { type Message, NodeHarness } from './harness.ts'
 
 const keys = new Keys('test', 0)
 const entries = (data: MemoryData) => [...data.values.keys()].filter((key) => key.includes(':e:')).length

@@ -1,4 +1,5 @@
 // Two coordinators without a cluster on one store: which one leads, what the other one reports, and when it leads again.
+
 import test from 'ava'
 import { systemRuntime } from '../../tc-core/base/runtime.ts'
 import { answerProbes } from '../../tc-core/replica/liveness-probe.ts'
@@ -9,14 +10,15 @@ import { Keys } from '../../tc-core/replication/keys.ts'
 import { MemoryData, openMemory } from '../../tc-core/storage/memory.ts'
 import { type Storage, StorageError } from '../../tc-core/storage/port.ts'
 import { GlobalStatus } from '../../tc-core/wire/codes.ts'
+import type { TestContext } from '../support/context.ts'
+import { eventually } from '../support/eventually.ts'
+import { controlled } from '../support/storage.ts'
 import { TestCluster } from './cluster.ts'
-import { controlled, eventually, NodeHarness } from './harness.ts'
-
-type T = { teardown(then: () => unknown): void }
+import { NodeHarness } from './harness.ts'
 
 const keys = new Keys('test', 0)
 
-function node(t: T, storage: Storage, fragments = 1): NodeHarness {
+function node(t: TestContext, storage: Storage, fragments = 1): NodeHarness {
   const h = new NodeHarness({ storage, fragments })
   t.teardown(() => h.node.stop(0))
   return h

@@ -10,8 +10,8 @@ import { openMemory } from '../../tc-core/storage/memory.ts'
 import { GlobalStatus } from '../../tc-core/wire/codes.ts'
 import { fragmentIn, fragmentOf, transactionId } from '../../tc-core/wire/xid.ts'
 import { bodyOf } from '../gateway/fake-upstream.ts'
+import { controlled } from '../support/storage.ts'
 import { TestCluster } from './cluster.ts'
-import { controlled } from './harness.ts'
 
 const xidIn = (fragment: number) => `127.0.0.1:8091:${transactionId(fragment, Date.now(), 1)}`
 

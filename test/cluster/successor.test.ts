@@ -1,6 +1,6 @@
 // The lead returns from a process that has ended, on the engines that need no server.
 import test from 'ava'
-import { temporaryDirectory } from '../e2e/servers.ts'
+import { temporaryDirectory } from '../support/directory.ts'
 import { leadComesBack } from './successor.ts'
 
 for (const engine of ['sqlite', 'lmdb']) {

@@ -1,7 +1,8 @@
 // For every engine: a second coordinator takes the lead and ends, and the first one serves again.
 import type { ExecutionContext } from 'ava'
 import { SingleNode } from '../../tc-core/cluster/single-node.ts'
-import { eventually, recordingLog } from './harness.ts'
+import { eventually } from '../support/eventually.ts'
+import { recordingLog } from '../support/log.ts'
 
 const LONG_MS = 30_000
 

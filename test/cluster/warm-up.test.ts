@@ -1,7 +1,7 @@
 // The warm-up of a node: it serves requests of every kind, logs nothing, and leaves nothing behind.
 import test from 'ava'
 import { warmUp } from '../../tc-core/cluster/warm-up.ts'
-import { recordingLog } from './harness.ts'
+import { recordingLog } from '../support/log.ts'
 
 test('a warm-up has hundreds of transactions answered and logs nothing', async (t) => {
   const log = recordingLog()

@@ -16,7 +16,7 @@ import { State } from '../../tc-core/core/state.ts'
 import { StringPool } from '../../tc-core/core/string-pool.ts'
 import { type Timed, Timers } from '../../tc-core/core/timers.ts'
 import { GlobalStatus } from '../../tc-core/wire/codes.ts'
-import { collectGarbage } from './garbage.ts'
+import { collectGarbage } from '../support/garbage.ts'
 import { random } from './random.ts'
 import { Walk } from './walk.ts'
 

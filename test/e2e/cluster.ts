@@ -1,13 +1,13 @@
 // A cluster of real processes on one machine: nodes that share a store, and gateways.
 
-import { eventually } from '../cluster/harness.ts'
-import { freePort } from './ports.ts'
-import { ServerProcess as Process, type ServerProcess, temporaryDirectory } from './servers.ts'
+import type { TestContext } from '../support/context.ts'
+import { temporaryDirectory } from '../support/directory.ts'
+import { eventually } from '../support/eventually.ts'
+import { freePort } from '../support/ports.ts'
+import { ServerProcess as Process, type ServerProcess } from '../support/processes.ts'
 
 /** Timeout for a node's health report (ms). */
 const ANSWER_MS = 10_000
-
-type Context = { teardown(then: () => unknown): void }
 
 export interface FragmentState {
   readonly fragment: number
@@ -46,7 +46,7 @@ export class NodeProcess {
 
 export class Cluster {
   readonly nodes = new Map<string, NodeProcess>()
-  readonly #t: Context
+  readonly #t: TestContext
   readonly #kv: string
   readonly #args: readonly string[]
   readonly #env: NodeJS.ProcessEnv
@@ -54,7 +54,7 @@ export class Cluster {
   checkout: string | undefined
 
   constructor(
-    t: Context,
+    t: TestContext,
     kv = `sqlite:${temporaryDirectory(t)}`,
     args: readonly string[] = [],
     env: NodeJS.ProcessEnv = {}

@@ -1,6 +1,6 @@
 // Runs a cluster under load while one node after the other fails, and checks the result with the judge.
 import type { ExecutionContext } from 'ava'
-import { eventually } from '../cluster/harness.ts'
+import { eventually } from '../support/eventually.ts'
 import type { Cluster } from './cluster.ts'
 import { Judge } from './judge.ts'
 import { Load } from './load.ts'

@@ -1,6 +1,8 @@
 // A TCP proxy that can stop forwarding without closing connections, like a network partition.
+
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net'
+import type { TestContext } from '../support/context.ts'
 
 /** Which connections are cut: all, or those that these processes opened. */
 export type Cut = 'all' | readonly number[]
@@ -23,7 +25,7 @@ export class TcpProxy {
   }
 
   /** @param target `host:port` */
-  static async start(t: { teardown(then: () => unknown): void }, target: string): Promise<TcpProxy> {
+  static async start(t: TestContext, target: string): Promise<TcpProxy> {
     const proxy = new TcpProxy(target)
     await new Promise<void>((resolve) => proxy.#server.listen(0, '127.0.0.1', resolve))
     t.teardown(() => proxy.close())

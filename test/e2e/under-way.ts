@@ -1,8 +1,8 @@
 // A transaction whose commit is under way: its RM has been called and has not answered.
 
 import { BranchStatus, BranchType } from '../../tc-core/wire/codes.ts'
-import { eventually } from '../cluster/harness.ts'
-import { connect } from './servers.ts'
+import { connect } from '../support/app.ts'
+import { eventually } from '../support/eventually.ts'
 
 export interface UnderWay {
   /** The answer to the TM. */

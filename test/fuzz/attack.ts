@@ -1,16 +1,17 @@
 // Damaged frames against a live coordinator, with a client beside them that behaves: does it see a failure, does it wait longer, does memory grow?
+
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Worker } from 'node:worker_threads'
 import { FrameReader } from '../../tc-core/wire/frame.ts'
 import { SeataClient } from '../client/client.ts'
-import { ServerProcess, temporaryDirectory } from '../e2e/servers.ts'
 import { type Decoded, decodeFrame, type Message } from '../golden/conversation.ts'
+import type { TestContext } from '../support/context.ts'
+import { temporaryDirectory } from '../support/directory.ts'
+import { ServerProcess } from '../support/processes.ts'
 import type { Given, Seen } from './behaving.ts'
 import { Mutator, REGISTRATION } from './mutate.ts'
-
-type Context = { teardown(then: () => unknown): void }
 
 /** What has happened so far. */
 export interface Progress {
@@ -72,7 +73,7 @@ const MAX_SETTLE_MS = 30_000
 /** Longer than a coordinator keeps a connection on which nothing comes. */
 const LINGER_MS = 16_000
 
-export async function attack(t: Context, options: AttackOptions): Promise<Report> {
+export async function attack(t: TestContext, options: AttackOptions): Promise<Report> {
   const probe = new URL('memory.ts', import.meta.url).href
   const env = { NODE_OPTIONS: `--expose-gc --import ${probe}` }
   const server = new ServerProcess(
@@ -159,7 +160,7 @@ class Behaving {
   /** Shared with the thread. */
   readonly #ended = new Int32Array(new SharedArrayBuffer(4))
 
-  constructor(t: Context, port: number) {
+  constructor(t: TestContext, port: number) {
     const workerData: Given = { port, ended: this.#ended }
     this.#worker = new Worker(new URL('behaving.ts', import.meta.url), { workerData })
     t.teardown(() => this.#worker.terminate())

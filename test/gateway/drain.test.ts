@@ -1,7 +1,7 @@
 // How a gateway stops: which clients are still served, for how long, and when each connection is closed.
 import test from 'ava'
 import type { CallOutcome, LinkRequest } from '../../tc-core/link/contract.ts'
-import { eventually } from '../cluster/harness.ts'
+import { eventually } from '../support/eventually.ts'
 import { begin, begun, start } from './fake-upstream.ts'
 
 test('stop without other gateways: begins are refused, requests in flight are answered, then connections are closed', async (t) => {

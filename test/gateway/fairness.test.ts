@@ -7,7 +7,7 @@ import { systemRuntime } from '../../tc-core/base/runtime.ts'
 import type { CallOutcome, LinkRequest } from '../../tc-core/link/contract.ts'
 import { FrameReader } from '../../tc-core/wire/frame.ts'
 import { frameOf, identity } from '../client/raw.ts'
-import { eventually } from '../cluster/harness.ts'
+import { eventually } from '../support/eventually.ts'
 import { begin, begun, bodyOf, start } from './fake-upstream.ts'
 
 test('a flood of requests leaves other clients their turn', async (t) => {

@@ -1,4 +1,5 @@
 // Fake nodes, which send what the test tells them to and record every frame, and a gateway connected to them.
+
 import { once } from 'node:events'
 import { createServer, type Server, type Socket } from 'node:net'
 import { Gateway } from '../../gateway/gateway.ts'
@@ -13,8 +14,10 @@ import * as f from '../../tc-core/link/link-frames.ts'
 import { OLDEST_PROTOCOL } from '../../tc-core/link/protocol.ts'
 import { readBody, writeBody } from '../../tc-core/wire/messages/index.ts'
 import { RawClient } from '../client/raw.ts'
-import { type Logged, type Message, recordingLog } from '../cluster/harness.ts'
-import { freePort } from '../e2e/ports.ts'
+import type { Message } from '../cluster/harness.ts'
+import type { TestContext } from '../support/context.ts'
+import { type Logged, recordingLog } from '../support/log.ts'
+import { freePort } from '../support/ports.ts'
 
 const DIALECT = { version: 1, shortMsg: false } as const
 
@@ -141,9 +144,9 @@ export class FakeCluster {
   fragments = 2
   version = 1
   born = 'once'
-  readonly #t: { teardown(then: () => void): void }
+  readonly #t: TestContext
 
-  constructor(t: { teardown(then: () => void): void }) {
+  constructor(t: TestContext) {
     this.#t = t
   }
 
@@ -170,7 +173,7 @@ export class FakeCluster {
 
 /** A gateway with the addresses of these nodes. Its log also records reasons. */
 export async function startGateway(
-  t: { teardown(then: () => unknown): void },
+  t: TestContext,
   nodes: readonly FakeNode[],
   limits: Partial<Limits> = {},
   more: Partial<LinksOptions> = {}

@@ -1,4 +1,5 @@
 // A gateway with a fake upstream: the test decides how each request is answered.
+
 import type { Admission } from '../../gateway/admission.ts'
 import { Gateway } from '../../gateway/gateway.ts'
 import { Writer } from '../../tc-core/base/bytes.ts'
@@ -8,9 +9,8 @@ import type { LinkRequest, Upstream } from '../../tc-core/link/contract.ts'
 import type { LockHomes } from '../../tc-core/link/lock-homes.ts'
 import { writeBody } from '../../tc-core/wire/messages/index.ts'
 import { RawClient } from '../client/raw.ts'
-import { recordingLog } from '../cluster/harness.ts'
-
-type T = { teardown(then: () => unknown): void }
+import type { TestContext } from '../support/context.ts'
+import { recordingLog } from '../support/log.ts'
 
 export class FakeUpstream implements Upstream {
   downstream = null
@@ -42,7 +42,12 @@ export function bodyOf(message: { type: number; [field: string]: unknown }): Buf
 
 export const begun = (xid: string) => bodyOf({ type: 2, resultCode: 1, xid })
 
-export async function start(t: T, limits: Partial<Limits> = {}, drain = 0, admission: Admission | null = null) {
+export async function start(
+  t: TestContext,
+  limits: Partial<Limits> = {},
+  drain = 0,
+  admission: Admission | null = null
+) {
   const upstream = new FakeUpstream()
   const logger = recordingLog()
   /** How far the gateway's clock is ahead (ms), or the time at which it stands still. */

@@ -8,7 +8,7 @@ import { systemRuntime } from '../../tc-core/base/runtime.ts'
 import type { LinkRequest } from '../../tc-core/link/contract.ts'
 import { parseVersion } from '../../tc-core/wire/version.ts'
 import { frameOf, identity, RawClient } from '../client/raw.ts'
-import { eventually } from '../cluster/harness.ts'
+import { eventually } from '../support/eventually.ts'
 import { begin, begun, bodyOf, start } from './fake-upstream.ts'
 
 test('a request is parked while no node serves its fragment, and then sent unchanged', async (t) => {

@@ -2,7 +2,7 @@
 import test from 'ava'
 import { GlobalStatus } from '../../tc-core/wire/codes.ts'
 import { transactionId } from '../../tc-core/wire/xid.ts'
-import { eventually } from '../cluster/harness.ts'
+import { eventually } from '../support/eventually.ts'
 import { FakeCluster, startGateway } from './fake-node.ts'
 
 const xidIn = (fragment: number) => `127.0.0.1:8091:${transactionId(fragment, Date.now(), 1)}`

@@ -1,15 +1,17 @@
 // Nodes that moved: the gateway returns to its configured addresses, and resolves them again each time.
+
 import test from 'ava'
 import { systemRuntime } from '../../tc-core/base/runtime.ts'
 import { transactionId } from '../../tc-core/wire/xid.ts'
-import { eventually } from '../cluster/harness.ts'
+import type { TestContext } from '../support/context.ts'
+import { eventually } from '../support/eventually.ts'
 import { FakeCluster, type FakeNode, startGateway } from './fake-node.ts'
 
 const NAME = 'nodes.test'
 const commit = { type: 7, xid: `127.0.0.1:8091:${transactionId(0, Date.now(), 1)}`, extraData: '' }
 
 /** A gateway with a configured name that leads to the node which the test chooses. */
-async function named(t: { teardown(then: () => unknown): void }) {
+async function named(t: TestContext) {
   const cluster = new FakeCluster(t)
   const target: { node: FakeNode | null; asked: number } = { node: null, asked: 0 }
   const runtime: typeof systemRuntime = {

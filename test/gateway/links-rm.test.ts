@@ -1,15 +1,15 @@
 // What nodes are told about clients and RMs over the links, what RMs answer, and which nodes are refused.
+
 import test from 'ava'
 import * as f from '../../tc-core/link/link-frames.ts'
 import { BranchStatus } from '../../tc-core/wire/codes.ts'
 import { transactionId } from '../../tc-core/wire/xid.ts'
 import { identity } from '../client/raw.ts'
-import { eventually } from '../cluster/harness.ts'
+import type { TestContext } from '../support/context.ts'
+import { eventually } from '../support/eventually.ts'
 import { FakeCluster, type FakeNode, startGateway } from './fake-node.ts'
 
-type T = { teardown(then: () => unknown): void }
-
-async function one(t: T) {
+async function one(t: TestContext) {
   const cluster = new FakeCluster(t)
   const n1 = await cluster.node('n1')
   n1.leading = [0, 1].map((fragment) => ({ fragment, mark: 1 }))

@@ -1,14 +1,14 @@
 // How a gateway finds the nodes and the leaders over its links, and what happens to requests while these change.
+
 import test from 'ava'
 import type { Links } from '../../gateway/links.ts'
 import type { Limits } from '../../tc-core/base/limits.ts'
 import * as f from '../../tc-core/link/link-frames.ts'
 import { fragmentOf, transactionId } from '../../tc-core/wire/xid.ts'
-import { eventually } from '../cluster/harness.ts'
+import type { TestContext } from '../support/context.ts'
+import { eventually } from '../support/eventually.ts'
 import { FakeCluster, type FakeRequest, startGateway } from './fake-node.ts'
 import { bodyOf } from './fake-upstream.ts'
-
-type T = { teardown(then: () => unknown): void }
 
 const leaderOf = (links: Links, fragment: number) => links.leaders[fragment]?.leader ?? null
 const xidOf = (fragment: number) => `127.0.0.1:8091:${transactionId(fragment, Date.now(), 1)}`
@@ -18,7 +18,7 @@ const CLIENT = { applicationId: 'a', transactionServiceGroup: 'g', clientId: 'a:
 const identityOf = ({ idempotencyKey: identity, proposed }: FakeRequest) => ({ identity, proposed })
 
 /** Two nodes: n1 leads fragment 0, n2 leads fragment 1. */
-async function pair(t: T, limits: Partial<Limits> = {}) {
+async function pair(t: TestContext, limits: Partial<Limits> = {}) {
   const cluster = new FakeCluster(t)
   const [n1, n2] = [await cluster.node('n1'), await cluster.node('n2')]
   n1.lead({ 0: 3 })

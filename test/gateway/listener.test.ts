@@ -1,4 +1,5 @@
 // The Seata port alone: limits for all clients together, which connection is closed above them, and which ones are HTTP.
+
 import { connect, type Socket } from 'node:net'
 import test from 'ava'
 import type { ClientSession } from '../../gateway/client-session.ts'
@@ -6,9 +7,9 @@ import { Listener } from '../../gateway/listener.ts'
 import { type ByteStream, systemRuntime } from '../../tc-core/base/runtime.ts'
 import { Codec, MessageType } from '../../tc-core/wire/codes.ts'
 import { frameOf } from '../client/raw.ts'
-import { eventually, recordingLog } from '../cluster/harness.ts'
-
-type T = { teardown(then: () => unknown): void }
+import type { TestContext } from '../support/context.ts'
+import { eventually } from '../support/eventually.ts'
+import { recordingLog } from '../support/log.ts'
 
 const MIB = 1024 * 1024
 const request = frameOf({ type: 1, timeout: 60_000, transactionName: 'tx' }, { id: 1 })
@@ -21,7 +22,7 @@ interface Options {
   readonly http?: (stream: ByteStream, first: Buffer) => void
 }
 
-async function start(t: T, { maxHeld = MIB, maxUnread = MIB, frame, closed, http }: Options) {
+async function start(t: TestContext, { maxHeld = MIB, maxUnread = MIB, frame, closed, http }: Options) {
   const logger = recordingLog()
   const frames: ClientSession[] = []
   const listener = new Listener({

@@ -1,17 +1,17 @@
 // Seata's discovery over HTTP, as clients with `registry.type: raft` use it: the list of gateways, and waiting for changes.
+
 import { connect } from 'node:net'
 import test from 'ava'
 import Fastify from 'fastify'
 import { DiscoveryGroups } from '../../gateway/discovery-groups.ts'
 import { Metadata, metadataRoutes } from '../../gateway/metadata.ts'
 import { systemRuntime } from '../../tc-core/base/runtime.ts'
-import { eventually, recordingLog } from '../cluster/harness.ts'
-import { Cluster } from '../e2e/cluster.ts'
-import { silentServer } from '../e2e/ports.ts'
-import { startApp } from '../e2e/servers.ts'
 import { captures } from '../golden/golden.ts'
-
-type T = { teardown(then: () => unknown): void }
+import { startApp } from '../support/app.ts'
+import type { TestContext } from '../support/context.ts'
+import { eventually } from '../support/eventually.ts'
+import { recordingLog } from '../support/log.ts'
+import { silentServer } from '../support/ports.ts'
 
 const HERE = { name: 'g1', transaction: '10.1.1.1:8091', control: '10.1.1.1:7091' }
 const THERE = { name: 'g2', transaction: '[fd00::2]:8091', control: '[fd00::2]:7091' }
@@ -19,7 +19,7 @@ const FORM = { 'content-type': 'application/x-www-form-urlencoded' }
 /** Longer than any request here takes. */
 const LONG_MS = 20_000
 
-async function start(t: T, metadata = new Metadata(), served: readonly string[] = []) {
+async function start(t: TestContext, metadata = new Metadata(), served: readonly string[] = []) {
   const app = Fastify()
   const logger = recordingLog()
   metadataRoutes(
@@ -345,33 +345,4 @@ test('a gateway names itself while no node can be reached', async (t) => {
   t.deepEqual((await ask(url)).nodes.map(({ transaction, role }) => [transaction.port, role]) as unknown, [
     [port, 'LEADER']
   ])
-})
-
-test('a watch at any gateway reports a new gateway and a killed one, and the leader changes', async (t) => {
-  t.timeout(60_000)
-  const cluster = new Cluster(t)
-  await cluster.node('n1')
-  const gateways = [await cluster.gateway()]
-  const url = (of: { httpPort: number }) => `http://127.0.0.1:${of.httpPort}`
-  const ports = async (of: { httpPort: number }) =>
-    (await ask(url(of))).nodes.map(({ transaction }) => transaction.port)
-  const leader = async (of: { httpPort: number }) =>
-    (await ask(url(of))).nodes.find(({ role }) => role === 'LEADER')!.transaction.port
-  /** After `what`, the gateway reports a change, and its watches are answered within a second. */
-  const changes = async (at: { httpPort: number }, what: () => Promise<unknown>) => {
-    const body = `default=${(await ask(url(at))).term}`
-    const watching = fetch(`${url(at)}/metadata/v1/watch`, { method: 'POST', headers: FORM, body })
-    await what()
-    const done = performance.now()
-    t.is((await watching).status, 200)
-    t.true(performance.now() - done < 1000)
-  }
-  await changes(gateways[0]!, async () => void gateways.push(await cluster.gateway()))
-  const [a, b] = gateways as [(typeof gateways)[0], (typeof gateways)[0]]
-  await eventually(async () => (await ports(a)).length === 2 && (await ports(b)).length === 2)
-  t.is(await leader(a), await leader(b), 'both name the same')
-  const [leading, following] = (await leader(a)) === a.port ? [a, b] : [b, a]
-  await changes(following, () => leading.process.kill('SIGKILL'))
-  t.deepEqual(await ports(following), [following.port])
-  t.is(await leader(following), following.port)
 })

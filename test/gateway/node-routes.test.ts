@@ -1,19 +1,17 @@
 // Requests through a gateway to the HTTP server of each node: `/nodes/<name>/…`, and the errors if a node cannot be reached.
+
 import { once } from 'node:events'
 import { createServer, type RequestListener, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import test from 'ava'
 import Fastify from 'fastify'
 import { nodeRoutes } from '../../gateway/node-routes.ts'
-import { eventually } from '../cluster/harness.ts'
-import { Cluster } from '../e2e/cluster.ts'
-
-type T = { teardown(then: () => unknown): void }
+import type { TestContext } from '../support/context.ts'
 
 /** How long people would wait for a node that does not answer (ms). */
 const QUICK_MS = 8_000
 
-async function listen(t: T, handler: RequestListener): Promise<{ server: Server; address: string }> {
+async function listen(t: TestContext, handler: RequestListener): Promise<{ server: Server; address: string }> {
   const server = createServer(handler).listen(0, '127.0.0.1')
   await once(server, 'listening')
   t.teardown(() => {
@@ -24,7 +22,7 @@ async function listen(t: T, handler: RequestListener): Promise<{ server: Server;
 }
 
 /** The HTTP server of a gateway in front of nodes at these addresses. */
-async function start(t: T, nodes: Readonly<Record<string, string>>, prefix = '') {
+async function start(t: TestContext, nodes: Readonly<Record<string, string>>, prefix = '') {
   const app = Fastify({ forceCloseConnections: true })
   app.register(async (scope) => nodeRoutes(scope, (node) => nodes[node]), { prefix })
   const url = await app.listen({ host: '127.0.0.1', port: 0 })
@@ -122,26 +120,4 @@ test('a node that accepts the connection and does not answer gets 504 after a fe
   t.is(status, 504)
   t.deepEqual(JSON.parse(text), { error: 'node n1 does not answer' })
   t.true(ms < QUICK_MS, `${ms} ms`)
-})
-
-test('a real gateway: the details of each node, of a frozen one and of a killed one', async (t) => {
-  t.timeout(60_000)
-  const cluster = new Cluster(t)
-  for (const name of ['n1', 'n2']) await cluster.node(name)
-  const { httpPort } = await cluster.gateway()
-  const get = (name: string) =>
-    fetch(`http://127.0.0.1:${httpPort}/nodes/${name}/health/detail`, { signal: AbortSignal.timeout(2 * QUICK_MS) })
-  await eventually(async () => (await get('n2')).status === 200)
-  for (const name of ['n1', 'n2']) t.like(await (await get(name)).json(), { name })
-  t.is((await get('n3')).status, 404)
-
-  const { child } = cluster.nodes.get('n1')!.process
-  child.kill('SIGSTOP')
-  t.is((await get('n1')).status, 504)
-  child.kill('SIGCONT')
-  await eventually(async () => (await get('n1')).status === 200)
-
-  await cluster.nodes.get('n2')!.process.kill('SIGKILL')
-  t.is((await get('n2')).status, 502)
-  t.is((await get('n1')).status, 200)
 })

@@ -2,7 +2,7 @@
 import test from 'ava'
 import { PARK_MS } from '../../gateway/park.ts'
 import { transactionId } from '../../tc-core/wire/xid.ts'
-import { eventually } from '../cluster/harness.ts'
+import { eventually } from '../support/eventually.ts'
 import { FakeCluster, startGateway } from './fake-node.ts'
 import { begin, begun, start } from './fake-upstream.ts'
 

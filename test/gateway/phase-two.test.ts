@@ -8,7 +8,7 @@ import type { Header } from '../../tc-core/wire/frame.ts'
 import { readBody, writeBody } from '../../tc-core/wire/messages/index.ts'
 import { ResourceList } from '../../tc-core/wire/resource-list.ts'
 import { parseVersion } from '../../tc-core/wire/version.ts'
-import { collectGarbage } from '../core/garbage.ts'
+import { collectGarbage } from '../support/garbage.ts'
 
 const V1 = { version: 1, shortMsg: false } as const
 

@@ -3,8 +3,8 @@ import { gzipSync } from 'node:zlib'
 import test from 'ava'
 import { BranchStatus, BranchType, GlobalStatus } from '../../tc-core/wire/codes.ts'
 import { frameOf, identity, RawClient, type RawOptions } from '../client/raw.ts'
-import { startApp } from '../e2e/servers.ts'
 import { captures } from '../golden/golden.ts'
+import { startApp } from '../support/app.ts'
 
 type T = Parameters<typeof startApp>[0]
 

@@ -3,9 +3,9 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
-import { startApp } from '../e2e/servers.ts'
 import { captures } from '../golden/golden.ts'
 import { type Difference, Replay } from '../golden/replay.ts'
+import { startApp } from '../support/app.ts'
 
 interface Accepted {
   /** The situation, as in the last table of docs/clients.md. Null: only the capture differs, not the servers. */

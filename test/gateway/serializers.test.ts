@@ -9,8 +9,8 @@ import { decompress } from '../../tc-core/wire/compress.ts'
 import { FrameReader, MAX_FRAME_BYTES, writeFrame } from '../../tc-core/wire/frame.ts'
 import { readBody } from '../../tc-core/wire/messages/index.ts'
 import { PACKAGES, readProtobuf, writeProtobuf } from '../../tc-core/wire/messages/protobuf.ts'
-import { startApp } from '../e2e/servers.ts'
 import { javaCompressors } from '../golden/golden.ts'
+import { startApp } from '../support/app.ts'
 
 interface Came {
   readonly messageType: number

@@ -177,7 +177,7 @@ export async function awaitReady<T>(
   }
 }
 
-export { freePort } from '../e2e/ports.ts'
+export { freePort } from '../support/ports.ts'
 
 export function accepts(port: number): Promise<boolean> {
   return new Promise((resolve) => {

@@ -2,8 +2,9 @@
 import type { ExecutionContext } from 'ava'
 import { startSeataDatabase } from '../bench/java-server/database.ts'
 import { type Peer, type PeerOptions, startPeer } from '../bench/java-server/peer.ts'
-import { ServerProcess, temporaryDirectory } from '../e2e/servers.ts'
 import { Processes } from '../interop/processes.ts'
+import { temporaryDirectory } from '../support/directory.ts'
+import { ServerProcess } from '../support/processes.ts'
 
 export type Mode = Exclude<PeerOptions['mode'], 'redis'>
 

@@ -1,9 +1,9 @@
 // A load at a server or a gateway, with what the judge finds, and how long nothing succeeded. Java servers have bugs of their own, so findings at the
 // server and through the gateway are compared.
 import type { ExecutionContext } from 'ava'
-import { eventually } from '../cluster/harness.ts'
 import { Judge } from '../e2e/judge.ts'
 import { Load } from '../e2e/load.ts'
+import { eventually } from '../support/eventually.ts'
 
 const CALLERS = 16
 const LOOK_MS = 10

@@ -4,11 +4,11 @@ import { randomInt } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
-import { eventually } from '../cluster/harness.ts'
 import { Judge } from '../e2e/judge.ts'
 import { Load } from '../e2e/load.ts'
-import { ServerProcess } from '../e2e/servers.ts'
 import { EtcdServers } from '../kv/etcd.ts'
+import { eventually } from '../support/eventually.ts'
+import { ServerProcess } from '../support/processes.ts'
 import { startJavaServers } from './java-servers.ts'
 
 const ROOT = join(import.meta.dirname, '../..')

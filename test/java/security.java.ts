@@ -8,8 +8,9 @@ import { connect } from 'node:net'
 import { join } from 'node:path'
 import { connect as connectSecurely } from 'node:tls'
 import test, { type ExecutionContext } from 'ava'
-import { ServerProcess, temporaryDirectory } from '../e2e/servers.ts'
 import { EtcdServers } from '../kv/etcd.ts'
+import { temporaryDirectory } from '../support/directory.ts'
+import { ServerProcess } from '../support/processes.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const PAGE = readFileSync(join(ROOT, 'docs/security.md'), 'utf8')

@@ -2,10 +2,11 @@
 import test, { type ExecutionContext } from 'ava'
 import { PARK_MS } from '../../gateway/park.ts'
 import type { SeataClient } from '../client/client.ts'
-import { eventually } from '../cluster/harness.ts'
 import { Cluster } from '../e2e/cluster.ts'
-import { connect, ServerProcess } from '../e2e/servers.ts'
 import { Receiver } from '../plugin/alerts/receiver.ts'
+import { connect } from '../support/app.ts'
+import { eventually } from '../support/eventually.ts'
+import { ServerProcess } from '../support/processes.ts'
 import { EtcdServers } from './etcd.ts'
 
 /** Promised time for alerts, and additional time for a busy machine (ms). */

@@ -3,7 +3,7 @@ import { readdirSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
-import { NodeProgram } from '../e2e/servers.ts'
+import { NodeProgram } from '../support/processes.ts'
 
 const SCRIPT = join(import.meta.dirname, '../../examples/automation/run.ts')
 const folders = () => readdirSync(tmpdir()).filter((name) => name.startsWith('seata-automation-'))

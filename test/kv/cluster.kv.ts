@@ -2,12 +2,12 @@
 import test, { type ExecutionContext } from 'ava'
 import { PARK_MS } from '../../gateway/park.ts'
 import { GlobalStatus } from '../../tc-core/wire/codes.ts'
-import { eventually } from '../cluster/harness.ts'
 import { Cluster } from '../e2e/cluster.ts'
 import { Judge } from '../e2e/judge.ts'
 import { judged } from '../e2e/judged.ts'
 import { Load } from '../e2e/load.ts'
-import { connect } from '../e2e/servers.ts'
+import { connect } from '../support/app.ts'
+import { eventually } from '../support/eventually.ts'
 import { EtcdServers } from './etcd.ts'
 
 /** Additional time for a busy machine (ms). */

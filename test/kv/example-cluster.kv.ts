@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import test from 'ava'
 import { BranchType, GlobalStatus } from '../../tc-core/wire/codes.ts'
 import { SeataClient } from '../client/client.ts'
-import { eventually } from '../cluster/harness.ts'
+import { eventually } from '../support/eventually.ts'
 
 const root = join(import.meta.dirname, '../..')
 /** The ports in examples/cluster/run.ts. */

@@ -1,9 +1,9 @@
 // Growth with real processes: a cluster on a real etcd adds fragments under load, loses the leader of one, and removes them when the load is gone.
 import test from 'ava'
-import { eventually } from '../cluster/harness.ts'
 import { Cluster } from '../e2e/cluster.ts'
 import { Judge } from '../e2e/judge.ts'
 import { Load } from '../e2e/load.ts'
+import { eventually } from '../support/eventually.ts'
 import { EtcdServers } from './etcd.ts'
 
 /** The callers have up to 16 live transactions: more than a third of what two fragments take. */

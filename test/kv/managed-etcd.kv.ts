@@ -4,9 +4,10 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { GlobalStatus } from '../../tc-core/wire/codes.ts'
-import { eventually } from '../cluster/harness.ts'
-import { connect, ServerProcess } from '../e2e/servers.ts'
 import { createCertificate } from '../security/certificates.ts'
+import { connect } from '../support/app.ts'
+import { eventually } from '../support/eventually.ts'
+import { ServerProcess } from '../support/processes.ts'
 import { ManagedNodes } from './managed.ts'
 
 const ALL = ['n1', 'n2', 'n3'] as const

@@ -1,10 +1,11 @@
 // Nodes that start their own etcd, as real processes on one machine.
+
 import { readFileSync, rmSync } from 'node:fs'
 import { join as path } from 'node:path'
-import { freePort, isFree } from '../e2e/ports.ts'
-import { ServerProcess, temporaryDirectory } from '../e2e/servers.ts'
-
-type Context = { teardown(then: () => unknown): void }
+import type { TestContext } from '../support/context.ts'
+import { temporaryDirectory } from '../support/directory.ts'
+import { freePort, isFree } from '../support/ports.ts'
+import { ServerProcess } from '../support/processes.ts'
 
 const HIGHEST = 30_000
 
@@ -15,11 +16,11 @@ interface Member {
 
 export class ManagedNodes {
   readonly folder: string
-  readonly #t: Context
+  readonly #t: TestContext
   readonly #ports = new Map<string, number>()
   readonly processes = new Map<string, ServerProcess>()
 
-  private constructor(t: Context) {
+  private constructor(t: TestContext) {
     this.#t = t
     this.folder = temporaryDirectory(t)
     // etcd outlives a node that is killed.
@@ -29,7 +30,7 @@ export class ManagedNodes {
     })
   }
 
-  static async prepare(t: Context, names: readonly string[]): Promise<ManagedNodes> {
+  static async prepare(t: TestContext, names: readonly string[]): Promise<ManagedNodes> {
     const nodes = new ManagedNodes(t)
     for (const name of names) await nodes.#choosePorts(name)
     return nodes

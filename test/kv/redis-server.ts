@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { freePort } from '../e2e/ports.ts'
+import { freePort } from '../support/ports.ts'
 
 export class RedisServer {
   readonly directory = mkdtempSync(join(tmpdir(), 'seata-redis-server-'))

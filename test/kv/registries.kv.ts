@@ -1,10 +1,12 @@
 // A gateway in three real registries: etcd, Redis and ZooKeeper. Its entries disappear when it stops and when it is killed, and come back when a
 // registry has forgotten them.
+
 import test from 'ava'
 import { createClient } from 'redis'
 import { NO_SESSION, ZooKeeperConnection } from '../../gateway/registry/zookeeper-connection.ts'
-import { eventually } from '../cluster/harness.ts'
-import { ServerProcess } from '../e2e/servers.ts'
+import type { TestContext } from '../support/context.ts'
+import { eventually } from '../support/eventually.ts'
+import { ServerProcess } from '../support/processes.ts'
 import { EtcdServers } from './etcd.ts'
 import { RedisServer } from './redis-server.ts'
 import { ZooKeeperServer } from './zookeeper-server.ts'
@@ -73,7 +75,7 @@ async function awaitEntries(place: string, exist: boolean, ms = 10_000, registri
   }
 }
 
-async function startGateway(t: { teardown(then: () => unknown): void }): Promise<[gateway: ServerProcess, at: string]> {
+async function startGateway(t: TestContext): Promise<[gateway: ServerProcess, at: string]> {
   const { etcd, redis, zookeeper } = servers
   const urls = [
     etcd.url,

@@ -1,9 +1,9 @@
 // Repair with real processes: nodes on a real etcd are killed and frozen under load, others get their replicas, and they return.
 import test, { type ExecutionContext } from 'ava'
-import { eventually } from '../cluster/harness.ts'
 import { Cluster, type NodeProcess } from '../e2e/cluster.ts'
 import { Judge } from '../e2e/judge.ts'
 import { Load } from '../e2e/load.ts'
+import { eventually } from '../support/eventually.ts'
 import { EtcdServers } from './etcd.ts'
 
 const FRAGMENTS = 8

@@ -5,10 +5,10 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { openStorage } from '../../tc-core/storage/open.ts'
-import { eventually } from '../cluster/harness.ts'
-import { freePort } from '../e2e/ports.ts'
-import { temporaryDirectory } from '../e2e/servers.ts'
 import { type Certificate, createCertificate } from '../security/certificates.ts'
+import { temporaryDirectory } from '../support/directory.ts'
+import { eventually } from '../support/eventually.ts'
+import { freePort } from '../support/ports.ts'
 import { findEtcd } from './etcd.ts'
 
 const authority = createCertificate({ name: 'authority', names: [] })

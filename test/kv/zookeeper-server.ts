@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { freePort } from '../e2e/ports.ts'
+import { freePort } from '../support/ports.ts'
 
 /** Where Debian's package puts it. */
 const JAR = '/usr/share/java/zookeeper.jar'

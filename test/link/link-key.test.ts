@@ -1,4 +1,5 @@
 // The cluster key: a link opens only if both ends have the same key, and nothing that is sent reveals the key.
+
 import test from 'ava'
 import type { AuditRecord } from '../../tc-core/base/audit.ts'
 import { systemRuntime } from '../../tc-core/base/runtime.ts'
@@ -7,12 +8,16 @@ import { LinkRole } from '../../tc-core/link/link-frames.ts'
 import { LinkKey } from '../../tc-core/link/link-key.ts'
 import { type LinkEnd, LinkServer } from '../../tc-core/link/link-server.ts'
 import { Protocol } from '../../tc-core/link/protocol.ts'
-import { eventually } from '../cluster/harness.ts'
-
-type T = { teardown(then: () => unknown): void }
+import type { TestContext } from '../support/context.ts'
+import { eventually } from '../support/eventually.ts'
 
 /** A listening end and a dialling end, each with its key, and another one that it accepts. */
-async function pair(t: T, listens: string, dials: string, accepts: { listener?: string; dialler?: string } = {}) {
+async function pair(
+  t: TestContext,
+  listens: string,
+  dials: string,
+  accepts: { listener?: string; dialler?: string } = {}
+) {
   const warned: string[] = []
   const refused: AuditRecord[] = []
   const logger = {

@@ -1,16 +1,17 @@
 // A node dials another one by its name and address. If a third one listens there, it must not notice.
+
 import test from 'ava'
 import { type Runtime, systemRuntime } from '../../tc-core/base/runtime.ts'
 import { DialledLink } from '../../tc-core/link/link-dial.ts'
 import { LinkRole } from '../../tc-core/link/link-frames.ts'
 import { LinkServer } from '../../tc-core/link/link-server.ts'
 import { Protocol } from '../../tc-core/link/protocol.ts'
-import { eventually, recordingLog } from '../cluster/harness.ts'
-
-type T = { teardown(then: () => unknown): void }
+import type { TestContext } from '../support/context.ts'
+import { eventually } from '../support/eventually.ts'
+import { recordingLog } from '../support/log.ts'
 
 /** Node n2 dials `name` at the address of node n1. */
-async function dial(t: T, name: string, key: string) {
+async function dial(t: TestContext, name: string, key: string) {
   const own = { cluster: 'test', key, protocol: new Protocol() }
   const log = recordingLog()
   const introduced: string[] = []

@@ -1,4 +1,5 @@
 // Links: every frame arrives intact, however the bytes are split, and a link with invalid frames or a silent peer is closed once.
+
 import { Duplex } from 'node:stream'
 import test from 'ava'
 import fc from 'fast-check'
@@ -7,7 +8,8 @@ import { systemRuntime } from '../../tc-core/base/runtime.ts'
 import { type AnyMessage, readFields, writeFields } from '../../tc-core/base/schema.ts'
 import { LinkConnection } from '../../tc-core/link/link-connection.ts'
 import * as f from '../../tc-core/link/link-frames.ts'
-import { eventually } from '../cluster/harness.ts'
+import type { TestContext } from '../support/context.ts'
+import { eventually } from '../support/eventually.ts'
 
 /** A stream under the test's control: the test sends data, sees each write, and decides when the other side reads. */
 class Wire extends Duplex {
@@ -33,7 +35,7 @@ interface End {
   now: number
 }
 
-function end(t: { teardown(then: () => void): void } | null, onFrame: (frame: f.LinkFrame) => void = () => {}): End {
+function end(t: TestContext | null, onFrame: (frame: f.LinkFrame) => void = () => {}): End {
   const wire = new Wire()
   const frames: f.LinkFrame[] = []
   const closed: string[] = []

@@ -6,7 +6,7 @@ import type { Lane, Storage } from '../../tc-core/storage/kv-check.ts'
 import { MemoryData, openMemory } from '../../tc-core/storage/memory.ts'
 import { openStorage } from '../../tc-core/storage/open.ts'
 import { StorageError } from '../../tc-core/storage/port.ts'
-import { temporaryDirectory } from '../e2e/servers.ts'
+import { temporaryDirectory } from '../support/directory.ts'
 
 const MEASURE_MS = 30
 

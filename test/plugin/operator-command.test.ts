@@ -3,7 +3,7 @@ import test from 'ava'
 import Fastify from 'fastify'
 import { clusterCommand } from '../../plugin/operate/cluster-command.ts'
 import { operatorCommand } from '../../plugin/operator-command.ts'
-import { startApp } from '../e2e/servers.ts'
+import { startApp } from '../support/app.ts'
 
 test('a process that does not know how to confirm an upgrade is named', async (t) => {
   const { app } = await startApp(t)

@@ -8,7 +8,8 @@ import seata, { type SeataOptions } from '../../plugin/index.ts'
 import { flagOf, OPTIONS, schemaOf, variableOf } from '../../plugin/options.ts'
 import { SeataError } from '../../tc-core/base/errors.ts'
 import { GlobalStatus } from '../../tc-core/wire/codes.ts'
-import { connect, startApp, temporaryDirectory } from '../e2e/servers.ts'
+import { connect, startApp } from '../support/app.ts'
+import { temporaryDirectory } from '../support/directory.ts'
 
 test('the coordinator serves when the app is ready, and stops when the app is closed', async (t) => {
   const app = Fastify()

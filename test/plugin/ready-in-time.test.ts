@@ -4,7 +4,7 @@ import { type AddressInfo, createServer, type Socket } from 'node:net'
 import test from 'ava'
 import Fastify from 'fastify'
 import seata from '../../plugin/index.ts'
-import { ownClock } from '../base/own-clock.ts'
+import { ownClock } from '../support/global-clock.ts'
 
 test('an app is ready in time although the store does not answer, and its health shows why it does not serve', async (t) => {
   const sockets: Socket[] = []

@@ -1,4 +1,5 @@
 // HTTP on the Seata port: the same routes and limits as on the app's HTTP port, and no access that the app does not give there.
+
 import { once } from 'node:events'
 import { Agent, get, type IncomingMessage } from 'node:http'
 import { connect, type Socket } from 'node:net'
@@ -7,15 +8,14 @@ import { text } from 'node:stream/consumers'
 import test from 'ava'
 import Fastify, { type FastifyInstance, type FastifyServerOptions } from 'fastify'
 import seata from '../../plugin/index.ts'
-import { eventually } from '../cluster/harness.ts'
-import { temporaryDirectory } from '../e2e/servers.ts'
 import { captures } from '../golden/golden.ts'
-
-type T = { teardown(then: () => unknown): void }
+import type { TestContext } from '../support/context.ts'
+import { temporaryDirectory } from '../support/directory.ts'
+import { eventually } from '../support/eventually.ts'
 
 const LOCAL = { host: '127.0.0.1', port: 0 }
 
-async function create(t: T, options: FastifyServerOptions = {}) {
+async function create(t: TestContext, options: FastifyServerOptions = {}) {
   const app = Fastify(options)
   t.teardown(() => app.close())
   app.register(seata, { port: 0, kv: 'memory:' })
@@ -23,14 +23,18 @@ async function create(t: T, options: FastifyServerOptions = {}) {
 }
 
 /** An app that listens, and the port for Seata clients. */
-async function start(t: T, options: FastifyServerOptions = {}, routes: (app: FastifyInstance) => void = () => {}) {
+async function start(
+  t: TestContext,
+  options: FastifyServerOptions = {},
+  routes: (app: FastifyInstance) => void = () => {}
+) {
   const app = await create(t, options)
   routes(app)
   const url = await app.listen(LOCAL)
   return { app, httpPort: Number(new URL(url).port), port: app.seata.address!.port }
 }
 
-async function dial(t: T, port: number, first = ''): Promise<Socket> {
+async function dial(t: TestContext, port: number, first = ''): Promise<Socket> {
   const socket = connect(port, '127.0.0.1')
   t.teardown(() => socket.destroy())
   socket.on('error', () => {})

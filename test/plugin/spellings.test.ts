@@ -8,7 +8,7 @@ import { readArguments } from '../../plugin/arguments.ts'
 import { configure } from '../../plugin/config.ts'
 import { type Command, flagOf, OPTIONS, variableOf } from '../../plugin/options.ts'
 import { locateStore } from '../../plugin/values.ts'
-import { temporaryDirectory } from '../e2e/servers.ts'
+import { temporaryDirectory } from '../support/directory.ts'
 
 const IPV6 = '2001:db8:2bb0:5403:b484:9028:fafb:986a'
 

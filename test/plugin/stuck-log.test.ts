@@ -4,9 +4,10 @@ import { logStuck } from '../../plugin/stuck-log.ts'
 import { systemRuntime } from '../../tc-core/base/runtime.ts'
 import type { LinkRequest } from '../../tc-core/link/contract.ts'
 import { OperateResult } from '../../tc-core/wire/messages/index.ts'
-import { eventually, recordingLog } from '../cluster/harness.ts'
 import { bodyOf } from '../gateway/fake-upstream.ts'
 import { summary } from '../gateway/operations/fake-fragments.ts'
+import { eventually } from '../support/eventually.ts'
+import { recordingLog } from '../support/log.ts'
 
 test('one line a minute names the oldest ones of all fragments that the process leads', async (t) => {
   const logger = recordingLog()

@@ -4,7 +4,9 @@ import { systemRuntime } from '../../tc-core/base/runtime.ts'
 import { AppendRounds, type Flush } from '../../tc-core/replica/append-rounds.ts'
 import { MemoryData } from '../../tc-core/storage/memory.ts'
 import { StorageError } from '../../tc-core/storage/port.ts'
-import { controlled, eventually, gate, NodeHarness } from '../cluster/harness.ts'
+import { NodeHarness } from '../cluster/harness.ts'
+import { eventually } from '../support/eventually.ts'
+import { controlled, gate } from '../support/storage.ts'
 
 const begin = { type: 1, timeout: 60_000, transactionName: 'tx' }
 /** The fragment whose log contains the key. */

@@ -3,7 +3,9 @@ import test from 'ava'
 import { type Runtime, systemRuntime } from '../../tc-core/base/runtime.ts'
 import { MemoryData } from '../../tc-core/storage/memory.ts'
 import { BranchStatus } from '../../tc-core/wire/codes.ts'
-import { controlled, eventually, gate, NodeHarness } from '../cluster/harness.ts'
+import { NodeHarness } from '../cluster/harness.ts'
+import { eventually } from '../support/eventually.ts'
+import { controlled, gate } from '../support/storage.ts'
 
 /** A clock that the test controls; timers run in real time. */
 function clockAt(ms: number): Runtime & { ms: number } {

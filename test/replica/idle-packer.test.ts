@@ -4,7 +4,7 @@ import { DEFAULT_LIMITS } from '../../tc-core/base/limits.ts'
 import { SessionBegun } from '../../tc-core/core/effects.ts'
 import { State } from '../../tc-core/core/state.ts'
 import { IdlePacker } from '../../tc-core/replica/idle-packer.ts'
-import { collectGarbage } from '../core/garbage.ts'
+import { collectGarbage } from '../support/garbage.ts'
 
 function world(count: number) {
   const state = new State(0, DEFAULT_LIMITS)

@@ -5,7 +5,8 @@ import { DEFAULT_SETTINGS } from '../../tc-core/core/settings.ts'
 import { MemoryData as Data, type MemoryData, openMemory } from '../../tc-core/storage/memory.ts'
 import { type Storage, StorageError } from '../../tc-core/storage/port.ts'
 import { BranchStatus, BranchType, GlobalStatus } from '../../tc-core/wire/codes.ts'
-import { eventually, type Message, NodeHarness } from '../cluster/harness.ts'
+import { type Message, NodeHarness } from '../cluster/harness.ts'
+import { eventually } from '../support/eventually.ts'
 
 function strict(data: MemoryData, refused: number[]): Storage {
   const storage = openMemory(data)

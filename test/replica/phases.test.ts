@@ -7,7 +7,9 @@ import { Fragment } from '../../tc-core/core/fragment.ts'
 import { DEFAULT_SETTINGS } from '../../tc-core/core/settings.ts'
 import { Replica } from '../../tc-core/replica/replica.ts'
 import { MemoryData } from '../../tc-core/storage/memory.ts'
-import { controlled, eventually, recordingLog } from '../cluster/harness.ts'
+import { eventually } from '../support/eventually.ts'
+import { recordingLog } from '../support/log.ts'
+import { controlled } from '../support/storage.ts'
 
 /** Long timers that were not cancelled wait until the test fires them. */
 function heldTimers() {

@@ -1,4 +1,5 @@
 // What operators ask a leader: it answers from its state, without a log record, and no transaction waits for it.
+
 import test from 'ava'
 import { Reader, Writer } from '../../tc-core/base/bytes.ts'
 import { DEFAULT_LIMITS } from '../../tc-core/base/limits.ts'
@@ -13,13 +14,17 @@ import { MAX_WORK } from '../../tc-core/replica/turns.ts'
 import { MemoryData } from '../../tc-core/storage/memory.ts'
 import { BranchStatus, BranchType } from '../../tc-core/wire/codes.ts'
 import { Operate, type OperateResult, readBody, writeBody } from '../../tc-core/wire/messages/index.ts'
-import { controlled, recordingLog } from '../cluster/harness.ts'
 import { clientOf } from '../core/harness.ts'
+import type { TestContext } from '../support/context.ts'
+import { recordingLog } from '../support/log.ts'
+import { controlled } from '../support/storage.ts'
 
-type T = { teardown(then: () => unknown): void }
 const DIALECT = { version: 1, shortMsg: false } as const
 
-async function leader(t: T, options: { readonly history?: History; readonly downstream?: () => Callee } = {}) {
+async function leader(
+  t: TestContext,
+  options: { readonly history?: History; readonly downstream?: () => Callee } = {}
+) {
   // A clock of its own, because all questions of a process share one queue.
   const clock = { ...systemRuntime }
   const replica = new Replica({

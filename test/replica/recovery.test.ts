@@ -8,13 +8,13 @@ import { MemoryData } from '../../tc-core/storage/memory.ts'
 import { BranchStatus, BranchType, GlobalStatus } from '../../tc-core/wire/codes.ts'
 import { fragmentOf } from '../../tc-core/wire/xid.ts'
 import { Load, TestCluster } from '../cluster/cluster.ts'
-import { controlled, eventually } from '../cluster/harness.ts'
-
-type T = { teardown(then: () => unknown): void }
+import type { TestContext } from '../support/context.ts'
+import { eventually } from '../support/eventually.ts'
+import { controlled } from '../support/storage.ts'
 
 const SNAPSHOTS = { snapshots: { records: 30 } }
 
-async function start(t: T, names: readonly string[], rules: PlacementRules, options = {}) {
+async function start(t: TestContext, names: readonly string[], rules: PlacementRules, options = {}) {
   const cluster = new TestCluster(t, rules)
   for (const name of names) await cluster.node(name, options)
   await cluster.settled()

@@ -3,7 +3,10 @@ import test from 'ava'
 import { systemRuntime } from '../../tc-core/base/runtime.ts'
 import { SingleNode } from '../../tc-core/cluster/single-node.ts'
 import { MemoryData, openMemory } from '../../tc-core/storage/memory.ts'
-import { controlled, eventually, NodeHarness, recordingLog } from '../cluster/harness.ts'
+import { NodeHarness } from '../cluster/harness.ts'
+import { eventually } from '../support/eventually.ts'
+import { recordingLog } from '../support/log.ts'
+import { controlled } from '../support/storage.ts'
 
 test('reading a long log reports the fragment, the position and the total every few seconds', async (t) => {
   const data = new MemoryData()

@@ -1,4 +1,5 @@
 // A single replica: how it applies records of its leader while it reads the log, and how it transfers the lead.
+
 import test from 'ava'
 import { Writer } from '../../tc-core/base/bytes.ts'
 import { DEFAULT_LIMITS } from '../../tc-core/base/limits.ts'
@@ -8,13 +9,14 @@ import { DEFAULT_SETTINGS } from '../../tc-core/core/settings.ts'
 import { Replica } from '../../tc-core/replica/replica.ts'
 import { MemoryData } from '../../tc-core/storage/memory.ts'
 import { writeBody } from '../../tc-core/wire/messages/index.ts'
-import { controlled, eventually, recordingLog } from '../cluster/harness.ts'
 import { clientOf } from '../core/harness.ts'
-
-type T = { teardown(then: () => unknown): void }
+import type { TestContext } from '../support/context.ts'
+import { eventually } from '../support/eventually.ts'
+import { recordingLog } from '../support/log.ts'
+import { controlled } from '../support/storage.ts'
 
 /** Replicas of one fragment on one store. Every operation goes through `before`. */
-function world(t: T) {
+function world(t: TestContext) {
   const data = new MemoryData()
   const pushed: Buffer[] = []
   let readings = 0
@@ -76,7 +78,7 @@ async function write(host: Replica): Promise<void> {
   if (answered !== 'answered') throw new Error(`the begin was refused: ${answered}`)
 }
 
-async function pair(t: T) {
+async function pair(t: TestContext) {
   const w = world(t)
   const [leader, follower] = [w.replica('a'), w.replica('b')]
   await leader.start()

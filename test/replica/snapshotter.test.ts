@@ -8,9 +8,9 @@ import { type LogContext, startPosition } from '../../tc-core/replication/contex
 import { Keys } from '../../tc-core/replication/keys.ts'
 import { MemoryData, openMemory } from '../../tc-core/storage/memory.ts'
 import { BranchType } from '../../tc-core/wire/codes.ts'
-import { recordingLog } from '../cluster/harness.ts'
 import { Harness, packAll } from '../core/harness.ts'
-import { TestClock } from '../plugin/recent/clock.ts'
+import { TestClock } from '../support/clock.ts'
+import { recordingLog } from '../support/log.ts'
 
 const RECORDS = 1_000
 

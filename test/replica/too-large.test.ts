@@ -5,7 +5,8 @@ import { writeSlot } from '../../tc-core/replication/slot.ts'
 import { MemoryData, openMemory } from '../../tc-core/storage/memory.ts'
 import { type Storage, ValueTooLarge } from '../../tc-core/storage/port.ts'
 import { GlobalStatus } from '../../tc-core/wire/codes.ts'
-import { eventually, NodeHarness } from '../cluster/harness.ts'
+import { NodeHarness } from '../cluster/harness.ts'
+import { eventually } from '../support/eventually.ts'
 
 /** A store that accepts no values above `max` bytes. */
 function small(data: MemoryData, max: () => number): Storage {

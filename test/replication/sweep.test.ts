@@ -11,7 +11,7 @@ import { decodeRecord } from '../../tc-core/replication/record.ts'
 import { encodeManifest, newestManifest } from '../../tc-core/replication/snapshots.ts'
 import { MemoryData, openMemory } from '../../tc-core/storage/memory.ts'
 import { type Lane, StorageError } from '../../tc-core/storage/port.ts'
-import { controlled } from '../cluster/harness.ts'
+import { controlled } from '../support/storage.ts'
 import { chunksOf, keys, readsAll, replica, snapshot, snapshotsIn, write } from './replicas.ts'
 
 test('the last key of a sequence is found in a few reads, however long it is', async (t) => {

@@ -1,13 +1,13 @@
 // Access files for tests, with a user, a password and a token for each role.
+
 import { scryptSync } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Role } from '../../gateway/caller.ts'
 import type { HttpRules, User } from '../../plugin/security/access/schema.ts'
 import { createToken, hashToken } from '../../plugin/security/access/tokens.ts'
-import { temporaryDirectory } from '../e2e/servers.ts'
-
-type Context = { teardown(then: () => unknown): void }
+import type { TestContext } from '../support/context.ts'
+import { temporaryDirectory } from '../support/directory.ts'
 
 export const PASSWORD = 'correct horse: "battery" stäple'
 
@@ -31,7 +31,7 @@ export const RULES = {
   tokens: roles.map((role) => ({ name: `${role}-tool`, role, hash: hashToken(TOKENS[role]) }))
 } satisfies HttpRules
 
-export function accessFile(t: Context, rules: HttpRules | string = RULES): string {
+export function accessFile(t: TestContext, rules: HttpRules | string = RULES): string {
   const path = join(temporaryDirectory(t), 'access.yaml')
   writeFileSync(path, typeof rules === 'string' ? rules : JSON.stringify(rules))
   return path

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import test, { type ExecutionContext } from 'ava'
-import { startApp } from '../e2e/servers.ts'
+import { startApp } from '../support/app.ts'
 import { accessFile, bearer, RULES } from './access-files.ts'
 import { AUDIENCE, oidcRules, startProvider } from './oidc-server.ts'
 

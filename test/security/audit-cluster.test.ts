@@ -1,14 +1,14 @@
 // Changes of the cluster over HTTP are in the audit log, with the state before and after them, and so are those that did not work.
+
 import test from 'ava'
 import Fastify, { type FastifyInstance } from 'fastify'
 import { type GroupRoutesOptions, groupRoutes } from '../../gateway/groups/group-routes.ts'
 import { operatorRoutes } from '../../plugin/operator-routes.ts'
 import type { AuditRecord } from '../../tc-core/base/audit.ts'
 import type { ClusterNode } from '../../tc-core/cluster/cluster-node.ts'
+import type { TestContext } from '../support/context.ts'
 
-type T = { teardown(then: () => unknown): void }
-
-function start(t: T, add: (app: FastifyInstance, audit: { record(what: AuditRecord): void }) => void) {
+function start(t: TestContext, add: (app: FastifyInstance, audit: { record(what: AuditRecord): void }) => void) {
   const app = Fastify()
   t.teardown(() => app.close())
   const records: AuditRecord[] = []

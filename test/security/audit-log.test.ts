@@ -1,5 +1,5 @@
 // The audit log: its lines, and what happens when they cannot be written.
-import { execFileSync } from 'node:child_process'
+
 import { mkdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Writable } from 'node:stream'
@@ -8,10 +8,10 @@ import { AuditLog } from '../../plugin/security/audit/audit-log.ts'
 import { MAX_KINDS, MAX_SUBJECTS, Refusals } from '../../plugin/security/audit/refusals.ts'
 import { FileSink, type Sink, StreamSink } from '../../plugin/security/audit/sinks.ts'
 import type { AuditRecord } from '../../tc-core/base/audit.ts'
-import { eventually, recordingLog } from '../cluster/harness.ts'
-import { temporaryDirectory } from '../e2e/servers.ts'
-
-type T = { teardown(then: () => unknown): void }
+import type { TestContext } from '../support/context.ts'
+import { temporaryDirectory } from '../support/directory.ts'
+import { eventually } from '../support/eventually.ts'
+import { recordingLog } from '../support/log.ts'
 
 const DONE: AuditRecord = {
   result: 'done',
@@ -23,7 +23,7 @@ const DONE: AuditRecord = {
 }
 const REFUSED: AuditRecord = { ...DONE, result: 'refused', action: 'link', reason: 'it has another cluster key' }
 
-function open(t: T, sink: Sink, more: { maxWaiting?: number; closeMs?: number } = {}) {
+function open(t: TestContext, sink: Sink, more: { maxWaiting?: number; closeMs?: number } = {}) {
   const logger = recordingLog()
   const log = new AuditLog({ process: 'g1', sink, logger, retryMs: 1, ...more })
   t.teardown(() => void log.close())
@@ -144,31 +144,6 @@ test('a stop does not wait for a log that cannot be written, and says how much i
   t.like(logger.lines.at(-1), { level: 'error', fields: { lost: 1 } })
 })
 
-test('a line that was cut off by a full disk is written again as a whole', (t) => {
-  const path = join(temporaryDirectory(t), 'audit.log')
-  // A limit for the size of files has the same effect as a full disk: the first write is cut off, and later ones fail.
-  const script = `
-    import { execFileSync } from 'node:child_process'
-    import { FileSink } from ${JSON.stringify(join(import.meta.dirname, '../../plugin/security/audit/sinks.ts'))}
-    process.on('SIGXFSZ', () => {})
-    const limit = (bytes) => execFileSync('prlimit', ['--pid', String(process.pid), '--fsize=' + bytes + ':'])
-    const sink = new FileSink(${JSON.stringify(path)})
-    const write = (count = 1) => sink.write(Array(count).fill('"a line"\\n')).catch(() => 'failed')
-    const results = [await write()]
-    limit(13)
-    results.push(await write(), await write())
-    limit('unlimited')
-    results.push(await write(), await write())
-    limit(54)
-    results.push(await write(3))
-    limit('unlimited')
-    results.push(await write())
-    process.stdout.write(results.join())`
-  const results = execFileSync(process.execPath, ['--input-type=module', '-e', script], { encoding: 'utf8' })
-  t.is(results, '1,failed,failed,1,1,2,1')
-  t.is(readFileSync(path, 'utf8'), `"a line"\n"a l\n${'"a line"\n'.repeat(4)}"a l\n"a line"\n`)
-})
-
 test('a line that an earlier process could not finish does not spoil the first one of the next', async (t) => {
   for (const [before, after] of [
     ['"whole"\n"cut o', '"whole"\n"cut o\n"next"\n'],
@@ -180,12 +155,6 @@ test('a line that an earlier process could not finish does not spoil the first o
     t.is(await new FileSink(path).write(['"next"\n']), 1)
     t.is(readFileSync(path, 'utf8'), after)
   }
-})
-
-test('a pipe that nobody reads is refused at once', async (t) => {
-  const path = join(temporaryDirectory(t), 'pipe')
-  execFileSync('mkfifo', [path])
-  await t.throwsAsync(new FileSink(path).write(['x\n']), { code: 'ENXIO' })
 })
 
 test('equal refusals are written together, whatever the port', (t) => {

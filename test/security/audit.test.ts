@@ -4,9 +4,10 @@ import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { authorization } from '../../gateway/signature.ts'
 import { BranchStatus, BranchType, GlobalStatus } from '../../tc-core/wire/codes.ts'
-import { eventually } from '../cluster/harness.ts'
-import { connect, temporaryDirectory } from '../e2e/servers.ts'
 import { at, RESOURCE, startApi } from '../plugin/api/app.ts'
+import { connect } from '../support/app.ts'
+import { temporaryDirectory } from '../support/directory.ts'
+import { eventually } from '../support/eventually.ts'
 
 type Line = Readonly<Record<string, string>>
 

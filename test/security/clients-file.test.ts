@@ -1,4 +1,5 @@
 // The rules for clients in the access file: the examples in the docs, mistakes, and changes while a process runs.
+
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
@@ -8,14 +9,14 @@ import { openAccessFile } from '../../plugin/security/access-file.ts'
 import { openAdmission } from '../../plugin/security/clients/open.ts'
 import { NO_AUDIT } from '../../tc-core/base/audit.ts'
 import { RawClient } from '../client/raw.ts'
-import { eventually, recordingLog } from '../cluster/harness.ts'
-import { temporaryDirectory } from '../e2e/servers.ts'
 import { begin, start } from '../gateway/fake-upstream.ts'
+import type { TestContext } from '../support/context.ts'
+import { temporaryDirectory } from '../support/directory.ts'
+import { eventually } from '../support/eventually.ts'
+import { recordingLog } from '../support/log.ts'
 import { signed, tm } from './clients.ts'
 
-type T = { teardown(then: () => unknown): void }
-
-function open(t: T, text: string, options: object = {}, command: 'gateway' | 'node' = 'gateway') {
+function open(t: TestContext, text: string, options: object = {}, command: 'gateway' | 'node' = 'gateway') {
   const path = join(temporaryDirectory(t), 'access.yml')
   writeFileSync(path, text)
   const log = recordingLog()

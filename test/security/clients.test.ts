@@ -6,8 +6,8 @@ import { EarlyRms, MAX_EARLY, MAX_WAIT_MS } from '../../plugin/security/clients/
 import { Writer } from '../../tc-core/base/bytes.ts'
 import { writeFrame } from '../../tc-core/wire/frame.ts'
 import { PACKAGES, writeProtobuf } from '../../tc-core/wire/messages/protobuf.ts'
-import { eventually } from '../cluster/harness.ts'
 import { begin } from '../gateway/fake-upstream.ts'
+import { eventually } from '../support/eventually.ts'
 import { GROUP, rm, signed, startWith, tm } from './clients.ts'
 
 const PROTOBUF = { package: PACKAGES[0] }

@@ -1,4 +1,5 @@
 // Clients for the tests of their rules: TMs that sign as Java does, from any loopback address, and a gateway with rules.
+
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { sign } from '../../plugin/security/clients/access-key.ts'
@@ -8,10 +9,9 @@ import type { AuditRecord } from '../../tc-core/base/audit.ts'
 import type { Limits } from '../../tc-core/base/limits.ts'
 import { type Clock, systemRuntime } from '../../tc-core/base/runtime.ts'
 import { RawClient } from '../client/raw.ts'
-import { recordingLog } from '../cluster/harness.ts'
 import { start } from '../gateway/fake-upstream.ts'
-
-type T = { teardown(then: () => unknown): void }
+import type { TestContext } from '../support/context.ts'
+import { recordingLog } from '../support/log.ts'
 
 export const GROUP = 'default_tx_group'
 
@@ -37,7 +37,7 @@ export function signed(ak: string, secret: string, ip = '127.0.0.1', group = GRO
 
 /** @param timer by default, no RM waits for its TM */
 export async function startWith(
-  t: T,
+  t: TestContext,
   rules: ClientRules,
   limits: Partial<Limits> = {},
   total: RateLimit | null = null,

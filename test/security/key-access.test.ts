@@ -7,7 +7,7 @@ import { nodeRoutes } from '../../gateway/node-routes.ts'
 import { authorization } from '../../gateway/signature.ts'
 import { KeyAccess } from '../../plugin/security/access/key-access.ts'
 import type { AuditRecord } from '../../tc-core/base/audit.ts'
-import { eventually } from '../cluster/harness.ts'
+import { eventually } from '../support/eventually.ts'
 
 const PATH = '/members/n2/drain'
 

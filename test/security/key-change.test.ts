@@ -2,7 +2,7 @@
 import test from 'ava'
 import type { AuditRecord } from '../../tc-core/base/audit.ts'
 import { Load, TestCluster } from '../cluster/cluster.ts'
-import { eventually } from '../cluster/harness.ts'
+import { eventually } from '../support/eventually.ts'
 
 const NODES = ['n1', 'n2', 'n3']
 const STEPS = {

@@ -1,11 +1,11 @@
 // A real provider of OpenID Connect, for tests: olga may act on transactions, nils is in no group with a role.
+
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import Provider, { type Configuration } from 'oidc-provider'
 import type { Oidc } from '../../plugin/security/access/schema.ts'
-
-type Context = { teardown(then: () => unknown): void }
+import type { TestContext } from '../support/context.ts'
 
 export const AUDIENCE = 'urn:seata'
 const SECRET = 'a secret of the client'
@@ -15,7 +15,7 @@ const GROUPS: Readonly<Record<string, readonly string[]>> = {
 }
 
 /** A provider whose login page accepts every name without a password. */
-export async function startProvider(t: Context, redirect: string): Promise<string> {
+export async function startProvider(t: TestContext, redirect: string): Promise<string> {
   const server = createServer()
   await once(server.listen(0, '127.0.0.1'), 'listening')
   t.teardown(() => {

@@ -1,7 +1,7 @@
 // Workers get connections in turn, so the RM of a client is usually at another one than its TM, which has shown the key.
 import test from 'ava'
 import { systemRuntime } from '../../tc-core/base/runtime.ts'
-import { eventually } from '../cluster/harness.ts'
+import { eventually } from '../support/eventually.ts'
 import { rm, signed, startWith, tm } from './clients.ts'
 
 const rulesWith = (secret: string) => ({ allow: [{ keys: ['shop'] }], keys: { shop: { secret } } })

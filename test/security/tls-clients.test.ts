@@ -11,8 +11,9 @@ import { Listener } from '../../gateway/listener.ts'
 import { Tls } from '../../plugin/security/tls.ts'
 import { Codec, MessageType } from '../../tc-core/wire/codes.ts'
 import { frameOf } from '../client/raw.ts'
-import { eventually, recordingLog } from '../cluster/harness.ts'
-import { temporaryDirectory } from '../e2e/servers.ts'
+import { temporaryDirectory } from '../support/directory.ts'
+import { eventually } from '../support/eventually.ts'
+import { recordingLog } from '../support/log.ts'
 import { createCertificate } from './certificates.ts'
 
 const MIB = 1024 * 1024

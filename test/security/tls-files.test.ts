@@ -7,8 +7,8 @@ import { ExpiryWatch } from '../../plugin/security/tls/expiry.ts'
 import { readIdentity } from '../../plugin/security/tls/identity.ts'
 import { openTls } from '../../plugin/security/tls.ts'
 import { NO_AUDIT } from '../../tc-core/base/audit.ts'
-import { eventually } from '../cluster/harness.ts'
-import { temporaryDirectory } from '../e2e/servers.ts'
+import { temporaryDirectory } from '../support/directory.ts'
+import { eventually } from '../support/eventually.ts'
 import { createCertificate } from './certificates.ts'
 
 const root = createCertificate({ name: 'root', names: [] })

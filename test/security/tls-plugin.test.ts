@@ -11,7 +11,8 @@ import Fastify from 'fastify'
 import { peerFetch } from '../../gateway/peer-fetch.ts'
 import seata from '../../plugin/index.ts'
 import { SeataClient } from '../client/client.ts'
-import { connect as connectPlain, startApp, temporaryDirectory } from '../e2e/servers.ts'
+import { connect as connectPlain, startApp } from '../support/app.ts'
+import { temporaryDirectory } from '../support/directory.ts'
 import { createCertificate } from './certificates.ts'
 
 const { cert, key } = createCertificate()

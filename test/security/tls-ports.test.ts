@@ -1,4 +1,5 @@
 // One port for plain and encrypted connections: what each mode accepts, and what unfinished connections cost others.
+
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { type ConnectionOptions, connect as connectTls, type TLSSocket } from 'node:tls'
@@ -6,10 +7,9 @@ import test from 'ava'
 import { Acceptor, type AcceptorOptions } from '../../plugin/security/tls/acceptor.ts'
 import { readIdentity } from '../../plugin/security/tls/identity.ts'
 import { certificateOf } from '../../tc-core/base/certificate.ts'
-import { eventually } from '../cluster/harness.ts'
+import type { TestContext } from '../support/context.ts'
+import { eventually } from '../support/eventually.ts'
 import { createCertificate } from './certificates.ts'
-
-type T = { teardown(then: () => unknown): void }
 
 const authority = createCertificate({ name: 'authority', names: [], isAuthority: true })
 const server = createCertificate({ name: 'server', by: authority })
@@ -17,7 +17,7 @@ const identity = readIdentity(Buffer.from(server.cert), Buffer.from(server.key),
 const logger = { debug() {}, info() {}, warn() {}, error() {} }
 
 /** Accepts connections and answers with what it reads. */
-async function open(t: T, options: Partial<AcceptorOptions> = {}) {
+async function open(t: TestContext, options: Partial<AcceptorOptions> = {}) {
   const accepted: Socket[] = []
   const refusals: string[] = []
   const complete = {
@@ -46,7 +46,7 @@ async function open(t: T, options: Partial<AcceptorOptions> = {}) {
   return { port, accepted, refusals, acceptor, listener }
 }
 
-async function plain(t: T, port: number, first: string | Buffer = ''): Promise<Socket> {
+async function plain(t: TestContext, port: number, first: string | Buffer = ''): Promise<Socket> {
   const socket = connect(port, '127.0.0.1')
   t.teardown(() => socket.destroy())
   socket.on('error', () => {})
@@ -55,7 +55,7 @@ async function plain(t: T, port: number, first: string | Buffer = ''): Promise<S
   return socket
 }
 
-async function encrypted(t: T, port: number, options: ConnectionOptions = {}): Promise<TLSSocket> {
+async function encrypted(t: TestContext, port: number, options: ConnectionOptions = {}): Promise<TLSSocket> {
   const socket = connectTls({ port, host: '127.0.0.1', ca: authority.cert, ...options })
   t.teardown(() => socket.destroy())
   await once(socket, 'secureConnect')

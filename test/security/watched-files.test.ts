@@ -4,8 +4,8 @@ import { join } from 'node:path'
 import { mock } from 'node:test'
 import test, { type ExecutionContext } from 'ava'
 import { WatchedFiles } from '../../plugin/security/watched-files.ts'
-import { recordingLog } from '../cluster/harness.ts'
-import { temporaryDirectory } from '../e2e/servers.ts'
+import { temporaryDirectory } from '../support/directory.ts'
+import { recordingLog } from '../support/log.ts'
 
 function watch(t: ExecutionContext) {
   mock.timers.enable({ apis: ['setInterval', 'setTimeout'] })

@@ -1,8 +1,8 @@
 // The choice of the etcd member: the leader is used if it answers soon. With a clock of its own, a test has no late members on a busy machine.
 import { status } from '@grpc/grpc-js'
 import test from 'ava'
-import { ownClock } from '../base/own-clock.ts'
-import { eventually } from '../cluster/harness.ts'
+import { eventually } from '../support/eventually.ts'
+import { ownClock } from '../support/global-clock.ts'
 import { cluster, open, type StandIn } from './etcd-server.ts'
 
 test.serial('the leader is used, even if another member answers first', async (t) => {

@@ -1,4 +1,4 @@
-// Run by full-disk.test.ts with a small disk: `node full-disk.ts SCHEME DIR`. Reports what happens to writes while the disk is full and afterwards.
+// Run by full-disk.process.ts with a small disk: `node full-disk.ts SCHEME DIR`. Reports what happens to writes while the disk is full and afterwards.
 import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { openStorage } from '../../tc-core/storage/open.ts'

@@ -7,7 +7,7 @@ import workerThreads, { type Worker } from 'node:worker_threads'
 import test from 'ava'
 import { openSqlite } from '../../tc-core/storage/sqlite.ts'
 import type { SqliteThreadData } from '../../tc-core/storage/sqlite-protocol.ts'
-import { eventually } from '../cluster/harness.ts'
+import { eventually } from '../support/eventually.ts'
 
 test('the database thread is replaced as soon as the system allows more threads', async (t) => {
   const directory = mkdtempSync(join(tmpdir(), 'seata-'))

@@ -2,8 +2,8 @@
 import test from 'ava'
 import type { Logger } from '../../tc-core/base/logger.ts'
 import { limitOf, Memory, type MemoryReading } from '../../tc-core/telemetry/memory.ts'
-import { eventually } from '../cluster/harness.ts'
-import { collectGarbage } from '../core/garbage.ts'
+import { eventually } from '../support/eventually.ts'
+import { collectGarbage } from '../support/garbage.ts'
 
 const MIB = 1024 * 1024
 const GIB = 1024 * MIB

@@ -1,10 +1,12 @@
 // Builds Jaeger's all-in-one from its Go module, with the checksums in its go.sum, and runs it.
+
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process'
 import { cpSync, existsSync, mkdirSync, renameSync, rmSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { eventually } from '../cluster/harness.ts'
-import { freePort } from '../e2e/ports.ts'
+import type { TestContext } from '../support/context.ts'
+import { eventually } from '../support/eventually.ts'
+import { freePort } from '../support/ports.ts'
 
 const MODULE = 'github.com/jaegertracing/jaeger'
 const VERSION = 'v1.76.0'
@@ -58,7 +60,7 @@ export class Jaeger {
     this.url = url
   }
 
-  static async start(t: { teardown(then: () => unknown): void }): Promise<Jaeger> {
+  static async start(t: TestContext): Promise<Jaeger> {
     const program = jaegerProgram()
     const [otlp, grpc, query, queryGrpc, admin, thriftHttp, thriftGrpc] = await Promise.all(
       Array.from({ length: 7 }, () => freePort())

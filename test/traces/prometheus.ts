@@ -1,11 +1,13 @@
 // Runs Prometheus from the PATH as a separate process. All calls to it have timeouts.
+
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { stringify } from 'yaml'
-import { eventually } from '../cluster/harness.ts'
-import { freePort } from '../e2e/ports.ts'
-import { temporaryDirectory } from '../e2e/servers.ts'
+import type { TestContext } from '../support/context.ts'
+import { temporaryDirectory } from '../support/directory.ts'
+import { eventually } from '../support/eventually.ts'
+import { freePort } from '../support/ports.ts'
 
 const START_MS = 30_000
 const ANSWER_MS = 5_000
@@ -25,7 +27,7 @@ export class Prometheus {
   }
 
   /** Resolves when Prometheus is ready. It is killed at the end of the test. */
-  static async start(t: { teardown(then: () => unknown): void }, settings: object): Promise<Prometheus> {
+  static async start(t: TestContext, settings: object): Promise<Prometheus> {
     const folder = temporaryDirectory(t)
     const file = join(folder, 'prometheus.yml')
     writeFileSync(file, stringify(settings))

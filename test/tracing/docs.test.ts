@@ -11,7 +11,7 @@ import type { ClusterNodeHealth } from '../../tc-core/cluster/cluster-node-optio
 import { NodeMetrics } from '../../tc-core/replica/metrics.ts'
 import { memory } from '../../tc-core/telemetry/memory.ts'
 import { Attribute, EventName, SpanName } from '../../tc-core/telemetry/tracing.ts'
-import { recordingLog } from '../cluster/harness.ts'
+import { recordingLog } from '../support/log.ts'
 
 const read = (name: string) => readFileSync(join(import.meta.dirname, '../../docs', name), 'utf8')
 const page = read('tracing.md')

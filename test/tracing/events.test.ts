@@ -16,8 +16,11 @@ import { exceptionOrdinal } from '../../tc-core/wire/codes.ts'
 import { writeBody } from '../../tc-core/wire/messages/index.ts'
 import { V2_0_0 } from '../../tc-core/wire/version.ts'
 import { isTraced } from '../../tc-core/wire/xid.ts'
-import { controlled, eventually, NodeHarness, recordingLog } from '../cluster/harness.ts'
-import { connect } from '../e2e/servers.ts'
+import { NodeHarness } from '../cluster/harness.ts'
+import { connect } from '../support/app.ts'
+import { eventually } from '../support/eventually.ts'
+import { recordingLog } from '../support/log.ts'
+import { controlled } from '../support/storage.ts'
 
 const CLIENT = '00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01'
 

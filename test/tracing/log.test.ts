@@ -1,4 +1,5 @@
 // Log lines about a transaction contain its XID, its fragment and its trace.
+
 import { Writable } from 'node:stream'
 import { trace } from '@opentelemetry/api'
 import { InMemorySpanExporter, SimpleSpanProcessor, TracerProvider } from '@opentelemetry/sdk-trace'
@@ -8,8 +9,9 @@ import seata, { transactionIds } from '../../plugin/index.ts'
 import { traceIdOf } from '../../tc-core/telemetry/trace-context.ts'
 import { BranchStatus } from '../../tc-core/wire/codes.ts'
 import { fragmentOf } from '../../tc-core/wire/xid.ts'
-import { eventually } from '../cluster/harness.ts'
-import { connect } from '../e2e/servers.ts'
+import { connect } from '../support/app.ts'
+import type { TestContext } from '../support/context.ts'
+import { eventually } from '../support/eventually.ts'
 
 const CLIENT = '00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01'
 
@@ -21,10 +23,8 @@ interface Line {
   readonly trace_id?: string
 }
 
-type T = { teardown(then: () => unknown): void }
-
 /** An app whose log is recorded, with a client. `traced`: the process has an SDK. */
-async function start(t: T, traced: boolean) {
+async function start(t: TestContext, traced: boolean) {
   trace.disable()
   if (traced) {
     const spanProcessors = [new SimpleSpanProcessor({ exporter: new InMemorySpanExporter() })]

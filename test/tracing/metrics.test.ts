@@ -3,9 +3,8 @@ import test from 'ava'
 import { NodeMetrics } from '../../tc-core/replica/metrics.ts'
 import { openMemory } from '../../tc-core/storage/memory.ts'
 import { Counters, Histogram } from '../../tc-core/telemetry/metrics.ts'
-import { eventually } from '../cluster/harness.ts'
-import { Cluster } from '../e2e/cluster.ts'
-import { connect, startApp } from '../e2e/servers.ts'
+import { startApp } from '../support/app.ts'
+import { eventually } from '../support/eventually.ts'
 import { parseMetrics, type Scraped, sampleOf } from './prometheus-text.ts'
 
 test("a coordinator counts transactions under Seata's names, and requests, frames and records", async (t) => {
@@ -80,27 +79,6 @@ test('applications and groups above a limit are counted as one', async (t) => {
   const samples = parseMetrics((await app.inject('/metrics')).body).filter(({ name }) => name === 'seata_transaction')
   t.is(samples.length, 501)
   t.is(sampleOf(samples, 'seata_transaction', { applicationId: 'other', group: 'other', status: 'active' }), 20)
-})
-
-test('a node and a gateway of a cluster have their own metrics, which show the lag of followers', async (t) => {
-  t.timeout(60_000)
-  const cluster = new Cluster(t, undefined, ['--fragments', '2'])
-  for (const name of ['n1', 'n2']) await cluster.node(name)
-  const gateway = await cluster.gateway()
-  await cluster.settled(2)
-  const tm = await connect(t, { port: gateway.port })
-  await tm.registerTM()
-  for (let i = 0; i < 20; i++) await tm.commit((await tm.begin()).xid)
-  const scrape = async (port: number) => parseMetrics(await (await fetch(`http://127.0.0.1:${port}/metrics`)).text())
-  t.is(sampleOf(await scrape(gateway.httpPort), 'seata_gateway_requests_total', { type: 'GlobalCommit' }), 20)
-  const indexes = async () => {
-    const all = (await Promise.all([...cluster.nodes.values()].map(({ httpPort }) => scrape(httpPort)))).flat()
-    return all
-      .filter(({ name }) => name === 'seata_fragment_index')
-      .map(({ labels, value }) => `${labels.fragment} ${value}`)
-  }
-  await eventually(async () => new Set(await indexes()).size === 2, 'replicas at the same index')
-  t.is((await indexes()).length, 4)
 })
 
 test('the latency and the failures of a store are measured, and its behaviour does not change', async (t) => {

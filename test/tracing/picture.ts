@@ -1,13 +1,15 @@
 // Draws docs/trace.svg from a real run: three nodes, a transfer with a row lock at another node, a killed leader, and the commit at the next one.
 // `node test/tracing/picture.ts` writes the file.
+
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { traceIdOf } from '../../tc-core/telemetry/trace-context.ts'
 import { fragmentOf } from '../../tc-core/wire/xid.ts'
-import { eventually } from '../cluster/harness.ts'
 import { Cluster } from '../e2e/cluster.ts'
-import { connect } from '../e2e/servers.ts'
+import { connect } from '../support/app.ts'
+import type { TestContext } from '../support/context.ts'
+import { eventually } from '../support/eventually.ts'
 import { type ReceivedSpan, Receiver } from './receiver.ts'
 
 const WIDTH = 1180
@@ -28,7 +30,7 @@ interface Row {
   readonly depth: number
 }
 
-async function record(t: { teardown(then: () => unknown): void }): Promise<ReceivedSpan[]> {
+async function record(t: TestContext): Promise<ReceivedSpan[]> {
   const receiver = await Receiver.start(t)
   const env = { OTEL_EXPORTER_OTLP_ENDPOINT: receiver.endpoint, OTEL_BSP_SCHEDULE_DELAY: '100' }
   const cluster = new Cluster(t, undefined, [], env)

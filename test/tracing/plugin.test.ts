@@ -1,4 +1,5 @@
 // The plugin in an app with its own SDK: it uses that SDK, follows the sampling decisions of clients, and costs nothing without an SDK.
+
 import { mock } from 'node:test'
 import { trace } from '@opentelemetry/api'
 import {
@@ -14,19 +15,18 @@ import { joinTracing } from '../../plugin/telemetry.ts'
 import { transactionIds } from '../../plugin/trace-ids.ts'
 import { rootSpanIdOf, traceIdOf } from '../../tc-core/telemetry/trace-context.ts'
 import { BranchStatus, GlobalStatus } from '../../tc-core/wire/codes.ts'
-import { eventually } from '../cluster/harness.ts'
-import { startApp } from '../e2e/servers.ts'
+import { startApp } from '../support/app.ts'
+import type { TestContext } from '../support/context.ts'
+import { eventually } from '../support/eventually.ts'
 import { parseMetrics } from './prometheus-text.ts'
 
 const CLIENT = '00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01'
 const UNSAMPLED = CLIENT.replace(/01$/, '00')
 const CONFIG = { traceKeep: 'rollback,timeout,slow', traceSlow: 10_000, traceLimit: 100 }
 
-type T = { teardown(then: () => unknown): void }
-
 /** An app with a client, in a process with or without an SDK. */
 async function start(
-  t: T,
+  t: TestContext,
   sdk: 'ours' | 'foreign' | 'none',
   env: Record<string, string> = {},
   options: SeataOptions = {}

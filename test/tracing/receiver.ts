@@ -1,10 +1,12 @@
 // An OTLP receiver in the test's process, for grpc, http/protobuf and http/json. It keeps every span.
+
 import { createServer, type IncomingMessage } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { buffer, text } from 'node:stream/consumers'
 import { createGunzip } from 'node:zlib'
 import { Server, ServerCredentials } from '@grpc/grpc-js'
 import protobuf from 'protobufjs'
+import type { TestContext } from '../support/context.ts'
 
 /** The part of opentelemetry/proto/collector/trace/v1 that the tests need. */
 const { root } = protobuf.parse(`syntax = "proto3";
@@ -60,7 +62,7 @@ export class Receiver {
     )
   })
 
-  static async start(t: { teardown(then: () => unknown): void }): Promise<Receiver> {
+  static async start(t: TestContext): Promise<Receiver> {
     const receiver = new Receiver()
     t.teardown(() => receiver.close())
     await receiver.listen()

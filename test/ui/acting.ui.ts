@@ -1,6 +1,6 @@
 // Actions in a real browser: the plan comes first, dangerous ones need the XID, and a cluster with a key gets signed requests.
 import test from 'ava'
-import { eventually } from '../cluster/harness.ts'
+import { eventually } from '../support/eventually.ts'
 import { closeBrowser, open, violations } from './browser.ts'
 import * as data from './fake-data.ts'
 import { startFake } from './fake-server.ts'

@@ -1,8 +1,10 @@
 // The Chromium of this machine, driven by Playwright.
+
 import { accessSync, constants, readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { delimiter, join } from 'node:path'
 import { type Browser, chromium, type Page } from 'playwright-core'
+import type { TestContext } from '../support/context.ts'
 
 const AXE = createRequire(import.meta.url).resolve('axe-core/axe.min.js')
 
@@ -52,7 +54,7 @@ export interface View {
 
 /** A page in a context of its own. Problems that the browser reports fail the test: they include breaches of the Content-Security-Policy. */
 export async function open(
-  t: { teardown(then: () => unknown): void },
+  t: TestContext,
   url: string,
   { width = 1280, height = 900, dark = false, locale = 'en-GB' }: View = {}
 ): Promise<{ page: Page; problems: string[] }> {

@@ -3,7 +3,7 @@ import test from 'ava'
 import { BranchType } from '../../tc-core/wire/codes.ts'
 import { SeataClient } from '../client/client.ts'
 import { Cluster } from '../e2e/cluster.ts'
-import { temporaryDirectory } from '../e2e/servers.ts'
+import { temporaryDirectory } from '../support/directory.ts'
 import { closeBrowser, open } from './browser.ts'
 import { RESOURCE } from './coordinator.ts'
 

@@ -1,8 +1,10 @@
 // A real coordinator with its pages, and a client that brings transactions into trouble.
+
 import Fastify, { type FastifyInstance } from 'fastify'
 import seata, { type SeataOptions } from '../../plugin/index.ts'
 import { BranchStatus, BranchType } from '../../tc-core/wire/codes.ts'
 import { SeataClient } from '../client/client.ts'
+import type { TestContext } from '../support/context.ts'
 
 export const RESOURCE = 'jdbc:mysql://10.0.3.7:3306/storage'
 
@@ -16,9 +18,7 @@ export interface Coordinator {
   dirty(row: string): Promise<string>
 }
 
-type T = { teardown(then: () => unknown): void }
-
-export async function startCoordinator(t: T, options: SeataOptions = {}): Promise<Coordinator> {
+export async function startCoordinator(t: TestContext, options: SeataOptions = {}): Promise<Coordinator> {
   const app = Fastify({ forceCloseConnections: true })
   t.teardown(() => app.close())
   await app.register(seata, { port: 0, kv: 'memory:', ...options })

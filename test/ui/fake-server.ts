@@ -1,4 +1,5 @@
 // A server with the real pages and an API that answers from memory: quick, with any trouble that a test wants, and with 100,000 transactions.
+
 import Fastify, { type FastifyInstance } from 'fastify'
 import { isAuthorized } from '../../gateway/signature.ts'
 import { uiRoutes } from '../../plugin/ui/routes.ts'
@@ -8,6 +9,7 @@ import type {
   TransactionDetail,
   TransactionSummary
 } from '../../tc-core/link/operator.ts'
+import type { TestContext } from '../support/context.ts'
 import * as data from './fake-data.ts'
 
 export interface Fake {
@@ -29,12 +31,7 @@ const SAMPLES = 'seata_gateway_requests_total{type="GlobalBegin",outcome="ok"}'
 type Query = Record<string, string | undefined>
 
 /** @param again the port of an earlier server, as after a restart */
-export async function startFake(
-  t: { teardown(then: () => unknown): void },
-  prefix = '',
-  traceUrl = '',
-  again = 0
-): Promise<Fake> {
+export async function startFake(t: TestContext, prefix = '', traceUrl = '', again = 0): Promise<Fake> {
   const app = Fastify({ forceCloseConnections: true })
   const fake = {
     app,

@@ -2,9 +2,9 @@
 import { writeFileSync } from 'node:fs'
 import test, { type ExecutionContext } from 'ava'
 import { BranchType } from '../../tc-core/wire/codes.ts'
-import { eventually } from '../cluster/harness.ts'
 import { accessFile, PASSWORD } from '../security/access-files.ts'
 import { oidcRules, startProvider } from '../security/oidc-server.ts'
+import { eventually } from '../support/eventually.ts'
 import { closeBrowser, open, violations } from './browser.ts'
 import { RESOURCE, startCoordinator } from './coordinator.ts'
 

@@ -1,13 +1,15 @@
 // The ten questions of an operator at 3 a.m., answered by the pages in a real browser. Real processes: two nodes are left after a leader was killed, an RM
 // is dead, and a row is dirty. With SCREENSHOTS=1 it also takes the pictures of docs/console.md.
+
 import { join } from 'node:path'
 import test from 'ava'
 import type { Page } from 'playwright-core'
 import { BranchStatus, BranchType, GlobalStatus } from '../../tc-core/wire/codes.ts'
 import { fragmentOf } from '../../tc-core/wire/xid.ts'
 import { SeataClient } from '../client/client.ts'
-import { eventually } from '../cluster/harness.ts'
 import { Cluster } from '../e2e/cluster.ts'
+import type { TestContext } from '../support/context.ts'
+import { eventually } from '../support/eventually.ts'
 import { closeBrowser, open } from './browser.ts'
 
 test.after.always(closeBrowser)
@@ -19,9 +21,7 @@ const ROW = 'storage_tbl:4711'
 const BEAT_MS = 250
 const LIMIT_MS = 30_000
 
-type T = { teardown(then: () => unknown): void }
-
-async function connect(t: T, port: number, applicationId: string, resource: string): Promise<SeataClient> {
+async function connect(t: TestContext, port: number, applicationId: string, resource: string): Promise<SeataClient> {
   const client = await SeataClient.connect({ port, applicationId, group: 'shop_tx_group', version: '2.5.0' })
   await client.registerTM()
   await client.registerRM(resource)
@@ -39,7 +39,7 @@ async function connect(t: T, port: number, applicationId: string, resource: stri
 }
 
 /** Brings everything into trouble that an operator may meet. */
-async function trouble(t: T, port: number) {
+async function trouble(t: TestContext, port: number) {
   const storage = await connect(t, port, 'storage-service', STORAGE)
   const account = await connect(t, port, 'account-service', ACCOUNT)
 

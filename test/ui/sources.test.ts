@@ -1,19 +1,10 @@
-// The sources of the pages: their types, their size, their imports, and that both languages have every text.
-import { spawnSync } from 'node:child_process'
-import { join, posix } from 'node:path'
+// The sources of the pages: their size, their imports, and that both languages have every text.
+import { posix } from 'node:path'
 import test from 'ava'
 import { EVENTS } from '../../plugin/recent/change.ts'
 import { ACTIONS, STAGES, stageOf } from '../../tc-core/link/operator.ts'
 import { BranchStatus, GlobalStatus } from '../../tc-core/wire/codes.ts'
 import { filesOf, load, textOf } from './web.ts'
-
-const root = join(import.meta.dirname, '../..')
-
-test('the pages have no type errors', (t) => {
-  const compiler = join(root, 'node_modules/typescript/bin/tsc')
-  const { stdout, status } = spawnSync(process.execPath, [compiler, '-p', 'plugin/ui'], { cwd: root, encoding: 'utf8' })
-  t.is(status, 0, stdout)
-})
 
 test('every file says in its first line what it is for, and none has more than 400 lines', (t) => {
   for (const name of [...filesOf('.js'), ...filesOf('.css')]) {

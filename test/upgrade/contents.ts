@@ -1,11 +1,11 @@
 // What a stored data set holds: transactions of every kind in every state, written through the port for clients, and looked for there.
+
 import type { ExecutionContext } from 'ava'
 import { BranchStatus, BranchType, GlobalStatus } from '../../tc-core/wire/codes.ts'
 import type { SeataClient } from '../client/client.ts'
-import { eventually } from '../cluster/harness.ts'
-import { connect } from '../e2e/servers.ts'
-
-type Context = { teardown(then: () => unknown): void }
+import { connect } from '../support/app.ts'
+import type { TestContext } from '../support/context.ts'
+import { eventually } from '../support/eventually.ts'
 
 export interface StoredBranch {
   readonly branchId: string
@@ -124,7 +124,7 @@ const SOON = 300
 
 const RESOURCES = [...new Set([...OPEN.flatMap(({ branches }) => branches.map(([, resource]) => resource)), 'row'])]
 
-async function register(t: Context, port: number): Promise<SeataClient> {
+async function register(t: TestContext, port: number): Promise<SeataClient> {
   const client = await connect(t, { port, timeoutMs: 60_000 })
   await client.registerTM()
   await client.registerRM(...RESOURCES)
@@ -152,7 +152,7 @@ async function lockable(client: SeataClient, other: string, branch: Pick<StoredB
  * Some transactions end before those that stay open begin, and some after, so that both are in snapshots and in records.
  * @param counts what the health of the coordinator at `port` says
  */
-export async function fill(t: Context, port: number, counts: () => Promise<Counts>, many = 40): Promise<Contents> {
+export async function fill(t: TestContext, port: number, counts: () => Promise<Counts>, many = 40): Promise<Contents> {
   const client = await register(t, port)
   const says = new Map<string, number | 'silent'>()
   const agrees = client.onBranch

@@ -1,8 +1,9 @@
 // What a released version stored opens completely: live and ended transactions, row locks, and phase two that is not done.
 import test, { type ExecutionContext } from 'ava'
-import { ServerProcess, temporaryDirectory } from '../e2e/servers.ts'
 import { EtcdServers } from '../kv/etcd.ts'
 import { RedisServer } from '../kv/redis-server.ts'
+import { temporaryDirectory } from '../support/directory.ts'
+import { ServerProcess } from '../support/processes.ts'
 import { countsAt, expectAll, fill } from './contents.ts'
 import { checkout, RELEASED } from './released.ts'
 

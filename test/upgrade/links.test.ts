@@ -7,7 +7,7 @@ import { DialledLink } from '../../tc-core/link/link-dial.ts'
 import * as f from '../../tc-core/link/link-frames.ts'
 import { Protocol } from '../../tc-core/link/protocol.ts'
 import { TestCluster } from '../cluster/cluster.ts'
-import { eventually } from '../cluster/harness.ts'
+import { eventually } from '../support/eventually.ts'
 
 const bytes = (text: string) => Buffer.from(text)
 const list = [{ fragment: 1, mark: 2 }]

@@ -6,7 +6,7 @@ import fc from 'fast-check'
 import * as ourArguments from '../../plugin/arguments.ts'
 import * as ourConfig from '../../plugin/config.ts'
 import type * as ourOptions from '../../plugin/options.ts'
-import { temporaryDirectory } from '../e2e/servers.ts'
+import { temporaryDirectory } from '../support/directory.ts'
 import { checkout, RELEASED } from './released.ts'
 
 type Options = typeof ourOptions

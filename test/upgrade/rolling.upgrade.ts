@@ -1,10 +1,10 @@
 // A cluster of a released version is upgraded process by process under load, and taken back again: nobody notices.
 import test from 'ava'
-import { eventually } from '../cluster/harness.ts'
 import { Cluster } from '../e2e/cluster.ts'
 import { Judge } from '../e2e/judge.ts'
 import { Load } from '../e2e/load.ts'
 import { EtcdServers } from '../kv/etcd.ts'
+import { eventually } from '../support/eventually.ts'
 import { checkout, RELEASED } from './released.ts'
 
 const CALLERS = 16

@@ -1,14 +1,16 @@
 // What a version shows to the programs around it, taken down from its processes: routes and their answers, metrics, lines on stdout, exit codes.
+
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { BranchStatus, BranchType } from '../../tc-core/wire/codes.ts'
-import { eventually } from '../cluster/harness.ts'
 import { Cluster } from '../e2e/cluster.ts'
-import { connect, ServerProcess, temporaryDirectory } from '../e2e/servers.ts'
+import { connect } from '../support/app.ts'
+import type { TestContext } from '../support/context.ts'
+import { temporaryDirectory } from '../support/directory.ts'
+import { eventually } from '../support/eventually.ts'
+import { ServerProcess } from '../support/processes.ts'
 import { parseMetrics } from '../tracing/prometheus-text.ts'
-
-type Context = { teardown(then: () => unknown): void }
 
 /** By what was asked; each word is something that a program may rely on. */
 export type Surface = Map<string, Set<string>>
@@ -61,7 +63,7 @@ async function ask(surface: Surface, kind: string, httpPort: number, routes: rea
 }
 
 /** Transactions of every outcome, so that every metric has something to tell. */
-async function use(t: Context, port: number): Promise<void> {
+async function use(t: TestContext, port: number): Promise<void> {
   const client = await connect(t, { port })
   await client.registerTM()
   await client.registerRM('db', 'tcc')
@@ -89,13 +91,13 @@ export interface Ran {
 
 export class Version {
   readonly surface: Surface = new Map()
-  readonly #t: Context
+  readonly #t: TestContext
   readonly #folder: string
   /** Where each process writes its routes, by its number. */
   readonly #routes: string
   readonly #env: NodeJS.ProcessEnv
 
-  constructor(t: Context, folder: string) {
+  constructor(t: TestContext, folder: string) {
     this.#t = t
     this.#folder = folder
     this.#routes = temporaryDirectory(t)

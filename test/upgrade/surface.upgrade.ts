@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { flagOf, OPTIONS, variableOf } from '../../plugin/options.ts'
-import { silentServer } from '../e2e/ports.ts'
+import { silentServer } from '../support/ports.ts'
 import { checkout, RELEASED } from './released.ts'
 import { type Surface, Version } from './surface.ts'
 

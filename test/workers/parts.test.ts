@@ -13,7 +13,7 @@ import { ClusterState } from '../../tc-core/cluster/cluster-state.ts'
 import { adaptToWorkers, hasWorkers, workerName } from '../../tc-core/cluster/local-workers.ts'
 import { become, join } from '../../tc-core/cluster/placement.ts'
 import { lockFolder } from '../../tc-core/storage/shared/folder-lock.ts'
-import { temporaryDirectory } from '../e2e/servers.ts'
+import { temporaryDirectory } from '../support/directory.ts'
 
 const place = (number: number, linkKey = '', name = 'n') => new Place({ name, number, kv: 'shared:/x', linkKey })
 

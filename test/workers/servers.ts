@@ -1,8 +1,8 @@
 // Starts commands with workers for tests, and finds the workers.
 import type { ExecutionContext } from 'ava'
 import type { ClusterNodeHealth } from '../../tc-core/cluster/cluster-node.ts'
-import { eventually } from '../cluster/harness.ts'
-import { ServerProcess } from '../e2e/servers.ts'
+import { eventually } from '../support/eventually.ts'
+import { ServerProcess } from '../support/processes.ts'
 import { type Counts, countsOf } from '../upgrade/contents.ts'
 
 const ANY_PORTS = ['--port', '0', '--http-port', '0']

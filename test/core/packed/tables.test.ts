@@ -6,7 +6,7 @@ import { hashBytes, hashText } from '../../../tc-core/core/packed/hash.ts'
 import { HashIndex } from '../../../tc-core/core/packed/hash-index.ts'
 import { Order } from '../../../tc-core/core/packed/order.ts'
 import { Records } from '../../../tc-core/core/packed/records.ts'
-import { collectGarbage } from '../garbage.ts'
+import { collectGarbage } from '../../support/garbage.ts'
 import { random } from '../random.ts'
 
 test('a text has the hash of its bytes', (t) => {

@@ -1,7 +1,7 @@
 // A gateway with nothing but Java servers behind it stops. Others can go on with its transactions.
 import test from 'ava'
 import { systemRuntime } from '../../../tc-core/base/runtime.ts'
-import { startApp } from '../../e2e/servers.ts'
+import { startApp } from '../../support/app.ts'
 import { FakeServer } from './fake-server.ts'
 
 test('a stopping gateway still begins transactions until its clients are quiet', async (t) => {

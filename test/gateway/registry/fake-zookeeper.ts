@@ -1,7 +1,9 @@
 // A ZooKeeper server for tests: sessions and nodes, with the requests that the gateway sends.
+
 import { createServer, type Server, type Socket } from 'node:net'
 import { createServer as createTlsServer } from 'node:tls'
 import { Reader, Writer } from '../../../tc-core/base/bytes.ts'
+import type { TestContext } from '../../support/context.ts'
 import type { Certificate } from './http-registry.ts'
 
 const CREATE = 1
@@ -39,7 +41,7 @@ export class FakeZooKeeper {
     this.#server = tls ? createTlsServer(tls, serve) : createServer(serve)
   }
 
-  static async start(t: { teardown(then: () => unknown): void }, tls?: Certificate): Promise<FakeZooKeeper> {
+  static async start(t: TestContext, tls?: Certificate): Promise<FakeZooKeeper> {
     const fake = new FakeZooKeeper(tls)
     await new Promise<void>((resolve) => fake.#server.listen(0, '127.0.0.1', resolve))
     t.teardown(() => {

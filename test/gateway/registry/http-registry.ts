@@ -1,9 +1,11 @@
 // A registry over HTTP that tests define. It records its requests, and can be stopped and restarted on the same port.
+
 import { createServer, type IncomingHttpHeaders, type RequestListener, type Server } from 'node:http'
 import { createServer as createTlsServer } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import type { Registry, RegistryUrl } from '../../../gateway/registry/registry.ts'
 import { parseRegistryUrl } from '../../../gateway/registry/url.ts'
+import type { TestContext } from '../../support/context.ts'
 
 export const ENTRY = { transaction: { host: '10.0.0.21', port: 8091 }, control: { host: '10.0.0.21', port: 7091 } }
 
@@ -31,11 +33,7 @@ export class HttpRegistry {
     this.#tls = tls
   }
 
-  static async start(
-    t: { teardown(then: () => unknown): void },
-    answer: Answer,
-    tls?: Certificate
-  ): Promise<HttpRegistry> {
+  static async start(t: TestContext, answer: Answer, tls?: Certificate): Promise<HttpRegistry> {
     const registry = new HttpRegistry(answer, tls)
     await registry.listen()
     t.teardown(() => registry.stop())

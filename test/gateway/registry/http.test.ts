@@ -1,4 +1,5 @@
 // HTTP registries that answer with something else than a registry would: endless bodies, redirects, and errors that quote the request.
+
 import { createServer, type RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import test from 'ava'
@@ -6,11 +7,12 @@ import { openConsul } from '../../../gateway/registry/consul.ts'
 import { openEtcd } from '../../../gateway/registry/etcd.ts'
 import { openNacos } from '../../../gateway/registry/nacos.ts'
 import type { OpenRegistry } from '../../../gateway/registry/registry.ts'
+import type { TestContext } from '../../support/context.ts'
 import { open } from './http-registry.ts'
 
 const kindOf = (load: OpenRegistry) => load.name.slice('open'.length).toLowerCase()
 
-async function serve(t: { teardown(then: () => unknown): void }, handle: RequestListener): Promise<number> {
+async function serve(t: TestContext, handle: RequestListener): Promise<number> {
   const server = createServer(handle)
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
   t.teardown(() => {

@@ -1,12 +1,12 @@
 // Registering at Nacos, with the APIs of its versions 2 and 3.
+
 import test from 'ava'
 import { openNacos } from '../../../gateway/registry/nacos.ts'
+import type { TestContext } from '../../support/context.ts'
 import { HttpRegistry, open, type Received, type Reply } from './http-registry.ts'
 
-type T = { teardown(then: () => unknown): void }
-
 /** A Nacos that has only one of the two APIs, and knows one user. */
-function nacos(t: T, version: 2 | 3) {
+function nacos(t: TestContext, version: 2 | 3) {
   const state = { instance: null as Received | null, token: 1, password: 'p@ss/w%rd+ &=:1' }
   const missing = { json: { code: version === 3 ? 21003 : 20404 } }
   const answer = (request: Received): Reply => {

@@ -1,12 +1,12 @@
 // Registering at Redis. test/kv has the same with a real one.
+
 import test from 'ava'
 import { openRedis } from '../../../gateway/registry/redis.ts'
 import { StandIn } from '../../storage/redis-stand-in.ts'
+import type { TestContext } from '../../support/context.ts'
 import { ENTRY, open } from './http-registry.ts'
 
-type T = { teardown(then: () => unknown): void }
-
-async function start(t: T) {
+async function start(t: TestContext) {
   const redis = await StandIn.start({ nodes: 1, password: 'p@ss/w:rd' })
   t.teardown(() => redis.stop())
   redis.fault = ({ name }) => (['PUBLISH', 'SELECT'].includes(name) ? { line: ':0' } : null)

@@ -1,16 +1,17 @@
 // Staying registered while the registry fails, restarts and forgets, and leaving it in time.
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
+
 import test from 'ava'
 import { Registration } from '../../../gateway/registry/registration.ts'
 import { Registries } from '../../../gateway/registry/registries.ts'
 import type { Registry } from '../../../gateway/registry/registry.ts'
 import { parseRegistryUrl } from '../../../gateway/registry/url.ts'
-import { eventually, recordingLog } from '../../cluster/harness.ts'
+import type { TestContext } from '../../support/context.ts'
+import { eventually } from '../../support/eventually.ts'
+import { recordingLog } from '../../support/log.ts'
 import { ENTRY, HttpRegistry } from './http-registry.ts'
 
 /** A registry in memory. `trouble` is the error with which it answers. */
-function start(t: { teardown(then: () => unknown): void }, trouble: string | null = null) {
+function start(t: TestContext, trouble: string | null = null) {
   const state = { trouble, kept: 0, removed: 0 }
   const answer = () => {
     if (state.trouble !== null) throw new Error(state.trouble)
@@ -85,24 +86,6 @@ test('a registry that does not answer delays a stop by at most two seconds', asy
   const before = performance.now()
   await all.withdraw()
   t.true(performance.now() - before < 2_500)
-})
-
-test('registries that do not answer keep no process alive after the stop', async (t) => {
-  const { port } = await HttpRegistry.start(t, () => new Promise(() => {}))
-  const servers = Array(5).fill(`127.0.0.1:${port}`)
-  const code = `
-    import { Registries } from ${JSON.stringify(import.meta.resolve('../../../gateway/registry/registries.ts'))}
-    const all = new Registries(['nacos://${servers}'], { info() {}, warn() {} })
-    all.announce('10.0.0.21:8091', '10.0.0.21:7091')
-    await all.withdraw()
-    console.log('stopped')`
-  const child = spawn(process.execPath, ['--input-type=module', '--eval', code], {
-    stdio: ['ignore', 'pipe', 'inherit']
-  })
-  await once(child.stdout, 'data')
-  const stopped = performance.now()
-  await once(child, 'exit')
-  t.true(performance.now() - stopped < 4_000, `it ended after ${performance.now() - stopped} ms`)
 })
 
 test('a gateway that stops before it is ready does not register', async (t) => {

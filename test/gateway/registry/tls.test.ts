@@ -1,4 +1,5 @@
 // Registries with TLS: their certificates are checked against Node's certificate authorities.
+
 import { getCACertificates, setDefaultCACertificates } from 'node:tls'
 import test from 'ava'
 import { openConsul } from '../../../gateway/registry/consul.ts'
@@ -6,6 +7,7 @@ import { openRedis } from '../../../gateway/registry/redis.ts'
 import { openZooKeeper } from '../../../gateway/registry/zookeeper.ts'
 import { createCertificate } from '../../security/certificates.ts'
 import { StandIn } from '../../storage/redis-stand-in.ts'
+import type { TestContext } from '../../support/context.ts'
 import { FakeZooKeeper } from './fake-zookeeper.ts'
 import { HttpRegistry, open } from './http-registry.ts'
 
@@ -28,10 +30,7 @@ const START = {
     redis.fault = ({ name }) => (name === 'PUBLISH' ? { line: ':0' } : null)
     return open(`redis://${redis.name(0)}?tls=true`, openRedis)
   }
-} satisfies Record<
-  string,
-  (t: { teardown(then: () => unknown): void }, tls: typeof known) => Promise<ReturnType<typeof open>>
->
+} satisfies Record<string, (t: TestContext, tls: typeof known) => Promise<ReturnType<typeof open>>>
 
 for (const [name, start] of Object.entries(START)) {
   test(`${name}: a certificate of a known authority is accepted, others are refused`, async (t) => {

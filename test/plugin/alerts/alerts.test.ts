@@ -1,8 +1,8 @@
 // Alerts of a coordinator in one process, as their receiver sees them.
 import test from 'ava'
 import { BranchStatus, BranchType } from '../../../tc-core/wire/codes.ts'
-import { eventually } from '../../cluster/harness.ts'
-import { startApp } from '../../e2e/servers.ts'
+import { startApp } from '../../support/app.ts'
+import { eventually } from '../../support/eventually.ts'
 import { Receiver } from './receiver.ts'
 
 const LIMIT_MS = 30_000

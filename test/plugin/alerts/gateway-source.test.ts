@@ -3,7 +3,7 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import test from 'ava'
 import { GatewaySource } from '../../../plugin/alerts/gateway-source.ts'
-import { eventually } from '../../cluster/harness.ts'
+import { eventually } from '../../support/eventually.ts'
 
 const link = (up: boolean) => ({ node: 'n1', address: 'a:1', up, through: null, leads: [] })
 

@@ -1,9 +1,9 @@
 // A receiver of alerts that answers as the test wants.
+
 import { createServer, type IncomingMessage } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { text } from 'node:stream/consumers'
-
-type T = { teardown(then: () => unknown): void }
+import type { TestContext } from '../../support/context.ts'
 
 export interface Received {
   readonly headers: IncomingMessage['headers']
@@ -19,7 +19,7 @@ export class Receiver {
   status = 204
   url = ''
 
-  static async start(t: T): Promise<Receiver> {
+  static async start(t: TestContext): Promise<Receiver> {
     const receiver = new Receiver()
     const server = createServer(async (request, response) => {
       const body = await text(request)

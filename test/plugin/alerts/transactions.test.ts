@@ -4,9 +4,9 @@ import { TroubledTransactions } from '../../../plugin/alerts/transactions.ts'
 import { systemRuntime } from '../../../tc-core/base/runtime.ts'
 import type { LinkRequest } from '../../../tc-core/link/contract.ts'
 import { OperateResult } from '../../../tc-core/wire/messages/index.ts'
-import { eventually } from '../../cluster/harness.ts'
 import { bodyOf } from '../../gateway/fake-upstream.ts'
 import { summary } from '../../gateway/operations/fake-fragments.ts'
+import { eventually } from '../../support/eventually.ts'
 
 test('a transaction that is retried is reported after a minute, and by the next leader at once', async (t) => {
   let answers = 0

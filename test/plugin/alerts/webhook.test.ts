@@ -1,15 +1,16 @@
 // Alerts reach a receiver that is slow, fails, or is gone for a while. Nothing waits for it.
+
 import { readFileSync } from 'node:fs'
 import { type AddressInfo, createServer } from 'node:net'
 import test from 'ava'
 import { Webhook } from '../../../plugin/alerts/webhook.ts'
 import { systemRuntime } from '../../../tc-core/base/runtime.ts'
-import { eventually, recordingLog } from '../../cluster/harness.ts'
+import type { TestContext } from '../../support/context.ts'
+import { eventually } from '../../support/eventually.ts'
+import { recordingLog } from '../../support/log.ts'
 import { Receiver } from './receiver.ts'
 
-type T = { teardown(then: () => unknown): void }
-
-function webhook(t: T, url: string, secret = '') {
+function webhook(t: TestContext, url: string, secret = '') {
   const logger = recordingLog()
   const pauses: number[] = []
   const clock = {

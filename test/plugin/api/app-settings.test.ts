@@ -1,12 +1,14 @@
 // Apps have settings for their own routes. Ours work all the same.
+
 import swagger from '@fastify/swagger'
 import test from 'ava'
 import Fastify, { type FastifyInstance } from 'fastify'
 import seata, { type SeataOptions } from '../../../plugin/index.ts'
-import { silentServer } from '../../e2e/ports.ts'
+import type { TestContext } from '../../support/context.ts'
+import { silentServer } from '../../support/ports.ts'
 
 async function start(
-  t: { teardown(then: () => unknown): void },
+  t: TestContext,
   settings: (app: FastifyInstance) => unknown,
   options: SeataOptions = { kv: 'memory:' }
 ): Promise<FastifyInstance> {

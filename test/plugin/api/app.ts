@@ -1,10 +1,10 @@
 // An app with a coordinator, its HTTP API, and a client whose branches can get stuck.
+
 import type { FastifyInstance, InjectOptions } from 'fastify'
 import { BranchStatus, BranchType } from '../../../tc-core/wire/codes.ts'
 import type { SeataClient } from '../../client/client.ts'
-import { startApp } from '../../e2e/servers.ts'
-
-type T = { teardown(then: () => unknown): void }
+import { startApp } from '../../support/app.ts'
+import type { TestContext } from '../../support/context.ts'
 
 export const RESOURCE = 'jdbc:mysql://db/shop?a=1&b=%20/x'
 
@@ -20,7 +20,7 @@ export interface Api {
 
 export const at = (xid: string) => `/transactions/${encodeURIComponent(xid)}`
 
-export async function startApi(t: T, options: Parameters<typeof startApp>[1] = {}): Promise<Api> {
+export async function startApi(t: TestContext, options: Parameters<typeof startApp>[1] = {}): Promise<Api> {
   const { app, port, client: connect } = await startApp(t, options)
   const client = await connect()
   await client.registerTM()

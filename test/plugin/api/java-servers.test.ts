@@ -2,8 +2,8 @@
 import test, { type ExecutionContext } from 'ava'
 import Fastify from 'fastify'
 import seata from '../../../plugin/index.ts'
-import { eventually } from '../../cluster/harness.ts'
-import { connect } from '../../e2e/servers.ts'
+import { connect } from '../../support/app.ts'
+import { eventually } from '../../support/eventually.ts'
 import { startJava } from '../java-server.ts'
 import { at } from './app.ts'
 

@@ -1,20 +1,20 @@
 // Server-sent events: what changes is sent, to a limited number of readers, and nothing is asked when nobody reads.
+
 import { once } from 'node:events'
 import { type ClientRequest, get, type IncomingMessage } from 'node:http'
 import test from 'ava'
 import { MAX_STREAMS, Streams } from '../../../plugin/api/streams.ts'
 import { systemRuntime } from '../../../tc-core/base/runtime.ts'
-import { eventually } from '../../cluster/harness.ts'
+import type { TestContext } from '../../support/context.ts'
+import { eventually } from '../../support/eventually.ts'
 import { startApi } from './app.ts'
-
-type T = { teardown(then: () => unknown): void }
 
 class Reader {
   text = ''
   readonly request: ClientRequest
   response: IncomingMessage | null = null
 
-  constructor(t: T, url: string) {
+  constructor(t: TestContext, url: string) {
     this.request = get(url, { agent: false })
     this.request.on('error', () => {})
     t.teardown(() => this.request.destroy())

@@ -9,9 +9,9 @@ import test, { type ExecutionContext } from 'ava'
 import { configure } from '../../../plugin/config.ts'
 import { ManagedEtcd } from '../../../plugin/managed-etcd/managed-etcd.ts'
 import type { EtcdMember } from '../../../plugin/managed-etcd/members.ts'
-import { eventually } from '../../cluster/harness.ts'
-import { silentServer } from '../../e2e/ports.ts'
-import { temporaryDirectory } from '../../e2e/servers.ts'
+import { temporaryDirectory } from '../../support/directory.ts'
+import { eventually } from '../../support/eventually.ts'
+import { silentServer } from '../../support/ports.ts'
 
 const PROGRAM = '#!/bin/sh\n[ "$1" = --version ] && echo "etcd Version: 3.5.0" || exec sleep 600\n'
 const WAIT_MS = 30_000

@@ -3,8 +3,8 @@ import test from 'ava'
 import type { ClusterAnswer, MemberView } from '../../../plugin/api/cluster.ts'
 import { EventLog, MAX_EVENTS, merged } from '../../../plugin/recent/event-log.ts'
 import { Events, LOOK_MS } from '../../../plugin/recent/events.ts'
+import { TestClock } from '../../support/clock.ts'
 import { at, startApi } from '../api/app.ts'
-import { TestClock } from './clock.ts'
 
 const member = (name: string, more: Partial<MemberView> = {}): MemberView => ({
   name,

@@ -2,8 +2,8 @@
 import test from 'ava'
 import { GatewayMetrics } from '../../../gateway/metrics.ts'
 import { MAX_RATES, Rates, SAMPLE_MS } from '../../../plugin/recent/rates.ts'
+import { TestClock } from '../../support/clock.ts'
 import { startApi } from '../api/app.ts'
-import { TestClock } from './clock.ts'
 
 const none = () => 0
 const [BEGIN, COMMIT, ROLLBACK] = [1, 7, 9]

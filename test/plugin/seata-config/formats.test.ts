@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import test from 'ava'
 import { readArguments } from '../../../plugin/arguments.ts'
 import { parseHocon } from '../../../plugin/seata-config/hocon.ts'
-import { temporaryDirectory } from '../../e2e/servers.ts'
+import { temporaryDirectory } from '../../support/directory.ts'
 import { readText } from './read.ts'
 
 const YAML = `# 事务

@@ -1,11 +1,13 @@
 // Placeholders in settings, as in Spring: variables in relaxed names, other settings, defaults, nested ones.
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: they are placeholders of Spring
+
 import { homedir } from 'node:os'
 import test from 'ava'
+import type { TestContext } from '../../support/context.ts'
 import { readText } from './read.ts'
 
 /** The value of a setting in a file that has others as well. */
-function folderOf(t: { teardown(then: () => unknown): void }, written: string, env: NodeJS.ProcessEnv = {}): unknown {
+function folderOf(t: TestContext, written: string, env: NodeJS.ProcessEnv = {}): unknown {
   const text = `store.mode=file\nmy.folder=/data\nagain=\${my.folder}/b\nstore.file.dir=${written}`
   return (readText(t, text, { env }).config.kv as string).replace('sqlite:', '')
 }

@@ -1,9 +1,11 @@
 // Reads the options of a command from a file with a given text, for tests.
+
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Arguments, readArguments } from '../../../plugin/arguments.ts'
 import type { Command } from '../../../plugin/options.ts'
-import { temporaryDirectory } from '../../e2e/servers.ts'
+import type { TestContext } from '../../support/context.ts'
+import { temporaryDirectory } from '../../support/directory.ts'
 
 export const SAMPLES = join(import.meta.dirname, 'samples')
 
@@ -21,7 +23,7 @@ export function readSample(name: string, command: Command = 'start', env: NodeJS
 
 /** @param name of the file, whose extension matters for some formats */
 export function readText(
-  t: { teardown(then: () => unknown): void },
+  t: TestContext,
   content: string | Buffer,
   { command = 'start', name = 'settings', args = [], env = {} }: Partial<Given> = {}
 ): Read {

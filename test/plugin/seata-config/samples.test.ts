@@ -2,7 +2,6 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
-import { ServerProcess, temporaryDirectory } from '../../e2e/servers.ts'
 import { readSample, readText, SAMPLES } from './read.ts'
 
 /** What application.yml, file.conf and the text from Nacos have in common. */
@@ -45,20 +44,6 @@ test('one line for each reason, and warnings only where the operator has to do s
   t.regex(nacos.warnings[1]!, /^store\.mode is db, but transactions are stored where the option kv says/)
   t.is(nacos.infos.filter((line) => line.includes('client.*')).length, 1)
   for (const { infos } of [yaml, nacos]) t.is(new Set(infos.map((line) => line.split(': ')[1])).size, infos.length)
-})
-
-test('the file for three Raft groups starts a coordinator with three fragments, and the log says what is different', async (t) => {
-  const args = ['--config', join(SAMPLES, 'multi-raft.yml'), '--kv', 'memory:', '--port', '0', '--http-port', '0']
-  const server = new ServerProcess(t, ['start', ...args], {}, temporaryDirectory(t))
-  const { httpPort } = await server.ready()
-  const health = await fetch(`http://127.0.0.1:${httpPort}/health/detail`)
-  t.is(((await health.json()) as { fragments: unknown[] }).fragments.length, 3)
-  t.regex(server.stderr, /"level":40.*lists 3 servers, but this command runs a coordinator that shares nothing/)
-  t.regex(
-    server.stderr,
-    /"level":30.*"keys":\["seata\.raft\.election-timeout-ms"\],"msg":"server\.raft\.electionTimeoutMs has no/
-  )
-  t.deepEqual(await server.kill('SIGTERM'), { code: 0, signal: null })
 })
 
 test('the same file serves nodes and gateways', (t) => {

@@ -4,7 +4,7 @@ import Fastify from 'fastify'
 import seata from '../../../plugin/index.ts'
 import { BranchStatus } from '../../../tc-core/wire/codes.ts'
 import { SeataClient } from '../../client/client.ts'
-import { eventually } from '../../cluster/harness.ts'
+import { eventually } from '../../support/eventually.ts'
 
 const CONSOLE = '/api/v1/console'
 const DB = 'jdbc:mysql://db/shop'

@@ -1,0 +1,23 @@
+// Mutation testing: the judges find injected bugs. These are the bugs that need few runs; `npm run sim -- --mutations` checks all.
+import test from 'ava'
+import { find } from './find.ts'
+import { MUTATIONS, type Mutation } from './mutations.ts'
+
+const WITHIN = 60
+const QUICK: readonly Mutation[] = [
+  'reply-after-log',
+  'same-index',
+  'same-branch',
+  'never-guess',
+  'whole-key',
+  'record-fits'
+]
+
+for (const mutation of QUICK) {
+  test.serial(
+    `the mutation ${mutation} is found within ${WITHIN} runs; the rule: ${MUTATIONS[mutation]}`,
+    async (t) => {
+      t.truthy(await find(mutation, 1, WITHIN))
+    }
+  )
+}
