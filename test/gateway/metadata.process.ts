@@ -1,3 +1,4 @@
+// The metadata routes of real gateways, while gateways come and go.
 import test from 'ava'
 import { Cluster } from '../e2e/cluster.ts'
 import { eventually } from '../support/eventually.ts'

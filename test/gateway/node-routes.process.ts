@@ -1,3 +1,4 @@
+// The routes to the nodes, at a real gateway.
 import test from 'ava'
 import { Cluster } from '../e2e/cluster.ts'
 import { eventually } from '../support/eventually.ts'

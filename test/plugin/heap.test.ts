@@ -1,3 +1,4 @@
+// The V8 options for the heap, as the amount of live data changes.
 import test from 'ava'
 import { tuneHeap } from '../../plugin/heap.ts'
 import { collectGarbage } from '../support/garbage.ts'

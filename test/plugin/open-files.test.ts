@@ -1,3 +1,4 @@
+// How the limit of open files is divided.
 import test from 'ava'
 import { limitClients, limitUnfinished } from '../../plugin/open-files.ts'
 

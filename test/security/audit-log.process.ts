@@ -1,3 +1,4 @@
+// The audit log on a full disk and on a pipe.
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,3 +1,4 @@
+// Runs the conformance suite on every engine, and on fakes that each break one guarantee, which the suite must detect.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -1,3 +1,4 @@
+// An app whose HTTP requests are traced by @fastify/otel: the transactions of a request belong to the caller's trace.
 import { FastifyOtelInstrumentation } from '@fastify/otel'
 import { propagation, trace } from '@opentelemetry/api'
 import { W3CTraceContextPropagator } from '@opentelemetry/core'

@@ -1,3 +1,4 @@
+// Registries do not keep a process from ending.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import test from 'ava'

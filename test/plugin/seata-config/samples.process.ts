@@ -1,3 +1,4 @@
+// The command, started with one of Seata's sample files.
 import { join } from 'node:path'
 import test from 'ava'
 import { temporaryDirectory } from '../../support/directory.ts'
