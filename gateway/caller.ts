@@ -37,21 +37,24 @@ export function actorOf(request: FastifyRequest, by?: string): string {
 
 /**
  * The caller, if the request is signed with the key.
- * @param path what was signed, if it is not the path of the request
+ * For a request to a node, the path at that node is signed.
  */
-export function signedCaller(key: string, request: FastifyRequest, path = pathOf(request)): Caller | null {
+export function signedCaller(key: string, request: FastifyRequest): Caller | null {
   const { headers, method } = request
   const { authorization = '' } = headers
   if (key === '' || !authorization.startsWith('Seata ')) return null
+  const paths = [pathOf(request), pathAtNode(request) ?? []].flat()
   // Commands sign the names of nodes as they are, and send them percent-encoded.
-  const isSigned = [path, decoded(path)].some((one) => isAuthorized(key, one, authorization, method))
+  const isSigned = paths
+    .flatMap((path) => [path, decoded(path)])
+    .some((path) => isAuthorized(key, path, authorization, method))
   return isSigned ? { name: decoded(String(headers[USER_HEADER] ?? '')), role: 'admin' } : null
 }
 
-/** `ip:port`, and for whom, if a proxy or a gateway has sent the request. */
-export function addressOf({ ip, socket, headers }: FastifyRequest): string {
+/** `ip:port` of the connection, and for whom, if a proxy or a gateway has sent the request. Not `request.ip`, which an app may take from that header. */
+export function addressOf({ socket, headers }: FastifyRequest): string {
   const { 'x-forwarded-for': client } = headers
-  const address = formatAddress({ address: ip, port: socket.remotePort ?? 0 })
+  const address = formatAddress({ address: socket.remoteAddress ?? '', port: socket.remotePort ?? 0 })
   return client === undefined ? address : `${address} for ${client}`
 }
 
@@ -59,12 +62,18 @@ export function pathOf({ url }: FastifyRequest): string {
   return url.split('?', 1)[0]!
 }
 
-/**
- * What a request to `/nodes/NAME/…` asks of the node; null if it is for this process.
- * @param prefix of our routes
- */
-export function pathAtNode(request: FastifyRequest, prefix: string): string | null {
-  return /^\/nodes\/[^/]+(\/.*)$/.exec(pathOf(request).slice(prefix.length))?.[1] ?? null
+declare module 'fastify' {
+  interface FastifyContextConfig {
+    /** The route passes its requests on to a node. */
+    isForwardedToNode?: boolean
+  }
+}
+
+/** What a request to `/nodes/NAME/…` asks of the node, as the router has read it; null if it is for this process. Exactly this path is forwarded. */
+export function pathAtNode({ routeOptions, params }: FastifyRequest): string | null {
+  if (!routeOptions.config.isForwardedToNode) return null
+  const { '*': rest = '' } = params as { '*'?: string }
+  return `/${rest.split('/').map(encodeURIComponent).join('/')}`
 }
 
 /** As it is, if it cannot be decoded. */

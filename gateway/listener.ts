@@ -40,6 +40,7 @@ export class Listener implements SessionOwner {
   readonly #options: ListenerOptions
   readonly #server: ByteServer
   readonly #sessions = new Set<ClientSession>()
+  readonly #noBodyLog = new RateLimited()
   readonly #invalidFrameLog = new RateLimited()
   readonly #faultLog = new RateLimited()
   readonly #idleLog = new RateLimited()
@@ -101,10 +102,8 @@ export class Listener implements SessionOwner {
   }
 
   headerWithoutBody(session: ClientSession, id: number): void {
-    this.#options.logger.warn(
-      { client: session.address, id },
-      'the RM sent a header without a body, because its handler failed'
-    )
+    const text = 'the RM sent a header without a body, because its handler failed'
+    this.#noBodyLog.pass(this.now(), (held) => this.#options.logger.warn({ client: session.address, id, held }, text))
     this.#options.lost(session, id)
   }
 

@@ -35,6 +35,8 @@ export interface Config extends Limits {
   tlsCa: string
   access: string
   auditLog: string
+  allowedHosts: string
+  checkHost: boolean
   alertUrl: string
   alertSecret: string
   consoleUrl: string

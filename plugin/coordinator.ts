@@ -1,5 +1,6 @@
 // Runs a coordinator, or a gateway of a cluster, in a Fastify app. It opens its port before the store: if another process has the port, that process
 // keeps its store.
+
 import type { AddressInfo } from 'node:net'
 import type { FastifyInstance } from 'fastify'
 import { DiscoveryGroups, transactionGroupsOf } from '../gateway/discovery-groups.ts'
@@ -9,6 +10,7 @@ import { Metadata, metadataRoutes } from '../gateway/metadata.ts'
 import { nodeRoutes } from '../gateway/node-routes.ts'
 import { operationsWith } from '../gateway/operations/all-operations.ts'
 import { clientsOf } from '../gateway/operations/clients.ts'
+import { connectPeersWith } from '../gateway/peer-fetch.ts'
 import { Registries } from '../gateway/registry/registries.ts'
 import { parseAddress } from '../tc-core/base/address.ts'
 import type { Logger } from '../tc-core/base/logger.ts'
@@ -26,11 +28,11 @@ import { type Backend, type ClusterHealth, type JavaHealth, ownFragments } from 
 import type { Config } from './config.ts'
 import { httpAddressOf, httpSchemeOf } from './http-address.ts'
 import { withTimeout } from './in-time.ts'
-import { useJson } from './json-body.ts'
 import type { LedFragments } from './led-overviews.ts'
 import { metricsRoutes } from './metrics.ts'
 import { limitClients } from './open-files.ts'
 import { changeMembersOf } from './operate/change-members.ts'
+import { useOwnFormats } from './own-formats.ts'
 import { Recent } from './recent/recent.ts'
 import { recentRoutes } from './recent/routes.ts'
 import { seataConsoleRoutes } from './seata-console/routes.ts'
@@ -103,7 +105,7 @@ export async function mount(app: FastifyInstance, config: Config, prefix = '', p
   })
   const tracing = joinTracing(config, process.env)
   const security = openSecurity(config, app.log, place)
-  if (place?.isWhole) security.tls?.leavePeersPlain()
+  if (place?.privateTls) connectPeersWith(place.privateTls.connect)
   const backend = backendOf(config, app.log, metadata, tracing, security, place)
   const http = httpOnSeataPort(app)
   const gateway = gatewayOf(config, backend.upstream, app.log, tracing, http, security, place)
@@ -151,10 +153,9 @@ export async function mount(app: FastifyInstance, config: Config, prefix = '', p
   })
   app.register(
     async (scope) => {
-      const access = security.access ?? security.keyAccess
-      access.guard(scope)
+      useOwnFormats(scope)
+      security.guard(scope)
       yieldToApp(app, scope)
-      useJson(scope)
       openapiRoute(scope)
       healthRoutes(scope, {
         troubles: () => [...backend.troubles(), ...(place?.troubles ?? [])],
@@ -163,18 +164,11 @@ export async function mount(app: FastifyInstance, config: Config, prefix = '', p
       const families = [...gateway.families, ...registries.families, ...backend.families]
       metricsRoutes(scope, [...families, ...memory.families, ...alerts.families], place && pagesOf(place, config))
       metadataRoutes(scope, metadata, groups, listening.port)
-      const { httpOf } = backend
-      if (httpOf) {
-        scope.register(async (nodes) => {
-          // The proxy has its own, which cannot replace others.
-          nodes.removeAllContentTypeParsers()
-          nodeRoutes(nodes, httpOf, config.clusterKey)
-        })
-      }
+      if (backend.httpOf) nodeRoutes(scope, backend.httpOf, config.clusterKey)
       backend.routes?.(scope, (change, by) => recent.events.note(change, by), security.audit)
       const { clusterKey: key, acceptedClusterKey: acceptedKey, traceUrl } = config
       apiRoutes(scope, { operations, ownClients: clients, cluster: backend, streams, key })
-      const hasLogin = security.access !== null
+      const { hasLogins: hasLogin } = security
       const changeMembers = changeMembersOf(backend, key)
       seataConsoleRoutes(scope, operations, { key, acceptedKey, hasLogin, changeMembers, audit: security.audit })
       recentRoutes(scope, recent)

@@ -1,10 +1,10 @@
 // The HTTP server of the commands. It limits how long it waits for clients, both for a request and when it stops.
+import type { Server } from 'node:http'
 import type { Socket } from 'node:net'
 import { hostname } from 'node:os'
 import Fastify, { type FastifyInstance, LogController } from 'fastify'
 import { formatAddress } from '../tc-core/base/address.ts'
 import { limitHttp } from './open-files.ts'
-import type { Tls } from './security/security.ts'
 
 /** How long a client may take to send a request (ms), and how often that is checked. */
 const REQUEST_MS = 10_000
@@ -18,10 +18,16 @@ export const HTTP_TIMEOUTS = {
   connectionsCheckingInterval: CHECK_MS
 } as const
 
+/** Encrypts the connections of an HTTP server. */
+export interface ServerTls {
+  /** Call this when all others have added their listeners to the server, and the result when it stops. */
+  protect(server: Server): () => void
+}
+
 /** @param fields for each line of the log, beside the usual ones */
 export function createApp(logLevel: string, stream: { write(line: string): void }, fields?: object): FastifyInstance {
   const base = fields && { pid: process.pid, hostname: hostname(), ...fields }
-  return Fastify({
+  const app = Fastify({
     logger: { level: logLevel, stream, ...(base && { base }) },
     logController: new LogController({ disableRequestLogging: true }),
     // The time of a start depends on the store and the log.
@@ -29,6 +35,9 @@ export function createApp(logLevel: string, stream: { write(line: string): void 
     requestTimeout: REQUEST_MS,
     http: HTTP_TIMEOUTS
   })
+  // Otherwise Fastify reads and parses the body of a request to an unknown path.
+  app.removeAllContentTypeParsers()
+  return app
 }
 
 /**
@@ -39,7 +48,7 @@ export async function listen(
   app: FastifyInstance,
   host: string,
   port: number,
-  tls: Tls | null,
+  tls: ServerTls | null,
   isShared = true
 ): Promise<void> {
   // On close, Node.js ends connections that had an answer, but waits forever for those that have sent nothing yet.

@@ -1,8 +1,10 @@
 // `GET /metrics`: the metrics of this process in the format of Prometheus, or on request in that of OpenMetrics, which has exemplars. prom-client
 // formats them, and adds metrics of Node's event loop, memory and garbage collection.
+
 import type { FastifyInstance, FastifyRequest } from 'fastify'
 import { collectDefaultMetrics, type OpenMetricsContentType, Registry } from 'prom-client'
-import { type Family, gauge, type Sample } from '../tc-core/telemetry/metrics.ts'
+import { safeLabel } from '../tc-core/base/one-line.ts'
+import { type Family, gauge, type Labels, type Sample } from '../tc-core/telemetry/metrics.ts'
 import { VERSION } from './version.ts'
 
 const OPEN_METRICS = 'application/openmetrics-text'
@@ -13,7 +15,12 @@ const BUILD = gauge('seata_build_info', '1, with the running version as a label.
 
 /** Converts a family to the form in which prom-client reads its own metrics. */
 function metricOf({ name, help, type, samples }: Family): Metric {
-  const values = () => samples().map(({ suffix = '', ...sample }) => ({ ...sample, metricName: name + suffix }))
+  const values = () =>
+    samples().map(({ suffix = '', labels, ...sample }) => ({
+      ...sample,
+      labels: safeLabels(labels),
+      metricName: name + suffix
+    }))
   return {
     name,
     help,
@@ -21,6 +28,13 @@ function metricOf({ name, help, type, samples }: Family): Metric {
     aggregator: 'sum',
     get: async () => ({ name, help, type, aggregator: 'sum', values: values() })
   }
+}
+
+/** Labels may contain names from clients. */
+function safeLabels(labels: Labels): Labels {
+  return Object.fromEntries(
+    Object.entries(labels).map(([name, value]) => [name, typeof value === 'string' ? safeLabel(value) : value])
+  )
 }
 
 /** What prom-client reads of a metric. In its type definitions, the metric types are numbers. */

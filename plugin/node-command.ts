@@ -1,4 +1,5 @@
 // `fastify-seata node`: a node of a cluster, with its HTTP server.
+
 import type { AddressInfo } from 'node:net'
 import { hostname } from 'node:os'
 import type { FastifyInstance } from 'fastify'
@@ -23,6 +24,7 @@ import { ManagedEtcd } from './managed-etcd/managed-etcd.ts'
 import { findPlace, settledAt } from './managed-etcd/place.ts'
 import { metricsRoutes } from './metrics.ts'
 import { operatorRoutes } from './operator-routes.ts'
+import { useOwnFormats } from './own-formats.ts'
 import { nodeEvents } from './recent/node-events.ts'
 import { openSecurity, type Tls } from './security/security.ts'
 import { logStuck } from './stuck-log.ts'
@@ -103,8 +105,8 @@ export async function startNode(given: Config, app: FastifyInstance, worker?: No
     ...(config.advertise !== '' && { advertise: config.advertise })
   })
   app.register(async (scope) => {
-    const access = security.access ?? security.keyAccess
-    access.guard(scope)
+    useOwnFormats(scope)
+    security.guard(scope)
     healthRoutes(scope, {
       troubles: () => worker?.place.troubles ?? troubles(node.health),
       detail: () => ({ version: VERSION, ...node.health, ...(etcd && { etcd: etcd.health }), ...security.health() })
@@ -137,7 +139,7 @@ export async function startNode(given: Config, app: FastifyInstance, worker?: No
   await warmUp(app.log).catch((error: unknown) => app.log.warn({ err: error }, 'the warm-up failed'))
   // Open both ports first: if another node has them, nothing of it has been touched.
   const links = await node.listen()
-  await listen(app, config.host, config.httpPort, tls, false)
+  await listen(app, config.host, config.httpPort, worker?.place.privateTls ?? tls, false)
   worker?.place.answersAt(`http://${addressOf(app)}`)
   worker?.place.hasNode(() => troubles(node.health))
   await worker?.listening(formatAddress(links), tls)

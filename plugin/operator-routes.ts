@@ -1,6 +1,8 @@
 // Routes with which an operator changes the cluster, on the HTTP server of every node: `POST /members/<name>/drain`, `leave` and `promote`, and
 // `POST /cluster/confirm-upgrade`. operate/cluster-routes.ts has those for its settings.
+
 import type { FastifyInstance } from 'fastify'
+import { withBody } from '../gateway/body.ts'
 import { addressOf } from '../gateway/caller.ts'
 import { CHANGE_PATH, OPEN_PATH } from '../gateway/groups/node-record.ts'
 import { requireKey } from '../gateway/groups/signed-post.ts'
@@ -10,12 +12,15 @@ import type { UpgradeAnswer } from '../tc-core/cluster/confirm-upgrade.ts'
 import type { MemberAnswer } from '../tc-core/cluster/membership.ts'
 import { GROUP_CHANGES, type GroupChange } from '../tc-core/link/group-state.ts'
 import { clusterRoutes } from './operate/cluster-routes.ts'
-import { whoActs, whyActs } from './operate/who-acts.ts'
+import { ACTOR_BODY, whoActs, whyActs } from './operate/who-acts.ts'
 import type { Change, NoteChange } from './recent/change.ts'
 
 export const MEMBER_ACTIONS = ['drain', 'leave', 'promote'] as const
 export type MemberAction = (typeof MEMBER_ACTIONS)[number]
 export const CONFIRM_UPGRADE = '/cluster/confirm-upgrade'
+
+/** A move may name thousands of groups. */
+const GROUPS_BYTES = 1024 * 1024
 
 const TEXT = { type: 'string' } as const
 const texts = (...names: string[]) => ({
@@ -62,7 +67,7 @@ export function operatorRoutes(
 ): void {
   const onRequest = requireKey(key)
   const post = (path: string, act: (name: string, by: string) => Promise<MemberAnswer | UpgradeAnswer>) =>
-    app.post<{ Params: { name?: string } }>(path, { onRequest }, async (request, reply) => {
+    app.post<{ Params: { name?: string } }>(path, { ...ACTOR_BODY, onRequest }, async (request, reply) => {
       const { name = '' } = request.params
       // A drain is repeated until it is complete, but begins only once.
       const before = node.health.members.find((member) => member.name === name)?.role
@@ -83,13 +88,11 @@ export function operatorRoutes(
   for (const action of MEMBER_ACTIONS) post(`/members/:name/${action}`, (name, by) => node.membership[action](name, by))
   post(CONFIRM_UPGRADE, (_name, by) => node.confirmUpgrade(by))
   clusterRoutes(app, node, { key, note, audit })
-  app.register(async (scope) => {
-    scope.addHook('preHandler', requireKey(key))
-    scope.post(CHANGE_PATH, { schema: { body: CHANGE } }, ({ body }) => node.groups.change(body as GroupChange))
-    scope.post(OPEN_PATH, { schema: { body: GROUPS } }, ({ body }) =>
-      node.groups.openTransactions((body as { groups: string[] }).groups)
-    )
-  })
+  const withGroups = (schema: object) => ({ ...withBody({ schema, bytes: GROUPS_BYTES }), onRequest })
+  app.post(CHANGE_PATH, withGroups(CHANGE), ({ body }) => node.groups.change(body as GroupChange))
+  app.post(OPEN_PATH, withGroups(GROUPS), ({ body }) =>
+    node.groups.openTransactions((body as { groups: string[] }).groups)
+  )
 }
 
 function resultOf(

@@ -1,8 +1,11 @@
 // HTTP routes of a gateway with several upstreams: shows where transaction groups belong, and moves them.
+
 import { Readable } from 'node:stream'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { type Audit, failed, MAX_REASON } from '../../tc-core/base/audit.ts'
+import { safeJson } from '../../tc-core/base/one-line.ts'
 import type { GroupState } from '../../tc-core/link/group-state.ts'
+import { withBody } from '../body.ts'
 import { actorOf, addressOf } from '../caller.ts'
 import type { GroupPlaces } from './group-places.ts'
 import { ADOPT_PATH, NEWS_PATH, NOT_ME, SURVEY_PATH } from './http-peer.ts'
@@ -13,8 +16,8 @@ import { requireKey } from './signed-post.ts'
 export const MOVE_PATH = '/groups/move'
 /** How long new transactions may wait for a move (ms). Gateways hold them for a few seconds longer, and clients wait 30 s. */
 export const MAX_PATIENCE_MS = 15_000
-/** There may be thousands of groups. */
-const BODY_BYTES = 64 * 1024 * 1024
+/** There may be thousands of groups, and news of thousands of branches. */
+const BODY_BYTES = 2 * 1024 * 1024
 
 const TEXTS = { type: 'array', items: { type: 'string' } } as const
 const MOVE = {
@@ -42,6 +45,7 @@ const ADOPT = {
     }
   }
 } as const
+const SURVEY = { type: 'object', properties: { id: { type: 'string' } } } as const
 const PAIRS = { type: 'array', items: { ...TEXTS, minItems: 2, maxItems: 2 } } as const
 const NEWS = { type: 'object', required: ['uses', 'foreign'], properties: { uses: PAIRS, foreign: PAIRS } } as const
 
@@ -70,8 +74,8 @@ export function groupRoutes(app: FastifyInstance, options: GroupRoutesOptions): 
     waiting: places.held
   }))
   app.register(async (scope) => {
-    scope.addHook('preHandler', requireKey(key))
-    scope.post(MOVE_PATH, { schema: { body: MOVE } }, async (incoming, reply) => {
+    scope.addHook('onRequest', requireKey(key))
+    scope.post(MOVE_PATH, withBody({ schema: MOVE, bytes: BODY_BYTES }), async (incoming, reply) => {
       reply.type('application/x-ndjson')
       const given = incoming.body as MoveRequest
       const request = { ...given, by: actorOf(incoming, given.by), from: addressOf(incoming) }
@@ -88,11 +92,11 @@ export function groupRoutes(app: FastifyInstance, options: GroupRoutesOptions): 
           ? undefined
           : reply.code(NOT_ME).send({ error: 'another gateway has this address now' })
       )
-      peers.post(SURVEY_PATH, () => peer.survey())
-      peers.post(ADOPT_PATH, { schema: { body: ADOPT }, bodyLimit: BODY_BYTES }, async ({ body }) => ({
+      peers.post(SURVEY_PATH, withBody({ schema: SURVEY }), () => peer.survey())
+      peers.post(ADOPT_PATH, withBody({ schema: ADOPT, bytes: BODY_BYTES }), async ({ body }) => ({
         isQuiet: await peer.adopt((body as { state: GroupState }).state)
       }))
-      peers.post(NEWS_PATH, { schema: { body: NEWS }, bodyLimit: BODY_BYTES }, async ({ body }) => {
+      peers.post(NEWS_PATH, withBody({ schema: NEWS, bytes: BODY_BYTES }), async ({ body }) => {
         resources.hear(body as News)
         return {}
       })
@@ -106,7 +110,7 @@ async function* progress(
   cancelled: () => boolean,
   refused: (reason: string) => void
 ): AsyncGenerator<string> {
-  const line = (content: MoveLine) => `${JSON.stringify(content)}\n`
+  const line = (content: MoveLine) => `${safeJson(JSON.stringify(content))}\n`
   try {
     for await (const text of mover.move(request, cancelled)) yield line({ progress: text })
   } catch (error) {

@@ -1,5 +1,7 @@
 // Tells people about problems: with a log line, to a webhook, and in a metric.
+
 import type { Logger } from '../../tc-core/base/logger.ts'
+import { safeLine } from '../../tc-core/base/one-line.ts'
 import { every, type Runtime, systemRuntime } from '../../tc-core/base/runtime.ts'
 import { type Family, gauge } from '../../tc-core/telemetry/metrics.ts'
 import { describe, KIND_NAMES, type Kind } from './kinds.ts'
@@ -83,9 +85,10 @@ export class Alerts {
   #messageOf({ kind, state, findings, age }: Notice) {
     const { name, cluster, console } = this.#options
     const { title, advice, page } = describe(kind)
-    const subjects = findings.map(({ subject }) => subject)
+    // Subjects and details may contain names from clients.
+    const subjects = findings.map(({ subject }) => safeLine(subject))
     const details = findings.filter(({ detail }) => detail !== '')
-    const lines = details.slice(0, MAX_SUBJECTS).map(({ subject, detail }) => `${subject}: ${detail}`)
+    const lines = details.slice(0, MAX_SUBJECTS).map(({ subject, detail }) => safeLine(`${subject}: ${detail}`))
     const now = this.#runtime.now()
     const isOpen = state === 'open'
     const url = console()

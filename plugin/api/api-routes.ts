@@ -1,5 +1,5 @@
 // The HTTP API for operators, below /api/v1: shows the transactions, locks and clients of the whole cluster, and acts on transactions.
-import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
+import type { FastifyInstance, FastifyReply } from 'fastify'
 import { actorOf, addressOf } from '../../gateway/caller.ts'
 import { requireKey } from '../../gateway/groups/signed-post.ts'
 import { CLIENTS_PATH } from '../../gateway/operations/clients.ts'
@@ -8,7 +8,7 @@ import type { Action, ActionPlan, LockFilter, TransactionFilter } from '../../tc
 import { type ClusterReport, reportCluster } from './cluster.ts'
 import { CLUSTER } from './cluster-view.ts'
 import { cursorText, parseCursor } from './cursor.ts'
-import { ACT_BODY, CLIENT_QUERY, LIST_QUERY, LOCK_QUERY, PLAN_BODY, XID_PARAM } from './inputs.ts'
+import { ACT_BODY, actionOptions, CLIENT_QUERY, LIST_QUERY, LOCK_QUERY, PLAN_BODY, XID_PARAM } from './inputs.ts'
 import { manyRoute } from './many.ts'
 import { about } from './schema.ts'
 import { streamRoute } from './stream.ts'
@@ -17,8 +17,6 @@ import { Refused, useValidation } from './validation.ts'
 import { CLIENTS, LOCKS, OVERVIEW, PAGE, PLAN, TRANSACTION } from './views.ts'
 
 const API = '/api/v1'
-/** An app may accept files of any size, but a message that is too large ends the link to the node. */
-const BODY_BYTES = 1024 * 1024
 
 export interface ApiOptions {
   readonly operations: Operations
@@ -50,10 +48,6 @@ export function apiRoutes(app: FastifyInstance, options: ApiOptions): void {
     questions(scope, options)
     streamRoute(scope, options.streams)
     scope.register(async (posts) => {
-      posts.addHook('onRoute', (route) => {
-        route.bodyLimit = BODY_BYTES
-      })
-      posts.addHook('onRequest', requireJson)
       posts.addHook('onRequest', requireKey(options.key))
       actions(posts, options.operations)
       manyRoute(posts, options.operations)
@@ -106,24 +100,28 @@ function actions(scope: FastifyInstance, operations: Operations): void {
   const plan = { ...answers('Shows what an action would do, and changes nothing'), body: PLAN_BODY }
   scope.post<WithXid & { Body: Omit<Action, 'xid'> }>(
     `${API}/transactions/:xid/plan`,
-    { schema: plan },
+    actionOptions(plan),
     async ({ params: { xid }, body }, reply) => answer(reply, await operations.plan(actionOf(xid, body)))
   )
 
   const act = { ...answers('Carries out an action'), body: ACT_BODY }
-  scope.post<WithXid & { Body: ActBody }>(`${API}/transactions/:xid/act`, { schema: act }, async (request, reply) => {
-    const { xid } = request.params
-    const { reason, by, confirm, ...rest } = request.body
-    const action = actionOf(xid, rest)
-    const plan = await operations.plan(action)
-    const actor = { by: actorOf(request, by), reason, from: addressOf(request) }
-    if (plan.refused) {
-      operations.impossible?.(action, actor, plan)
-      return answer(reply, plan)
+  scope.post<WithXid & { Body: ActBody }>(
+    `${API}/transactions/:xid/act`,
+    actionOptions(act),
+    async (request, reply) => {
+      const { xid } = request.params
+      const { reason, by, confirm, ...rest } = request.body
+      const action = actionOf(xid, rest)
+      const plan = await operations.plan(action)
+      const actor = { by: actorOf(request, by), reason, from: addressOf(request) }
+      if (plan.refused) {
+        operations.impossible?.(action, actor, plan)
+        return answer(reply, plan)
+      }
+      if (plan.dangerous && confirm !== xid) return answer(reply, { ...plan, refused: UNCONFIRMED })
+      return answer(reply, await operations.act(action, actor))
     }
-    if (plan.dangerous && confirm !== xid) return answer(reply, { ...plan, refused: UNCONFIRMED })
-    return answer(reply, await operations.act(action, actor))
-  })
+  )
 }
 
 const UNCONFIRMED = {
@@ -138,10 +136,4 @@ function actionOf(xid: string, rest: Omit<Action, 'xid'>): Action {
     throw new Refused(400, `only mark has a branch and an outcome, not ${action}`)
   if (action !== 'release' && row) throw new Refused(400, `only release has a row, not ${action}`)
   return { ...rest, xid }
-}
-
-/** Browsers send other types across origins without asking. */
-async function requireJson({ headers }: FastifyRequest): Promise<void> {
-  if (!/^application\/json\s*(;|$)/i.test(headers['content-type'] ?? ''))
-    throw new Refused(415, 'the content-type must be application/json')
 }

@@ -1,4 +1,5 @@
 // What the HTTP API is asked, as JSON schemas.
+import { withBody } from '../../gateway/body.ts'
 import { MAX_REASON } from '../../tc-core/base/audit.ts'
 import { ACTIONS, STAGES } from '../../tc-core/link/operator.ts'
 import { flag, object, oneOf, text, time, whole } from './schema.ts'
@@ -48,7 +49,19 @@ export const STREAM_QUERY = object({}, 'What to watch', {
   xid: text('Also send this transaction whenever it changes')
 })
 
-export const XID_PARAM = object({ xid: text('Id of the transaction, percent-encoded') }, 'Path')
+/** The prefix of our routes may have further parameters. */
+export const XID_PARAM = {
+  ...object({ xid: text('Id of the transaction, percent-encoded') }, 'Path'),
+  additionalProperties: true
+}
+
+/** The key of a row can be long, but a message that is too large would end the link to the node. */
+const ACTION_BYTES = 1024 * 1024
+
+/** The options of a route that acts on transactions. */
+export function actionOptions<S extends { readonly body: object }>(schema: S) {
+  return { ...withBody({ schema: schema.body, bytes: ACTION_BYTES }), schema }
+}
 
 const OUTCOMES = ['committed', 'rolled-back'] as const
 const outcome = oneOf(OUTCOMES, 'For mark: what the data are now. It must be what was decided')

@@ -1,10 +1,12 @@
 // POST /api/v1/act: one action on all live transactions that match a filter, after a dry run that counts them.
+
 import { Readable } from 'node:stream'
 import type { FastifyInstance } from 'fastify'
 import { actorOf, addressOf } from '../../gateway/caller.ts'
 import type { Operations } from '../../gateway/operations/operations.ts'
+import { safeJson } from '../../tc-core/base/one-line.ts'
 import type { Action, ActionPlan, Actor, Cursor, TransactionFilter } from '../../tc-core/link/operator.ts'
-import { MANY_BODY } from './inputs.ts'
+import { actionOptions, MANY_BODY } from './inputs.ts'
 import { list, object, orNull, text, whole } from './schema.ts'
 import { Refused } from './validation.ts'
 
@@ -66,7 +68,7 @@ export function manyRoute(scope: FastifyInstance, operations: Operations): void 
   scope.addHook('preClose', async () => {
     isClosing = true
   })
-  scope.post<{ Body: ManyRequest }>(MANY_PATH, { schema }, async (request, reply) => {
+  scope.post<{ Body: ManyRequest }>(MANY_PATH, actionOptions(schema), async (request, reply) => {
     const { action, outcome, filter, dryRun, expected, confirm, reason, by } = request.body
     if (outcome && action !== 'mark') throw new Refused(400, `only mark has an outcome, not ${action}`)
     const more = outcome && { outcome }
@@ -140,7 +142,7 @@ async function* lines(
     )
     return { xid: action.xid, refused }
   }
-  for await (const line of inOrder(actions, lineOf)) yield `${JSON.stringify(line)}\n`
+  for await (const line of inOrder(actions, lineOf)) yield `${safeJson(JSON.stringify(line))}\n`
 }
 
 /** Several at a time, with the results in the order of the items. */

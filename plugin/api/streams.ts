@@ -1,6 +1,8 @@
 // Server-sent events: what operators watch is asked for once a second, for all who watch it, and sent when it changes.
+
 import { Readable } from 'node:stream'
 import type { Operations } from '../../gateway/operations/operations.ts'
+import { safeJson } from '../../tc-core/base/one-line.ts'
 import { type Clock, every } from '../../tc-core/base/runtime.ts'
 
 export const MAX_STREAMS = 100
@@ -43,7 +45,7 @@ class Topic {
 }
 
 function eventOf(name: string, data: unknown): string {
-  return `event: ${name}\ndata: ${JSON.stringify(data)}\n\n`
+  return `event: ${name}\ndata: ${safeJson(JSON.stringify(data))}\n\n`
 }
 
 /** A slow reader gets only the newest state, so nothing piles up. */

@@ -8,6 +8,8 @@ const options = { useDefaults: true, strict: false, validateSchema: false } as c
 const bodies = new Ajv(options)
 /** Everything in a URL is text. */
 const texts = new Ajv({ ...options, coerceTypes: true })
+/** Converts types as Fastify does by default. */
+const lenient = new Ajv({ ...options, coerceTypes: 'array' })
 
 const STATUS: Readonly<Record<Unanswered, number>> = { unavailable: 503, late: 504, 'too-old': 501 }
 
@@ -37,6 +39,9 @@ export function useValidation(scope: FastifyInstance): void {
 
 /** For what is in a URL. */
 export const checkOfTexts = (schema: object) => checkOf(texts, schema)
+
+/** For the routes outside of the API. */
+export const checkLeniently = (schema: object) => checkOf(lenient, schema)
 
 /** Schemas are compiled at the first request: all of them would take a tenth of the time of a start. */
 function checkOf(ajv: Ajv, schema: object) {

@@ -1,5 +1,7 @@
 // Routes of every node for the cluster as a whole: its state and events, and changes of its settings and members.
+
 import type { FastifyInstance, FastifyRequest } from 'fastify'
+import { withBody } from '../../gateway/body.ts'
 import { addressOf } from '../../gateway/caller.ts'
 import { requireKey } from '../../gateway/groups/signed-post.ts'
 import { type Audit, failed } from '../../tc-core/base/audit.ts'
@@ -10,12 +12,13 @@ import type { NoteChange } from '../recent/change.ts'
 import { refusal, single } from '../seata-console/results.ts'
 import { CHANGE_CLUSTER, CLUSTER, CLUSTER_EVENTS, CLUSTER_SETTINGS } from './cluster-paths.ts'
 import { readMembers } from './member-list.ts'
-import { whoActs, whyActs } from './who-acts.ts'
+import { ACTOR_BODY, ACTOR_FIELDS, CHANGE_CLUSTER_QUERY, whoActs, whyActs } from './who-acts.ts'
 
 const SETTINGS = {
   type: 'object',
   required: ['settings'],
   properties: {
+    ...ACTOR_FIELDS,
     settings: { type: 'object', minProperties: 1, maxProperties: 50, additionalProperties: { type: 'number' } }
   }
 } as const
@@ -40,7 +43,7 @@ export function clusterRoutes(
   )
   const callerOf = (request: FastifyRequest) => ({ who: whoActs(request), from: addressOf(request) })
   const onRequest = requireKey(key)
-  app.post(CLUSTER_SETTINGS, { onRequest, schema: { body: SETTINGS } }, async (request, reply) => {
+  app.post(CLUSTER_SETTINGS, { ...withBody({ schema: SETTINGS }), onRequest }, async (request, reply) => {
     const caller = callerOf(request)
     const reason = whyActs(request)
     const answer = await node.changeSettings((request.body as Settings).settings, caller.who)
@@ -56,11 +59,12 @@ export function clusterRoutes(
     note({ kind: 'settings', event: 'changed', subject: '', text: textOf('after') }, caller.who)
     return answer
   })
-  app.post(CHANGE_CLUSTER, { onRequest }, async (request) => {
+  const schema = { ...ACTOR_BODY.schema, querystring: CHANGE_CLUSTER_QUERY }
+  app.post(CHANGE_CLUSTER, { ...ACTOR_BODY, schema, onRequest }, async (request) => {
     const caller = callerOf(request)
     const reason = whyActs(request)
     const { raftClusterStr = '' } = request.query as { raftClusterStr?: string }
-    const listed = readMembers(String(raftClusterStr))
+    const listed = readMembers(raftClusterStr)
     if (typeof listed === 'string') return refusal(listed)
     const { node: me, members } = node.status
     const { membership } = node

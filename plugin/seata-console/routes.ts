@@ -1,5 +1,7 @@
 // The HTTP endpoints of Seata's own console, in its format, for its naming server, its MCP tools and seata-k8s. docs/seata-console.md has a table.
+
 import type { FastifyError, FastifyInstance, FastifyRequest } from 'fastify'
+import { ignoreBodies, WITHOUT_BODY } from '../../gateway/body.ts'
 import { addressOf, callerOf as provenCaller } from '../../gateway/caller.ts'
 import { NotAnswered } from '../../gateway/operations/not-answered.ts'
 import type { Operations } from '../../gateway/operations/operations.ts'
@@ -8,7 +10,7 @@ import { type Action, STAGES } from '../../tc-core/link/operator.ts'
 import { checkOfTexts } from '../api/validation.ts'
 import type { ChangeMembers } from '../operate/change-members.ts'
 import { CHANGE_CLUSTER } from '../operate/cluster-paths.ts'
-import { whyActs } from '../operate/who-acts.ts'
+import { CHANGE_CLUSTER_QUERY, whyActs } from '../operate/who-acts.ts'
 import { BRANCH_ACTIONS, carryOut, GLOBAL_ACTIONS, releaseOf } from './actions.ts'
 import { callerOf, namingServerUser } from './caller.ts'
 import { listLocks } from './locks.ts'
@@ -59,11 +61,10 @@ export function seataConsoleRoutes(scope: FastifyInstance, operations: Operation
   })
 }
 
-/** Everything is answered with the HTTP status 200, because Seata's page does not show the reason otherwise. */
+/** Everything but a body that is too large is answered with the HTTP status 200, because Seata's page does not show the reason otherwise. */
 function prepare(app: FastifyInstance): void {
   // No route has a body that matters, but proxies send a content type without one.
-  app.removeAllContentTypeParsers()
-  app.addContentTypeParser('*', { parseAs: 'string' }, (_request, _body, done) => done(null))
+  ignoreBodies(app)
   app.addHook('preValidation', async (request, reply) => {
     reply.header('cache-control', 'no-store')
     request.query = withoutBlanks(request.query as object as Record<string, unknown>)
@@ -72,7 +73,7 @@ function prepare(app: FastifyInstance): void {
   app.setErrorHandler((error: FastifyError, request, reply) => {
     const isExpected = error instanceof Refused || error instanceof NotAnswered || (error.statusCode ?? 500) < 500
     if (!isExpected) request.log.error(error, `${request.method} ${request.url} failed`)
-    return reply.code(200).send(refusal(error.message))
+    return reply.code(error.statusCode === 413 ? 413 : 200).send(refusal(error.message))
   })
 }
 
@@ -92,17 +93,22 @@ function lists(app: FastifyInstance, operations: Operations): void {
 }
 
 function actions(app: FastifyInstance, operations: Operations, options: SeataConsoleOptions): void {
+  const proving = (action: string) => ({
+    ...WITHOUT_BODY,
+    onRequest: async (request: FastifyRequest) =>
+      requireProof(request, options, action, String((request.query as Partial<TransactionQuery>).xid ?? '').trim())
+  })
   const act = async (request: FastifyRequest, action: Action, isWarned = false) => {
-    requireProof(request, options, action.action, action.xid)
     const from = addressOf(request)
-    const [path] = request.url.split('?', 1)
-    const reason = `${path!.slice(path!.lastIndexOf('/') + 1)} in Seata's console, from ${request.ip}`
+    const path = request.routeOptions.url!
+    const reason = `${path.slice(path.lastIndexOf('/') + 1)} in Seata's console, from ${request.ip}`
     await carryOut(operations, action, { by: callerOf(request), reason, from }, isWarned)
     return single()
   }
   for (const [method, path, action] of GLOBAL_ACTIONS) {
     const url = `${CONSOLE}/globalSession/${path}`
     app.route({
+      ...proving(action),
       method,
       url,
       schema: TRANSACTION,
@@ -110,9 +116,15 @@ function actions(app: FastifyInstance, operations: Operations, options: SeataCon
     })
   }
   for (const [method, path, reason] of BRANCH_ACTIONS) {
-    app.route({ method, url: `${CONSOLE}/branchSession/${path}`, schema: BRANCH, handler: async () => refusal(reason) })
+    app.route({
+      ...WITHOUT_BODY,
+      method,
+      url: `${CONSOLE}/branchSession/${path}`,
+      schema: BRANCH,
+      handler: async () => refusal(reason)
+    })
   }
-  app.delete(`${CONSOLE}/globalLock/delete`, { schema: ROW }, (request) =>
+  app.delete(`${CONSOLE}/globalLock/delete`, { ...proving('release'), schema: ROW }, (request) =>
     act(request, releaseOf(request.query as RowQuery), true)
   )
 }
@@ -138,9 +150,12 @@ function others(app: FastifyInstance, operations: Operations, options: SeataCons
     return single(STAGES.map((stage, id) => ({ id, name: `${stage}: ${stages[stage] ?? 0}` })))
   })
   // seata-k8s announces the members of a Raft group.
-  app.post(CHANGE_CLUSTER, async (request) => {
+  const onRequest = async (request: FastifyRequest) => {
+    if (options.changeMembers) requireProof(request, options, 'members', '')
+  }
+  const schema = { querystring: CHANGE_CLUSTER_QUERY }
+  app.post(CHANGE_CLUSTER, { ...WITHOUT_BODY, schema, onRequest }, async (request) => {
     if (!options.changeMembers) return single(null, NO_RAFT)
-    requireProof(request, options, 'members', '')
     const { raftClusterStr = '' } = request.query as { raftClusterStr?: string }
     return options.changeMembers(raftClusterStr, callerOf(request), whyActs(request))
   })
@@ -151,7 +166,7 @@ function others(app: FastifyInstance, operations: Operations, options: SeataCons
 
 /** Seata clients and seata-k8s log in if they are configured to. */
 function loginOfNobody(app: FastifyInstance): void {
-  app.post('/api/v1/auth/login', async (_request, reply) => {
+  app.post('/api/v1/auth/login', WITHOUT_BODY, async (_request, reply) => {
     const token = 'Bearer none'
     reply.header('authorization', token)
     return single(token, NO_USERS)

@@ -3,6 +3,8 @@ import type { Option } from '../option.ts'
 
 export const TLS_MODES = ['optional', 'required', 'verified'] as const
 
+const HOST = '(\\[[0-9A-Fa-f:.]+\\]|[A-Za-z0-9_.-]+)(:[0-9]{1,5})?'
+
 const file = (key: string, doc: string): Option => ({
   key,
   type: 'string',
@@ -45,6 +47,21 @@ export const SECURITY_OPTIONS: readonly Option[] = [
     'auditLog',
     'Records every action and every refused access here, as lines of JSON. `-` writes them to the standard output.'
   ),
+  {
+    key: 'allowedHosts',
+    type: 'string',
+    holds: 'addresses',
+    default: '',
+    pattern: `^(${HOST}(,${HOST})*)?$`,
+    form: 'NAME,NAME:PORT,…',
+    doc: 'Further names under which browsers reach this server, such as that of a proxy. Without logins, requests from pages of other origins are refused.'
+  },
+  {
+    key: 'checkHost',
+    type: 'boolean',
+    default: false,
+    doc: 'Also refuses requests whose `Host` is neither an IP address, nor a name of this machine, nor in `allowedHosts`. This applies to programs too.'
+  },
   {
     key: 'acceptedClusterKey',
     type: 'string',

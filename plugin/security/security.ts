@@ -1,10 +1,12 @@
 // What protects the ports of a process: encryption, logins, rules for Seata clients, and the audit log.
+
+import type { FastifyInstance } from 'fastify'
 import { type Audit, NO_AUDIT } from '../../tc-core/base/audit.ts'
 import type { Logger } from '../../tc-core/base/logger.ts'
 import type { Config } from '../config.ts'
 import type { Place } from '../workers/place.ts'
-import type { Access } from './access/access.ts'
 import { KeyAccess } from './access/key-access.ts'
+import { KnownHosts } from './access/known-hosts.ts'
 import { acceptedKeys, openAccess } from './access/open.ts'
 import { openAccessFile } from './access-file.ts'
 import { type AuditHealth, openAuditLog } from './audit/audit-log.ts'
@@ -17,11 +19,11 @@ export type { Tls }
 /** What is not configured is null. */
 export interface Security {
   readonly tls: Tls | null
-  readonly access: Access | null
-  /** Used instead while there are no logins. */
-  readonly keyAccess: Access
+  readonly hasLogins: boolean
   readonly admission: ClientAdmission | null
   readonly audit: Audit
+  /** Refuses requests to the routes of this scope before their bodies are read, and adds the login. Call this before the routes are added. */
+  guard(scope: FastifyInstance): void
   /** For `/health/detail`. */
   health(): { readonly tls?: TlsHealth; readonly audit?: AuditHealth }
   /** Call this last, because everything else may still record something. */
@@ -35,10 +37,16 @@ export function openSecurity(config: Config, logger: Logger, place?: Place): Sec
   const audit = auditLog ?? NO_AUDIT
   const tls = openTls(config, logger, audit)
   const accessFile = config.access === '' ? null : openAccessFile(config.access, logger)
+  const logins = openAccess(config, accessFile, audit, logger)
+  const access = logins ?? new KeyAccess(acceptedKeys(config), audit)
+  const hosts = new KnownHosts(config, logins !== null, audit)
   return {
     tls,
-    access: openAccess(config, accessFile, audit, logger),
-    keyAccess: new KeyAccess(acceptedKeys(config), audit),
+    hasLogins: logins !== null,
+    guard: (scope) => {
+      hosts.guard(scope)
+      access.guard(scope)
+    },
     admission: openAdmission(config, accessFile, audit, logger),
     audit,
     health: () => ({ ...(tls && { tls: tls.health }), ...(auditLog && { audit: place?.audit ?? auditLog.health }) }),

@@ -115,11 +115,6 @@ export class Tls {
     return () => acceptor.close()
   }
 
-  /** The other processes are on this machine, at ports that no other machine reaches, and are asked without encryption. */
-  leavePeersPlain(): void {
-    this.#disconnectPeers()
-  }
-
   get health(): TlsHealth {
     return { mode: this.#mode, ...this.#expiry.state }
   }

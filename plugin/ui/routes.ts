@@ -1,6 +1,6 @@
 // Serves the web pages for operators at `/ui/`.
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
-import { callerOf } from '../../gateway/caller.ts'
+import { callerOf, pathOf } from '../../gateway/caller.ts'
 import { type Asset, type Assets, loadAssets, packed } from './assets.ts'
 
 export interface UiOptions {
@@ -43,14 +43,16 @@ export function uiRoutes(scope: FastifyInstance, options: UiOptions = {}): void 
   if (!ignoreTrailingSlash && !routerOptions?.ignoreTrailingSlash) scope.get('/ui', index)
   scope.get('/ui/settings.json', (request, reply) => {
     // Requests are signed with the path that this server sees.
-    const path = request.url.slice(0, request.url.lastIndexOf('/ui/'))
+    const path = pathOf(request).slice(0, pathOf(request).lastIndexOf('/ui/'))
     const user = callerOf(request)
     return reply
       .headers(HEADERS)
       .header('cache-control', 'no-store')
       .send({ traceUrl: traceUrlOf(options), path, ...(user && { user }) })
   })
-  scope.get<{ Params: { hash: string; '*': string } }>('/ui/:hash/*', async (request, reply) => {
+  // Browsers send an origin when they load modules. Under an unknown name, the pages must still load to show why actions are refused.
+  const anyOrigin = { config: { isForAnyOrigin: true } }
+  scope.get<{ Params: { hash: string; '*': string } }>('/ui/:hash/*', anyOrigin, async (request, reply) => {
     const { files, hash } = await load()
     const asset = files.get(request.params['*'])
     if (asset === undefined) return reply.code(404).headers(HEADERS).send({ error: 'there is no such file' })

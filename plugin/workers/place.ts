@@ -1,4 +1,5 @@
 // The place of this process among the workers of one command: what it has of its own, and what it knows of the others.
+
 import { connectingInProcess } from '../../tc-core/base/in-process.ts'
 import { type Runtime, systemRuntime } from '../../tc-core/base/runtime.ts'
 import { workerName } from '../../tc-core/cluster/local-workers.ts'
@@ -7,6 +8,7 @@ import type { GatewayAddress } from '../../tc-core/link/contract.ts'
 import type { AuditHealth } from '../security/audit/audit-log.ts'
 import type { ClientAdmission } from '../security/clients/client-admission.ts'
 import type { Assignment, ClientsHealth, WorkerState } from './messages.ts'
+import { PrivateTls } from './private-tls.ts'
 
 const NO_CLIENTS: ClientsHealth = { connections: 0, parked: 0, registries: [] }
 
@@ -16,6 +18,8 @@ export class Place {
   readonly linkKey: string
   /** For the links of a gateway and a node that are in the same process; null: there is only one of them. */
   readonly together: { readonly ownNode: NodeBeside; readonly runtime: Runtime } | null
+  /** For the HTTP ports that only the workers use; null if other machines use them too. */
+  readonly privateTls: PrivateTls | null
   /** The name of its gateway, or of its node. */
   readonly name: string
   /** The state of the other workers. */
@@ -38,6 +42,7 @@ export class Place {
     this.number = number
     this.kv = kv
     this.linkKey = linkKey
+    this.privateTls = this.isWhole ? new PrivateTls(linkKey) : null
     this.together = this.isWhole
       ? { ownNode: new NodeBeside(workerName(number)), runtime: connectingInProcess(systemRuntime) }
       : null

@@ -3,8 +3,7 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import type { FastifyInstance } from 'fastify'
 import { formatAddress, reachable } from '../../tc-core/base/address.ts'
-import { HTTP_TIMEOUTS } from '../http.ts'
-import type { Tls } from '../security/security.ts'
+import { HTTP_TIMEOUTS, type ServerTls } from '../http.ts'
 
 export interface SecondAddress {
   readonly host: string
@@ -16,7 +15,7 @@ export interface SecondAddress {
 export async function listenAlso(
   app: FastifyInstance,
   { host, port, isShared }: SecondAddress,
-  tls: Tls | null
+  tls: ServerTls | null
 ): Promise<string> {
   const server = createServer(HTTP_TIMEOUTS, (request, response) => app.routing(request, response))
   server.maxConnections = app.server.maxConnections

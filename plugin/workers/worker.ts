@@ -134,7 +134,7 @@ class Worker {
     const gateway = await mount(this.#app, config, '', place)
     await listen(this.#app, host, httpPort, gateway.tls)
     const own = place.isWhole
-      ? await listenAlso(this.#app, { host: LOOPBACK, port: 0, isShared: false }, null)
+      ? await listenAlso(this.#app, { host: LOOPBACK, port: 0, isShared: false }, place.privateTls)
       : await listenAlso(this.#app, { host, port: ownHttpPort(given, number), isShared: false }, gateway.tls)
     place.controlledAt(own, addressOf(this.#app))
     place.answersAt(`http://${own}`)

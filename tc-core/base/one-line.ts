@@ -3,6 +3,10 @@
 /** JSON escapes line breaks and most commands to terminals, but not these. */
 const UNSAFE_IN_JSON = /[\u007f-\u009f\u2028\u2029]|\p{Cf}/gu
 const UNSAFE = /(?![\n\t])[\p{Cc}\p{Cf}\u2028\u2029]/gu
+const UNSAFE_IN_LINE = /[\p{Cc}\p{Cf}\u2028\u2029]/gu
+/** The same without line feeds, which the format of metrics escapes itself, and with backslashes that begin one of our escapes. */
+const UNSAFE_IN_LABEL = /(?!\n)[\p{Cc}\p{Cf}\u2028\u2029]|\\(?=u([\da-f]{4}))/gu
+const ESCAPED_UNIT = /[\p{Cc}\p{Cf}\p{Cs}\u2028\u2029\\]/u
 
 /** The same JSON with every such character escaped. */
 export function safeJson(json: string): string {
@@ -12,6 +16,20 @@ export function safeJson(json: string): string {
 /** What a command prints, which may be several lines. */
 export function safeText(text: string): string {
   return text.replace(UNSAFE, escaped)
+}
+
+/** A text that has to stay within one line. */
+export function safeLine(text: string): string {
+  return text.replace(UNSAFE_IN_LINE, escaped)
+}
+
+/** The value of a metric's label. Different texts stay different, because Prometheus refuses a series that is there twice. */
+export function safeLabel(text: string): string {
+  return text.replace(UNSAFE_IN_LABEL, (character, code?: string) =>
+    code === undefined || ESCAPED_UNIT.test(String.fromCharCode(Number.parseInt(code, 16)))
+      ? escaped(character)
+      : character
+  )
 }
 
 function escaped(character: string): string {

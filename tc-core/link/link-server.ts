@@ -3,7 +3,7 @@
 import type { AddressInfo } from 'node:net'
 import { formatAddress, parseAddress } from '../base/address.ts'
 import { type Audit, NO_AUDIT } from '../base/audit.ts'
-import type { Logger } from '../base/logger.ts'
+import { type Logger, RateLimited } from '../base/logger.ts'
 import type { ByteServer, ByteStream, Runtime } from '../base/runtime.ts'
 import type { MessageOf } from '../base/schema.ts'
 import { CLOSED_BY_OTHER, LinkConnection, type LinkHandler } from './link-connection.ts'
@@ -42,6 +42,8 @@ const MAX_LINKS = 1_000
 const HELLO_MS = 3_000
 /** Backpressure for relayed connections: if more bytes than this wait on one side, the other side is not read. */
 const MAX_UNSENT_BYTES = 1024 * 1024
+/** Names and reasons may come from anybody who reaches the port, and are cut off in the log. */
+const MAX_LOGGED = 500
 
 export class LinkServer {
   readonly #options: LinkServerOptions
@@ -49,6 +51,7 @@ export class LinkServer {
   readonly #links = new Set<LinkConnection>()
   /** Both streams of each relayed connection. */
   readonly #relayed = new Set<ByteStream>()
+  readonly #refusedLog = new RateLimited()
 
   constructor(options: LinkServerOptions) {
     this.#options = options
@@ -89,7 +92,10 @@ export class LinkServer {
         this.#links.delete(connection)
         // A process that leaves before its hello has seen that it is in the wrong place, and logs that itself.
         if (!end && (hello || reason !== CLOSED_BY_OTHER))
-          logger.warn({ peer: address, name: who, reason }, 'a link was closed before it was up')
+          this.#refusedLog.pass(runtime.steady(), (held) => {
+            const fields = { peer: address, name: who.slice(0, MAX_LOGGED), reason: reason.slice(0, MAX_LOGGED), held }
+            logger.warn(fields, 'a link was closed before it was up')
+          })
         end?.closed()
       }
     }

@@ -145,12 +145,10 @@ test("requests that Seata's raft server was sent get the same answer, byte for b
 })
 
 test('a watch with an older term is answered at once, with 200 and no body', async (t) => {
-  const { watch, metadata, url } = await start(t)
+  const { watch, metadata } = await start(t)
   for (const body of ['default=0', `default=${metadata.term - 1}`, 'default=', 'default=x', '']) {
     t.like(await watch(body), { status: 200, body: '' }, body)
   }
-  const long = { method: 'POST', headers: { 'content-type': 'text/plain' }, body: 'x'.repeat(1_000_000) }
-  t.is((await fetch(`${url}/metadata/v1/watch`, long)).status, 200, 'a long text')
   t.is(metadata.watches, 0)
 })
 

@@ -138,6 +138,7 @@ function sample(key: string): string {
     tlsCa: file,
     access: file,
     auditLog: file,
+    allowedHosts: 'seata.example,proxy.example:8443',
     alertUrl: 'https://a.example/b?token=1',
     alertSecret: 'only we two know',
     consoleUrl: 'https://a.example/ui/',

@@ -166,7 +166,7 @@ test('equal refusals are written together, whatever the port', (t) => {
   t.true(refusals.holds({ ...REFUSED, from: '10.0.0.7:5002' }))
   t.false(refusals.holds({ ...REFUSED, from: '10.0.0.8:5000' }))
   t.deepEqual(refusals.take(), [{ what: { ...REFUSED, from: '10.0.0.7:5002' }, times: 2 }])
-  for (let i = 0; i < MAX_KINDS; i++) t.false(refusals.holds({ ...REFUSED, who: String(i) }))
+  for (let i = 0; i < MAX_KINDS; i++) t.false(refusals.holds({ ...REFUSED, from: `10.1.${i >> 8}.${i & 255}:1` }))
   for (let i = 0; i < 3; i++) t.true(refusals.holds({ ...REFUSED, who: `one too many ${i}` }), 'it is only counted')
   t.like(refusals.take(), [{ what: { result: 'refused', action: 'audit', who: '' }, times: 3 }])
   t.false(refusals.holds(REFUSED), 'a new minute')

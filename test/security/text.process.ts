@@ -1,9 +1,11 @@
 // Names and messages of clients may contain anything. Wherever they come out, they are text and nothing else: in the log, the metrics, the spans, the
 // answers over HTTP and the output of the commands. test/ui/text.ui.ts does the same for the pages.
+
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import test from 'ava'
+import { safeLabel } from '../../tc-core/base/one-line.ts'
 import { connect } from '../support/app.ts'
 import { ServerProcess } from '../support/processes.ts'
 import { parseMetrics } from '../tracing/prometheus-text.ts'
@@ -91,7 +93,7 @@ test('a text from a client stays a text wherever it comes out', async (t) => {
     t.false(samples.some(({ name }) => name.includes('forged')))
     for (const name of ['line breaks', 'a line of a log', 'backslashes'])
       t.true(
-        samples.some(({ labels }) => labels.applicationId === escaped(TEXTS[name]!)),
+        samples.some(({ labels }) => labels.applicationId === escaped(safeLabel(TEXTS[name]!))),
         name
       )
     const series = samples.map(({ name, labels }) => JSON.stringify([name, labels]))

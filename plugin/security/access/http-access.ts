@@ -1,11 +1,13 @@
 // Asks for a login on all HTTP routes of this process, and refuses what the role of the caller does not allow.
+
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
-import { addressOf, type Caller, pathAtNode, pathOf, ROLES, setCaller } from '../../../gateway/caller.ts'
+import { addressOf, type Caller, ROLES, setCaller } from '../../../gateway/caller.ts'
 import type { Audit } from '../../../tc-core/base/audit.ts'
 import type { Access } from './access.ts'
 import { Identities, type Identity } from './identity.ts'
 import { loginRoutes } from './login-routes.ts'
 import { type Need, needOf } from './needs.ts'
+import { routeOf } from './route-name.ts'
 import type { HttpRules, Openable } from './schema.ts'
 
 /** How often it is checked whether the reader of an event stream may still read it (ms). */
@@ -17,6 +19,8 @@ export interface HttpAccessOptions {
   readonly rules: () => HttpRules
   /** Keys of the cluster that are accepted. */
   readonly keys: readonly string[]
+  /** The name of the cluster. */
+  readonly cluster: string
   readonly audit: Audit
 }
 
@@ -36,7 +40,7 @@ export class HttpAccess implements Access {
 
   constructor(options: HttpAccessOptions) {
     this.#options = options
-    this.#identities = new Identities(options.rules, options.keys)
+    this.#identities = new Identities(options.rules, options.keys, options.cluster)
   }
 
   guard(scope: FastifyInstance): void {
@@ -46,10 +50,9 @@ export class HttpAccess implements Access {
 
   async #check(request: FastifyRequest, reply: FastifyReply, prefix: string): Promise<FastifyReply | undefined> {
     const { rules, audit } = this.#options
-    const atNode = pathAtNode(request, prefix)
-    const path = atNode ?? (request.routeOptions.url ?? '').slice(prefix.length)
+    const path = routeOf(request, prefix)
     const need = needOf(request.method, path)
-    const identify = () => this.#identities.find(request, atNode ?? pathOf(request))
+    const identify = () => this.#identities.find(request)
     const caller = await identify()
     const refusal = refusalOf(request, need, caller, rules())
     if (!refusal) {

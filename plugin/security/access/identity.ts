@@ -1,14 +1,14 @@
 // Finds out who sends a request: by the cluster's key, a token, or a login.
+
 import type { FastifyRequest } from 'fastify'
 import { type Caller, signedCaller } from '../../../gateway/caller.ts'
 import { namingServerUser } from '../../seata-console/caller.ts'
+import { cookiesOf, SESSION_COOKIE } from './cookies.ts'
 import { algorithmOf, type Claims } from './jwt.ts'
 import { Provider, roleOf } from './oidc.ts'
 import { type HttpRules, type Oidc, sameText, type User } from './schema.ts'
 import { Sessions } from './sessions.ts'
 import { findToken, TOKEN_PREFIX } from './tokens.ts'
-
-export const COOKIE = 'seata_session'
 
 export interface Identity extends Caller {
   /** Browsers send cookies with requests of other sites, too. */
@@ -22,10 +22,10 @@ export class Identities {
   #provider: { readonly of: Oidc; readonly provider: Provider } | undefined
 
   /** @param keys of the cluster that are accepted */
-  constructor(rules: () => HttpRules, keys: readonly string[]) {
+  constructor(rules: () => HttpRules, keys: readonly string[], cluster: string) {
     this.#rules = rules
     this.#keys = keys
-    this.sessions = new Sessions(keys)
+    this.sessions = new Sessions(keys, cluster)
   }
 
   /** Null if nobody is configured. */
@@ -36,22 +36,21 @@ export class Identities {
     return this.#provider.provider
   }
 
-  /**
-   * Null if the request says nobody, or nobody who is known.
-   * @param path that is signed
-   */
-  async find(request: FastifyRequest, path: string): Promise<Identity | null> {
+  /** Null if the request says nobody, or nobody who is known. */
+  async find(request: FastifyRequest): Promise<Identity | null> {
     for (const key of this.#keys) {
-      const caller = signedCaller(key, request, path)
+      const caller = signedCaller(key, request)
       if (caller) return caller
     }
-    const { authorization = '', cookie = '' } = request.headers
+    const { authorization = '' } = request.headers
     const owner = await this.#ofToken(request, authorization.replace(/^Bearer /i, ''))
     if (owner) return owner
     // A proxy in front of the pages may have a login of its own, whose header says nothing here.
-    const session = cookieIn(cookie, COOKIE)
-    const caller = session === '' ? null : this.#ofSession(session)
-    return caller && { ...caller, isCookie: true }
+    for (const { value } of cookiesOf(request, SESSION_COOKIE)) {
+      const caller = this.#ofSession(value)
+      if (caller) return { ...caller, isCookie: true }
+    }
+    return null
   }
 
   async #ofToken(request: FastifyRequest, token: string): Promise<Caller | null> {
@@ -98,9 +97,4 @@ export class Identities {
 
 function callerOf(entry: Caller | undefined): Caller | null {
   return entry ? { name: entry.name, role: entry.role } : null
-}
-
-export function cookieIn(cookies: string, name: string): string {
-  const found = cookies.split(';').find((one) => one.trim().startsWith(`${name}=`))
-  return found?.trim().slice(name.length + 1) ?? ''
 }

@@ -1,8 +1,10 @@
 // Without logins, the cluster key alone protects what changes something over HTTP. This recognises requests that are signed with it, and records refusals.
+
 import type { FastifyInstance, FastifyRequest } from 'fastify'
-import { addressOf, pathAtNode, setCaller, signedCaller } from '../../../gateway/caller.ts'
+import { addressOf, setCaller, signedCaller } from '../../../gateway/caller.ts'
 import type { Audit } from '../../../tc-core/base/audit.ts'
 import type { Access } from './access.ts'
+import { actionOf } from './route-name.ts'
 
 export class KeyAccess implements Access {
   readonly #keys: readonly string[]
@@ -16,7 +18,7 @@ export class KeyAccess implements Access {
 
   /** The routes decide themselves whether they need the key. */
   guard(scope: FastifyInstance): void {
-    // When a request with a body has been passed on to a node, its connection is not known any more.
+    // The connection may be closed by the time of the answer, and then its address is not known any more.
     const addresses = new WeakMap<FastifyRequest, string>()
     scope.addHook('onRequest', async (request) => {
       addresses.set(request, addressOf(request))
@@ -34,6 +36,6 @@ export class KeyAccess implements Access {
 function refusalOf(request: FastifyRequest, prefix: string, from: string) {
   const { xid, name } = request.params as { xid?: string; name?: string }
   const reason = 'it is not signed with the cluster key'
-  const action = `${request.method} ${pathAtNode(request, prefix) ?? request.routeOptions.url?.slice(prefix.length)}`
+  const action = actionOf(request, prefix)
   return { result: 'refused', action, subject: xid ?? name ?? '', who: '', from, reason } as const
 }

@@ -1,18 +1,20 @@
 // The routes with which people and Seata clients log in, and out.
+
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
+import { WITHOUT_BODY, withBody } from '../../../gateway/body.ts'
 import { addressOf } from '../../../gateway/caller.ts'
 import type { Audit, AuditRecord } from '../../../tc-core/base/audit.ts'
+import { RateLimited } from '../../../tc-core/base/logger.ts'
 import { useValidation } from '../../api/validation.ts'
-import { COOKIE, cookieIn, type Identities } from './identity.ts'
+import { basePathOf, cookieName, cookiesOf, PENDING_COOKIE, SESSION_COOKIE, setCookie } from './cookies.ts'
+import type { Identities } from './identity.ts'
 import type { Pending } from './oidc.ts'
 import { Passwords } from './passwords.ts'
 import type { HttpRules, User } from './schema.ts'
-import { SESSION_MS } from './sessions.ts'
+import { SESSION_MS, type Sessions } from './sessions.ts'
 
 const AUTH = '/api/v1/auth'
-const BODY_BYTES = 64 * 1024
-/** Keeps what belongs to a login while the user is at the provider. */
-const PENDING_COOKIE = 'seata_oidc'
+const CALLBACK = `${AUTH}/callback`
 const PENDING_MS = 600_000
 
 const TEXT = { type: 'string', maxLength: 10_000 } as const
@@ -24,7 +26,7 @@ const PASSWORD_BODY = {
 const OIDC_BODY = {
   type: 'object',
   required: ['base'],
-  properties: { base: { ...TEXT, pattern: '^https?://' } }
+  properties: { base: { type: 'string', maxLength: 1_000, pattern: '^https?://' } }
 } as const
 
 export interface LoginOptions {
@@ -47,9 +49,6 @@ export function loginRoutes(scope: FastifyInstance, options: LoginOptions): void
   const logIn = (request: FastifyRequest) => checkPassword(request, passwords, options.audit)
   scope.register(async (app) => {
     useValidation(app)
-    app.addHook('onRoute', (route) => {
-      route.bodyLimit = BODY_BYTES
-    })
     app.addHook('onRequest', async (_request, reply) => void reply.header('cache-control', 'no-store'))
     seataLogin(app, options, logIn)
     pageLogin(app, options, logIn)
@@ -82,7 +81,7 @@ function loginOf(request: FastifyRequest, result: AuditRecord['result'], who: st
 
 /** As Seata's console answers it: Java clients with a user in their registry settings, seata-k8s and seata-ctl log in here. */
 function seataLogin(app: FastifyInstance, { identities }: LoginOptions, logIn: LogIn): void {
-  app.post<PasswordBody>(`${AUTH}/login`, { schema: { body: PASSWORD_BODY } }, async (request, reply) => {
+  app.post<PasswordBody>(`${AUTH}/login`, withBody({ schema: PASSWORD_BODY }), async (request, reply) => {
     const user = await logIn(request)
     if ('error' in user) return { code: '401', message: user.error, success: false, data: null }
     const data = `Bearer ${identities.sessions.issue('session', identities.claimsOf(user))}`
@@ -92,17 +91,23 @@ function seataLogin(app: FastifyInstance, { identities }: LoginOptions, logIn: L
 }
 
 function pageLogin(app: FastifyInstance, { identities }: LoginOptions, logIn: LogIn): void {
-  app.post<PasswordBody>(`${AUTH}/session`, { schema: { body: PASSWORD_BODY } }, async (request, reply) => {
+  app.post<PasswordBody>(`${AUTH}/session`, withBody({ schema: PASSWORD_BODY }), async (request, reply) => {
     const user = await logIn(request)
     if ('error' in user) {
       if (user.wait !== undefined) reply.header('retry-after', user.wait)
       return reply.code(user.status).send({ error: user.error })
     }
-    keep(request, reply, COOKIE, identities.sessions.issue('session', identities.claimsOf(user)))
+    setSession(reply, identities.sessions.issue('session', identities.claimsOf(user)), basePathOf(request))
     return { name: user.name, role: user.role }
   })
-  app.delete(`${AUTH}/session`, async (request, reply) => {
-    keep(request, reply, COOKIE, '', 0)
+  app.delete(`${AUTH}/session`, WITHOUT_BODY, async (request, reply) => {
+    const path = basePathOf(request)
+    setCookie(reply, { name: cookieName(request, SESSION_COOKIE), value: '' }, path, 0)
+    // Logins at other gateways of this cluster on the same host. Version 0.2 named no cluster, and set its cookie for all paths.
+    for (const { name, value } of cookiesOf(request, SESSION_COOKIE)) {
+      const claims = identities.sessions.read('session', value)
+      if (claims) setCookie(reply, { name, value: '' }, claims.aud === undefined ? '/' : path, 0)
+    }
     return {}
   })
 }
@@ -110,56 +115,64 @@ function pageLogin(app: FastifyInstance, { identities }: LoginOptions, logIn: Lo
 /** The state of a login is in a cookie, because the browser may come back to another gateway. */
 function oidcLogin(app: FastifyInstance, { identities, audit }: LoginOptions): void {
   const { sessions } = identities
-  app.post<{ Body: { base: string } }>(`${AUTH}/oidc`, { schema: { body: OIDC_BODY } }, async (request, reply) => {
+  // Anonymous callers can cause these lines.
+  const [providerLog, failureLog] = [new RateLimited(), new RateLimited()]
+  app.post<{ Body: { base: string } }>(`${AUTH}/oidc`, withBody({ schema: OIDC_BODY }), async (request, reply) => {
     const { provider } = identities
     if (!provider) return reply.code(404).send({ error: 'no provider is configured' })
     try {
-      const { url, pending } = await provider.begin(`${request.body.base}${AUTH}/callback`)
-      keep(request, reply, PENDING_COOKIE, sessions.issue('oidc', { ...pending }, PENDING_MS), PENDING_MS, 'Lax')
+      const { url, pending } = await provider.begin(`${request.body.base}${CALLBACK}`)
+      const value = sessions.issue('oidc', { ...pending }, PENDING_MS)
+      setCookie(reply, { name: cookieName(request, PENDING_COOKIE), value }, basePathIn(pending), PENDING_MS)
       return { url }
     } catch (error) {
-      request.log.error({ err: error }, 'the provider of OpenID Connect does not answer as it should')
+      providerLog.pass(performance.now(), (held) =>
+        request.log.error({ err: error, held }, 'the provider of OpenID Connect does not answer as it should')
+      )
       return reply.code(502).send({ error: 'the provider does not answer as it should: see the log of this server' })
     }
   })
-  app.get(`${AUTH}/callback`, async (request, reply) => {
+  app.get(CALLBACK, async (request, reply) => {
     const back = (problem = '') => reply.redirect(`../../../ui/${problem && `#/overview?login=${problem}`}`, 303)
-    const pending = sessions.read('oidc', cookieIn(request.headers.cookie ?? '', PENDING_COOKIE))
-    keep(request, reply, PENDING_COOKIE, '', 0, 'Lax')
     const { provider } = identities
-    if (!provider || !pending) return back('late')
+    const found = pendingLoginOf(request, sessions)
+    if (!provider || !found) return back('late')
+    const { cookie, pending } = found
+    const path = basePathIn(pending)
+    setCookie(reply, { name: cookie, value: '' }, path, 0)
     try {
       const [, query = ''] = request.url.split(/\?(.*)/s)
-      const { name, groups } = await provider.finish(query, pending as unknown as Pending)
+      const { name, groups } = await provider.finish(query, pending)
       const caller = identities.ofGroups(name, groups)
       audit.record(loginOf(request, caller ? 'done' : 'refused', name, caller ? '' : 'no group with a role'))
       if (!caller) return back('no-role')
-      keep(request, reply, COOKIE, sessions.issue('session', { sub: name, groups }))
+      setSession(reply, sessions.issue('session', { sub: name, groups }), path)
       return back()
     } catch (error) {
-      request.log.warn({ reason: (error as Error).message }, 'a login with OpenID Connect has failed')
+      failureLog.pass(performance.now(), (held) =>
+        request.log.warn({ reason: (error as Error).message, held }, 'a login with OpenID Connect has failed')
+      )
       audit.record(loginOf(request, 'refused', '', 'the provider did not confirm it'))
       return back('failed')
     }
   })
 }
 
-/** @param site whether other sites may lead here with the cookie: the provider does */
-function keep(
-  request: FastifyRequest,
-  reply: FastifyReply,
-  name: string,
-  value: string,
-  ms = SESSION_MS,
-  site: 'Strict' | 'Lax' = 'Strict'
-): void {
-  const secure = isHttps(request) ? '; Secure' : ''
-  // Behind a proxy, the pages may have any path.
-  const cookie = `${name}=${value}; Path=/; Max-Age=${ms / 1_000}; HttpOnly; SameSite=${site}${secure}`
-  reply.header('set-cookie', cookie)
+/** The login that the provider answers. The browser may also have cookies of logins that were never completed. */
+function pendingLoginOf(request: FastifyRequest, sessions: Sessions): { cookie: string; pending: Pending } | undefined {
+  const { state } = request.query as { state?: unknown }
+  const all = cookiesOf(request, PENDING_COOKIE).flatMap(({ name, value }) => {
+    const pending = sessions.read('oidc', value) as Pending | null
+    return pending ? { cookie: name, pending } : []
+  })
+  return all.find(({ pending }) => pending.state === state) ?? all[0]
 }
 
-/** A proxy may decrypt. Whoever makes this up only changes the own cookie. */
-function isHttps({ protocol, headers }: FastifyRequest): boolean {
-  return protocol === 'https' || /^https\b/.test(String(headers['x-forwarded-proto'] ?? headers.origin))
+/** The path of our routes as the browser sees it. */
+function basePathIn({ redirect }: Pending): string {
+  return URL.parse(redirect)?.pathname.slice(0, -CALLBACK.length) ?? ''
+}
+
+function setSession(reply: FastifyReply, value: string, path: string): void {
+  setCookie(reply, { name: cookieName(reply.request, SESSION_COOKIE), value }, path, SESSION_MS)
 }

@@ -1,5 +1,5 @@
 // Logins at another server with OpenID Connect: the authorization code flow with PKCE for browsers, and access tokens of programs.
-import type { JWTVerifyGetKey } from 'jose'
+import type { JWTVerifyGetKey, JWTVerifyResult } from 'jose'
 import type { Configuration } from 'openid-client'
 import type { Role } from '../../../gateway/caller.ts'
 import { ROLES } from '../../../gateway/caller.ts'
@@ -7,7 +7,12 @@ import type { Oidc } from './schema.ts'
 
 /** How long the provider may take for an answer (s). */
 const ANSWER_S = 5
+/** After a failure, the provider is not asked again for this long (ms). Otherwise anonymous callers could flood it through us. */
+export const PAUSE_MS = 5_000
 const MAX_NAME = 200
+/** Claims that providers put only into ID tokens, and only into access tokens. */
+const ID_TOKEN_CLAIMS = ['nonce', 'at_hash', 'c_hash', 's_hash']
+const ACCESS_TOKEN_CLAIMS = ['scope', 'scp', 'client_id', 'cid', 'appid', 'azpacr', 'gty']
 
 /** What has to be kept while the user is at the provider. */
 export interface Pending {
@@ -28,23 +33,39 @@ export class Provider {
   readonly #oidc: Oidc
   #configuration: Promise<Configuration> | undefined
   #keys: JWTVerifyGetKey | undefined
+  readonly #now: () => number
+  /** When a discovery that has failed may be repeated, and when the keys may be fetched again (ms). */
+  #discoverAt = Number.POSITIVE_INFINITY
+  #fetchKeysAt = 0
 
-  constructor(oidc: Oidc) {
+  /** @param now ms of a clock that never goes back */
+  constructor(oidc: Oidc, now = () => performance.now()) {
+    this.#now = now
     this.#oidc = oidc
   }
 
-  /** What the provider says about itself. If it does not answer, the next login asks again. */
+  /** What the provider says about itself. If it does not answer, all logins fail for a pause, and the next one asks again. */
   #discover(): Promise<Configuration> {
+    if (this.#configuration && this.#now() < this.#discoverAt) return this.#configuration
     const { issuer, clientId, clientSecret } = this.#oidc
-    this.#configuration ??= import('openid-client').then(({ discovery, allowInsecureRequests, None }) => {
+    this.#discoverAt = Number.POSITIVE_INFINITY
+    this.#configuration = import('openid-client').then(({ discovery, allowInsecureRequests, None }) => {
       const execute = issuer.startsWith('http:') ? [allowInsecureRequests] : []
       const authentication = clientSecret === undefined ? None() : undefined
       return discovery(new URL(issuer), clientId, clientSecret, authentication, { execute, timeout: ANSWER_S })
     })
     this.#configuration.catch(() => {
-      this.#configuration = undefined
+      this.#discoverAt = this.#now() + PAUSE_MS
     })
     return this.#configuration
+  }
+
+  /** The library pauses only after it has got the keys, and not after a failure. */
+  async #fetchKeys(url: string, init: RequestInit): Promise<Response> {
+    if (this.#now() < this.#fetchKeysAt) throw new Error('the provider was asked for its keys a moment ago')
+    return fetch(url, init).finally(() => {
+      this.#fetchKeysAt = this.#now() + PAUSE_MS
+    })
   }
 
   /** @param redirect where the provider sends the browser afterwards. The provider has to know this address */
@@ -83,11 +104,14 @@ export class Provider {
   async read(token: string): Promise<Person | null> {
     const { issuer, jwks_uri: keys } = (await this.#discover()).serverMetadata()
     if (keys === undefined) return null
-    const { createRemoteJWKSet, jwtVerify } = await import('jose')
-    this.#keys ??= createRemoteJWKSet(new URL(keys), { timeoutDuration: ANSWER_S * 1_000 })
+    const { createRemoteJWKSet, customFetch, jwtVerify } = await import('jose')
+    this.#keys ??= createRemoteJWKSet(new URL(keys), {
+      timeoutDuration: ANSWER_S * 1_000,
+      [customFetch]: (url: string, init: RequestInit) => this.#fetchKeys(url, init)
+    })
     const audience = this.#oidc.audience ?? this.#oidc.clientId
     return jwtVerify(token, this.#keys, { issuer, audience, requiredClaims: ['exp'] }).then(
-      ({ payload }) => this.#personOf(payload),
+      (verified) => (isAccessToken(verified, this.#oidc.clientId) ? this.#personOf(verified.payload) : null),
       () => null
     )
   }
@@ -105,6 +129,20 @@ export class Provider {
       groups: groups.filter((group) => Object.hasOwn(this.#oidc.roles, group))
     }
   }
+}
+
+/**
+ * An ID token has the same issuer and signature, and our client id as its audience. It only says who has logged in, and is passed around more freely,
+ * for example in URLs. So a token for our client id has to show that it is an access token.
+ */
+function isAccessToken({ protectedHeader, payload }: JWTVerifyResult, clientId: string): boolean {
+  const type = protectedHeader.typ?.toLowerCase().replace(/^application\//, '') ?? 'jwt'
+  if (type.endsWith('+jwt')) return type === 'at+jwt'
+  // Keycloak and Amazon Cognito name the kind of each token.
+  const kind = payload.typ ?? payload.token_use
+  if (typeof kind === 'string') return ['bearer', 'access'].includes(kind.toLowerCase())
+  if (ID_TOKEN_CLAIMS.some((claim) => claim in payload)) return false
+  return ![payload.aud].flat().includes(clientId) || ACCESS_TOKEN_CLAIMS.some((claim) => claim in payload)
 }
 
 /** Keycloak has roles at `realm_access.roles`; other claims have names with dots, such as URLs. */

@@ -28,7 +28,7 @@ export function openAccess(config: Config, file: AccessFile | null, audit: Audit
   const isCluster = Boolean(config.nodes || config.link)
   if (isCluster && config.clusterKey === '')
     throw invalid('with logins, a cluster needs the option clusterKey: gateways and nodes prove with it who they are')
-  return new HttpAccess({ rules: () => file.content, keys: acceptedKeys(config), audit })
+  return new HttpAccess({ rules: () => file.content, keys: acceptedKeys(config), cluster: config.cluster, audit })
 }
 
 /** The keys of the cluster with which requests may be signed. Throws SEATA_OPTION_INVALID. */

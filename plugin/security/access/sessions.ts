@@ -1,4 +1,4 @@
-// Logins, as the text that browsers and clients show with each request. Every process with the same cluster key understands it.
+// Logins, as the text that browsers and clients show with each request. Every process of the cluster understands it.
 import { createHmac, randomBytes } from 'node:crypto'
 import { type Claims, readJwt, signJwt } from './jwt.ts'
 
@@ -8,21 +8,29 @@ export const SESSION_MS = 8 * 3_600_000
 export class Sessions {
   /** The first one signs. */
   readonly #secrets: readonly Buffer[]
+  readonly #cluster: string
 
   /** @param keys of the cluster. Without any, a login ends with this process */
-  constructor(keys: readonly string[]) {
+  constructor(keys: readonly string[], cluster: string) {
+    this.#cluster = cluster
     const secrets = keys.map((key) => createHmac('sha256', key).update('fastify-seata logins').digest())
     this.#secrets = secrets.length > 0 ? secrets : [randomBytes(32)]
   }
 
   /** @param use what the text is for: one cannot be used for another */
   issue(use: string, claims: Claims, ms = SESSION_MS): string {
-    return signJwt(this.#secrets[0]!, { ...claims, use, exp: Math.floor((Date.now() + ms) / 1_000) })
+    return signJwt(this.#secrets[0]!, {
+      ...claims,
+      use,
+      aud: this.#cluster,
+      exp: Math.floor((Date.now() + ms) / 1_000)
+    })
   }
 
   read(use: string, token: string): Claims | null {
     const claims = this.#secrets.map((secret) => readJwt(secret, token)).find((one) => one !== null)
-    return claims?.use === use ? claims : null
+    // Two clusters may have the same key. Version 0.2 did not name the cluster.
+    return claims?.use === use && (claims.aud ?? this.#cluster) === this.#cluster ? claims : null
   }
 
   /** Changes with the password. */

@@ -31,9 +31,11 @@ export const PAGE_HEADERS = { 'x-seata-page': '1' }
  * @param {object} [body]
  */
 function ask(method, path, body) {
+  // The cookie is limited to this path, which the server does not know behind a proxy.
+  const base = new URL('..', document.baseURI).pathname.slice(0, -1)
   return fetch(`../api/v1/auth/${path}`, {
     method,
-    headers: { ...PAGE_HEADERS, ...(body && { 'content-type': 'application/json' }) },
+    headers: { ...PAGE_HEADERS, 'x-seata-path': base || '/', ...(body && { 'content-type': 'application/json' }) },
     ...(body && { body: JSON.stringify(body) })
   })
 }

@@ -1,0 +1,16 @@
+// How the guards name a request. They rely on what the router has matched, never on the raw URL, which can be written in many ways.
+import type { FastifyRequest } from 'fastify'
+import { pathAtNode } from '../../../gateway/caller.ts'
+
+/**
+ * The path as the route is defined; for a request that is forwarded to a node, the path there.
+ * @param prefix of our routes, as it was registered
+ */
+export function routeOf(request: FastifyRequest, prefix: string): string {
+  return pathAtNode(request) ?? (request.routeOptions.url ?? '').slice(prefix.length)
+}
+
+/** For the audit log. */
+export function actionOf(request: FastifyRequest, prefix: string): string {
+  return `${request.method} ${routeOf(request, prefix)}`
+}
