@@ -130,6 +130,6 @@ export const RAFT_ROWS: readonly Row[] = [
   },
   {
     keys: ['server.raft.ssl.*'],
-    doc: 'connections between nodes and gateways are not encrypted: use a private network, and the option `clusterKey`'
+    doc: 'to encrypt the connections between nodes and gateways, set the options `tlsCert`, `tlsKey`, `tlsCa` and `tls`'
   }
 ]

@@ -50,3 +50,12 @@ test('a login of version 0.2 stays valid, and a logout removes it', async (t) =>
   const out = await app.inject({ method: 'DELETE', url: '/tc/api/v1/auth/session', headers: { cookie } })
   t.regex(String(out.headers['set-cookie']), /seata_session=; Path=\/; Max-Age=0/)
 })
+
+test('a form, which any page can send, gets a token but no cookie', async (t) => {
+  const { app } = await startApp(t, { access: accessFile(t) })
+  const headers = { 'content-type': 'application/x-www-form-urlencoded' }
+  const payload = new URLSearchParams({ username: 'vera', password: PASSWORD }).toString()
+  const post = (path: string) => app.inject({ method: 'POST', url: `/api/v1/auth/${path}`, headers, payload })
+  t.like((await post('login')).json(), { success: true })
+  t.is((await post('session')).statusCode, 415)
+})

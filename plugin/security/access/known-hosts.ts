@@ -1,5 +1,6 @@
 // Protects against web pages of other sites. A browser lets any page send requests to any address, including 127.0.0.1, and the owner of a domain can
 // make its name resolve to this server (DNS rebinding). Only the headers Origin and Host tell such requests from those of our own pages.
+
 import { isIP } from 'node:net'
 import { hostname } from 'node:os'
 import type { FastifyInstance, FastifyRequest } from 'fastify'
@@ -7,9 +8,10 @@ import { addressOf } from '../../../gateway/caller.ts'
 import { parseAddress } from '../../../tc-core/base/address.ts'
 import type { Audit } from '../../../tc-core/base/audit.ts'
 import type { Config } from '../../config.ts'
+import { PAGE_HEADER } from './http-access.ts'
 import { actionOf } from './route-name.ts'
 
-type HostOptions = Pick<Config, 'allowedHosts' | 'checkHost' | 'consoleUrl' | 'host' | 'advertise'>
+type HostOptions = Pick<Config, 'allowedHosts' | 'checkHost' | 'consoleUrl' | 'host' | 'advertise' | 'link'>
 
 interface Site {
   /** In lower case; an IPv6 address has no brackets. */
@@ -30,6 +32,7 @@ export class KnownHosts {
   readonly #allowed: readonly Site[]
   readonly #checksHost: boolean
   readonly #checksOrigin: boolean
+  readonly #isNode: boolean
   readonly #audit: Audit
 
   /** @param hasLogins then pages of other sites can do nothing, because they have no login */
@@ -41,6 +44,7 @@ export class KnownHosts {
     this.#allowed = sites.filter((site) => site !== null)
     this.#checksHost = checkHost
     this.#checksOrigin = !hasLogins
+    this.#isNode = Boolean(options.link)
     this.#audit = audit
   }
 
@@ -64,6 +68,7 @@ export class KnownHosts {
     const host = hostOf(request)
     if (this.#checksHost && host !== '' && !this.#isKnownHost(siteOf(host))) return { header: 'host', value: host }
     if (!this.#checksOrigin || origin === undefined || request.routeOptions.config.isForAnyOrigin) return null
+    if (this.#isNode && isPageBehindGateway(request) && this.#isKnownHost(siteOf(host))) return null
     return this.#isKnownOrigin(originOf(origin), request) ? null : { header: 'origin', value: origin }
   }
 
@@ -91,6 +96,11 @@ declare module 'fastify' {
     /** The route has no data and changes nothing, so its origin is not checked. */
     isForAnyOrigin?: boolean
   }
+}
+
+/** Gateways of version 0.2 pass on the origin of their own pages, and nodes are upgraded first. Pages of other origins cannot set these headers. */
+function isPageBehindGateway({ headers }: FastifyRequest): boolean {
+  return headers[PAGE_HEADER] !== undefined && headers['x-forwarded-for'] !== undefined
 }
 
 /** Whether the request was sent to the address from which the page was loaded. */

@@ -1,7 +1,7 @@
 // The routes with which people and Seata clients log in, and out.
 
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
-import { WITHOUT_BODY, withBody } from '../../../gateway/body.ts'
+import { FORM_TYPE, JSON_TYPE, WITHOUT_BODY, withBody } from '../../../gateway/body.ts'
 import { addressOf } from '../../../gateway/caller.ts'
 import type { Audit, AuditRecord } from '../../../tc-core/base/audit.ts'
 import { RateLimited } from '../../../tc-core/base/logger.ts'
@@ -81,7 +81,9 @@ function loginOf(request: FastifyRequest, result: AuditRecord['result'], who: st
 
 /** As Seata's console answers it: Java clients with a user in their registry settings, seata-k8s and seata-ctl log in here. */
 function seataLogin(app: FastifyInstance, { identities }: LoginOptions, logIn: LogIn): void {
-  app.post<PasswordBody>(`${AUTH}/login`, withBody({ schema: PASSWORD_BODY }), async (request, reply) => {
+  // Pages of other sites can send forms too, but this route sets no cookie, and they cannot read its answer.
+  const options = withBody({ schema: PASSWORD_BODY, types: [JSON_TYPE, FORM_TYPE] })
+  app.post<PasswordBody>(`${AUTH}/login`, options, async (request, reply) => {
     const user = await logIn(request)
     if ('error' in user) return { code: '401', message: user.error, success: false, data: null }
     const data = `Bearer ${identities.sessions.issue('session', identities.claimsOf(user))}`
