@@ -106,6 +106,8 @@ export async function mount(app: FastifyInstance, config: Config, prefix = '', p
   const tracing = joinTracing(config, process.env)
   const security = openSecurity(config, app.log, place)
   if (place?.privateTls) connectPeersWith(place.privateTls.connect)
+  // Before the log is read: it may contain more than fits.
+  memory.watch(app.log)
   const backend = backendOf(config, app.log, metadata, tracing, security, place)
   const http = httpOnSeataPort(app)
   const gateway = gatewayOf(config, backend.upstream, app.log, tracing, http, security, place)
@@ -141,7 +143,6 @@ export async function mount(app: FastifyInstance, config: Config, prefix = '', p
   })
   const operations = audited(recent.events.noting(plain.operations), security.audit)
   const streams = new Streams(operations, systemRuntime)
-  memory.watch(app.log)
   const led: LedFragments = {
     fragments: () => ownFragments(backend.health()),
     request: (request) => backend.upstream.request(request)

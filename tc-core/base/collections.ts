@@ -102,6 +102,52 @@ export class SlotMap<K extends string | number, V> {
   }
 }
 
+/** A SmallMap with more entries uses a SlotMap. */
+const MAX_LISTED = 8
+
+/** A map that takes little memory while it has few entries: about 100 bytes with one, where a SlotMap takes 450. */
+export class SmallMap<V extends object> {
+  /** While it is an array, each key is followed by its value. */
+  #entries: (string | V)[] | SlotMap<string, V>
+
+  constructor(key: string, value: V) {
+    this.#entries = [key, value]
+  }
+
+  get size(): number {
+    const entries = this.#entries
+    return Array.isArray(entries) ? entries.length / 2 : entries.size
+  }
+
+  get(key: string): V | undefined {
+    const entries = this.#entries
+    if (!Array.isArray(entries)) return entries.get(key)
+    const at = entries.indexOf(key)
+    return at < 0 ? undefined : (entries[at + 1] as V)
+  }
+
+  set(key: string, value: V): void {
+    const entries = this.#entries
+    if (!Array.isArray(entries)) return entries.set(key, value)
+    const at = entries.indexOf(key)
+    if (at >= 0) entries[at + 1] = value
+    // A copy has the exact size. `push` would reserve room for 16 more.
+    else if (entries.length < 2 * MAX_LISTED) this.#entries = entries.toSpliced(0, 0, key, value)
+    else {
+      this.#entries = new SlotMap()
+      for (let i = 0; i < entries.length; i += 2) this.#entries.set(entries[i] as string, entries[i + 1] as V)
+      this.#entries.set(key, value)
+    }
+  }
+
+  delete(key: string): void {
+    const entries = this.#entries
+    if (!Array.isArray(entries)) return void entries.delete(key)
+    const at = entries.indexOf(key)
+    if (at >= 0) this.#entries = entries.toSpliced(at, 2)
+  }
+}
+
 /**
  * Keeps at least the last `min` entries, at most twice as many, and forgets older ones all at once. Deleting the oldest key of a Map for each new one
  * is slow: V8 steps over all keys that were deleted before it, which takes 0.05 ms if there are 20,000 entries.

@@ -104,6 +104,10 @@ export const ERRORS = {
     'FailedToAddBranch',
     'Failed to store branch xid = %s , %s of %s bytes is above the limit of %s'
   ),
+  SEATA_BRANCH_MEMORY_FULL: transaction(
+    'FailedToAddBranch',
+    'Failed to store branch xid = %s , the memory of the coordinator is full, try again later'
+  ),
   SEATA_BRANCH_UNCERTAIN: transaction(
     'BranchRegisterFailed',
     'Branch register failed, the connection to the Seata server was lost before it answered'

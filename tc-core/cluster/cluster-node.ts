@@ -172,6 +172,7 @@ export class ClusterNode {
       ...{ audit, tracing, metrics, without, historySettings },
       downstream: () => this.#directory,
       between: (from, to, term, message, trace) => this.#between(from, to, term, message, trace),
+      fullFollower: () => this.#peers.fullestHolder(fragment),
       changed: () => this.#decideSoon(),
       // Sent without urgency: a new leader reads the log to its end anyway.
       confirmed: (record) =>

@@ -5,6 +5,7 @@ import type { Runtime } from '../base/runtime.ts'
 import type { LinkIdentity } from '../link/link-attempt.ts'
 import { type DialHandler, DialledLink } from '../link/link-dial.ts'
 import * as f from '../link/link-frames.ts'
+import type { MemoryUse } from '../telemetry/memory.ts'
 
 /** A node that sent nothing for this long may be frozen or disconnected (ms). */
 export const SILENT_MS = 450
@@ -31,6 +32,7 @@ interface PeerState {
   leads: ReadonlyMap<number, number>
   follows: ReadonlyMap<number, number>
   loads: readonly f.FragmentLoad[]
+  fullMemory?: MemoryUse | null
 }
 
 export class Peer {
@@ -207,6 +209,7 @@ export class Peers {
     if (frame.type === f.Follows.code) {
       state.ready = frame.ready
       state.follows = marks(frame.list)
+      state.fullMemory = frame.fullMemory
     }
     if (frame.type === f.Loads.code) state.loads = JSON.parse(frame.json) as f.FragmentLoad[]
     if (frame.type !== f.Leads.code) return
@@ -229,6 +232,16 @@ export class Peers {
         (state = { link: null, introduced: false, ready: false, leads: new Map(), follows: new Map(), loads: [] })
       )
     return state
+  }
+
+  /** The memory of the fullest living peer that holds the fragment; null if all have room. */
+  fullestHolder(fragment: number): MemoryUse | null {
+    let fullest: MemoryUse | null = null
+    for (const [name, { fullMemory, follows }] of this.#states) {
+      if (!fullMemory || !follows.has(fragment) || !this.#peers.get(name)?.alive) continue
+      if (fullMemory.level > (fullest?.level ?? 0)) fullest = fullMemory
+    }
+    return fullest
   }
 
   /** The peer that says it leads a fragment. If there are several, the one with the highest term. */

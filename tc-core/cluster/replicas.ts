@@ -5,6 +5,7 @@ import type { LinkRequest } from '../link/contract.ts'
 import * as f from '../link/link-frames.ts'
 import type { FragmentHealth } from '../replica/fragment-health.ts'
 import type { Replica } from '../replica/replica.ts'
+import { memory } from '../telemetry/memory.ts'
 import type { ClusterState } from './cluster-state.ts'
 import { type ElectionView, inDoubt, shouldLead } from './election.ts'
 import { missingReplicas } from './missing-replicas.ts'
@@ -167,7 +168,7 @@ export class Replicas {
       if (this.#stopping) break
       if (replica.role === 'follower' || replica.role === 'leader') list.push({ fragment, mark: replica.index })
     }
-    return { type: f.Follows.code, ready: this.#ready, list }
+    return { type: f.Follows.code, ready: this.#ready, list, fullMemory: memory.full }
   }
 
   /** A record from a leader has arrived. */

@@ -6,6 +6,7 @@ import type { BranchCall, CallFailure } from '../link/contract.ts'
 import { parseClientId } from '../wire/client-id.ts'
 import { type CallQueue, dequeue, isOverloaded, newCallQueue, recordAnswer, waitingCalls } from './call-queue.ts'
 import { type Branch, Call, type Direction, type Pass, type Session } from './global-session.ts'
+import type { MemoryBudget } from './memory-budget.ts'
 import type { Outputs } from './outputs.ts'
 import type { Release } from './release.ts'
 import type { Settings } from './settings.ts'
@@ -20,6 +21,7 @@ const MAX_DOUBLINGS = 3
 interface Caller {
   readonly now: number
   readonly out: Outputs
+  readonly memory: MemoryBudget
   readonly settings: Pick<Settings, 'rpcTcRequestTimeout'>
   readonly timers: Pick<Timers<Call>, 'set' | 'remove'>
 }
@@ -134,7 +136,8 @@ export class Calls {
     const isAwaited = this.#leave(call, false)
     if (reason === 'not-connected') {
       this.#remove(call)
-      this.#block(call)
+      // Without this, the session is not retried at once when its RM registers, but at its usual time.
+      if (!this.#f.memory.isShort) this.#block(call)
     }
     return isAwaited
   }

@@ -8,6 +8,7 @@ import type { Effect } from './effects.ts'
 import type { Call, Session } from './global-session.ts'
 import type { Request } from './inputs.ts'
 import type { HomeMessage } from './lock-messages.ts'
+import type { MemoryBudget } from './memory-budget.ts'
 import type { Progress } from './progress.ts'
 import type { Release } from './release.ts'
 import type { Rounds } from './rounds.ts'
@@ -18,6 +19,7 @@ import type { Due, Timers } from './timers.ts'
 export interface Context {
   readonly state: State
   readonly settings: Settings
+  readonly memory: MemoryBudget
   /** Sessions to look at again, calls that may time out, and retries of messages to other fragments. */
   readonly timers: Timers<Session | Call | Due>
   readonly calls: Calls

@@ -42,6 +42,7 @@ import {
 import { lockQuery } from './lock-query.ts'
 import { branchNeeded, Sweep } from './lock-sweep.ts'
 import { awaitUpgrade, recall } from './logged-notes.ts'
+import { type MemoryBudget, UNLIMITED } from './memory-budget.ts'
 import { operate } from './operator/operate.ts'
 import { answerStatusQuery } from './operator/release.ts'
 import type { Outputs } from './outputs.ts'
@@ -65,10 +66,13 @@ const TICK_SLICE = 256
 const TICK_EFFECTS = Math.floor(MAX_RECORD_BYTES / (MAX_XID_BYTES + 16))
 /** A tick also stops after this many new calls to RMs, sent or queued. They take a few ms. */
 const TICK_CALLS = 4096
+/** While memory is short, timers begin no further pass of phase two if there are this many calls. */
+const SHORT_CALLS = 1024
 
 export class Fragment implements Context {
   readonly state: State
   readonly settings: Settings
+  readonly memory: MemoryBudget
   readonly timers = new Timers<Session | Call | Due>()
   readonly calls = new Calls(this)
   readonly rounds = new Rounds()
@@ -88,8 +92,9 @@ export class Fragment implements Context {
   readonly #ownership = new Ownership()
 
   /** @param state has been read to the end of the log, and this replica leads */
-  constructor(state: State, settings: Settings) {
+  constructor(state: State, settings: Settings, memory = UNLIMITED) {
     this.state = state
+    this.memory = memory
     // Gateways receive it as a 32-bit number.
     const rpcTcRequestTimeout = Math.min(settings.rpcTcRequestTimeout, MAX_I32)
     this.settings = { ...settings, rpcTcRequestTimeout }
@@ -104,7 +109,7 @@ export class Fragment implements Context {
     this.#sweep.begin(now)
     awaitUpgrade(this, now)
     const { sessions } = this.state
-    new PackedTimer(this.timers, sessions).lead(now)
+    new PackedTimer(this).lead(now)
     // Packed sessions have nothing to continue.
     for (const session of sessions.awake()) {
       recall(session)
@@ -209,7 +214,9 @@ export class Fragment implements Context {
       const item = this.timers.takeDue(this.now)
       if (!item) return
       if (item instanceof Session) {
-        if (item.status === GlobalStatus.Begin) timedOut(this, item)
+        if (this.calls.size >= SHORT_CALLS && this.memory.isShort)
+          this.timers.set(item, this.now + this.settings.retryPeriod)
+        else if (item.status === GlobalStatus.Begin) timedOut(this, item)
         else resume(this, item)
       } else if (item instanceof Call) callTimedOut(this, item)
       else item.due()

@@ -274,16 +274,17 @@ export class Session implements Timed {
   }
 
   /** @param isRecorded somebody wants to know at the end which branches there were, also where no leader has noted anything */
-  remove(branchId: bigint, isRecorded = false): void {
+  remove(branchId: bigint, isRecorded = false): Branch | undefined {
     const place = this.#place(branchId)
-    if (place < 0) return
+    if (place < 0) return undefined
     const [branch] = this.branches.splice(place, 1)
     this.#byRequest?.delete(branch!.idempotencyKey)
     // Before the decision, only registrations that failed are removed, and a client may try for hours.
-    if (this.status === GlobalStatus.Begin || !(this.notes || isRecorded)) return
+    if (this.status === GlobalStatus.Begin || !(this.notes || isRecorded)) return branch
     this.notes ??= new Notes()
     if (this.notes.done) this.notes.done.push(branch!)
     else this.notes.done = [branch!]
+    return branch
   }
 
   /** The branch does not need its rows at other homes any more: each of them becomes a debt. */

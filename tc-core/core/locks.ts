@@ -1,5 +1,6 @@
 // The row locks of AT: which global transaction owns which row, and by which of its branches.
-import { SlotMap } from '../base/collections.ts'
+import { SlotMap, SmallMap } from '../base/collections.ts'
+import { holdingBytes, ownerBytes } from './footprint.ts'
 import type { Row } from './lock-key.ts'
 import type { Holding, Owner } from './lock-owner.ts'
 import { PackedOwners } from './packed/packed-owners.ts'
@@ -49,7 +50,7 @@ class Shared {
 type Held = Holding | Shared
 
 /** Rows by resource, then table, then primary key. */
-type Rows = SlotMap<string, SlotMap<string, SlotMap<string, Held>>>
+type Rows = SlotMap<string, SmallMap<SmallMap<Held>>>
 
 export class Locks {
   readonly owners: PackedOwners
@@ -103,6 +104,7 @@ export class Locks {
     if (taken.length > 0) {
       // An array that grows item by item reserves room for 16. Most holdings have one row, and most owners one holding.
       holding.rows = taken.slice()
+      this.owners.objectBytes += holdingBytes(holding)
       if (owner.holdings.length === 0) owner.holdings = [holding]
       else owner.holdings.splice(placeOf(owner.holdings, branchId + 1n), 0, holding)
     } else if (owner.holdings.length === 0) this.#forget(owner)
@@ -111,13 +113,13 @@ export class Locks {
   /** Returns false if the branch has the row already. */
   #take(holding: Holding, row: Row): boolean {
     const { owner, resourceId } = holding
-    let tables = this.#rows.get(resourceId)
-    if (!tables) this.#rows.set(resourceId, (tables = new SlotMap()))
-    let keys = tables.get(row.table)
-    if (!keys) tables.set(row.table, (keys = new SlotMap()))
-    const held = keys.get(row.pk)
-    if (!held) {
-      keys.set(row.pk, holding)
+    const tables = this.#rows.get(resourceId)
+    const keys = tables?.get(row.table)
+    const held = keys?.get(row.pk)
+    if (!keys || !held) {
+      if (keys) keys.set(row.pk, holding)
+      else if (tables) tables.set(row.table, new SmallMap<Held>(row.pk, holding))
+      else this.#rows.set(resourceId, new SmallMap(row.table, new SmallMap<Held>(row.pk, holding)))
       this.count++
       return true
     }
@@ -165,6 +167,7 @@ export class Locks {
     for (const holding of holdings.splice(place, placeOf(holdings, branchId + 1n) - place)) {
       holding.isOver = true
       this.#free(holding, false)
+      this.owners.objectBytes -= holdingBytes(holding)
     }
     if (holdings.length === 0) this.#forget(owner)
   }
@@ -185,11 +188,13 @@ export class Locks {
     const keys = tables?.get(table)
     const held = keys?.get(pk)
     if (!owner || !held || firstOf(held).owner !== owner) return
+    const before = ownerBytes(owner)
     for (const holding of owner.holdings) {
       if (holding.resourceId !== resourceId) continue
       holding.rows = holding.rows.filter((row) => row.pk !== pk || row.table !== table)
     }
     owner.holdings = owner.holdings.filter(({ rows }) => rows.length > 0)
+    this.owners.objectBytes += ownerBytes(owner) - before
     if (owner.holdings.length === 0) this.#forget(owner)
     keys!.delete(pk)
     this.count--

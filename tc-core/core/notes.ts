@@ -2,6 +2,7 @@
 // only knows what logged-notes.ts has put into the log.
 import type { Cause, TransactionEvent } from '../link/operator.ts'
 import type { LoggedNote } from './effects.ts'
+import type { MemoryBudget } from './memory-budget.ts'
 
 export interface Note {
   readonly kind: TransactionEvent['kind']
@@ -52,12 +53,13 @@ interface Noted<B> {
 }
 
 export function note<B>(
-  { now }: { readonly now: number },
+  { now, memory }: { readonly now: number; readonly memory?: MemoryBudget },
   session: Noted<B>,
   kind: Note['kind'],
   { branchId = 0n, status = 0, text = '', row = '' }: Partial<Omit<Happened, 'kind'>> = {}
 ): void {
   const notes = (session.notes ??= new Notes())
+  if (memory?.isShort && kind !== 'action') return
   const { list } = notes
   const happened = { kind, branchId, status, text, row: copyOf(row) }
   // While an RM is away, the branches fail in turn, for days. Actions are kept apart: each of them counts.

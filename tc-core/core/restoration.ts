@@ -113,7 +113,7 @@ export class Restoration {
       branches,
       () => {
         const fields = readFields(BranchFields, this.#r, DIALECT)
-        session.add(branchOf(fields, fields.status, texts))
+        sessions.addBranch(session, branchOf(fields, fields.status, texts))
       },
       () => this.#debts(session)
     )

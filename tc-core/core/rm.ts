@@ -9,6 +9,7 @@ import { conflictCode, failure, success } from './answers.ts'
 import { callReported } from './call-results.ts'
 import type { Context } from './context.ts'
 import { BranchAdded, BranchChanged } from './effects.ts'
+import { branchBytes, holdingBytes, PHASE_TWO_BRANCH_BYTES, textBytes } from './footprint.ts'
 import type { Branch, Session } from './global-session.ts'
 import type { Request } from './inputs.ts'
 import { type Row, readLockKey, rowName, writeLockKey } from './lock-key.ts'
@@ -44,7 +45,15 @@ export function register(f: Context, request: Request, message: Register): void 
   const plan = planBranch(f, message, session!, f.newBranchId())
   if (Array.isArray(plan)) return refuse(f, request, plan)
   if (plan.away.size > 0 && f.rounds.full) return tooMany(f, request)
+  if (!f.memory.hasRoomFor(bytesOf(request, message, plan)))
+    return refuse(f, request, ['SEATA_BRANCH_MEMORY_FULL', message.xid])
   add(f, request, message, session!, plan)
+}
+
+/** What the branch can need in the memory of this fragment. */
+function bytesOf({ client }: Request, { resourceId, applicationData }: Register, { lockKey, here }: Plan): number {
+  const branch = branchBytes({ resourceId, clientId: client.clientId, lockKey, applicationData })
+  return branch + PHASE_TWO_BRANCH_BYTES + holdingBytes({ resourceId, rows: here })
 }
 
 function refuse(f: Context, request: Request, [code, ...details]: Refusal): void {
@@ -169,6 +178,8 @@ export function report(f: Context, request: Request, message: MessageOf<typeof B
   const bytes = Buffer.byteLength(applicationData)
   if (bytes > dataLimit(f)) return refuse(f, request, ['SEATA_APPLICATION_DATA_TOO_LONG', xid, bytes, dataLimit(f)])
   if (!useAsAnswer(f, session, branch, branchStatus)) {
+    const growth = textBytes(applicationData) - textBytes(branch.applicationData)
+    if (growth > 0 && !f.memory.hasRoomFor(growth)) return refuse(f, request, ['SEATA_BRANCH_MEMORY_FULL', xid])
     const status = branchStatus > BranchStatus.PhaseOne_PrepareFailed ? BranchStatus.Unknown : branchStatus
     if (status !== BranchStatus.PhaseOne_Done) note(f, session, 'report', { branchId, status })
     f.emit({ type: BranchChanged.code, xid, branchId, status, applicationData })

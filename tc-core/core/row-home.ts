@@ -4,6 +4,7 @@
 import type { MessageOf } from '../base/schema.ts'
 import type { Context } from './context.ts'
 import { RowsLocked, RowsUnlocked } from './effects.ts'
+import { holdingBytes } from './footprint.ts'
 import { parseLockKey, rowName } from './lock-key.ts'
 import {
   type BranchNeededResult,
@@ -24,12 +25,15 @@ export function lockRows(f: Context, sweep: Sweep, owner: number, message: Messa
   const { code: type } = LockResult
   const granted = { type, term, round, locked: true, row: '', holder: '', holderBranchId: 0n, rollbacking: false }
   if (!f.state.locks.holds(xid, branchId)) {
-    const conflict = checkConflict(f, xid, resourceId, parseLockKey(lockKey))
+    const rows = parseLockKey(lockKey)
+    const conflict = checkConflict(f, xid, resourceId, rows)
     if (conflict) {
       const { xid: holder, rollbacking } = conflict.owner
       const named = { row: rowName(conflict.row), holder, holderBranchId: conflict.branchId, rollbacking }
       return f.send(owner, { ...granted, ...named, locked: false }, 'confirmed')
     }
+    // The only refusal is a conflict. Without an answer, the owner asks again and gives up in the end, as if the message were lost.
+    if (!f.memory.hasRoomFor(holdingBytes({ resourceId, rows }))) return
     f.emit({ type: RowsLocked.code, xid, branchId, fragment: owner, resourceId, lockKey })
     sweep.locked(xid)
   }

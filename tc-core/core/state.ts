@@ -18,13 +18,13 @@ import {
   SessionTraced,
   StatusChanged
 } from './effects.ts'
+import { PHASE_TWO_BRANCH_BYTES, PHASE_TWO_SESSION_BYTES, textBytes } from './footprint.ts'
 import { branchOf, isOwed, Session } from './global-session.ts'
 import { parseLockKey, rowsHere } from './lock-key.ts'
 import { Locks } from './locks.ts'
 import { Misplaced } from './misplaced.ts'
 import { withNote } from './notes.ts'
 import { Outcomes } from './outcomes.ts'
-import type { PackedBytes } from './packed/packed-map.ts'
 import { PackedSessions } from './packed/packed-sessions.ts'
 import type { Records } from './packed/records.ts'
 import { StringPool } from './string-pool.ts'
@@ -86,7 +86,7 @@ export class State {
       case BranchAdded.code: {
         const session = this.#change(effect.xid)
         const branch = branchOf(effect, BranchStatus.Registered, this.texts)
-        session.add(branch)
+        this.sessions.addBranch(session, branch)
         this.useBranchId(effect.branchId)
         if (effect.rowsLocked) {
           this.watch?.ownerChanges(effect.xid)
@@ -99,11 +99,13 @@ export class State {
       case BranchChanged.code: {
         const branch = this.#change(effect.xid).branch(effect.branchId)!
         branch.status = effect.status
-        if (effect.applicationData !== '') branch.applicationData = effect.applicationData
+        if (effect.applicationData === '') return
+        this.sessions.objectBytes += textBytes(effect.applicationData) - textBytes(branch.applicationData)
+        branch.applicationData = effect.applicationData
         return
       }
       case BranchRemoved.code:
-        this.#change(effect.xid).remove(effect.branchId, this.onEnded !== null)
+        this.sessions.removeBranch(this.#change(effect.xid), effect.branchId, this.onEnded !== null)
         return
       case StatusChanged.code: {
         const session = this.#change(effect.xid)
@@ -136,6 +138,7 @@ export class State {
         return
       case SessionTraced.code:
         this.#change(effect.xid).origin = effect.origin
+        this.sessions.objectBytes += textBytes(effect.origin)
         return
       case SessionNoted.code: {
         const session = this.#change(effect.xid)
@@ -171,11 +174,19 @@ export class State {
     return [this.sessions.records, this.locks.owners.records]
   }
 
-  /** Bytes that packed sessions and lock owners take, and that they would take as objects. */
-  get packedBytes(): PackedBytes {
-    const sessions = this.sessions.packedBytes
-    const owners = this.locks.owners.packedBytes
-    return { held: sessions.held + owners.held, asObjects: sessions.asObjects + owners.asObjects }
+  /**
+   * Memory in bytes: what is on the heap, what can be needed there later, and what is packed. All transactions may time out at once while their RMs are
+   * away, and any follower may have to lead them then.
+   */
+  get footprint(): { objects: number; reserved: number; packed: number } {
+    const { sessions } = this
+    const { owners } = this.locks
+    const phaseTwo = sessions.size * PHASE_TWO_SESSION_BYTES + sessions.branches * PHASE_TWO_BRANCH_BYTES
+    return {
+      objects: sessions.objectBytes + owners.objectBytes,
+      reserved: sessions.unpackedBytes + owners.unpackedBytes + phaseTwo,
+      packed: sessions.records.held + owners.records.held
+    }
   }
 
   /**

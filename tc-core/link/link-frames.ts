@@ -51,6 +51,19 @@ const lastText: Field<string> = {
   write: (w, text, d) => (text === '' ? undefined : str16.write(w, text, d))
 }
 
+/** Also such a last field: the memory of a node, see MemoryUse. It takes no byte while there is room. */
+const fullMemory: Field<{ readonly level: number; readonly usedMiB: number; readonly limitMiB: number } | null> = {
+  initial: null,
+  read: (r) => (r.left > 0 ? { level: r.u8(), usedMiB: r.i32(), limitMiB: r.i32() } : null),
+  write(w, use) {
+    if (!use) return
+    w.u8(use.level)
+    w.i32(use.usedMiB)
+    w.i32(use.limitMiB)
+  },
+  skip: (r) => void r.skip(r.left)
+}
+
 /**
  * Both sides introduce themselves with it. `protocol`: the one that the cluster uses, as far as the sender knows: see protocol.ts. `writer` is a random
  * number, new at every start of a process. `challenge`: 16 random bytes, new for every link, if the process has a cluster key; otherwise empty.
@@ -135,9 +148,10 @@ export const Appended = schema(17, 'appended', { fragment: u16, record: rest })
 export const LeadTransferred = schema(18, 'handOver', { fragment: u16, index: u53, to: text16 })
 /**
  * The last record that each replica has read, or written if it leads. A leader transfers the lead only to a node that has caught up, and a follower
- * need not read the store. `ready`: this node can reach the store, so it could lead.
+ * need not read the store. `ready`: this node can reach the store, so it could lead. While its memory is full, the leaders of these
+ * fragments admit no more.
  */
-export const Follows = schema(19, 'follows', { ready: bool8, list: leadList() })
+export const Follows = schema(19, 'follows', { ready: bool8, list: leadList(), fullMemory })
 
 /** The addresses of a gateway for clients, `host:port` each. Sent by the gateway to the nodes. Empty: the gateway is stopping. */
 export const GatewayAt = schema(20, 'gatewayAt', { transaction: text16, control: text16 })

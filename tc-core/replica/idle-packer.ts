@@ -1,6 +1,7 @@
 // Packs the idle transactions of a replica, a few at a time. It is called after each step or record, so it needs no timer: without traffic, objects
 // disturb nobody.
 import type { Clock } from '../base/runtime.ts'
+import { type MemoryBudget, UNLIMITED } from '../core/memory-budget.ts'
 import type { State } from '../core/state.ts'
 
 /** Objects that the garbage collector handles quickly. If there are no more, nothing is packed. */
@@ -15,19 +16,26 @@ const PAUSE_MS = 10
  * for minutes.
  */
 const PAUSE_BEGINS = 40
+/** While memory is short, everything idle is packed at once whenever the objects have grown by this many bytes. */
+const SHORT_BYTES = 1024 * 1024
 
 export class IdlePacker {
   readonly #clock: Pick<Clock, 'steady'>
+  readonly #memory: Pick<MemoryBudget, 'isShort'>
+  /** The fewest bytes of objects since memory is short. */
+  #leastBytes = 0
   #next = 0
   /** The pause also ends when the state has this `lastSequence`. */
   #nextSequence = Number.POSITIVE_INFINITY
 
-  constructor(clock: Pick<Clock, 'steady'>) {
+  constructor(clock: Pick<Clock, 'steady'>, memory: Pick<MemoryBudget, 'isShort'> = UNLIMITED) {
+    this.#memory = memory
     this.#clock = clock
   }
 
   /** Call this when nobody is changing the state. */
   turn(state: State): void {
+    if (this.#memory.isShort) this.#makeRoom(state)
     const now = this.#clock.steady()
     if (now < this.#next && state.lastSequence < this.#nextSequence) return
     this.#next = now + ROUND_MS
@@ -40,5 +48,16 @@ export class IdlePacker {
     if (state.packIdle(WORK)) return
     this.#next = now + PAUSE_MS
     this.#nextSequence = state.lastSequence + PAUSE_BEGINS
+  }
+
+  /** A replica that reads its log creates objects much faster than the usual turns pack them. */
+  #makeRoom(state: State): void {
+    this.#leastBytes = Math.min(this.#leastBytes, state.footprint.objects)
+    if (state.footprint.objects < this.#leastBytes + SHORT_BYTES) return
+    state.stopPacking()
+    // The first round marks everything as idle, and the second one packs it.
+    state.packIdle(Number.POSITIVE_INFINITY)
+    state.packIdle(Number.POSITIVE_INFINITY)
+    this.#leastBytes = state.footprint.objects
   }
 }

@@ -8,7 +8,7 @@ import type { Recorder } from '../history/recorder.ts'
 import type { Callee } from '../link/contract.ts'
 import type { LogContext } from '../replication/context.ts'
 import type { Storage } from '../storage/port.ts'
-import type { IdlePacker } from './idle-packer.ts'
+import type { Admission } from './admission.ts'
 import type { LeaderTracing } from './leader-tracing.ts'
 import type { NodeMetrics } from './metrics.ts'
 import type { History } from './questions.ts'
@@ -24,7 +24,9 @@ export interface LeaderOptions {
   readonly audit?: Audit | undefined
   readonly storage: Pick<Storage, 'linearizableReads' | 'embedded'>
   readonly snapshots: SnapshotPolicy
-  readonly packer: Pick<IdlePacker, 'turn'>
+  readonly admission: Admission
+  /** Called after each step, when nobody is changing the state. */
+  readonly changedState: () => void
   readonly downstream: () => Callee | null
   /** Sends a message to the leader of another fragment, without a guarantee. */
   readonly between: Between

@@ -13,7 +13,6 @@ import type { BranchCall, CallOutcome, LinkRequest, Refusal } from '../link/cont
 import { Appender } from '../replication/append.ts'
 import { RecordKind } from '../replication/record.ts'
 import { Abandoned, retry } from '../replication/slot.ts'
-import { memory } from '../telemetry/memory.ts'
 import { traceTime } from '../telemetry/tracing.ts'
 import { GlobalBegin, isBadBody, Operate, OperateResult, readBody, writeBody } from '../wire/messages/index.ts'
 import { Alarm } from './alarm.ts'
@@ -101,8 +100,12 @@ export class Leader {
   request(link: LinkRequest): void {
     this.requests++
     // Check this before the body is decoded, because a refusal must cost almost nothing. Retries pass: their transaction may exist already.
-    if (memory.full && !link.isRetry && link.bytes.readUInt16BE(link.start) === GlobalBegin.code && !memory.admit())
-      return this.#writeAnswer(link, failure({ type: GlobalBegin.code }, link.client, 'SEATA_MEMORY_FULL', memory.mib))
+    const isBegin = !link.isRetry && link.bytes.readUInt16BE(link.start) === GlobalBegin.code
+    const full = isBegin && this.#options.admission.refuseBegin()
+    if (full) {
+      const details = [full.usedMiB, full.limitMiB]
+      return this.#writeAnswer(link, failure({ type: GlobalBegin.code }, link.client, 'SEATA_MEMORY_FULL', details))
+    }
     let message: AnyMessage
     try {
       message = readBody(this.#reader.reset(link.bytes, link.start, link.end), link.dialect)
@@ -149,12 +152,11 @@ export class Leader {
       return this.#options.onFailure(error)
     }
     this.#options.metrics?.stepped(out, this.#fragment.state, now)
-    memory.transactionsEnded(out.ended.length)
     for (const note of out.notes)
       if ('result' in note) this.#options.audit?.record(note)
       else this.#options.logger[note.level](logFields(this.#fragment.state, note.xid, tracing !== null), note.text)
     out.clear()
-    this.#options.packer.turn(this.#fragment.state)
+    this.#options.changedState()
     this.#rounds.schedule(this.#onTurn)
   }
 

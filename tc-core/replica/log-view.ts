@@ -47,7 +47,8 @@ export class LogView {
   lastLead: Lead = NO_LEAD
   /** Reports progress when reading the log takes long. */
   readonly replay: Replay
-  readonly packer: IdlePacker
+  readonly #packer: IdlePacker
+  readonly #account = memory.account()
   readonly #clock: Clock
   readonly #history: FragmentHistory | null
   /** Wakes the operations that are sleeping when the view ends. */
@@ -71,7 +72,7 @@ export class LogView {
     this.state = this.#watched(previous?.state ?? new State(fragment, settings.limits))
     if (previous) this.lastLead = previous.lastLead
     this.replay = new Replay(fragment, clock, options.logger)
-    this.packer = new IdlePacker(clock)
+    this.#packer = new IdlePacker(clock, memory)
     this.#waiting = new WaitingRecords(clock, (record, waited, effects) => this.#apply(record, waited, effects))
     this.#alarm = new Alarm(clock, () => {
       try {
@@ -80,7 +81,8 @@ export class LogView {
         events.failed(error)
       }
     })
-    if (!previous) memory.countPacked(this.state)
+    if (previous) previous.#account.close()
+    this.#account.update(this.state.footprint)
     this.log = {
       lane: storage.lane(String(fragment)),
       keys: new Keys(cluster, fragment),
@@ -117,6 +119,7 @@ export class LogView {
   end(): void {
     this.#over = true
     this.#alarm.stop()
+    this.#account.close()
     for (const wake of [...this.#asleep]) wake()
   }
 
@@ -142,12 +145,13 @@ export class LogView {
     this.complete()
     const restoration = new Restoration(state)
     this.state = state
-    memory.countPacked(state)
+    this.#account.update(state.footprint)
     this.lastLead = NO_LEAD
     return {
       take: (chunk) => {
         this.#check()
         restoration.take(chunk)
+        this.#account.update(state.footprint)
       },
       end: () => {
         this.#check()
@@ -195,6 +199,12 @@ export class LogView {
       this.lastLead = lead
     } else applyEffects(this.state)
     this.#waited = 0
-    this.packer.turn(this.state)
+    this.changedState()
+  }
+
+  /** Call this after each record or step, when nobody is changing the state. */
+  changedState(): void {
+    this.#packer.turn(this.state)
+    this.#account.update(this.state.footprint)
   }
 }

@@ -9,6 +9,7 @@ import type { HistorySettings } from '../history/settings.ts'
 import type { Callee } from '../link/contract.ts'
 import type { Rule } from '../replication/rules.ts'
 import type { Storage } from '../storage/port.ts'
+import type { MemoryUse } from '../telemetry/memory.ts'
 import type { Tracing } from '../telemetry/tracing.ts'
 import type { NodeMetrics } from './metrics.ts'
 import type { SnapshotPolicy } from './snapshotter.ts'
@@ -36,6 +37,8 @@ export interface ReplicaOptions {
   readonly historySettings?: HistorySettings | undefined
   readonly downstream: () => Callee | null
   readonly between: Between
+  /** The memory of the fullest follower; null if all have room. */
+  readonly fullFollower?: () => MemoryUse | null
   /** Called when the replica begins or ceases to serve, to lead or to follow. */
   readonly changed: () => void
   /** Receives every record that this node wrote as the leader. */

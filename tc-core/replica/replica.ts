@@ -14,6 +14,8 @@ import { catchUp } from '../replication/follow.ts'
 import { indexOf } from '../replication/record.ts'
 import { Abandoned } from '../replication/slot.ts'
 import type { StorageError } from '../storage/port.ts'
+import { memory } from '../telemetry/memory.ts'
+import { Admission } from './admission.ts'
 import type { FragmentHealth, Role } from './fragment-health.ts'
 import { Leader } from './leader.ts'
 import { LeaderTracing } from './leader-tracing.ts'
@@ -229,13 +231,14 @@ export class Replica {
   }
 
   #lead(view: LogView): void {
-    const fragment = new Fragment(view.complete(), this.#options.settings)
+    const admission = new Admission(memory, this.#options.fullFollower)
+    const fragment = new Fragment(view.complete(), this.#options.settings, admission)
     const recorder = this.#history?.lead(view.log, fragment)
     const leader = new Leader({
       ...this.#options,
       ...(recorder && { recorder, history: recorder }),
       fragment,
-      ...{ log: view.log, packer: view.packer },
+      ...{ log: view.log, admission, changedState: () => view.changedState() },
       tracing: LeaderTracing.of(this.#options, view.state, view.position.term),
       onDeposed: () => this.#deposed(view),
       onFailure: (error) => this.#fail(view, error)

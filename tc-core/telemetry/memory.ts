@@ -1,17 +1,19 @@
-// Decides whether this process has enough memory for more transactions. It is asked before every begin, so it uses the latest measurement instead of
-// measuring.
+// Decides whether this process has enough memory for more transactions. The heap is measured after each full garbage collection. What has changed since
+// then, and what live transactions can need later, is estimated by the replicas.
 import { totalmem } from 'node:os'
 import { constants, PerformanceObserver } from 'node:perf_hooks'
 import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8'
 import type { Logger } from '../base/logger.ts'
 import { counter, type Family, gauge } from './metrics.ts'
 
-/** Share of the heap above which begins are refused. V8 gives up at 80 %, and existing transactions need memory to continue. */
+/** Share of the heap above which begins are refused. */
 const HEAP_LIMIT = 0.7
-/** Once full, begins are accepted again below this share of the limit. */
-const RESUME_BELOW = 0.93
 /** The same for the memory of the machine or container: the system kills a process that uses all of it. */
 const PROCESS_LIMIT = 0.85
+/** Live transactions may grow until this saturation, which is 75 % of the heap. V8 gives up at 80 %. */
+const GROWTH_LIMIT = 0.75 / HEAP_LIMIT
+/** The log says that memory is available again below this saturation, so that it does not flap. */
+const RESUME_BELOW = 0.93
 const MIB = 1024 * 1024
 
 /** Sizes in bytes after a garbage collection. */
@@ -24,109 +26,159 @@ export interface MemoryReading {
   readonly available: number
 }
 
-/** Keeps data outside the heap that is put there when it is needed (bytes). */
-export interface PackedData {
-  readonly packedBytes: {
-    readonly held: number
-    /** What it would take on the heap. */
-    readonly asObjects: number
-  }
+/** The memory of the transactions of one replica (bytes). */
+export interface Footprint {
+  /** On the heap now. */
+  readonly objects: number
+  /** What they can need on the heap besides that: when they are unpacked, and in phase two. */
+  readonly reserved: number
+  /** Outside the heap, while they are packed. */
+  readonly packed: number
+}
+
+const NOTHING: Footprint = { objects: 0, reserved: 0, packed: 0 }
+
+/** Through this, a replica reports its footprint. */
+export interface MemoryAccount {
+  update(footprint: Footprint): void
+  /** The replica is gone. Later updates are ignored. */
+  close(): void
+}
+
+/** `Full`: no transaction may begin. `Exhausted`: live ones may not grow either. These numbers are sent to other nodes. */
+export const MemoryLevel = { Full: 1, Exhausted: 2 } as const
+
+export interface MemoryUse {
+  readonly level: number
+  /** The heap that is used or reserved, and its limit. */
+  readonly usedMiB: number
+  readonly limitMiB: number
 }
 
 export class Memory {
-  /** No more transactions fit. Existing ones continue. */
-  full = false
   /** The number of processes that share the memory of the machine. */
   sharedBy = 1
-  #reading: MemoryReading = { heap: 0, heapLimit: 1, outside: 0, available: 1 }
-  /** Transactions that ended since memory is full, minus those that began: the garbage collector can free their memory when it is needed. */
-  #reclaimable = 0
-  #refused = 0
+  /** Begins that were refused. */
+  refused = 0
+  /** The sums of all accounts. */
+  readonly #total = { ...NOTHING }
+  /** The heap at the last measurement, without the objects of transactions. */
+  #other = 0
+  #heapLimit = 0
+  #outside = 0
+  /** The heap that may be used or reserved. There is no limit before the first measurement. */
+  #limit = Number.POSITIVE_INFINITY
+  #logger: Logger | null = null
+  #isLoggedFull = false
   #watching = false
-  readonly #packed = new Set<WeakRef<PackedData>>()
 
-  /** Admits or refuses one more transaction, and counts it. */
-  admit(): boolean {
-    if (!this.full) return true
-    if (this.#reclaimable > 0) {
-      this.#reclaimable--
-      return true
+  account(): MemoryAccount {
+    let last: Footprint | null = NOTHING
+    const total = this.#total
+    const replace = (next: Footprint) => {
+      if (!last) return
+      total.objects += next.objects - last.objects
+      total.reserved += next.reserved - last.reserved
+      total.packed += next.packed - last.packed
+      last = next
     }
-    this.#refused++
-    return false
+    return {
+      update: (footprint) => {
+        replace(footprint)
+        this.#logChange()
+      },
+      close: () => {
+        replace(NOTHING)
+        last = null
+      }
+    }
   }
 
-  /** Reports that this many transactions have ended. */
-  transactionsEnded(transactions: number): void {
-    if (this.full) this.#reclaimable += transactions
+  get #heap(): number {
+    return this.#other + this.#total.objects
   }
 
-  /** Heap in use and its limit (MiB), for messages. */
-  get mib(): [used: number, limit: number] {
-    return [Math.round(this.#reading.heap / MIB), Math.round(this.#reading.heapLimit / MIB)]
+  get #needed(): number {
+    return this.#heap + this.#total.reserved
   }
 
-  /** Memory in use as a share of what transactions may use. At 1 or more, it is full. */
+  /** Memory that is used or reserved, as a share of what transactions may use. At 1 or more, it is full. */
   get saturation(): number {
-    const { heap, heapLimit, outside, available } = this.#reading
-    return heap / Math.max(1, Math.min(heapLimit * HEAP_LIMIT, available * PROCESS_LIMIT - outside))
+    return this.#needed / this.#limit
+  }
+
+  /** Null while transactions may begin. */
+  get full(): MemoryUse | null {
+    if (this.saturation < 1) return null
+    const level = this.hasRoomFor(0) ? MemoryLevel.Full : MemoryLevel.Exhausted
+    return { level, usedMiB: mib(this.#needed), limitMiB: mib(this.#heapLimit) }
+  }
+
+  /** Whether live transactions may grow by this many bytes. */
+  hasRoomFor(bytes: number): boolean {
+    return this.#needed + bytes < this.#limit * GROWTH_LIMIT
+  }
+
+  /** The heap itself is nearly full. This happens if the transactions were admitted with more memory, or by a version that reserved too little. */
+  get isShort(): boolean {
+    return this.#heap >= this.#limit * GROWTH_LIMIT
   }
 
   /** Evaluates a measurement taken after a full garbage collection. */
-  evaluate(reading: MemoryReading, logger: Logger): void {
-    this.#reading = reading
-    const { saturation } = this
-    if (saturation >= 1) this.#reclaimable = 0
-    const full = saturation >= (this.full ? RESUME_BELOW : 1)
-    if (full === this.full) return
-    this.full = full
-    const [heapMiB, limitMiB] = this.mib
-    const fields = { heapMiB, limitMiB, outsideMiB: Math.round(reading.outside / MIB) }
-    if (full) logger.warn({ code: 'SEATA_MEMORY_FULL', ...fields }, 'memory is full: new transactions are refused')
-    else logger.info(fields, 'memory is available again: new transactions are accepted')
+  evaluate({ heap, heapLimit, outside, available }: MemoryReading, logger: Logger): void {
+    const { objects, packed } = this.#total
+    this.#other = heap - objects
+    this.#heapLimit = heapLimit
+    // Packed bytes are freed when their transactions become objects, and those are reserved.
+    this.#outside = Math.max(0, outside - packed)
+    this.#limit = Math.max(1, Math.min(heapLimit * HEAP_LIMIT, available * PROCESS_LIMIT - this.#outside))
+    this.#logger = logger
+    this.#logChange()
   }
 
-  /**
-   * Counts packed data like the objects that it may become again, also all at once: a process that took more of it could not go on. It counts until it is
-   * garbage.
-   */
-  countPacked(data: PackedData): void {
-    this.#packed.add(new WeakRef(data))
-  }
-
-  /** The reading as it would be if nothing were packed. */
-  unpacked(reading: MemoryReading): MemoryReading {
-    let { heap, outside } = reading
-    for (const ref of this.#packed) {
-      const data = ref.deref()
-      if (!data) this.#packed.delete(ref)
-      heap += data?.packedBytes.asObjects ?? 0
-      outside -= data?.packedBytes.held ?? 0
+  #logChange(): void {
+    const isFull = this.saturation >= (this.#isLoggedFull ? RESUME_BELOW : 1)
+    if (isFull === this.#isLoggedFull) return
+    this.#isLoggedFull = isFull
+    const fields = {
+      heapMiB: mib(this.#heap),
+      reservedMiB: mib(this.#total.reserved),
+      limitMiB: mib(this.#heapLimit),
+      outsideMiB: mib(this.#outside)
     }
-    return { ...reading, heap, outside: Math.max(0, outside) }
+    if (isFull)
+      this.#logger?.warn({ code: 'SEATA_MEMORY_FULL', ...fields }, 'memory is full: new transactions are refused')
+    else this.#logger?.info(fields, 'memory is available again: new transactions are accepted')
   }
 
-  /** Measures after every full garbage collection from now on. Further calls have no effect. */
+  /** Measures now, and after every full garbage collection. Further calls have no effect. */
   watch(logger: Logger): void {
     if (this.#watching) return
     this.#watching = true
+    this.evaluate(measure(), logger)
     new PerformanceObserver((list) => {
       const collections = list.getEntries() as unknown as { detail: { kind: number } }[]
       if (collections.some(({ detail }) => detail.kind === constants.NODE_PERFORMANCE_GC_MAJOR))
-        this.evaluate(this.unpacked(measure()), logger)
+        this.evaluate(measure(), logger)
     }).observe({ entryTypes: ['gc'] })
   }
 
   get families(): Family[] {
     return [
-      gauge('seata_memory_saturation', 'Used share of the memory that transactions may take, 0 to 1.', () => [
-        { labels: {}, value: this.saturation }
-      ]),
+      gauge(
+        'seata_memory_saturation',
+        'Used or reserved share of the memory that transactions may take, 0 to 1.',
+        () => [{ labels: {}, value: this.saturation }]
+      ),
       counter('seata_memory_refused_total', 'Begins that were refused because memory is full.', () => [
-        { labels: {}, value: this.#refused }
+        { labels: {}, value: this.refused }
       ])
     ]
   }
+}
+
+function mib(bytes: number): number {
+  return Math.round(bytes / MIB)
 }
 
 /**

@@ -2,7 +2,6 @@
 import test from 'ava'
 import { DEFAULT_LIMITS } from '../../tc-core/base/limits.ts'
 import { systemRuntime } from '../../tc-core/base/runtime.ts'
-import type { State } from '../../tc-core/core/state.ts'
 import { LogView } from '../../tc-core/replica/log-view.ts'
 import type { ReplicaOptions } from '../../tc-core/replica/replica-options.ts'
 import { memory } from '../../tc-core/telemetry/memory.ts'
@@ -18,23 +17,32 @@ const OPTIONS = {
 
 const EVENTS = { trouble() {}, failed() {} }
 
-/** Returns the bytes that it would take as an object. */
-function packOwner(state: State): number {
-  state.locks.lock('x:1:1', 1n, 'r', [{ table: 't', pk: '1' }], 0)
-  packAll(state)
-  return state.packedBytes.asObjects
+/** Returns the bytes that it can need. */
+function packOwner(view: LogView): number {
+  view.state.locks.lock('x:1:1', 1n, 'r', [{ table: 't', pk: '1' }], 0)
+  packAll(view.state)
+  view.changedState()
+  return view.state.footprint.reserved
 }
 
-test('packed transactions count once, also while an unanswered call keeps the view of a former leader', (t) => {
-  const counted = () => memory.unpacked({ heap: 0, heapLimit: 1, outside: 0, available: 1 }).heap
+test('a state counts once, and only while a view has it', (t) => {
+  const quiet = () => {}
+  const logger = { debug: quiet, info: quiet, warn: quiet, error: quiet }
+  memory.evaluate({ heap: 0, heapLimit: 1e6 / 0.7, outside: 0, available: 1e9 }, logger)
+  const counted = () => Math.round(memory.saturation * 1e6)
   const led = new LogView(OPTIONS, EVENTS, null)
-  const bytes = packOwner(led.state)
+  const bytes = packOwner(led)
   t.true(bytes > 0)
-  led.end()
   const followed = new LogView(OPTIONS, EVENTS, null, led)
   t.is(counted(), bytes)
+  led.end()
+  led.changedState()
+  t.is(counted(), bytes)
   followed.log.machine.load()
+  t.is(counted(), 0, 'a snapshot replaces the state')
   followed.state.isIncomplete = false
-  packOwner(followed.state)
-  t.is(counted(), 2 * bytes, 'the state of a snapshot counts too')
+  packOwner(followed)
+  t.is(counted(), bytes)
+  followed.end()
+  t.is(counted(), 0)
 })

@@ -1,7 +1,8 @@
 // When memory counts as full, and which transactions may still begin then.
 import test from 'ava'
 import type { Logger } from '../../tc-core/base/logger.ts'
-import { limitOf, Memory, type MemoryReading } from '../../tc-core/telemetry/memory.ts'
+import { Admission } from '../../tc-core/replica/admission.ts'
+import { limitOf, Memory, MemoryLevel, type MemoryReading } from '../../tc-core/telemetry/memory.ts'
 import { eventually } from '../support/eventually.ts'
 import { collectGarbage } from '../support/garbage.ts'
 
@@ -21,16 +22,14 @@ function watched() {
   return { memory, lines, look: (heapMiB: number, more = {}) => memory.evaluate(reading(heapMiB, more), logger) }
 }
 
-test('begins are refused from 70 % of the heap on, and accepted again below 65 %', (t) => {
+test('memory is full from 70 % of the heap on, and exhausted from 75 %; the log does not flap', (t) => {
   const { memory, lines, look } = watched()
-  look(699)
-  t.true(memory.admit())
-  look(700)
-  t.false(memory.admit())
-  look(660)
-  t.false(memory.admit())
-  look(650)
-  t.true(memory.admit())
+  const levels = [699, 700, 749, 751, 660, 700, 650].map((heapMiB) => {
+    look(heapMiB)
+    return memory.full?.level
+  })
+  const { Full, Exhausted } = MemoryLevel
+  t.deepEqual(levels, [undefined, Full, Full, Exhausted, undefined, Full, undefined])
   t.deepEqual(lines, [
     'memory is full: new transactions are refused',
     'memory is available again: new transactions are accepted'
@@ -50,45 +49,52 @@ test('the limit is the size of the old space if it was set, and the last flag co
     t.is(limitOf(limit, flags), 256 * MIB, flags)
 })
 
-test('packed data counts as the objects that it may become, not as the bytes that it takes', (t) => {
-  const { memory } = watched()
-  const first = { packedBytes: { held: 30 * MIB, asObjects: 100 * MIB } }
-  const second = { packedBytes: { held: 20 * MIB, asObjects: 60 * MIB } }
-  for (const data of [first, second]) memory.countPacked(data)
-  t.deepEqual(memory.unpacked(reading(300)), reading(460, { outside: 50 * MIB }))
-  first.packedBytes = { held: 0, asObjects: 0 }
-  t.deepEqual(memory.unpacked(reading(300)), reading(360, { outside: 80 * MIB }))
+test('what transactions take and reserve counts at once, without a measurement', (t) => {
+  const { memory, look } = watched()
+  const [first, second] = [memory.account(), memory.account()]
+  first.update({ objects: 100 * MIB, reserved: 0, packed: 0 })
+  look(300)
+  first.update({ objects: 150 * MIB, reserved: 200 * MIB, packed: 0 })
+  second.update({ objects: 0, reserved: 149 * MIB, packed: 0 })
+  t.is(memory.full, null)
+  second.update({ objects: 0, reserved: 150 * MIB, packed: 0 })
+  t.deepEqual(memory.full, { level: MemoryLevel.Full, usedMiB: 700, limitMiB: 1000 })
+  t.deepEqual([memory.hasRoomFor(49 * MIB), memory.hasRoomFor(51 * MIB)], [true, false])
+  second.close()
+  t.is(memory.full, null)
+})
+
+test('memory is short only when the heap itself is nearly full', (t) => {
+  const { memory, look } = watched()
+  const account = memory.account()
+  look(100)
+  account.update({ objects: 649 * MIB, reserved: 2 * GIB, packed: 0 })
+  t.false(memory.isShort)
+  account.update({ objects: 651 * MIB, reserved: 2 * GIB, packed: 0 })
+  t.true(memory.isShort)
 })
 
 test('the free memory of the machine or container counts, whatever the heap limit is', (t) => {
   const { memory, look } = watched()
   look(300, { available: GIB, outside: 500 * MIB })
-  t.true(memory.admit())
+  t.falsy(memory.full)
   look(400, { available: GIB, outside: 500 * MIB })
-  t.false(memory.admit())
+  t.truthy(memory.full)
   look(1, { available: GIB, outside: 2 * GIB })
-  t.false(memory.admit())
-})
-
-test('each transaction that ends makes room for another one, until the next measurement', (t) => {
-  const { memory, look } = watched()
-  memory.transactionsEnded(10)
-  look(800)
-  t.false(memory.admit())
-  memory.transactionsEnded(2)
-  t.deepEqual([memory.admit(), memory.admit(), memory.admit()], [true, true, false])
-  memory.transactionsEnded(2)
-  look(700)
-  t.false(memory.admit())
+  t.truthy(memory.full)
+  memory.account().update({ objects: 0, reserved: 300 * MIB, packed: 200 * MIB })
+  look(1, { available: GIB, outside: 700 * MIB })
+  t.falsy(memory.full, 'packed bytes count as the objects that they may become, not twice')
 })
 
 test('metrics report how full memory is and how many begins were refused', (t) => {
   const { memory, look } = watched()
+  const admission = new Admission(memory)
   look(350)
   t.is(memory.saturation, 0.5)
+  t.is(admission.refuseBegin(), null)
   look(770)
-  memory.admit()
-  t.deepEqual(memory.mib, [770, 1000])
+  t.like(admission.refuseBegin(), { usedMiB: 770, limitMiB: 1000 })
   t.deepEqual(
     memory.families.map(({ name, samples }) => [name, samples()[0]!.value.toFixed(2)]),
     [
@@ -105,5 +111,5 @@ test('a process is measured after each full garbage collection', async (t) => {
   collectGarbage()
   await eventually(() => memory.saturation > 0)
   t.true(memory.saturation < 0.5)
-  t.false(memory.full)
+  t.is(memory.full, null)
 })

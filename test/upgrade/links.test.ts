@@ -79,7 +79,7 @@ const FRAMES: readonly (readonly [frame: f.LinkFrame, hex: string])[] = [
   [{ type: f.Between.code, from: 1, to: 2, term: 3, trace: 't', body: bytes('b') }, '0001000200000000000003017462'],
   [{ type: f.Appended.code, fragment: 1, record: bytes('r') }, '000172'],
   [{ type: f.LeadTransferred.code, fragment: 1, index: 2, to: 'n' }, '00010000000000000200016e'],
-  [{ type: f.Follows.code, ready: true, list }, '010001000100000000000002'],
+  [{ type: f.Follows.code, ready: true, list, fullMemory: null }, '010001000100000000000002'],
   [{ type: f.GatewayAt.code, transaction: 't', control: 'c' }, '000174000163'],
   [{ type: f.Gateways.code, json: '[]' }, '000000025b5d'],
   [{ type: f.Proof.code, mac: bytes('m') }, '6d'],

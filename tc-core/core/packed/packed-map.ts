@@ -22,11 +22,6 @@ export class Packed {
   number = 0
 }
 
-export interface PackedBytes {
-  readonly held: number
-  readonly asObjects: number
-}
-
 /** Visits all items in the order of their sequences, each one once, while the map changes. */
 export interface Line<T> {
   /** The first item after this sequence. A packed one is valid until the next call. */
@@ -54,8 +49,10 @@ export abstract class PackedMap<T extends Packable> {
   /** Sequence of the newest item. */
   #newest = 0
   readonly records = new Records()
-  /** What the packed items would take on the heap, besides their texts (bytes). */
-  #weight = 0
+  /** What the items that are objects take on the heap (bytes). Whoever changes the size of an item adds the difference. */
+  objectBytes = 0
+  /** What the packed items would take on the heap (bytes). */
+  unpackedBytes = 0
   readonly #byXid = new HashIndex()
   /** All items that were packed once. */
   readonly #order = new Order()
@@ -71,7 +68,7 @@ export abstract class PackedMap<T extends Packable> {
   protected abstract writeNotes(w: Writer, item: T): void
   /** @param notes where the notes begin */
   protected abstract read(r: Reader, sequence: number, notes: number): T
-  /** The bytes that an item takes on the heap besides its texts, about. */
+  /** The bytes that an item takes on the heap, see footprint.ts. */
   protected abstract weigh(item: T): number
   /** The item is now packed. */
   protected abstract packed(number: number, item: T): void
@@ -94,11 +91,6 @@ export abstract class PackedMap<T extends Packable> {
     return this.#awake.size
   }
 
-  /** What the packed items take, and what they would take on the heap if all were needed at once (bytes). */
-  get packedBytes(): PackedBytes {
-    return { held: this.records.held, asObjects: this.records.live + this.#weight }
-  }
-
   has(xid: string): boolean {
     return this.#awake.has(xid) || this.#find(xid) >= 0
   }
@@ -116,14 +108,16 @@ export abstract class PackedMap<T extends Packable> {
   set(xid: string, item: T): void {
     this.#awake.set(xid, item)
     this.#newest = item.sequence
+    this.objectBytes += this.weigh(item)
   }
 
-  delete(xid: string): void {
-    if (this.#order.size > 0) {
-      const item = this.get(xid)
-      if (item && this.#woken.delete(item.sequence)) this.#order.delete(item.sequence)
-    }
+  delete(xid: string): T | undefined {
+    const item = this.get(xid)
+    if (!item) return undefined
+    if (this.#order.size > 0 && this.#woken.delete(item.sequence)) this.#order.delete(item.sequence)
     this.#awake.delete(xid)
+    this.objectBytes -= this.weigh(item)
+    return item
   }
 
   /** All items in order. Packed ones are returned as copies, and stay packed. */
@@ -236,10 +230,12 @@ export abstract class PackedMap<T extends Packable> {
     const { xid, sequence } = item
     const number = this.records.add(sequence, scratch, end)
     if (!this.index(number, item)) return this.records.remove(number)
-    if (!this.enter(number, hashText(xid), this.weigh(item))) {
+    const weight = this.weigh(item)
+    if (!this.enter(number, hashText(xid), weight)) {
       this.unindex(number, item)
       return false
     }
+    this.objectBytes -= weight
     this.packed(number, item)
     this.#woken.delete(sequence)
     this.#awake.delete(xid)
@@ -262,7 +258,7 @@ export abstract class PackedMap<T extends Packable> {
   protected enter(number: number, hash: number, weight: number): boolean {
     if (!this.#byXid.add(hash, number)) return this.records.remove(number)
     this.#order.set(this.records.sequenceOf(number), number)
-    this.#weight += weight
+    this.unpackedBytes += weight
     return true
   }
 
@@ -273,7 +269,7 @@ export abstract class PackedMap<T extends Packable> {
   protected enterLater(number: number, hash: number, weight: number): void {
     this.#byXid.addLater(hash, number)
     this.#order.set(this.records.sequenceOf(number), number)
-    this.#weight += weight
+    this.unpackedBytes += weight
   }
 
   /** Call this after items were adopted. */
@@ -293,7 +289,9 @@ export abstract class PackedMap<T extends Packable> {
     this.#byXid.remove(hashText(xid), number)
     this.unindex(number, item)
     this.records.remove(number)
-    this.#weight -= this.weigh(item)
+    const weight = this.weigh(item)
+    this.unpackedBytes -= weight
+    this.objectBytes += weight
     this.#order.set(sequence, WOKEN)
     this.#woken.set(sequence, item)
     this.#awake.set(xid, item)

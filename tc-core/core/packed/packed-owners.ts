@@ -1,5 +1,6 @@
 // The transactions that own rows. Those that belong to this fragment are packed after a while, with their rows.
 import type { Reader, Writer } from '../../base/bytes.ts'
+import { ownerBytes } from '../footprint.ts'
 import type { Row } from '../lock-key.ts'
 import type { Owner } from '../lock-owner.ts'
 import { ownerSize, readOwner, writeOwner } from '../snapshot-items.ts'
@@ -42,9 +43,9 @@ export class PackedOwners extends PackedMap<Owner> {
   }
 
   /** Keeps an owner of a snapshot as it is there. */
-  adopt({ xid, holdings, hashes }: OwnerScan, segment: number, start: number, end: number, sequence: number): void {
+  adopt({ xid, heapBytes, hashes }: OwnerScan, segment: number, start: number, end: number, sequence: number): void {
     const number = this.records.adopt(sequence, segment, start, end)
-    this.enterLater(number, xid, weightOf(holdings, hashes.length))
+    this.enterLater(number, xid, heapBytes)
     for (const hash of hashes) this.#byRow.addLater(hash, number)
   }
 
@@ -52,11 +53,8 @@ export class PackedOwners extends PackedMap<Owner> {
     return [...super.settleIndexes(), ...this.#byRow.settle()]
   }
 
-  protected weigh({ holdings }: Owner): number {
-    return weightOf(
-      holdings.length,
-      holdings.reduce((sum, { rows }) => sum + rows.length, 0)
-    )
+  protected weigh(owner: Owner): number {
+    return ownerBytes(owner)
   }
 
   protected canPack(owner: Owner): boolean {
@@ -115,10 +113,6 @@ function hasShortTexts({ holdings }: Owner): boolean {
     if (length > MAX_PACKED_BYTES) return false
   }
   return true
-}
-
-function weightOf(holdings: number, rows: number): number {
-  return 50 + 80 * holdings + 130 * rows
 }
 
 const any = () => true

@@ -1,7 +1,8 @@
 // The sessions of a fragment. Those that have neither decided nor changed anything for a while are packed.
 import type { Reader, Writer } from '../../base/bytes.ts'
 import { GlobalStatus } from '../../wire/codes.ts'
-import { deadlineOf, type Session } from '../global-session.ts'
+import { branchBytes, sessionBytes } from '../footprint.ts'
+import { type Branch, deadlineOf, type Session } from '../global-session.ts'
 import { readSession, sessionSize, writeSession } from '../snapshot-items.ts'
 import type { StringPool } from '../string-pool.ts'
 import { Applications } from './applications.ts'
@@ -47,10 +48,32 @@ export class PackedSessions extends PackedMap<Session> {
   readonly applications = new Applications()
   /** Null while this replica does not lead. */
   timers: SessionTimers | null = null
+  /** The number of branches of all sessions. */
+  branches = 0
 
   constructor(texts: StringPool) {
     super()
     this.#texts = texts
+  }
+
+  addBranch(session: Session, branch: Branch): void {
+    session.add(branch)
+    this.branches++
+    this.objectBytes += branchBytes(branch)
+  }
+
+  /** See {@link Session.remove}. */
+  removeBranch(session: Session, branchId: bigint, isRecorded: boolean): void {
+    const branch = session.remove(branchId, isRecorded)
+    if (!branch) return
+    this.branches--
+    this.objectBytes -= branchBytes(branch)
+  }
+
+  override delete(xid: string): Session | undefined {
+    const session = super.delete(xid)
+    this.branches -= session?.branches.length ?? 0
+    return session
   }
 
   /** Makes an object of a session that is due. Returns false if none is. */
@@ -64,7 +87,8 @@ export class PackedSessions extends PackedMap<Session> {
   /** Keeps a session of a snapshot as it is there. */
   adopt(session: SessionScan, segment: number, start: number, end: number, sequence: number): void {
     const number = this.records.adopt(sequence, segment, start, end)
-    this.enterLater(number, session.xid, weightOf(session.branches))
+    this.enterLater(number, session.xid, session.heapBytes)
+    this.branches += session.branches
     this.#add(number, session, deadlineOf(session) + 1)
   }
 
@@ -78,8 +102,8 @@ export class PackedSessions extends PackedMap<Session> {
     }
   }
 
-  protected weigh({ branches }: Session): number {
-    return weightOf(branches.length)
+  protected weigh(session: Session): number {
+    return sessionBytes(session)
   }
 
   protected canPack(session: Session): boolean {
@@ -127,8 +151,4 @@ export class PackedSessions extends PackedMap<Session> {
     this.applications.add(session, -1)
     this.timers?.woke(session, due)
   }
-}
-
-function weightOf(branches: number): number {
-  return 250 + 300 * branches
 }

@@ -1,20 +1,26 @@
 // One timer for all packed sessions of a leader. A session that is due becomes an object, and has its own timer again.
+import type { Context } from '../context.ts'
 import type { Call, Session } from '../global-session.ts'
 import type { Due, Timers } from '../timers.ts'
 import type { PackedSessions, SessionTimers } from './packed-sessions.ts'
 
 /** Sessions that become objects at a time. */
 const SLICE = 64
+/** While memory is short, sessions that are due stay packed if this many are objects. They are looked at again after a pause (ms). */
+const SHORT_OBJECTS = 1024
+const SHORT_PAUSE_MS = 100
 
 export class PackedTimer implements Due, SessionTimers {
   at = 0
   heapIndex = -1
+  readonly #f: Context
   readonly #timers: Timers<Session | Call | Due>
   readonly #sessions: PackedSessions
 
-  constructor(timers: Timers<Session | Call | Due>, sessions: PackedSessions) {
-    this.#timers = timers
-    this.#sessions = sessions
+  constructor(f: Context) {
+    this.#f = f
+    this.#timers = f.timers
+    this.#sessions = f.state.sessions
   }
 
   lead(now: number): void {
@@ -36,6 +42,8 @@ export class PackedTimer implements Due, SessionTimers {
   }
 
   due(): void {
+    const { memory, now } = this.#f
+    if (memory.isShort && this.#sessions.awakeSize >= SHORT_OBJECTS) return this.#expect(now + SHORT_PAUSE_MS)
     // Their own timers are due too, so the same tick goes on with them.
     let left = SLICE
     while (left > 0 && this.#sessions.wakeDue(this.at)) left--

@@ -202,14 +202,14 @@ test('trying to pack what is too large counts as work', (t) => {
 test('when most packed transactions have ended, their memory is free', (t) => {
   const state = stateOf(40_000, 'x'.repeat(500))
   packAll(state)
-  const { held } = state.packedBytes
+  const held = state.footprint.packed
   for (let n = 1; n <= 40_000; n++)
     if (n % 1_000 > 0) state.apply({ type: SessionEnded.code, xid: `x:1:${n}`, status: 9 })
   t.is(state.objects, 0)
   let now = 0
   const packer = new IdlePacker({ steady: () => now })
   for (; now < 3_000; now++) packer.turn(state)
-  t.true(state.packedBytes.held < held / 4, `${state.packedBytes.held} of ${held}`)
+  t.true(state.footprint.packed < held / 4, `${state.footprint.packed} of ${held}`)
   for (let n = 1_000; n <= 40_000; n += 1_000) t.is(state.sessions.get(`x:1:${n}`)?.branches.length, 1)
 })
 

@@ -1,0 +1,10 @@
+// What the core knows about the memory of its process.
+
+export interface MemoryBudget {
+  /** The heap itself is nearly full. Work that needs more memory has to wait, and notes for people are left out. */
+  readonly isShort: boolean
+  /** Whether live transactions may grow by this many bytes. */
+  hasRoomFor(bytes: number): boolean
+}
+
+export const UNLIMITED: MemoryBudget = { isShort: false, hasRoomFor: () => true }

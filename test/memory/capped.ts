@@ -1,0 +1,107 @@
+// Coordinators with a small heap, filled until they refuse more.
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { ExecutionContext } from 'ava'
+import { BranchStatus } from '../../tc-core/wire/codes.ts'
+import type { SeataClient } from '../client/client.ts'
+import { connect } from '../support/app.ts'
+import { eventually } from '../support/eventually.ts'
+import { ServerProcess } from '../support/processes.ts'
+import { KINDS, type Kind } from './kinds.ts'
+
+export const PATIENCE_MS = 600_000
+const POLL_MS = 500
+const CALLERS = 100
+/** Less than the hour by which the clock jumps. */
+const TIMEOUT_MS = 3_000_000
+const CLOCK = new URL('clock.ts', import.meta.url)
+
+type Stages = Record<'open' | 'rolling-back', number>
+
+interface Overview {
+  readonly stages: Partial<Stages>
+  readonly unavailable: readonly unknown[]
+}
+
+export interface Capped {
+  readonly server: ServerProcess
+  readonly port: number
+  readonly httpPort: number
+}
+
+export async function startCapped(
+  t: ExecutionContext,
+  kv: string,
+  heapMiB: number,
+  hoursAhead = 0,
+  checkout?: string
+): Promise<Capped> {
+  const args = ['start', '--port', '0', '--http-port', '0', '--kv', kv, '--log-level', 'error']
+  // Retries of all transactions every second would only take time.
+  args.push('--retry-period', '5000')
+  const env = {
+    NODE_OPTIONS: `--max-old-space-size=${heapMiB} --import ${CLOCK}`,
+    TEST_HOURS_AHEAD: String(hoursAhead)
+  }
+  const server = new ServerProcess(t, args, env, undefined, checkout)
+  return { server, ...(await server.ready()) }
+}
+
+export async function application(t: ExecutionContext, port: number): Promise<SeataClient> {
+  const client = await connect(t, { port, timeoutMs: PATIENCE_MS })
+  await client.registerTM()
+  await client.registerRM('db')
+  return client
+}
+
+/** Begins transactions of a kind until memory is full. Resolves with their XIDs. */
+export async function fillUp(client: SeataClient, kind: Kind): Promise<string[]> {
+  const xids: string[] = []
+  let isFull = false
+  const caller = async () => {
+    while (!isFull) {
+      const { xid, msg } = await client.begin('pay', TIMEOUT_MS)
+      isFull ||= /memory/.test(msg)
+      if (!xid) continue
+      for (const { resourceId, branchType, lockKey, applicationData } of KINDS[kind](xids.push(xid)))
+        await client.register(xid, resourceId, branchType, lockKey, applicationData)
+    }
+  }
+  await Promise.all(Array.from({ length: CALLERS }, caller))
+  return xids
+}
+
+/** Waits until the numbers of live transactions by stage fit. Rejects if the coordinator ends. */
+export function untilStages(
+  { server, httpPort }: Capped,
+  what: string,
+  fits: (stages: Stages) => boolean
+): Promise<void> {
+  const look = async () => {
+    if (server.child.exitCode !== null || server.child.signalCode !== null)
+      throw new Error(`it ended before ${what}: ${server.stderr}`)
+    // An overview looks at every transaction, so asking without a pause would slow down what is waited for.
+    await sleep(POLL_MS)
+    const response = await fetch(`http://127.0.0.1:${httpPort}/api/v1/overview`).catch(() => null)
+    const overview = response?.ok ? ((await response.json()) as Overview) : null
+    return (
+      overview !== null && overview.unavailable.length === 0 && fits({ open: 0, 'rolling-back': 0, ...overview.stages })
+    )
+  }
+  return eventually(look, what, PATIENCE_MS)
+}
+
+/** Connects the RM, and waits until it has rolled back everything. Resolves with the number of transactions that it was called for. */
+export async function rollBackAll(t: ExecutionContext, capped: Capped, kind: Kind, count: number): Promise<number> {
+  const called = new Set<string>()
+  const rm = await application(t, capped.port)
+  rm.onBranch = ({ xid }) => {
+    called.add(xid)
+    return BranchStatus.PhaseTwo_Rollbacked
+  }
+  const resources = new Set(
+    Array.from({ length: count }, (_, i) => KINDS[kind](i + 1).map(({ resourceId }) => resourceId)).flat()
+  )
+  await rm.registerRM(...resources)
+  await untilStages(capped, 'the end of all transactions', (stages) => stages.open + stages['rolling-back'] === 0)
+  return called.size
+}

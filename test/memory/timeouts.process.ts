@@ -1,0 +1,52 @@
+// A coordinator with a small heap admits transactions until it is full. Then all of them time out while their RM is away.
+import test from 'ava'
+import { BranchType } from '../../tc-core/wire/codes.ts'
+import { Cluster } from '../e2e/cluster.ts'
+import { temporaryDirectory } from '../support/directory.ts'
+import { application, fillUp, PATIENCE_MS, rollBackAll, startCapped, untilStages } from './capped.ts'
+
+const HEAP_MIB = 80
+const heapOf = (mib: number) => ({ NODE_OPTIONS: `--max-old-space-size=${mib}` })
+
+for (const kind of ['one row', 'a table per row', 'a resource per row', 'data with one Chinese character'] as const) {
+  test.serial(`${kind}: the process survives the timeouts and a restart, and rolls everything back`, async (t) => {
+    t.timeout(PATIENCE_MS)
+    const kv = `sqlite:${temporaryDirectory(t)}`
+    const first = await startCapped(t, kv, HEAP_MIB)
+    const client = await application(t, first.port)
+    const { length } = await fillUp(client, kind)
+    t.true(length > 1000, `${length} were admitted`)
+    client.close()
+    first.server.child.kill('SIGUSR2')
+    await untilStages(first, 'all timeouts', (stages) => stages['rolling-back'] === length)
+    await first.server.kill('SIGKILL')
+    t.is(await rollBackAll(t, await startCapped(t, kv, HEAP_MIB, 1), kind, length), length)
+    t.log(`${length} transactions`)
+  })
+}
+
+test.serial('transactions that were admitted without branches cannot exhaust the heap with them', async (t) => {
+  t.timeout(PATIENCE_MS)
+  const { port } = await startCapped(t, `sqlite:${temporaryDirectory(t)}`, HEAP_MIB)
+  const client = await application(t, port)
+  const begun = await Promise.all(Array.from({ length: 2000 }, () => client.begin('pay', PATIENCE_MS)))
+  const data = `${'x'.repeat(60_000)}付`
+  let refusal = ''
+  for (const { xid } of begun) refusal ||= (await client.register(xid, 'db', BranchType.TCC, '', data)).msg
+  t.regex(refusal, /the memory of the coordinator is full/)
+  t.is((await client.commit(begun.at(-1)!.xid)).resultCode, 1)
+})
+
+test.serial('a leader admits no more than fits into a follower with less memory', async (t) => {
+  t.timeout(PATIENCE_MS)
+  const env = heapOf(2048)
+  const cluster = new Cluster(t, undefined, ['--fragments', '1'], env)
+  await cluster.node('large')
+  const { port } = await cluster.gateway()
+  Object.assign(env, heapOf(HEAP_MIB))
+  const small = await cluster.node('small')
+  const client = await application(t, port)
+  await fillUp(client, 'data with one Chinese character')
+  t.regex((await client.begin()).msg, new RegExp(`of ${HEAP_MIB} MiB of memory are in use`))
+  t.like((await small.fragments())[0], { role: 'follower', trouble: null })
+})
