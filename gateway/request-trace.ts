@@ -1,6 +1,8 @@
 // The spans of one request, from its frame to its answer: the request itself, the time it is parked, and each hop over a link.
+
 import { type Span, type SpanContext, SpanKind } from '@opentelemetry/api'
 import type { Refusal } from '../tc-core/link/contract.ts'
+import { shownMessage } from '../tc-core/link/shown-resource.ts'
 import { formatTraceparent, isSampled } from '../tc-core/telemetry/trace-context.ts'
 import {
   Attribute,
@@ -147,7 +149,7 @@ export class RequestTrace implements RequestSteps {
   end(failure: { type: string; message: string } | null, answer: Buffer | null): void {
     const now = traceTime()
     this.#close(now, failure?.type)
-    if (failure) markFailed(this.#server, failure.type, failure.message)
+    if (failure) markFailed(this.#server, failure.type, shownMessage(failure.message))
     else if (answer && this.#hasOutcome) this.#addOutcome(answer)
     this.#server.end(now)
     for (const { span, end } of this.#inner) span.end(end)

@@ -1,7 +1,9 @@
 // Traces what passes through the gateway: the requests of clients, and phase-two calls to RMs.
+
 import { type SpanContext, SpanKind } from '@opentelemetry/api'
 import { RecentMap } from '../tc-core/base/collections.ts'
 import type { BranchCall, CallDone, Upstream } from '../tc-core/link/contract.ts'
+import { shownResource } from '../tc-core/link/shown-resource.ts'
 import { isSampled, parseTraceparent, rootSpanIdOf } from '../tc-core/telemetry/trace-context.ts'
 import { Attribute, EventName, markFailed, type Tracing, traceTime } from '../tc-core/telemetry/tracing.ts'
 import { timeOf } from '../tc-core/wire/xid.ts'
@@ -90,7 +92,7 @@ export class GatewayTracing {
         .setAttribute(Attribute.Xid, xid)
         .setAttribute(Attribute.Node, node)
         .setAttribute(Attribute.BranchId, String(branchId))
-        .setAttribute(Attribute.Resource, resourceId)
+        .setAttribute(Attribute.Resource, shownResource(resourceId))
         .setAttribute(Attribute.Client, clientId)
       if (typeof outcome === 'number')
         span.addEvent(EventName.RmAnswer, { [Attribute.BranchStatus]: outcome }, traceTime())

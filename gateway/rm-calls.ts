@@ -1,10 +1,12 @@
 // Phase-two calls to RMs: finds the connection that serves a branch, and the call that an answer belongs to.
+
 import { Reader, Writer } from '../tc-core/base/bytes.ts'
 import { SlotMap } from '../tc-core/base/collections.ts'
 import type { Dialect } from '../tc-core/base/fields.ts'
 import type { MessageOf } from '../tc-core/base/schema.ts'
 import { type BranchCall, type CallDone, type CallOutcome, MAX_MESSAGE_BYTES } from '../tc-core/link/contract.ts'
 import { RmSearch } from '../tc-core/link/rm-search.ts'
+import { shownMessage } from '../tc-core/link/shown-resource.ts'
 import { MessageType, ResultCode } from '../tc-core/wire/codes.ts'
 import {
   BranchCommit,
@@ -150,7 +152,7 @@ export class RmCalls {
   }
 
   #answered(id: number, { resultCode, msg, branchStatus }: BranchAnswer): boolean {
-    return this.#end(id, branchStatus, resultCode === ResultCode.Failed ? firstBytes(msg) : '')
+    return this.#end(id, branchStatus, resultCode === ResultCode.Failed ? firstBytes(shownMessage(msg)) : '')
   }
 
   /** Returns false if nobody waits for the call any more. */

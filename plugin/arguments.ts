@@ -1,13 +1,16 @@
 // Reads a command's options from flags, SEATA_ variables and files. A flag wins over a variable, and a variable over the file.
+
 import { parseArgs } from 'node:util'
-import { withoutLogin } from '../gateway/java/java-url.ts'
 import { parseRegistryUrl } from '../gateway/registry/url.ts'
+import { withoutLogin } from '../tc-core/base/secrets.ts'
 import { type Config, configure, nearest } from './config.ts'
 import { invalid } from './invalid.ts'
+import { isSecret } from './option.ts'
 import { allowedOf, type Command, defaultOf, flagOf, hasOption, OPTIONS, type Option, variableOf } from './options.ts'
 import { readFiles } from './seata-config/files.ts'
 import { importSettings, type Note } from './seata-config/import.ts'
 import { Settings } from './seata-config/settings.ts'
+import { warningOf } from './secret-warnings.ts'
 import { folderOf, parseValue, sameName, urlsOf } from './values.ts'
 
 export interface Arguments {
@@ -17,7 +20,7 @@ export interface Arguments {
   readonly given: Readonly<Record<string, unknown>>
   /** SEATA_ variables that are not options, perhaps misspelt. */
   readonly unknownVariables: readonly string[]
-  /** What happened to settings of Seata's server in the file. */
+  /** What happened to settings of Seata's server in the file, and warnings about secrets. */
   readonly notes: readonly Note[]
 }
 
@@ -55,8 +58,23 @@ export function readArguments(command: Command, args: readonly string[], env: No
     unknownVariables: Object.keys(env).filter(
       (name) => name.startsWith('SEATA_') && !known.has(name) && !isOfKubernetes(name, env[name])
     ),
-    notes: fromFile.notes
+    notes: [...fromFile.notes, ...secretNotes(options, config, names, env)]
   }
+}
+
+function secretNotes(
+  options: readonly Option[],
+  config: Config,
+  names: ReadonlyMap<string, string>,
+  env: NodeJS.ProcessEnv
+): Note[] {
+  return options.filter(isSecret).flatMap((option) => {
+    const name = names.get(option.key) ?? (variableOf(option) in env ? variableOf(option) : undefined)
+    const secret = String(config[option.key as keyof Config])
+    // Only without the cluster key is something open. The others are often left empty in templates.
+    const text = name && (secret !== '' || option.key === 'clusterKey') && warningOf(name, secret)
+    return text ? [{ level: 'warn', text }] : []
+  })
 }
 
 interface FromFile {
@@ -99,11 +117,13 @@ function isOfKubernetes(name: string, value = ''): boolean {
 
 function describeGiven(config: Config, names: ReadonlyMap<string, string>): Record<string, unknown> {
   const values = config as unknown as Record<string, unknown>
-  const isSecret = (key: string) =>
-    OPTIONS.some((option) => option.key === key && 'holds' in option && option.holds === 'secret')
-  const given = Object.fromEntries([...names.keys()].map((key) => [key, isSecret(key) ? '…' : values[key]]))
+  const shown = (key: string) => {
+    const value = values[key]
+    if (typeof value !== 'string' || value === '') return value
+    return OPTIONS.some((option) => option.key === key && isSecret(option)) ? '…' : withoutLogin(value)
+  }
+  const given = Object.fromEntries([...names.keys()].map((key) => [key, shown(key)]))
   const folder = folderOf(config.kv ?? '')
-  if (given.kv !== undefined) given.kv = config.kv.replace(/\/\/.*@/, '//')
   if (given.upstream !== undefined) given.upstream = urlsOf(config.upstream).map(withoutLogin).join(' ')
   if (given.registry !== undefined) {
     const registries = urlsOf(config.registry).flatMap(parseRegistryUrl)
@@ -117,6 +137,7 @@ function readFlags(args: readonly string[], options: readonly Option[]): Map<str
     options.filter(({ type }) => type === 'boolean').map((option) => [flagOf(option).slice(2), option])
   )
   const known = ['config', 'help', ...options.map((option) => flagOf(option).slice(2))]
+  const secrets = options.filter(isSecret).map((option) => flagOf(option).slice(2))
   const flags = new Map<string, string>()
   const written = args.map((arg) => normalizedFlag(arg, known))
   const { tokens } = parseArgs({ args: written, strict: false, tokens: true, options: optionTypes(known) })
@@ -126,11 +147,16 @@ function readFlags(args: readonly string[], options: readonly Option[]): Map<str
     const before = booleans.get(last)
     const isValue = token.kind === 'positional' && before && typeof parseValue(before, token.value) === 'boolean'
     if (isValue) flags.set(last, token.value)
+    if (token.kind !== 'option' && secrets.includes(last)) throw afterSecret(last)
     if (token.kind !== 'option') last = ''
     if (isValue) continue
     if (token.kind !== 'option') throw notAnOption(args[token.index]!)
     const { name, value } = token
-    if (!known.includes(name)) throw notAnOption(args[token.index]!)
+    if (!known.includes(name))
+      throw secrets.includes(last) && !nearest(name) ? afterSecret(last) : notAnOption(args[token.index]!)
+    // `--cluster-key $KEY --learner` with an empty variable
+    if (secrets.includes(name) && known.some((flag) => value?.split('=')[0] === `--${flag}`))
+      throw invalid(`--${name} needs a value`)
     last = name
     if (name === 'help') flags.set(name, 'true')
     else if (value !== undefined) flags.set(name, value)
@@ -147,15 +173,26 @@ function normalizedFlag(arg: string, known: readonly string[]): string {
   return same === undefined ? arg : `--${same}${value}`
 }
 
-/** The second URL of a list without quotes is such an argument, and may have a login. */
+/** A secret with a space and without quotes becomes several arguments. */
+function afterSecret(flag: string): Error {
+  return invalid(`what follows the value of --${flag} is not an option: put a value with spaces in quotes`)
+}
+
+/** The second URL of a list without quotes is such an argument, and may have a login. The value of a misspelled flag may be a secret. */
 function notAnOption(arg: string): Error {
-  return invalid(`${arg.replace(/\/\/.*@/, '//')} is not an option${suggestFlag(arg)}`)
+  const meant = nearest(nameIn(arg))
+  const isHarmless = arg.includes('://') ? !/^[^:]*=/.test(arg) : meant !== undefined && !isSecret(meant)
+  const shown = isHarmless ? withoutLogin(arg) : withoutLogin(arg.replace(/=.*$/s, '=…'))
+  return invalid(`${shown} is not an option${suggestFlag(arg)}`)
+}
+
+function nameIn(written: string): string {
+  return written.replace(/^[-\u2010-\u2015\u2212]+/, '').replace(/=.*$/s, '')
 }
 
 /** Suggests a flag for one that does not exist. Its dashes may be missing, or be those of a word processor. */
 function suggestFlag(written: string): string {
-  const name = written.replace(/^[-\u2010-\u2015\u2212]+/, '').replace(/=.*$/s, '')
-  const option = nearest(name)
+  const option = nearest(nameIn(written))
   if (!option) return ''
   const flag = flagOf(option)
   return written.replace(/=.*$/s, '') === flag ? ' of this command' : `, did you mean ${flag}?`

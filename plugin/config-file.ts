@@ -4,21 +4,10 @@ import { createRequire } from 'node:module'
 import { invalid } from './invalid.ts'
 import { parseHocon } from './seata-config/hocon.ts'
 import type { Entry } from './seata-config/settings.ts'
+import { parseYamlDocuments } from './yaml-document.ts'
 
 /** Loads packages that only few starts need. */
 const require = createRequire(import.meta.url)
-
-/** The usual cause of an error, by the parser's code. */
-const HINTS: Readonly<Record<string, string>> = {
-  // `kv: memory:`, or a key that is indented
-  BLOCK_AS_IMPLICIT_KEY: ' put a value that ends with a colon in quotes, and indent the keys of a block equally',
-  // `host: *`
-  BAD_ALIAS: ' put a value that begins with * in quotes',
-  // `advertise: [::1]:8091`, or a file of another kind
-  UNEXPECTED_TOKEN: ' use YAML or JSON, and put a value that begins with a bracket in quotes',
-  TAB_AS_INDENT: ' indent with spaces',
-  EISDIR: '; name a file in it'
-}
 
 type Document = readonly Entry[]
 
@@ -32,7 +21,9 @@ export function readConfigFile(path: string): readonly Document[] {
     return PARSERS[formatOf(path, text)](text)
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException
-    throw invalid(`the file ${path} cannot be read: ${message.split('\n')[0]}${HINTS[code ?? ''] ?? ''}`)
+    throw invalid(
+      `the file ${path} cannot be read: ${message.split('\n')[0]}${code === 'EISDIR' ? '; name a file in it' : ''}`
+    )
   }
 }
 
@@ -53,9 +44,8 @@ function formatOf(path: string, text: string): keyof typeof PARSERS {
 }
 
 function parseYaml(text: string): Document[] {
-  const { parseAllDocuments, visit } = require('yaml') as typeof import('yaml')
-  return [...parseAllDocuments(text, { merge: true })].map((document) => {
-    if (document.errors[0]) throw document.errors[0]
+  const { visit } = require('yaml') as typeof import('yaml')
+  return parseYamlDocuments(text).map((document) => {
     visit(document, {
       Scalar: (_, scalar) => {
         if (scalar.value !== null) scalar.value = scalar.source ?? scalar.value

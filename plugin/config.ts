@@ -1,11 +1,14 @@
 // Turns the given options into a complete, checked configuration.
+
 import { Ajv, type ErrorObject, type ValidateFunction } from 'ajv'
 import { type JavaUrl, overlapsOf, parseJavaUrl } from '../gateway/java/java-url.ts'
 import { parseRegistryUrl } from '../gateway/registry/url.ts'
 import { SeataError } from '../tc-core/base/errors.ts'
 import type { Limits } from '../tc-core/base/limits.ts'
+import { bareSecret, withoutLogin } from '../tc-core/base/secrets.ts'
 import { MAX_XID_BYTES } from '../tc-core/wire/xid.ts'
-import { PEER_ABOVE_LINK } from './managed-etcd/options.ts'
+import { ANY_NAME, PEER_ABOVE_LINK } from './managed-etcd/options.ts'
+import { isSecret } from './option.ts'
 import { allowedOf, type Command, OPTIONS, type Option, schemaOf } from './options.ts'
 import { isManagedEtcd, locateStore, parseValue, sameName, urlsOf } from './values.ts'
 
@@ -25,6 +28,7 @@ export interface Config extends Limits {
   kv: string
   join: string
   etcdPort: number
+  etcdCertName: string
   cluster: string
   clusterKey: string
   acceptedClusterKey: string
@@ -110,6 +114,7 @@ export function configure(
   mistakes.push(...registryMistakes(config.registry).map((why) => `${nameOf('registry')}: ${why}`))
   mistakes.push(...javaMistakes(config.upstream).map((why) => `${nameOf('upstream')} ${why}`))
   mistakes.push(...etcdMistakes(config, kind, nameOf))
+  mistakes.push(...blankSecrets(config).map((key) => `${nameOf(key)} has nothing but white space or quotes`))
   const hasUpstream = config.nodes !== '' || config.upstream !== ''
   if (kind === 'gateway' && !hasUpstream) mistakes.push(wrong('nodes', config, nameOf))
   // A gateway of Java servers alone needs no store.
@@ -168,6 +173,8 @@ function etcdMistakes(config: Config, kind: 'plugin' | Command, nameOf: (key: st
   if (!isManagedEtcd(kv)) return join ? [`${nameOf('join')} is for the store etcd:DIR only`] : []
   if (kind !== 'node')
     return [`${nameOf('kv')} is ${kv}, which is for nodes only: a single process keeps its data in sqlite:DIR`]
+  if (config.etcdCertName && config.etcdCertName !== ANY_NAME && !(config.tlsCert && config.tlsCa))
+    return [`${nameOf('etcdCertName')} needs tlsCert and tlsCa`]
   if (workers !== '1')
     return [`${nameOf('workers')} is ${workers}, but a node with the store etcd:DIR is a single process`]
   const port = Number(String(link).split(':').at(-1))
@@ -191,8 +198,19 @@ function mistake(error: ErrorObject, config: object, nameOf: (key: string) => st
 function wrong(key: string, config: object, nameOf: (key: string) => string): string {
   const option = OPTIONS.find((o) => o.key === key)!
   const value = (config as Record<string, unknown>)[key]
-  // The login of a store must not be shown.
-  return `${nameOf(key)} is ${JSON.stringify(value).replace(/\/\/.*@/, '//')}, but must be ${allowedOf(option)}`
+  const shown = isSecret(option) ? 'not valid' : shownValue(value)
+  return `${nameOf(key)} is ${shown}, but must be ${allowedOf(option)}`
+}
+
+function shownValue(value: unknown): string {
+  return JSON.stringify(value, (_, one) => (typeof one === 'string' ? withoutLogin(one) : one))
+}
+
+/** A secret of nothing but a line break or quotes comes from an empty file or variable. It would look like protection. */
+function blankSecrets(config: Config): string[] {
+  const values = config as unknown as Record<string, unknown>
+  const isBlank = (value: unknown) => typeof value === 'string' && value !== '' && bareSecret(value).trim() === ''
+  return OPTIONS.filter((option) => isSecret(option) && isBlank(values[option.key])).map(({ key }) => key)
 }
 
 /** Names the closest option, if one is close. */

@@ -1,4 +1,5 @@
 // The node of this process, as the gateway sees it. Until the store is open it has no fragments, and requests are parked.
+import { withoutLogin } from '../tc-core/base/secrets.ts'
 import { type NodeHealth, SingleNode, type SingleNodeOptions } from '../tc-core/cluster/single-node.ts'
 import type { Client, Downstream, LinkRequest, Upstream } from '../tc-core/link/contract.ts'
 import type { GroupRecord } from '../tc-core/link/group-state.ts'
@@ -79,7 +80,7 @@ export class DeferredNode implements Upstream {
 
   /** The URL of the store, without secrets. */
   get store(): string {
-    return this.#node?.store ?? this.#options.kv.replace(/\/\/.*@/, '//')
+    return this.#node?.store ?? withoutLogin(this.#options.kv)
   }
 
   request(request: LinkRequest): void {

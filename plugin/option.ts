@@ -2,9 +2,20 @@
 
 /**
  * What a text contains, which decides how it may be written (see values.ts): a host; `host:port`; the same as in XIDs (`place`); several addresses;
- * words from a list; names, whose case matters; URLs, which may contain commas; the URL of a store; a secret, which is never changed.
+ * words from a list; names, whose case matters; URLs, which may contain commas; the URL of a store; a secret, which is never changed; a URL that is
+ * a secret as a whole.
  */
-export type Holds = 'host' | 'address' | 'place' | 'addresses' | 'words' | 'names' | 'urls' | 'store' | 'secret'
+export type Holds =
+  | 'host'
+  | 'address'
+  | 'place'
+  | 'addresses'
+  | 'words'
+  | 'names'
+  | 'urls'
+  | 'store'
+  | 'secret'
+  | 'secret-url'
 
 /** The commands that run a process. `plugin` stands for the options of app.register(seata). */
 export type Command = 'start' | 'node' | 'gateway'
@@ -37,6 +48,11 @@ export type Option = OptionBase &
         readonly holds?: Holds
       }
   )
+
+/** Its value is never shown. */
+export function isSecret(option: Option): boolean {
+  return option.type === 'string' && (option.holds === 'secret' || option.holds === 'secret-url')
+}
 
 export function flagOf(option: Option): string {
   return `--${kebab(option.key)}`

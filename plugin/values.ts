@@ -71,6 +71,11 @@ export function urlsOf(text: string): string[] {
   return text.split(/[\s,;]+(?=(?:java:)?[a-z][a-z\d+.-]*:\/\/)/i).filter((item) => item !== '')
 }
 
+/** A password from a Kubernetes secret may end with a line break, which is then in the middle of the URL: `redis://:$(PASSWORD)@host`. */
+function withoutLineBreaks(url: string): string {
+  return url.replace(/[\r\n]+(?=[@&])/g, '')
+}
+
 function address(text: string): string {
   return text.replace(/^[a-z][a-z\d+.-]*:\/\//i, '').replace(/\/$/, '')
 }
@@ -83,9 +88,10 @@ const PARSERS: Readonly<Record<Holds, (text: string) => string>> = {
   addresses: (text: string) => list(text).map(address).join(','),
   names: (text: string) => list(text).join(','),
   words: (text: string) => list(text.toLowerCase()).join(','),
-  urls: (text: string) => urlsOf(text).join(' '),
-  store: storeOf,
-  secret: (text: string) => text
+  urls: (text: string) => urlsOf(withoutLineBreaks(text)).join(' '),
+  store: (text: string) => storeOf(withoutLineBreaks(text)),
+  secret: (text: string) => text,
+  'secret-url': (text: string) => text
 }
 
 function storeOf(text: string): string {

@@ -1,4 +1,5 @@
 // What a move would do, and its description for people.
+import { shownResource } from '../../tc-core/link/shown-resource.ts'
 import type { Member } from './shared-resources.ts'
 
 export interface Plan {
@@ -20,7 +21,7 @@ export interface Plan {
 export function* describe({ unit, groups, from, unseen, learnedFor }: Plan, to: string): Generator<string, void> {
   for (const { group, because } of unit)
     yield because
-      ? `${group} moves too: it locks rows of ${because.resource}, as ${because.group} does`
+      ? `${group} moves too: it locks rows of ${shownResource(because.resource)}, as ${because.group} does`
       : `${group} moves`
   for (const group of unseen) yield `no gateway has seen a transaction of ${group} yet: is the name right?`
   if (groups.length === 0) return yield `all of them are at ${to} already`

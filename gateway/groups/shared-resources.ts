@@ -1,8 +1,10 @@
 // Learns which transaction groups lock rows of the same resources. These groups must be served by the same upstream, because no other knows their locks.
+
 import { Reader } from '../../tc-core/base/bytes.ts'
 import { RecentMap } from '../../tc-core/base/collections.ts'
 import { readFields, schema } from '../../tc-core/base/schema.ts'
 import type { LinkRequest } from '../../tc-core/link/contract.ts'
+import { shownResource } from '../../tc-core/link/shown-resource.ts'
 import { BranchType } from '../../tc-core/wire/codes.ts'
 import { BranchRegister, isBadBody } from '../../tc-core/wire/messages/index.ts'
 
@@ -16,7 +18,7 @@ const MAX_FOREIGN = 5_000
 const { applicationData: _, ...fields } = BranchRegister.fields
 const UP_TO_LOCK_KEY = schema(BranchRegister.code, BranchRegister.name, fields)
 
-/** A transaction of this group has locked rows of this resource. */
+/** A transaction of this group has locked rows of this resource. Its name is without a password, because it appears in logs and plans. */
 export type Use = readonly [group: string, resource: string]
 /** A transaction that has locked rows of this resource. Only the gateway where it began knows its group. */
 export type ForeignUse = readonly [xid: string, resource: string]
@@ -51,7 +53,7 @@ export class SharedResources {
     try {
       const branch = readFields(UP_TO_LOCK_KEY, new Reader(bytes, start + 2, end), dialect)
       if (branch.branchType !== BranchType.AT || branch.lockKey === '') return
-      const use = [branch.xid, branch.resourceId] as const
+      const use = [branch.xid, shownResource(branch.resourceId)] as const
       if (!this.#locks(use) && this.#foreign.length < MAX_FOREIGN) this.#foreign.push(use)
     } catch (error) {
       if (!isBadBody(error)) throw error
@@ -80,8 +82,9 @@ export class SharedResources {
 
   /** Another gateway tells what it knows. */
   hear({ uses, foreign }: News): void {
-    for (const use of uses) this.#add(use)
-    for (const use of foreign) this.#locks(use)
+    // Earlier versions tell the names with their passwords.
+    for (const [group, resource] of uses) this.#add([group, shownResource(resource)])
+    for (const [xid, resource] of foreign) this.#locks([xid, shownResource(resource)])
   }
 
   /** Removes and returns what the other gateways have to be told; null if there is nothing. */

@@ -1,5 +1,7 @@
 // Reads the URL of an upstream of Java servers: `java:raft://a:8091,b:8091?groups=orders,payments`.
+
 import { type Address, formatAddress, parseAddress } from '../../tc-core/base/address.ts'
+import { withoutLogin } from '../../tc-core/base/secrets.ts'
 
 /** How Seata's own servers store their sessions, and so which of them can serve a transaction. */
 export const JAVA_MODES = ['file', 'raft', 'db', 'redis'] as const
@@ -66,11 +68,6 @@ function decoded(text: string): string {
   } catch {
     return text
   }
-}
-
-/** The URL without user and password, for logs and messages. */
-export function withoutLogin(url: string): string {
-  return url.replace(/\/\/.*@/s, '//')
 }
 
 /** What is wrong with several upstreams together: each transaction group and each server must belong to exactly one. */

@@ -1,6 +1,6 @@
 // The clients that are connected to this gateway, and to the others, which are asked over HTTP.
 import type { Clock } from '../../tc-core/base/runtime.ts'
-import { shownResource } from '../../tc-core/link/shown-resource.ts'
+import { shownResource, withoutListedLogins } from '../../tc-core/link/shown-resource.ts'
 import type { ClientSession } from '../client-session.ts'
 import { signedGet } from '../groups/signed-post.ts'
 import type { ClientView } from './operations.ts'
@@ -51,7 +51,7 @@ export async function clientsOf(
 function idsOf(parts: readonly string[]): string[] {
   const ids: string[][] = []
   let isAmongHosts = false
-  for (const part of parts) {
+  for (const part of withoutListedLogins(parts.join()).split(',')) {
     const isUrl = part.includes('://')
     if (isAmongHosts && !isUrl) ids.at(-1)!.push(part)
     else ids.push([part])

@@ -8,7 +8,7 @@ export const ALERT_OPTIONS: readonly Option[] = [
     key: 'alertUrl',
     type: 'string',
     // It may contain a token.
-    holds: 'secret',
+    holds: 'secret-url',
     default: '',
     pattern: URL_PATTERN,
     form: 'http://… or https://…',

@@ -43,7 +43,11 @@ export function runCall(
   terminal: Terminal
 ): Promise<void> {
   const { values, positionals } = read(args, { ...COMMON, ...options })
-  if (positionals.length > (xid ? 1 : 0)) throw invalid(`${positionals.at(-1)} is one argument too many`)
+  if (positionals.length > (xid ? 1 : 0)) {
+    // It may be the rest of a secret with a space.
+    const hasSecret = values.token !== undefined || values['cluster-key'] !== undefined
+    throw invalid(`${hasSecret ? 'there' : positionals.at(-1)} is one argument too many`)
+  }
   if (xid === 'needed' && positionals.length === 0) throw invalid('the XID of a transaction is needed')
   const client = new ApiClient(String(values.at ?? '127.0.0.1:7091'), credentialsOf(values, env))
   return run({ client, terminal, env, xid: positionals[0], values })

@@ -1,5 +1,8 @@
 // With what the commands prove who calls: a token from the access file, or the cluster's key.
+
 import { authorization } from '../../gateway/signature.ts'
+import { bareSecret } from '../../tc-core/base/secrets.ts'
+import { invalid } from '../invalid.ts'
 
 export interface Credentials {
   readonly token?: string
@@ -17,9 +20,16 @@ export function credentialsOf(
   { token, 'cluster-key': key }: Readonly<Record<string, unknown>>,
   env: NodeJS.ProcessEnv
 ): Credentials {
-  if (token !== undefined) return { token: String(token).trim() }
-  if (key === undefined && env.SEATA_TOKEN) return { token: env.SEATA_TOKEN.trim() }
+  if (token !== undefined) return { token: tokenOf(String(token)) }
+  if (key === undefined && env.SEATA_TOKEN) return { token: tokenOf(env.SEATA_TOKEN) }
   return { key: String(key ?? env.SEATA_CLUSTER_KEY ?? '') }
+}
+
+/** `fetch` would refuse a header with other characters, and quote it. */
+function tokenOf(written: string): string {
+  const token = bareSecret(written)
+  if (/[^ -~]/.test(token)) throw invalid('the token has a line break or another character that no token has')
+  return token
 }
 
 /** @param path at the process that checks it */

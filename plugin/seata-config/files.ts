@@ -1,6 +1,7 @@
 // Reads the files of --config, and separates our own options from settings of Seata's server.
 import { existsSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
+import { nearest } from '../config.ts'
 import { readConfigFile } from '../config-file.ts'
 import { invalid } from '../invalid.ts'
 import { OPTIONS } from '../options.ts'
@@ -23,7 +24,7 @@ export interface Files {
  */
 export function readFiles(list: string, settings: Settings, env: NodeJS.ProcessEnv): Files {
   const files = existsSync(list) ? [list] : list.split(',').map((file) => file.trim())
-  const given = new Map<string, { value: unknown; from: string }>()
+  const given = new Map<string, { value: unknown; from: string; file: string }>()
   const notes: Note[] = []
   let hasSettings = false
   // The list grows while it is read.
@@ -36,7 +37,7 @@ export function readFiles(list: string, settings: Settings, env: NodeJS.ProcessE
     hasSettings ||= isSeata
     for (const document of active)
       for (const [key, value] of byOptionKey(isSeata ? document.flatMap(ownOf) : document, file))
-        given.set(key, { value, from: `${key} in ${file}` })
+        given.set(key, { value, from: `${key} in ${file}`, file })
     if (!isSeata) continue
     for (const document of active)
       for (const key of settings.add(document.flatMap(othersOf), file))
@@ -50,8 +51,9 @@ export function readFiles(list: string, settings: Settings, env: NodeJS.ProcessE
     else notes.push({ level: 'warn', text: `${file} refers to the file ${next}, which does not exist` })
   }
   // A file with nothing but our own options has no placeholders: there a password may contain `${`.
-  for (const [key, { value, from }] of hasSettings ? given : [])
-    if (value !== null && !isBlock(value)) given.set(key, { value: settings.resolved(String(value), from), from })
+  for (const [key, { value, from, file }] of hasSettings ? given : [])
+    if (value !== null && !isBlock(value))
+      given.set(key, { value: settings.resolved(String(value), key, file), from, file })
   return { given, hasSettings, notes }
 }
 
@@ -83,6 +85,11 @@ function byOptionKey(entries: readonly Entry[], file: string): Map<string, unkno
   const given = new Map<string, unknown>()
   for (const [written, value] of entries) {
     const key = OPTIONS.find((option) => sameName(option.key, written))?.key ?? written
+    // A secret with a comma or a line break continues as such a key.
+    if (/^=*$/.test(String(value ?? '')) && !nearest(written))
+      throw invalid(
+        `the file ${file} has an unknown key without a value: put a value with special characters in quotes, and on one line`
+      )
     if (given.has(key)) throw invalid(`${key} is in the file ${file} twice`)
     if (`${key}${value}`.includes(UNKNOWN))
       throw invalid(`${key} in ${file} is not UTF-8: save the file in that encoding`)

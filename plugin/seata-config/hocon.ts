@@ -1,4 +1,6 @@
 // Reads the part of HOCON that file.conf and registry.conf use: nested blocks, `key = value`, quotes, lists and comments. No package for it is both
+import { isSecretKey, looksLikeSecret } from '../secret-keys.ts'
+
 // maintained and free of things that a server should not load, such as an HTTP client.
 
 /** A key with its blocks, as in `store.db.url`, and its value. Names in braces are left for placeholders.ts. */
@@ -11,7 +13,7 @@ const QUOTED = /"""([\s\S]*?)"""|"((?:[^"\\\n]|\\.)*)"/y
 /** A placeholder may contain braces. Two slashes within a word belong to a URL. */
 const PLAIN = /(?:\$\{[^}\n]*\}|(?<!\s)\/\/|(?!\/\/)[^\n"#,{}[\]])+/y
 
-/** @throws {Error} that names the line */
+/** @throws {Error} that names the line. It does not quote a key without a value, which may be the rest of a password with a comma or a brace. */
 export function parseHocon(text: string): Pair[] {
   return new Reader(text).pairs()
 }
@@ -46,10 +48,27 @@ class Reader {
       const key = this.#take(KEY) ?? this.#fail('a key is missing')
       const name = prefix + key.replaceAll('"', '')
       const separator = this.#take(SEPARATOR)!
+      if (isSecretKey(name)) this.#checkSecret()
       if (this.#skip('{')) this.#block(`${name}.`, true, pairs)
-      else if (!/[=:]/.test(separator)) this.#fail(`${name} has no value: write ${name} = …`)
+      else if (!/[=:]/.test(separator))
+        this.#fail(
+          `${key === 'include' ? key : 'a key'} has no value: write KEY = …, and put a value with special characters in quotes`
+        )
       else pairs.push([name, this.#skip('[') ? this.#list() : this.#value()])
     }
+  }
+
+  /** Without quotes, a secret ends at the first sign of HOCON. It would be empty or shorter, and nobody would notice. */
+  #checkSecret(): void {
+    const start = this.#at
+    const plain = this.#take(PLAIN) ?? ''
+    const [rest = ''] = this.#text.slice(this.#at).split('\n', 1)
+    this.#at = start
+    const isCut = /\S$/.test(plain) && /^(#|[[{\]]|,[^\s=:]+\s*$|"[^"]*"\S)/.test(rest)
+    const isLost =
+      plain === '' &&
+      (/^[[{,]\S/.test(rest) || (/^(#|\/\/)/.test(rest) && looksLikeSecret(rest.replace(/^(#|\/\/)/, ''))))
+    if (isCut || isLost) this.#fail('a secret with special characters needs double quotes')
   }
 
   #list(): string[] {

@@ -1,6 +1,8 @@
 // The settings of Seata's server from one or more files, by name. Names match however they are written, as in Spring.
+
 import { homedir, tmpdir } from 'node:os'
 import { invalid } from '../invalid.ts'
+import { isSecretKey } from '../secret-keys.ts'
 import { resolvePlaceholders } from './placeholders.ts'
 
 /** A key as it is in the file, and its value: a text, a list, or further keys. */
@@ -19,9 +21,6 @@ const JAVA: Readonly<Record<string, () => string>> = {
   'user.dir': () => process.cwd(),
   'java.io.tmpdir': tmpdir
 }
-
-/** Values whose quotes and spaces belong to them. Around others, quotes are left from another format. */
-const SECRET = /(password|token)$/i
 
 /** `seata.server.raft.max-append-bufferSize`, `server.raft.maxAppendBufferSize` and `SERVER.RAFT.MAX_APPEND_BUFFER_SIZE` are the same setting. */
 export function nameOf(key: string): string {
@@ -99,16 +98,23 @@ export class Settings {
   peek(key: string): string | undefined {
     const setting = this.find(key)
     if (!setting) return undefined
-    const text = this.resolved(setting.text, `${setting.key} in ${setting.file}`)
-    return (SECRET.test(key) ? text : text.trim().replace(/^(["'])(.*)\1$/, '$2')) || undefined
+    const text = this.resolved(setting.text, setting.key, setting.file)
+    // Quotes and spaces belong to a secret, but not the line break at the end of a Kubernetes secret. Around others, quotes are left from another format.
+    return (isSecretKey(key) ? text.replace(/[\r\n]+$/, '') : text.trim().replace(/^(["'])(.*)\1$/, '$2')) || undefined
   }
 
-  /** Replaces the placeholders in a text. `place` is where it is written. Throws SEATA_OPTION_INVALID. */
-  resolved(text: string, place: string): string {
+  /** Replaces the placeholders in the text of a key. Throws SEATA_OPTION_INVALID. */
+  resolved(text: string, key: string, file: string): string {
     try {
       return resolvePlaceholders(text, (name) => this.#valueOf(name))
     } catch (error) {
-      throw invalid(`${place}: ${(error as Error).message}`)
+      const { message } = error as Error
+      // In a password, what looks like a placeholder may be a part of it. A variable that makes up the whole value is safe to name.
+      const isSafe =
+        (!isSecretKey(key) && !text.includes('@')) || (/^\$\{[A-Z][A-Z\d_]*\}$/.test(text) && message.startsWith(text))
+      throw invalid(
+        `${key} in ${file}: ${isSafe ? message : 'a placeholder in it has no value: set the variable, or give a default'}`
+      )
     }
   }
 

@@ -1,6 +1,7 @@
 // A store that can be passed around before it is opened, so that a start can check everything else first. Until then its calls fail.
 
 import type { Logger } from '../base/logger.ts'
+import { withoutLogin } from '../base/secrets.ts'
 import { openStorage } from '../storage/open.ts'
 import { type Lane, type Storage, StorageError } from '../storage/port.ts'
 import { whenStoreAnswers } from './open-store.ts'
@@ -27,7 +28,7 @@ export class DeferredStorage implements Storage {
   }
 
   get url(): string {
-    return this.#storage?.url ?? this.#address.replace(/\/\/.*@/, '//')
+    return this.#storage?.url ?? withoutLogin(this.#address)
   }
 
   get linearizableReads(): boolean {

@@ -2,6 +2,7 @@
 // commits in the order of registration (AT's branches all at once, and later); rollbacks in reverse order, stopping at the first failure.
 
 import type { BranchCall, CallFailure } from '../link/contract.ts'
+import { shownResource } from '../link/shown-resource.ts'
 import { BranchStatus, BranchType, GlobalStatus } from '../wire/codes.ts'
 import { failure } from './answers.ts'
 import type { Context } from './context.ts'
@@ -274,7 +275,7 @@ export function failed(
     const { xid, branchId, resourceId, clientId } = request
     const answered =
       reason === 'not-connected'
-        ? failure(message, client, 'SEATA_RM_NOT_CONNECTED', [resourceId, clientId], retrying)
+        ? failure(message, client, 'SEATA_RM_NOT_CONNECTED', [shownResource(resourceId), clientId], retrying)
         : pass.kind === 'commit'
           ? failure(message, client, 'SEATA_SEND_COMMIT_FAILED', [xid, branchId], retrying)
           : failure(message, client, 'SEATA_SEND_ROLLBACK_FAILED', [xid, branchId], retrying)

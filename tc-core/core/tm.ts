@@ -4,6 +4,7 @@ import { MAX_TEXT_BYTES } from '../base/limits.ts'
 import type { MessageOf } from '../base/schema.ts'
 import type { Client } from '../link/contract.ts'
 import type { Cause } from '../link/operator.ts'
+import { shownResource } from '../link/shown-resource.ts'
 import { answerToCommit, BranchStatus, GlobalStatus } from '../wire/codes.ts'
 import type {
   GlobalBegin,
@@ -116,7 +117,7 @@ export function commit(f: Context, request: Request, message: MessageOf<typeof G
   const doubtful = isSaga(session) ? undefined : session.branches.find(mustNotCommit)
   if (doubtful && keeps(f, 'sure-commit')) {
     const { branchId, resourceId } = doubtful
-    const why = `the RM of branch ${branchId} on ${resourceId} reported that it cannot be committed`
+    const why = `the RM of branch ${branchId} on ${shownResource(resourceId)} reported that it cannot be committed`
     f.note('warn', session.xid, `Global transaction[${session.xid}] is rolled back instead of committed: ${why}`)
     rollBackUnasked(f, session, { kind: 'refused-commit', branch: String(branchId) })
     // The only status of a rollback that every TM takes for a failed commit.

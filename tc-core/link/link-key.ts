@@ -2,7 +2,9 @@
 // A proof cannot be replayed or sent back: each end signs the other end's random challenge together with its own role.
 // An end may accept a second key beside its own, so that the processes can change to a new key one after the other. The listening end proves itself first,
 // and the dialling end answers with the same key.
+
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
+import { spellingsOf } from '../base/secrets.ts'
 
 export type Side = 'dialler' | 'listener'
 
@@ -24,7 +26,7 @@ export class LinkKey {
    */
   constructor(key: string, side: Side, acceptedKey = '') {
     this.#key = key
-    this.#accepted = acceptedKey === '' ? [key] : [key, acceptedKey]
+    this.#accepted = (acceptedKey === '' ? [key] : [key, acceptedKey]).flatMap(spellingsOf)
     this.#side = side
     this.challenge = key === '' ? NONE : randomBytes(CHALLENGE_BYTES)
   }

@@ -1,19 +1,40 @@
 // The names of resources as people may see them. Some contain the password of a database: seata-go uses `user:password@tcp(host:3306)/name`.
 
+const HIDDEN = '***'
+/** A parameter of a URL or connection string. Its value may be in braces or quotes, and then contain separators. */
+const PARAMETER = /((?:password\d?|passwd|pwd|secret|token)=)(?:\{(?:[^}]|\}\})*\}|'[^']*'|"[^"]*")?[^;&]*/gi
+/** What may precede the user. */
+const START = /^(?:jdbc:oracle:[^:@]*:|(?:jdbc:(?:\w+:)*)?[\w+.-]+:\/\/(?![^@]*@(?:tcp|unix)\())?/
+/** The login of seata-go in a list. Its password may contain the comma that separates the names. */
+const LOGIN_IN_LIST = /(?<=^|,)(?!jdbc:)([^,:@/]*:)(?:(?!:\/\/)[^@]){0,256}(?=@[^(]{0,256}\()/g
+
 /** A name without its password. It is not the id any more, so compare it only with other names from here. */
 export function shownResource(resourceId: string): string {
-  const isPlain = !resourceId.includes('@') && !resourceId.includes('=')
-  return isPlain ? resourceId : withoutLogin(resourceId.replace(PARAMETER, '$1***'))
+  if (!resourceId.includes('@') && !resourceId.includes('=')) return resourceId
+  // A password may contain any character, also another `@`.
+  const end = resourceId.lastIndexOf('@')
+  const start = START.exec(resourceId)![0].length
+  const user = resourceId.slice(start, Math.max(start, end)).search(/[:/]/)
+  if (user < 0) return withoutParameters(resourceId)
+  const from = start + user + 1
+  // If the `@` belongs to a parameter, the rest of that has to be hidden too.
+  const around = [...resourceId.matchAll(PARAMETER)].find(
+    ({ index, 0: all }) => index < end && end < index + all.length
+  )
+  const rest = around ? resourceId.slice(around.index + around[0].length) : resourceId.slice(end)
+  return withoutParameters(resourceId.slice(0, from)) + HIDDEN + withoutParameters(rest)
 }
 
-const PARAMETER = /((?:password|pwd)=)[^;&]*/gi
-/** What may precede the user. */
-const START = /^(?:jdbc:oracle:[^:@]*:|[^@]*?:\/\/)?/
+function withoutParameters(text: string): string {
+  return text.replace(PARAMETER, `$1${HIDDEN}`)
+}
 
-function withoutLogin(text: string): string {
-  // A password may contain any character, also another `@`.
-  const end = text.lastIndexOf('@')
-  const start = START.exec(text)![0].length
-  const user = text.slice(start, Math.max(start, end)).search(/[:/]/)
-  return user < 0 ? text : `${text.slice(0, start + user + 1)}***${text.slice(end)}`
+/** Hides the passwords that would be torn apart when a list of names is split at its commas. Each name still needs {@link shownResource}. */
+export function withoutListedLogins(resourceIds: string): string {
+  return resourceIds.includes('@') ? resourceIds.replace(LOGIN_IN_LIST, `$1${HIDDEN}`) : resourceIds
+}
+
+/** A message of an RM or another server, which may name resources. */
+export function shownMessage(text: string): string {
+  return /[@=]/.test(text) ? text.replace(/\S+/g, shownResource) : text
 }

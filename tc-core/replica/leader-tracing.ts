@@ -1,5 +1,6 @@
 // The spans of a fragment's leader: steps, log appends and store calls, RM calls, requests to lock homes, and the transaction itself. The core does
 // not know about tracing: the spans are made from its inputs and outputs.
+
 import { type Attributes, type Span, type SpanContext, SpanKind } from '@opentelemetry/api'
 import { SessionEnded, StatusChanged } from '../core/effects.ts'
 import type { Session } from '../core/global-session.ts'
@@ -9,6 +10,7 @@ import type { Ended, Outputs } from '../core/outputs.ts'
 import type { State } from '../core/state.ts'
 import { XID_TAKEN } from '../core/tm.ts'
 import type { BranchCall, LinkRequest } from '../link/contract.ts'
+import { shownResource } from '../link/shown-resource.ts'
 import { formatTraceparent, parseTraceparent, traceIdOf } from '../telemetry/trace-context.ts'
 import {
   Attribute,
@@ -328,7 +330,7 @@ export class LeaderTracing {
       .setAttribute(Attribute.Xid, call.xid)
       .setAttribute(Attribute.BranchId, String(call.branchId))
       .setAttribute(Attribute.BranchType, call.branchType)
-      .setAttribute(Attribute.Resource, call.resourceId)
+      .setAttribute(Attribute.Resource, shownResource(call.resourceId))
       .setAttribute(Attribute.Client, call.clientId)
       .setAttribute(Attribute.Attempt, attempt)
     this.#rmCalls.set(call.id, { span, context, xid: call.xid, until: now + call.timeout })

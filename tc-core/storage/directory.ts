@@ -1,12 +1,42 @@
 // The directory of an embedded store. A new file or directory survives a crash only if its parent directory has been flushed as well.
-import { closeSync, fsyncSync, openSync, statSync } from 'node:fs'
-import { dirname, resolve } from 'node:path'
+import { chmodSync, closeSync, fsyncSync, mkdirSync, openSync, statSync } from 'node:fs'
+import { dirname, join, resolve } from 'node:path'
 
 /**
  * Errors that mean a flush has failed. Other errors mean that directories cannot be flushed here, or not by this user, and nothing can be done about
  * that.
  */
 const FAILURES: ReadonlySet<string | undefined> = new Set(['EIO', 'ENOSPC', 'EDQUOT'])
+
+/** The data contains row keys, application data and passwords of databases, so only its owner may read it. */
+export const PRIVATE_FILE = 0o600
+const PRIVATE_DIRECTORY = 0o700
+const OTHERS = 0o007
+
+/**
+ * Creates the directory for its owner only. An existing one stays as it is, because it may be shared. Those of `files` that exist lose the permissions
+ * of other users, which earlier versions gave them. Their group keeps its own, for backups.
+ */
+export function makePrivateDirectory(directory: string, files: readonly string[]): void {
+  mkdirSync(directory, { recursive: true, mode: PRIVATE_DIRECTORY })
+  for (const path of files.map((file) => join(directory, file))) {
+    try {
+      const { mode } = statSync(path)
+      if (mode & OTHERS) chmodSync(path, mode & ~OTHERS)
+    } catch {
+      // It does not exist, belongs to another user, or the file system has no permissions.
+    }
+  }
+}
+
+/** Creates an empty file for its owner only, unless there is one. An existing file is not opened: closing it would release the locks of this process. */
+export function makePrivateFile(path: string): void {
+  try {
+    closeSync(openSync(path, 'wx', PRIVATE_FILE))
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error
+  }
+}
 
 /** Flushes `directory` and all its parents, even existing ones: the process that created them may have been killed before it flushed them. */
 export function flushDirectories(directory: string): void {

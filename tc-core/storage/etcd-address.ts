@@ -21,7 +21,8 @@ const DEFAULT_PORT = 2379
 /** Throws SEATA_STORE_OPEN_FAILED. The message never contains the user or the password. */
 export function readEtcdUrl(url: string): EtcdAddress {
   const [, scheme = '', user, list = '', query = ''] = FORM.exec(url) ?? []
-  if (scheme === '') {
+  // With another `@` after the hosts, they are probably part of a password. Only the paths of files may contain one.
+  if (scheme === '' || /@/.test(query.replace(/(^|&)(ca|cert|key)=[^&]*/g, ''))) {
     throw refused('etcd://…', 'it has to be etcd://[USER:PASSWORD@]HOST:PORT,HOST:PORT,… (etcds:// for TLS)')
   }
   const shown = `${scheme}://${list}`

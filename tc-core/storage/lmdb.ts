@@ -1,9 +1,9 @@
 // The LMDB engine, embedded: one LMDB environment per directory. Several processes of one machine may share it.
-import { mkdirSync, statfsSync } from 'node:fs'
+import { statfsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { open, type RootDatabase } from 'lmdb'
 import { SeataError } from '../base/errors.ts'
-import { flushDirectories, flushPath, OpenFiles } from './directory.ts'
+import { flushDirectories, flushPath, makePrivateDirectory, OpenFiles, PRIVATE_FILE } from './directory.ts'
 import { checkSize, type Lane, MAX_VALUE_BYTES, type Storage, StorageError } from './port.ts'
 
 type Database = RootDatabase<Buffer, Buffer>
@@ -13,7 +13,7 @@ export function openLmdb(directory: string): Storage {
   const url = `lmdb:${directory}`
   let lane: LmdbLane
   try {
-    mkdirSync(directory, { recursive: true })
+    makePrivateDirectory(directory, ['data.mdb', 'lock.mdb'])
     // An absolute path, because the directory may be opened again after the program has changed its working directory.
     lane = new LmdbLane(resolve(directory))
     flushDirectories(directory)
@@ -43,7 +43,9 @@ function openDatabase(directory: string): Database {
     keyEncoding: 'binary',
     overlappingSync: false,
     eventTurnBatching: false,
-    pageSize: 16384
+    pageSize: 16384,
+    // The option is missing in the types of lmdb.
+    ...{ permissionsMode: PRIVATE_FILE }
   })
   return db
 }

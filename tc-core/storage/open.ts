@@ -1,5 +1,7 @@
 // Opens a store by its URL.
+
 import { SeataError } from '../base/errors.ts'
+import { withoutLogin } from '../base/secrets.ts'
 import { openMemory } from './memory.ts'
 import type { Storage } from './port.ts'
 import { openSqlite } from './sqlite.ts'
@@ -29,8 +31,5 @@ export async function openStorage(url: string, signal?: AbortSignal): Promise<St
   if (scheme === 'etcd' || scheme === 'etcds') return (await import('./etcd.ts')).openEtcd(url, signal)
   // The store of another process of this machine: only for our own processes, so it is not among STORAGE_URLS.
   if (scheme === 'shared') return (await import('./shared/client.ts')).openShared(address)
-  throw new SeataError('SEATA_STORE_OPEN_FAILED', [
-    url.replace(/\/\/.*@/, '//'),
-    `a store is one of ${STORAGE_URLS.join(', ')}`
-  ])
+  throw new SeataError('SEATA_STORE_OPEN_FAILED', [withoutLogin(url), `a store is one of ${STORAGE_URLS.join(', ')}`])
 }

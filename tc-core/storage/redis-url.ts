@@ -1,5 +1,7 @@
 // Parses the URL of a Redis store: nodes, credentials, TLS and options. It also provides the URL without secrets.
+
 import { SeataError } from '../base/errors.ts'
+import { withoutLogin } from '../base/secrets.ts'
 import { TLS_OPTIONS, type TlsFiles, tlsFilesIn } from './tls-files.ts'
 
 export interface RedisAddress {
@@ -28,7 +30,7 @@ const OPTIONS: readonly string[] = ['reads', 'connections', ...TLS_OPTIONS]
 
 /** Parses `redis[s]://[USER:PASSWORD@]HOST:PORT[,HOST:PORT…][?OPTIONS]`. Throws SEATA_STORE_OPEN_FAILED. */
 export function parseRedisUrl(text: string): RedisAddress {
-  const shown = text.replace(/\/\/.*@/s, '//')
+  const shown = withoutLogin(text)
   const refuse = (why: string, cause?: unknown) => new SeataError('SEATA_STORE_OPEN_FAILED', [shown, why], cause)
   const form = FORM.exec(text)
   if (!form) throw refuse('the form is redis[s]://[USER:PASSWORD@]HOST:PORT[,HOST:PORT…]')

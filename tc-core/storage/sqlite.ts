@@ -1,12 +1,11 @@
 // The SQLite engine, embedded, for one machine: Node's own node:sqlite in WAL mode, in a separate thread.
 // A commit flushes one file, which does not grow. LMDB needs two flushes, so an append is confirmed here in less than half the time.
-import { mkdirSync } from 'node:fs'
 import module from 'node:module'
 import { resolve } from 'node:path'
 import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from 'node:worker_threads'
 import { clearList } from '../base/collections.ts'
 import { SeataError } from '../base/errors.ts'
-import { flushDirectories } from './directory.ts'
+import { flushDirectories, makePrivateDirectory, makePrivateFile } from './directory.ts'
 import { checkSize, type Lane, MAX_VALUE_BYTES, type Storage, StorageError } from './port.ts'
 import {
   CallerSide,
@@ -36,7 +35,9 @@ export async function openSqlite(directory: string, checkpointPages = CHECKPOINT
   const url = `sqlite:${directory}`
   try {
     warnOfVersion()
-    mkdirSync(directory, { recursive: true })
+    makePrivateDirectory(directory, ['seata.db', 'seata.db-wal', 'seata.db-shm'])
+    // SQLite gives its other files the permissions of this one.
+    makePrivateFile(resolve(directory, 'seata.db'))
     // SQLite flushes this directory itself after it has created its files, but not the parents.
     flushDirectories(directory)
     // An absolute path, because files are opened later as well, after the program may have changed its working directory.

@@ -123,7 +123,7 @@ The same rules apply to flags, variables, the file and the plugin's options.
 | stores | \`sqlite:./data\`, \`sqlite://./data\`, \`./data\`, \`~/data\`, \`memory\` |
 | the file | YAML, JSON, Java properties or HOCON, in UTF-8 or UTF-16. Several files are separated by commas; the last one that has a key counts |
 
-An empty variable counts as not set. Variables that Kubernetes sets for a Service named \`seata\` (\`SEATA_PORT=tcp://…\`) are ignored. The first line of the log
+[Secrets](secrets.md) have rules of their own. An empty variable counts as not set. Variables that Kubernetes sets for a Service named \`seata\` (\`SEATA_PORT=tcp://…\`) are ignored. The first line of the log
 lists the given options as they were understood, with the absolute folder of an embedded store.
 `
 }

@@ -1,6 +1,8 @@
 // Opens the logins for HTTP, if the access file has any.
+
 import type { Audit } from '../../../tc-core/base/audit.ts'
 import type { Logger } from '../../../tc-core/base/logger.ts'
+import { spellingsOf } from '../../../tc-core/base/secrets.ts'
 import type { Config } from '../../config.ts'
 import { invalid } from '../../invalid.ts'
 import type { AccessFile } from '../access-file.ts'
@@ -36,5 +38,5 @@ export function acceptedKeys({ clusterKey, acceptedClusterKey }: Config): string
   // Everybody would be accepted, although there seems to be a key.
   if (clusterKey === '' && acceptedClusterKey !== '')
     throw invalid('acceptedClusterKey is accepted beside clusterKey, which is missing')
-  return [clusterKey, acceptedClusterKey].filter((key) => key)
+  return [clusterKey, acceptedClusterKey].filter((key) => key).flatMap(spellingsOf)
 }

@@ -1,8 +1,10 @@
 // Records every action on a transaction, whichever way it came: the API, the commands, the pages or the endpoints of Seata's console. An action on many
 // transactions is one action on each.
+
 import { type Operations, withAct } from '../../../gateway/operations/operations.ts'
 import { type Audit, failed } from '../../../tc-core/base/audit.ts'
 import type { Action, ActionPlan, Actor } from '../../../tc-core/link/operator.ts'
+import { shownResource } from '../../../tc-core/link/shown-resource.ts'
 
 export function audited(operations: Operations, audit: Audit): Operations {
   const record = (action: Action, actor: Actor, { refused, status }: ActionPlan) => {
@@ -34,7 +36,7 @@ function subjectOf({ xid, branch, outcome, row }: Action): string {
     xid,
     branch !== undefined && `branch ${branch}`,
     outcome,
-    row && `row ${row.table}:${row.key} of ${row.resource}`
+    row && `row ${row.table}:${row.key} of ${shownResource(row.resource)}`
   ]
   return parts.filter(Boolean).join(', ')
 }

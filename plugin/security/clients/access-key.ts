@@ -1,7 +1,10 @@
 // The signature with which a Java TM registers: it shows that the client knows the secret of an access key. Clients sign since Seata 1.5; RMs never do.
+
 import { createHmac, timingSafeEqual } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { networkInterfaces } from 'node:os'
+import { bareSecret, spellingsOf } from '../../../tc-core/base/secrets.ts'
+import { decoded } from '../../config-file.ts'
 import { plainAddress } from './networks.ts'
 import type { AccessKeySource, ClientRules } from './schema.ts'
 
@@ -24,8 +27,9 @@ export function readAccessKeys({ keys = {} }: ClientRules): AccessKeys {
 
 function readAccessKey(name: string, { secret, variable, file, anyAddress = false }: AccessKeySource): AccessKey {
   // Files usually end with a line break.
-  const found = secret ?? (file === undefined ? process.env[variable!] : readFileSync(file, 'utf8').trimEnd())
-  if (!found) throw new Error(`the access key ${name} has no secret: ${file ?? `the variable ${variable}`} is empty`)
+  const found = secret ?? (file === undefined ? process.env[variable!] : decoded(readFileSync(file)).trimEnd())
+  if (!found || bareSecret(found) === '')
+    throw new Error(`the access key ${name} has no secret: ${file ?? `the variable ${variable}`} is empty`)
   return { secret: found, anyAddress }
 }
 
@@ -73,9 +77,12 @@ export function refuteSignature(
   if (!(Math.abs(now - Number(timestamp)) <= MAX_CLOCK_DIFFERENCE_MS))
     return 'the signature is too old, or the clocks differ by more than five minutes'
   const ip = signed.ip || UNKNOWN_ADDRESS
-  const expected = sign(key.secret, group, ip, timestamp)
   const given = Buffer.from(signed.digest ?? '', 'base64')
-  if (given.length !== expected.length || !timingSafeEqual(given, expected)) return 'the signature is wrong'
+  const isSignedWith = (secret: string) => {
+    const expected = sign(secret, group, ip, timestamp)
+    return given.length === expected.length && timingSafeEqual(given, expected)
+  }
+  if (!spellingsOf(key.secret).some(isSignedWith)) return 'the signature is wrong'
   if (!key.anyAddress && !isFrom(ip, address)) return `the signature is for the address ${ip}`
   return null
 }

@@ -8,7 +8,7 @@ import { certificateOf } from '../../../tc-core/base/certificate.ts'
 import { type Logger, RateLimited } from '../../../tc-core/base/logger.ts'
 import type { Clock } from '../../../tc-core/base/runtime.ts'
 import type { AnyMessage, MessageOf } from '../../../tc-core/base/schema.ts'
-import { shownResource } from '../../../tc-core/link/shown-resource.ts'
+import { shownResource, withoutListedLogins } from '../../../tc-core/link/shown-resource.ts'
 import { type RegisterRM, RegisterTM, UnregisterRM } from '../../../tc-core/wire/messages/index.ts'
 import { type AccessKeys, readAccessKeys } from './access-key.ts'
 import { EarlyRms } from './early-rms.ts'
@@ -204,7 +204,13 @@ function admit(rules: Rules, candidate: Candidate, resourceIds: string): Admitte
   if (!admitted)
     return `no rule allows the application ${applicationId} with the group ${transactionServiceGroup} from ${address}`
   const foreign = admitted.resources && notAllowed(admitted.resources, resourceIds)
-  return foreign ? foreignText(applicationId, foreign) : admitted
+  if (!foreign) return admitted
+  // The part may be a piece of a password with a comma.
+  const parts = withoutListedLogins(resourceIds).split(',')
+  return foreignText(
+    applicationId,
+    parts.includes(foreign) ? foreign : (parts.find((part) => part.includes('***')) ?? '')
+  )
 }
 
 function foreignText(applicationId: string, resourceId: string): string {

@@ -1,5 +1,7 @@
 // Describes what an action does: the status, the branches, and the rows that become free.
+
 import { type ActionPlan, type Actor, type Remains, type RowName, stageOf } from '../../link/operator.ts'
+import { shownResource } from '../../link/shown-resource.ts'
 import { BranchStatus, BranchType, statusName } from '../../wire/codes.ts'
 import type { Context } from '../context.ts'
 import { decisionOf } from '../direction.ts'
@@ -56,7 +58,13 @@ export function planOf(f: Context, session: Session, change: Change): ActionPlan
     const fate = isForgotten ? 'forgotten' : goesOn ? 'called' : 'kept'
     const { branchId, branchType, resourceId } = branch
     const remains = isForgotten ? remainsOf(branch, kind) : 'nothing'
-    return { id: String(branchId), mode: modeName(branchType), resource: cut(resourceId), fate, remains } as const
+    return {
+      id: String(branchId),
+      mode: modeName(branchType),
+      resource: cut(shownResource(resourceId)),
+      fate,
+      remains
+    } as const
   })
   const isLarge = session.branches.reduce((sum, branch) => sum + rowsOf(branch, 0).count, 0) > MAX_COMPARED
   // Another transaction may have changed rows that were freed before the rollback.
@@ -169,7 +177,7 @@ function rowsOfAll(f: Context, session: Session, removed: ReadonlySet<Branch>): 
 }
 
 function nameOf({ resourceId }: Branch, { table, pk }: Row): RowName {
-  return { resource: cut(resourceId), table: cut(table), key: cut(shownKey(pk)) }
+  return { resource: cut(shownResource(resourceId)), table: cut(table), key: cut(shownKey(pk)) }
 }
 
 function keyOf({ table, pk }: Row): string {

@@ -1,6 +1,8 @@
 // Keeps a second coordinator with workers away from the folder of a store. Its workers would take the places of the first ones, which then serve nobody.
+
 import { join } from 'node:path'
 import { SeataError } from '../../base/errors.ts'
+import { makePrivateFile } from '../directory.ts'
 
 const EMBEDDED = /^(?:sqlite|lmdb):(.+)$/
 const FILE = 'workers.lock'
@@ -15,6 +17,8 @@ export function lockFolder(url: string): () => void {
   if (folder === undefined) return () => {}
   // Node.js has no file locks of its own. Those of SQLite end with the process, and need no server. It is not imported, because old versions lack it.
   const { DatabaseSync } = process.getBuiltinModule('node:sqlite')
+  // Whoever can read the file can lock it.
+  makePrivateFile(join(folder, FILE))
   const file = new DatabaseSync(join(folder, FILE))
   try {
     file.exec('PRAGMA locking_mode = EXCLUSIVE; BEGIN EXCLUSIVE')

@@ -1,0 +1,26 @@
+// Secrets as people write them, and texts that must not show them.
+
+/** A secret without what files and variables add by accident: white space, a byte order mark, and quotes that no shell has removed. */
+export function bareSecret(secret: string): string {
+  return secret.trim().replace(/^(["'])(.*)\1$/s, '$2')
+}
+
+/**
+ * The forms in which another program may have the same secret, the given one first. A Kubernetes secret made from a file ends with a line break, which
+ * a shell removes; `docker run --env-file` keeps quotes, which Compose removes. A secret is accepted in all these forms. It is never changed for
+ * signing, because earlier versions accept only the exact one.
+ */
+export function spellingsOf(secret: string): string[] {
+  const bare = bareSecret(secret)
+  if (bare === '') return [secret]
+  return [...new Set([secret, bare, `${bare}\n`, `${bare}\r\n`, `${bare}\r`, `"${bare}"`, `'${bare}'`])]
+}
+
+/** A URL without its login and its secret parameters, for logs and messages. The URL may be malformed. */
+export function withoutLogin(url: string): string {
+  // The path of a folder may contain an `@`.
+  if (/^(sqlite:|lmdb:|etcd:(?!\/\/)[^:]*$)/.test(url)) return url
+  const hasScheme = /^\W*(\w+:){1,2}\/\//.test(url)
+  const shown = url.replace(/([?&;]\w*(?:password|passwd|pwd|secret|token|auth)=).*/is, '$1…')
+  return hasScheme ? shown.replace(/\/\/.*@/s, '//') : shown.replace(/^[^:]*:.*@/s, '…@')
+}
