@@ -3,8 +3,17 @@ import { formatAddress, parseAddress } from '../../tc-core/base/address.ts'
 import type { Config } from '../config.ts'
 import type { Place } from './place.ts'
 
-/** Without what matters only for a member that begins. */
-export function argumentsOf(config: Config, name: string, { ip, own }: Place, folder: string): string[] {
+/**
+ * Without what matters only for a member that begins.
+ * @param certificateName only certificates with this name are accepted
+ */
+export function argumentsOf(
+  config: Config,
+  name: string,
+  { ip, own }: Place,
+  folder: string,
+  certificateName?: string
+): string[] {
   const { tlsCert, tlsKey, tlsCa } = config
   const scheme = tlsCert === '' ? 'http' : 'https'
   const listen = (address: string) => `${scheme}://${formatAddress({ address: ip, port: parseAddress(address)!.port })}`
@@ -19,9 +28,15 @@ export function argumentsOf(config: Config, name: string, { ip, own }: Place, fo
     'auto-compaction-mode': 'periodic',
     'auto-compaction-retention': '5m',
     'quota-backend-bytes': 8 * 1024 ** 3,
+    // A web page can send JSON to any port, but not gRPC. Nor shall it read etcd's metrics.
+    'enable-grpc-gateway': false,
+    cors: 'http://none.invalid',
     logger: 'zap',
     'log-level': 'warn',
-    ...(tlsCert !== '' && { ...tlsOf('', tlsCert, tlsKey, tlsCa), ...tlsOf('peer-', tlsCert, tlsKey, tlsCa) })
+    ...(tlsCert !== '' && { ...tlsOf('', tlsCert, tlsKey, tlsCa), ...tlsOf('peer-', tlsCert, tlsKey, tlsCa) }),
+    ...(certificateName && { 'client-cert-allowed-hostname': certificateName }),
+    // etcd refuses to start with both ways of restricting members.
+    ...(certificateName && !process.env.ETCD_PEER_CERT_ALLOWED_CN && { 'peer-cert-allowed-hostname': certificateName })
   }
   return Object.entries(settings).map(([flag, value]) => `--${flag}=${value}`)
 }
@@ -36,9 +51,11 @@ function tlsOf(port: '' | 'peer-', cert: string, key: string, ca: string) {
 const OWN = ['initial-cluster', 'initial-cluster-state', 'initial-cluster-token', 'wal-dir', 'config-file']
 const NEVER = ['force-new-cluster', 'strict-reconfig-check', 'discovery', 'discovery-srv']
 
-/** etcd reads all its settings from variables, too, and refuses to start if one contradicts a flag. */
+/** etcd reads all its settings from variables, too, and refuses to start if one contradicts a flag. Our own variables may contain secrets. */
 export function environmentFor(args: readonly string[]): NodeJS.ProcessEnv {
   const flags = [...args.map((arg) => arg.slice(2).split('=')[0]!), ...OWN, ...NEVER]
   const taken = new Set(flags.map((flag) => `ETCD_${flag.replaceAll('-', '_').toUpperCase()}`))
-  return Object.fromEntries(Object.entries(process.env).filter(([name]) => !taken.has(name)))
+  return Object.fromEntries(
+    Object.entries(process.env).filter(([name]) => !taken.has(name) && !name.startsWith('SEATA_'))
+  )
 }

@@ -1,8 +1,10 @@
 // The folder of `--kv etcd:DIR`: etcd's data, its log, and what the node remembers about its member.
+
 import { createHash } from 'node:crypto'
-import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { SeataError } from '../../tc-core/base/errors.ts'
+import { makePrivateDirectory, PRIVATE_FILE } from '../../tc-core/storage/directory.ts'
 import { commandOf } from './process.ts'
 
 /** Identifies a running process. Its command line may contain secrets, so only a hash of it is kept. */
@@ -20,6 +22,8 @@ export interface Notes {
   readonly member?: { readonly cluster: string; readonly id: string } | undefined
   /** `host:port` of all members, for those that are not in `join`. */
   readonly clients?: readonly string[]
+  /** The name that etcd required in certificates at its last start. */
+  readonly certificateName?: string | undefined
 }
 
 export class Folder {
@@ -37,7 +41,7 @@ export class Folder {
   static async open(directory: string): Promise<Folder> {
     const path = resolve(directory)
     try {
-      mkdirSync(path, { recursive: true, mode: 0o700 })
+      makePrivateDirectory(path, ['node.json', 'etcd.log', 'etcd.log.1'])
       const folder = new Folder(path)
       const { node } = folder.notes
       if (node && node.pid !== process.pid && node.identity && (await identityOf(node.pid)) === node.identity)
@@ -58,7 +62,7 @@ export class Folder {
     this.#notes = { ...this.#notes, ...more }
     try {
       const next = join(this.path, 'node.json.new')
-      writeFileSync(next, JSON.stringify(this.#notes, null, 2))
+      writeFileSync(next, JSON.stringify(this.#notes, null, 2), { mode: PRIVATE_FILE })
       renameSync(next, join(this.path, 'node.json'))
     } catch {}
   }

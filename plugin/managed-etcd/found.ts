@@ -7,15 +7,12 @@ import { parseAddress } from '../../tc-core/base/address.ts'
 import { SeataError } from '../../tc-core/base/errors.ts'
 import type { Logger } from '../../tc-core/base/logger.ts'
 import {
-  addLearner,
+  type Answer,
   clientsOf,
   type EtcdMember,
   type EtcdMembers,
-  isRunning,
-  LIST_PATH,
-  look,
-  readMembers,
-  removeMember
+  type MemberClient,
+  WAITING_PATH
 } from './members.ts'
 import type { Place } from './place.ts'
 
@@ -33,6 +30,7 @@ export interface FoundOptions {
   readonly name: string
   readonly place: Place
   readonly peerUrl: string
+  readonly etcd: MemberClient
   /** The client ports of the members that this node knew before, if it has been in a cluster. */
   readonly former: readonly string[]
   readonly logger: Logger
@@ -53,14 +51,14 @@ const STALE_LEARNER_MS = 60_000
 
 /** Resolves when this member may start. Rejects when `signal` aborts, or if the port is taken. */
 export async function begin(options: FoundOptions): Promise<Beginning> {
-  const { name, place, peerUrl, former, signal } = options
+  const { name, place, peerUrl, former, signal, etcd } = options
   const closePort = await openPort(options)
   const blocked = { ID: '', since: 0 }
   try {
     for (;;) {
-      const answers = await Promise.all(place.others.map(({ client }) => look(client)))
+      const answers = await Promise.all(place.others.map(({ client }) => etcd.look(client)))
       signal.throwIfAborted()
-      const clusters = [...answers, ...(await Promise.all(former.map(look)))].filter(
+      const clusters = [...answers, ...(await Promise.all(former.map((client) => etcd.look(client))))].filter(
         (answer) => answer !== null && 'list' in answer
       )
       if (clusters.length > 0) {
@@ -81,7 +79,7 @@ async function openPort({ place, former, protect }: FoundOptions): Promise<() =>
     request.resume()
     response.setHeader('connection', 'close')
     // It can do nothing else that a member does.
-    response.statusCode = request.url === LIST_PATH ? 200 : 503
+    response.statusCode = request.url === WAITING_PATH ? 200 : 503
     response.end(JSON.stringify({ waits: place.founders, returns: former.length > 0 }))
   })
   await new Promise<void>((resolve, reject) => {
@@ -101,10 +99,7 @@ async function openPort({ place, former, protect }: FoundOptions): Promise<() =>
  * The first node in the common list creates the cluster, when all others have said that they have no data. A node that has been in a cluster never does:
  * the list may be older than the members.
  */
-function mayFound(
-  { place, former, waits }: FoundOptions,
-  answers: readonly Awaited<ReturnType<typeof look>>[]
-): boolean {
+function mayFound({ place, former, waits }: FoundOptions, answers: readonly Answer[]): boolean {
   const { founders, own, others } = place
   if (former.length > 0) {
     waits(
@@ -144,7 +139,7 @@ async function joinCluster(
   clusters: readonly EtcdMembers[],
   blocked: Blocked
 ): Promise<Beginning | null> {
-  const { name, peerUrl, waits, logger } = options
+  const { name, peerUrl, waits, logger, etcd } = options
   if (new Set(clusters.map(({ cluster }) => cluster)).size > 1) {
     const found = clusters.map(({ cluster, list }) => `${cluster} of ${list.map((member) => member.name).join(', ')}`)
     waits(`the nodes belong to different etcd clusters, and only people know the right one: ${found.join('; ')}`)
@@ -152,26 +147,29 @@ async function joinCluster(
   }
   const voters = clusters.flatMap(({ list }) => list).filter(({ isLearner }) => !isLearner)
   const addresses = [...new Set(clientsOf(voters))]
-  const members = await readMembers(addresses)
+  const members = await etcd.readMembers(addresses)
   if (!members) {
     waits('the etcd cluster has no leader, so it cannot take in this member')
     return null
   }
   let { list } = members
   try {
-    const replaced = await withoutAnswer(list.filter((member) => options.isReplaced(member.name ?? '')))
+    const replaced = await withoutAnswer(
+      etcd,
+      list.filter((member) => options.isReplaced(member.name ?? ''))
+    )
     // While a member is gone, etcd accepts no other one.
     for (const lost of new Set([...(await formerSelves(options, list)), ...replaced])) {
       logger.warn({ member: lost.name, id: lost.ID }, 'a new etcd member takes the place of one that is lost')
-      await removeMember(addresses, lost.ID)
+      await etcd.removeMember(addresses, lost.ID)
       list = list.filter((member) => member !== lost)
     }
     if (list.length >= MAX_MEMBERS) {
       waits(`the etcd cluster has ${list.length} members, which is enough: this node uses them`, true)
       return null
     }
-    await removeStaleLearner(addresses, list, blocked)
-    const { member, members: all } = await addLearner(addresses, peerUrl)
+    await removeStaleLearner(etcd, addresses, list, blocked)
+    const { member, members: all } = await etcd.addLearner(addresses, peerUrl)
     // Members may share a name, and then etcd would take them for one. Here only the own name counts.
     const named = all.map(({ ID, peerURLs }) => peerURLs.map((url) => `${ID === member.ID ? name : ID}=${url}`))
     const ids = { cluster: members.cluster, id: member.ID }
@@ -179,7 +177,7 @@ async function joinCluster(
   } catch (error) {
     // A member without an address has only just joined.
     const others = list.filter((member) => member.name !== name && !member.isLearner && member.clientURLs?.length)
-    const [silent] = await withoutAnswer(others)
+    const [silent] = await withoutAnswer(etcd, others)
     const when = silent ? `while ${silent.name} does not answer` : 'yet'
     waits(`the etcd cluster does not take in this member ${when}: ${(error as Error).message}`, silent !== undefined)
     return null
@@ -187,29 +185,34 @@ async function joinCluster(
 }
 
 /** The members that this node was before it lost its data: at the same address, or of the same name at another one where nobody answers. */
-async function formerSelves({ name, peerUrl }: FoundOptions, list: readonly EtcdMember[]): Promise<EtcdMember[]> {
+async function formerSelves({ name, peerUrl, etcd }: FoundOptions, list: readonly EtcdMember[]): Promise<EtcdMember[]> {
   const host = new URL(peerUrl).hostname
   const here = list.filter(({ peerURLs }) => peerURLs.includes(peerUrl))
   // Another port on this host belongs to another node.
   const elsewhere = list.filter(
     (member) => member.name === name && member.peerURLs.every((url) => new URL(url).hostname !== host)
   )
-  return [...here, ...(await withoutAnswer(elsewhere))]
+  return [...here, ...(await withoutAnswer(etcd, elsewhere))]
 }
 
-async function withoutAnswer(list: readonly EtcdMember[]): Promise<EtcdMember[]> {
-  const found = await Promise.all(list.map(async (member) => ((await answers(member)) ? [] : [member])))
+async function withoutAnswer(etcd: MemberClient, list: readonly EtcdMember[]): Promise<EtcdMember[]> {
+  const found = await Promise.all(list.map(async (member) => ((await answers(etcd, member)) ? [] : [member])))
   return found.flat()
 }
 
-async function answers(member: EtcdMember): Promise<boolean> {
-  const asked = clientsOf([member]).flatMap((client) => [look(client), isRunning(client)])
+async function answers(etcd: MemberClient, member: EtcdMember): Promise<boolean> {
+  const asked = clientsOf([member]).flatMap((client) => [etcd.look(client), etcd.isRunning(client)])
   return (await Promise.all(asked)).some(Boolean)
 }
 
-async function removeStaleLearner(addresses: readonly string[], list: readonly EtcdMember[], blocked: Blocked) {
+async function removeStaleLearner(
+  etcd: MemberClient,
+  addresses: readonly string[],
+  list: readonly EtcdMember[],
+  blocked: Blocked
+) {
   const learner = list.find(({ isLearner }) => isLearner)
   if (learner?.ID !== blocked.ID) Object.assign(blocked, { ID: learner?.ID ?? '', since: performance.now() })
-  if (!learner || performance.now() - blocked.since < STALE_LEARNER_MS || (await answers(learner))) return
-  await removeMember(addresses, learner.ID)
+  if (!learner || performance.now() - blocked.since < STALE_LEARNER_MS || (await answers(etcd, learner))) return
+  await etcd.removeMember(addresses, learner.ID)
 }

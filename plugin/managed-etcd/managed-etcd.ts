@@ -3,23 +3,19 @@ import { execFile } from 'node:child_process'
 import type { Server } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
+import { parseAddress } from '../../tc-core/base/address.ts'
 import { SeataError } from '../../tc-core/base/errors.ts'
 import type { Logger } from '../../tc-core/base/logger.ts'
 import type { Member } from '../../tc-core/cluster/cluster-state.ts'
+import type { TlsFiles } from '../../tc-core/storage/tls-files.ts'
 import type { Config } from '../config.ts'
+import { invalid } from '../invalid.ts'
 import { argumentsOf, environmentFor } from './arguments.ts'
+import { commonName, hasName, otherNodeAt, ownCertificate } from './certificate-name.ts'
 import { Folder } from './folder.ts'
 import { begin, MAX_MEMBERS } from './found.ts'
-import {
-  clientsOf,
-  type EtcdMember,
-  type EtcdMembers,
-  look,
-  moveMember,
-  promoteLearner,
-  readMembers,
-  removeMember
-} from './members.ts'
+import { clientsOf, type EtcdMember, type EtcdMembers, MemberClient } from './members.ts'
+import { ANY_NAME } from './options.ts'
 import type { Place } from './place.ts'
 import { adopt, commandOf, type EtcdProcess, lastError, launch, limitLog, signal, stop } from './process.ts'
 
@@ -54,6 +50,8 @@ const NO_VOTE = 'the etcd member does not vote yet, so stopping another node may
 
 export class ManagedEtcd {
   readonly #options: ManagedEtcdOptions
+  readonly #tls: TlsFiles | null
+  readonly #etcd: MemberClient
   readonly #closing = new AbortController()
   #folder: Folder | null = null
   #process: EtcdProcess | null = null
@@ -74,6 +72,9 @@ export class ManagedEtcd {
 
   constructor(options: ManagedEtcdOptions) {
     this.#options = options
+    const { tlsCert: cert, tlsKey, tlsCa: ca } = options.config
+    this.#tls = cert === '' ? null : { cert, key: tlsKey || cert, ...(ca && { ca }) }
+    this.#etcd = new MemberClient(this.#tls)
   }
 
   get health(): EtcdHealth {
@@ -114,12 +115,12 @@ export class ManagedEtcd {
       const gone = [...known].filter((node) => !present.includes(node))
       if (gone.length === 0) continue
       if (gone.includes(name)) this.#isRemoved = true
-      const members = await readMembers(this.#clients())
+      const members = await this.#etcd.readMembers(this.#clients())
       if (!members) continue
       for (const node of gone) {
         const left = members.list.filter((member) => member.name === node)
         try {
-          for (const { ID } of left) await removeMember(this.#clients(), ID)
+          for (const { ID } of left) await this.#etcd.removeMember(this.#clients(), ID)
           known.delete(node)
           this.#solved()
           if (left.length > 0) logger.info({ node }, 'the etcd member of a removed node has left')
@@ -134,7 +135,7 @@ export class ManagedEtcd {
   async #continues(folder: Folder): Promise<boolean> {
     if (!folder.hasData) return false
     const { member } = folder.notes
-    const members = member && (await readMembers(this.#others()))
+    const members = member && (await this.#etcd.readMembers(this.#others()))
     if (!members || members.cluster !== member.cluster) return true
     if (members.list.some(({ ID }) => ID === member.id)) return true
     this.#options.logger.warn({ folder: folder.path }, 'this etcd member was removed while it was away: it joins again')
@@ -145,7 +146,8 @@ export class ManagedEtcd {
   /** Starts etcd, or adopts the one that an earlier process of this node has left behind. */
   async #run(folder: Folder): Promise<void> {
     const { config, name, place, logger, protect } = this.#options
-    const args = argumentsOf(config, name, place, folder.path)
+    let certificateName = await this.#certificateName(folder)
+    let args = argumentsOf(config, name, place, folder.path, certificateName)
     const former = await this.#former(folder, args)
     if (former) {
       logger.info({ etcd: former.pid }, 'etcd still runs: it is taken over')
@@ -155,7 +157,7 @@ export class ManagedEtcd {
       const beginning = folder.hasData
         ? null
         : await begin({
-            ...{ name, place, peerUrl, logger, protect, signal: this.#closing.signal },
+            ...{ name, place, peerUrl, logger, protect, etcd: this.#etcd, signal: this.#closing.signal },
             former: (folder.notes.clients ?? []).filter((client) => client !== place.own.client),
             isReplaced: (name) => this.#replaced.includes(name),
             waits: (reason, isLeftOut = false) => {
@@ -163,8 +165,13 @@ export class ManagedEtcd {
               this.#remind(reason)
             }
           })
-      // It will be another member than before.
-      if (beginning) folder.note({ member: beginning.member })
+      if (beginning) {
+        // It will be another member than before.
+        folder.note({ member: beginning.member })
+        // The other nodes may have been started only now.
+        certificateName = await this.#certificateName(folder)
+        args = argumentsOf(config, name, place, folder.path, certificateName)
+      }
       this.#closing.signal.throwIfAborted()
       const initial = beginning
         ? [
@@ -182,8 +189,38 @@ export class ManagedEtcd {
     this.#votes = false
     this.#isLeftOut = false
     this.#solved()
-    folder.note({ etcd: { pid: this.#process.pid, args } })
+    folder.note({ etcd: { pid: this.#process.pid, args }, certificateName })
+    this.#logAccess(certificateName)
     void this.#settle(folder, this.#process)
+  }
+
+  /** The name that etcd requires in certificates, if any. Rejects with SEATA_OPTION_INVALID. */
+  async #certificateName(folder: Folder): Promise<string | undefined> {
+    const { config, place } = this.#options
+    const { etcdCertName: wanted } = config
+    const tls = this.#tls
+    if (!tls?.ca || wanted === ANY_NAME) return undefined
+    const own = ownCertificate(tls)
+    if (wanted !== '' && !hasName(own, wanted))
+      throw invalid(`etcdCertName is ${wanted}, but the certificate of this node is only for ${own.subjectAltName}`)
+    if (wanted !== '') return wanted
+    const others = await Promise.all(this.#others().map((client) => otherNodeAt(client, tls)))
+    return commonName(own, parseAddress(place.own.client)!.host, others, folder.notes.certificateName) ?? undefined
+  }
+
+  #logAccess(certificateName: string | undefined): void {
+    const { config, logger } = this.#options
+    if (certificateName) return logger.info({ certificateName }, 'etcd accepts only certificates with this name')
+    if (this.#tls?.ca && config.etcdCertName === '')
+      logger.warn(
+        {},
+        'etcd accepts every certificate of tlsCa, also those of services: give the certificates of all nodes a common name, and restart the nodes'
+      )
+    else if (!this.#tls?.ca && config.clusterKey !== '')
+      logger.warn(
+        {},
+        'the cluster key does not protect etcd: without tlsCert and tlsCa, every program that reaches its ports can change all transactions'
+      )
   }
 
   async #former(folder: Folder, args: readonly string[]): Promise<EtcdProcess | null> {
@@ -205,14 +242,14 @@ export class ManagedEtcd {
     const peerUrl = `${schemeOf(this.#options.config)}://${own.peer}`
     for (; this.#process === started && !this.#closing.signal.aborted; await this.#pause(POLL_MS)) {
       const others = this.#others()
-      const members = await readMembers([...others, own.client])
+      const members = await this.#etcd.readMembers([...others, own.client])
       if (!members) continue
-      const id = folder.notes.member?.id ?? (await ownId(members, own.client, peerUrl))
+      const id = folder.notes.member?.id ?? (await ownId(this.#etcd, members, own.client, peerUrl))
       const self = members.list.find(({ ID }) => ID === id)
       if (!self) continue
       try {
-        if (!self.peerURLs.includes(peerUrl)) await moveMember([...others, own.client], self.ID, peerUrl)
-        else if (self.isLearner) await promoteLearner(others, self.ID)
+        if (!self.peerURLs.includes(peerUrl)) await this.#etcd.moveMember([...others, own.client], self.ID, peerUrl)
+        else if (self.isLearner) await this.#etcd.promoteLearner(others, self.ID)
         else if (self.clientURLs?.length) {
           folder.note({ member: { cluster: members.cluster, id: self.ID }, clients: clientsOf(members.list) })
           this.#votes = true
@@ -253,7 +290,7 @@ export class ManagedEtcd {
     const { founders, others } = this.#options.place
     const needed = Math.floor(Math.min(founders.length || others.length, MAX_MEMBERS) / 2) + 1
     for (;;) {
-      const members = await readMembers(this.#clients())
+      const members = await this.#etcd.readMembers(this.#clients())
       const copies = members?.list.filter(({ isLearner }) => !isLearner).length ?? 0
       if (members && copies >= needed) {
         // From now on it may hold transactions, so this node never begins another one.
@@ -280,7 +317,7 @@ export class ManagedEtcd {
     const { place, logger } = this.#options
     this.#cluster ??= this.#folder!.notes.member?.cluster ?? null
     for (const until = performance.now() + OWN_MS; !this.#hasEnded && !this.#isLeftOut; ) {
-      const answer = await look(place.own.client)
+      const answer = await this.#etcd.look(place.own.client)
       if (answer && 'cluster' in answer) {
         this.#cluster = answer.cluster
         if (this.#votes) return
@@ -305,13 +342,8 @@ export class ManagedEtcd {
   }
 
   #url(): string {
-    const { tlsCert, tlsKey, tlsCa } = this.#options.config
-    const options = new URLSearchParams({
-      ...(tlsCert && { cert: tlsCert, key: tlsKey || tlsCert }),
-      ...(tlsCert && tlsCa && { ca: tlsCa }),
-      ...(this.#cluster && { cluster: this.#cluster })
-    })
-    return `${tlsCert === '' ? 'etcd' : 'etcds'}://${this.#clients().join(',')}?${options}`
+    const options = new URLSearchParams({ ...this.#tls, ...(this.#cluster && { cluster: this.#cluster }) })
+    return `${this.#tls ? 'etcds' : 'etcd'}://${this.#clients().join(',')}?${options}`
   }
 
   /** Resolves with false when the node stops. */
@@ -340,10 +372,15 @@ export class ManagedEtcd {
 export const schemeOf = ({ tlsCert }: Pick<Config, 'tlsCert'>) => (tlsCert === '' ? 'http' : 'https')
 
 /** The id of the own member. Data that was made by hand has no notes. */
-async function ownId({ list }: EtcdMembers, client: string, peerUrl: string): Promise<string | undefined> {
+async function ownId(
+  etcd: MemberClient,
+  { list }: EtcdMembers,
+  client: string,
+  peerUrl: string
+): Promise<string | undefined> {
   const here: EtcdMember | undefined = list.find(({ peerURLs }) => peerURLs.includes(peerUrl))
   if (here) return here.ID
-  const answer = await look(client)
+  const answer = await etcd.look(client)
   return answer && 'asked' in answer ? answer.asked : undefined
 }
 

@@ -1,5 +1,7 @@
-// etcd's calls that show and change its members, over its HTTP gateway. The addresses are `host:port` of members' client ports.
+// Shows and changes the members of etcd. The addresses are `host:port` of members' client ports.
 import { peerFetch } from '../../gateway/peer-fetch.ts'
+import type { TlsFiles } from '../../tc-core/storage/tls-files.ts'
+import { type Call, callEtcd } from './grpc.ts'
 
 export interface EtcdMember {
   readonly ID: string
@@ -33,66 +35,92 @@ interface Header {
 }
 
 const ASK_MS = 2_000
-const LIST = 'cluster/member/list'
-export const LIST_PATH = `/v3/${LIST}`
+/** Where a node without data says that it waits. Version 0.2 asks there, because it is the path of etcd's HTTP gateway. */
+export const WAITING_PATH = '/v3/cluster/member/list'
 
-async function ask<T>(address: string, call: string, body: object, ms = ASK_MS): Promise<T> {
-  const init = { method: 'POST', body: JSON.stringify(body), signal: AbortSignal.timeout(ms) }
-  const response = await peerFetch(`http://${address}/v3/${call}`, init)
-  const answer = (await response.json()) as T & { error?: string; message?: string }
-  if (!response.ok) throw new Error(answer.message ?? answer.error ?? `status ${response.status}`)
-  return answer
+/** What a node without data says at this address; `other` if something else answers, which may be etcd. */
+async function waitingAt(address: string): Promise<Waiting | 'other' | null> {
+  const init = { method: 'POST', body: '{}', signal: AbortSignal.timeout(ASK_MS) }
+  const response = await peerFetch(`http://${address}${WAITING_PATH}`, init).catch(() => null)
+  if (!response) return null
+  const answer = (await response.json().catch(() => null)) as Partial<Waiting> | null
+  return answer?.waits ? { waits: answer.waits, returns: answer.returns === true } : 'other'
 }
 
-/** Who answers at this address. The list may be older than that of other members. */
-export async function look(address: string): Promise<Answer> {
-  type Listed = { header: Header; members: EtcdMember[]; waits?: string[]; returns?: boolean }
-  const answer = await ask<Listed>(address, LIST, {}).catch(() => null)
-  if (answer?.waits) return { waits: answer.waits, returns: answer.returns === true }
-  return answer && { cluster: answer.header.cluster_id, asked: answer.header.member_id, list: answer.members }
-}
+export class MemberClient {
+  readonly #tls: TlsFiles | null
 
-/** Whether etcd runs at this address. A learner refuses to list the members, but tells its status. */
-export const isRunning = (address: string): Promise<boolean> =>
-  ask(address, 'maintenance/status', {}).then(
-    () => true,
-    () => false
-  )
-
-/** Resolves with the first complete list, or null. A read through the leader comes first: after it, a member knows of all earlier changes. */
-export async function readMembers(addresses: readonly string[]): Promise<EtcdMembers | null> {
-  const lists = addresses.map(async (address) => {
-    await ask(address, 'kv/range', { key: 'AA==' })
-    const answer = await look(address)
-    if (!answer || 'waits' in answer) throw new Error('not a member')
-    return answer
-  })
-  return Promise.any(lists).catch(() => null)
-}
-
-/** Lets the first address that can change the members do so. Rejects with etcd's reason if none can. */
-async function change<T>(addresses: readonly string[], call: string, body: object): Promise<T> {
-  let reason = new Error('no member of etcd answers')
-  for (const address of addresses) {
-    try {
-      return await ask<T>(address, `cluster/member/${call}`, body, 2 * ASK_MS)
-    } catch (error) {
-      reason = error as Error
-    }
+  /** @param tls null: etcd is not encrypted */
+  constructor(tls: TlsFiles | null) {
+    this.#tls = tls
   }
-  throw reason
+
+  #ask<T>(address: string, call: Call, request: object = {}, ms = ASK_MS): Promise<T> {
+    return callEtcd<T>(address, this.#tls, call, request, ms)
+  }
+
+  async #list(address: string): Promise<EtcdMembers> {
+    const { header, members } = await this.#ask<{ header: Header; members: EtcdMember[] }>(
+      address,
+      'Cluster/MemberList'
+    )
+    return { cluster: header.cluster_id, asked: header.member_id, list: members }
+  }
+
+  /** Who answers at this address. The list may be older than that of other members. */
+  async look(address: string): Promise<Answer> {
+    const answer = await waitingAt(address)
+    return answer === 'other' ? this.#list(address).catch(() => null) : answer
+  }
+
+  /** Whether etcd runs at this address. A learner refuses to list the members, but tells its status. */
+  isRunning(address: string): Promise<boolean> {
+    return this.#ask(address, 'Maintenance/Status').then(
+      () => true,
+      () => false
+    )
+  }
+
+  /** Resolves with the first complete list, or null. A read through the leader comes first: after it, a member knows of all earlier changes. */
+  readMembers(addresses: readonly string[]): Promise<EtcdMembers | null> {
+    const lists = addresses.map(async (address) => {
+      if ((await waitingAt(address)) !== 'other') throw new Error('not a member')
+      await this.#ask(address, 'KV/Range', { key: Buffer.of(0) })
+      return this.#list(address)
+    })
+    return Promise.any(lists).catch(() => null)
+  }
+
+  /** Lets the first address that can change the members do so. Rejects with etcd's reason if none can. */
+  async #change<T>(addresses: readonly string[], call: Call, request: object): Promise<T> {
+    let reason = new Error('no member of etcd answers')
+    for (const address of addresses) {
+      try {
+        return await this.#ask<T>(address, call, request, 2 * ASK_MS)
+      } catch (error) {
+        reason = error as Error
+      }
+    }
+    throw reason
+  }
+
+  addLearner(addresses: readonly string[], peerUrl: string): Promise<{ member: EtcdMember; members: EtcdMember[] }> {
+    return this.#change(addresses, 'Cluster/MemberAdd', { peerURLs: [peerUrl], isLearner: true })
+  }
+
+  /** Refused until the learner has nearly the whole log. */
+  promoteLearner(addresses: readonly string[], ID: string): Promise<unknown> {
+    return this.#change(addresses, 'Cluster/MemberPromote', { ID })
+  }
+
+  removeMember(addresses: readonly string[], ID: string): Promise<unknown> {
+    return this.#change(addresses, 'Cluster/MemberRemove', { ID })
+  }
+
+  moveMember(addresses: readonly string[], ID: string, peerUrl: string): Promise<unknown> {
+    return this.#change(addresses, 'Cluster/MemberUpdate', { ID, peerURLs: [peerUrl] })
+  }
 }
-
-export const addLearner = (addresses: readonly string[], peerUrl: string) =>
-  change<{ member: EtcdMember; members: EtcdMember[] }>(addresses, 'add', { peerURLs: [peerUrl], isLearner: true })
-
-/** Refused until the learner has nearly the whole log. */
-export const promoteLearner = (addresses: readonly string[], ID: string) => change(addresses, 'promote', { ID })
-
-export const removeMember = (addresses: readonly string[], ID: string) => change(addresses, 'remove', { ID })
-
-export const moveMember = (addresses: readonly string[], ID: string, peerUrl: string) =>
-  change(addresses, 'update', { ID, peerURLs: [peerUrl] })
 
 /** `host:port` of the client ports of these members. */
 export function clientsOf(list: readonly EtcdMember[]): string[] {

@@ -5,6 +5,9 @@ import type { Option } from '../option.ts'
 export const CLIENT_ABOVE_LINK = 1_000
 export const PEER_ABOVE_LINK = 2_000
 
+/** As `etcdCertName`: etcd accepts every certificate of the authorities. */
+export const ANY_NAME = '*'
+
 const HOST = '[^\\s,/|]+'
 
 export const ETCD_OPTIONS: readonly Option[] = [
@@ -26,6 +29,14 @@ export const ETCD_OPTIONS: readonly Option[] = [
     minimum: 0,
     maximum: 65_534,
     doc: 'With the store `etcd:DIR`: port on which every member of etcd serves nodes; the next one is for other members. 0: the port of the link plus 1,000, and plus 2,000.',
+    commandOnly: true,
+    of: ['node']
+  },
+  {
+    key: 'etcdCertName',
+    type: 'string',
+    default: '',
+    doc: 'With the store `etcd:DIR` and `tlsCa`: etcd accepts only certificates with this DNS name or IP address. Empty: the node finds one that the certificates of all nodes have. `*`: every certificate of `tlsCa`. See [stores](kv.md#who-may-use-this-etcd).',
     commandOnly: true,
     of: ['node']
   }

@@ -1,9 +1,11 @@
 // The etcd process of a node. It survives the death of the node, and the next start of the node adopts it.
+
 import { execFile, spawn } from 'node:child_process'
 import { closeSync, copyFileSync, openSync, readFileSync, statfsSync, statSync, truncateSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
+import { PRIVATE_FILE } from '../../tc-core/storage/directory.ts'
 
 /** How often a process is looked at that is not our child, and how often the size of the log is checked (ms). */
 const LOOK_MS = 250
@@ -24,7 +26,7 @@ export interface EtcdProcess {
 
 /** Starts etcd. Its output is appended to the file `log`. Rejects if it cannot be started. */
 export async function launch(args: readonly string[], env: NodeJS.ProcessEnv, log: string): Promise<EtcdProcess> {
-  const output = openSync(log, 'a')
+  const output = openSync(log, 'a', PRIVATE_FILE)
   const logFrom = sizeOf(log)
   // In its own process group: Ctrl-C stops the node, which needs etcd until its leads are transferred.
   const child = spawn('etcd', args, { detached: true, stdio: ['ignore', output, output], env })

@@ -2,6 +2,7 @@
 
 import { readFileSync, rmSync } from 'node:fs'
 import { join as path } from 'node:path'
+import { MemberClient } from '../../plugin/managed-etcd/members.ts'
 import type { TestContext } from '../support/context.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { freePort, isFree } from '../support/ports.ts'
@@ -9,16 +10,13 @@ import { ServerProcess } from '../support/processes.ts'
 
 const HIGHEST = 30_000
 
-interface Member {
-  readonly name?: string
-  readonly isLearner?: boolean
-}
-
 export class ManagedNodes {
   readonly folder: string
   readonly #t: TestContext
   readonly #ports = new Map<string, number>()
   readonly processes = new Map<string, ServerProcess>()
+  /** The checkout whose version is started from now on. Default: this one. */
+  checkout: string | undefined
 
   private constructor(t: TestContext) {
     this.#t = t
@@ -73,7 +71,7 @@ export class ManagedNodes {
       '--http-port',
       '0'
     ]
-    const process = new ServerProcess(this.#t, ['node', ...own, '--join', list, ...more], env)
+    const process = new ServerProcess(this.#t, ['node', ...own, '--join', list, ...more], env, undefined, this.checkout)
     this.processes.set(name, process)
     return process
   }
@@ -103,11 +101,9 @@ export class ManagedNodes {
 
   /** The names of all members that vote, as a member tells; learners are marked with a question mark. */
   async members(at: string): Promise<string[]> {
-    const init = { method: 'POST', body: '{}', signal: AbortSignal.timeout(1_000) }
-    const response = await fetch(`http://${this.client(at)}/v3/cluster/member/list`, init).catch(() => null)
-    if (!response?.ok) return []
+    const answer = await new MemberClient(null).look(this.client(at))
     // A node that waits until it can begin answers too.
-    const { members = [] } = (await response.json()) as { members?: Member[] }
+    const members = answer && 'list' in answer ? answer.list : []
     return members.map(({ name = '', isLearner }) => `${name}${isLearner ? '?' : ''}`).sort()
   }
 }

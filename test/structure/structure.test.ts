@@ -70,6 +70,7 @@ const PACKAGES: Readonly<Record<string, readonly string[]>> = {
     'jose',
     'openid-client',
     'prom-client',
+    'protobufjs',
     'yaml'
   ]
 }

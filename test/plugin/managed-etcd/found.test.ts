@@ -6,6 +6,8 @@ import test, { type ExecutionContext } from 'ava'
 import { configure } from '../../../plugin/config.ts'
 import { argumentsOf, environmentFor } from '../../../plugin/managed-etcd/arguments.ts'
 import { begin } from '../../../plugin/managed-etcd/found.ts'
+import { MemberClient } from '../../../plugin/managed-etcd/members.ts'
+import { standInMember } from './stand-in.ts'
 
 const nothing = () => {}
 const logger = { debug: nothing, info: nothing, warn: nothing, error: nothing }
@@ -14,6 +16,7 @@ const FOUNDERS = [OWN, 'b:1', 'c:1']
 
 /** Answers every request like another node, or like its etcd. Returns its address. */
 async function answering(t: ExecutionContext, answer: object): Promise<string> {
+  if ('members' in answer) return standInMember(t, () => answer)
   const server = createServer((request, response) => {
     request.resume()
     response.end(JSON.stringify(answer))
@@ -37,6 +40,7 @@ async function beginning(t: ExecutionContext, answers: readonly object[]) {
     begin({
       ...{ name: 'a', peerUrl: 'http://127.0.0.1:1', former: [], logger, signal: stop.signal, waits },
       place: { ip: '127.0.0.1', own, others, isShared: false, founders: FOUNDERS },
+      etcd: new MemberClient(null),
       protect: () => () => {},
       isReplaced: () => false
     }).then(resolve, (error) => stop.signal.aborted || reject(error))

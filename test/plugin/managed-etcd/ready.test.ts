@@ -1,7 +1,7 @@
 // When a node with its own etcd is ready, and what it says while its member does not vote. The etcd program and the members are stand-ins.
 import { once } from 'node:events'
 import { mkdirSync, writeFileSync } from 'node:fs'
-import { createServer, type RequestListener } from 'node:http'
+import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { delimiter, join } from 'node:path'
 import { mock } from 'node:test'
@@ -12,16 +12,10 @@ import type { EtcdMember } from '../../../plugin/managed-etcd/members.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { eventually } from '../../support/eventually.ts'
 import { silentServer } from '../../support/ports.ts'
+import { type Answering, standInMember } from './stand-in.ts'
 
 const PROGRAM = '#!/bin/sh\n[ "$1" = --version ] && echo "etcd Version: 3.5.0" || exec sleep 600\n'
 const WAIT_MS = 30_000
-
-async function serving(t: ExecutionContext, listener: RequestListener): Promise<string> {
-  const server = createServer(listener)
-  t.teardown(() => server.close().closeAllConnections())
-  await once(server.listen(0, '127.0.0.1'), 'listening')
-  return `127.0.0.1:${(server.address() as AddressInfo).port}`
-}
 
 /** A node without data listens at the address of its member, and asks there later, so the port has to be known. */
 async function unusedAddress(): Promise<string> {
@@ -32,8 +26,10 @@ async function unusedAddress(): Promise<string> {
   return `127.0.0.1:${port}`
 }
 
+const idOf = (name: string) => String(Number.parseInt(name, 36))
+
 const memberAt = (name: string, client: string): EtcdMember => ({
-  ID: name,
+  ID: idOf(name),
   name,
   peerURLs: [`http://${name}:2`],
   clientURLs: [`http://${client}`]
@@ -47,17 +43,16 @@ async function fakeCluster(t: ExecutionContext, voters: number, refused: 'add' |
     cluster.members = [...cluster.members.filter(({ ID }) => ID !== member.ID), member]
     return member
   }
-  const answer: RequestListener = (request, response) => {
-    request.resume()
-    const call = request.url!.split('/').at(-1)
+  const answer: Answering = (path) => {
+    const call = path.replace('Cluster/Member', '').toLowerCase()
     if (call === cluster.refused) {
       cluster.refusals++
-      return void response.writeHead(503).end('{"message":"not now"}')
+      return 'not now'
     }
     const member = call === 'add' || call === 'promote' ? own(call === 'add') : undefined
-    response.end(JSON.stringify({ header: { cluster_id: '7', member_id: 'n0' }, member, members: cluster.members }))
+    return { header: { cluster_id: '7', member_id: idOf('n0') }, member, members: cluster.members }
   }
-  cluster.client = await serving(t, answer)
+  cluster.client = await standInMember(t, answer)
   cluster.members = Array.from({ length: voters }, (_, i) => memberAt(`n${i}`, cluster.client))
   return Object.assign(cluster, { answer })
 }
@@ -121,7 +116,7 @@ test.serial('a node that has waited in vain for its vote warns, and has trouble 
 test.serial('a node that is restarted while its member is a learner waits for the vote', async (t) => {
   const cluster = await fakeCluster(t, 2, 'promote')
   cluster.own(true)
-  const node = await starting(t, cluster.client, { restartedAt: await serving(t, cluster.answer) })
+  const node = await starting(t, cluster.client, { restartedAt: await standInMember(t, cluster.answer) })
   await eventually(() => cluster.refusals >= 2)
   t.false(node.isReady)
   cluster.refused = ''
@@ -150,10 +145,8 @@ test.serial('a founder does not wait for the place of a lost member, which only 
 test.serial('a founder waits to be taken in while other members have only just joined', async (t) => {
   const cluster = await fakeCluster(t, 2, 'add')
   // One does not know yet that it votes, and tells only its status. The other has not announced its address.
-  const promoted = await serving(t, (request, response) => {
-    response.writeHead(request.resume().url === '/v3/maintenance/status' ? 200 : 503).end('{}')
-  })
-  cluster.members.push(memberAt('promoted', promoted), { ID: 'new', peerURLs: ['http://new:2'] })
+  const promoted = await standInMember(t, (call) => (call === 'Maintenance/Status' ? {} : 'not for a learner'))
+  cluster.members.push(memberAt('promoted', promoted), { ID: idOf('new'), peerURLs: ['http://new:2'] })
   const node = await starting(t, cluster.client, { founders: 5 })
   await eventually(() => cluster.refusals >= 3)
   t.false(node.isReady)

@@ -1,0 +1,51 @@
+// A managed etcd serves nodes, but neither services with a certificate of the same authority nor web pages.
+import test from 'ava'
+import { canRead, flagsOf, issue, openPorts } from './etcd-access.ts'
+import { ManagedNodes } from './managed.ts'
+
+const LONG_MS = 300_000
+const ALL = ['n1', 'n2'] as const
+
+test.serial(
+  'nodes with their own certificates find the common name, and refuse a service on their machine',
+  async (t) => {
+    t.timeout(LONG_MS)
+    const nodes = await ManagedNodes.prepare(t, ALL)
+    const own = ALL.map((name) => issue(nodes, name, [name, '127.0.0.1', 'seata']))
+    const service = issue(nodes, 'payments', ['payments', '127.0.0.1'])
+    for (const [i, name] of ALL.entries()) nodes.start(name, ALL, flagsOf(own[i]!))
+    await Promise.all(ALL.map((name) => nodes.ready(name)))
+    for (const name of ALL) {
+      t.deepEqual(await openPorts(nodes, name, own[0]!), ['client', 'peer'])
+      t.deepEqual(await openPorts(nodes, name, service), [])
+      t.deepEqual([await canRead(nodes, name, own[0]!), await canRead(nodes, name, service)], [true, false])
+    }
+  }
+)
+
+test.serial('a node does not start with a name that its own certificate lacks', async (t) => {
+  t.timeout(LONG_MS)
+  const nodes = await ManagedNodes.prepare(t, ['n1'])
+  const node = nodes.start('n1', ['n1'], [...flagsOf(issue(nodes, 'n1', ['127.0.0.1'])), '--etcd-cert-name', 'seata'])
+  t.is((await node.exited).code, 2)
+  t.regex(node.stderr, /etcdCertName is seata, but the certificate of this node is only for IP Address:127.0.0.1/)
+})
+
+test.serial(
+  'without encryption, a web page can neither write nor read, and the node says what the key does not protect',
+  async (t) => {
+    t.timeout(LONG_MS)
+    const nodes = await ManagedNodes.prepare(t, ['n1'])
+    const node = nodes.start('n1', ['n1'], [], { SEATA_CLUSTER_KEY: 'only we know' })
+    await nodes.ready('n1')
+    const headers = { origin: 'http://shop.example', 'content-type': 'text/plain' }
+    const response = await fetch(`http://${nodes.client('n1')}/v3/kv/put`, {
+      method: 'POST',
+      headers,
+      body: '{"key":"YQ==","value":"YQ=="}'
+    })
+    t.is(response.status, 404)
+    t.is(response.headers.get('access-control-allow-origin'), null)
+    t.regex(node.stderr, /the cluster key does not protect etcd/)
+  }
+)

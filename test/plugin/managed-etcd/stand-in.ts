@@ -1,0 +1,33 @@
+// A stand-in for a member of etcd: it answers the gRPC calls about members, and has no HTTP gateway.
+import { once } from 'node:events'
+import { createServer as createHttp2Server } from 'node:http2'
+import { type AddressInfo, createServer } from 'node:net'
+import { CALLS, type Call, encode } from '../../../plugin/managed-etcd/grpc.ts'
+import type { TestContext } from '../../support/context.ts'
+
+/** Returns the answer to a call, or the text of a refusal. */
+export type Answering = (call: Call) => object | string
+
+/** Resolves with its address. */
+export async function standInMember(t: TestContext, answering: Answering): Promise<string> {
+  const grpc = createHttp2Server((request, response) => {
+    const call = request.resume().url.replace('/etcdserverpb.', '') as Call
+    const answer = answering(call)
+    if (typeof answer === 'string')
+      return void response.writeHead(200, { 'grpc-status': 14, 'grpc-message': answer }).end()
+    response.addTrailers({ 'grpc-status': 0 })
+    response.end(encode(CALLS[call][1], answer))
+  })
+  const server = createServer((socket) => {
+    socket.on('error', () => {})
+    socket.once('data', (first: Buffer) => {
+      if (!first.toString().startsWith('PRI'))
+        return void socket.end('HTTP/1.1 404 Not Found\r\nconnection: close\r\n\r\n')
+      socket.pause().unshift(first)
+      grpc.emit('connection', socket)
+    })
+  })
+  t.teardown(() => server.close())
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  return `127.0.0.1:${(server.address() as AddressInfo).port}`
+}
