@@ -30,7 +30,7 @@ export function argumentsOf(
     'quota-backend-bytes': 8 * 1024 ** 3,
     // A web page can send JSON to any port, but not gRPC. Nor shall it read etcd's metrics.
     'enable-grpc-gateway': false,
-    cors: 'http://none.invalid',
+    cors: 'http://none.invalid:1',
     logger: 'zap',
     'log-level': 'warn',
     ...(tlsCert !== '' && { ...tlsOf('', tlsCert, tlsKey, tlsCa), ...tlsOf('peer-', tlsCert, tlsKey, tlsCa) }),
