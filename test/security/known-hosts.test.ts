@@ -63,3 +63,9 @@ test('checkHost refuses unknown names of programs too, with and without logins',
 test('a name that is no host is refused at the start', async (t) => {
   await t.throwsAsync(startApp(t, { allowedHosts: '*.example.com' }), { message: /allowedHosts .* NAME,NAME:PORT/ })
 })
+
+test('the pages load under any name, so that they can show why an action is refused', async (t) => {
+  const { port } = await start(t)
+  const headers = { host: 'seata.example', origin: 'http://seata.example' }
+  t.is((await send(port, 'GET', '/ui/any/main.js', { headers })).status, 200)
+})
