@@ -17,9 +17,14 @@ export function checkout(commit: string): string {
   mkdirSync(folder)
   const archive = execFileSync('git', ['-C', root, 'archive', commit], { maxBuffer: 2 ** 30 })
   execFileSync('tar', ['-x', '-C', folder], { input: archive })
-  // Installing takes half a minute: where the dependencies are the same to the byte, ours do.
-  if (readFileSync(join(folder, 'package-lock.json'), 'utf8') === readFileSync(join(root, 'package-lock.json'), 'utf8'))
-    symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'))
+  // Installing takes half a minute: where the dependencies are the same, ours do.
+  if (dependenciesOf(folder) === dependenciesOf(root)) symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'))
   else execFileSync('npm', ['ci', '--no-audit', '--no-fund'], { cwd: folder, stdio: 'ignore' })
   return folder
+}
+
+/** The lock file without the entry of our own package, which has its version. */
+function dependenciesOf(folder: string): string {
+  const { packages } = JSON.parse(readFileSync(join(folder, 'package-lock.json'), 'utf8')) as { packages: object }
+  return JSON.stringify({ ...packages, '': null })
 }
