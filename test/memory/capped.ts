@@ -10,6 +10,8 @@ import { KINDS, type Kind } from './kinds.ts'
 
 export const PATIENCE_MS = 600_000
 const POLL_MS = 500
+/** One connection may not register many more. */
+const RESOURCES_PER_RM = 5_000
 const CALLERS = 100
 /** Less than the hour by which the clock jumps. */
 const TIMEOUT_MS = 3_000_000
@@ -93,15 +95,16 @@ export function untilStages(
 /** Connects the RM, and waits until it has rolled back everything. Resolves with the number of transactions that it was called for. */
 export async function rollBackAll(t: ExecutionContext, capped: Capped, kind: Kind, count: number): Promise<number> {
   const called = new Set<string>()
-  const rm = await application(t, capped.port)
-  rm.onBranch = ({ xid }) => {
-    called.add(xid)
-    return BranchStatus.PhaseTwo_Rollbacked
+  const branches = Array.from({ length: count }, (_, i) => KINDS[kind](i + 1)).flat()
+  const resources = [...new Set(branches.map(({ resourceId }) => resourceId))]
+  for (let at = 0; at < resources.length; at += RESOURCES_PER_RM) {
+    const rm = await connect(t, { port: capped.port, timeoutMs: PATIENCE_MS })
+    rm.onBranch = ({ xid }) => {
+      called.add(xid)
+      return BranchStatus.PhaseTwo_Rollbacked
+    }
+    await rm.registerRM(...resources.slice(at, at + RESOURCES_PER_RM))
   }
-  const resources = new Set(
-    Array.from({ length: count }, (_, i) => KINDS[kind](i + 1).map(({ resourceId }) => resourceId)).flat()
-  )
-  await rm.registerRM(...resources)
   await untilStages(capped, 'the end of all transactions', (stages) => stages.open + stages['rolling-back'] === 0)
   return called.size
 }

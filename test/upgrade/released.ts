@@ -18,7 +18,8 @@ export function checkout(commit: string): string {
   const archive = execFileSync('git', ['-C', root, 'archive', commit], { maxBuffer: 2 ** 30 })
   execFileSync('tar', ['-x', '-C', folder], { input: archive })
   // Installing takes half a minute: where the dependencies are the same, ours do.
-  if (dependenciesOf(folder) === dependenciesOf(root)) symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'))
+  if (dependenciesOf(folder) === dependenciesOf(root))
+    symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'))
   else execFileSync('npm', ['ci', '--no-audit', '--no-fund'], { cwd: folder, stdio: 'ignore' })
   return folder
 }
