@@ -35,9 +35,14 @@ test('a cluster of 0.2.0 closes its etcd to services in a rolling restart, and a
     'optional'
   ]
   const { port } = await new ServerProcess(t, args, KEY, undefined, released).ready()
-  const client = await connect(t, { port, timeoutMs: LONG_MS })
-  await client.registerTM()
+  // The client sends no heartbeats, so the gateway would close a connection that waits for a restart.
+  const tm = async () => {
+    const client = await connect(t, { port, timeoutMs: LONG_MS })
+    await client.registerTM()
+    return client
+  }
   const begin = async () => {
+    const client = await tm()
     let xid = ''
     await eventually(async () => (xid = (await client.begin('order', LONG_MS)).xid) !== '', 'a begin')
     return xid
@@ -59,5 +64,6 @@ test('a cluster of 0.2.0 closes its etcd to services in a rolling restart, and a
     open.push(await begin())
   }
   await restart('n1', released)
+  const client = await tm()
   for (const xid of open) t.is((await client.commit(xid)).globalStatus, GlobalStatus.Committed)
 })
