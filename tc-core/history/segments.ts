@@ -96,6 +96,11 @@ export class Segments {
     )
   }
 
+  /** Whether a segment that a read has missed is really gone. Reads may be stale, so only a write can tell. */
+  async isGone(n: number): Promise<boolean> {
+    return (await writeSlot(this.#slot, this.#keys.history(n), TAKEN)).kind === 'written'
+  }
+
   /**
    * Deletes dead segments. Call it only when this node certainly led after the last `add`: the catalog of a former leader may call segments dead that its
    * successor needs.

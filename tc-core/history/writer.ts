@@ -58,7 +58,8 @@ export class Writer {
         ended.written(some.at(-1)!.index)
       }
     }
-    for (let rows = dueMerge(segments.catalog); rows; rows = dueMerge(segments.catalog)) await this.#merge(rows)
+    for (let rows = dueMerge(segments.catalog); rows; rows = dueMerge(segments.catalog))
+      if (!(await this.#merge(rows))) return
   }
 
   /** Writes a segment for each kind, or several if they would be too large. Stops if another leader writes as well: then it has to be seen what is missing. */
@@ -131,16 +132,19 @@ export class Writer {
     return new Promise((resolve) => this.#options.clock.defer(resolve))
   }
 
-  async #merge(rows: readonly Row[]): Promise<void> {
+  /** False: a segment cannot be read yet, and the next write tries again. */
+  async #merge(rows: readonly Row[]): Promise<boolean> {
     const { segments, settings, lost } = this.#options
     const { packer } = settings
     const values = await segments.read(rows.map(({ n }) => n))
+    for (const [i, { n }] of rows.entries()) if (!values[i] && !(await segments.isGone(n))) return false
     const parts = await Promise.all(values.map((value) => linesIn(value, packer)))
     for (const [i, lines] of parts.entries()) if (!lines) lost(rows[i]!.count, 'a segment is gone or damaged')
     const text = Buffer.concat(parts.filter((lines) => lines !== null))
     const packed = await packer.pack(text)
     const row = { ...rows[0]!, level: rows[0]!.level + 1, bytes: packed.length, unpacked: text.length, ...extent(rows) }
     await this.#put(packed, row, rows)
+    return true
   }
 }
 
