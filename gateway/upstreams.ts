@@ -11,11 +11,13 @@ import { fragmentOf, MAX_FRAGMENT, prefixOf } from '../tc-core/wire/xid.ts'
 import { GroupPlaces } from './groups/group-places.ts'
 import { SharedResources, type Use } from './groups/shared-resources.ts'
 import { TrackedBegin } from './groups/tracked-begin.ts'
+import { GuessedRequest, mayBeGuessed } from './guessed-request.ts'
 import { JavaUpstream } from './java/java-upstream.ts'
 import type { JavaUrl } from './java/java-url.ts'
 import { typeOf, xidOf } from './java/requests.ts'
 import { findTransaction } from './java/status-query.ts'
 import { askEverywhere, isLocalLockQuery } from './lock-query.ts'
+import { treatmentOf } from './route.ts'
 
 /** Java servers are the fragments from here on, in the order of their URLs. */
 export const FIRST_JAVA_FRAGMENT = MAX_FRAGMENT + 1
@@ -23,9 +25,9 @@ export const FIRST_JAVA_FRAGMENT = MAX_FRAGMENT + 1
 const NOT_FOUND_YET = 2 * FIRST_JAVA_FRAGMENT
 /** How long an upstream may take to answer before groups move there (ms). */
 const ANSWER_MS = 2_000
-/** How many transactions are remembered at least that had to be searched for. */
+/** For how many transactions the place is remembered at least. */
 const REMEMBERED = 10_000
-/** The length of an XID in the tables of Java servers. Longer ones are not searched for. */
+/** The length of an XID in the tables of Java servers. Longer ones can only be ours. */
 const MAX_XID_LENGTH = 128
 
 export interface UpstreamsOptions {
@@ -47,8 +49,10 @@ export class Upstreams implements Upstream {
   readonly #options: UpstreamsOptions
   /** `host:port` in XIDs of our nodes, also of those that were begun by gateways which are gone. */
   readonly #ownPrefixes = new Set<string>()
-  /** The places of transactions that were searched for, by XID. One that nobody knows belongs to the place of its client. */
+  /** The places of transactions that began here or were searched for, by XID. One that nobody knows belongs to the place of its client. */
   readonly #found = new RecentMap<string, string | null>(REMEMBERED)
+  /** Transactions that are not where their XID suggests. */
+  readonly #misguessed = new RecentMap<string, true>(REMEMBERED)
   #downstream: Downstream | null = null
 
   constructor(options: UpstreamsOptions) {
@@ -144,22 +148,30 @@ export class Upstreams implements Upstream {
   }
 
   /**
-   * The address in an XID says where the transaction began, unless several upstreams have used that address: servers in containers often have the same
-   * one, or one that another server had before.
+   * The address in an XID is a good guess where the transaction began. But several upstreams may use one address: servers in containers often have the
+   * same one, or one that another server had before.
    */
   fragmentOf(xid: string, client: Client): number | undefined {
-    const { nodes } = this.#options
-    const began = this.java.filter((servers) => servers.began(xid))
-    const isOwn = nodes !== null && this.#isOwn(xid)
-    if (began.length === 1 && !isOwn) return this.#fragmentOfJava(began[0]!)
-    if (began.length === 0 && isOwn) return undefined
-    const isOnlyPlace = this.java.length === 1 && !nodes
-    // A lock query of a local transaction has no XID.
-    const canBeFound = !isOnlyPlace && xid !== '' && xid.length <= MAX_XID_LENGTH
-    const found = this.#found.get(xid)
-    if (canBeFound && found === undefined) return NOT_FOUND_YET
-    const servers = this.#javaAt(found ?? this.places.placeOf(client.transactionServiceGroup))
+    if (this.hasNodes && xid.length > MAX_XID_LENGTH) return undefined
+    if (this.#isInDoubt(xid)) {
+      if (this.#misguessed.get(xid)) return NOT_FOUND_YET
+      const began = this.java.filter((servers) => servers.began(xid))
+      const isOwn = this.hasNodes && this.#isOwn(xid)
+      if (began.length === 1 && !isOwn) return this.#fragmentOfJava(began[0]!)
+      return began.length === 0 && isOwn ? undefined : NOT_FOUND_YET
+    }
+    const place = this.#found.get(xid) ?? this.places.placeOf(client.transactionServiceGroup)
+    const servers = this.#hasChoice ? this.#javaAt(place) : this.java[0]
     return servers && this.#fragmentOfJava(servers)
+  }
+
+  get #hasChoice(): boolean {
+    return this.java.length + (this.hasNodes ? 1 : 0) > 1
+  }
+
+  /** Whether more than one upstream may have the transaction. A lock query of a local transaction has no XID. */
+  #isInDoubt(xid: string): boolean {
+    return this.#hasChoice && xid !== '' && xid.length <= MAX_XID_LENGTH && this.#found.get(xid) === undefined
   }
 
   #isOwn(xid: string): boolean {
@@ -171,11 +183,13 @@ export class Upstreams implements Upstream {
   request(request: LinkRequest): void {
     if (request.fragment === NOT_FOUND_YET) return void this.#find(request)
     if (isLocalLockQuery(request)) return this.#askForLocks(request)
-    if (!this.#options.record) return this.#forward(request)
     const type = typeOf(request)
     if (type === GlobalBegin.code) return this.#begin(request)
-    if (type === BranchRegister.code) this.resources.registers(request)
-    this.#forward(request)
+    if (type === BranchRegister.code && this.#options.record) this.resources.registers(request)
+    if (treatmentOf(type) !== 'by-xid' || !this.#isInDoubt(xidOf(request))) return this.#forward(request)
+    if (!mayBeGuessed(type)) return void this.#find(request)
+    request.keep()
+    this.#forward(new GuessedRequest(request, (answer) => void this.#find(request, answer)))
   }
 
   #forward(request: LinkRequest): void {
@@ -199,6 +213,7 @@ export class Upstreams implements Upstream {
 
   /** Every begin passes here just before it is sent, also one that was parked or that is repeated. So none reaches an upstream that its group has left. */
   #begin(begin: LinkRequest): void {
+    if (!this.#options.record) return this.#forward(this.#hasChoice ? this.#tracked(begin) : begin)
     const group = begin.client.transactionServiceGroup
     const place = this.places.placeOf(group)
     if (place === null) return this.places.hold(begin)
@@ -206,31 +221,54 @@ export class Upstreams implements Upstream {
       return begin.refuse(place === NODES || this.#javaAt(place) ? 'moved' : 'unavailable')
     }
     this.places.began(group)
-    const tracked = new TrackedBegin(begin, (xid) => {
+    const tracked = this.#tracked(begin, (xid) => {
       this.places.answered(group)
       if (xid !== '') this.resources.began(xid, group)
     })
     this.#forward(tracked)
   }
 
-  /** Asks all upstreams for the transaction: after a restart, a gateway does not know yet whose XIDs begin with which address. */
-  async #find(request: LinkRequest): Promise<void> {
+  #tracked(begin: LinkRequest, ended?: (xid: string) => void): TrackedBegin {
+    const place = this.#at(begin.fragment)?.name ?? NODES
+    return new TrackedBegin(begin, (xid) => {
+      if (xid !== '') this.#found.set(xid, place)
+      ended?.(xid)
+    })
+  }
+
+  /**
+   * Asks the upstreams for the transaction, and sends the request where it is.
+   * @param unknown the answer of the upstream that was guessed. It is valid if no other one has the transaction
+   */
+  async #find(request: LinkRequest, unknown?: Buffer): Promise<void> {
     request.keep()
     const xid = xidOf(request)
-    const { nodes } = this.#options
-    const ownFragment = fragmentOf(xid)
-    const asked = [
-      ...this.java.map((servers) => findTransaction(servers, -1, xid)),
-      ...(nodes?.exists(ownFragment) ? [findTransaction(nodes, ownFragment, xid)] : [])
-    ]
-    const answers = await Promise.all(asked)
-    const place = answers.indexOf('found')
-    if (place < 0 && answers.includes('no answer')) return request.refuse('unavailable')
-    const servers = this.java[place]
-    if (servers) servers.learn(xid)
-    else if (place >= 0) this.#ownPrefixes.add(prefixOf(xid))
-    this.#found.set(xid, place < 0 ? null : (servers?.name ?? NODES))
-    request.refuse('moved')
+    const guessed = unknown && (this.#at(request.fragment)?.name ?? NODES)
+    const places = [...this.java.map(({ name }) => name), ...(this.hasNodes ? [NODES] : [])]
+    const asked = places.flatMap((place) => (place === guessed ? [] : this.#ask(place, xid)))
+    // The first that has it ends the search: others may be frozen.
+    const place = await Promise.any(asked).catch(({ errors }: AggregateError) =>
+      errors.every((answer) => answer === 'unknown') ? null : undefined
+    )
+    if (place === undefined) {
+      // The request waits for the others, and not for the upstream that has answered.
+      if (unknown) this.#misguessed.set(xid, true)
+      return request.refuse(unknown ? 'moved' : 'unavailable')
+    }
+    if (place === NODES) this.#ownPrefixes.add(prefixOf(xid))
+    else this.#javaAt(place)?.learn(xid)
+    this.#found.set(xid, place ?? guessed ?? null)
+    if (unknown && place === null) request.answer(unknown)
+    else request.refuse('moved')
+  }
+
+  /** Resolves with the place if it has the transaction, and otherwise rejects with its answer. */
+  async #ask(place: string, xid: string): Promise<string> {
+    const named = fragmentOf(xid)
+    // The nodes may have a fragment that this gateway does not know yet. Any other one finds that out.
+    const fragment = named >= 0 && this.exists(named) ? named : 0
+    const answer = await findTransaction(this.#javaAt(place) ?? this.#options.nodes!, fragment, xid)
+    return answer === 'found' ? place : Promise.reject(answer)
   }
 
   xidsBy(fragment: number): 'gateway' | 'server' | 'unknown' {

@@ -35,17 +35,17 @@ export function isNotLeader(result: AnyResult, serverVersion: number): boolean {
   )
 }
 
-/** Asks an upstream whether it knows a transaction that has not ended. */
+/** Asks an upstream whether it knows a transaction that has not ended. `failed`: it has answered, but not that. */
 export function findTransaction(
   upstream: Pick<Upstream, 'request'>,
   fragment: number,
   xid: string
-): Promise<'found' | 'unknown' | 'no answer'> {
+): Promise<'found' | 'unknown' | 'failed' | 'no answer'> {
   return new Promise((resolve) => {
     const answer = (body: Buffer) => {
       const { globalStatus = Status.UnKnown } = readResult(body)
-      const isKnown = succeeded(body) && globalStatus !== Status.Finished && globalStatus !== Status.UnKnown
-      resolve(isKnown ? 'found' : 'unknown')
+      if (!succeeded(body) || globalStatus === Status.UnKnown) resolve('failed')
+      else resolve(globalStatus === Status.Finished ? 'unknown' : 'found')
     }
     upstream.request({ ...statusQuery(xid, { answer, refuse: () => resolve('no answer') }), fragment })
   })

@@ -103,7 +103,7 @@ test('servers whose XIDs have the same address, as in containers: each transacti
       [xids[i], xids[i]]
     )
   }
-  t.is(orders.count(15), 2, 'each transaction is searched for once')
+  t.is(orders.count(15), 0, 'the gateway remembers where they began')
 })
 
 test('an XID that is longer than those of any server is not searched for, and not remembered', async (t) => {
