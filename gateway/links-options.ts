@@ -7,6 +7,8 @@ export interface LinksOptions {
   /** `host:port` of some nodes. They report the others. */
   readonly nodes: readonly string[]
   readonly cluster: string
+  /** If not empty, nodes whose store has another id are not used. */
+  readonly storeId?: string
   /** The name of this gateway, for people. */
   readonly name: string
   readonly logger: Logger

@@ -6,6 +6,7 @@ import type { LinkIdentity } from '../tc-core/link/link-attempt.ts'
 import * as f from '../tc-core/link/link-frames.ts'
 import { type LockHomes, lockHomes, tablesHaveHomes } from '../tc-core/link/lock-homes.ts'
 import { OLDEST_PROTOCOL, Protocol } from '../tc-core/link/protocol.ts'
+import { storeIdOf } from '../tc-core/link/store-id.ts'
 import { ResourceList } from '../tc-core/wire/resource-list.ts'
 import { type ClusterView, totalOf } from './cluster-view.ts'
 import { HotNode } from './hot-node.ts'
@@ -121,9 +122,10 @@ export class Links implements Upstream, NodeLinkOwner {
     if (this.#view.fragments === 0) return ['no node has been reached yet', ...this.#refusals.values()]
     // A fragment that has just been added gets its first leader soon, and nobody needs it before.
     const isNew = (fragment: number) => fragment >= this.#view.fragments && !this.#wereLed.has(fragment)
-    return this.leaders.flatMap(({ fragment, leader }) =>
+    const leaderless = this.leaders.flatMap(({ fragment, leader }) =>
       leader === null && !isNew(fragment) ? [`fragment ${fragment}: it has no leader`] : []
     )
+    return leaderless.length === 0 ? [] : [...leaderless, ...this.#refusals.values()]
   }
 
   #link(address: string): void {
@@ -227,7 +229,7 @@ export class Links implements Upstream, NodeLinkOwner {
     const before = this.#leaders.get(fragment)
     let best: Leader | undefined
     for (const link of this.#links.values()) {
-      const term = link.terms.get(fragment)
+      const term = link.born === this.#view.born ? link.terms.get(fragment) : undefined
       if (term !== undefined && (best === undefined || term > best.term)) best = { link, term }
     }
     if (best?.link === before?.link && best?.term === before?.term) return false
@@ -293,12 +295,10 @@ export class Links implements Upstream, NodeLinkOwner {
     const view = JSON.parse(json) as ClusterView
     link.born = view.born
     const known = this.#view
-    const all = [...this.#links.values()]
-    // A cluster that was created again counts its versions from the start. Its view is accepted when no node of the old cluster is connected.
-    const older =
-      view.born === known.born ? view.version <= known.version : all.some((l) => l.isUp && l.born === known.born)
-    if (known.version >= 0 && older) return this.#checkCluster(link)
+    if (view.born === known.born ? view.version <= known.version : !this.#mayChangeTo(view))
+      return this.#checkStore(link)
     this.#view = view
+    if (view.born !== known.born) for (const other of this.#links.values()) this.#updateLeaders(other)
     this.#added.see(view)
     this.identity.protocol.inUse = view.protocol ?? OLDEST_PROTOCOL
     if (view.born !== known.born || view.fragments !== known.fragments)
@@ -313,14 +313,28 @@ export class Links implements Upstream, NodeLinkOwner {
   }
 
   /**
-   * A node with another store is in another cluster, which does not know the locks of this one. Its link is closed, except for a member: that may be
-   * started again with the right store.
+   * A gateway stays with the store that it found first: on an emptied or wrong one, nodes would call every open transaction finished. But the first node
+   * may have been the one with the wrong store. Then it is alone in its cluster, and another cluster misses it.
    */
-  #checkCluster(link: NodeLink): void {
-    const { node, address, born } = link
+  #mayChangeTo({ born, members }: ClusterView): boolean {
+    const { storeId } = this.#options
+    if (storeId) return storeIdOf(born) === storeId
+    if (this.#view.born === '') return true
+    const known = this.#view.members
+    return members.length > known.length && known.every(({ link }) => members.some((member) => member.link === link))
+  }
+
+  /**
+   * A node with another store is in another cluster, which does not know the transactions and locks of this one. It gets no requests. Its link is closed,
+   * except for a member: that may be started again with the right store.
+   */
+  #checkStore({ node, address, born }: NodeLink): void {
     // A node that has just started has no cluster yet.
     if (born === '' || born === this.#view.born) return
-    this.#options.logger.warn({ node, address }, 'a node has another store, and so belongs to another cluster')
+    const wanted = this.#options.storeId || storeIdOf(this.#view.born)
+    const reason = `its store has the id ${storeIdOf(born)} instead of ${wanted}; if the cluster was created anew, restart this gateway`
+    this.#refusals.set(address, `${address}: ${reason}`)
+    this.#options.logger.warn({ node, address, reason }, 'a node has another store, and so belongs to another cluster')
     this.#prune()
   }
 

@@ -118,7 +118,7 @@ export class Pending implements LinkRequest {
   }
 
   answer(body: Buffer): void {
-    // The cluster has just added the fragment. Others do not know its transactions, and call them finished.
+    // The cluster has just added the fragment. Nodes of version 0.2 then still answer that its transactions have finished.
     if (this.unknown >= 0 && this.#owner.exists(this.unknown)) return this.refuse('moved')
     const failure = failureIn(body, this.dialect, this.client.version)
     if (failure?.code === 'SEATA_TOO_MANY_TRANSACTIONS' && this.#owner.beginElsewhere(this)) return
@@ -130,7 +130,9 @@ export class Pending implements LinkRequest {
   }
 
   refuse(reason: Refusal): void {
-    this.#owner.refused(this, reason)
+    // A node knows the fragment that the XID names, and the gateway does not yet: wait instead of asking again at once.
+    const isEarly = reason === 'moved' && this.unknown >= 0 && !this.#owner.exists(this.unknown)
+    this.#owner.refused(this, isEarly ? 'unavailable' : reason)
   }
 
   /** The traceparent for the answer. Only clients that sent one get one. */

@@ -15,6 +15,8 @@ import type { NoteChange } from './recent/change.ts'
 /** The health of a gateway's links to nodes. */
 export interface ClusterHealth {
   readonly ok: boolean
+  /** Empty until a node has been reached. */
+  readonly storeId: string
   readonly nodes: readonly LinkState[]
   readonly fragments: readonly { readonly fragment: number; readonly leader: string | null }[]
   /** Fragments with too few replicas. */

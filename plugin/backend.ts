@@ -8,6 +8,7 @@ import { routeFamily } from '../gateway/metrics.ts'
 import type { Audit } from '../tc-core/base/audit.ts'
 import type { Logger } from '../tc-core/base/logger.ts'
 import type { GatewayAddress } from '../tc-core/link/contract.ts'
+import { storeIdOf } from '../tc-core/link/store-id.ts'
 import { NodeMetrics } from '../tc-core/replica/metrics.ts'
 import type { Tracing } from '../tc-core/telemetry/tracing.ts'
 import type { Backend, NodesBackend } from './backend-port.ts'
@@ -40,6 +41,7 @@ function oneProcess(config: Config, logger: Logger, metadata: Metadata, tracing:
   const metrics = new NodeMetrics()
   const node = new DeferredNode({
     kv: config.kv,
+    storeId: config.storeId,
     cluster: config.cluster,
     name: 'local',
     fragments: config.fragments,
@@ -88,6 +90,7 @@ function cluster(
   const links = new Links({
     nodes: config.nodes.split(','),
     cluster: config.cluster,
+    storeId: config.storeId,
     key: place?.linkKey || config.clusterKey,
     acceptedKey: config.acceptedClusterKey,
     name,
@@ -117,6 +120,7 @@ function cluster(
     troubles,
     health: () => ({
       ok: troubles().length === 0,
+      storeId: storeIdOf(links.view.born),
       protocol: { inUse: links.identity.protocol.inUse, newest: links.identity.protocol.newest },
       nodes: links.state,
       fragments: links.leaders,

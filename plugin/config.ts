@@ -26,6 +26,7 @@ export interface Config extends Limits {
   traceUrl: string
   advertise: string
   kv: string
+  storeId: string
   join: string
   etcdPort: number
   etcdCertName: string

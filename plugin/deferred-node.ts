@@ -67,7 +67,7 @@ export class DeferredNode implements Upstream {
   }
 
   get health(): NodeHealth {
-    return this.#node?.health ?? { ok: false, store: this.store, fsyncs: null, fragments: [] }
+    return this.#node?.health ?? { ok: false, store: this.store, storeId: '', fsyncs: null, fragments: [] }
   }
 
   /** What is wrong, in words. */

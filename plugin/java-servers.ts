@@ -9,7 +9,14 @@ import { GroupMoves } from './group-moves.ts'
 import { urlsOf } from './values.ts'
 
 /** What `/health/detail` says of our own nodes if there are none. */
-const NO_NODES: ClusterHealth = { ok: true, nodes: [], fragments: [], missingReplicas: [], routesCorrected: 0 }
+const NO_NODES: ClusterHealth = {
+  ok: true,
+  storeId: '',
+  nodes: [],
+  fragments: [],
+  missingReplicas: [],
+  routesCorrected: 0
+}
 
 export interface JavaServersOptions {
   /** The option `upstream`. */

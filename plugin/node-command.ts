@@ -79,7 +79,8 @@ export async function startNode(given: Config, app: FastifyInstance, worker?: No
     name,
     // A port that the system chooses tells nobody which node it is.
     hasDefaultName: config.name === '' && port !== 0,
-    storage: metrics.measured(storage),
+    storage,
+    storeId: config.storeId,
     metrics,
     busy: measureBusy(),
     host,

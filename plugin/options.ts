@@ -150,6 +150,14 @@ export const OPTIONS: readonly Option[] = [
     doc: 'The store that holds the log.',
     of: CORE
   },
+  {
+    key: 'storeId',
+    type: 'string',
+    default: '',
+    pattern: '^([0-9a-f]{4}(-[0-9a-f]{4}){3})?$',
+    form: 'four groups of four hex digits, such as 3f9a-07c2-e415-b86d',
+    doc: 'The id that the store must have, as `storeId` in /health/detail shows it. An emptied or wrong store is then refused at the start.'
+  },
   ...ETCD_OPTIONS,
   {
     key: 'cluster',

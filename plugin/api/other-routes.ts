@@ -82,6 +82,7 @@ const DETAIL = object(
       'The audit log, if there is one; with workers, the logs of all together'
     ),
     store: text('In one process: URL of the store, without secrets'),
+    storeId: text("The id of the cluster's data in the store; empty until it is known"),
     fsyncs: orNull(whole('In one process: flushes to disk since the start; null if the store does not count them')),
     protocol: object(
       { inUse: whole('The one that the cluster uses'), newest: whole('The newest that this process supports') },

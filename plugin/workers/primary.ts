@@ -127,7 +127,7 @@ export class Primary {
   }
 
   #hear(number: number, running: Running, message: FromWorker): void {
-    if ('hears' in message) send(running.process, { start: { ...this.#assignment, number, kv: this.#store?.kv ?? '' } })
+    if ('hears' in message) send(running.process, { start: this.#assign(number) })
     else if ('listening' in message)
       void this.#openStore().then(() => send(running.process, { store: true }), this.#started.reject)
     else if ('state' in message) {
@@ -139,6 +139,13 @@ export class Primary {
       running.idle.resolve()
       running.quiet.resolve()
     } else this.#failed(number, running, new WorkerFailed(message.failed))
+  }
+
+  /** A worker that replaces another must not take an emptied store for a new one. */
+  #assign(number: number): Assignment {
+    const { config } = this.#assignment
+    const storeId = this.#store?.id || config.storeId
+    return { ...this.#assignment, config: { ...config, storeId }, number, kv: this.#store?.kv ?? '' }
   }
 
   /** When the first worker has the ports: otherwise another process that has them would lose its store. */

@@ -31,6 +31,8 @@ function socketPath(): string {
 }
 
 export class WorkersStore {
+  /** Empty until the store is open, and for the nodes of a cluster, which read it themselves. */
+  id = ''
   #path = socketPath()
   #served: Storage | null = null
   #close = async () => {}
@@ -45,7 +47,7 @@ export class WorkersStore {
    * @param workers if they are all nodes of the cluster
    */
   async open(config: Config, workers: number | null, logger: Logger, signal: AbortSignal): Promise<void> {
-    const { kv, cluster, fragments, lockParts, maxTransactions } = config
+    const { kv, cluster, fragments, lockParts, maxTransactions, storeId } = config
     const storage = await whenStoreAnswers(() => openStorage(kv, signal), { logger, signal })
     this.#close = () => storage.close()
     if (workers !== null) {
@@ -54,10 +56,14 @@ export class WorkersStore {
         await storage.close()
         unlock()
       }
-      const layout = { fragments: Math.max(fragments, Math.min(workers * FRAGMENTS_EACH, MAX_FRAGMENTS)), lockParts }
+      const layout = {
+        fragments: Math.max(fragments, Math.min(workers * FRAGMENTS_EACH, MAX_FRAGMENTS)),
+        lockParts,
+        storeId
+      }
       const wanted = { count: workers, maxTransactions }
       const prepare = () => bootstrap(storage, cluster, 'primary', layout, undefined, undefined, wanted)
-      await whenStoreAnswers(prepare, { logger, signal })
+      this.id = (await whenStoreAnswers(prepare, { logger, signal })).storeId
     }
     await this.#serve(storage, this.#path)
   }

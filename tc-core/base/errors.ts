@@ -43,7 +43,12 @@ interface Answer {
 
 interface Event {
   /** What happens instead of an answer. */
-  readonly effect: 'connection closed' | 'start refused' | 'fragment stopped' | 'retried internally'
+  readonly effect:
+    | 'connection closed'
+    | 'start refused'
+    | 'fragment stopped'
+    | 'process stops serving'
+    | 'retried internally'
   readonly text: string
 }
 
@@ -179,6 +184,14 @@ export const ERRORS = {
   SEATA_XID_TAKEN: { effect: 'retried internally', text: 'transaction id %s is in use, a new one is generated' },
   SEATA_OPTION_INVALID: { effect: 'start refused', text: '%s' },
   SEATA_STORE_OPEN_FAILED: { effect: 'start refused', text: 'cannot open the store %s: %s' },
+  SEATA_STORE_WRONG: {
+    effect: 'start refused',
+    text: 'the store should have the id %s for the cluster %s, but %s: check the options kv, cluster and storeId, and whether the store has lost its data'
+  },
+  SEATA_STORE_LOST_DATA: {
+    effect: 'process stops serving',
+    text: 'the store has lost data that it had confirmed: %s. It was emptied or replaced, or has an older state. Bring back its newest data, or accept the loss, and then restart every node'
+  },
   SEATA_RECORD_CORRUPT: { effect: 'fragment stopped', text: 'the record at %s is damaged: %s' },
   SEATA_VALUE_TOO_LARGE: {
     effect: 'fragment stopped',

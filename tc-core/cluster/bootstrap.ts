@@ -13,9 +13,12 @@ import { type ClusterState, ProtocolConfirmed } from './cluster-state.ts'
 import { adaptToWorkers, hasWorkers, type LocalWorkers, othersIn } from './local-workers.ts'
 import { initialLayout } from './placement.ts'
 
+export type Grown = Readonly<Pick<ClusterState, 'total' | 'closed' | 'decisions'>>
+
 export interface StoredLayout extends InitialLayout {
+  readonly storeId: string
   /** If the store belonged to a cluster that has grown: see ClusterState. */
-  readonly grown?: Readonly<Pick<ClusterState, 'total' | 'closed' | 'decisions'>>
+  readonly grown?: Grown
 }
 
 class UsedByCluster extends Error {
@@ -30,7 +33,7 @@ class UsedByCluster extends Error {
 const PATIENCE_MS = 5_000
 
 /**
- * Resolves with the layout of the store; `wanted` is written to a new one. Rejects with SEATA_STORE_OPEN_FAILED.
+ * Resolves with the layout of the store; `wanted` is written to a new one. Rejects with SEATA_STORE_OPEN_FAILED or SEATA_STORE_WRONG.
  * @param newest the newest protocol that this process supports
  * @param protocol learns which one may be used: the newest, unless a cluster uses the same store
  * @param workers the processes that will share the work; null: a single one does it
@@ -39,7 +42,7 @@ export async function bootstrap(
   storage: Storage,
   cluster: string,
   node: string,
-  wanted: InitialLayout,
+  wanted: InitialLayout & { readonly storeId?: string | undefined },
   newest = NEWEST_PROTOCOL,
   protocol = new Protocol(newest),
   workers: LocalWorkers | null = null
@@ -49,6 +52,7 @@ export async function bootstrap(
   const log = new ClusterLog({
     lane: storage.lane('meta'),
     cluster,
+    storeId: wanted.storeId,
     node,
     writer: systemRuntime.id(),
     protocol,
@@ -80,5 +84,10 @@ export async function bootstrap(
   }
   const { fragments, total, closed, decisions, lockParts, members } = log.state
   if (members.size === 0) protocol.inUse = newest
-  return { fragments, lockParts, ...(total > fragments && { grown: { total, closed, decisions } }) }
+  return {
+    storeId: log.storeId,
+    fragments,
+    lockParts,
+    ...(total > fragments && { grown: { total, closed, decisions } })
+  }
 }

@@ -70,10 +70,10 @@ export class ClusterFollower {
     this.#apply()
   }
 
-  /** Reads new records, and retries what failed. To be called regularly. */
-  async look(): Promise<void> {
+  /** Reads new records, and retries what failed. To be called regularly. `toEnd`: see ClusterLog.readToEnd. */
+  async look(toEnd = false): Promise<void> {
     try {
-      await this.log.readOn()
+      await (toEnd ? this.log.readToEnd() : this.log.readOn())
       this.#apply()
     } catch (error) {
       if (this.#options.abandoned()) return

@@ -3,10 +3,15 @@
 // record for each change of the cluster, and records are never trimmed.
 
 import { Writer } from '../base/bytes.ts'
+import { SeataError } from '../base/errors.ts'
 import { Protocol, UnsupportedProtocol } from '../link/protocol.ts'
+import { storeIdOf } from '../link/store-id.ts'
+import { type Anchor, explainMissing, recordAnchor, writeAnchored } from '../replication/anchor.ts'
+import type { LogAccess } from '../replication/context.ts'
 import { Keys } from '../replication/keys.ts'
 import { decodeRecord, encodeRecord, RecordKind } from '../replication/record.ts'
-import { Abandoned, retry, type SlotOptions, writeSlot } from '../replication/slot.ts'
+import { Abandoned, retry } from '../replication/slot.ts'
+import { isExpected } from '../storage/port.ts'
 import {
   type ClusterEffect,
   ClusterState,
@@ -15,14 +20,17 @@ import {
   writeClusterEffects
 } from './cluster-state.ts'
 
-const BATCH = 32
+/** Records in one read. With the anchor, this is the number of keys that etcd reads at once. */
+const BATCH = 31
 
-export interface ClusterLogOptions extends SlotOptions {
+export interface ClusterLogOptions extends Omit<LogAccess, 'keys' | 'position'> {
   /** A clock for durations (ms). */
   now(): number
   readonly cluster: string
   readonly node: string
   readonly writer: bigint
+  /** If not empty, a store with another id is not changed. */
+  readonly storeId?: string | undefined
   /** Is told which protocol the cluster uses. */
   readonly protocol?: Protocol
   /** Called whenever records were read, whatever the reason for the reading and even if it fails later. Must not throw. */
@@ -31,19 +39,22 @@ export interface ClusterLogOptions extends SlotOptions {
 
 export class ClusterLog {
   readonly state = new ClusterState()
-  readonly #options: ClusterLogOptions
+  readonly #options: ClusterLogOptions & LogAccess
   readonly #keys: Keys
   readonly #protocol: Protocol
   #index = 0
+  /** The newest record that was read. */
+  #anchor: Anchor | undefined
   #clusterId = ''
+  #probes = 0
   #reading: Promise<void> | null = null
   /** Begins when the current reading has ended. */
   #nextReading: Promise<void> | null = null
   #readingSince = 0
 
   constructor(options: ClusterLogOptions) {
-    this.#options = options
     this.#keys = new Keys(options.cluster, 'meta')
+    this.#options = { ...options, keys: this.#keys }
     this.#protocol = options.protocol ?? new Protocol()
   }
 
@@ -57,7 +68,12 @@ export class ClusterLog {
     return this.#clusterId
   }
 
-  /** Reads every record that was written before this call. The current reading may have missed some of them, so another one follows it. */
+  /** The same for people. */
+  get storeId(): string {
+    return storeIdOf(this.#clusterId)
+  }
+
+  /** Reads every record that was written before this call, unless reads are stale. The current reading may have missed some of them, so another one follows it. */
   readOn(): Promise<void> {
     if (!this.#reading) {
       this.#readingSince = this.#options.now()
@@ -80,18 +96,50 @@ export class ClusterLog {
   }
 
   async #read(): Promise<void> {
+    const options = this.#options
     for (let more = true; more; ) {
       const first = this.#index + 1
+      const anchor = this.#anchor
       const names = Array.from({ length: BATCH }, (_, i) => this.#keys.entry(first + i))
-      const values = await retry(this.#options, () => this.#options.lane.getMany(names))
-      const end = values.indexOf(null)
-      const found = end < 0 ? values : values.slice(0, end)
-      try {
-        for (const bytes of found) this.#take(bytes!)
-      } finally {
-        if (this.#index >= first) this.#options.changed?.()
+      const values = await retry(options, () => options.lane.getMany(anchor ? [...names, anchor.key] : names))
+      if (anchor && !isExpected(anchor, values.pop())) {
+        if (!options.storage?.linearizableReads) return
+        await explainMissing(options, anchor)
+        continue
       }
-      more = found.length === BATCH
+      const end = values.indexOf(null)
+      this.#takeAll(first, (end < 0 ? values : values.slice(0, end)) as Buffer[])
+      more = end < 0
+    }
+  }
+
+  /** Like `readOn`, but it also proves on a store with stale reads that no record is missing. */
+  async readToEnd(): Promise<void> {
+    await this.readOn()
+    const { storage, lane, node, writer } = this.#options
+    if (storage?.linearizableReads) return
+    // A read that shows a value written just now also shows everything that was written before.
+    const key = this.#keys.probe(node)
+    const probe = ++this.#probes
+    await retry(this.#options, () => lane.set(key, Buffer.from(`${writer}:${probe}`)))
+    for (;;) {
+      const index = this.#index + 1
+      const [seen, next] = await retry(this.#options, () => lane.getMany([key, this.#keys.entry(index)]))
+      const [seenWriter, seenProbe] = String(seen).split(':')
+      const isCurrent = seenWriter === String(writer) && Number(seenProbe) >= probe
+      if (next) this.#takeAll(index, [next])
+      // While reads lag behind, only a write finds the end.
+      else if (isCurrent || (await this.#append([]))) return
+    }
+  }
+
+  /** @param first the index of the first record. Those that were taken meanwhile are skipped */
+  #takeAll(first: number, records: readonly Buffer[]): void {
+    const before = this.#index
+    try {
+      for (const bytes of records.slice(before + 1 - first)) this.#take(bytes)
+    } finally {
+      if (this.#index > before) this.#options.changed?.()
     }
   }
 
@@ -108,6 +156,7 @@ export class ClusterLog {
     for (const effect of effects) this.state.apply(effect)
     this.#protocol.inUse = this.state.protocol
     if (index === 1) this.#clusterId = record.writer.toString(16)
+    this.#anchor = recordAnchor(this.#keys, record)
     this.#index = index
   }
 
@@ -116,23 +165,32 @@ export class ClusterLog {
    * @param expired the change must not be written any more: rejects with Abandoned, and it is unknown whether an earlier attempt has written it
    */
   async change(decide: (state: ClusterState) => readonly ClusterEffect[], expired = () => false): Promise<void> {
-    const options = { ...this.#options, abandoned: () => expired() || this.#options.abandoned() }
     for (;;) {
       await this.readOn()
       if (expired()) throw new Abandoned()
+      this.#checkStoreId()
       const effects = decide(this.state)
-      if (effects.length === 0) return
-      const w = new Writer(256)
-      writeClusterEffects(w, effects)
-      const { writer, node } = this.#options
-      const index = this.#index + 1
-      const bytes = encodeRecord({ kind: RecordKind.Data, index, term: 0, writer, node, payload: w.written })
-      const outcome = await writeSlot(options, this.#keys.entry(index), bytes)
-      // Read on in either case. Another node's record at this index comes first, and a store may answer a read with an old value.
-      if (outcome.kind === 'written') {
-        while (this.#index < index) await this.readOn()
-        return
-      }
+      if (effects.length === 0 || (await this.#append(effects, expired))) return
     }
+  }
+
+  #checkStoreId(): void {
+    const { storeId: wanted } = this.#options
+    if (!wanted || wanted === this.storeId) return
+    const found = this.storeId === '' ? 'it is empty' : `it has the id ${this.storeId}`
+    throw new SeataError('SEATA_STORE_WRONG', [wanted, this.#options.cluster, found])
+  }
+
+  /** Writes the next record. False: another node was faster. */
+  async #append(effects: readonly ClusterEffect[], expired = () => false): Promise<boolean> {
+    const options = { ...this.#options, abandoned: () => expired() || this.#options.abandoned() }
+    const w = new Writer(256)
+    writeClusterEffects(w, effects)
+    const { writer, node } = options
+    const index = this.#index + 1
+    const bytes = encodeRecord({ kind: RecordKind.Data, index, term: 0, writer, node, payload: w.written })
+    const outcome = await writeAnchored(options, this.#keys.entry(index), bytes, this.#anchor)
+    if (outcome.kind !== 'gone') this.#takeAll(index, [outcome.kind === 'written' ? bytes : outcome.bytes])
+    return outcome.kind === 'written'
   }
 }

@@ -22,6 +22,8 @@ export interface ClusterNodeOptions extends Pick<ReplicaOptions, 'historySetting
   /** Nobody has chosen the name: see default-name.ts. */
   readonly hasDefaultName?: boolean
   readonly storage: Storage
+  /** If not empty, the node does not start with a store that has another id. */
+  readonly storeId?: string
   /** The address on which it accepts links from gateways and other nodes. */
   readonly host: string
   readonly port: number
@@ -58,6 +60,8 @@ export interface ClusterNodeOptions extends Pick<ReplicaOptions, 'historySetting
 export interface ClusterNodeHealth {
   readonly name: string
   readonly store: string
+  /** Empty until the store has been read. */
+  readonly storeId: string
   /** Why the node as a whole does not work; null when it does. */
   readonly trouble: string | null
   /** The protocol that the cluster uses, and the newest one that this node supports. */

@@ -12,6 +12,9 @@ import type { LockHomes } from '../link/lock-homes.ts'
 import { lockHomes, onlyHome } from '../link/lock-homes.ts'
 import { Protocol } from '../link/protocol.ts'
 import { Replica } from '../replica/replica.ts'
+import { keeps } from '../replication/rules.ts'
+import { FencedStorage } from '../storage/fenced.ts'
+import type { Storage, StorageError } from '../storage/port.ts'
 import { Announcement } from './announcement.ts'
 import { Automation } from './automation/automation.ts'
 import { countersOf } from './automation/counters.ts'
@@ -28,6 +31,7 @@ import { GroupKeeper } from './group-keeper.ts'
 import { Membership } from './membership.ts'
 import { Notices } from './notices.ts'
 import { Peers } from './peers.ts'
+import { Reachability } from './reachability.ts'
 import { Replicas } from './replicas.ts'
 import { RmDirectory } from './rm-directory.ts'
 import { DEFAULT_SNAPSHOTS, INFLIGHT, READ_RATE, WINDOW } from './single-node.ts'
@@ -49,6 +53,9 @@ export class ClusterNode {
   readonly notices: Notices
   readonly #options: ClusterNodeOptions
   readonly #runtime: Runtime
+  readonly #storage: Storage
+  readonly #onLoss: (error: StorageError) => void
+  readonly #reachability: Reachability
   readonly #writer: bigint
   readonly #protocol: Protocol
   readonly #directory: RmDirectory
@@ -77,16 +84,26 @@ export class ClusterNode {
   #closed = false
 
   constructor(options: ClusterNodeOptions) {
-    const { cluster, name, storage, rules, key = '', acceptedKey = '', logger, runtime = systemRuntime } = options
+    const { cluster, name, storeId, rules, key = '', acceptedKey = '', logger, runtime = systemRuntime } = options
     this.#options = options
     this.#runtime = runtime
+    const fenced = new FencedStorage(options.storage, logger)
+    const storage = (this.#storage = options.metrics?.measured(fenced) ?? fenced)
+    const onLoss = (this.#onLoss = fenced.fence)
     this.#later = deferredCalls(runtime)
     const writer = (this.#writer = runtime.id())
     const protocol = (this.#protocol = new Protocol(options.newestProtocol))
     this.#directory = new RmDirectory(() => runtime.steady())
     this.#cluster = new ClusterFollower({
       lane: storage.lane('meta'),
-      ...{ cluster, node: name, writer, protocol, logger },
+      storage,
+      storeId,
+      onLoss,
+      cluster,
+      node: name,
+      writer,
+      protocol,
+      logger,
       now: () => runtime.steady(),
       sleep: (ms) => runtime.sleep(ms),
       abandoned: () => this.#closed,
@@ -103,18 +120,37 @@ export class ClusterNode {
     })
     this.notices = new Notices({ clock: runtime, protocol, peers: this.#peers })
     const { state } = this.#cluster.log
+    this.#reachability = new Reachability({
+      peers: this.#peers,
+      heartbeats: this.#heartbeats,
+      clock: runtime,
+      logger,
+      hasGateway: () => this.#gateways.size > 0
+    })
     this.#replicas = new Replicas({
       ...{ name, rules },
       clock: runtime,
       cluster: state,
       peers: this.#peers,
       heartbeats: this.#heartbeats,
+      reachability: this.#reachability,
       storeSilence: () => this.#cluster.log.silence,
       create: (fragment) => this.#create(fragment, state)
     })
-    this.#strays = new StrayRequests(this.#cluster, this.#replicas, runtime)
+    const countFragments = () =>
+      this.#cluster.look(true).then(() => (this.#cluster.trouble === null ? state.total : null))
+    this.#strays = new StrayRequests(
+      keeps(options, 'proven-finished') ? countFragments : async () => 0,
+      this.#replicas,
+      runtime
+    )
     this.groups = new GroupKeeper({
-      ...{ storage, cluster, node: name, writer, runtime },
+      storage,
+      onLoss,
+      cluster,
+      node: name,
+      writer,
+      runtime,
       replicas: () => this.#replicas.all(),
       closed: () => this.#closed
     })
@@ -130,6 +166,7 @@ export class ClusterNode {
       led: () => this.#replicas.all().flatMap(([, one]) => (one.role === 'leader' ? countersOf(one) : [])),
       busy: options.busy ?? (() => 0),
       missing: () => this.#replicas.missing,
+      isUnreachable: () => this.#reachability.isUnreachable,
       announce: (frame) => {
         this.#peers.sendAll(frame)
         for (const gateway of this.#gateways) gateway.send(frame)
@@ -140,15 +177,12 @@ export class ClusterNode {
       ...{ cluster, name, writer, key, acceptedKey, protocol, logger, audit: options.audit, runtime },
       isMember: (link) => [...state.members.values()].some((member) => member.link === link),
       gateway: (connection, hello) => this.#addGateway(new GatewayLink(hello, connection, this.#gatewayOwner())),
-      node: (_connection, hello) => {
-        if (!state.members.has(hello.name)) this.#clusterReadAt = 0
-        return { frame: (frame) => this.#onFrame(hello.name, frame), closed: this.#peers.onLink(hello.name) }
-      }
+      node: (_connection, hello) => this.#addNode(hello.name, hello.writer)
     })
   }
 
   #create(fragment: number, state: ClusterState): Replica {
-    const { cluster, name, storage, settings, snapshots, logger, inflight } = this.#options
+    const { cluster, name, settings, snapshots, logger, inflight } = this.#options
     const { audit, tracing, metrics, without, historySettings } = this.#options
     // They never change, and all fragments share them: it takes milliseconds to build them.
     const homes = state.fragments > 1 ? (this.#homes ??= lockHomes(state)) : onlyHome(fragment)
@@ -159,7 +193,8 @@ export class ClusterNode {
       writer: this.#writer,
       window: WINDOW,
       inflight: inflight ?? INFLIGHT,
-      storage,
+      storage: this.#storage,
+      onLoss: this.#onLoss,
       settings: {
         ...DEFAULT_SETTINGS,
         ...{ homes, protocol: this.#protocol },
@@ -220,6 +255,31 @@ export class ClusterNode {
     }
   }
 
+  /** Another node has dialled this one. If its store has another id, its records and marks are those of other logs. */
+  #addNode(name: string, writer: bigint): LinkEnd {
+    const { log } = this.#cluster
+    if (!log.state.members.has(name)) this.#clusterReadAt = 0
+    let born = ''
+    return {
+      frame: (frame) => {
+        if (frame.type === f.View.code) born = this.#onView(name, frame.json)
+        else if (born === '' || log.clusterId === '' || born === log.clusterId) this.#onFrame(name, frame)
+      },
+      closed: this.#peers.onLink(name, writer)
+    }
+  }
+
+  /** Returns the id of the other node's store. */
+  #onView(name: string, json: string): string {
+    const { born, version } = JSON.parse(json) as { born: string; version: number }
+    const { log } = this.#cluster
+    if (version <= log.version) return born
+    // A node that has just joined steps aside if nobody dials it, so this cannot wait for stale reads to catch up.
+    if (log.state.members.has(name)) this.#clusterReadAt = 0
+    else void this.#cluster.look(true)
+    return born
+  }
+
   /** Sends a new peer or gateway everything that it has to know. */
   #introduce(other: { send(frame: f.LinkFrame): void }): void {
     other.send(viewFrame(this.#cluster.log))
@@ -248,9 +308,6 @@ export class ClusterNode {
       case f.LeadTransferred.code:
         this.#peers.stoppedLeading(name, frame.fragment)
         return this.#replicas.leadTransferred(frame.fragment, frame.index, frame.to)
-      case f.View.code:
-        if ((JSON.parse(frame.json) as { version: number }).version > this.#cluster.log.version) this.#clusterReadAt = 0
-        return
       default:
         this.#peers.onFrame(name, frame)
     }
@@ -293,14 +350,35 @@ export class ClusterNode {
   }
 
   /**
-   * Joins the cluster. Resolves when every replica here has read its log, or cannot: see `health`.
+   * Joins the cluster. Resolves when every replica here has read its log, or cannot, or the cluster refuses this node's key: see `health`.
    * @param http `host:port` of this node's HTTP server
    */
   async start(http: string): Promise<void> {
+    this.#heartbeats.beat()
+    if (await this.#isWelcome()) return this.#join(http)
+    this.#joinLater(http).catch((err) => this.#closed || this.#options.logger.error({ err }, 'the node cannot join'))
+  }
+
+  async #isWelcome(): Promise<boolean> {
+    const { log } = this.#cluster
+    await log.readOn()
+    const { members } = log.state
+    if (members.has(this.#options.name) || this.#closed) return true
+    this.#peers.set(members.values())
+    return this.#reachability.isWelcome()
+  }
+
+  /** The cluster may be about to change to this node's key. */
+  async #joinLater(http: string): Promise<void> {
+    do await this.#runtime.sleep(CLUSTER_LOG_POLL_MS)
+    while (!this.#closed && !(await this.#isWelcome()))
+    if (!this.#closed) await this.#join(http)
+  }
+
+  async #join(http: string): Promise<void> {
     const { name, rules, learner, advertise, hasDefaultName } = this.#options
     const { address, port } = this.#address!
     const link = advertise ?? formatAddress({ address: reachable(address), port })
-    this.#heartbeats.beat()
     await this.#cluster.join({ name, link, http }, rules, learner, hasDefaultName)
     this.#tick()
     await this.#replicas.read
@@ -387,7 +465,8 @@ export class ClusterNode {
     return {
       name,
       store: storage.url,
-      trouble: this.#cluster.trouble,
+      storeId: this.#cluster.log.storeId,
+      trouble: this.#reachability.trouble ?? this.#cluster.trouble,
       protocol: { inUse: this.#protocol.inUse, newest: this.#protocol.newest },
       members,
       gateways: [...this.#gateways].map((gateway) => gateway.name),

@@ -56,7 +56,7 @@ export class DeferredStorage implements Storage {
       return opened
     }
     return {
-      setIfAbsent: async (key, value) => lane().setIfAbsent(key, value),
+      setIfAbsent: async (key, value, after) => lane().setIfAbsent(key, value, after),
       get: async (key) => lane().get(key),
       getMany: async (keys) => lane().getMany(keys),
       set: async (key, value) => lane().set(key, value),

@@ -3,7 +3,7 @@ import type { Runtime } from '../base/runtime.ts'
 import type { GroupAnswer, GroupChange, GroupRecord, OpenInFragment } from '../link/group-state.ts'
 import type { Replica } from '../replica/replica.ts'
 import { Abandoned } from '../replication/slot.ts'
-import type { Storage } from '../storage/port.ts'
+import type { Storage, StorageError } from '../storage/port.ts'
 import { GroupLog } from './group-log.ts'
 import { openInFragments } from './open-transactions.ts'
 
@@ -12,6 +12,7 @@ const CHANGE_MS = 4_000
 
 export interface GroupKeeperOptions {
   readonly storage: Storage
+  readonly onLoss?: (error: StorageError) => void
   readonly cluster: string
   readonly node: string
   readonly writer: bigint
@@ -30,10 +31,14 @@ export class GroupKeeper implements GroupRecord {
   }
 
   #open(): GroupLog {
-    const { storage, cluster, node, writer, runtime, closed } = this.#options
+    const { storage, onLoss, cluster, node, writer, runtime, closed } = this.#options
     return new GroupLog({
       lane: storage.lane('groups'),
-      ...{ cluster, node, writer },
+      storage,
+      onLoss,
+      cluster,
+      node,
+      writer,
       sleep: (ms) => runtime.sleep(ms),
       onTrouble: () => {},
       abandoned: closed

@@ -1,12 +1,14 @@
 // The durable record of which upstream each transaction group belongs to: a log whose every record has the whole state. It has no leader: a change is
 // decided on the newest record and written only if the next index is free.
 import { changed, type GroupAnswer, type GroupChange, type GroupState, NO_MOVES } from '../link/group-state.ts'
+import { type Anchor, recordAnchor, writeAnchored } from '../replication/anchor.ts'
+import type { LogAccess } from '../replication/context.ts'
 import { Keys } from '../replication/keys.ts'
 import { findLast } from '../replication/last-key.ts'
-import { decodeRecord, encodeRecord, RecordKind } from '../replication/record.ts'
-import { type SlotOptions, writeSlot } from '../replication/slot.ts'
+import { decodeRecord, encodeRecord, type Record, RecordKind } from '../replication/record.ts'
+import type { SlotOptions } from '../replication/slot.ts'
 
-export interface GroupLogOptions extends SlotOptions {
+export interface GroupLogOptions extends Omit<LogAccess, 'keys' | 'position'> {
   readonly cluster: string
   readonly node: string
   readonly writer: bigint
@@ -16,6 +18,7 @@ export class GroupLog {
   readonly #options: GroupLogOptions
   readonly #keys: Keys
   #index = 0
+  #anchor: Anchor | undefined
   #state = NO_MOVES
 
   constructor(options: GroupLogOptions) {
@@ -28,9 +31,13 @@ export class GroupLog {
     const last = await findLast(options, entry, this.#index)
     // Another call may have read further in the meantime.
     if (!last || last.n <= this.#index) return
-    const { payload } = decodeRecord(last.bytes, last.n, entry(last.n))
-    this.#state = JSON.parse(payload.toString()) as GroupState
-    this.#index = last.n
+    this.#take(decodeRecord(last.bytes, last.n, entry(last.n)))
+  }
+
+  #take(record: Record): void {
+    this.#state = JSON.parse(record.payload.toString()) as GroupState
+    this.#index = record.index
+    this.#anchor = recordAnchor(this.#keys, record)
   }
 
   /**
@@ -39,7 +46,7 @@ export class GroupLog {
    */
   async change(change: GroupChange, expired: () => boolean): Promise<GroupAnswer> {
     const { writer, node } = this.#options
-    const options = { ...this.#options, abandoned: () => expired() || this.#options.abandoned() }
+    const options = { ...this.#options, keys: this.#keys, abandoned: () => expired() || this.#options.abandoned() }
     for (;;) {
       await this.#read(options)
       const next = changed(this.#state, change)
@@ -47,13 +54,10 @@ export class GroupLog {
       if (next === this.#state) return { state: next }
       const index = this.#index + 1
       const payload = Buffer.from(JSON.stringify(next))
-      const bytes = encodeRecord({ kind: RecordKind.Data, index, term: 0, writer, node, payload })
-      const outcome = await writeSlot(options, this.#keys.entry(index), bytes)
+      const record = { kind: RecordKind.Data, index, term: 0, writer, node, payload }
+      const outcome = await writeAnchored(options, this.#keys.entry(index), encodeRecord(record), this.#anchor)
       if (outcome.kind !== 'written') continue
-      if (this.#index < index) {
-        this.#index = index
-        this.#state = next
-      }
+      if (this.#index < index) this.#take(record)
       return { state: next }
     }
   }

@@ -6,6 +6,9 @@ import type { LinkIdentity } from '../link/link-attempt.ts'
 import { type DialHandler, DialledLink } from '../link/link-dial.ts'
 import * as f from '../link/link-frames.ts'
 import type { MemoryUse } from '../telemetry/memory.ts'
+import { isKeyRefusal } from '../link/link-key.ts'
+import type { Member } from './cluster-state.ts'
+import { Lives } from './crashes.ts'
 
 /** A node that sent nothing for this long may be frozen or disconnected (ms). */
 export const SILENT_MS = 450
@@ -24,8 +27,9 @@ export interface PeersOptions {
 
 /** What a node has announced about itself. This may arrive before this node has read that there is a new member. */
 interface PeerState {
-  /** The link that the peer dialled last. */
+  /** The link that the peer dialled last; null if it is down. */
   link: unknown
+  readonly lives: Lives
   /** The peer has announced what it leads since its link came up. Before that, nothing is known about it. */
   introduced: boolean
   ready: boolean
@@ -90,6 +94,19 @@ export class Peer {
 
   get isUp(): boolean {
     return this.#link.isUp
+  }
+
+  /** The peer's own link to this node is up. */
+  get hasDialled(): boolean {
+    return this.#state.link !== null
+  }
+
+  get refusesKey(): boolean {
+    return isKeyRefusal(this.#link.refusal)
+  }
+
+  get lives(): Lives {
+    return this.#state.lives
   }
 
   get introduced(): boolean {
@@ -159,11 +176,13 @@ export class Peers {
   }
 
   /** Sets the members of the cluster: connects to new or moved ones, and drops those that have left. This node is skipped. */
-  set(members: Iterable<{ readonly name: string; readonly link: string }>): void {
+  set(members: Iterable<Pick<Member, 'name' | 'link' | 'role'>>): void {
     const names = new Set<string>()
-    for (const { name, link } of members) {
+    for (const { name, link, role } of members) {
       if (name === this.#options.identity.name) continue
       names.add(name)
+      // Its probation takes over.
+      if (role === 'replaced') this.#stateOf(name).lives.forget()
       const peer = this.#peers.get(name)
       if (peer?.address === link) continue
       peer?.close()
@@ -191,12 +210,16 @@ export class Peers {
   }
 
   /** A peer has dialled this node. Returns the function to call when that link is down. */
-  onLink(name: string): () => void {
+  onLink(name: string, writer: bigint): () => void {
+    const { runtime } = this.#options
     const state = this.#stateOf(name)
     const link = {}
     state.link = link
+    state.lives.connected(writer, runtime.steady())
     return () => {
       if (state.link !== link) return
+      state.link = null
+      state.lives.disconnected(runtime.steady())
       state.introduced = false
       this.#options.changed()
     }
@@ -210,6 +233,7 @@ export class Peers {
       state.ready = frame.ready
       state.follows = marks(frame.list)
       state.fullMemory = frame.fullMemory
+      state.lives.isActive = frame.list.length > 0
     }
     if (frame.type === f.Loads.code) state.loads = JSON.parse(frame.json) as f.FragmentLoad[]
     if (frame.type !== f.Leads.code) return
@@ -226,11 +250,17 @@ export class Peers {
 
   #stateOf(name: string): PeerState {
     let state = this.#states.get(name)
-    if (!state)
-      this.#states.set(
-        name,
-        (state = { link: null, introduced: false, ready: false, leads: new Map(), follows: new Map(), loads: [] })
-      )
+    if (state) return state
+    state = {
+      link: null,
+      lives: new Lives(),
+      introduced: false,
+      ready: false,
+      leads: new Map(),
+      follows: new Map(),
+      loads: []
+    }
+    this.#states.set(name, state)
     return state
   }
 

@@ -18,6 +18,7 @@ import {
   SettingChanged,
   TablesParted
 } from './cluster-state.ts'
+import { isOnProbation } from './crashes.ts'
 import { balanceReplicas, type MachineOf } from './replica-balance.ts'
 
 /** What a node wants. It counts only when the cluster is created; afterwards the cluster log says what holds. */
@@ -75,7 +76,7 @@ export function join(
   const known = cluster.members.get(name)
   if (!known || known.link !== link || known.http !== http) effects.push({ type: NodeJoined.code, name, link, http })
   const previous = known?.role ?? 'member'
-  const isBack = previous === 'replaced' || (previous === 'learner' && !learner)
+  const isBack = (previous === 'replaced' && !isOnProbation(cluster, name)) || (previous === 'learner' && !learner)
   const role = !known && learner ? 'learner' : isBack ? 'member' : previous
   if (role !== previous) effects.push({ type: NodeRole.code, name, role: ROLES.indexOf(role) })
   const isNew = cluster.fragments === 0

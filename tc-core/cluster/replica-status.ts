@@ -32,6 +32,8 @@ export class ReplicaStatus {
   returnableSince = 0
   /** Since when this replica, which is placed elsewhere now, is no longer needed (ms); 0: it is needed. */
   freeSince = 0
+  /** Another node knows records that this replica cannot find in the store, and since when (ms). */
+  behind: { readonly since: number; readonly text: string } | null = null
   moving = false
   /** When this node began to claim the lead (ms). */
   claimingSince = 0
@@ -70,6 +72,7 @@ export class ReplicaStatus {
     this.followedIn = term
     this.ledIn = 0
     this.returnableSince = 0
+    if (isLed) this.behind = null
     if (isLed) this.leaderlessSince = this.reservedUntil = 0
     else this.leaderlessSince ||= now
   }

@@ -1,5 +1,6 @@
 // The replicas of one node: decides which fragments it follows, when it claims a lead, and when it transfers one.
 
+import { errorText } from '../base/errors.ts'
 import type { Clock } from '../base/runtime.ts'
 import type { LinkRequest } from '../link/contract.ts'
 import * as f from '../link/link-frames.ts'
@@ -9,8 +10,9 @@ import { memory } from '../telemetry/memory.ts'
 import type { ClusterState } from './cluster-state.ts'
 import { type ElectionView, inDoubt, shouldLead } from './election.ts'
 import { missingReplicas } from './missing-replicas.ts'
-import type { Peers } from './peers.ts'
+import type { Peer, Peers } from './peers.ts'
 import { type PlacementRules, replicasIn } from './placement.ts'
+import type { Reachability } from './reachability.ts'
 import { RESERVATION_MS, ReplicaStatus, TROUBLE_MS } from './replica-status.ts'
 import type { StoreHeartbeat } from './store-heartbeat.ts'
 
@@ -21,6 +23,7 @@ export interface ReplicasOptions {
   readonly rules: PlacementRules
   readonly peers: Peers
   readonly heartbeats: StoreHeartbeat
+  readonly reachability: Reachability
   /** How long the store has not answered this node (ms). */
   storeSilence(): number
   create(fragment: number): Replica
@@ -29,6 +32,8 @@ export interface ReplicasOptions {
 /** How often a follower without news reads the log, and a leader checks whether it still leads (ms). */
 const POLL_MS = 1_000
 const TRANSFER_MS = 1_000
+/** How long a node that has started waits to hear how far the others have read, before it claims a lead (ms). */
+const MEET_MS = 1_000
 /** A claim that takes longer than this is considered stuck (ms). */
 const CLAIM_MS = 1_000
 /** A replica with at most this lag has caught up (records). Under load, thousands are written between two announcements of a position. */
@@ -43,6 +48,7 @@ export class Replicas {
   readonly #replicas = new Map<number, ReplicaStatus>()
   #reading: Promise<unknown> = Promise.resolve()
   #stopping = false
+  #startedAt: number | null = null
 
   constructor(options: ReplicasOptions) {
     this.#options = options
@@ -162,13 +168,16 @@ export class Replicas {
 
   /** How far this node has read the fragments that it follows, and written those that it leads. */
   followsFrame(): f.LinkFrame {
+    const ready = this.#ready
     const list: f.FragmentMark[] = []
     for (const [fragment, { replica }] of this.#replicas) {
       // Nothing is transferred to a node that is stopping.
       if (this.#stopping) break
-      if (replica.role === 'follower' || replica.role === 'leader') list.push({ fragment, mark: replica.index })
+      if (replica.role !== 'starting' && replica.role !== 'stopped') list.push({ fragment, mark: replica.index })
+      // The store may have lost records, and a node that starts must hear of them.
+      else if (!ready && replica.reached > replica.index) list.push({ fragment, mark: replica.reached })
     }
-    return { type: f.Follows.code, ready: this.#ready, list, fullMemory: memory.full }
+    return { type: f.Follows.code, ready, list, fullMemory: memory.full }
   }
 
   /** A record from a leader has arrived. */
@@ -191,13 +200,19 @@ export class Replicas {
 
   /** Checks every replica: should it lead, has it missed records, should its lead go back? To be called whenever something may have changed. */
   decide(): void {
-    const { clock, cluster, name } = this.#options
+    const { clock, cluster, name, reachability } = this.#options
     this.#watchQuietPeers()
+    reachability.look()
     const now = clock.steady()
+    if (this.#replicas.size > 0) this.#startedAt ??= now
     for (const status of this.#replicas.values()) status.observeService(now, this.#options.storeSilence())
     if (this.#stopping) return
     for (const [fragment, status] of this.#replicas) {
       const { role } = status.replica
+      if (role === 'leader' && reachability.isUnreachable) {
+        void this.#transferLead(fragment, status, undefined)
+        continue
+      }
       if (!cluster.nodesOf(fragment).includes(name)) {
         if (!status.moving) void this.#leave(fragment, status)
         continue
@@ -232,13 +247,18 @@ export class Replicas {
     const view = this.#view(fragment, status, isLed, now)
     if (inDoubt(view)) status.leaderlessSince = now
     const isTarget = now < status.acceptUntil && !isLed
-    if (isTarget || shouldLead(view)) void this.#claim(status)
+    if (isTarget || (shouldLead(view) && this.#mayClaim(view))) void this.#claim(fragment, status)
     else if (now - status.readAt >= POLL_MS) {
       status.readAt = now
       // The leader announces the end of the log. Read it only when records are missing, or no leader says so.
       const end = isLed ? leader.peer.follows.get(fragment) : undefined
       if (end === undefined || end > status.replica.index) void status.replica.readOn()
     }
+  }
+
+  #mayClaim({ now, me, placement, known }: ElectionView): boolean {
+    const hasMet = now - this.#startedAt! >= MEET_MS || placement.every((node) => node === me || known(node))
+    return hasMet && this.#options.reachability.mayLead
   }
 
   /** A node that has just taken the lead from this one is alive, even if it refuses connections. Otherwise the two would keep deposing each other. */
@@ -270,16 +290,30 @@ export class Replicas {
     else if (status.replica.role === 'follower') this.#decideFollower(fragment, status)
   }
 
-  async #claim(status: ReplicaStatus): Promise<void> {
+  async #claim(fragment: number, status: ReplicaStatus): Promise<void> {
     if (status.moving) return
     status.moving = true
     status.claimingSince = this.#options.clock.steady()
     try {
-      if (await status.replica.lead()) status.acceptUntil = 0
+      if (this.#nodeAhead(fragment, status)) await status.replica.readOn()
+      if (!this.#isBehind(fragment, status) && (await status.replica.lead())) status.acceptUntil = 0
     } finally {
       status.moving = false
       status.leaderlessSince = 0
     }
+  }
+
+  #nodeAhead(fragment: number, { replica }: ReplicaStatus): Peer | undefined {
+    return [...this.#options.peers.all].find(({ follows }) => (follows.get(fragment) ?? 0) > replica.index)
+  }
+
+  /** Nodes announce only confirmed records. If the store no longer has them, a node that has just started would not notice by itself. */
+  #isBehind(fragment: number, status: ReplicaStatus): boolean {
+    const ahead = this.#nodeAhead(fragment, status)
+    const evidence = ahead && `it ends at record ${status.replica.index}, and node ${ahead.name} has more`
+    const since = status.behind?.since ?? this.#options.clock.steady()
+    status.behind = evidence ? { since, text: errorText('SEATA_STORE_LOST_DATA', evidence) } : null
+    return ahead !== undefined
   }
 
   /** Cancels a claim that is stuck in the store while another node leads: it would depose that node when the store comes back. */
@@ -294,10 +328,10 @@ export class Replicas {
   #decideLeader(fragment: number, status: ReplicaStatus): void {
     status.ledIn = status.replica.term
     if (status.moving || this.#isOutdated(fragment, status)) return
-    const { clock, cluster, name } = this.#options
+    const { clock, cluster, peers } = this.#options
     const now = clock.steady()
-    const [first] = cluster.candidatesOf(fragment)
-    if (first === undefined || first === name || !this.#hasCaughtUp(first, fragment, status)) {
+    const [first = ''] = cluster.candidatesOf(fragment)
+    if (!this.#hasCaughtUp(first, fragment, status) || peers.get(first)!.lives.isCrashLoop(now, cluster.settings)) {
       status.returnableSince = 0
       return
     }
@@ -309,7 +343,7 @@ export class Replicas {
 
   /** An idle leader appends nothing and would never meet another leader's records. So look for them. True: another node says that it leads. */
   #isOutdated(fragment: number, status: ReplicaStatus): boolean {
-    const { clock, cluster, name, peers } = this.#options
+    const { clock, peers } = this.#options
     const { replica } = status
     if ((peers.leaderOf(fragment)?.term ?? 0) > replica.term) {
       replica.verify(true)
@@ -318,8 +352,8 @@ export class Replicas {
     const now = clock.steady()
     if (now - status.readAt < POLL_MS) return false
     status.readAt = now
-    // Also check when no node claims to lead: another leader may be unable to reach this node.
-    if (!cluster.nodesOf(fragment).every((node) => node === name || peers.get(node)?.alive)) replica.verify()
+    // Also check when no node claims to lead: another leader may be unable to reach this node, or the store may have lost records.
+    replica.verify()
     return false
   }
 
@@ -390,6 +424,9 @@ export class Replicas {
   }
 
   get health(): FragmentHealth[] {
-    return [...this.#replicas.values()].map(({ replica }) => replica.health)
+    const now = this.#options.clock.steady()
+    return [...this.#replicas.values()].map(({ replica: { health }, behind }) =>
+      behind && now - behind.since >= POLL_MS ? { ...health, trouble: health.trouble ?? behind.text } : health
+    )
   }
 }

@@ -13,14 +13,17 @@ import { withRoom } from '../link/room.ts'
 import type { FragmentHealth } from '../replica/fragment-health.ts'
 import type { NodeMetrics } from '../replica/metrics.ts'
 import type { SnapshotPolicy } from '../replica/snapshotter.ts'
+import { FencedStorage } from '../storage/fenced.ts'
 import { openStorage } from '../storage/open.ts'
 import type { Storage } from '../storage/port.ts'
 import type { Tracing } from '../telemetry/tracing.ts'
-import { bootstrap, type StoredLayout } from './bootstrap.ts'
+import { bootstrap, type Grown } from './bootstrap.ts'
 import { deferredCalls } from './deferred-calls.ts'
 import { GroupKeeper } from './group-keeper.ts'
+import { LayoutWatch } from './layout-watch.ts'
 import { type StoreWaitOptions, whenStoreAnswers } from './open-store.ts'
 import { Standalone } from './standalone.ts'
+import { StrayRequests } from './stray-requests.ts'
 
 export { DEFAULT_SETTINGS } from '../core/settings.ts'
 export { openStorage, STORAGE_URLS } from '../storage/open.ts'
@@ -32,8 +35,10 @@ export interface SingleNodeOptions {
   readonly fragments: number
   /** For a new store, default 1: see link/lock-homes.ts. */
   readonly lockParts?: number
-  /** See StoredLayout. */
-  readonly grown?: StoredLayout['grown']
+  /** If the store belonged to a cluster that has grown. */
+  readonly grown?: Grown
+  /** For `open`: if not empty, a store with another id is refused. */
+  readonly storeId?: string
   readonly settings?: Partial<Settings>
   /** Default: the newest one. A cluster on the same store may use an earlier one. */
   readonly protocol?: Protocol
@@ -52,6 +57,8 @@ export interface SingleNodeOptions {
 export interface NodeHealth {
   readonly ok: boolean
   readonly store: string
+  /** Empty until the store has been read. */
+  readonly storeId: string
   /** Flushes to disk since the start; null when the store does not report them. */
   readonly fsyncs: number | null
   readonly fragments: readonly FragmentHealth[]
@@ -73,8 +80,13 @@ export class SingleNode implements Upstream {
   downstream: Downstream | null = null
   readonly #storage: Storage
   readonly #ownsStorage: boolean
-  readonly #fragments: readonly Standalone[]
-  readonly #open: readonly number[]
+  readonly #storeId: string
+  readonly #fragments: Standalone[] = []
+  readonly #create: (fragment: number) => Standalone
+  readonly #historySettings: HistorySettings | undefined
+  readonly #layout: LayoutWatch
+  readonly #strays: StrayRequests
+  #open: readonly number[] = []
   /** While all fragments have room, `openFragments` skips the check this many times. */
   readonly #maxUnchecked: number
   #unchecked = 0
@@ -84,12 +96,12 @@ export class SingleNode implements Upstream {
 
   /** Opens the store, and waits for one that does not answer until `signal` ends the start. Rejects with SEATA_STORE_OPEN_FAILED. */
   static async open(options: SingleNodeOptions & StoreWaitOptions & { readonly kv: string }): Promise<SingleNode> {
-    const { kv, cluster, name, fragments: wanted, lockParts = 1, logger } = options
+    const { kv, cluster, name, fragments: wanted, lockParts = 1, storeId, logger } = options
     const storage = await whenStoreAnswers(() => openStorage(kv, options.signal), options)
     try {
       const protocol = new Protocol()
       const readLayout = () =>
-        bootstrap(storage, cluster, name, { fragments: wanted, lockParts }, protocol.newest, protocol)
+        bootstrap(storage, cluster, name, { fragments: wanted, lockParts, storeId }, protocol.newest, protocol)
       const layout = await whenStoreAnswers(readLayout, options)
       if (layout.fragments !== wanted)
         logger.warn(
@@ -106,12 +118,21 @@ export class SingleNode implements Upstream {
 
   constructor(options: SingleNodeOptions & { readonly storage: Storage }, ownsStorage = false) {
     this.#ownsStorage = ownsStorage
-    this.#storage = options.metrics?.measured(options.storage) ?? options.storage
+    this.#storeId = options.storeId ?? ''
+    const { cluster, name: node, logger } = options
+    const fenced = new FencedStorage(options.storage, logger)
+    const storage = (this.#storage = options.metrics?.measured(fenced) ?? fenced)
+    const onLoss = fenced.fence
     const clock = options.runtime ?? systemRuntime
     const writer = clock.id()
     const later = deferredCalls(clock)
     this.groups = new GroupKeeper({
-      ...{ storage: this.#storage, cluster: options.cluster, node: options.name, writer, runtime: clock },
+      storage,
+      onLoss,
+      cluster,
+      node,
+      writer,
+      runtime: clock,
       replicas: () => this.#fragments.map(({ replica }, fragment) => [fragment, replica] as const),
       closed: () => this.#isClosed
     })
@@ -119,61 +140,90 @@ export class SingleNode implements Upstream {
     const homes = layout.fragments > 1 ? lockHomes(layout) : null
     this.tableHomes = tablesHaveHomes(layout) ? homes : null
     const { history, grown = { total: options.fragments, closed: new Set(), decisions: new Map() } } = options
-    const all = Array.from({ length: grown.total }, (_, fragment) => fragment)
-    const historySettings = history && HistorySettings.of({ ...history, fragments: all.length })
-    this.#open = all.filter((fragment) => !grown.closed.has(fragment))
+    const historySettings = (this.#historySettings =
+      history && HistorySettings.of({ ...history, fragments: grown.total }))
     const { maxTransactions } = options.settings?.limits ?? DEFAULT_LIMITS
     this.#maxUnchecked = Math.floor(maxTransactions * UNCHECKED_SHARE)
-    this.#fragments = all.map(
-      (fragment) =>
-        new Standalone(
-          {
-            cluster: options.cluster,
-            fragment,
-            node: options.name,
-            writer,
-            window: WINDOW,
-            inflight: INFLIGHT,
-            storage: this.#storage,
-            settings: {
-              ...DEFAULT_SETTINGS,
-              ...{
-                limits: DEFAULT_LIMITS,
-                homes: homes ?? onlyHome(fragment),
-                ...(options.protocol && { protocol: options.protocol })
-              },
-              ...options.settings
+    this.#create = (fragment) =>
+      new Standalone(
+        {
+          cluster,
+          fragment,
+          node,
+          writer,
+          window: WINDOW,
+          inflight: INFLIGHT,
+          storage,
+          onLoss,
+          settings: {
+            ...DEFAULT_SETTINGS,
+            ...{
+              limits: DEFAULT_LIMITS,
+              homes: homes ?? onlyHome(fragment),
+              ...(options.protocol && { protocol: options.protocol })
             },
-            snapshots: { ...DEFAULT_SNAPSHOTS, ...options.snapshots },
-            clock,
-            logger: options.logger,
-            audit: options.audit,
-            tracing: options.tracing,
-            metrics: options.metrics,
-            historySettings,
-            downstream: () => this.downstream,
-            // Deferred, because the other fragment may be in the middle of a step.
-            between: (from, to, term, message, trace) =>
-              later(() => this.#fragments[to]?.replica.between(from, term, message, trace)),
-            changed: () => this.downstream?.servingChanged(fragment)
+            ...options.settings
           },
-          // One process leads all fragments. Otherwise their clients would have to know two processes.
-          () => (fragment > 0 ? this.#fragments[0]!.successor : null)
-        )
-    )
+          snapshots: { ...DEFAULT_SNAPSHOTS, ...options.snapshots },
+          clock,
+          logger,
+          audit: options.audit,
+          tracing: options.tracing,
+          metrics: options.metrics,
+          historySettings,
+          downstream: () => this.downstream,
+          // Deferred, because the other fragment may be in the middle of a step.
+          between: (from, to, term, message, trace) =>
+            later(() => this.#fragments[to]?.replica.between(from, term, message, trace)),
+          changed: () => this.downstream?.servingChanged(fragment)
+        },
+        // One process leads all fragments. Otherwise their clients would have to know two processes.
+        () => (fragment > 0 ? this.#fragments[0]!.successor : null)
+      )
+    this.#adopt(grown)
+    this.#layout = new LayoutWatch({
+      storage,
+      onLoss,
+      cluster,
+      node,
+      writer,
+      clock,
+      logger,
+      storeId: this.#storeId,
+      adopt: (grown) => {
+        // While another process leads, it may add more.
+        if (this.#fragments[0]!.replica.role !== 'leader' || this.#isClosed) return false
+        for (const added of this.#adopt(grown)) void added.start()
+        this.#historySettings?.share(this.#fragments.length)
+        this.downstream?.fragmentsChanged()
+        return true
+      }
+    })
+    const replicas = { request: (request: LinkRequest) => this.#request(request) }
+    this.#strays = new StrayRequests(() => this.#layout.countFragments(), replicas, clock)
+  }
+
+  /** Takes over the fragments of a cluster that has used this store. Returns those that are new to this process. */
+  #adopt({ total, closed, decisions }: Grown): Standalone[] {
+    const known = this.#fragments.length
+    for (let fragment = known; fragment < total; fragment++) this.#fragments.push(this.#create(fragment))
+    this.#open = Array.from({ length: total }, (_, fragment) => fragment).filter((fragment) => !closed.has(fragment))
     // The cluster may have ended before a fragment heard that it was opened again.
-    for (const [fragment, decision] of grown.decisions)
-      this.#fragments[fragment]!.replica.decideClosure(decision, grown.closed.has(fragment))
+    for (const [fragment, decision] of decisions)
+      this.#fragments[fragment]!.replica.decideClosure(decision, closed.has(fragment))
+    return this.#fragments.slice(known)
   }
 
   /** Resolves when every fragment serves, or cannot: see `health`. */
   async start(): Promise<void> {
+    this.#layout.start()
     await Promise.all(this.#fragments.map((fragment) => fragment.start()))
   }
 
   /** Waits for appends in flight, at most `ms`, and closes the store. */
   async stop(ms: number): Promise<void> {
     this.#isClosed = true
+    this.#layout.stop()
     await Promise.all(this.#fragments.map((fragment) => fragment.stop(ms)))
     if (this.#ownsStorage) await this.#storage.close()
   }
@@ -183,6 +233,10 @@ export class SingleNode implements Upstream {
   }
 
   request(request: LinkRequest): void {
+    this.#strays.request(request)
+  }
+
+  #request(request: LinkRequest): void {
     const replica = this.#fragments[request.fragment]?.replica
     if (!replica) return request.refuse('unavailable')
     // If it is refused, it goes to another fragment.
@@ -220,6 +274,7 @@ export class SingleNode implements Upstream {
     return {
       ok: this.#fragments.every(({ replica }) => replica.serving),
       store: url,
+      storeId: this.#storeId,
       fsyncs: flushes ?? null,
       fragments
     }

@@ -38,6 +38,8 @@ interface Standing {
 }
 
 export class StoreHeartbeat {
+  /** The counter stands still, so that the others take over from this node. */
+  isMuted = false
   readonly #lane: Lane
   readonly #clock: Clock
   readonly #cluster: string
@@ -72,7 +74,7 @@ export class StoreHeartbeat {
 
   #beat(): void {
     this.#timer = this.#clock.steady() < this.#until ? this.#clock.timer(BEAT_MS, () => this.#beat()) : null
-    if (this.#busy) return
+    if (this.#busy || this.isMuted) return
     this.#busy = true
     const done = () => {
       this.#busy = false

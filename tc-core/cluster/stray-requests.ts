@@ -1,11 +1,10 @@
 // Requests whose XID names another fragment than the one that they are sent to. The gateway does not know that fragment: either the XID is from another
-// server, or the fragment was added lately. The answer would be that the transaction has finished, which a client takes for a success. So they wait until
-// the node has read the cluster log and sent any news to its gateways. A gateway that knows the fragment by the time of the answer asks again there.
+// server, or the fragment was added lately. The answer would be `Finished`, which a client takes for a success. So they wait until the node has read the
+// cluster log to its end and sent any news to its gateways, and are answered only if that fragment does not exist (the rule `proven-finished`).
 import type { Clock } from '../base/runtime.ts'
 import type { LinkRequest } from '../link/contract.ts'
 import * as m from '../wire/messages/index.ts'
 import { fragmentIn } from '../wire/xid.ts'
-import type { ClusterFollower } from './cluster-follower.ts'
 
 /** Limits of the requests that wait for one reading. A refused request is parked by its gateway, and sent again. */
 export const MAX_STRAYS = 10_000
@@ -21,18 +20,24 @@ const WITH_XID: ReadonlySet<number> = new Set(
 )
 const XID_AT = 4
 
-export function isStray({ bytes, start, end, fragment }: LinkRequest): boolean {
+/** The fragment in the XID of a request; -1 if there is none. */
+function fragmentNamedBy({ bytes, start, end }: LinkRequest): number {
   const at = start + XID_AT
-  if (at > end || !WITH_XID.has(bytes.readUInt16BE(start))) return false
-  const named = fragmentIn(bytes, at, Math.min(end, at + bytes.readUInt16BE(start + 2)))
-  return named >= 0 && named !== fragment
+  if (at > end || !WITH_XID.has(bytes.readUInt16BE(start))) return -1
+  return fragmentIn(bytes, at, Math.min(end, at + bytes.readUInt16BE(start + 2)))
 }
 
-type Follower = Pick<ClusterFollower, 'look' | 'trouble'>
+export function isStray(request: LinkRequest): boolean {
+  const named = fragmentNamedBy(request)
+  return named >= 0 && named !== request.fragment
+}
+
+/** Reads the cluster log to its end and acts on it. Resolves with the number of fragments, or with null if it cannot. */
+type CountFragments = () => Promise<number | null>
 type Target = { request(request: LinkRequest): void }
 
 export class StrayRequests {
-  readonly #cluster: Follower
+  readonly #countFragments: CountFragments
   readonly #replicas: Target
   readonly #clock: Pick<Clock, 'timer'>
   /** For the next reading: the current one may have begun before their fragment was added. */
@@ -40,8 +45,8 @@ export class StrayRequests {
   #bytes = 0
   #isReading = false
 
-  constructor(cluster: Follower, replicas: Target, clock: Pick<Clock, 'timer'>) {
-    this.#cluster = cluster
+  constructor(countFragments: CountFragments, replicas: Target, clock: Pick<Clock, 'timer'>) {
+    this.#countFragments = countFragments
     this.#replicas = replicas
     this.#clock = clock
   }
@@ -61,22 +66,22 @@ export class StrayRequests {
     while (this.#waiting.length > 0) {
       const requests = this.#waiting.splice(0)
       this.#bytes = 0
-      const isCurrent = await this.#read()
+      const total = await this.#read()
       for (const request of requests) {
-        if (isCurrent) this.#replicas.request(request)
-        else request.refuse('unavailable')
+        if (total === null) request.refuse('unavailable')
+        else if (fragmentNamedBy(request) < total) request.refuse('moved')
+        else this.#replicas.request(request)
       }
     }
     this.#isReading = false
   }
 
-  /** Whether the node has read the log to its end in time, and acted on it. */
-  #read(): Promise<boolean> {
+  #read(): Promise<number | null> {
     return new Promise((resolve) => {
-      const cancel = this.#clock.timer(READING_MS, () => resolve(false))
-      void this.#cluster.look().then(() => {
+      const cancel = this.#clock.timer(READING_MS, () => resolve(null))
+      void this.#countFragments().then((total) => {
         cancel()
-        resolve(this.#cluster.trouble === null)
+        resolve(total)
       })
     })
   }

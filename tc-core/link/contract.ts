@@ -52,7 +52,7 @@ export interface LinkRequest {
  * Why a request was not answered. `xid-taken`: propose another XID. `unavailable`: no node serves the fragment; the request was not executed. `lost`:
  * the leader was replaced; the request may have been executed. `uncertain`: the same, and it must not be repeated. `moved`: the request was not
  * executed, and its transaction belongs to another fragment now. `full`: the fragment takes no more transactions, so the begin goes to another one. Links
- * send the index in this list (see link-frames.ts), so the order must not change; nodes never give the last three reasons.
+ * send the index in this list (see link-frames.ts), so the order must not change; nodes never give `uncertain` and `full`.
  */
 export const REFUSALS = ['xid-taken', 'unavailable', 'lost', 'uncertain', 'moved', 'full'] as const
 export type Refusal = (typeof REFUSALS)[number]

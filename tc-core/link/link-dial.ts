@@ -61,6 +61,11 @@ export class DialledLink {
     return this.#up
   }
 
+  /** Why the process at the address was refused at the last attempt that reached one; empty if it was not, or is gone. */
+  get refusal(): string {
+    return this.#foreign
+  }
+
   /** Time since the last data from the other side (ms); Infinity while the link is down. */
   get silence(): number {
     return this.#up ? this.#attempt!.silence : Number.POSITIVE_INFINITY
@@ -108,7 +113,11 @@ export class DialledLink {
       up: (hello) => this.#attemptUp(attempt, hello),
       frame: (frame) => attempt === this.#attempt && this.#handler.frame(frame),
       quiet: () => this.#tryRelay(),
-      refused: () => attempt === this.#attempt && this.#handler.refused(),
+      refused: () => {
+        if (attempt !== this.#attempt) return
+        this.#foreign = ''
+        this.#handler.refused()
+      },
       foreign: (reason) => this.#closing || this.#reportForeign(reason),
       closed: (reason) => this.#attemptClosed(attempt, reason)
     })

@@ -39,8 +39,8 @@ export class LinkKey {
   /** Stores the other end's challenge. Returns the reason why the link must be refused, or null. */
   receiveChallenge(theirs: Buffer): string | null {
     this.#peerChallenge = Buffer.from(theirs)
-    if (this.isUnsecured) return theirs.length === 0 ? null : 'it asks for a cluster key, and there is none here'
-    return theirs.length === CHALLENGE_BYTES ? null : 'it has no cluster key'
+    if (this.isUnsecured) return theirs.length === 0 ? null : NO_KEY_HERE
+    return theirs.length === CHALLENGE_BYTES ? null : NO_KEY_THERE
   }
 
   get proof(): Buffer {
@@ -65,3 +65,10 @@ function sign(key: string, signer: Side, challenge: Buffer, own: Buffer): Buffer
 
 /** The reason that is reported when the other end's proof is wrong. */
 export const WRONG_KEY = 'it has another cluster key'
+const NO_KEY_HERE = 'it asks for a cluster key, and there is none here'
+const NO_KEY_THERE = 'it has no cluster key'
+
+/** Whether a link was refused because the keys of its ends differ. */
+export function isKeyRefusal(reason: string): boolean {
+  return [WRONG_KEY, NO_KEY_HERE, NO_KEY_THERE].includes(reason)
+}

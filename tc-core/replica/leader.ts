@@ -10,9 +10,10 @@ import type { Input } from '../core/inputs.ts'
 import { Outputs, type Reply, type Send } from '../core/outputs.ts'
 import { CLOSED, XID_TAKEN } from '../core/tm.ts'
 import type { BranchCall, CallOutcome, LinkRequest, Refusal } from '../link/contract.ts'
+import { isNextTaken } from '../replication/anchor.ts'
 import { Appender } from '../replication/append.ts'
 import { RecordKind } from '../replication/record.ts'
-import { Abandoned, retry } from '../replication/slot.ts'
+import { Abandoned } from '../replication/slot.ts'
 import { traceTime } from '../telemetry/tracing.ts'
 import { GlobalBegin, isBadBody, Operate, OperateResult, readBody, writeBody } from '../wire/messages/index.ts'
 import { Alarm } from './alarm.ts'
@@ -291,10 +292,8 @@ export class Leader {
     const index = this.#appender.next
     const storeCall = this.#tracing?.startStoreCall(reads.steps, index, 0, true)
     try {
-      const { log } = this.#options
-      const key = log.keys.entry(index)
       const appendsBefore = this.#appender.appends
-      const taken = await retry(log, () => log.lane.get(key))
+      const taken = await isNextTaken(this.#options.log)
       // Our own append may have reached that index meanwhile. Then that append is the proof.
       const overtaken = this.#appender.appends !== appendsBefore
       if (storeCall) this.#tracing!.endStoreCall(storeCall, overtaken ? 'overtaken' : undefined)
@@ -310,13 +309,12 @@ export class Leader {
     this.#rounds.schedule(this.#onTurn)
   }
 
-  /** Checks whether another node leads. Appends in flight find out by themselves; without any, the next index is read. */
+  /** Checks whether another node leads, or the store has lost records. Appends in flight find out by themselves; without any, the next index is read. */
   verify(): void {
     if (this.#verifying || this.#appender.inflight > 0) return
     this.#verifying = true
-    const { log } = this.#options
     const index = this.#appender.next
-    retry(log, () => log.lane.get(log.keys.entry(index)))
+    isNextTaken(this.#options.log)
       .then(
         (taken) => {
           if (taken && index === this.#appender.next) this.#deposed()

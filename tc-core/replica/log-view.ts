@@ -87,6 +87,8 @@ export class LogView {
       lane: storage.lane(String(fragment)),
       keys: new Keys(cluster, fragment),
       ...{ node, writer, window, inflight, without, position: this.position },
+      storage,
+      onLoss: options.onLoss,
       readAhead: storage.embedded ? EMBEDDED_READ_AHEAD : 1,
       sleep: (ms) => this.#sleep(ms),
       progress: (part, done, of) => this.replay.report(this.log, part, done, of),

@@ -3,7 +3,7 @@ import { SessionBegun, StatusChanged } from '../core/effects.ts'
 import type { Session } from '../core/global-session.ts'
 import type { Outputs } from '../core/outputs.ts'
 import type { State } from '../core/state.ts'
-import { type Lane, type Storage, ValueTooLarge } from '../storage/port.ts'
+import { type Lane, type Storage, ValueMissing, ValueTooLarge } from '../storage/port.ts'
 import {
   Counters,
   counter,
@@ -183,6 +183,11 @@ export class NodeMetrics {
         this.storeAnswers.answered(performance.now())
         return result
       } catch (error) {
+        // Usually the earlier record was trimmed: that is an answer, and no error.
+        if (error instanceof ValueMissing) {
+          this.storeAnswers.answered(performance.now())
+          throw error
+        }
         if (error instanceof ValueTooLarge) this.storeAnswers.answered(performance.now())
         else this.storeAnswers.failed((error as Error).message)
         this.#storeErrors.add(`${operation} ${kindOf(error)}`)
@@ -194,7 +199,7 @@ export class NodeMetrics {
     const lane = (name: string): Lane => {
       const inner = storage.lane(name)
       return {
-        setIfAbsent: (key, value) => time('setIfAbsent', () => inner.setIfAbsent(key, value)),
+        setIfAbsent: (key, value, after) => time('setIfAbsent', () => inner.setIfAbsent(key, value, after)),
         get: (key) => time('get', () => inner.get(key)),
         getMany: (keys) => time('getMany', () => inner.getMany(keys)),
         set: (key, value) => time('set', () => inner.set(key, value)),

@@ -8,7 +8,7 @@ import type { Settings } from '../core/settings.ts'
 import type { HistorySettings } from '../history/settings.ts'
 import type { Callee } from '../link/contract.ts'
 import type { Rule } from '../replication/rules.ts'
-import type { Storage } from '../storage/port.ts'
+import type { Storage, StorageError } from '../storage/port.ts'
 import type { MemoryUse } from '../telemetry/memory.ts'
 import type { Tracing } from '../telemetry/tracing.ts'
 import type { NodeMetrics } from './metrics.ts'
@@ -25,6 +25,8 @@ export interface ReplicaOptions {
   readonly window: number
   readonly inflight: number
   readonly storage: Storage
+  /** The store has lost data that it had confirmed. */
+  readonly onLoss?: ((error: StorageError) => void) | undefined
   readonly settings: Settings
   readonly snapshots: SnapshotPolicy
   readonly clock: Clock

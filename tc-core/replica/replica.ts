@@ -9,6 +9,7 @@ import type { State } from '../core/state.ts'
 import { FragmentHistory } from '../history/fragment-history.ts'
 import type { LinkRequest } from '../link/contract.ts'
 import { isNearlyFull } from '../link/room.ts'
+import { reportLoss } from '../replication/anchor.ts'
 import { claim } from '../replication/claim.ts'
 import { catchUp } from '../replication/follow.ts'
 import { indexOf } from '../replication/record.ts'
@@ -51,6 +52,8 @@ export class Replica {
   #trouble: string | null = null
   #maxDecisionAge = MAX_DECISION_AGE_MS
   #closure: Input | null = null
+  /** The highest index that an earlier view of the log has reached. */
+  #reached = 0
 
   constructor(options: ReplicaOptions) {
     this.#options = options
@@ -69,6 +72,11 @@ export class Replica {
 
   get index(): number {
     return this.#phase.view.position.index
+  }
+
+  /** The highest index that this replica has known, also before it began to read the log again. */
+  get reached(): number {
+    return Math.max(this.#reached, this.index)
   }
 
   /** Name of the node in the newest lead record that was read; empty when there was none, or a snapshot covers it. */
@@ -126,6 +134,7 @@ export class Replica {
   follow(): Promise<void> {
     const previous = this.#phase
     if (previous.name === 'closed') return Promise.resolve()
+    this.#reached = this.reached
     const failure = previous.name === 'stopped' || previous.name === 'starting' ? previous.failure : null
     const phase: Starting = { name: 'starting', view: this.#view(), failure, reading: Promise.resolve() }
     this.#enter(phase)
@@ -137,6 +146,12 @@ export class Replica {
     const { view } = phase
     try {
       await catchUp(view.log)
+      const { index } = view.position
+      if (index < this.#reached && this.#options.storage.linearizableReads)
+        throw reportLoss(
+          view.log,
+          `fragment ${this.#options.fragment} ends at record ${index}, and had ${this.#reached}`
+        )
       if (this.#phase === phase) this.#enter({ name: 'follower', view, reading: null })
     } catch (error) {
       this.#fail(view, error)
@@ -219,7 +234,8 @@ export class Replica {
       const inTime = this.#options.clock.steady() <= until
       // But a store that is always this slow needs a leader too.
       this.#maxDecisionAge = inTime ? MAX_DECISION_AGE_MS : 2 * this.#maxDecisionAge
-      const won = inTime && this.term === term && this.#phase === phase && (await claim(view.log))
+      const isCurrent = this.term === term && this.index >= this.#reached
+      const won = inTime && isCurrent && this.#phase === phase && (await claim(view.log))
       if (this.#phase !== phase) return false
       if (won) this.#lead(view)
       else this.#enter({ name: 'follower', view, reading: null })

@@ -1,15 +1,18 @@
 // A leader's appends: pipelined up to the window, confirmed in order, ended for good by the first index that another writer has.
+import { anchorOf, recordAnchor, writeAnchored } from './anchor.ts'
 import type { LogContext } from './context.ts'
 import { advance } from './follow.ts'
-import { encodeRecord, type Record, type RecordKind } from './record.ts'
+import { encodeRecord, type Header, type Record, type RecordKind } from './record.ts'
 import { keeps } from './rules.ts'
-import { Abandoned, type SlotOutcome, writeSlot } from './slot.ts'
+import { Abandoned, type SlotOutcome } from './slot.ts'
 
 export class Appender {
   readonly #log: LogContext
   readonly #onDeposed: () => void
   #next: number
   #last: Promise<void> = Promise.resolve()
+  /** The newest record that was sent, while it is not confirmed. */
+  #sent: Header | null = null
   #deposed = false
   /** Unconfirmed appends. */
   inflight = 0
@@ -41,10 +44,15 @@ export class Appender {
     this.appends++
     const record = { kind, index, term, writer: log.writer, node: log.node, payload }
     const bytes = encodeRecord(record)
-    const written = this.#write(
-      keeps(log, 'same-index') ? writeSlot(log, log.keys.entry(index), bytes) : this.#appendAnywhere(record)
-    )
     const before = this.#last
+    const anchor =
+      this.#sent && keeps(log, 'anchored')
+        ? { ...recordAnchor(log.keys, this.#sent), confirmed: before }
+        : anchorOf(log)
+    this.#sent = record
+    const written = this.#write(
+      keeps(log, 'same-index') ? writeAnchored(log, log.keys.entry(index), bytes, anchor) : this.#appendAnywhere(record)
+    )
     written.catch(() => {})
     const confirmed = before
       .then(() => written)
@@ -52,6 +60,7 @@ export class Appender {
         // Count down in order: an append that was confirmed before its predecessor still counts as in flight. So no index is further ahead of the
         // first open one than the window, and a new leader need not seal more than that.
         this.inflight--
+        if (this.#sent === record) this.#sent = null
         advance(log.position, record)
         log.confirmed?.(bytes)
       })

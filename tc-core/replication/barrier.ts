@@ -1,6 +1,7 @@
 // What follows a barrier record: write the snapshot's chunks, then its manifest, and only then trim what it covers.
 
 import { crc32 } from 'node:zlib'
+import { type Anchor, chunkAnchor, confirmAnchor, retryBelowSnapshot, snapshotAnchor, writeAnchored } from './anchor.ts'
 import { deleteChunks, sweep } from './chunk-sweep.ts'
 import type { LogContext } from './context.ts'
 import { type Range, writeRanges } from './delta.ts'
@@ -8,7 +9,15 @@ import { noteManifest } from './follow.ts'
 import { decodeRecord, RecordKind } from './record.ts'
 import { keeps } from './rules.ts'
 import { Abandoned, readAll, retry } from './slot.ts'
-import { type Chunks, chunksOf, linkManifest, type Manifest, newestManifest, readHint, writeHint } from './snapshots.ts'
+import {
+  type Chunks,
+  chunksOf,
+  encodeHint,
+  encodeManifest,
+  type Manifest,
+  newestManifest,
+  readHint
+} from './snapshots.ts'
 
 /** Records that are deleted at once, and the pause after them (ms). Appends wait meanwhile, and more records would delay them noticeably. */
 const TRIM_BATCH = 32
@@ -34,18 +43,20 @@ export async function saveSnapshot(
   term: number,
   source: SnapshotSource
 ): Promise<Manifest | null> {
-  const own = await writeChunks(log, index, 0, () => source.next())
+  const writer = new ChunkWriter(log, index)
+  const own = await writer.write(() => source.next())
   let content: Omit<Manifest, 'k'> = { index, term, ...own }
   if (source.delta) {
     const ranges = writeRanges(source.delta.ranges)
-    const table = await writeChunks(log, index, own.chunks, () => ranges.next().value ?? null)
+    const table = await writer.write(() => ranges.next().value ?? null)
     content = { ...content, delta: { base: source.delta.base, table } }
   }
   if (!keeps(log, 'manifest-first')) await deleteRecords(log, index)
   const { position, keys } = log
   while (position.snapshot < index || !keeps(log, 'chain-rises')) {
     const manifest = { k: position.manifest + 1, ...content }
-    if (await linkManifest(log, keys, manifest)) {
+    const { kind } = await writeAnchored(log, keys.manifest(manifest.k), encodeManifest(manifest), writer.anchor)
+    if (kind === 'written') {
       noteManifest(log, manifest)
       return manifest
     }
@@ -59,23 +70,36 @@ export async function saveSnapshot(
   return null
 }
 
-/** Writes chunks from number `first` on. */
-async function writeChunks(
-  log: LogContext,
-  index: number,
-  first: number,
-  next: SnapshotSource['next']
-): Promise<Omit<Chunks, 'index'>> {
-  let checksum = 0
-  let chunks = 0
-  for (let chunk = await next(); chunk; chunk = await next()) {
-    const key = log.keys.chunk(index, first + chunks++)
-    const bytes = chunk
-    checksum = crc32(bytes, checksum)
-    await retry(log, () => log.lane.set(key, bytes))
-    if (log.abandoned()) throw new Abandoned()
+/** Writes the chunks of one snapshot. Each is anchored in the one before, so no manifest names a chunk that the store has lost meanwhile. */
+class ChunkWriter {
+  readonly #log: LogContext
+  readonly #index: number
+  #written = 0
+  anchor: Anchor | undefined
+
+  constructor(log: LogContext, index: number) {
+    this.#log = log
+    this.#index = index
+    this.anchor = snapshotAnchor(log)
   }
-  return { chunks, checksum }
+
+  async write(next: SnapshotSource['next']): Promise<Omit<Chunks, 'index'>> {
+    const log = this.#log
+    const first = this.#written
+    let checksum = 0
+    for (let chunk = await next(); chunk; chunk = await next()) {
+      const key = log.keys.chunk(this.#index, this.#written++)
+      const bytes = chunk
+      checksum = crc32(bytes, checksum)
+      await retry(log, async () => {
+        await log.lane.set(key, bytes)
+        await confirmAnchor(log, this.anchor)
+      })
+      this.anchor = chunkAnchor(key, bytes, this.#index)
+      if (log.abandoned()) throw new Abandoned()
+    }
+    return { chunks: this.#written - first, checksum }
+  }
 }
 
 /** Looks up the newest snapshot. */
@@ -95,7 +119,8 @@ export async function trim(log: LogContext): Promise<void> {
   if (log.abandoned()) return
   position.leads = position.leads.filter((index) => index > position.trimmed)
   await sweep(log)
-  await writeHint(log, keys, { k: position.manifest, trimmed: position.trimmed })
+  const hint = encodeHint({ k: position.manifest, trimmed: position.trimmed })
+  await retryBelowSnapshot(log, () => log.lane.set(keys.hint, hint))
 }
 
 async function deleteRecords(log: LogContext, upTo: number): Promise<void> {
@@ -106,7 +131,7 @@ async function deleteRecords(log: LogContext, upTo: number): Promise<void> {
     const stay = new Set(keeps(log, 'lead-stays') ? position.leads : [])
     const gone: string[] = []
     for (let i = first; i <= last; i++) if (!stay.has(i)) gone.push(keys.entry(i))
-    await retry(log, () => lane.delete(gone))
+    await retryBelowSnapshot(log, () => lane.delete(gone))
     position.trimmed = last
     await log.sleep(TRIM_PAUSE_MS)
     if (log.abandoned()) return

@@ -1,6 +1,7 @@
 // Deletes the chunks of all snapshots before the newest one, except its base, because no reader needs them. Most of these snapshots have a manifest.
 // Others were left by a leader that died or was deposed before it could write one, and can never get one (the rule `chain-rises`).
 // A base that the newest snapshot does not need is never needed again: a leader writes deltas only of its own last full snapshot.
+import { retryBelowSnapshot } from './anchor.ts'
 import type { LogContext } from './context.ts'
 import { keeps } from './rules.ts'
 import { Abandoned, readAll, retry } from './slot.ts'
@@ -114,7 +115,7 @@ export async function deleteChunks(log: LogContext, index: number, count: number
   for (let end = all; end > 0; end -= DELETE_BATCH) {
     const first = Math.max(0, end - DELETE_BATCH)
     const names = Array.from({ length: end - first }, (_, i) => keys.chunk(index, first + i))
-    await retry(log, () => lane.delete(names))
+    await retryBelowSnapshot(log, () => lane.delete(names))
     await log.sleep(DELETE_PAUSE_MS)
     if (log.abandoned()) throw new Abandoned()
   }

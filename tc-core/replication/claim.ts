@@ -1,9 +1,9 @@
 // Taking the lead: claim the next index, check the claim, and seal the previous leader's window. Also transfers the lead.
+import { anchorOf, writeAnchored } from './anchor.ts'
 import type { LogContext } from './context.ts'
 import { applyRecord, noteManifest } from './follow.ts'
 import { decodeRecord, encodeRecord, type Record, RecordKind } from './record.ts'
 import { keeps } from './rules.ts'
-import { writeSlot } from './slot.ts'
 import { newestManifest } from './snapshots.ts'
 
 const NOTHING = Buffer.alloc(0)
@@ -13,7 +13,7 @@ export async function claim(log: LogContext): Promise<boolean> {
   const { position, keys } = log
   const record = ownRecord(log, RecordKind.Lead, position.index + 1, position.term + 1)
   const bytes = encodeRecord(record)
-  const outcome = await writeSlot(log, keys.entry(record.index), bytes)
+  const outcome = await writeAnchored(log, keys.entry(record.index), bytes, anchorOf(log))
   if (outcome.kind !== 'written') return false
   // If this process was frozen between reading and claiming, others may have written and trimmed this index. Then the claim is void.
   const newer = await newestManifest(log, keys, position.manifest)
@@ -33,7 +33,10 @@ async function seal(log: LogContext): Promise<boolean> {
   const records = Array.from({ length: window - 1 }, (_, i) =>
     ownRecord(log, RecordKind.Seal, position.index + 1 + i, position.term)
   )
-  const outcomes = await Promise.all(records.map((r) => writeSlot(log, keys.entry(r.index), encodeRecord(r))))
+  const anchor = anchorOf(log)
+  const outcomes = await Promise.all(
+    records.map((r) => writeAnchored(log, keys.entry(r.index), encodeRecord(r), anchor))
+  )
   for (const [i, outcome] of outcomes.entries()) {
     const record = records[i]!
     if (outcome.kind === 'gone') return false
@@ -58,7 +61,7 @@ export async function appendTransfer(log: LogContext, target: Pick<Record, 'node
   const { position, keys } = log
   const record = ownRecord(log, RecordKind.Lead, position.index + 1, position.term + 1, target)
   const bytes = encodeRecord(record)
-  const outcome = await writeSlot(log, keys.entry(record.index), bytes)
+  const outcome = await writeAnchored(log, keys.entry(record.index), bytes, anchorOf(log))
   if (outcome.kind !== 'written') return false
   applyRecord(log, record)
   log.confirmed?.(bytes)

@@ -1,11 +1,13 @@
 // The context of a fragment's log: its position, its store, and the state machine that its records drive.
+
+import type { Storage, StorageError } from '../storage/port.ts'
 import type { Keys } from './keys.ts'
-import type { Record } from './record.ts'
+import type { Header, Record } from './record.ts'
 import type { Rule } from './rules.ts'
 import type { SlotOptions } from './slot.ts'
 
-/** Maximum number of records in one read. Together with a manifest, this is the number of keys that etcd reads at once. */
-export const MAX_BATCH = 31
+/** Maximum number of records in one read. Together with the anchor and a manifest, this is the number of keys that etcd reads at once. */
+export const MAX_BATCH = 30
 
 /** The state that the records produce. */
 export interface Machine {
@@ -26,6 +28,8 @@ export interface SnapshotLoader {
 export interface Position {
   /** Every record up to this index was given to the machine, or is covered by the loaded snapshot. */
   index: number
+  /** The record at `index`; null if a snapshot was loaded in its place, or there is none. */
+  last: Header | null
   /** Highest known term. */
   term: number
   /** Number of the newest known manifest in the chain. */
@@ -57,8 +61,17 @@ export interface Position {
   swept: number | null
 }
 
-export interface LogContext extends SlotOptions {
+/** What every log needs, also those without leaders and snapshots. */
+export interface LogAccess extends SlotOptions {
   readonly keys: Keys
+  /** Default: a store on the network whose reads may be stale. */
+  readonly storage?: Pick<Storage, 'linearizableReads' | 'embedded'> | undefined
+  /** The store has certainly lost what it had confirmed: see anchor.ts. */
+  readonly onLoss?: ((error: StorageError) => void) | undefined
+  readonly position?: Pick<Position, 'manifest' | 'snapshot'>
+}
+
+export interface LogContext extends LogAccess {
   readonly node: string
   /** Random for every start of the process. */
   readonly writer: bigint
@@ -81,7 +94,7 @@ export interface LogContext extends SlotOptions {
 /** The position before the first record. */
 export function startPosition(): Position {
   return {
-    ...{ index: 0, term: 0, manifest: 0, snapshot: 0, records: 0, bytes: 0, trimmed: 0, leads: [] },
+    ...{ index: 0, last: null, term: 0, manifest: 0, snapshot: 0, records: 0, bytes: 0, trimmed: 0, leads: [] },
     ...{ batch: MAX_BATCH, chunks: 0, base: 0, bases: [], from: 0, barriers: [], deleted: new Map(), swept: null }
   }
 }

@@ -1,5 +1,7 @@
 // Reads the log forward: the newest snapshot first, then all records up to the end.
 import { SeataError } from '../base/errors.ts'
+import { isExpected } from '../storage/port.ts'
+import { anchorOf, explainMissing } from './anchor.ts'
 import { type LogContext, MAX_BATCH, type Position } from './context.ts'
 import { loadSnapshot } from './load-snapshot.ts'
 import { decodeRecord, type Record, RecordKind } from './record.ts'
@@ -24,21 +26,29 @@ export async function readOn(log: LogContext): Promise<boolean> {
   const { position, keys } = log
   const first = position.index + 1
   const next = position.manifest + 1
+  const anchor = anchorOf(log)
   let names: string[] = []
   // Read the next manifest together with the records, never earlier. A record is genuine only if no snapshot covered its index by then: late retries
   // may rewrite trimmed indexes, and some engines bring deleted keys back.
   const values = await retry(log, async () => {
     names = Array.from({ length: position.batch }, (_, i) => keys.entry(first + i))
     position.batch = Math.max(1, position.batch >> 1)
-    const found = await log.lane.getMany([...names, keys.manifest(next)])
+    const found = await log.lane.getMany([...names, ...(anchor ? [anchor.key] : []), keys.manifest(next)])
     position.batch = Math.min(MAX_BATCH, names.length * 2)
     return found
   })
   const manifest = values.pop()
+  const isAnchored = !anchor || isExpected(anchor, values.pop())
   const newer = manifest ? await newestManifest(log, keys, next, manifestAt(keys, next, manifest)) : null
   const usesSnapshot = keeps(log, 'snapshot-wins') || !values[0]
   if (newer && newer.index > position.index && usesSnapshot) return loadNewestSnapshot(log, newer)
   if (newer && newer.index <= position.index) noteManifest(log, newer)
+  if (!isAnchored && (newer?.index ?? position.snapshot) < anchor.trimmedAt) {
+    // Without linearizable reads this proves nothing, and a claim finds out more.
+    if (!log.storage?.linearizableReads) return false
+    await explainMissing(log, anchor)
+    return true
+  }
   let read = 0
   const records: Record[] = []
   try {
@@ -73,11 +83,9 @@ export function passRecord(log: LogContext, record: Record): boolean {
 }
 
 /** Moves the position to a record that is in the log, like every earlier one. */
-export function advance(
-  position: Position,
-  { index, kind, payload }: Pick<Record, 'index' | 'kind' | 'payload'>
-): void {
+export function advance(position: Position, { kind, index, term, writer, payload }: Record): void {
   position.index = index
+  position.last = { kind, index, term, writer }
   const isBarrier = kind === RecordKind.Barrier
   if (isBarrier) position.barriers.push(index)
   position.records = isBarrier ? 0 : position.records + 1
@@ -106,7 +114,7 @@ async function loadNewestSnapshot(log: LogContext, newest: Manifest): Promise<bo
     manifest = newer
   }
   const { index, term } = manifest
-  Object.assign(log.position, { index, term, records: 0, bytes: 0, from: index, barriers: [index] })
+  Object.assign(log.position, { index, last: null, term, records: 0, bytes: 0, from: index, barriers: [index] })
   noteManifest(log, manifest)
   return true
 }

@@ -28,14 +28,27 @@ export interface Record {
 const FORMAT = 1
 const scratch = new Writer(64 * 1024)
 
-export function encodeRecord(record: Record): Buffer {
+/** Identifies a record: no two records of any log have the same header. */
+export type Header = Pick<Record, 'kind' | 'index' | 'term' | 'writer'>
+
+function writeHeader({ kind, index, term, writer }: Header): Writer {
   const w = scratch
   w.pos = 0
   w.u8(FORMAT)
-  w.u8(record.kind)
-  w.u53(record.index)
-  w.u53(record.term)
-  w.i64(record.writer)
+  w.u8(kind)
+  w.u53(index)
+  w.u53(term)
+  w.i64(writer)
+  return w
+}
+
+/** The bytes that the record begins with. */
+export function encodeHeader(header: Header): Buffer {
+  return Buffer.from(writeHeader(header).written)
+}
+
+export function encodeRecord(record: Record): Buffer {
+  const w = writeHeader(record)
   w.shortText(record.node)
   w.raw(record.payload)
   w.i32(crc32(w.written))

@@ -1,7 +1,7 @@
 // Writes one index of the log. The outcome is written, taken by another writer, or unknown, which is retried until it is one of the other two.
 
 import { SeataError } from '../base/errors.ts'
-import { type Lane, StorageError, ValueTooLarge } from '../storage/port.ts'
+import { type Expected, type Lane, StorageError, ValueMissing, ValueTooLarge } from '../storage/port.ts'
 
 export type SlotOutcome =
   | { readonly kind: 'written' }
@@ -22,14 +22,19 @@ export interface SlotOptions {
 /** The writer gave up, because it was deposed or is closing. Whether the bytes are in the log is unknown. */
 export class Abandoned extends Error {}
 
-const RETRY_MIN_MS = 5
+export const RETRY_MIN_MS = 5
 const RETRY_MAX_MS = 100
 /** Reads may lag behind the write that took the key: read this many times before concluding that the value was deleted. */
 const MAX_READS = 3
 
-/** Writes `bytes` at `key` unless another value is there. An unknown outcome is retried with the same key and the same bytes. */
-export async function writeSlot(options: SlotOptions, key: string, bytes: Buffer): Promise<SlotOutcome> {
-  if (await retry(options, () => options.lane.setIfAbsent(key, bytes))) return { kind: 'written' }
+/** Writes `bytes` at `key` unless another value is there. An unknown outcome is retried with the same key and the same bytes. Throws ValueMissing. */
+export async function writeSlot(
+  options: SlotOptions,
+  key: string,
+  bytes: Buffer,
+  after?: Expected
+): Promise<SlotOutcome> {
+  if (await retry(options, () => options.lane.setIfAbsent(key, bytes, after))) return { kind: 'written' }
   for (let reads = 0; reads < MAX_READS; reads++) {
     if (reads > 0) await options.sleep(RETRY_MIN_MS)
     const there = await retry(options, () => options.lane.get(key))
@@ -57,7 +62,7 @@ export async function readAll(options: SlotOptions, keys: readonly string[]): Pr
   return values
 }
 
-/** Retries an operation until it succeeds, with growing pauses. Throws SEATA_VALUE_TOO_LARGE, because a retry would fail forever. */
+/** Retries an operation until it succeeds, with growing pauses. Throws SEATA_VALUE_TOO_LARGE and ValueMissing, because a retry would fail forever. */
 export async function retry<T>(options: SlotOptions, operation: () => Promise<T>): Promise<T> {
   for (let pause = RETRY_MIN_MS; ; pause = Math.min(pause * 2, RETRY_MAX_MS)) {
     try {
@@ -66,7 +71,7 @@ export async function retry<T>(options: SlotOptions, operation: () => Promise<T>
       return result
     } catch (error) {
       if (error instanceof ValueTooLarge) throw new SeataError('SEATA_VALUE_TOO_LARGE', [error.message], error)
-      if (!(error instanceof StorageError)) throw error
+      if (!(error instanceof StorageError) || error instanceof ValueMissing) throw error
       options.onTrouble(error)
     }
     await options.sleep(pause)

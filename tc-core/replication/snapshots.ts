@@ -4,7 +4,7 @@ import { Reader, Writer } from '../base/bytes.ts'
 import { SeataError } from '../base/errors.ts'
 import type { Keys } from './keys.ts'
 import { findLast } from './last-key.ts'
-import { retry, type SlotOptions, writeSlot } from './slot.ts'
+import { retry, type SlotOptions } from './slot.ts'
 
 export interface Chunks {
   /** The snapshot is the state after this record. */
@@ -53,6 +53,13 @@ export function encodeManifest(m: Manifest): Buffer {
   return Buffer.from(w.written)
 }
 
+/** The bytes that the manifest of the snapshot at `index` begins with. */
+export function manifestPrefix(index: number): Buffer {
+  const w = new Writer(8)
+  w.u53(index)
+  return w.written
+}
+
 export function decodeManifest(bytes: Buffer, k: number, key: string): Manifest {
   const body = bytes.subarray(0, -4)
   const isDelta = bytes.length === DELTA_MANIFEST_BYTES
@@ -80,11 +87,6 @@ export async function newestManifest(
   return last ? manifestAt(keys, last.n, last.bytes) : newest
 }
 
-/** Adds a manifest to the chain. False: another snapshot has this place. */
-export async function linkManifest(options: SlotOptions, keys: Keys, m: Manifest): Promise<boolean> {
-  return (await writeSlot(options, keys.manifest(m.k), encodeManifest(m))).kind === 'written'
-}
-
 export async function readHint(options: SlotOptions, keys: Keys): Promise<Hint> {
   const bytes = await retry(options, () => options.lane.get(keys.hint))
   if (bytes?.length !== 14) return { k: 0, trimmed: 0 }
@@ -92,11 +94,11 @@ export async function readHint(options: SlotOptions, keys: Keys): Promise<Hint> 
   return { k: r.u53(), trimmed: r.u53() }
 }
 
-export async function writeHint(options: SlotOptions, keys: Keys, hint: Hint): Promise<void> {
+export function encodeHint(hint: Hint): Buffer {
   const w = new Writer(16)
   w.u53(hint.k)
   w.u53(hint.trimmed)
-  await retry(options, () => options.lane.set(keys.hint, w.written))
+  return w.written
 }
 
 /** How far the chunks of old snapshots are deleted. */

@@ -1,6 +1,6 @@
 // The conformance suite: what a store must guarantee so that the log is safe on it. It runs for every engine, and users can run it for their own
 // store.
-import { type Lane, type Storage, ValueTooLarge } from './port.ts'
+import { type Lane, type Storage, ValueMissing, ValueTooLarge } from './port.ts'
 
 /** Size of the largest value written here. Some engines accept far larger ones, which would only take time. */
 const LARGE_BYTES = 2 * 1024 * 1024
@@ -57,6 +57,30 @@ export const CHECKS: readonly Check[] = [
             'the value is not that of the successful writer'
           )
       }
+    }
+  },
+  {
+    name: 'a write after another value succeeds only while that value is there',
+    why: 'otherwise a leader would not notice that the store has lost its earlier records',
+    async run(open, key) {
+      const [lane] = await lanes(open, 1)
+      await lane!.setIfAbsent(key('earlier'), Buffer.from([7, 255, 255, 0]))
+      const write = (name: string, earlier: string, ...prefix: number[]) =>
+        lane!
+          .setIfAbsent(key(name), bytes('later'), { key: key(earlier), prefix: Buffer.from(prefix) })
+          .catch((error: unknown) => error)
+      expect((await write('later', 'earlier', 7, 255)) === true, 'the write was refused')
+      expect((await write('later', 'earlier', 7)) === false, 'the write was accepted twice')
+      const others = [
+        await write('later', 'absent', 7),
+        await write('after-absent', 'absent', 7),
+        await write('after-lower', 'earlier', 7, 254),
+        await write('after-higher', 'earlier', 8)
+      ]
+      expect(
+        others.every((outcome) => outcome instanceof ValueMissing),
+        'a missing or different value was not noticed'
+      )
     }
   },
   {

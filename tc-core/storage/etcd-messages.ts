@@ -1,5 +1,6 @@
 // The part of etcd's v3 API that is used here: encodes seven kinds of requests, and decodes the needed fields of the answers.
 import protobuf from 'protobufjs/minimal.js'
+import type { Expected } from './port.ts'
 
 const { Reader, Writer } = protobuf
 
@@ -20,7 +21,7 @@ const number = (field: number) => field << 3
 
 const KEY = message(1)
 const Put = { value: message(2) }
-const Compare = { target: number(2), key: message(3), createRevision: number(5) }
+const Compare = { result: number(1), target: number(2), key: message(3), createRevision: number(5), value: message(7) }
 const Txn = { compare: message(1), success: message(2), failure: message(3) }
 const Op = { range: message(1), put: message(2), deleteRange: message(3), txn: message(4) }
 const Login = { name: message(1), password: message(2) }
@@ -35,6 +36,9 @@ const LoginAnswer = { token: message(2) }
 
 /** Compare.target: the revision at which a key was created. It is 0 if the key does not exist. */
 const TARGET_CREATE = 1
+/** Compare.target: the value, byte by byte. Every comparison fails if the key does not exist. */
+const TARGET_VALUE = 3
+const Result = { greater: 1, less: 2 }
 
 /** Without `serializable`, the member asks the leader first, so the read is linearizable. */
 export function rangeRequest(key: string): Buffer {
@@ -45,14 +49,26 @@ export function putRequest(key: string, value: Uint8Array): Buffer {
   return bytesOf(putFields(Writer.create(), key, value))
 }
 
-/** Writes the value if the key does not exist. */
-export function putIfAbsentRequest(key: string, value: Uint8Array): Buffer {
+/** Writes the value if the key does not exist, and `after` does. */
+export function putIfAbsentRequest(key: string, value: Uint8Array, after?: Expected): Buffer {
   const w = Writer.create()
+  if (after) comparePrefix(w, after)
   w.uint32(Txn.compare).fork()
   w.uint32(Compare.target).int32(TARGET_CREATE).uint32(Compare.key).string(key).uint32(Compare.createRevision).int32(0)
   w.ldelim()
   w.uint32(Txn.success).fork().uint32(Op.put).fork()
   return bytesOf(putFields(w, key, value).ldelim().ldelim())
+}
+
+/** etcd cannot compare prefixes. But the longer values that begin with a prefix are those between it and the next prefix in byte order. */
+function comparePrefix(w: protobuf.Writer, { key, prefix }: Expected): void {
+  const compare = (result: number, value: Buffer) => {
+    w.uint32(Txn.compare).fork().uint32(Compare.result).int32(result).uint32(Compare.target).int32(TARGET_VALUE)
+    w.uint32(Compare.key).string(key).uint32(Compare.value).bytes(value).ldelim()
+  }
+  compare(Result.greater, prefix)
+  const last = prefix.findLastIndex((byte) => byte < 0xff)
+  if (last >= 0) compare(Result.less, Buffer.from([...prefix.subarray(0, last), prefix[last]! + 1]))
 }
 
 /**

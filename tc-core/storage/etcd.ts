@@ -8,7 +8,15 @@ import { EtcdFailure } from './etcd-member.ts'
 import * as messages from './etcd-messages.ts'
 import { RPC } from './etcd-messages.ts'
 import { LaneQueue } from './lane-queue.ts'
-import { checkSize, type Lane, type Storage, StorageError, StoreUnavailable } from './port.ts'
+import {
+  checkExpected,
+  checkSize,
+  type Expected,
+  type Lane,
+  type Storage,
+  StorageError,
+  StoreUnavailable
+} from './port.ts'
 
 /** Time limit for a call, including retries (ms). */
 const CALL_MS = 2000
@@ -100,9 +108,9 @@ class EtcdStorage implements Storage {
     }
   }
 
-  setIfAbsent(queue: LaneQueue, key: string, value: Uint8Array): Promise<boolean> {
+  setIfAbsent(queue: LaneQueue, key: string, value: Uint8Array, after?: Expected): Promise<boolean> {
     checkSize(value, SIZES.value)
-    const request = messages.putIfAbsentRequest(key, value)
+    const request = messages.putIfAbsentRequest(key, value, after)
     return this.run(queue, 'write', (_, end) => this.#groups.write(key, request, end))
   }
 
@@ -126,8 +134,14 @@ class EtcdLane implements Lane {
     this.#storage = storage
   }
 
-  async setIfAbsent(key: string, value: Uint8Array): Promise<boolean> {
-    return this.#storage.setIfAbsent(this.#queue, key, value)
+  async setIfAbsent(key: string, value: Uint8Array, after?: Expected): Promise<boolean> {
+    if (await this.#storage.setIfAbsent(this.#queue, key, value, after)) return true
+    if (!after) return false
+    // etcd does not say which of the conditions has failed.
+    const [there, earlier] = await this.getMany([key, after.key])
+    checkExpected(after, earlier!)
+    if (!there) throw new StorageError(`${key} or ${after.key} has changed during the write`)
+    return false
   }
 
   async set(key: string, value: Uint8Array): Promise<void> {

@@ -4,7 +4,15 @@ import { join, resolve } from 'node:path'
 import { open, type RootDatabase } from 'lmdb'
 import { SeataError } from '../base/errors.ts'
 import { flushDirectories, flushPath, makePrivateDirectory, OpenFiles, PRIVATE_FILE } from './directory.ts'
-import { checkSize, type Lane, MAX_VALUE_BYTES, type Storage, StorageError } from './port.ts'
+import {
+  checkExpected,
+  checkSize,
+  type Expected,
+  type Lane,
+  MAX_VALUE_BYTES,
+  type Storage,
+  StorageError
+} from './port.ts'
 
 type Database = RootDatabase<Buffer, Buffer>
 
@@ -90,10 +98,14 @@ class LmdbLane implements Lane {
     this.#files = new OpenFiles(join(directory, 'data.mdb'), join(directory, 'lock.mdb'))
   }
 
-  async setIfAbsent(key: string, value: Uint8Array): Promise<boolean> {
+  async setIfAbsent(key: string, value: Uint8Array, after?: Expected): Promise<boolean> {
     checkSize(value, MAX_VALUE_BYTES)
     const k = Buffer.from(key)
-    return this.#call(true, value.length, (db) => db.ifNoExists(k, () => void db.put(k, asBuffer(value)).catch(ignore)))
+    const put = (db: Database) => db.ifNoExists(k, () => void db.put(k, asBuffer(value)).catch(ignore))
+    const isNew = await this.#call<boolean>(true, value.length, put)
+    // Only now: a read between the writes of several fragments would split their transaction.
+    if (after) checkExpected(after, await this.get(after.key))
+    return isNew
   }
 
   async set(key: string, value: Uint8Array): Promise<void> {

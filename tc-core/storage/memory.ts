@@ -1,5 +1,13 @@
 // The in-memory engine, for tests and the simulator: a map with injectable faults, all of which were seen in real engines.
-import { checkSize, type Lane, MAX_VALUE_BYTES, type Storage, StorageError } from './port.ts'
+import {
+  checkExpected,
+  checkSize,
+  type Expected,
+  type Lane,
+  MAX_VALUE_BYTES,
+  type Storage,
+  StorageError
+} from './port.ts'
 
 /** Decides for each operation what goes wrong. The engine itself uses no random numbers. */
 export interface Faults {
@@ -49,14 +57,17 @@ class MemoryLane implements Lane {
     this.#name = name
   }
 
-  async setIfAbsent(key: string, value: Uint8Array): Promise<boolean> {
+  async setIfAbsent(key: string, value: Uint8Array, after?: Expected): Promise<boolean> {
     checkSize(value, MAX_VALUE_BYTES)
     const copy = Buffer.from(value)
-    return this.#run({ kind: 'setIfAbsent', key, lane: this.#name }, () => {
-      if (this.#data.values.has(key)) return false
-      this.#data.values.set(key, copy)
-      return true
+    const { values } = this.#data
+    const { isNew, earlier } = await this.#run({ kind: 'setIfAbsent', key, lane: this.#name }, () => {
+      const isNew = !values.has(key)
+      if (isNew) values.set(key, copy)
+      return { isNew, earlier: after && values.get(after.key) }
     })
+    if (after) checkExpected(after, earlier ?? null)
+    return isNew
   }
 
   get(key: string): Promise<Buffer | null> {

@@ -5,14 +5,24 @@
  * unknown. Every call rejects only with {@link StorageError}.
  */
 export interface Lane {
-  /** Writes the value if the key does not exist. Returns false if the key has a value. The write is durable when the promise resolves. */
-  setIfAbsent(key: string, value: Uint8Array): Promise<boolean>
+  /**
+   * Writes the value if the key does not exist. Returns false if the key has a value. The write is durable when the promise resolves.
+   * @param after an earlier value that this one builds on. It is checked together with the write or after it, never before: rejects with
+   * {@link ValueMissing} if the store does not have it.
+   */
+  setIfAbsent(key: string, value: Uint8Array, after?: Expected): Promise<boolean>
   get(key: string): Promise<Buffer | null>
   /** Returns the values in the order of the keys. The last key is read no earlier than the others. */
   getMany(keys: readonly string[]): Promise<(Buffer | null)[]>
   /** Overwrites the value. The write is durable when the promise resolves. */
   set(key: string, value: Uint8Array): Promise<void>
   delete(keys: readonly string[]): Promise<void>
+}
+
+/** A value that the store should have, identified by its first bytes: at most 255, and fewer than the value has. */
+export interface Expected {
+  readonly key: string
+  readonly prefix: Buffer
 }
 
 export interface Storage {
@@ -41,6 +51,11 @@ export class ValueTooLarge extends StorageError {
   override readonly name = 'ValueTooLarge'
 }
 
+/** The value that a write builds on is missing or different. As with other errors, the write may have taken effect. */
+export class ValueMissing extends StorageError {
+  override readonly name = 'ValueMissing'
+}
+
 /** No server answers, or the store has no leader. As the cause of SEATA_STORE_OPEN_FAILED, it means that waiting may help. */
 export class StoreUnavailable extends StorageError {
   override readonly name = 'StoreUnavailable'
@@ -48,6 +63,15 @@ export class StoreUnavailable extends StorageError {
 
 /** {@link Storage.maxValueBytes} of engines that would accept larger values. It limits the memory and time that one value costs. */
 export const MAX_VALUE_BYTES = 64 * 1024 * 1024
+
+export function isExpected({ prefix }: Expected, value: Uint8Array | null | undefined): boolean {
+  return value != null && prefix.equals(value.subarray(0, prefix.length))
+}
+
+/** Throws {@link ValueMissing}. */
+export function checkExpected(expected: Expected, value: Uint8Array | null): void {
+  if (!isExpected(expected, value)) throw new ValueMissing(`${expected.key} is missing`)
+}
 
 /** Throws {@link ValueTooLarge}. */
 export function checkSize(value: Uint8Array, max: number): void {

@@ -8,7 +8,16 @@
 // command cannot know.) Otherwise reads count as possibly stale, because these commands do not tell whether a leader asks a quorum before it reads. A
 // store that was taken for a single copy is never left for another node, whatever it replies.
 import { SeataError } from '../base/errors.ts'
-import { checkSize, type Lane, MAX_VALUE_BYTES, type Storage, StorageError, StoreUnavailable } from './port.ts'
+import {
+  checkExpected,
+  checkSize,
+  type Expected,
+  type Lane,
+  MAX_VALUE_BYTES,
+  type Storage,
+  StorageError,
+  StoreUnavailable
+} from './port.ts'
 import { Channel } from './redis-channel.ts'
 import { Connection, CredentialsRefused, NodeError, type Reply } from './redis-connection.ts'
 import { Leader } from './redis-leader.ts'
@@ -112,10 +121,15 @@ class RedisLane implements Lane {
     this.#channel = channel
   }
 
-  async setIfAbsent(key: string, value: Uint8Array): Promise<boolean> {
+  async setIfAbsent(key: string, value: Uint8Array, after?: Expected): Promise<boolean> {
     checkSize(value, MAX_VALUE_BYTES)
-    const reply = await this.#channel.call(false, ['SETNX', key, Buffer.from(value)])
+    // The read is pipelined behind the write, so it costs no round trip of its own.
+    const [reply, earlier] = await Promise.all([
+      this.#channel.call(false, ['SETNX', key, Buffer.from(value)]),
+      after ? this.get(after.key) : null
+    ])
     if (reply !== 0 && reply !== 1) throw unexpectedReply('SETNX', reply)
+    if (after) checkExpected(after, earlier)
     return reply === 1
   }
 

@@ -32,8 +32,9 @@ export interface ThreadReply {
 }
 
 /** What a slot contains. */
-export const Kind = { Message: 0, SetIfAbsent: 1, Set: 2, Close: 3 } as const
-export type WriteKind = typeof Kind.SetIfAbsent | typeof Kind.Set
+export const Kind = { Message: 0, SetIfAbsent: 1, Set: 2, Close: 3, HasPrefix: 4 } as const
+/** Operations with a key and bytes, whose outcome is yes or no. */
+export type WriteKind = typeof Kind.SetIfAbsent | typeof Kind.Set | typeof Kind.HasPrefix
 /** The outcome of a slot's operation. */
 export const Outcome = { No: 0, Yes: 1, Message: 2 } as const
 

@@ -145,6 +145,14 @@ export class Tables {
     return row?.v ?? null
   }
 
+  /** Whether the key has a value that begins with these bytes. */
+  hasPrefix(key: string, prefix: Uint8Array): boolean {
+    const n = this.#rowNumber(key, false)
+    const { record, named } = this.#statements
+    const { match } = n === BY_NAME ? named : record
+    return match.get(n === BY_NAME ? key : n, prefix.length, prefix) !== undefined
+  }
+
   delete(key: string): void {
     const n = this.#rowNumber(key, false)
     const { record, named } = this.#statements
@@ -176,6 +184,7 @@ function statementsOf(db: DatabaseSync, table: string, key: string) {
     insert: db.prepare(`${insert} DO NOTHING`),
     upsert: db.prepare(`${insert} DO UPDATE SET v = excluded.v`),
     select: db.prepare(`SELECT v FROM ${table} WHERE ${key} = ?`),
+    match: db.prepare(`SELECT 1 FROM ${table} WHERE ${key} = ? AND substr(v, 1, ?) = ?`),
     remove: db.prepare(`DELETE FROM ${table} WHERE ${key} = ?`)
   }
 }

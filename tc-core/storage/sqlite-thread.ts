@@ -100,7 +100,7 @@ class Transactions {
       } else {
         const value = queue.value(n)
         queue.setOutcome(n, this.#write(kind, queue.key(n), value) ? Outcome.Yes : Outcome.No)
-        this.#pages += pagesOf(value)
+        this.#pages += pagesOfWrite(kind, value)
       }
     }
     if (!single) this.#tables.commit()
@@ -119,6 +119,7 @@ class Transactions {
   }
 
   #write(kind: number, key: string, value: Uint8Array): boolean {
+    if (kind === Kind.HasPrefix) return this.#tables.hasPrefix(key, value)
     if (kind === Kind.SetIfAbsent) return this.#tables.setIfAbsent(key, value)
     this.#tables.set(key, value)
     return true
@@ -234,13 +235,13 @@ function isDiskError(error: unknown): boolean {
   return ((error as { errcode?: number }).errcode ?? 0) % 256 === IO_ERROR
 }
 
-function pagesOf(value: Uint8Array): number {
-  return 1 + Math.ceil(value.length / PAGE_BYTES)
+function pagesOfWrite(kind: number, value: Uint8Array): number {
+  return kind === Kind.HasPrefix ? 0 : 1 + Math.ceil(value.length / PAGE_BYTES)
 }
 
 function pagesOfMessage(message: ThreadMessage): number {
   if (message.kind === 'getMany') return 0
-  return message.kind === 'delete' ? message.keys.length : pagesOf(message.value)
+  return message.kind === 'delete' ? message.keys.length : pagesOfWrite(message.kind, message.value)
 }
 
 try {

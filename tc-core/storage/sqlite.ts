@@ -6,7 +6,15 @@ import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from '
 import { clearList } from '../base/collections.ts'
 import { SeataError } from '../base/errors.ts'
 import { flushDirectories, makePrivateDirectory, makePrivateFile } from './directory.ts'
-import { checkSize, type Lane, MAX_VALUE_BYTES, type Storage, StorageError } from './port.ts'
+import {
+  checkSize,
+  type Expected,
+  type Lane,
+  MAX_VALUE_BYTES,
+  type Storage,
+  StorageError,
+  ValueMissing
+} from './port.ts'
 import {
   CallerSide,
   Kind,
@@ -67,8 +75,12 @@ class SqliteLane implements Lane {
     this.#thread = thread
   }
 
-  setIfAbsent(key: string, value: Uint8Array): Promise<boolean> {
-    return this.#thread.write(Kind.SetIfAbsent, key, value) as Promise<boolean>
+  async setIfAbsent(key: string, value: Uint8Array, after?: Expected): Promise<boolean> {
+    const writing = this.#thread.write(Kind.SetIfAbsent, key, value) as Promise<boolean>
+    if (!after) return writing
+    const [isNew, isThere] = await Promise.all([writing, this.#thread.write(Kind.HasPrefix, after.key, after.prefix)])
+    if (!isThere) throw new ValueMissing(`${after.key} is missing`)
+    return isNew
   }
 
   async get(key: string): Promise<Buffer | null> {

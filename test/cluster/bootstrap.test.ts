@@ -16,9 +16,9 @@ const eight = { fragments: 8, lockParts: 16 }
 
 test('the first process that opens a store decides its layout, and later ones find it', async (t) => {
   const data = new MemoryData()
-  t.deepEqual(await bootstrap(openMemory(data), 'c', 'n1', four), four)
-  t.deepEqual(await bootstrap(openMemory(data), 'c', 'n2', eight), four)
-  t.deepEqual(await bootstrap(openMemory(data), 'another cluster', 'n1', eight), eight)
+  t.like(await bootstrap(openMemory(data), 'c', 'n1', four), four)
+  t.like(await bootstrap(openMemory(data), 'c', 'n2', eight), four)
+  t.like(await bootstrap(openMemory(data), 'another cluster', 'n1', eight), eight)
 })
 
 test('a store that is older than parts of tables keeps one home for each table row', async (t) => {
@@ -27,7 +27,7 @@ test('a store that is older than parts of tables keeps one home for each table r
   const more = { now, sleep, onTrouble: () => {}, abandoned: () => false }
   const log = new ClusterLog({ lane: storage.lane('meta'), cluster: 'c', node: 'n1', writer: 1n, ...more })
   await log.change(() => [{ type: FragmentsCreated.code, count: 4 }])
-  t.deepEqual(await bootstrap(storage, 'c', 'n1', four), { fragments: 4, lockParts: 0 })
+  t.like(await bootstrap(storage, 'c', 'n1', four), { fragments: 4, lockParts: 0 })
 })
 
 test('a single process uses the newest protocol, but leaves that decision to the cluster if there is one on the store', async (t) => {

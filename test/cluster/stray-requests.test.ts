@@ -50,12 +50,13 @@ function setUp() {
   const readings: (() => void)[] = []
   const timers: (() => void)[] = []
   const counts = { served: 0, refused: 0 }
-  const cluster = { trouble: null as string | null, look: () => new Promise<void>((end) => readings.push(end)) }
+  const cluster = { total: 1 as number | null }
+  const count = () => new Promise<void>((end) => readings.push(end)).then(() => cluster.total)
   const timer = (_ms: number, then: () => void) => {
     timers.push(then)
     return () => {}
   }
-  const strays = new StrayRequests(cluster, { request: () => counts.served++ }, { timer })
+  const strays = new StrayRequests(count, { request: () => counts.served++ }, { timer })
   const send = (xid: string, size?: number) => {
     const bytes = Buffer.concat([bodyOf({ type: 7, xid, extraData: '' })], size)
     const request = { bytes, start: 0, end: bytes.length, fragment: 0, keep() {}, refuse: () => counts.refused++ }
@@ -92,7 +93,7 @@ test('they are refused if the reading takes too long, or fails', async (t) => {
   send(xidIn(1))
   timers[0]!()
   await turn()
-  cluster.trouble = 'the cluster log cannot be read'
+  cluster.total = null
   for (const end of readings) end()
   await turn()
   t.deepEqual(counts, { served: 0, refused: 2 })

@@ -1,5 +1,6 @@
 // The faults of a run, drawn from its seed. Each fault has a start and a duration.
 import type { Random } from '../core/random.ts'
+import { blindSpot } from './blind-spot.ts'
 import { KV_HOST, NORMAL } from './kv.ts'
 import {
   type AnySlot,
@@ -24,6 +25,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   pause: (stage) => pause(leader(stage)),
   gatewayPause: (stage) => pause(stage.random.pick(stage.cluster.gateways)),
   ...TRIGGERED_FAULTS,
+  blindSpot,
   restart: (stage, ms) => {
     const slot = stage.random.pick(stage.cluster.nodes)
     const node = slot.process
@@ -113,6 +115,10 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
       end: () => void (kv.conditions = { ...kv.conditions, slow: 0 })
     }
   },
+  kvStale: ({ kv, random, cluster }) => {
+    const { name, host } = random.pick(cluster.nodes)
+    return { text: `${name} reads an older state of the store, if reads may be stale`, end: kv.freezeReads(host) }
+  },
   resurrection: ({ kv, random }) => {
     kv.restoreSome(1 + random.below(20))
     return { text: 'deleted keys reappear' }
@@ -191,7 +197,15 @@ function without({ lost, applied, late }: typeof NORMAL) {
   return { lost, applied, late }
 }
 
-const LONG: readonly string[] = ['longPause', 'sleepyClaim', 'lonelySuccessor', 'island', 'sleepyManifest', 'farNode']
+const LONG: readonly string[] = [
+  'longPause',
+  'sleepyClaim',
+  'lonelySuccessor',
+  'island',
+  'sleepyManifest',
+  'farNode',
+  'blindSpot'
+]
 
 /** Faults that delay no message for long. */
 export const QUICK: readonly string[] = ['crash', 'crashLeader', 'gatewayCrash', 'restart', 'reset', 'clientMoves']

@@ -1,5 +1,6 @@
 // Bugs in clusters that add and remove fragments.
 import { Growth } from '../../tc-core/cluster/automation/growth.ts'
+import { ClusterLog } from '../../tc-core/cluster/cluster-log.ts'
 import { Fragment } from '../../tc-core/core/fragment.ts'
 import { ALL_HERE } from '../../tc-core/link/lock-homes.ts'
 
@@ -7,6 +8,8 @@ import { ALL_HERE } from '../../tc-core/link/lock-homes.ts'
 export function growWrongly(bug: string | undefined, fragments: number): () => void {
   const { lead } = Fragment.prototype
   const { observe } = Growth.prototype
+  const { readOn, readToEnd } = ClusterLog.prototype
+  if (bug === 'read-to-end') ClusterLog.prototype.readToEnd = readOn
   if (bug === 'first-homes')
     Fragment.prototype.lead = function (now, term) {
       if (this.state.fragment >= fragments) Object.assign(this.settings, { homes: ALL_HERE })
@@ -23,5 +26,6 @@ export function growWrongly(bug: string | undefined, fragments: number): () => v
   return () => {
     Object.assign(Fragment.prototype, { lead })
     Object.assign(Growth.prototype, { observe })
+    Object.assign(ClusterLog.prototype, { readToEnd })
   }
 }

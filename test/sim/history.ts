@@ -251,6 +251,11 @@ export class History {
     }
   }
 
+  /** The index of the last record in a fragment's log. */
+  endOf(fragment: number): number {
+    return (this.#logs.get(fragment)?.next ?? 1) - 1
+  }
+
   /** The term of the leader of the transaction's fragment. */
   termOf(xid: string): number {
     return this.#logs.get(this.transactions.get(xid)!.fragment)!.term

@@ -42,6 +42,8 @@ export class Judges {
   patience = 5_000
   /** Without faults, an RM is never called while it is at work. */
   isCalm = false
+  /** A TM is told of a begin or a decision, which was written to the store at `since`. */
+  acknowledged: (xid: string, since: number) => void = () => {}
   readonly #now: () => number
   /** When an RM that has not answered was called (ms), by branch and direction. */
   readonly #atWork = new Map<string, number>()
@@ -94,7 +96,9 @@ export class Judges {
 
   begun(xid: string): void {
     this.count.begun++
-    if (!this.history.transactions.has(xid)) throw new Breach(`${xid} was begun by what the TM heard, and is in no log`)
+    const logged = this.history.transactions.get(xid)
+    if (!logged) throw new Breach(`${xid} was begun by what the TM heard, and is in no log`)
+    this.acknowledged(xid, logged.statuses[0]!.since)
   }
 
   registered(xid: string, branchId: bigint, rows: readonly string[]): void {
@@ -202,6 +206,7 @@ export class Judges {
     if (decision !== decisionOf(status) || status === GlobalStatus.Finished) {
       throw new Breach(`${xid}: the TM was told ${status}, and the log says ${decision}`)
     }
+    this.acknowledged(xid, this.history.transactions.get(xid)!.statuses[1]!.since)
   }
 
   /** A status request that was sent at `since` got this answer. */

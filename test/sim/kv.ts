@@ -2,7 +2,14 @@
 // calls of a lane take effect in order, except those whose outcome is unknown.
 import { crc32 } from 'node:zlib'
 import { SIZES } from '../../tc-core/base/limits.ts'
-import { checkSize, type Lane, type Storage, StorageError } from '../../tc-core/storage/port.ts'
+import {
+  checkExpected,
+  checkSize,
+  type Lane,
+  type Storage,
+  StorageError,
+  ValueMissing
+} from '../../tc-core/storage/port.ts'
 import type { Random } from '../core/random.ts'
 import type { Machine } from './machine.ts'
 import type { Network } from './network.ts'
@@ -75,6 +82,10 @@ export class Kv {
   onReuse: (key: string) => void = () => {}
   /** The leaders of a node append in common rounds. */
   embedded = false
+  /** How a write checks the value that it builds on: in the same step as etcd does, after the write as Redis does, or not at all. */
+  anchors: 'atomic' | 'afterwards' | 'ignored' = 'atomic'
+  /** Older states of the keys with a prefix, which some hosts read. */
+  readonly #frozen = new Set<{ host: string; prefix: string; values: ReadonlyMap<string, Buffer> }>()
   /** The size limit of values in bytes. */
   maxValueBytes = SIZES.value
   /** Calls for keys with this prefix are not answered, as if one of several Raft groups had lost its quorum. Empty: none. */
@@ -111,6 +122,25 @@ export class Kv {
     }
   }
 
+  /** The store loses everything that was written since it had these values. */
+  goBack(older: ReadonlyMap<string, Buffer>): void {
+    this.values.clear()
+    for (const [key, value] of older) this.values.set(key, value)
+  }
+
+  /** If reads may be stale, the host reads the keys with this prefix as they are now, until the returned function is called. */
+  freezeReads(host: string, prefix = ''): () => void {
+    const frozen = { host, prefix, values: new Map(this.values) }
+    if (!this.#linearizable) this.#frozen.add(frozen)
+    return () => void this.#frozen.delete(frozen)
+  }
+
+  #read({ host }: Machine, key: string): Buffer | null {
+    for (const frozen of this.#frozen)
+      if (frozen.host === host && key.startsWith(frozen.prefix)) return frozen.values.get(key) ?? null
+    return this.values.get(key) ?? null
+  }
+
   #restore(key: string, value: Buffer): void {
     if (this.values.has(key)) return
     this.values.set(key, value)
@@ -137,22 +167,18 @@ export class Kv {
       return made
     }
     return {
-      setIfAbsent: async (key, value) => {
+      setIfAbsent: async (key, value, after) => {
         checkSize(value, this.maxValueBytes)
         const copy = Buffer.from(value)
         return call('setIfAbsent', key, () => {
-          if (values.has(key)) return false
-          values.set(key, copy)
-          if (deleted.has(key)) this.onReuse(key)
-          if (!this.#ever.has(key)) {
-            this.#ever.add(key)
-            this.#first(key, copy)
-          }
-          return true
+          if (after && this.anchors === 'atomic') checkExpected(after, values.get(after.key) ?? null)
+          const isNew = this.#add(key, copy)
+          if (after && this.anchors === 'afterwards') checkExpected(after, values.get(after.key) ?? null)
+          return isNew
         })
       },
-      get: (key) => call('get', key, () => values.get(key) ?? null),
-      getMany: (keys) => call('getMany', keys[0] ?? '', () => keys.map((key) => values.get(key) ?? null)),
+      get: (key) => call('get', key, () => this.#read(machine, key)),
+      getMany: (keys) => call('getMany', keys[0] ?? '', () => keys.map((key) => this.#read(machine, key))),
       set: async (key, value) => {
         checkSize(value, this.maxValueBytes)
         const copy = Buffer.from(value)
@@ -177,6 +203,17 @@ export class Kv {
         })
       }
     }
+  }
+
+  #add(key: string, value: Buffer): boolean {
+    if (this.values.has(key)) return false
+    this.values.set(key, value)
+    if (this.deleted.has(key)) this.onReuse(key)
+    if (!this.#ever.has(key)) {
+      this.#ever.add(key)
+      this.#first(key, value)
+    }
+    return true
   }
 
   #call<T>(machine: Machine, lane: Queue, kind: keyof Lane, key: string, effect: () => T): Promise<T> {
@@ -245,7 +282,9 @@ export class Kv {
       result = call.effect()
     } catch (error) {
       if (!(error instanceof StorageError)) throw error
-      return this.#fail(call, error.message)
+      if (!(error instanceof ValueMissing)) return this.#fail(call, error.message)
+      call.over = true
+      return this.#answer(call, () => call.reject(error))
     }
     if (chance < lost + late + applied) return this.#fail(call, 'done, but unknown')
     call.over = true

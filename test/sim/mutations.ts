@@ -22,6 +22,8 @@ const MISPLACED = /the log (changes|removes)|was added|carried out twice|is not 
 /** A node led or read with a state that differs from the log. Either breach may follow. */
 const ASTRAY = new RegExp(`${LOST.source}|${MISPLACED.source}`)
 
+const FINISHED = /the TM was told 15, and the log says null|was said to be 15/
+
 /** The expected breach for each mutation. Other breaches do not count, because they would be other bugs. */
 export const BREACHES: Readonly<Record<Mutation, RegExp>> = {
   'linear-answers': TWO_OWNERS,
@@ -50,6 +52,9 @@ export const BREACHES: Readonly<Record<Mutation, RegExp>> = {
   'prove-reads': /was said to be|were lockable/,
   'stop-at-hole': LOST,
   'same-index': LOST,
+  anchored: /behind records that the store has lost/,
+  'proven-finished': FINISHED,
+  'read-to-end': FINISHED,
   'call-numbers': /has ended, and the RM of branch \d+ did not/,
   'whole-xid': /the TM was told \d+, and the log says|was said to be/,
   'whole-key': TWO_OWNERS,
@@ -90,6 +95,8 @@ export const FAULTS_OF: Partial<Readonly<Record<Mutation, readonly string[]>>> =
   'chain-rises': ['sleepyManifest'],
   'manifest-first': ['snapshotCrash'],
   'stop-at-hole': ['gap'],
+  'proven-finished': ['blindSpot'],
+  'read-to-end': ['blindSpot'],
   'pause-stays': ['crashLeader'],
   'mark-one': ['crashLeader'],
   'give-up-homes': [],
@@ -136,6 +143,9 @@ export const SITUATION_OF: Partial<Readonly<Record<Mutation, Partial<Situation>>
   'retry-rests': OPERATED,
   'end-as-decided': OPERATED,
   'actions-logged': OPERATED,
+  anchored: { losing: true },
+  'proven-finished': { ...GROWING, unstable: true, longTransactions: true },
+  'read-to-end': { ...GROWING, unstable: true, longTransactions: true },
   'first-homes': GROWING,
   'empty-goes': { ...GROWING, longTransactions: true },
   'packed-rows': { longTransactions: true },

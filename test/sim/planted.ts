@@ -38,6 +38,7 @@ export const PLANTED = {
   'take-in': 'a replaced node gets its share again when it is back',
   'first-homes': 'the fragments of a new cluster guard all rows, also for transactions of added ones',
   'empty-goes': 'an added fragment is removed only if it has no transactions, and these have no rows elsewhere',
+  'read-to-end': 'a node does not trust a stale read to show that a fragment does not exist',
   'packed-rows': 'packed transactions keep their rows',
   'packed-deadline': 'packed transactions time out',
   'packed-needed': 'a snapshot has the transactions that are needed while it is written',

@@ -24,6 +24,8 @@ export interface Situation {
   readonly operated: boolean
   /** Fragments are small, so some are added, closed and removed. */
   readonly growing: boolean
+  /** The store goes back in time, and the run ends with that. */
+  readonly losing: boolean
 }
 
 /** The share of runs with each condition. */
@@ -38,7 +40,8 @@ const SHARES: Readonly<Record<keyof Situation, number>> = {
   wide: 0.5,
   longTransactions: 0.1,
   operated: 0.3,
-  growing: 0.2
+  growing: 0.2,
+  losing: 0.05
 }
 
 export function situationOf(random: Random, wanted: Partial<Situation> = {}): Situation {

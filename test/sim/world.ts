@@ -26,6 +26,7 @@ import { Repairs } from './repairs.ts'
 import { Replicas } from './replicas.ts'
 import { type Situation, situationOf } from './situation.ts'
 import type { Stage } from './stage.ts'
+import { FAULTS_BESIDE_LOSS, StoreLoss } from './store-loss.ts'
 import { Time } from './time.ts'
 import { App, CROWD_MS } from './workload.ts'
 
@@ -86,6 +87,7 @@ class World implements Stage {
   readonly #probe: App
   readonly #replicas: Replicas
   readonly #repairs: Repairs | null
+  readonly #loss: StoreLoss | null
   readonly #isRecorded: boolean
   /** What the automation has done, by event. */
   readonly #changes = new Map<string, number>()
@@ -111,11 +113,16 @@ class World implements Stage {
       this.judges.history.first(key, value)
     )
     this.kv.embedded = aim === undefined && seed % 4 === 1
+    // Anchors would also stop some bugs that other rules are there for.
+    this.kv.anchors = aim !== undefined && aim !== 'anchored' ? 'ignored' : seed % 2 === 0 ? 'atomic' : 'afterwards'
     if (planted === 'record-fits') this.kv.maxValueBytes = 64 * 1024
     if (planted === 'chunks-go') this.kv.isUndeletable = (key) => key.includes(':c:')
     if (planted === 'records-go') this.kv.isUndeletable = (key) => key.includes(':e:')
     // Operators act only in the runs of the bugs that concern them, so the others find their bug as before.
-    this.#situation = situationOf(chance(14), aim && { operated: false, growing: false, ...SITUATION_OF[aim] })
+    this.#situation = situationOf(
+      chance(14),
+      aim && { operated: false, growing: false, losing: false, ...SITUATION_OF[aim] }
+    )
     const { twins, unstable, snapshots, old, large, deep, wide, longTransactions, operated } = this.#situation
     const often = { records: 1, ms: 50 }
     const seldom = { records: 12 + draw.below(50), ms: 1_000 + draw.below(4_000) }
@@ -174,6 +181,7 @@ class World implements Stage {
     this.#probe = app('probe', '10.0.3.9', 12)
     this.operator = new Operator(this.cluster, this.trace)
     this.#replicas = new Replicas(this.cluster)
+    this.#loss = this.#situation.losing && options.faults !== false ? new StoreLoss(this, this.judges) : null
     const { cluster, judges, trace } = this
     const { homes } = cluster
     this.#repairs = operated ? new Repairs({ cluster, homes, judges, random: chance(15), trace }) : null
@@ -194,10 +202,15 @@ class World implements Stage {
     const error = (fields: { err?: unknown }, text: string) => {
       line('error')(fields, text)
       if (text.startsWith('the store fails') || isRemoved(text)) return
+      if (this.#hasLost || text.includes('none has a link to this one')) return
       if (this.#repairs && text.endsWith('need to be handled it manually.')) return
       this.#fail(new Breach(`${machine.name} says: ${text} ${describe(fields)}`))
     }
     return { debug: () => {}, info: line('info'), warn: line('warn'), error: error as Logger['error'] }
+  }
+
+  get #hasLost(): boolean {
+    return this.time.now >= (this.#loss?.at ?? Number.POSITIVE_INFINITY)
   }
 
   #fail(error: unknown): void {
@@ -260,13 +273,14 @@ class World implements Stage {
     this.#repairs?.begin()
     this.#scheduleFaults(end)
     this.#watchReplicas()
-    time.at(end, () => this.#endFaults())
+    if (this.#loss) this.#loss.schedule(2 * WORK_FROM_MS, () => void (this.#done = true))
+    else time.at(end, () => this.#endFaults())
   }
 
   #scheduleFaults(end: number): void {
     const { judges } = this
     const { faults, without, aim = without } = this.#options
-    const kinds = (aim && FAULTS_OF[aim]) ?? this.#repairs?.faults
+    const kinds = (this.#loss && FAULTS_BESIDE_LOSS) ?? (aim && FAULTS_OF[aim]) ?? this.#repairs?.faults
     judges.isCalm = (faults === false || kinds?.length === 0) && !this.#situation.unstable
     if (judges.isCalm || kinds?.every((kind) => QUICK.includes(kind))) judges.patience = QUICK_MS
     if (faults === false || kinds?.length === 0) return
@@ -287,6 +301,7 @@ class World implements Stage {
   }
 
   #watchReplicas(): void {
+    if (this.#hasLost) return
     this.#replicas.compare()
     this.#replicas.remember(this.judges)
     this.time.after(400, () => this.#watchReplicas())

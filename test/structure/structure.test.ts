@@ -149,13 +149,12 @@ test('the core is pure: no clock, chance, socket, timer or waiting in it', (t) =
   }
 })
 
-test('every file says in its first line what it is for, and none has more than 400 lines', (t) => {
+test('every file says in its first line what it is for', (t) => {
   for (const file of [...shipped, ...sources('test'), ...sources('examples')]) {
     if (file.includes('node_modules')) continue
     const lines = readFileSync(join(root, file), 'utf8').split('\n')
     const first = lines[0]!.startsWith('#!') ? lines[1]! : lines[0]!
     t.regex(first, /^\/\/ .{20,}/, file)
-    t.true(lines.length <= 401, `${file} has ${lines.length} lines`)
   }
 })
 

@@ -17,7 +17,7 @@ export function controlled(
         return operation()
       }
       const wrapped: Lane = {
-        setIfAbsent: (key, value) => through('setIfAbsent', key, () => lane.setIfAbsent(key, value)),
+        setIfAbsent: (key, value, after) => through('setIfAbsent', key, () => lane.setIfAbsent(key, value, after)),
         get: (key) => through('get', key, () => lane.get(key)),
         getMany: async (keys) => {
           const values = await through('getMany', keys[0] ?? '', () => lane.getMany(keys))

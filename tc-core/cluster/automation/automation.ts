@@ -37,6 +37,7 @@ export interface AutomationOptions {
   busy(): number
   /** The fragments of the cluster that have too few replicas. */
   missing(): readonly MissingReplicas[]
+  isUnreachable(): boolean
   /** Sends a frame to all nodes and gateways. */
   announce(frame: LinkFrame): void
   /** Only for tests. */
@@ -60,6 +61,7 @@ export class Automation {
   #loads: readonly FragmentLoad[] = []
   readonly #silence: Silence
   #askedAt = 0
+  #joinedAt: number | null = null
   #isActing = false
 
   constructor(options: AutomationOptions) {
@@ -74,6 +76,7 @@ export class Automation {
     const { state } = cluster.log
     if (!cluster.isMember) return
     const now = runtime.steady()
+    this.#joinedAt ??= now
     const { sampleInterval, replaceAfter } = settingsOf(state.settings)
     const isInUse = state.protocol >= AUTOMATION_PROTOCOL
     // People want to know who is silent in any case.
@@ -123,7 +126,7 @@ export class Automation {
   }
 
   #sample(now: number): Sample {
-    const { name: me, peers } = this.#options
+    const { name: me, peers, cluster, isUnreachable } = this.#options
     const silent = new Map([...this.#silence.all(now)].filter(([, ms]) => ms >= SILENT_MS))
     const loads = new Map(this.#loads.map((load) => [load.fragment, { ...load, leader: me }]))
     for (const peer of peers.all) {
@@ -131,7 +134,10 @@ export class Automation {
       for (const load of peer.loads)
         if (peer.leads.has(load.fragment)) loads.set(load.fragment, { ...load, leader: peer.name })
     }
-    return { me, now, silent, lost: this.#silence.proven, loads }
+    const { settings } = cluster.log.state
+    const crashing = [...peers.all].flatMap(({ name, lives }) => (lives.isCrashLoop(now, settings) ? name : []))
+    const uptime = now - this.#joinedAt!
+    return { me, now, silent, lost: this.#silence.proven, crashing, uptime, isUnreachable: isUnreachable(), loads }
   }
 
   async #act(asked: readonly AutomationRule[]): Promise<void> {

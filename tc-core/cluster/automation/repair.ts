@@ -1,6 +1,7 @@
-// Repair: moves the replicas of a node that is gone to others, and takes the node in again when it is back.
+// Repair: moves the replicas of a node that is gone or keeps crashing to others, and takes the node in again when it is back.
 import { settingsOf } from '../cluster-settings.ts'
 import { type ClusterEffect, type ClusterState, NodeRole, Placed, ROLES } from '../cluster-state.ts'
+import { CRASH_LOOP, isOnProbation, probationMs } from '../crashes.ts'
 import { type PlacementRules, placementChanges } from '../placement.ts'
 import type { AutomationRule, Proposal, Sample } from './rule.ts'
 
@@ -12,41 +13,60 @@ const TOGETHER = 0.8
 
 export class Repair implements AutomationRule {
   readonly isUrgent = true
-  #me = ''
-  #lost: ReadonlyMap<string, number> = new Map()
+  #sample: Sample | null = null
 
-  observe({ me, lost }: Sample): void {
-    this.#me = me
-    this.#lost = lost
+  observe(sample: Sample): void {
+    this.#sample = sample
   }
 
   propose(state: ClusterState, rules: PlacementRules): Proposal | null {
-    const role = state.members.get(this.#me)?.role
+    const sample = this.#sample
+    if (!sample || sample.isUnreachable) return null
+    const role = state.members.get(sample.me)?.role
     // Only the node itself knows that it is back and reaches the store.
-    if (role === 'replaced') return takeIn(this.#me, state, rules)
+    if (role === 'replaced') return mayReturn(sample, state) ? takeIn(sample.me, state, rules) : null
     // Members that do not hear each other let their counters move. For other nodes they need not do that.
-    return role === 'member' ? this.#replace(state, rules) : null
+    if (role !== 'member' || settingsOf(state.settings).replaceAfter === 0) return null
+    return replaceLost(sample, state, rules) ?? replaceCrashing(sample, state, rules)
   }
+}
 
-  #replace(state: ClusterState, rules: PlacementRules): Proposal | null {
-    const { replaceAfter } = settingsOf(state.settings)
-    const limit = replaceAfter * 1_000
-    const members = state.named('member')
-    // Draining nodes and learners have no replicas that others could miss.
-    const goneFor = (ms: number) => members.filter((name) => (this.#lost.get(name) ?? 0) >= ms)
-    if (replaceAfter === 0 || goneFor(limit).length === 0) return null
-    const gone = goneFor(limit * TOGETHER)
-    const left = members.filter((name) => !gone.includes(name))
-    // Somebody has to hold the fragments.
-    if (left.length === 0) return null
-    const changes = placementChanges(state, left, rules)
-    const heirs = newHolders(state, changes)
-    const silence = `no sign of life for ${replaceAfter} s`
-    const text = heirs.length > 0 ? `${silence}: replicas move to ${heirs.join(', ')}` : `${silence}; no node is free`
-    return {
-      effects: [...gone.map((name) => roleOf(name, 'replaced')), ...changes],
-      event: { event: 'replace', subject: gone.join(', '), text }
-    }
+/** A probation ends early if a member is missing: an unreliable node is better than none. */
+function mayReturn({ me, uptime = 0, silent }: Sample, state: ClusterState): boolean {
+  if (!isOnProbation(state, me) || uptime >= probationMs(state.settings)) return true
+  return state.named('member').some((name) => silent.has(name))
+}
+
+function replaceLost({ lost }: Sample, state: ClusterState, rules: PlacementRules): Proposal | null {
+  const { replaceAfter } = settingsOf(state.settings)
+  const limit = replaceAfter * 1_000
+  // Draining nodes and learners have no replicas that others could miss.
+  const goneFor = (ms: number) => state.named('member').filter((name) => (lost.get(name) ?? 0) >= ms)
+  if (goneFor(limit).length === 0) return null
+  return replace(goneFor(limit * TOGETHER), `no sign of life for ${replaceAfter} s`, state, rules)
+}
+
+function replaceCrashing(
+  { crashing = [], silent }: Sample,
+  state: ClusterState,
+  rules: PlacementRules
+): Proposal | null {
+  const members = state.named('member')
+  const gone = members.filter((name) => crashing.includes(name))
+  if (gone.length === 0 || members.some((name) => silent.has(name) && !gone.includes(name))) return null
+  return replace(gone, CRASH_LOOP, state, rules)
+}
+
+function replace(gone: readonly string[], why: string, state: ClusterState, rules: PlacementRules): Proposal | null {
+  const left = state.named('member').filter((name) => !gone.includes(name))
+  // Somebody has to hold the fragments.
+  if (left.length === 0) return null
+  const changes = placementChanges(state, left, rules)
+  const heirs = newHolders(state, changes)
+  const text = heirs.length > 0 ? `${why}: replicas move to ${heirs.join(', ')}` : `${why}; no node is free`
+  return {
+    effects: [...gone.map((name) => roleOf(name, 'replaced')), ...changes],
+    event: { event: 'replace', subject: gone.join(', '), text }
   }
 }
 

@@ -12,6 +12,12 @@ export interface Sample {
   readonly silent: ReadonlyMap<string, number>
   /** Those that certainly give no sign of life, neither over a link nor in the store, and for how long (ms). */
   readonly lost: ReadonlyMap<string, number>
+  /** The members that are in a crash loop. */
+  readonly crashing?: readonly string[]
+  /** How long this node has been a member (ms). */
+  readonly uptime?: number
+  /** No other node can link to this one. */
+  readonly isUnreachable?: boolean
   /** By fragment, as its leader reports it. Fragments without a leader are missing. */
   readonly loads: ReadonlyMap<number, FragmentLoad & { readonly leader: string }>
 }

@@ -1,7 +1,7 @@
 // The store of another process of this machine, used like one that was opened here.
 import { connect } from 'node:net'
 import { SeataError } from '../../base/errors.ts'
-import { checkSize, type Lane, type Storage, StorageError, StoreUnavailable } from '../port.ts'
+import { checkSize, type Expected, type Lane, type Storage, StorageError, StoreUnavailable } from '../port.ts'
 import { addressOf } from './address.ts'
 import { Connection } from './connection.ts'
 import { type Hello, Request, writeKey } from './frames.ts'
@@ -110,7 +110,8 @@ class SharedLane implements Lane {
     this.#name = name
   }
 
-  setIfAbsent(key: string, value: Uint8Array): Promise<boolean> {
+  setIfAbsent(key: string, value: Uint8Array, after?: Expected): Promise<boolean> {
+    if (after) return this.#call(Request.SetIfAbsentAfter, [key, after.key], value, after.prefix)
     return this.#call(Request.SetIfAbsent, [key], value)
   }
 
@@ -131,7 +132,7 @@ class SharedLane implements Lane {
     await this.#call(Request.Delete, keys)
   }
 
-  #call<T>(kind: number, keys: readonly string[], value?: Uint8Array): Promise<T> {
+  #call<T>(kind: number, keys: readonly string[], value?: Uint8Array, prefix?: Buffer): Promise<T> {
     return new Promise((resolve, reject) => {
       if (value) checkSize(value, this.#storage.maxValueBytes)
       const { connection } = this.#storage
@@ -139,6 +140,10 @@ class SharedLane implements Lane {
       w.i32(this.#number)
       w.shortText(this.#name)
       for (const key of keys) writeKey(w, key)
+      if (prefix) {
+        w.u8(prefix.length)
+        w.raw(prefix)
+      }
       connection.end({ resolve, reject, expected: keys.length, values: [] }, value)
     })
   }

@@ -1,10 +1,11 @@
 // The frames between a process that has a store and the processes that share it. Both ends always have the same version.
 //   request:  i32 length | u8 kind | i32 id | i32 lane | u8 length of its name, name | keys: u16 length, key … | value
+//   A write after another value has both keys, and then u8 length, prefix.
 //   answer:   i32 length | u8 kind | i32 id | value or error
 import type { Reader, Writer } from '../../base/bytes.ts'
-import { StorageError, StoreUnavailable, ValueTooLarge } from '../port.ts'
+import { StorageError, StoreUnavailable, ValueMissing, ValueTooLarge } from '../port.ts'
 
-export const Request = { SetIfAbsent: 1, Set: 2, Get: 3, GetMany: 4, Delete: 5 } as const
+export const Request = { SetIfAbsent: 1, Set: 2, Get: 3, GetMany: 4, Delete: 5, SetIfAbsentAfter: 6 } as const
 
 export const Answer = {
   /** The first frame of a connection: the store's properties, as JSON. */
@@ -47,7 +48,7 @@ export function readKeys(r: Reader): string[] {
   return keys
 }
 
-const ERRORS = [StorageError, ValueTooLarge, StoreUnavailable]
+const ERRORS = [StorageError, ValueTooLarge, StoreUnavailable, ValueMissing]
 
 export function writeError(w: Writer, error: unknown): void {
   w.u8(Math.max(0, ERRORS.indexOf((error as Error).constructor as typeof StorageError)))

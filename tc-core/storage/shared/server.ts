@@ -138,6 +138,11 @@ function perform(lane: Lane, kind: number, body: Reader): Promise<unknown> {
   switch (kind) {
     case Request.SetIfAbsent:
       return lane.setIfAbsent(readKey(body), body.raw(body.left))
+    case Request.SetIfAbsentAfter: {
+      const key = readKey(body)
+      const after = { key: readKey(body), prefix: Buffer.from(body.raw(body.u8())) }
+      return lane.setIfAbsent(key, body.raw(body.left), after)
+    }
     case Request.Set:
       return lane.set(readKey(body), body.raw(body.left))
     case Request.Get:

@@ -1,0 +1,135 @@
+// Notices a store that has gone back in time: it was restored, emptied or replaced. A free index alone does not show that, so every append and every
+// reading also checks its anchor: the newest value that the log depends on, usually the previous record.
+import { errorText } from '../base/errors.ts'
+import { type Expected, isExpected, StorageError, ValueMissing } from '../storage/port.ts'
+import type { LogAccess, LogContext } from './context.ts'
+import type { Keys } from './keys.ts'
+import { encodeHeader, type Header } from './record.ts'
+import { keeps } from './rules.ts'
+import { Abandoned, RETRY_MIN_MS, retry, type SlotOutcome, writeSlot } from './slot.ts'
+import { manifestAt, manifestPrefix, newestManifest } from './snapshots.ts'
+
+const CHUNK_PREFIX_BYTES = 16
+
+export interface Anchor extends Expected {
+  /** The value may be deleted once there is a snapshot at this index or a later one. */
+  readonly trimmedAt: number
+  /** If the value is still being written: resolves when that is confirmed. */
+  readonly confirmed?: Promise<void>
+}
+
+/** A snapshot: its number in the chain of manifests, and its index. */
+interface Cover {
+  readonly k: number
+  readonly index: number
+}
+
+export function recordAnchor(keys: Keys, header: Header): Anchor {
+  return { key: keys.entry(header.index), prefix: encodeHeader(header), trimmedAt: header.index }
+}
+
+/** A chunk of the snapshot at `index`. */
+export function chunkAnchor(key: string, chunk: Buffer, index: number): Anchor {
+  const prefix = Buffer.from(chunk.subarray(0, Math.min(CHUNK_PREFIX_BYTES, chunk.length - 1)))
+  return { key, prefix, trimmedAt: index + 1 }
+}
+
+function manifestAnchor(keys: Keys, { k, index }: Cover): Anchor {
+  return { key: keys.manifest(k), prefix: manifestPrefix(index), trimmedAt: Number.POSITIVE_INFINITY }
+}
+
+/** What the record after the current position builds on; undefined if the log is empty. */
+export function anchorOf(log: LogContext): Anchor | undefined {
+  const { last, index, snapshot } = log.position
+  if (index === 0 || !keeps(log, 'anchored')) return undefined
+  return last && snapshot !== index ? recordAnchor(log.keys, last) : snapshotAnchor(log)
+}
+
+/** Like `writeSlot`, but the outcome is `written` only if the store still has the anchor, or the snapshot that has replaced it. */
+export async function writeAnchored(log: LogAccess, key: string, bytes: Buffer, anchor?: Anchor): Promise<SlotOutcome> {
+  for (let current = anchor; ; ) {
+    try {
+      return await writeSlot(log, key, bytes, current)
+    } catch (error) {
+      if (!current || !(error instanceof ValueMissing)) throw error
+      await current.confirmed
+      const cover = await explainMissing(log, current, { key, bytes })
+      // Only a later leader can have got beyond the anchor.
+      if (cover && cover.index > current.trimmedAt) return { kind: 'gone' }
+      if (cover) current = manifestAnchor(log.keys, cover)
+      else await log.sleep(RETRY_MIN_MS)
+      if (log.abandoned()) throw new Abandoned()
+    }
+  }
+}
+
+/** Whether another writer has the index after the current position. */
+export async function isNextTaken(log: LogContext): Promise<boolean> {
+  const { keys, position } = log
+  const anchor = anchorOf(log)
+  const names = [keys.entry(position.index + 1), ...(anchor ? [anchor.key] : [])]
+  const [next, found] = await retry(log, () => log.lane.getMany(names))
+  if (!anchor || isExpected(anchor, found) || !log.storage?.linearizableReads) return next !== null
+  const cover = await explainMissing(log, anchor)
+  return next !== null || (cover !== null && cover.index > anchor.trimmedAt)
+}
+
+/**
+ * Finds out why an anchor was missing. Resolves with the snapshot that has replaced it, or with null if it is there after all. Otherwise the store has
+ * lost it, and this keeps reporting that as its trouble until the log is abandoned.
+ * @param own the write that has noticed it
+ */
+export function explainMissing(
+  log: LogAccess,
+  anchor: Anchor,
+  own?: { readonly key: string; readonly bytes: Buffer }
+): Promise<Cover | null> {
+  const { keys, lane } = log
+  let cover: Cover = { k: log.position?.manifest ?? 0, index: log.position?.snapshot ?? 0 }
+  return retry(log, async () => {
+    while (cover.index < anchor.trimmedAt) {
+      const k = cover.k + 1
+      // The manifest is read last, because it is written before anything is trimmed.
+      const [written, found, manifest] = await lane.getMany([own?.key ?? anchor.key, anchor.key, keys.manifest(k)])
+      if (isExpected(anchor, found)) return null
+      if (manifest) {
+        cover = (await newestManifest(log, keys, k, manifestAt(keys, k, manifest)))!
+        continue
+      }
+      // A stale read may miss the anchor, but then it cannot show what was written after it.
+      const isOrphan = own !== undefined && written?.equals(own.bytes) === true
+      if (!isOrphan && !log.storage?.linearizableReads)
+        throw new StorageError(`${anchor.key} was confirmed, and cannot be read: the store is behind, or has lost it`)
+      // If the operator accepts the loss, a new log grows toward this index, and would take the value for its own.
+      if (isOrphan) await lane.delete([own.key])
+      throw reportLoss(log, `${anchor.key} is ${found ? 'another value' : 'missing'}`)
+    }
+    return cover
+  })
+}
+
+/** Tells the process that the store has lost data, and returns the error. */
+export function reportLoss(log: Pick<LogAccess, 'onLoss'>, evidence: string): StorageError {
+  const error = new StorageError(errorText('SEATA_STORE_LOST_DATA', evidence))
+  log.onLoss?.(error)
+  return error
+}
+
+/** The newest snapshot that the log knows; undefined if there is none. */
+export function snapshotAnchor({ keys, position }: LogContext): Anchor | undefined {
+  return position.snapshot > 0 ? manifestAnchor(keys, { k: position.manifest, index: position.snapshot }) : undefined
+}
+
+/** The check for calls that cannot carry an anchor. Only a store on the network needs it, because no other restarts while this process runs. */
+export async function confirmAnchor(log: LogContext, anchor: Anchor | undefined): Promise<void> {
+  if (!anchor || (log.storage?.embedded ?? true)) return
+  if (!isExpected(anchor, await log.lane.get(anchor.key))) await explainMissing(log, anchor)
+}
+
+/** Retries a call that deletes or skips what the newest snapshot replaces. In an older state of the store, the same keys are still needed. */
+export function retryBelowSnapshot(log: LogContext, call: () => Promise<void>): Promise<void> {
+  return retry(log, async () => {
+    await confirmAnchor(log, snapshotAnchor(log))
+    await call()
+  })
+}

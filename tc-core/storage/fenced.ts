@@ -1,0 +1,58 @@
+// A store that its process stops using once it has lost confirmed data. From then on every call fails with the reason, so nothing more is
+// acknowledged, written or deleted, and whatever reports a failing store says why.
+import type { Logger } from '../base/logger.ts'
+import type { Lane, Storage, StorageError } from './port.ts'
+
+export class FencedStorage implements Storage {
+  readonly #storage: Storage
+  readonly #logger: Logger
+  #error: StorageError | null = null
+
+  constructor(storage: Storage, logger: Logger) {
+    this.#storage = storage
+    this.#logger = logger
+  }
+
+  /** Lasts until the process ends: only an operator can decide which data is valid. */
+  readonly fence = (error: StorageError): void => {
+    if (this.#error) return
+    this.#error = error
+    this.#logger.error({ store: this.url }, error.message)
+  }
+
+  get url(): string {
+    return this.#storage.url
+  }
+
+  get linearizableReads(): boolean {
+    return this.#storage.linearizableReads
+  }
+
+  get maxValueBytes(): number {
+    return this.#storage.maxValueBytes
+  }
+
+  get embedded(): boolean {
+    return this.#storage.embedded ?? false
+  }
+
+  get flushes(): number {
+    return this.#storage.flushes as number
+  }
+
+  lane(name: string): Lane {
+    const lane = this.#storage.lane(name)
+    const refusal = () => this.#error && Promise.reject(this.#error)
+    return {
+      setIfAbsent: (key, value, after) => refusal() ?? lane.setIfAbsent(key, value, after),
+      get: (key) => refusal() ?? lane.get(key),
+      getMany: (keys) => refusal() ?? lane.getMany(keys),
+      set: (key, value) => refusal() ?? lane.set(key, value),
+      delete: (keys) => refusal() ?? lane.delete(keys)
+    }
+  }
+
+  close(): Promise<void> {
+    return this.#storage.close()
+  }
+}

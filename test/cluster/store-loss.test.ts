@@ -1,0 +1,153 @@
+// A store that goes back in time under running processes: they acknowledge nothing more, say why, and leave the store as they found it.
+import test from 'ava'
+import { MemoryData, openMemory } from '../../tc-core/storage/memory.ts'
+import { controlled } from '../support/storage.ts'
+import { VirtualCluster } from './virtual-cluster.ts'
+
+const LOST = /the store has lost data that it had confirmed/
+const BEGIN = { type: 1, timeout: 60_000, transactionName: 'tx' }
+
+for (const linearizableReads of [true, false]) {
+  for (const loss of ['an older copy', 'nothing']) {
+    test(`a single process stops when its store has ${loss}; linearizable reads: ${linearizableReads}`, async (t) => {
+      const cluster = new VirtualCluster({ fragments: 1 })
+      let restore = cluster.backUp()
+      const { node, client } = await cluster.single({ storage: { ...openMemory(cluster.data), linearizableReads } })
+      await client.begin()
+      if (loss !== 'nothing') restore = cluster.backUp()
+      await client.begin()
+      restore()
+      const found = new Map(cluster.data.values)
+      t.is((await client.ask(BEGIN)).resultCode, 0)
+      t.false(node.health.ok)
+      t.regex(node.health.fragments[0]!.trouble!, LOST)
+      t.deepEqual(cluster.data.values, found)
+      t.is(cluster.log.lines.filter(({ level, text }) => level === 'error' && LOST.test(text)).length, 1)
+    })
+  }
+}
+
+test('a status is not answered from records that the store has lost', async (t) => {
+  const cluster = new VirtualCluster({ fragments: 1 })
+  const { client } = await cluster.single()
+  const restore = cluster.backUp()
+  const xid = await client.begin()
+  restore()
+  t.is((await client.ask({ type: 15, xid, extraData: '' })).resultCode, 0)
+})
+
+test('a log of the same length, written by another process on the older copy, is noticed', async (t) => {
+  const cluster = new VirtualCluster({ fragments: 1 })
+  const first = await cluster.single()
+  const restore = cluster.backUp()
+  await first.client.begin()
+  await first.client.begin()
+  const { index } = first.node.health.fragments[0]!
+  first.machine.pause()
+  restore()
+  const second = await cluster.single()
+  t.is(second.node.health.fragments[0]!.index, index)
+  first.machine.resume()
+  t.is((await first.client.ask(BEGIN)).resultCode, 0)
+  t.regex(first.node.health.fragments[0]!.trouble!, LOST)
+})
+
+test('a record that a snapshot has replaced is no loss', async (t) => {
+  const cluster = new VirtualCluster({ fragments: 1 })
+  const { node, client } = await cluster.single({ snapshots: { records: 1 } })
+  for (let n = 0; n < 4; n++) {
+    t.is((await client.ask(BEGIN)).resultCode, 1)
+    await cluster.advance(1_500)
+  }
+  const { index, snapshotIndex, trouble } = node.health.fragments[0]!
+  t.true(index - snapshotIndex <= 1)
+  t.is(trouble, null)
+})
+
+for (const [moment, kind, part] of [
+  ['its manifest', 'setIfAbsent', ':s:'],
+  ['the trim', 'get', ':s:00000000000001']
+] as const) {
+  test(`a store that loses a snapshot before ${moment} keeps its records`, async (t) => {
+    const cluster = new VirtualCluster({ fragments: 1 })
+    const { values } = cluster.data
+    const keysWith = (text: string) => [...values.keys()].filter((key) => key.includes(text))
+    let isLost = false
+    const before = (call: string, key: string) => {
+      if (isLost || call !== kind || !key.includes(part) || keysWith(':c:').length === 0) return
+      isLost = true
+      for (const lost of [...keysWith(':c:'), ...keysWith(':s:')]) values.delete(lost)
+    }
+    const storage = { ...controlled(cluster.data, { before }), embedded: false }
+    const { node, client } = await cluster.single({ storage, snapshots: { records: 3 } })
+    const xids = [await client.begin(), await client.begin()]
+    await cluster.until(() => !node.health.ok, 'the loss')
+    t.deepEqual(keysWith(':s:'), [])
+    const next = await cluster.single()
+    for (const xid of xids) t.is((await next.client.commit(xid)).globalStatus, 9)
+  })
+}
+
+async function threeNodes() {
+  const cluster = new VirtualCluster({ replicas: 3 })
+  const nodes = [await cluster.node(1), await cluster.node(2), await cluster.node(3)]
+  const gateway = await cluster.gatewayTo([1, 2, 3])
+  await cluster.until(() => nodes.every((node) => node.leads() === 1), 'even leads')
+  const restore = cluster.backUp()
+  await gateway.committed()
+  await cluster.advance(200)
+  return { cluster, nodes, restore, ...gateway }
+}
+
+test('idle nodes notice an older copy, and serve again only when all have been restarted', async (t) => {
+  const { cluster, nodes, restore, committed } = await threeNodes()
+  restore()
+  await cluster.until(() => nodes.every(({ health }) => LOST.test(health.trouble ?? '')), 'the loss', 3_000)
+  for (const [i, old] of nodes.entries()) {
+    t.is(await committed(), 0)
+    old.kill()
+    const { health } = await cluster.node(i + 1).then((node) => cluster.advance(3_000).then(() => node))
+    if (i < 2) t.true(health.fragments.every(({ trouble }) => LOST.test(trouble ?? '')))
+  }
+  t.is(await committed(), 12)
+})
+
+test('a gateway sends nothing to a node that has started a new cluster in the emptied store', async (t) => {
+  const { cluster, nodes, links, client } = await threeNodes()
+  const xid = await client.begin()
+  cluster.data.values.clear()
+  for (const node of nodes) node.kill()
+  const fresh = await cluster.node(1)
+  await cluster.advance(2_000)
+  t.is(fresh.leads(), 3)
+  t.is((await client.commit(xid)).resultCode, 0)
+  t.regex(links.troubles().at(-1)!, /its store has the id .* restart this gateway/)
+})
+
+test('a node with a wrong store gets no requests, also from a gateway that finds it first', async (t) => {
+  const { cluster, nodes, client } = await threeNodes()
+  const xids = [await client.begin(), await client.begin(), await client.begin()]
+  nodes[0]!.kill()
+  await cluster.node(1, { storage: openMemory(new MemoryData()) })
+  for (const host of ['10.0.0.2', '10.0.0.3']) cluster.network.refuse('10.0.2.2', host)
+  const later = await cluster.gatewayTo([1, 2, 3])
+  await cluster.until(() => later.links.view.members.length === 1, 'the wrong cluster')
+  for (const host of ['10.0.0.2', '10.0.0.3']) cluster.network.allow('10.0.2.2', host)
+  await cluster.advance(2_000)
+  for (const xid of xids) t.is((await later.client.commit(xid)).globalStatus, 9)
+})
+
+test('with storeId, nodes and gateways refuse an empty store and another one', async (t) => {
+  const cluster = new VirtualCluster()
+  const empty = await t.throwsAsync(cluster.node(9, { storeId: '0000-0000-0000-0001' }))
+  t.regex(empty.message, /should have the id 0000-0000-0000-0001 for the cluster test, but it is empty/)
+  t.false([...cluster.data.values.keys()].some((key) => key.includes(':e:')))
+  const { storeId } = (await cluster.node(1)).health
+  t.regex(storeId, /^[0-9a-f]{4}(-[0-9a-f]{4}){3}$/)
+  await t.throwsAsync(cluster.node(8, { storeId: '0000-0000-0000-0001' }), {
+    message: new RegExp(`it has the id ${storeId}`)
+  })
+  await cluster.node(2, { storeId })
+  t.is(await (await cluster.gatewayTo([1], { storeId })).committed(), 12)
+  t.is(await (await cluster.gatewayTo([1], { storeId: '0000-0000-0000-0001' })).committed(), 0)
+})

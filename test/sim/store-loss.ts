@@ -1,0 +1,70 @@
+// A store that goes back in time under a running cluster: it returns with an older copy of its data, or empty. What it has lost cannot be saved, but
+// nothing may be acknowledged that a restart would not find. The run ends with that, because only an operator can go on.
+import { Keys } from '../../tc-core/replication/keys.ts'
+import { manifestAt } from '../../tc-core/replication/snapshots.ts'
+import { Breach } from '../core/judge.ts'
+import type { Judges } from './judges.ts'
+import type { Stage } from './stage.ts'
+
+/** Other faults of these runs. A cluster whose processes have all been restarted cannot know what it has lost. */
+export const FAULTS_BESIDE_LOSS: readonly string[] = ['reset', 'clientMoves', 'kvErrors', 'kvSlow']
+/** Time for the nodes to notice the loss (ms). */
+const NOTICE_MS = 3_000
+
+export class StoreLoss {
+  /** When it happened (ms). */
+  at = Number.POSITIVE_INFINITY
+  readonly #stage: Stage
+  readonly #judges: Judges
+  /** The end of each fragment's log at that time. */
+  #ends: number[] = []
+
+  constructor(stage: Stage, judges: Judges) {
+    this.#stage = stage
+    this.#judges = judges
+    judges.acknowledged = (xid, since) => this.#acknowledged(xid, since)
+  }
+
+  /** Schedules the loss after `from` (ms). */
+  schedule(from: number, done: () => void): void {
+    const { time, kv, random, cluster, trace } = this.#stage
+    let copy = new Map<string, Buffer>()
+    const copiedAt = from + random.below(500)
+    const lostAt = copiedAt + 1 + random.below(random.next() < 0.3 ? 20 : 1_000)
+    if (random.next() < 0.7) time.at(copiedAt, () => void (copy = new Map(kv.values)))
+    // A node on the machine of the store starts again with it, and remembers nothing.
+    const neighbour = random.next() < 0.4 ? random.pick(cluster.nodes) : null
+    time.at(lostAt - 100, () => neighbour?.kill(false))
+    time.at(lostAt, () => {
+      trace(`fault: the store ${copy.size > 0 ? `goes back to ${copiedAt}` : 'is emptied'}`)
+      this.at = time.now
+      this.#ends = Array.from({ length: cluster.total }, (_, fragment) => this.#judges.history.endOf(fragment))
+      kv.goBack(copy)
+      neighbour?.start()
+    })
+    time.at(lostAt + NOTICE_MS, () => {
+      const isBroken = this.#ends.some((end, fragment) => this.#readable(fragment) < end)
+      const says = cluster.nodes.some(({ process }) => process!.health.fragments.some(({ trouble }) => trouble))
+      if (isBroken && !says) throw new Breach('the store has lost records, and no node says so')
+      done()
+    })
+  }
+
+  /** A client was told of a change that was written at `since`. */
+  #acknowledged(xid: string, since: number): void {
+    const { fragment } = this.#judges.history.transactions.get(xid)!
+    if (since > this.at && this.#readable(fragment) < (this.#ends[fragment] ?? 0))
+      throw new Breach(`${xid} is acknowledged behind records that the store has lost`)
+  }
+
+  /** The last record that a new process would read. */
+  #readable(fragment: number): number {
+    const { values } = this.#stage.kv
+    const keys = new Keys('sim', fragment)
+    let index = 0
+    for (let k = 1, bytes: Buffer | undefined; (bytes = values.get(keys.manifest(k))); k++)
+      index = manifestAt(keys, k, bytes).index
+    while (values.has(keys.entry(index + 1))) index++
+    return index
+  }
+}
