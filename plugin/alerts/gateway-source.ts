@@ -1,6 +1,7 @@
 // Reports that a gateway reaches no node: if all nodes are dead, only gateways can tell people. Other problems are reported by the nodes.
 import { signedGet } from '../../gateway/groups/signed-post.ts'
 import type { LinkState } from '../../gateway/links.ts'
+import { type Clock, systemRuntime } from '../../tc-core/base/runtime.ts'
 import type { AlertSource } from './alerts.ts'
 import type { Finding } from './kinds.ts'
 import type { Told } from './problems.ts'
@@ -21,6 +22,7 @@ export interface GatewaySourceOptions {
   readonly nodes: () => readonly LinkState[]
   /** Only nodes know them, so they are remembered. */
   readonly others: () => readonly OtherGateway[]
+  readonly clock?: Clock
 }
 
 export class GatewaySource implements AlertSource {
@@ -32,16 +34,19 @@ export class GatewaySource implements AlertSource {
   #askedAt = 0
   /** This gateway has told people, and so also tells the end. */
   #hasTold = false
-  readonly #since = performance.now()
+  readonly #clock: Clock
+  readonly #since: number
 
   constructor(options: GatewaySourceOptions) {
     this.#options = options
+    this.#clock = options.clock ?? systemRuntime
+    this.#since = this.#clock.steady()
   }
 
   look() {
     const { name, nodes, others } = this.#options
     const links = nodes()
-    const now = performance.now()
+    const now = this.#clock.steady()
     const isReached = links.some(({ up }) => up)
     if (isReached) {
       this.#hasReached = true

@@ -4,6 +4,8 @@ import test from 'ava'
 import { Bag, RecentMap, SlotMap } from '../../tc-core/base/collections.ts'
 import { random } from '../core/random.ts'
 import { collectGarbage } from '../support/garbage.ts'
+import { measurement } from '../support/measuring.ts'
+import { runs } from '../support/runs.ts'
 
 test('SlotMap behaves like a Map, including its order, under random changes', (t) => {
   const r = random(5)
@@ -62,7 +64,7 @@ test('an iteration over a SlotMap includes entries added meanwhile, and skips de
 })
 
 test('iterations over a busy SlotMap continue like those over a Map, however long they pause', (t) => {
-  for (let seed = 1; seed <= 20; seed++) {
+  for (let seed = 1; seed <= runs(4, 20); seed++) {
     const r = random(seed)
     const table = new SlotMap<number, number>()
     const map = new Map<number, number>()
@@ -109,7 +111,7 @@ test('a Bag contains what was added, and deletes each item only once', (t) => {
 
 const oldBytes = () => getHeapSpaceStatistics().find((space) => space.space_name === 'old_space')!.space_used_size
 
-test('the tables of a busy SlotMap do not fill the old generation', (t) => {
+measurement('the tables of a busy SlotMap do not fill the old generation', (t) => {
   const table = new SlotMap<number, true>()
   collectGarbage()
   const before = oldBytes()
@@ -122,7 +124,7 @@ test('the tables of a busy SlotMap do not fill the old generation', (t) => {
   t.true(most - before < 2 * 2 ** 20, `${most - before} bytes`)
 })
 
-test('short-lived values of a SlotMap do not reach the old generation', (t) => {
+measurement('short-lived values of a SlotMap do not reach the old generation', (t) => {
   const table = new SlotMap<number, object>()
   collectGarbage()
   const before = oldBytes()

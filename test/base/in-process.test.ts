@@ -27,11 +27,12 @@ async function connect(t: ExecutionContext, runtime: Runtime): Promise<Connectio
 /** What arrives until `length` bytes are there. */
 function read(stream: ByteStream, length: number): Promise<string> {
   const chunks: Buffer[] = []
+  let received = 0
   return new Promise((resolve) =>
     stream.on('data', (chunk) => {
       chunks.push(chunk)
-      const bytes = Buffer.concat(chunks)
-      if (bytes.length >= length) resolve(bytes.toString())
+      received += chunk.length
+      if (received >= length) resolve(Buffer.concat(chunks).toString())
     })
   )
 }

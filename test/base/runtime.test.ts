@@ -19,7 +19,10 @@ test('the time is constant while code runs without a break, and new afterwards',
   busy(3)
   await new Promise(setImmediate)
   t.true(exactNow() >= after + 3)
-  t.true(Math.abs(systemRuntime.now() - Date.now()) < 1000)
+  const earlier = Date.now()
+  await null
+  const now = systemRuntime.now()
+  t.true(now > earlier - 1000 && now < Date.now() + 1000)
 })
 
 test('the monotonic clock has whole ms and starts high, so 0 is always long ago', async (t) => {
@@ -27,7 +30,7 @@ test('the monotonic clock has whole ms and starts high, so 0 is always long ago'
   t.true(Number.isInteger(before) && before > 3_600_000)
   await systemRuntime.sleep(20)
   const passed = systemRuntime.steady() - before
-  t.true(passed >= 18 && passed < 5_000, `${passed}`)
+  t.true(passed >= 18, `${passed}`)
 })
 
 test('the exact time and the time of the turn come from the same clock, and never contradict each other', async (t) => {

@@ -1,8 +1,8 @@
 // What lives may take so much and no more: a field or an array too many shows here.
-import test from 'ava'
+import { measurement } from '../support/measuring.ts'
 import { measureBytes, measureReplicas } from './bytes.ts'
 
-test('a live transaction, its branches and its rows take no more bytes than they need', (t) => {
+measurement('a live transaction, its branches and its rows take no more bytes than they need', (t) => {
   const { transaction, tccBranch, atBranch, row } = measureBytes(20_000)
   t.true(transaction < 403)
   t.true(tccBranch < 450)
@@ -10,8 +10,11 @@ test('a live transaction, its branches and its rows take no more bytes than they
   t.true(row < 145)
 })
 
-test('a replica needs no more memory for them than the process in which they came in, or it could not start again', (t) => {
-  const { running, restored, replayed } = measureReplicas(20_000)
-  t.true(restored <= running, `${restored} from a snapshot, ${running} before`)
-  t.true(replayed <= running, `${replayed} from the log, ${running} before`)
-})
+measurement(
+  'a replica needs no more memory for them than the process in which they came in, or it could not start again',
+  (t) => {
+    const { running, restored, replayed } = measureReplicas(20_000)
+    t.true(restored <= running, `${restored} from a snapshot, ${running} before`)
+    t.true(replayed <= running, `${replayed} from the log, ${running} before`)
+  }
+)

@@ -18,6 +18,7 @@ import {
   readBody,
   writeBody
 } from '../../tc-core/wire/messages/index.ts'
+import { PATIENCE_MS } from '../support/eventually.ts'
 
 export type BranchEnd = MessageOf<typeof BranchCommit>
 /** What an RM does with a phase-two request: the branch status that it answers, or 'silent'. */
@@ -154,7 +155,7 @@ export class SeataClient {
       const timer = setTimeout(() => {
         this.#waiting.delete(id)
         reject(new Error(`no answer to request ${id}`))
-      }, this.#options.timeoutMs ?? 15_000)
+      }, this.#options.timeoutMs ?? PATIENCE_MS)
       this.#waiting.set(id, { resolve: resolve as (m: AnyMessage) => void, reject, timer })
       start()
     })

@@ -6,6 +6,7 @@ import type { Dialect } from '../../tc-core/base/fields.ts'
 import { decompress } from '../../tc-core/wire/compress.ts'
 import { type Frame, FrameReader, type Header, MAX_FRAME_BYTES, writeFrame } from '../../tc-core/wire/frame.ts'
 import { readBody, writeBody } from '../../tc-core/wire/messages/index.ts'
+import { PATIENCE_MS } from '../support/eventually.ts'
 
 export interface Received {
   readonly version: number
@@ -85,7 +86,7 @@ export class RawClient {
   }
 
   /** The first frame that fits, whether it came already or comes later. Rejects when the connection closes before. */
-  async next(fits: (received: Received) => boolean, ms = 10_000): Promise<Received> {
+  async next(fits: (received: Received) => boolean, ms = PATIENCE_MS): Promise<Received> {
     const until = performance.now() + ms
     for (;;) {
       const found = this.received.find(fits)

@@ -75,9 +75,8 @@ test('a node dies without notice: others take over, everything acknowledged is t
   const open = await Promise.all(Array.from({ length: 40 }, async () => (await client.begin()).xid))
   await load.through(100)
   cluster.kill('n1')
-  const at = performance.now()
+  t.true((await cluster.clock.until(() => !cluster.leaders.includes(undefined))) < 2000)
   await cluster.led()
-  t.true(performance.now() - at < 2000, 'within two seconds')
   await load.through(100)
   await load.stop()
   t.deepEqual(load.failures, [])
@@ -93,16 +92,14 @@ test('every gateway knows a new leader shortly after it leads', async (t) => {
   const gateways = [await cluster.gateway(), await cluster.gateway()]
   const lost = cluster.leaders.flatMap((leader, fragment) => (leader === 'n1' ? fragment : []))
   cluster.kill('n1')
-  const at = performance.now()
-  await cluster.led()
-  const led = performance.now()
-  t.true(led - at < 1000, `led after ${(led - at).toFixed(0)} ms`)
+  const { clock } = cluster
+  const ms = await clock.until(() => !cluster.leaders.includes(undefined))
+  t.true(ms < 1000, `led after ${ms} ms`)
   const known = () =>
     gateways.every(({ links }) =>
       lost.every((fragment) => links.leaders[fragment]!.leader === cluster.leaders[fragment])
     )
-  await eventually(known)
-  t.true(performance.now() - led < 300, `known after ${(performance.now() - led).toFixed(0)} ms`)
+  t.true((await clock.until(known)) < 300)
 })
 
 test('a refused connection proves that a node is dead, without waiting for the counter in the store', async (t) => {

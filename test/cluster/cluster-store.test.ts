@@ -16,7 +16,7 @@ function fragile(cluster: TestCluster) {
       if (state === 'failing') throw new StorageError('the disk is full')
       return new Promise<void>((resolve) => {
         if (state === 'hanging') waiting.push(resolve)
-        else setTimeout(resolve, 1)
+        else cluster.clock.timer(4, resolve)
       })
     }
   })
@@ -147,7 +147,7 @@ test('a replica that missed some records reads them when the next one arrives, a
     before: (kind, key) => {
       if (kind !== 'getMany') return
       if (key.includes(':0}')) readings++
-      return new Promise((resolve) => setTimeout(resolve, 5))
+      return cluster.clock.sleep(5)
     }
   })
   const late = await cluster.node('n2', { storage })

@@ -11,20 +11,25 @@ import { MemoryData } from '../../tc-core/storage/memory.ts'
 import type { Storage } from '../../tc-core/storage/port.ts'
 import { BranchType, GlobalStatus } from '../../tc-core/wire/codes.ts'
 import { type ClientOptions, SeataClient } from '../client/client.ts'
+import { TestClock } from '../support/clock.ts'
 import type { TestContext } from '../support/context.ts'
 import { eventually } from '../support/eventually.ts'
 import { recordingLog } from '../support/log.ts'
 import { controlled } from '../support/storage.ts'
 
+/** How many times faster than real time a cluster in a test runs at most. */
+const SPEED = 5
+
 /** A store that takes some ms for a write, like real ones: records fill up meanwhile. */
-function slow(data: MemoryData): Storage {
-  const write = () => new Promise<void>((resolve) => setTimeout(resolve, 1))
-  return controlled(data, { before: (kind) => (kind === 'setIfAbsent' ? write() : undefined) })
+function slow(data: MemoryData, clock: TestClock): Storage {
+  return controlled(data, { before: (kind) => (kind === 'setIfAbsent' ? clock.sleep(4) : undefined) })
 }
 
 export class TestCluster {
   readonly data: MemoryData
   readonly nodes = new Map<string, ClusterNode>()
+  /** The time of all nodes and gateways: a busy machine makes none of them look silent. */
+  readonly clock = TestClock.automatic(SPEED)
   readonly log = recordingLog()
   readonly #t: TestContext
   readonly #rules: PlacementRules
@@ -44,7 +49,8 @@ export class TestCluster {
     const node = new ClusterNode({
       cluster: 'test',
       name,
-      storage: slow(this.data),
+      storage: slow(this.data, this.clock),
+      runtime: this.clock,
       host: '127.0.0.1',
       port: 0,
       rules: this.#rules,
@@ -91,22 +97,22 @@ export class TestCluster {
   }
 
   /** Resolves when every fragment has one leader. */
-  led(): Promise<void> {
+  async led(): Promise<void> {
     const one = () => this.leaders.every((_, fragment) => this.leadersOf(fragment).length === 1)
-    return eventually(one, 'every fragment having one leader')
+    await this.clock.until(one, 'every fragment having one leader')
   }
 
   /** Resolves when every fragment has one leader, and the counts of two nodes differ by at most one. */
-  settled(): Promise<void> {
+  async settled(): Promise<void> {
     const even = () => Math.max(...this.shares) - Math.min(...this.shares) <= 1
     const one = () => this.leaders.every((_, fragment) => this.leadersOf(fragment).length === 1)
-    return eventually(() => one() && even(), 'every node leading its share')
+    await this.clock.until(() => one() && even(), 'every node leading its share')
   }
 
   /** Resolves when every node has sampled the load so many times more. */
   async sampled(times: number): Promise<void> {
     const goals = [...this.nodes.values()].map(({ automation }) => [automation, automation.samples + times] as const)
-    await eventually(() => goals.every(([{ samples }, goal]) => samples >= goal), `${times} samples`)
+    await this.clock.until(() => goals.every(([{ samples }, goal]) => samples >= goal), `${times} samples`)
   }
 
   /** A gateway to the current nodes. */
@@ -114,12 +120,15 @@ export class TestCluster {
     more: Partial<LinksOptions> = {},
     options: Partial<GatewayOptions> = {}
   ): Promise<{ links: Links; gateway: Gateway; client: (options?: Partial<ClientOptions>) => Promise<SeataClient> }> {
-    const [first] = [...this.nodes.values()]
-    const nodes = first!.health.members.map(({ link }) => link)
-    const given = { nodes, cluster: 'test', name: 'g1', logger: this.log }
+    // Each node says its own address: it may not have heard of the others yet.
+    const nodes = [...this.nodes].flatMap(
+      ([name, { health }]) => health.members.find((one) => one.name === name)?.link ?? []
+    )
+    const given = { nodes, cluster: 'test', name: 'g1', logger: this.log, runtime: this.clock }
     const links = new Links({ ...given, ...more })
     const gateway = new Gateway({
       host: '127.0.0.1',
+      runtime: this.clock,
       drain: 0,
       port: 0,
       strategy: 'consistent-hash',
@@ -137,7 +146,7 @@ export class TestCluster {
       await gateway.stop(0)
       links.close()
     })
-    await eventually(() => links.troubles().length === 0, 'the gateway knowing all leaders')
+    await this.clock.until(() => links.troubles().length === 0, 'the gateway knowing all leaders')
     const client = async (options: Partial<ClientOptions> = {}) => {
       const c = await SeataClient.connect({ port, ...options })
       this.#t.teardown(() => c.close())

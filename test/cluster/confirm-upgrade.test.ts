@@ -70,6 +70,7 @@ test('a process that is too old for its cluster is told so, and changes nothing'
   const links = new Links({
     ...{ nodes: [node], cluster: 'test', name: 'g1' },
     logger: cluster.log,
+    runtime: cluster.clock,
     newestProtocol: NEWEST_PROTOCOL
   })
   t.teardown(() => links.close())
@@ -83,7 +84,7 @@ test('a gateway that is too old loses its link when the node learns which protoc
   const { link } = first.health.members[0]!
   cluster.kill('n1')
   const links = new Links({
-    ...{ nodes: [link], cluster: 'test', name: 'g1', logger: cluster.log },
+    ...{ nodes: [link], cluster: 'test', name: 'g1', logger: cluster.log, runtime: cluster.clock },
     newestProtocol: NEWEST_PROTOCOL
   })
   t.teardown(() => links.close())
@@ -116,7 +117,11 @@ test('an old process is named once, and also when it is the one that was asked',
   await eventually(() => [n1, n2].every(({ health }) => health.gateways.length === 3), 'the gateways having all links')
   const old = `supports only protocol ${NEWEST_PROTOCOL}: upgrade it`
   const reason = `the cluster cannot use protocol ${NEXT} yet: node n1 ${old}; gateway g1 ${old}`
-  for (const node of [n1, n2]) t.deepEqual(await node.confirmUpgrade(), { refused: 'not now', reason })
+  for (const node of [n1, n2]) {
+    // The link between the nodes may come up after those of the gateways.
+    await eventually(async () => !/cannot be reached/.test(JSON.stringify(await node.confirmUpgrade())))
+    t.deepEqual(await node.confirmUpgrade(), { refused: 'not now', reason })
+  }
 })
 
 test('an upgrade is not confirmed after the command has given up on a store that fails', async (t) => {
@@ -132,7 +137,7 @@ test('an upgrade is not confirmed after the command has given up on a store that
   const answer = await node.confirmUpgrade()
   t.regex('refused' in answer ? answer.reason : '', /the store does not answer, .*: repeat the command/)
   fails = false
-  await new Promise((resolve) => setTimeout(resolve, 300))
+  await cluster.clock.sleep(300)
   t.is(node.health.protocol.inUse, NEWEST_PROTOCOL)
   t.deepEqual(await node.confirmUpgrade(), { protocol: NEXT, changed: true })
 })

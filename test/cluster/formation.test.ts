@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs'
 import test from 'ava'
 import { eventually } from '../support/eventually.ts'
+import { stopwatch } from '../support/measuring.ts'
 import { Load, TestCluster } from './cluster.ts'
 
 /** Open connections to a port of this machine according to the kernel, seen from the side that dialled. */
@@ -23,11 +24,10 @@ for (const order of [
     `three nodes that start at the same time, ${order.join()}: every fragment is led soon, and the log tells how`,
     async (t) => {
       const cluster = new TestCluster(t, { fragments: 4, lockParts: 1, replicas: 3 })
-      const at = performance.now()
+      const within = stopwatch(t)
       await Promise.all(order.map((name) => cluster.node(name, { snapshots: { records: 20 } })))
       await cluster.led()
-      const ms = performance.now() - at
-      t.true(ms < 5_000, `${ms} ms`)
+      within(5_000)
       await cluster.settled()
       const { client } = await cluster.gateway()
       const c = await client()

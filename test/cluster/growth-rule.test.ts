@@ -5,6 +5,7 @@ import type { ClusterSettings } from '../../tc-core/cluster/cluster-settings.ts'
 import { ClusterState, FragmentClosed } from '../../tc-core/cluster/cluster-state.ts'
 import { join } from '../../tc-core/cluster/placement.ts'
 import { random } from '../core/random.ts'
+import { runs } from '../support/runs.ts'
 
 const SAMPLE_MS = 1_000
 
@@ -135,7 +136,7 @@ test('an added fragment is closed when the others suffice, and is the first to b
 })
 
 test('whatever the load and the settings: if they stay the same, changes come to an end', (t) => {
-  for (let seed = 1; seed <= 200; seed++) {
+  for (let seed = 1; seed <= runs(30, 200); seed++) {
     const r = random(seed)
     const growAbove = 1 + r.below(100)
     const s = new Script({ growAbove, maxFragments: 1 + r.below(12), closeAfter: 1 + r.below(5) })

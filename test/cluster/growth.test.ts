@@ -35,8 +35,8 @@ test('a saturated fragment gets help, without any change at the clients', async 
   await cluster.sampled(6)
   t.is(links.view.total, 1)
   for (let i = 0; i < 15; i++) await begin()
-  await eventually(() => links.openFragments().includes(1), 'the new fragment taking begins', 20_000)
-  await eventually(() => links.openFragments().join() === '1', 'the full fragment being avoided', 20_000)
+  await eventually(() => links.openFragments().includes(1), 'the new fragment taking begins')
+  await eventually(() => links.openFragments().join() === '1', 'the full fragment being avoided')
   for (let i = 0; i < 60; i++) t.is(await begin(), 1)
   t.deepEqual(links.troubles(), [])
   // 150 of 200: no further growth.
@@ -44,7 +44,7 @@ test('a saturated fragment gets help, without any change at the clients', async 
   t.is(links.view.total, 2)
 
   for (const xid of begun) t.is((await c.commit(xid)).resultCode, 1)
-  await eventually(() => links.view.closed?.join() === '1', 'the added fragment being closed', 30_000)
+  await eventually(() => links.view.closed?.join() === '1', 'the added fragment being closed')
   t.deepEqual(links.openFragments(), [0])
 })
 
@@ -53,7 +53,7 @@ for (const fragments of [1, 2]) {
     const { links, c } = await start(t, fragments)
     const others: string[] = []
     for (let i = 0; i < 95 * fragments; i++) others.push((await c.begin('other')).xid)
-    await eventually(() => links.openFragments().join() === `${fragments}`, 'begins going to a new fragment', 20_000)
+    await eventually(() => links.openFragments().join() === `${fragments}`, 'begins going to a new fragment')
     const tables = ['account', 'orders', 'stock', 'history']
     const { xid } = await c.begin('first')
     const second = await c.begin('second')
@@ -78,7 +78,7 @@ test('an added fragment is removed when nobody needs it, and its number is used 
   const fill = async () => {
     const xids: string[] = []
     for (let i = 0; i < 85; i++) xids.push((await c.begin()).xid)
-    await eventually(() => links.openFragments().join() === '1', 'begins going to a new fragment', 20_000)
+    await eventually(() => links.openFragments().join() === '1', 'begins going to a new fragment')
     const { xid } = await c.begin()
     t.is((await c.register(xid, 'db', BranchType.AT, 'account:1')).resultCode, 1)
     for (const one of [...xids, xid]) t.is((await c.commit(one)).globalStatus, GlobalStatus.Committed)
@@ -86,14 +86,18 @@ test('an added fragment is removed when nobody needs it, and its number is used 
   }
   const first = await fill()
   await eventually(() => learner.fragment(1)?.role === 'follower', 'the learner following the new fragment')
-  await eventually(() => links.view.total === 1, 'the fragment being removed', 60_000)
+  await eventually(() => links.view.total === 1, 'the fragment being removed')
   t.deepEqual(links.troubles(), [])
   await eventually(() => [...cluster.nodes.values()].every((node) => !node.fragment(1)), 'its replicas being closed')
   t.is((await c.status(first)).globalStatus, GlobalStatus.Finished)
   const second = await fill()
   t.is(fragmentOf(second), 1)
+  // The fragment may be closed again by now.
   t.deepEqual(
-    [...cluster.nodes.values()][0]!.events.map(({ event }) => event).filter((event) => event !== 'balance'),
+    [...cluster.nodes.values()][0]!.events
+      .map(({ event }) => event)
+      .filter((event) => event !== 'balance')
+      .slice(0, 4),
     ['grow', 'close', 'remove', 'grow']
   )
 })
@@ -116,7 +120,7 @@ test('a single process opens a fragment that the cluster has opened just before 
 test('a single process continues with the store of a cluster that has grown', async (t) => {
   const { cluster, links, c } = await start(t)
   for (let i = 0; i < 85; i++) await c.begin()
-  await eventually(() => links.openFragments().join() === '1', 'begins going to a new fragment', 20_000)
+  await eventually(() => links.openFragments().join() === '1', 'begins going to a new fragment')
   const { xid } = await c.begin()
   t.is((await c.register(xid, 'db', BranchType.AT, 'account:1')).resultCode, 1)
   for (const name of ['n1', 'n2', 'n3']) await cluster.stop(name)

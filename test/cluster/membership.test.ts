@@ -50,7 +50,7 @@ test('a learner follows every fragment, never leads, is announced to gateways, a
   }
   // No node that may lead is left: a learner does not take over.
   cluster.kill('n2')
-  await new Promise((resolve) => setTimeout(resolve, 1_500))
+  await cluster.clock.sleep(1_500)
   t.deepEqual(rolesOf(learner), ['follower', 'follower', 'follower', 'follower'])
   t.like(await learner.membership.promote('l1'), { node: 'l1', role: 'member' })
   for (const name of ['n1', 'n2']) t.like(await learner.membership.leave(name), { node: name, role: 'gone' })
@@ -125,8 +125,7 @@ test('with one replica of each fragment, the leader continues until its successo
   const { cluster, load } = await start(t, ['n1'], { fragments: 4, lockParts: 1, replicas: 1 })
   // It takes some time to read its new fragments.
   const storage = controlled(cluster.data, {
-    before: (kind, key) =>
-      kind === 'getMany' && key.includes(':e:') ? new Promise((go) => setTimeout(go, 20)) : undefined
+    before: (kind, key) => (kind === 'getMany' && key.includes(':e:') ? cluster.clock.sleep(20) : undefined)
   })
   await cluster.node('n2', { storage })
   await cluster.settled()

@@ -17,7 +17,7 @@ async function start(t: TestContext, lockParts: number) {
   const { client } = await cluster.gateway()
   const c = await client()
   await c.registerRM('db')
-  return c
+  return { c, clock: cluster.clock }
 }
 
 /** The fragment in which the transaction began. */
@@ -29,22 +29,22 @@ async function buy(c: SeataClient, table: string, pk: number): Promise<number> {
 }
 
 test('transactions of one name begin at the home of their table, once one of them has locked a row', async (t) => {
-  const c = await start(t, 1)
+  const { c, clock } = await start(t, 1)
   const homes = lockHomes({ fragments: 8, lockParts: 1 })
   for (const table of TABLES) {
     const home = homes.of('db', table, '')
     // One transaction in 10 ms is observed: one of these within this time. A begin may also reach the home by chance.
-    const followed = performance.now() + 50
+    const followed = clock.steady() + 50
     let pk = 0
-    while ((await buy(c, table, ++pk)) !== home || performance.now() < followed) t.true(pk < 10_000)
+    while ((await buy(c, table, ++pk)) !== home || clock.steady() < followed) t.true(pk < 10_000)
     // Transactions that begin together elsewhere do so for 100 ms: this is longer.
-    const until = performance.now() + 400
-    while (performance.now() < until) t.is(await buy(c, table, ++pk), home, table)
+    const until = clock.steady() + 400
+    while (clock.steady() < until) t.is(await buy(c, table, ++pk), home, table)
   }
 })
 
 test('if a table has many parts, its transactions stay spread', async (t) => {
-  const c = await start(t, 64)
+  const { c } = await start(t, 64)
   const places = new Set<number>()
   for (let pk = 0; places.size < 4; pk++) {
     t.true(pk < 10_000)

@@ -2,7 +2,7 @@
 
 import { connect, createServer } from 'node:net'
 import test from 'ava'
-import { type Runtime, systemRuntime } from '../../tc-core/base/runtime.ts'
+import type { Runtime } from '../../tc-core/base/runtime.ts'
 import type { ClusterNode } from '../../tc-core/cluster/cluster-node.ts'
 import { BranchStatus, BranchType, GlobalStatus } from '../../tc-core/wire/codes.ts'
 import type { TestContext } from '../support/context.ts'
@@ -20,7 +20,7 @@ function network(cluster: TestCluster, reached: readonly string[]) {
     return connect({ host, port: isOpen ? port : 1, noDelay: true })
   }
   return {
-    runtime: { ...systemRuntime, connect: dial },
+    runtime: { ...cluster.clock, connect: dial },
     open: (name: string) => void open.add(name),
     close: (name: string) => void open.delete(name)
   }
@@ -102,7 +102,7 @@ test('a path that breaks is bypassed, nothing is lost, and a restored path is us
   await eventually(() => links.state.filter(({ up }) => up).length >= 2)
   await eventually(() => through() === linkOf(between === 'n1' ? 'n2' : 'n1'), 'the other node in between')
   net.open('n3')
-  await eventually(() => through() === null, 'the direct way being taken', 20_000)
+  await eventually(() => through() === null, 'the direct way being taken')
   for (const xid of xids.slice(0, 20)) t.is((await c.outcome(xid)).globalStatus, GlobalStatus.Committed)
 })
 

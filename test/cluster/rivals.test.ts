@@ -8,9 +8,10 @@ import { Machine } from '../sim/machine.ts'
 import { Network } from '../sim/network.ts'
 import { Time } from '../sim/time.ts'
 import { NodeHarness } from './harness.ts'
+import { runs } from '../support/runs.ts'
 
 /** The first seeds, and those that failed once. */
-const SEEDS = [...Array.from({ length: 60 }, (_, i) => i + 1), 1142]
+const SEEDS = [...Array.from({ length: runs(10, 60) }, (_, i) => i + 1), 1142]
 const MAX_ALIVE = 4
 /** A deposed process needs 5 s to find out that the other one is gone, or 10 s if it was wrong about it before. */
 const SETTLED_MS = 15_000

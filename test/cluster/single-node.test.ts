@@ -4,6 +4,7 @@ import { Keys } from '../../tc-core/replication/keys.ts'
 import { MemoryData, openMemory } from '../../tc-core/storage/memory.ts'
 import { StorageError } from '../../tc-core/storage/port.ts'
 import { BranchStatus, BranchType, GlobalStatus } from '../../tc-core/wire/codes.ts'
+import { TestClock } from '../support/clock.ts'
 import { eventually } from '../support/eventually.ts'
 import { controlled, gate } from '../support/storage.ts'
 import { type Message, NodeHarness } from './harness.ts'
@@ -96,9 +97,11 @@ test('the count of records and bytes continues from one leader to the next, so a
     const data = new MemoryData()
     let snapshotIndex = 0
     for (let round = 0; round < 20; round++) {
-      const h = new NodeHarness({ storage: openMemory(data), snapshots })
+      const runtime = TestClock.automatic()
+      const h = new NodeHarness({ storage: openMemory(data), snapshots, runtime })
       await h.node.start()
       for (let i = 0; i < 5; i++) await h.begin()
+      await runtime.sleep(100)
       snapshotIndex = h.node.health.fragments[0]!.snapshotIndex
       await h.node.stop(1000)
     }
@@ -169,13 +172,14 @@ test('a request that has waited at a gateway gets an error from a stalled log in
   const storage = controlled(new MemoryData(), {
     before: (kind) => (kind === 'setIfAbsent' ? appends.pass() : undefined)
   })
-  const h = new NodeHarness({ storage })
+  const runtime = TestClock.automatic()
+  const h = new NodeHarness({ storage, runtime })
   await h.node.start()
   const xid = await h.begin()
   await h.request(tcc(xid))
   const committing = h.request({ type: 7, xid, extraData: '' }, { waited: 5_000 })
-  await eventually(() => h.calls.length === 1)
-  for (const until = performance.now() + 150; performance.now() < until; ) await h.begin()
+  await runtime.until(() => h.calls.length === 1)
+  for (let n = 0; n < 15; n++) await Promise.all([h.begin(), runtime.sleep(10)])
   h.calls[0]!.done(BranchStatus.PhaseTwo_Committed)
   t.like(await committing, { globalStatus: GlobalStatus.Committed })
 

@@ -4,8 +4,6 @@ import { SingleNode } from '../../tc-core/cluster/single-node.ts'
 import { eventually } from '../support/eventually.ts'
 import { recordingLog } from '../support/log.ts'
 
-const LONG_MS = 30_000
-
 export async function leadComesBack(t: ExecutionContext, kv: string): Promise<void> {
   const open = (name: string) => SingleNode.open({ kv, cluster: 'two', name, fragments: 2, logger: recordingLog() })
   const first = await open('local')
@@ -16,8 +14,8 @@ export async function leadComesBack(t: ExecutionContext, kv: string): Promise<vo
   await second.start()
   t.true(second.health.ok)
   const isDeposed = () => first.health.fragments.every(({ trouble }) => /another process/.test(trouble ?? ''))
-  await eventually(isDeposed, 'the first one noticing it', LONG_MS)
+  await eventually(isDeposed, 'the first one noticing it')
   t.true(second.health.ok)
   await second.stop(0)
-  await eventually(() => first.health.ok, 'the first one serving again', LONG_MS)
+  await eventually(() => first.health.ok, 'the first one serving again')
 }

@@ -17,6 +17,7 @@ import { GlobalStatus } from '../../tc-core/wire/codes.ts'
 import { Harness } from './harness.ts'
 import { random } from './random.ts'
 import { Walk } from './walk.ts'
+import { runs } from '../support/runs.ts'
 
 function payloadOf(some: readonly Effect[]): Buffer {
   const w = new Writer()
@@ -69,7 +70,7 @@ const wantsSome = (beginTime: number, status: number) => (beginTime + status) % 
 
 test('after any number of records at once, state and history are those of single effects', (t) => {
   let skipped = 0
-  for (let seed = 1; seed <= 60; seed++) {
+  for (let seed = 1; seed <= runs(15, 60); seed++) {
     const log = randomLog(seed)
     const [single, together] = [watched(wantsSome), watched(wantsSome)]
     const chance = random(seed)
@@ -87,7 +88,7 @@ test('after any number of records at once, state and history are those of single
 })
 
 test('records may be scanned while earlier ones are applied', (t) => {
-  for (let seed = 1; seed <= 60; seed++) {
+  for (let seed = 1; seed <= runs(15, 60); seed++) {
     const log = randomLog(seed)
     const [single, delayed] = [watched(wantsSome), watched(wantsSome)]
     const chance = random(seed)

@@ -1,6 +1,7 @@
 // A capture returns the items of one moment while the collection changes.
 import test from 'ava'
 import { Capture } from '../../tc-core/core/capture.ts'
+import { stopwatch } from '../support/measuring.ts'
 
 interface Item {
   readonly sequence: number
@@ -60,9 +61,9 @@ for (const [order, place] of [
     const size = 400_000
     const { live, captured } = capture(size)
     // If the cost grew with their number, this would take minutes.
-    const started = performance.now()
+    const within = stopwatch(t)
     for (let n = 0; n < size; n++) captured.keep(live.get(place(n, size))!)
     t.is(rest(captured).length, size)
-    t.true(performance.now() - started < 60_000)
+    within(10_000)
   })
 }

@@ -1,5 +1,6 @@
 // The limits of what operators get: items, rows and texts. The longest answer still fits into one frame between a node and a gateway.
 import test from 'ava'
+import { IS_LONG } from '../support/runs.ts'
 import { MAX_BRANCHES, MAX_MISSING, MAX_ROWS } from '../../tc-core/core/inspect/detail.ts'
 import type { Led, Sliced } from '../../tc-core/core/inspect/led.ts'
 import { MAX_OVERVIEW } from '../../tc-core/core/inspect/lists.ts'
@@ -13,6 +14,7 @@ import { compareNewest, MAX_ITEMS } from '../../tc-core/link/operator-lists.ts'
 import { BranchStatus, BranchType } from '../../tc-core/wire/codes.ts'
 import { clientOf, Harness } from './harness.ts'
 import { random } from './random.ts'
+import { runs } from '../support/runs.ts'
 
 /** JSON takes six bytes for it, more than for any other character. */
 const LARGE = '\u0001'
@@ -63,7 +65,7 @@ test('a list has at most MAX_ITEMS transactions, and fits into a frame', (t) => 
 })
 
 test('the first of thousands are right, also if their leaders had different clocks', (t) => {
-  const w = new Harness()
+  const w = new Harness({ packed: IS_LONG })
   const { below } = random(2)
   const all = Array.from({ length: 5_000 }, (_, i) => {
     // The second leader's clock is behind. From 4,000 on, all begin in the same millisecond.

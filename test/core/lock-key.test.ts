@@ -1,6 +1,7 @@
 // Lock keys as clients send them, with nothing escaped. Two transactions that change the same row must conflict, or the key is refused.
 import test from 'ava'
 import { parseLockKey, readLockKey, rowName } from '../../tc-core/core/lock-key.ts'
+import { measurement } from '../support/measuring.ts'
 import { random } from './random.ts'
 
 const MAX = 50_000
@@ -78,6 +79,9 @@ test('no more rows are read than there may be', (t) => {
   t.is(rows('t:1,2,3', 3), 't:1 t:2 t:3')
   t.is(rows('t:1,2,3,4', 3), 'SEATA_TOO_MANY_LOCK_KEYS')
   t.is(rows('t:1;u:2;v:3;w:4', 3), 'SEATA_TOO_MANY_LOCK_KEYS')
+})
+
+measurement('a huge lock key is refused without reading all of it', (t) => {
   for (const part of ['1,', 'a:1;', ',', 'a;', ';']) {
     const lockKey = `t:${part.repeat(4_000_000 / part.length)}`
     // The machine may be busy, so the best of several runs counts.

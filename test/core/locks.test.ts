@@ -3,6 +3,7 @@ import test from 'ava'
 import { parseLockKey } from '../../tc-core/core/lock-key.ts'
 import { Locks } from '../../tc-core/core/locks.ts'
 import { BranchStatus, BranchType, GlobalStatus } from '../../tc-core/wire/codes.ts'
+import { measurement } from '../support/measuring.ts'
 import { clientOf, Harness } from './harness.ts'
 
 test('the grammar of a lock key, with the rules by which the Java parser gives up', (t) => {
@@ -192,7 +193,7 @@ function sameRows(branches: number, oneByOne: boolean): number {
   return performance.now() - start
 }
 
-test('eight times as many branches on the same rows take about eight times as long, not sixty-four', (t) => {
+measurement('eight times as many branches on the same rows take about eight times as long, not sixty-four', (t) => {
   for (const oneByOne of [true, false]) {
     const [few, many] = [1000, 8000].map((n) => Math.min(...Array.from({ length: 3 }, () => sameRows(n, oneByOne))))
     t.true(many! < few! * 30, `${few} and ${many} ms`)

@@ -1,5 +1,6 @@
 // What people want to know of a transaction is the same after a change of leader: who acted and why, why it was decided, and why it was given up.
 import test from 'ava'
+import { IS_LONG } from '../support/runs.ts'
 import { DEFAULT_LIMITS } from '../../tc-core/base/limits.ts'
 import { canSplitBetween, SessionNoted } from '../../tc-core/core/effects.ts'
 import { summaryOf } from '../../tc-core/core/inspect/summary.ts'
@@ -295,7 +296,7 @@ test('a confirmed upgrade is noticed while nothing happens, and unusual causes a
 
 test('limit: after an upgrade, a leader looks at 1,000 transactions at a time', (t) => {
   const protocol = { inUse: 4 }
-  const w = new World({ protocol })
+  const w = new World({ protocol, packed: IS_LONG })
   const xids = Array.from({ length: 2_500 }, () => STORIES['a rollback by an operator']![1](w))
   protocol.inUse = 5
   const sizes: number[] = []

@@ -5,6 +5,7 @@ import { stateHash } from '../../tc-core/core/snapshot.ts'
 import { ACTIONS, type Action, type ActionName, stageOf } from '../../tc-core/link/operator.ts'
 import { BranchStatus, BranchType, statusName } from '../../tc-core/wire/codes.ts'
 import { Harness } from './harness.ts'
+import { runs } from '../support/runs.ts'
 
 const { AT, TCC, SAGA, XA, SAGA_ANNOTATION } = BranchType
 const MODES: Readonly<Record<string, readonly number[]>> = {
@@ -18,6 +19,9 @@ const MODES: Readonly<Record<string, readonly number[]>> = {
   'saga with others': [SAGA, AT, TCC]
 }
 const MAX_MS = 5_000
+const NEW_LEADERS = ['no', 'before', 'after']
+/** The short run takes one in so many cases. A prime, so that it meets every action and every kind of leader. */
+const SAMPLE = runs(13, 1)
 
 type Kind = 'commit' | 'rollback'
 const RETRY = {
@@ -112,13 +116,14 @@ const kindOf = (status: number): Kind => (COMMITTED.test(statusName(status)) ? '
 
 for (const mode of Object.keys(MODES)) {
   test(`${mode}: every action in every status`, (t) => {
+    let cases = 0
     const carriedOut = new Set<string>()
     const reached = new Set<number>()
     for (const [name, way] of Object.entries(WAYS)) {
       const first = reach(mode, way)
       reached.add(first.h.outcome(first.xid))
       for (const [action, more] of actionsOn(first.h, first.xid)) {
-        for (const restarted of ['no', 'before', 'after']) {
+        for (const restarted of NEW_LEADERS.filter(() => cases++ % SAMPLE === 0)) {
           const { h, xid } = reach(mode, way)
           if (restarted === 'before') h.restart()
           const status = h.outcome(xid)

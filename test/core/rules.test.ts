@@ -7,9 +7,10 @@ import { Breach } from './judge.ts'
 import { fromChunks } from './leaders.ts'
 import { holds, lose, named, open, scripted } from './script.ts'
 import { World, type WorldOptions } from './world-of-fragments.ts'
+import { runs } from '../support/runs.ts'
 
 const STEPS = 500
-const WALKS_WITH_ALL = 2000
+const WALKS_WITH_ALL = runs(100, 2000)
 const WALKS_WITHOUT_ONE = 1000
 /** Lines of a failed walk that are shown. */
 const SHOWN = 60
@@ -133,7 +134,7 @@ test('walks do something: branches are acknowledged and refused, leaders change,
 })
 
 test('walks: a snapshot taken piece by piece while rows are locked and freed across fragments is the state of its moment', (t) => {
-  for (let seed = 1; seed <= 200; seed++) {
+  for (let seed = 1; seed <= runs(30, 200); seed++) {
     const w = new World(seed)
     for (let n = 0; n < 200; n++) w.step()
     const leader = w.leader(seed % 3)

@@ -1,5 +1,6 @@
 // Snapshots at the limits: the largest numbers and names, one huge transaction, and missing or surplus bytes.
 import test from 'ava'
+import { IS_LONG } from '../support/runs.ts'
 import { Writer } from '../../tc-core/base/bytes.ts'
 import { str16, str32 } from '../../tc-core/base/fields.ts'
 import { DEFAULT_LIMITS } from '../../tc-core/base/limits.ts'
@@ -35,7 +36,7 @@ function restored(chunks: readonly Buffer[]): State {
 }
 
 test('an owner of more branches than a part of a snapshot can count keeps its rows, and so do those after it', (t) => {
-  const h = new Harness({ limits: { maxBranches: 100_000 } })
+  const h = new Harness({ limits: { maxBranches: 100_000 }, packed: IS_LONG })
   const large = h.begin()
   for (let n = 0; n < 65_536; n++) h.at(large, `t:${n}`)
   h.at(h.begin(), 'u:1')

@@ -17,10 +17,12 @@ import { StringPool } from '../../tc-core/core/string-pool.ts'
 import { type Timed, Timers } from '../../tc-core/core/timers.ts'
 import { GlobalStatus } from '../../tc-core/wire/codes.ts'
 import { collectGarbage } from '../support/garbage.ts'
+import { measurement } from '../support/measuring.ts'
+import { runs } from '../support/runs.ts'
 import { random } from './random.ts'
 import { Walk } from './walk.ts'
 
-const SEEDS = 60
+const SEEDS = runs(10, 60)
 
 test("random walks: a replica that follows the effects has the leader's state, byte for byte", (t) => {
   for (let seed = 1; seed <= SEEDS; seed++) {
@@ -120,7 +122,7 @@ test('outcomes agree with a plain map, over growth, generations and a restore', 
   t.is(known, outcomes.size)
 })
 
-test('at their limit outcomes take no more memory', (t) => {
+measurement('at their limit outcomes take no more memory', (t) => {
   const limit = 200_000
   const outcomes = new Outcomes(limit)
   let n = 0

@@ -6,6 +6,7 @@ import { readHomeMessage, type UnlockRows } from '../../tc-core/core/lock-messag
 import { Snapshot, stateHash } from '../../tc-core/core/snapshot.ts'
 import { StringPool } from '../../tc-core/core/string-pool.ts'
 import { BranchStatus, BranchType, GlobalStatus } from '../../tc-core/wire/codes.ts'
+import { measurement } from '../support/measuring.ts'
 import type { Transaction } from './clients.ts'
 import { Harness } from './harness.ts'
 import { fromChunks } from './leaders.ts'
@@ -372,7 +373,7 @@ function freed(branches: number): number {
   return ms
 }
 
-test('to hear of eight times as many branches takes about eight times as long, not sixty-four', (t) => {
+measurement('to hear of eight times as many branches takes about eight times as long, not sixty-four', (t) => {
   const [few, many] = [2000, 16_000].map((n) => Math.min(...Array.from({ length: 3 }, () => freed(n))))
   // On a busy machine, a few ms quickly become many.
   t.true(many! < few! * 30 + 300, `${few} and ${many} ms`)

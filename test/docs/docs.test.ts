@@ -78,7 +78,7 @@ test('every file and folder that ARCHITECTURE names exists', (t) => {
 
 test('every limit and error has a test that names it', (t) => {
   const tests = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' })
-    .filter((name) => name.endsWith('.test.ts') && !name.startsWith('docs'))
+    .filter((name) => /\.(test|process)\.ts$/.test(name) && !name.startsWith('docs'))
     .map((name) => read(join('test', name)))
     .join('\n')
   for (const { key } of OPTIONS) if (/^max[A-Z]/.test(key)) t.true(tests.includes(key), `no test sets ${key}`)

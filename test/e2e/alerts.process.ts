@@ -5,25 +5,24 @@ import { eventually } from '../support/eventually.ts'
 import { Cluster } from './cluster.ts'
 
 test('people are told which fragments have lost their leader, and when they have one again', async (t) => {
-  t.timeout(240_000)
   const receiver = await Receiver.start(t)
   const cluster = new Cluster(t, undefined, ['--replicas', '1', '--fragments', '4'], { SEATA_ALERT_URL: receiver.url })
   const { link, process } = await cluster.node('n1')
   const other = await cluster.node('n2')
   await cluster.settled(4)
   // A node that has just joined leaves the report to others.
-  await eventually(async () => (await upFor(other.httpPort)) > 12, 'n2 being at work', 60_000)
+  await eventually(async () => (await upFor(other.httpPort)) > 12, 'n2 being at work')
   const lost = [...(await cluster.leaders())].flatMap(([fragment, leader]) => (leader === 'n1' ? fragment : [])).sort()
   const killed = Date.now()
   await process.kill('SIGKILL')
-  await eventually(() => receiver.received.length > 0, 'the alert', 60_000)
+  await eventually(() => receiver.received.length > 0, 'the alert')
   const { message, at } = receiver.received[0]!
   t.log(`${message.title}: after ${at - killed} ms`)
   t.is(message.title, `Fragments ${lost.join(' and ')} have no leader`)
   t.is(message.sender, 'n2')
   await eventually(() => /have no leader/.test(other.process.stderr), 'the log line')
   await cluster.node('n1', link)
-  await eventually(() => receiver.words.includes('solved no-leader'), 'its end', 60_000)
+  await eventually(() => receiver.words.includes('solved no-leader'), 'its end')
   t.is(receiver.words.filter((words) => words === 'open no-leader').length, 1)
 })
 

@@ -13,7 +13,6 @@ const run = async (port: number, words: readonly string[], env: NodeJS.ProcessEn
 const statusAt = async (port: number) => JSON.parse(await run(port, ['--json'])) as ClusterStatus
 
 test('one command shows the cluster, changes its settings, and says who did it', async (t) => {
-  t.timeout(240_000)
   const cluster = new Cluster(t)
   for (const name of ['n1', 'n2', 'n3']) await cluster.node(name)
   const gateway = (await cluster.gateway()).httpPort
@@ -69,7 +68,6 @@ async function changeCluster(port: number, list: string, headers: Record<string,
 }
 
 test("Seata's changeCluster adapts the nodes to its list, also when every gateway gets it at once", async (t) => {
-  t.timeout(240_000)
   const cluster = new Cluster(t)
   for (const name of ['n1', 'n2', 'n3', 'n4']) await cluster.node(name)
   const gateways = [(await cluster.gateway()).httpPort, (await cluster.gateway()).httpPort]
@@ -89,7 +87,6 @@ test("Seata's changeCluster adapts the nodes to its list, also when every gatewa
 })
 
 test('a viewer sees the cluster, and only an admin changes it', async (t) => {
-  t.timeout(240_000)
   const env = { SEATA_CLUSTER_KEY: 'only we know', SEATA_ACCESS: accessFile(t) }
   const cluster = new Cluster(t, undefined, ['--fragments', '2'], env)
   const { httpPort: node, link } = await cluster.node('n1')
@@ -120,7 +117,6 @@ test('a viewer sees the cluster, and only an admin changes it', async (t) => {
 })
 
 test('without logins, a cluster with a key lets only those change it who know the key', async (t: ExecutionContext) => {
-  t.timeout(240_000)
   const SEATA_CLUSTER_KEY = 'only we know'
   const cluster = new Cluster(t, undefined, ['--fragments', '2'], { SEATA_CLUSTER_KEY })
   const { httpPort: node, link } = await cluster.node('n1')

@@ -10,7 +10,6 @@ import { judged } from './judged.ts'
 import { Load } from './load.ts'
 
 test('a transaction can use several gateways: one for its TM and another one for its branches', async (t) => {
-  t.timeout(120_000)
   const cluster = new Cluster(t)
   for (const name of ['n1', 'n2', 'n3']) await cluster.node(name)
   const [a, b] = [await cluster.gateway(), await cluster.gateway()]
@@ -35,7 +34,6 @@ test('a transaction can use several gateways: one for its TM and another one for
 })
 
 test('a gateway is killed under load: its clients continue at the other one, also in the middle of a transaction, and nothing is lost', async (t) => {
-  t.timeout(120_000)
   const cluster = new Cluster(t)
   for (const name of ['n1', 'n2', 'n3']) await cluster.node(name)
   const gateways = [await cluster.gateway(), await cluster.gateway()]
@@ -46,21 +44,20 @@ test('a gateway is killed under load: its clients continue at the other one, als
   const running = load.run(32)
   for (let kill = 0; kill < 2; kill++) {
     const goal = load.done + 200
-    await eventually(() => load.done >= goal, '200 transactions', 60_000)
+    await eventually(() => load.done >= goal, '200 transactions')
     // Kill the gateway that the clients use. They continue at the other one.
     const [used] = gateways.splice(0, 1)
     await used!.process.kill('SIGKILL')
     gateways.push(await cluster.gateway())
   }
   const goal = load.done + 200
-  await eventually(() => load.done >= goal, '200 transactions after the last kill', 60_000)
+  await eventually(() => load.done >= goal, '200 transactions after the last kill')
   load.stop()
   await running
   const all = async () => (await Promise.all([...cluster.nodes.values()].map((node) => node.fragments()))).flat()
   await eventually(
     async () => (await all()).every((f) => f.transactions === 0 && f.locks === 0),
-    'the end of every transaction and the last lock',
-    60_000
+    'the end of every transaction and the last lock'
   )
   t.deepEqual(judge.verdict(), [])
   await load.close()
@@ -68,7 +65,6 @@ test('a gateway is killed under load: its clients continue at the other one, als
 
 // Paused nodes are tested with etcd (test/kv), because a process that is paused while it writes holds the lock of an embedded store.
 test('nodes are killed and stopped one after the other under load, and nothing is lost', async (t) => {
-  t.timeout(240_000)
   const cluster = new Cluster(t)
   await judged(t, cluster, ['SIGKILL', 'SIGTERM', 'SIGKILL'])
 })

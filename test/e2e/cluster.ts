@@ -124,14 +124,10 @@ export class Cluster {
   async settled(fragments = 8): Promise<void> {
     const share = fragments / this.nodes.size
     const isShare = (count: number) => count === Math.floor(share) || count === Math.ceil(share)
-    await eventually(
-      async () => {
-        const leaders = [...(await this.leaders()).values()]
-        const counts = [...this.nodes.keys()].map((name) => leaders.filter((leader) => leader === name).length)
-        return leaders.length === fragments && counts.every(isShare)
-      },
-      'every node leading its share',
-      20_000
-    )
+    await eventually(async () => {
+      const leaders = [...(await this.leaders()).values()]
+      const counts = [...this.nodes.keys()].map((name) => leaders.filter((leader) => leader === name).length)
+      return leaders.length === fragments && counts.every(isShare)
+    }, 'every node leading its share')
   }
 }

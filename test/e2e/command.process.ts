@@ -1,6 +1,7 @@
 // The command as users run it: its output and options, signals, kill -9, and a full disk.
 import { spawnSync } from 'node:child_process'
-import { readdirSync, readFileSync, readlinkSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readdirSync, readFileSync, readlinkSync, rmdirSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { readArguments } from '../../plugin/arguments.ts'
@@ -54,7 +55,6 @@ test('the default ports are 8091, which clients use by default, and 7091', async
 })
 
 test('the other ports follow the HTTP port, so several processes on a host need only this option', async (t) => {
-  t.timeout(60_000)
   const asked = [7091, 7191, 7291].map((httpPort) => portsAskedFor(t, '--http-port', String(httpPort)))
   t.deepEqual(await Promise.all(asked), [
     ['127.0.0.1:8091', '127.0.0.1:7091'],
@@ -156,13 +156,24 @@ test('after kill -9 and a restart everything acknowledged is there, and decision
   t.is((await rm2.register(other, 'jdbc:db', BranchType.AT, 't:1')).resultCode, 1)
 })
 
-test('on a full disk all requests fail and /health reports the reason, until there is space again', async (t) => {
+const mountDisk = (directory: string) =>
+  spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=1m', 'tmpfs', directory]).status === 0
+const unmount = (directory: string) => spawnSync('umount', ['-l', directory])
+
+function canMount(): boolean {
+  const directory = mkdtempSync(join(tmpdir(), 'seata-disk-'))
+  const isMounted = mountDisk(directory)
+  if (isMounted) unmount(directory)
+  rmdirSync(directory)
+  return isMounted
+}
+
+const withDisk = canMount() ? test : test.skip
+
+withDisk('on a full disk all requests fail and /health reports the reason, until there is space again', async (t) => {
   const directory = temporaryDirectory(t)
-  if (spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=1m', 'tmpfs', directory]).status !== 0) {
-    t.log('skipped: a small disk cannot be mounted here')
-    return t.pass()
-  }
-  t.teardown(() => spawnSync('umount', ['-l', directory]))
+  t.true(mountDisk(directory))
+  t.teardown(() => void unmount(directory))
   const server = new ServerProcess(t, ['start', ...free, '--kv', `sqlite:${directory}/data`])
   const { port, httpPort } = await server.ready()
   const health = () => fetch(`http://127.0.0.1:${httpPort}/health`)

@@ -24,7 +24,7 @@ export async function judged(
   const running = load.run(CALLERS)
   const more = async (when: string) => {
     const goal = load.done + TRANSACTIONS
-    await eventually(() => load.done >= goal, `${TRANSACTIONS} transactions ${when}`, 60_000)
+    await eventually(() => load.done >= goal, `${TRANSACTIONS} transactions ${when}`)
   }
   for (const [i, signal] of failures.entries()) {
     await more(`before failure ${i}`)
@@ -41,8 +41,7 @@ export async function judged(
   const all = async () => (await Promise.all([...cluster.nodes.values()].map((node) => node.fragments()))).flat()
   await eventually(
     async () => (await all()).every((f) => f.transactions === 0 && f.locks === 0),
-    'the end of every transaction and the last lock, on every replica',
-    60_000
+    'the end of every transaction and the last lock, on every replica'
   )
   t.deepEqual(judge.verdict(), [])
   t.is(load.lost, 0, 'requests without an answer')

@@ -1,4 +1,4 @@
-// A coordinator is killed under load ten times. No acknowledged step is lost, each transaction has one decision, which is sent to every branch, and at
+// A coordinator is killed under load again and again. No acknowledged step is lost, each transaction has one decision, which is sent to every branch, and at
 // the end no transaction and no lock is left.
 
 import test from 'ava'
@@ -6,10 +6,11 @@ import { temporaryDirectory } from '../support/directory.ts'
 import { eventually } from '../support/eventually.ts'
 import { freePort } from '../support/ports.ts'
 import { ServerProcess } from '../support/processes.ts'
+import { runs } from '../support/runs.ts'
 import { Judge } from './judge.ts'
 import { Load } from './load.ts'
 
-const KILLS = 10
+const KILLS = runs(4, 10)
 const TRANSACTIONS = 200
 const CALLERS = 32
 
@@ -23,8 +24,7 @@ async function fragments(httpPort: number): Promise<Fragment[]> {
   return ((await response.json()) as { fragments: Fragment[] }).fragments
 }
 
-test('one process with one fragment is killed ten times under load, and nothing is lost', async (t) => {
-  t.timeout(300_000)
+test('one process with one fragment is killed again and again under load, and nothing is lost', async (t) => {
   const kv = `sqlite:${temporaryDirectory(t)}`
   // With frequent snapshots, some kills happen while a snapshot is written or the log is trimmed.
   const options = ['--kv', kv, '--http-port', '0', '--snapshot-records', '100', '--log-level', 'warn']
@@ -36,7 +36,7 @@ test('one process with one fragment is killed ten times under load, and nothing 
   const running = load.run(CALLERS)
   for (let kill = 1; kill <= KILLS; kill++) {
     const goal = load.done + TRANSACTIONS + kill * 37
-    await eventually(() => load.done >= goal, `${TRANSACTIONS} transactions`, 60_000)
+    await eventually(() => load.done >= goal, `${TRANSACTIONS} transactions`)
     await server.kill('SIGKILL')
     server = new ServerProcess(t, ['start', '--port', String(port), ...options])
     ;({ port, httpPort } = await server.ready())
@@ -47,8 +47,7 @@ test('one process with one fragment is killed ten times under load, and nothing 
   await load.connect()
   await eventually(
     async () => (await fragments(httpPort)).every((f) => f.transactions === 0 && f.locks === 0),
-    'the end of every transaction and the last lock',
-    60_000
+    'the end of every transaction and the last lock'
   )
   t.deepEqual(judge.verdict(), [])
   t.true(judge.transactions.size >= KILLS * TRANSACTIONS)

@@ -6,7 +6,6 @@ import { freePort } from '../support/ports.ts'
 import { ServerProcess } from '../support/processes.ts'
 
 test('nodes on one host without a name do not remove each other, and keep their names after restarts', async (t) => {
-  t.timeout(120_000)
   const kv = `sqlite:${temporaryDirectory(t)}`
   const ports = [await freePort(), await freePort()]
   const start = (port: number) =>

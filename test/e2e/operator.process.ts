@@ -20,7 +20,6 @@ async function command(t: TestContext, args: readonly string[], env: NodeJS.Proc
 }
 
 test('nodes are drained and removed under load, by commands to a node and to a gateway, and nothing is lost', async (t) => {
-  t.timeout(300_000)
   const cluster = new Cluster(t)
   for (const name of ['n1', 'n2', 'n3', 'n4']) await cluster.node(name)
   const gateway = await cluster.gateway()
@@ -31,7 +30,7 @@ test('nodes are drained and removed under load, by commands to a node and to a g
   const running = load.run(16)
   const more = async () => {
     const goal = load.done + 100
-    await eventually(() => load.done >= goal, '100 transactions', 60_000)
+    await eventually(() => load.done >= goal, '100 transactions')
   }
   await more()
   const at = (port: number) => ['--at', `127.0.0.1:${port}`]
@@ -58,8 +57,7 @@ test('nodes are drained and removed under load, by commands to a node and to a g
   const all = async () => (await Promise.all([...cluster.nodes.values()].map((node) => node.fragments()))).flat()
   await eventually(
     async () => (await all()).every((f) => f.transactions === 0 && f.locks === 0),
-    'the end of every transaction and the last lock',
-    60_000
+    'the end of every transaction and the last lock'
   )
   t.deepEqual(judge.verdict(), [])
   t.is((await all()).length, 16, 'each remaining node has all fragments')
@@ -68,7 +66,6 @@ test('nodes are drained and removed under load, by commands to a node and to a g
 })
 
 test('a cluster with a key refuses links and commands without it, also while the key is changed', async (t) => {
-  t.timeout(300_000)
   const [SEATA_CLUSTER_KEY, next] = ['only we know', 'nobody else knows']
   const before = { SEATA_CLUSTER_KEY, SEATA_ACCEPTED_CLUSTER_KEY: next }
   const after = { SEATA_CLUSTER_KEY: next, SEATA_ACCEPTED_CLUSTER_KEY: SEATA_CLUSTER_KEY }

@@ -2,7 +2,7 @@
 import test from 'ava'
 import type { CallOutcome, LinkRequest } from '../../tc-core/link/contract.ts'
 import { eventually } from '../support/eventually.ts'
-import { begin, begun, start } from './fake-upstream.ts'
+import { begin, begun, start, startWithClock } from './fake-upstream.ts'
 
 test('stop without other gateways: begins are refused, requests in flight are answered, then connections are closed', async (t) => {
   const { upstream, gateway, client } = await start(t)
@@ -20,28 +20,28 @@ test('stop without other gateways: begins are refused, requests in flight are an
 })
 
 test('stop with other gateways: clients are still served, and their last answers arrive together with the end of the connection', async (t) => {
-  const { upstream, gateway, client } = await start(t, {}, 300)
+  const { upstream, gateway, client, clock } = await startWithClock(t, {}, 300)
   const [quiet, busy] = [await client(), await client()]
   const held: LinkRequest[] = []
   upstream.on = (request) => void held.push(request)
   busy.send(begin, { id: 5 })
   await eventually(() => held.length === 1)
   const stopped = gateway.stop(5000)
-  await quiet.closed
+  await clock.until(() => quiet.isClosed)
   busy.send(begin, { id: 6 })
   await eventually(() => held.length === 2, 'a begin that still comes is taken')
-  await new Promise((resolve) => setTimeout(resolve, 350))
+  await clock.advance(350)
   held[1]!.answer(begun('y'))
   // A client that gets its answer might send another request, so it gets the answer when no request waits any more.
   held[0]!.answer(begun('x'))
+  await clock.run(stopped)
   for (const id of [5, 6]) t.is((await busy.answer(id)).message!.resultCode, 1)
-  await stopped
   await busy.closed
   t.is(upstream.requests.length, 2)
 })
 
 test('stop with other gateways: one slow request or RM does not delay the others, and is still answered', async (t) => {
-  const { upstream, gateway, client } = await start(t, {}, 50)
+  const { upstream, gateway, client, clock } = await startWithClock(t, {}, 50)
   const [tm, rm] = [await client(), await client()]
   await rm.registerRM('stock')
   const commits: LinkRequest[] = []
@@ -58,11 +58,11 @@ test('stop with other gateways: one slow request or RM does not delay the others
   const { id } = await rm.next(({ message }) => message?.type === 3)
   const stopped = gateway.stop(5000)
   const waits: number[] = []
-  for (const until = performance.now() + 1500; performance.now() < until; ) {
-    const since = performance.now()
+  for (const until = clock.steady() + 1500; clock.steady() < until; await clock.advance(20)) {
+    const since = clock.steady()
     const both = [tm, rm].map((c) => c.request(begin, { id: 100 + waits.length }))
-    for (const { resultCode } of await Promise.all(both)) t.is(resultCode, 1)
-    waits.push(performance.now() - since)
+    for (const { resultCode } of await clock.run(Promise.all(both))) t.is(resultCode, 1)
+    waits.push(clock.steady() - since)
   }
   t.true(Math.max(...waits) < 700, `${Math.max(...waits)} ms`)
   t.true(waits.filter((ms) => ms < 40).length > waits.length / 2)
@@ -70,6 +70,7 @@ test('stop with other gateways: one slow request or RM does not delay the others
   await eventually(() => outcomes.length === 1)
   t.deepEqual(outcomes, [5])
   commits[0]!.answer(begun('x'))
+  await clock.run(stopped)
   t.is((await tm.answer(5)).message!.resultCode, 1)
-  await Promise.all([tm.closed, rm.closed, stopped])
+  await Promise.all([tm.closed, rm.closed])
 })

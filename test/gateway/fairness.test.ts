@@ -7,7 +7,7 @@ import { systemRuntime } from '../../tc-core/base/runtime.ts'
 import type { CallOutcome, LinkRequest } from '../../tc-core/link/contract.ts'
 import { FrameReader } from '../../tc-core/wire/frame.ts'
 import { frameOf, identity } from '../client/raw.ts'
-import { eventually } from '../support/eventually.ts'
+import { eventually, turns } from '../support/eventually.ts'
 import { begin, begun, bodyOf, start } from './fake-upstream.ts'
 
 test('a flood of requests leaves other clients their turn', async (t) => {
@@ -50,7 +50,7 @@ test('under overload, begins are refused to those who caused it, by connection a
   for (const c of many) for (let id = 10; id < 15; id++) c.send(begin, { id })
   for (let id = 10; id < 14; id++) neighbour.send(begin, { id })
   await eventually(() => held.length === 104)
-  await new Promise((resolve) => setTimeout(resolve, 20))
+  await turns()
   t.regex((await many[0]!.request(begin, { id: 20 })).msg, /too many requests are waiting/)
   neighbour.send(begin, { id: 20 })
   await eventually(() => held.length === 105)

@@ -7,7 +7,6 @@ import { Links } from '../../gateway/links.ts'
 import type { LinksOptions } from '../../gateway/links-options.ts'
 import { Reader, Writer } from '../../tc-core/base/bytes.ts'
 import { DEFAULT_LIMITS, type Limits } from '../../tc-core/base/limits.ts'
-import { systemRuntime } from '../../tc-core/base/runtime.ts'
 import type { MessageOf } from '../../tc-core/base/schema.ts'
 import { LinkConnection } from '../../tc-core/link/link-connection.ts'
 import * as f from '../../tc-core/link/link-frames.ts'
@@ -15,6 +14,7 @@ import { OLDEST_PROTOCOL } from '../../tc-core/link/protocol.ts'
 import { readBody, writeBody } from '../../tc-core/wire/messages/index.ts'
 import { RawClient } from '../client/raw.ts'
 import type { Message } from '../cluster/harness.ts'
+import { TestClock } from '../support/clock.ts'
 import type { TestContext } from '../support/context.ts'
 import { type Logged, recordingLog } from '../support/log.ts'
 import { freePort } from '../support/ports.ts'
@@ -49,6 +49,10 @@ export class FakeNode {
     this.#cluster = cluster
   }
 
+  get clock(): TestClock {
+    return this.#cluster.clock
+  }
+
   get address(): string {
     return `127.0.0.1:${this.#port}`
   }
@@ -57,7 +61,7 @@ export class FakeNode {
   async listen(): Promise<void> {
     this.#server = createServer({ noDelay: true }, (socket) => {
       this.sockets.push(socket)
-      const link: LinkConnection = new LinkConnection(socket, systemRuntime, {
+      const link: LinkConnection = new LinkConnection(socket, this.clock, {
         frame: (frame) => this.#frame(link, frame),
         closed: () => void this.links.splice(this.links.indexOf(link), 1)
       })
@@ -141,6 +145,8 @@ export class FakeCluster {
   readonly nodes: FakeNode[] = []
   /** The members that the nodes report; by default all of them. */
   members: readonly Pick<FakeNode, 'name' | 'address'>[] | null = null
+  /** The time of the nodes and their gateways. */
+  readonly clock = TestClock.automatic(5)
   fragments = 2
   version = 1
   born = 'once'
@@ -183,9 +189,11 @@ export async function startGateway(
   const error = (fields: { reason?: string }, text: string) => void lines.push({ level: 'error', text, ...fields })
   const logger = { ...log, lines, error: error as typeof log.error }
   const given = nodes.map(({ address }) => address)
-  const links = new Links({ nodes: given, cluster: 'test', name: 'g1', logger, ...more })
+  const runtime = nodes[0]!.clock
+  const links = new Links({ nodes: given, cluster: 'test', name: 'g1', logger, runtime, ...more })
   const gateway = new Gateway({
     host: '127.0.0.1',
+    runtime,
     drain: 0,
     port: 0,
     strategy: 'consistent-hash',

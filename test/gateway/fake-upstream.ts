@@ -9,6 +9,7 @@ import type { LinkRequest, Upstream } from '../../tc-core/link/contract.ts'
 import type { LockHomes } from '../../tc-core/link/lock-homes.ts'
 import { writeBody } from '../../tc-core/wire/messages/index.ts'
 import { RawClient } from '../client/raw.ts'
+import { TestClock } from '../support/clock.ts'
 import type { TestContext } from '../support/context.ts'
 import { recordingLog } from '../support/log.ts'
 
@@ -42,24 +43,24 @@ export function bodyOf(message: { type: number; [field: string]: unknown }): Buf
 
 export const begun = (xid: string) => bodyOf({ type: 2, resultCode: 1, xid })
 
+/** A gateway whose time passes only when the test says so. */
+export async function startWithClock(t: TestContext, limits: Partial<Limits> = {}, drain = 0) {
+  const clock = new TestClock()
+  return { ...(await start(t, limits, drain, null, clock)), clock }
+}
+
 export async function start(
   t: TestContext,
   limits: Partial<Limits> = {},
   drain = 0,
-  admission: Admission | null = null
+  admission: Admission | null = null,
+  clock?: TestClock
 ) {
   const upstream = new FakeUpstream()
   const logger = recordingLog()
-  /** How far the gateway's clock is ahead (ms), or the time at which it stands still. */
-  const ahead: { ms: number; still?: number } = { ms: 0 }
-  const wall = { ms: 0 }
   const gateway = new Gateway({
     host: '127.0.0.1',
-    runtime: {
-      ...systemRuntime,
-      now: () => systemRuntime.now() + wall.ms,
-      steady: () => ahead.still ?? systemRuntime.steady() + ahead.ms
-    },
+    runtime: clock ?? systemRuntime,
     drain,
     port: 0,
     advertise: '10.1.1.1:8091',
@@ -73,14 +74,14 @@ export async function start(
     undoLogDeletePeriod: 1e9
   })
   const { port } = await gateway.listen()
-  t.teardown(() => gateway.stop(0))
+  t.teardown(() => (clock ? clock.run(gateway.stop(0)) : gateway.stop(0)))
   const client = async (version = '2.0.0') => {
     const c = await RawClient.connect(port)
     t.teardown(() => c.destroy())
     await c.registerTM(version)
     return c
   }
-  return { upstream, gateway, logger, port, client, ahead, wall }
+  return { upstream, gateway, logger, port, client }
 }
 
 export const begin = { type: 1, timeout: 60_000, transactionName: 'tx' }

@@ -4,17 +4,15 @@ import test from 'ava'
 import { failedBody } from '../../gateway/intake.ts'
 import { Writer } from '../../tc-core/base/bytes.ts'
 import { errorMessage } from '../../tc-core/base/errors.ts'
-import { systemRuntime } from '../../tc-core/base/runtime.ts'
 import type { LinkRequest } from '../../tc-core/link/contract.ts'
 import { parseVersion } from '../../tc-core/wire/version.ts'
 import { frameOf, identity, RawClient } from '../client/raw.ts'
-import { eventually } from '../support/eventually.ts'
-import { begin, begun, bodyOf, start } from './fake-upstream.ts'
+import { eventually, turns } from '../support/eventually.ts'
+import { begin, begun, bodyOf, start, startWithClock } from './fake-upstream.ts'
 
 test('a request is parked while no node serves its fragment, and then sent unchanged', async (t) => {
-  const { upstream, gateway, client, ahead } = await start(t)
+  const { upstream, gateway, client } = await startWithClock(t)
   const c = await client()
-  ahead.still = systemRuntime.steady()
   upstream.serving = false
   for (const id of [11, 12, 13]) c.send({ ...begin, transactionName: `name-${id}` }, { id })
   await eventually(() => gateway.parked === 3)
@@ -30,9 +28,8 @@ test('a request is parked while no node serves its fragment, and then sent uncha
 })
 
 test('the time that leaders spend on ending a transaction counts once, however often they are lost, and not as waiting for a leader', async (t) => {
-  const { upstream, client, ahead } = await start(t)
+  const { upstream, client, clock } = await startWithClock(t)
   const c = await client()
-  ahead.still = systemRuntime.steady()
   const sent: { waited: number; refuse: () => void }[] = []
   upstream.on = (request) => {
     request.keep()
@@ -40,28 +37,29 @@ test('the time that leaders spend on ending a transaction counts once, however o
   }
   c.send({ type: 7, xid: '10.1.1.1:8091:1', extraData: '' }, { id: 1 })
   await eventually(() => sent.length === 1)
-  ahead.still += 7_000
+  clock.pass(7_000)
   for (let n = 1; n <= 4; n++) {
     sent.at(-1)!.refuse()
-    await eventually(() => sent.length === n + 1)
+    await clock.until(() => sent.length === n + 1)
   }
+  // Only the short pauses before the retries count.
   t.true(
-    sent.every(({ waited }) => waited === 0),
+    sent.every(({ waited }) => waited <= 100),
     sent.map(({ waited }) => waited).join()
   )
   upstream.on = (request) => request.answer(begun('x'))
   sent.at(-1)!.refuse()
-  t.is((await c.answer(1)).message!.resultCode, 1)
+  t.is((await clock.run(c.answer(1))).message!.resultCode, 1)
 })
 
 test('a wall clock that jumps by an hour closes no connection and gives up no request', async (t) => {
-  const { upstream, gateway, client, wall } = await start(t)
+  const { upstream, gateway, client, clock } = await startWithClock(t)
   const c = await client()
   upstream.serving = false
   c.send(begin, { id: 1 })
   await eventually(() => gateway.parked === 1)
-  wall.ms = 3_600_000
-  await new Promise((resolve) => setTimeout(resolve, 700))
+  clock.today += 3_600_000
+  await clock.advance(700)
   t.is(gateway.parked, 1)
   upstream.serving = true
   gateway.servingChanged(0)
@@ -70,16 +68,17 @@ test('a wall clock that jumps by an hour closes no connection and gives up no re
 })
 
 test('a parked request gets an error when its time is up, and the connection stays open', async (t) => {
-  const { upstream, client } = await start(t)
+  const { upstream, gateway, client, clock } = await startWithClock(t)
   const c = await client()
   upstream.serving = false
-  const started = performance.now()
-  const answer = await c.request(begin, { id: 5 })
+  c.send(begin, { id: 5 })
+  await eventually(() => gateway.parked === 1)
+  const ms = await clock.until(() => gateway.parked === 0)
+  const answer = (await c.answer(5)).message!
   t.is(answer.resultCode, 0)
   t.is(answer.transactionExceptionCode, 18)
   t.regex(answer.msg, /no leader serves fragment 0/)
-  const ms = performance.now() - started
-  t.true(ms > 4900 && ms < 8000, `${ms} ms`)
+  t.true(ms >= 5_000 && ms <= 5_100, `${ms} ms`)
   t.false(c.isClosed)
 })
 
@@ -130,10 +129,9 @@ test('limit: waiting requests of all connections; one more begin is refused at o
 })
 
 test('begins that are refused together share one answer, which is renewed after 10 ms', async (t) => {
-  const { upstream, client, ahead } = await start(t, { maxWaiting: 1 })
+  const { upstream, client, clock } = await startWithClock(t, { maxWaiting: 1 })
   const [old, c] = [await client('0.9.0'), await client()]
   upstream.on = () => {}
-  ahead.still = systemRuntime.steady()
   c.send(begin, { id: 1 })
   await eventually(() => upstream.requests.length === 1)
   const refused = (waiting: number) => ({ type: 2, resultCode: 0, msg: errorMessage('SEATA_OVERLOADED', waiting) })
@@ -142,7 +140,7 @@ test('begins that are refused together share one answer, which is renewed after 
   await eventually(() => upstream.requests.length === 2)
   t.like(await old.request(begin, { id: 4 }), refused(1))
   t.like(await c.request(begin, { id: 5, version: 2 }), refused(1))
-  ahead.still += 10
+  clock.pass(10)
   t.like(await c.request(begin, { id: 6 }), refused(2))
 })
 
@@ -160,10 +158,9 @@ test('the answer to a refused begin has the same bytes for every version and dia
 })
 
 test('after a fragment refused a begin because RMs do not keep up, further begins are refused with the same message without asking it', async (t) => {
-  const { upstream, client, ahead } = await start(t)
+  const { upstream, client, clock } = await startWithClock(t)
   const c = await client()
   const msg = errorMessage('SEATA_RM_BEHIND')
-  ahead.still = systemRuntime.steady()
   upstream.on = (request) => request.answer(bodyOf({ type: 2, resultCode: 0, msg, transactionExceptionCode: 10 }))
   for (let id = 1; id <= 3; id++) t.like(await c.request(begin, { id }), { type: 2, resultCode: 0, msg })
   t.is(upstream.requests.length, 1)
@@ -172,11 +169,11 @@ test('after a fragment refused a begin because RMs do not keep up, further begin
   // Other requests than begins pass.
   c.send({ type: 7, xid: '10.1.1.1:8091:1', extraData: '' }, { id: 10 })
   await eventually(() => upstream.requests.length === 2)
-  ahead.still += 9
+  clock.pass(9)
   t.is((await c.request(begin, { id: 11 })).resultCode, 0)
   t.is(upstream.requests.length, 2)
   upstream.on = (request) => request.answer(begun(request.proposed))
-  ahead.still++
+  clock.pass(1)
   t.is((await c.request(begin, { id: 12 })).resultCode, 1)
 })
 
@@ -236,10 +233,10 @@ test('limit: requests in flight; the connection is not read until some are answe
   upstream.on = (request) => void held.push(request)
   for (let i = 0; i < 30; i++) {
     c.send(begin, { id: 100 + i })
-    await new Promise((resolve) => setTimeout(resolve, 1))
+    await turns()
   }
   await eventually(() => held.length >= 10)
-  await new Promise((resolve) => setTimeout(resolve, 50))
+  await turns()
   t.true(held.length < 30, `${held.length} were taken`)
   const before = held.length
   other.send(begin, { id: 5 })
@@ -272,28 +269,28 @@ test('a client that sends requests and reads no answers is held back alone', asy
 })
 
 test('a connection without input for 15 s is closed, but not if it sends heartbeats', async (t) => {
-  const { client, logger, ahead } = await start(t)
+  const { client, logger, clock } = await startWithClock(t)
   const silent = await client()
   const alive = await client()
-  ahead.ms = 14_000
+  await clock.advance(14_000)
   alive.sendHex('dada0100000010001003010000000005')
   await alive.answer(5)
-  ahead.ms = 15_200
+  t.false(silent.isClosed)
+  await clock.advance(2_000)
   await silent.closed
   t.false(alive.isClosed)
   t.true(logger.lines.some((line) => line.text.includes('sent nothing for 15000 ms')))
 })
 
 test('after a process was suspended, it first reads what clients sent meanwhile', async (t) => {
-  const { client, ahead } = await start(t)
+  const { client, clock } = await startWithClock(t)
   const [silent, alive] = [await client(), await client()]
-  ahead.ms = 1_000
-  await new Promise((resolve) => setTimeout(resolve, 600))
+  await clock.advance(1_000)
   alive.sendHex('dada0100000010001003010000000005')
-  ahead.ms = 17_000
-  // Both the timer and the socket are due when the event loop continues.
-  for (const until = performance.now() + 600; performance.now() < until; );
-  await silent.closed
+  // The timer runs before the heartbeat is read.
+  clock.skip(16_000)
+  clock.pass(0)
+  await clock.until(() => silent.isClosed)
   await alive.answer(5)
   t.false(alive.isClosed)
 })
@@ -337,8 +334,7 @@ test('requests that are refused before their type or client is known are counted
 })
 
 test('many connections with invalid frames cause one log line', async (t) => {
-  const { port, logger, ahead } = await start(t)
-  ahead.still = systemRuntime.steady()
+  const { port, logger } = await startWithClock(t)
   for (let i = 0; i < 20; i++) {
     const c = await RawClient.connect(port)
     c.sendHex('00112233')

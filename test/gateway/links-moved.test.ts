@@ -15,7 +15,7 @@ async function named(t: TestContext) {
   const cluster = new FakeCluster(t)
   const target: { node: FakeNode | null; asked: number } = { node: null, asked: 0 }
   const runtime: typeof systemRuntime = {
-    ...systemRuntime,
+    ...cluster.clock,
     connect: ({ host, port }) => {
       if (host !== NAME) return systemRuntime.connect({ host, port })
       target.asked++

@@ -7,6 +7,7 @@ import * as f from '../../tc-core/link/link-frames.ts'
 import { fragmentOf, transactionId } from '../../tc-core/wire/xid.ts'
 import type { TestContext } from '../support/context.ts'
 import { eventually } from '../support/eventually.ts'
+import { stopwatch } from '../support/measuring.ts'
 import { FakeCluster, type FakeRequest, startGateway } from './fake-node.ts'
 import { bodyOf } from './fake-upstream.ts'
 
@@ -160,18 +161,20 @@ test('a request that is sent again says how long it has waited', async (t) => {
   const { n1, n2, links, client } = await pair(t)
   const c = await client()
   await c.registerTM()
-  const at = performance.now()
+  const { steady } = n1.clock
+  const at = steady()
   c.send(commit(0), { id: 5 })
   await eventually(() => n1.requests.length === 1)
+  const arrived = steady()
   n1.refuse(n1.requests[0]!, 1)
   n1.lead({})
-  await eventually(() => leaderOf(links, 0) === null && performance.now() - at > 200)
+  await eventually(() => leaderOf(links, 0) === null && steady() - arrived > 200)
   n2.on = n2.confirm
   n2.lead({ 0: 9, 1: 1 })
   t.is((await c.answer(5)).message!.resultCode, 1)
-  const most = performance.now() - at
+  const most = steady() - at
   const [first, second] = [n1.requests[0]!.waited, n2.requests[0]!.waited]
-  t.true(first <= 100 && second >= 150 && second <= most, `${first}, ${second} of ${most}`)
+  t.true(first <= arrived - at + 1 && second >= first + 150 && second <= most + 1, `${first}, ${second} of ${most}`)
 })
 
 test('requests wait until the cluster is known', async (t) => {
@@ -257,11 +260,11 @@ test('a wrong route in the table of a gateway is found by its check, corrected a
   t.is(links.mismatches, 0)
   links.corrupt(1, 'n1')
   t.is(leaderOf(links, 1), 'n1')
-  const at = performance.now()
+  const within = stopwatch(t)
   c.send(commit(1), { id: 5 })
   t.is((await c.answer(5)).message!.resultCode, 1, 'who was sent the wrong way is answered all the same')
   await eventually(() => leaderOf(links, 1) === 'n2')
-  t.true(performance.now() - at < 2_500, 'within the interval of a second')
+  within(2_500)
   t.is(links.mismatches, 1)
   links.corrupt(0, 'nobody')
   await eventually(() => leaderOf(links, 0) === 'n1')

@@ -2,6 +2,7 @@
 import test from 'ava'
 import { Cluster } from '../e2e/cluster.ts'
 import { eventually } from '../support/eventually.ts'
+import { stopwatch } from '../support/measuring.ts'
 
 const FORM = { 'content-type': 'application/x-www-form-urlencoded' }
 async function ask(url: string, group = '') {
@@ -10,7 +11,6 @@ async function ask(url: string, group = '') {
 }
 
 test('a watch at any gateway reports a new gateway and a killed one, and the leader changes', async (t) => {
-  t.timeout(60_000)
   const cluster = new Cluster(t)
   await cluster.node('n1')
   const gateways = [await cluster.gateway()]
@@ -19,14 +19,14 @@ test('a watch at any gateway reports a new gateway and a killed one, and the lea
     (await ask(url(of))).nodes.map(({ transaction }) => transaction.port)
   const leader = async (of: { httpPort: number }) =>
     (await ask(url(of))).nodes.find(({ role }) => role === 'LEADER')!.transaction.port
-  /** After `what`, the gateway reports a change, and its watches are answered within a second. */
+  /** After `what`, the gateway reports a change, and its watches are answered. */
   const changes = async (at: { httpPort: number }, what: () => Promise<unknown>) => {
     const body = `default=${(await ask(url(at))).term}`
     const watching = fetch(`${url(at)}/metadata/v1/watch`, { method: 'POST', headers: FORM, body })
     await what()
-    const done = performance.now()
+    const within = stopwatch(t)
     t.is((await watching).status, 200)
-    t.true(performance.now() - done < 1000)
+    within(1000)
   }
   await changes(gateways[0]!, async () => void gateways.push(await cluster.gateway()))
   const [a, b] = gateways as [(typeof gateways)[0], (typeof gateways)[0]]

@@ -11,13 +11,12 @@ import { startApp } from '../support/app.ts'
 import type { TestContext } from '../support/context.ts'
 import { eventually } from '../support/eventually.ts'
 import { recordingLog } from '../support/log.ts'
+import { stopwatch } from '../support/measuring.ts'
 import { silentServer } from '../support/ports.ts'
 
 const HERE = { name: 'g1', transaction: '10.1.1.1:8091', control: '10.1.1.1:7091' }
 const THERE = { name: 'g2', transaction: '[fd00::2]:8091', control: '[fd00::2]:7091' }
 const FORM = { 'content-type': 'application/x-www-form-urlencoded' }
-/** Longer than any request here takes. */
-const LONG_MS = 20_000
 
 async function start(t: TestContext, metadata = new Metadata(), served: readonly string[] = []) {
   const app = Fastify()
@@ -36,7 +35,7 @@ async function start(t: TestContext, metadata = new Metadata(), served: readonly
   const gone = new AbortController()
   const watch = async (body: string, query = '') => {
     const started = performance.now()
-    const signal = AbortSignal.any([gone.signal, AbortSignal.timeout(LONG_MS)])
+    const signal = gone.signal
     const response = await fetch(`${url}/metadata/v1/watch${query}`, { method: 'POST', headers: FORM, body, signal })
     return { status: response.status, body: await response.text(), ms: performance.now() - started }
   }
@@ -152,15 +151,15 @@ test('a watch with an older term is answered at once, with 200 and no body', asy
   t.is(metadata.watches, 0)
 })
 
-test('a watch with the current term waits, and is answered within a second after a change', async (t) => {
+test('a watch with the current term waits, and is answered at a change', async (t) => {
   const { watch, metadata } = await start(t)
   const watching = [watch(`default=${metadata.term}`), watch(`default=${metadata.term + 5}&timeout=27000`)]
   await eventually(() => metadata.watches === 2)
   const before = metadata.term
-  const changed = performance.now()
+  const within = stopwatch(t)
   metadata.set([HERE])
   for (const answer of await Promise.all(watching)) t.like(answer, { status: 200, body: '' })
-  t.true(performance.now() - changed < 1000)
+  within(1000)
   t.true(metadata.term > before)
   t.is(metadata.watches, 0)
 })
@@ -277,7 +276,7 @@ test('limit: a thousand names of groups are remembered, and long ones in part', 
 test('a client that disconnects leaves no watch behind', async (t) => {
   const { watch, metadata, leave } = await start(t)
   const watching = Array.from({ length: 20 }, () => watch(`default=${metadata.term}`))
-  await eventually(() => metadata.watches === 20, 'all clients waiting', LONG_MS)
+  await eventually(() => metadata.watches === 20, 'all clients waiting')
   leave()
   for (const { status } of await Promise.allSettled(watching)) t.is(status, 'rejected')
   await eventually(() => metadata.watches === 0)
@@ -290,9 +289,10 @@ test('limit: watches; one more gets 304 soon, and one above twice the limit at o
   await eventually(() => metadata.watches === 3)
   const more = Array.from({ length: 3 }, () => watch(known))
   await eventually(() => metadata.watches === 6)
+  const within = stopwatch(t)
   const beyond = await watch(known)
   t.like(beyond, { status: 304, body: '' })
-  t.true(beyond.ms < 900, `${beyond.ms} ms`)
+  within(900)
   for (const answer of await Promise.all(more)) {
     t.like(answer, { status: 304, body: '' })
     t.true(answer.ms > 900, `${answer.ms} ms: who asks again at once must not spin`)

@@ -7,6 +7,7 @@ import test from 'ava'
 import Fastify from 'fastify'
 import { nodeRoutes } from '../../gateway/node-routes.ts'
 import type { TestContext } from '../support/context.ts'
+import { stopwatch } from '../support/measuring.ts'
 
 /** How long people would wait for a node that does not answer (ms). */
 const QUICK_MS = 8_000
@@ -28,10 +29,9 @@ async function start(t: TestContext, nodes: Readonly<Record<string, string>>, pr
   const url = await app.listen({ host: '127.0.0.1', port: 0 })
   t.teardown(() => app.close())
   return async (path: string) => {
-    const started = performance.now()
-    const response = await fetch(`${url}${path}`, { signal: AbortSignal.timeout(2 * QUICK_MS) })
+    const response = await fetch(`${url}${path}`)
     const { status, headers } = response
-    return { status, headers, text: await response.text(), ms: performance.now() - started }
+    return { status, headers, text: await response.text() }
   }
 }
 
@@ -101,10 +101,11 @@ test('a node that is down gets 502 at once, with the name of the node and no int
   const get = await start(t, { n1: node.address })
   node.server.close()
   await once(node.server, 'close')
-  const { status, text, ms } = await get('/nodes/n1/health/detail')
+  const within = stopwatch(t)
+  const { status, text } = await get('/nodes/n1/health/detail')
   t.is(status, 502)
   t.deepEqual(JSON.parse(text), { error: 'node n1 does not answer' })
-  t.true(ms < QUICK_MS, `${ms} ms`)
+  within(QUICK_MS)
 })
 
 test('a node that breaks off gets 502', async (t) => {
@@ -116,8 +117,9 @@ test('a node that breaks off gets 502', async (t) => {
 
 test('a node that accepts the connection and does not answer gets 504 after a few seconds', async (t) => {
   const node = await listen(t, () => {})
-  const { status, text, ms } = await (await start(t, { n1: node.address }))('/nodes/n1/health/detail')
+  const within = stopwatch(t)
+  const { status, text } = await (await start(t, { n1: node.address }))('/nodes/n1/health/detail')
   t.is(status, 504)
   t.deepEqual(JSON.parse(text), { error: 'node n1 does not answer' })
-  t.true(ms < QUICK_MS, `${ms} ms`)
+  within(QUICK_MS)
 })

@@ -4,12 +4,10 @@ import { PARK_MS } from '../../gateway/park.ts'
 import { transactionId } from '../../tc-core/wire/xid.ts'
 import { eventually } from '../support/eventually.ts'
 import { FakeCluster, startGateway } from './fake-node.ts'
-import { begin, begun, start } from './fake-upstream.ts'
-
-const QUICK_MS = 1_000
+import { begin, begun, startWithClock } from './fake-upstream.ts'
 
 test('during an outage requests wait only as long as one request may wait; later ones fail at once with the same answer, until it is over', async (t) => {
-  const { upstream, gateway, client, ahead } = await start(t)
+  const { upstream, gateway, client, clock } = await startWithClock(t)
   const c = await client()
   gateway.servingChanged(0)
   upstream.serving = false
@@ -17,16 +15,15 @@ test('during an outage requests wait only as long as one request may wait; later
   const messages = [begin, { type: 7, xid: '10.1.1.1:8091:1', extraData: '' }]
   for (const [id, message] of messages.entries()) c.send(message, { id })
   await eventually(() => gateway.parked === 2)
-  ahead.ms += PARK_MS + 1
+  await clock.advance(PARK_MS + 100)
   const slow = [(await c.answer(0)).message, (await c.answer(1)).message]
-  const sent = performance.now()
+  const sent = clock.steady()
   for (const [i, message] of messages.entries()) {
-    const fast = await c.request(message, { id: 2 + i })
+    const fast = await clock.run(c.request(message, { id: 2 + i }))
     t.regex(fast.msg, /no leader serves fragment 0, try again later/)
     t.deepEqual(fast, slow[i], 'clients could treat the answer unlike that of a request that has waited')
   }
-  const ms = performance.now() - sent
-  t.true(ms < QUICK_MS, `two requests waited ${ms} ms in the middle of an outage`)
+  t.true(clock.steady() - sent < 1_000, 'requests have waited in the middle of an outage')
   upstream.serving = true
   t.is((await c.request(begin, { id: 5 })).resultCode, 1)
   // The next outage begins anew.
@@ -34,17 +31,18 @@ test('during an outage requests wait only as long as one request may wait; later
   c.send(begin, { id: 6 })
   await eventually(() => gateway.parked === 1)
   upstream.serving = true
+  await clock.until(() => gateway.parked === 0)
   t.is((await c.answer(6)).message!.resultCode, 1)
 })
 
 test('requests wait again when a cluster starts after a long outage, with no fragment at first', async (t) => {
-  const { upstream, gateway, client, ahead } = await start(t)
+  const { upstream, gateway, client, clock } = await startWithClock(t)
   const c = await client()
   gateway.servingChanged(0)
   upstream.serving = false
   gateway.servingChanged(0)
-  ahead.ms += 10 * PARK_MS
-  t.regex((await c.request(begin, { id: 1 })).msg, /no leader serves fragment 0/)
+  clock.skip(10 * PARK_MS)
+  t.regex((await clock.run(c.request(begin, { id: 1 }))).msg, /no leader serves fragment 0/)
   const setFragments = (all: number[]) => {
     upstream.openFragments = () => all
     upstream.exists = (fragment) => all.includes(fragment)
@@ -58,33 +56,35 @@ test('requests wait again when a cluster starts after a long outage, with no fra
   await eventually(() => gateway.parked === 2)
   let looks = 0
   upstream.serves = () => ++looks > 5
-  await eventually(() => looks > 5)
+  await clock.until(() => looks > 5)
   upstream.serving = true
+  await clock.until(() => gateway.parked === 0)
   for (const id of [2, 3])
     t.is((await c.answer(id)).message!.resultCode, 1, 'a request that waited for the start failed')
 })
 
 test('requests of a fragment that was never served wait: it may be starting', async (t) => {
-  const { upstream, gateway, client, ahead } = await start(t)
+  const { upstream, gateway, client, clock } = await startWithClock(t)
   const c = await client()
   upstream.serving = false
   gateway.servingChanged(0)
-  ahead.ms += 10 * PARK_MS
+  clock.skip(10 * PARK_MS)
   c.send(begin, { id: 1 })
   await eventually(() => gateway.parked === 1)
   upstream.serving = true
+  await clock.until(() => gateway.parked === 0)
   t.is((await c.answer(1)).message!.resultCode, 1)
 })
 
 test('a fragment that answers is not out of service, even if it refuses requests whenever it is looked at', async (t) => {
-  const { upstream, gateway, client, ahead } = await start(t)
+  const { upstream, gateway, client, clock } = await startWithClock(t)
   const c = await client()
   gateway.servingChanged(0)
   let isFull = true
   upstream.serves = () => false
   upstream.on = (request) => (isFull ? request.refuse('unavailable') : request.answer(begun('x')))
   gateway.servingChanged(0)
-  ahead.ms += PARK_MS + 1
+  clock.skip(PARK_MS + 1)
   isFull = false
   t.is((await c.request(begin, { id: 1 })).resultCode, 1)
   isFull = true
@@ -107,9 +107,9 @@ test('requests wait for the leader when a node is back after a long outage', asy
   node.close()
   node.leading = []
   t.is((await c.request(commit, { id: 2 })).resultCode, 0)
-  const sent = performance.now()
+  const sent = cluster.clock.steady()
   t.is((await c.request(commit, { id: 3 })).resultCode, 0)
-  t.true(performance.now() - sent < QUICK_MS)
+  t.true(cluster.clock.steady() - sent < PARK_MS / 2, 'it has waited for a leader')
   await node.listen()
   await eventually(() => links.state.every(({ up }) => up))
   c.send(commit, { id: 4 })

@@ -5,6 +5,7 @@ import { BranchStatus, BranchType, GlobalStatus } from '../../tc-core/wire/codes
 import { frameOf, identity, RawClient, type RawOptions } from '../client/raw.ts'
 import { captures } from '../golden/golden.ts'
 import { startApp } from '../support/app.ts'
+import { stopwatch } from '../support/measuring.ts'
 
 type T = Parameters<typeof startApp>[0]
 
@@ -197,14 +198,14 @@ test('the same header with nothing after it: the call fails within seconds, and 
   const { xid } = await tm.begin()
   const branch = { type: 11, xid, branchType: BranchType.TCC, resourceId: 'tcc', lockKey: '', applicationData: '' }
   await rm.request(branch, { id: 3 })
-  const started = performance.now()
+  const within = stopwatch(t)
   const committed = tm.commit(xid)
   const { id } = await rm.next((r) => r.message?.type === 3)
   rm.sendHex(`dada01000000470010010100${id.toString(16).padStart(8, '0')}`)
   const answer = await committed
   t.is(answer.resultCode, 0)
   t.is(answer.globalStatus, GlobalStatus.CommitRetrying)
-  t.true(performance.now() - started < 5000)
+  within(5000)
 })
 
 for (const [version, form] of [

@@ -129,7 +129,6 @@ const HTTP = /^probes\/(http|raft-metadata|raft-watch)/
 
 for (const capture of captures().filter(({ name }) => !HTTP.test(name))) {
   test(`${capture.name}: the gateway answers as the Java server did`, async (t) => {
-    t.timeout(100_000)
     // Shorter than Java's: a silent RM is called again after four times this timeout, and the captured client must not be idle for 15 s.
     const { port } = await startApp(t, { rpcTcRequestTimeout: 3_500 })
     const replay = new Replay(capture, port)

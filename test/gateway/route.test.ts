@@ -9,6 +9,7 @@ import { systemRuntime } from '../../tc-core/base/runtime.ts'
 import { messages } from '../../tc-core/wire/messages/index.ts'
 import { EPOCH_MS, fragmentOf, MAX_FRAGMENT, timeOf, transactionId } from '../../tc-core/wire/xid.ts'
 import { random } from '../core/random.ts'
+import { runs } from '../support/runs.ts'
 
 test('every message type has its treatment', (t) => {
   const treatments = Object.fromEntries(
@@ -78,16 +79,14 @@ test('an XID of another coordinator, or an invalid one, always goes to the same 
   t.is(fragmentOfXid(own, exists, ring), 2)
 })
 
-test('the strategies spread a million ids evenly: max/mean at most 1.15 for 3 to 16 fragments', async (t) => {
-  t.timeout(120_000)
+test('the strategies spread ids evenly: max/mean at most 1.15 for 3 to 16 fragments', async (t) => {
   for (const name of ['consistent-hash', 'range']) {
     for (const count of [3, 8, 16]) {
       const groups = Array.from({ length: count }, (_, i) => i)
       const strategy = shardingStrategy(name, groups)
       t.deepEqual(strategy.getAllGroups(), groups)
       const hits = new Array<number>(count).fill(0)
-      // One combination is tested with a million ids, which takes seconds. Fewer are enough for the others.
-      const ids = name === 'consistent-hash' && count === 8 ? 1_000_000 : 100_000
+      const ids = name === 'consistent-hash' && count === 8 ? runs(100_000, 1_000_000) : runs(20_000, 100_000)
       await new Promise((resolve) => setImmediate(resolve))
       for (let i = 0; i < ids; i++) hits[strategy.determineGroup(`${1_800_000_000_000 + i}:${i}`)]!++
       const worst = Math.max(...hits) / (ids / count)
@@ -140,13 +139,13 @@ test('an XID with the name of a property that every object has goes to a fragmen
   t.deepEqual(Object.getOwnPropertyNames(Object), functions)
 })
 
-test('requests after a begin reach its fragment: a hundred thousand begins of as many applications', (t) => {
+test('requests after a begin reach its fragment: many begins of as many applications', (t) => {
   const all = Array.from({ length: 16 }, (_, fragment) => fragment)
   const ring = shardingStrategy('consistent-hash', all)
   const source = new XidSource('10.0.0.7:8091', systemRuntime)
   const r = random(3)
   let wrong = 0
-  for (let i = 0; i < 100_000; i++) {
+  for (let i = 0; i < runs(10_000, 100_000); i++) {
     const fragment = ring.determineGroup(`application-${r.below(2 ** 31)}`)
     if (fragmentOfXid(source.next(fragment, Date.now()), (f) => f < 16, ring) !== fragment) wrong++
   }

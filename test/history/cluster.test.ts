@@ -2,7 +2,6 @@
 // know what operators did.
 import test from 'ava'
 import { ClusterOperations } from '../../gateway/operations/cluster-operations.ts'
-import { systemRuntime } from '../../tc-core/base/runtime.ts'
 import { DEFAULT_HISTORY, HistorySettings } from '../../tc-core/history/settings.ts'
 import type { Cursor, TransactionSummary } from '../../tc-core/link/operator.ts'
 import { TestCluster } from '../cluster/cluster.ts'
@@ -10,7 +9,6 @@ import { TestCluster } from '../cluster/cluster.ts'
 const FRAGMENTS = 2
 
 test('failovers: every transaction that ended is found by every gateway', async (t) => {
-  t.timeout(120_000)
   const cluster = new TestCluster(t, { fragments: FRAGMENTS, lockParts: 1, replicas: 3 })
   for (const name of ['n1', 'n2', 'n3']) {
     await cluster.node(name, { historySettings: HistorySettings.of({ ...DEFAULT_HISTORY, fragments: FRAGMENTS }) })
@@ -19,7 +17,7 @@ test('failovers: every transaction that ended is found by every gateway', async 
   const { links, client } = await cluster.gateway()
   const operations = new ClusterOperations({
     upstream: links,
-    runtime: systemRuntime,
+    runtime: cluster.clock,
     ownClients: () => [],
     others: () => []
   })

@@ -19,7 +19,6 @@ interface Page {
 }
 
 test('kill -9 and restart: every transaction that ended is found', async (t) => {
-  t.timeout(240_000)
   // With frequent snapshots, the log alone would not tell what ended.
   const options = ['--http-port', '0', '--log-level', 'warn', '--snapshot-records', '200']
   const kv = `sqlite:${temporaryDirectory(t)}`
@@ -39,18 +38,18 @@ test('kill -9 and restart: every transaction that ended is found', async (t) => 
   const running = load.run(CALLERS)
   for (let kill = 1; kill <= KILLS; kill++) {
     const goal = load.done + TRANSACTIONS
-    await eventually(() => load.done >= goal, `${TRANSACTIONS} transactions`, 60_000)
+    await eventually(() => load.done >= goal, `${TRANSACTIONS} transactions`)
     await restart()
   }
   load.stop()
   await running
   await load.connect()
   const isQuiet = async () => Object.keys((await get<{ stages: object }>('overview')).stages).length === 0
-  await eventually(isQuiet, 'the end of all transactions', 60_000)
+  await eventually(isQuiet, 'the end of all transactions')
   await restart()
   // The last ends may not have been in the log yet. Then phase two is repeated.
   await load.connect()
-  await eventually(isQuiet, 'the end of all transactions once more', 60_000)
+  await eventually(isQuiet, 'the end of all transactions once more')
   const found = new Map<string, TransactionSummary>()
   for (let after = ''; ; ) {
     const page = await get<Page>(`transactions?ended=true&limit=200${after}`)

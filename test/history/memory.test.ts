@@ -12,6 +12,7 @@ import { random } from '../core/random.ts'
 import { Machine } from '../sim/machine.ts'
 import { Network } from '../sim/network.ts'
 import { Time } from '../sim/time.ts'
+import { silentLog } from '../support/log.ts'
 import { led, session } from './sessions.ts'
 
 const MiB = 1024 * 1024
@@ -21,8 +22,7 @@ test('what ended in followed fragments does not push out what ended in a led one
   const time = new Time()
   const machine = new Machine('n', 'n', new Network(time, random(1)), random(2))
   const settings = new HistorySettings({ days: 1, bytes: 2 ** 30, fragments: 4, packer: syncPacker })
-  const silent = () => {}
-  const logger = { debug: silent, info: silent, warn: silent, error: silent }
+  const logger = silentLog
   const options = { settings, storage: openMemory(), clock: machine, logger }
   const [one, other, left, own] = [0, 1, 2, 3].map((fragment) => new FragmentHistory({ ...options, fragment }))
   const end = (history: FragmentHistory | undefined, n: number) =>
@@ -52,8 +52,7 @@ test('what ended in followed fragments does not push out what ended in a led one
 test('a metric counts what a leader leaves out', (t) => {
   const machine = new Machine('n', 'n', new Network(new Time(), random(1)), random(2))
   const settings = new HistorySettings({ days: 1, bytes: 1e9, fragments: 1, ordinaryPerSecond: 10 })
-  const silent = () => {}
-  const logger = { debug: silent, info: silent, warn: silent, error: silent }
+  const logger = silentLog
   const metrics = new NodeMetrics()
   const history = new FragmentHistory({
     ...{ settings, fragment: 0, storage: openMemory(), clock: machine, logger, metrics }

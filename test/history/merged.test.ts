@@ -11,6 +11,7 @@ import { random } from '../core/random.ts'
 import { Machine } from '../sim/machine.ts'
 import { Network } from '../sim/network.ts'
 import { Time } from '../sim/time.ts'
+import { silentLog } from '../support/log.ts'
 import { led, session } from './sessions.ts'
 
 const FIRST = 7
@@ -38,11 +39,10 @@ test('a search finds what was merged while it ran', async (t) => {
       }
     }
   }
-  const silent = () => {}
   const history = new FragmentHistory({
     settings: new HistorySettings({ days: 1, bytes: 1e9, fragments: 1, packer: syncPacker }),
     ...{ fragment: 0, storage: { lane }, clock: machine },
-    logger: { debug: silent, info: silent, warn: silent, error: silent }
+    logger: silentLog
   })
   history.follow()
   const position = { index: 0 }

@@ -1,13 +1,13 @@
 // Random walks: whatever fails, every transaction whose end is in the log is in the history, and no other.
 import test from 'ava'
 import { compareNewest } from '../../tc-core/link/operator-lists.ts'
+import { runs } from '../support/runs.ts'
 import { HistoryWorld } from './world.ts'
 
-const SEEDS = 25
+const SEEDS = runs(8, 25)
 const MINUTES = 10
 
 test('no ended transaction is lost, however often leaders and the store fail', async (t) => {
-  t.timeout(120_000)
   let undone = 0
   let twice = 0
   let all = 0

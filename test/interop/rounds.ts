@@ -2,9 +2,9 @@
 
 /** The versions for --all. The Maven group changed after 2.0.0. */
 export const ALL_VERSIONS = ['1.4.2', '1.5.2', '1.6.1', '1.7.1', '1.8.0', '2.0.0', '2.1.0', '2.3.0', '2.5.0', '2.6.0']
-/** The versions in CI: the oldest and the newest, and those before and after changes of the protocol. */
+/** The default versions: the oldest and the newest, and those before and after changes of the protocol. */
 export const CI_VERSIONS = ['1.4.2', '1.6.1', '2.1.0', '2.6.0']
-/** The versions that CI also tests with a cluster. */
+/** The default versions that are also tested with a cluster. */
 export const CLUSTER_VERSIONS = ['1.6.1', '2.6.0']
 
 /** The scenarios of the Java program, in order. */
@@ -69,7 +69,7 @@ export const SETTINGS: readonly Setting[] = [
   compressor('lz4', 'lz4.Lz4'),
   compressor('deflater', 'deflater.Deflater'),
   compressor('zstd', 'zstd.Zstd'),
-  // The position in the list decides which version tests a setting in CI. 7z must be tested with 1.4.2, and zstd with a later version.
+  // The position in the list decides which version tests a setting by default. 7z must be tested with 1.4.2, and zstd with a later version.
   compressor('7z', 'sevenz.SevenZ', 'sevenz')
 ]
 

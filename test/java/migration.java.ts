@@ -54,7 +54,7 @@ test('from a Java server to our cluster and back, without a failed request', asy
   const loads: Load[] = []
   const more = async () => {
     const goal = judge.transactions.size + TRANSACTIONS
-    await eventually(() => judge.transactions.size >= goal, `${TRANSACTIONS} more transactions`, 60_000)
+    await eventually(() => judge.transactions.size >= goal, `${TRANSACTIONS} more transactions`)
   }
   /** Where the newest transactions began. */
   const newest = () => [...judge.transactions.keys()].slice(-10)
@@ -90,7 +90,7 @@ test('from a Java server to our cluster and back, without a failed request', asy
     [...judge.transactions.values()].every(({ branches }) =>
       [...branches.values()].every(({ calls }) => calls.length > 0)
     )
-  await eventually(isOver, 'the end of every branch', 30_000)
+  await eventually(isOver, 'the end of every branch')
   t.deepEqual(judge.verdict(), [])
   t.is(
     loads.reduce((lost, load) => lost + load.lost, 0),

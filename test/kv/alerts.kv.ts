@@ -6,6 +6,7 @@ import { Cluster } from '../e2e/cluster.ts'
 import { Receiver } from '../plugin/alerts/receiver.ts'
 import { connect } from '../support/app.ts'
 import { eventually } from '../support/eventually.ts'
+import { IS_MEASURING } from '../support/measuring.ts'
 import { ServerProcess } from '../support/processes.ts'
 import { EtcdServers } from './etcd.ts'
 
@@ -16,7 +17,6 @@ const QUICK_MS = 100
 const MEMBERS = [0, 1, 2]
 
 async function started(t: ExecutionContext) {
-  t.timeout(300_000)
   const etcd = await EtcdServers.start()
   t.teardown(() => etcd.stop())
   const receiver = await Receiver.start(t)
@@ -31,10 +31,10 @@ async function started(t: ExecutionContext) {
   await eventually(async () => (await health()) === '200,200', 'healthy gateways')
   /** Resolves when the receiver has this alert, and logs how long that took. */
   const told = async (words: string, since: number) => {
-    await eventually(() => receiver.words.at(-1) === words, `the alert ${words}, after ${receiver.words}`, 60_000)
+    await eventually(() => receiver.words.at(-1) === words, `the alert ${words}, after ${receiver.words}`)
     const ms = receiver.received.at(-1)!.at - since
     t.log(`${words}: after ${ms} ms, by ${receiver.received.at(-1)!.message.sender}`)
-    t.true(ms <= ALERT_MS + SLACK_MS, `the alert ${words} came after ${ms} ms`)
+    if (IS_MEASURING) t.true(ms <= ALERT_MS + SLACK_MS, `the alert ${words} came after ${ms} ms`)
   }
   return { etcd, cluster, gateways, health, receiver, told }
 }
@@ -59,12 +59,12 @@ test.serial(
     t.deepEqual(receiver.words, [], 'a cluster that starts is no problem')
     const frozen = Date.now()
     for (const i of MEMBERS) etcd.pause(i)
-    await eventually(async () => (await health()) === '503,503', 'gateways that report the outage', 20_000)
+    await eventually(async () => (await health()) === '503,503', 'gateways that report the outage')
     t.log(`/health of the gateways is 503 after ${Date.now() - frozen} ms without traffic`)
     await told('open store-outage', frozen)
     for (const i of MEMBERS) etcd.resume(i)
     const thawed = Date.now()
-    await eventually(async () => (await health()) === '200,200', 'healthy gateways', 30_000)
+    await eventually(async () => (await health()) === '200,200', 'healthy gateways')
     t.log(`and 200 again after ${Date.now() - thawed} ms`)
     await told('solved store-outage', thawed)
 
@@ -87,9 +87,9 @@ test.serial(
       `median of a begin: ${a} ms before, ${b} ms during the outage (first: ${first[0]!.ms.toFixed(0)} ms), ${c} ms after`
     )
     t.true(during.every(({ ok }) => !ok))
-    t.true(median(during) <= QUICK_MS, `begins take ${b} ms in the middle of an outage`)
+    if (IS_MEASURING) t.true(median(during) <= QUICK_MS, `begins take ${b} ms in the middle of an outage`)
     t.true(after.every(({ ok }) => ok))
-    await eventually(() => receiver.words.length === 4, 'the end of the second outage', 60_000)
+    await eventually(() => receiver.words.length === 4, 'the end of the second outage')
     t.deepEqual(receiver.words, Array(2).fill(['open store-outage', 'solved store-outage']).flat())
   }
 )
@@ -102,7 +102,7 @@ test.serial('the death of a node, and of all nodes, is told once, by whoever is 
   await told('open missing-replicas', killed)
   t.is(receiver.received[0]!.message.sender, 'n2')
   const again = await cluster.node('n1', link)
-  await eventually(() => receiver.words.length === 2, 'the end', 60_000)
+  await eventually(() => receiver.words.length === 2, 'the end')
   t.deepEqual(receiver.words, ['open missing-replicas', 'solved missing-replicas'])
   const dead = Date.now()
   await Promise.all([...cluster.nodes.values()].map((node) => node.process.kill('SIGKILL')))
@@ -110,12 +110,11 @@ test.serial('the death of a node, and of all nodes, is told once, by whoever is 
   await new Promise((resolve) => setTimeout(resolve, 5_000))
   t.deepEqual(receiver.words.slice(2), ['open no-nodes'], 'several gateways have told the same')
   for (const [name, node] of [...cluster.nodes]) await cluster.node(name, node.link)
-  await eventually(() => receiver.words.includes('solved no-nodes'), 'the end', 60_000)
+  await eventually(() => receiver.words.includes('solved no-nodes'), 'the end')
   t.truthy(again)
 })
 
 test.serial('a single process stays up without its store, answers fast, and recovers by itself', async (t) => {
-  t.timeout(300_000)
   const etcd = await EtcdServers.start(1)
   t.teardown(() => etcd.stop())
   const receiver = await Receiver.start(t)
@@ -132,7 +131,8 @@ test.serial('a single process stays up without its store, answers fast, and reco
     while (Date.now() < failed + PARK_MS + 2_000) await begins(client, 1)
     const during = await begins(client, 50)
     t.log(`first begin: ${first!.ms.toFixed(0)} ms, later ones: ${median(during).toFixed(1)} ms`)
-    t.true(during.every(({ ok }) => !ok) && median(during) <= QUICK_MS, `${median(during)} ms`)
+    t.true(during.every(({ ok }) => !ok))
+    if (IS_MEASURING) t.true(median(during) <= QUICK_MS, `${median(during)} ms`)
     t.is((await fetch(`http://127.0.0.1:${httpPort}/health`)).status, 503)
     if (etcd.pids.length > 0) etcd.resume(0)
     else etcd.restart(0)
@@ -142,6 +142,6 @@ test.serial('a single process stays up without its store, answers fast, and reco
     t.log(`a begin succeeds ${(performance.now() - back).toFixed(0)} ms after etcd has a leader`)
   }
   const all = Array(2).fill(['open store-outage', 'solved store-outage']).flat()
-  await eventually(() => receiver.words.length >= all.length, 'the last alert', 60_000)
+  await eventually(() => receiver.words.length >= all.length, 'the last alert')
   t.deepEqual(receiver.words, all)
 })

@@ -42,7 +42,6 @@ test.serial(
 )
 
 test.serial('Ctrl-C stops the demonstration and everything that it has started', async (t) => {
-  t.timeout(300_000)
   const before = folders()
   const program = start(t)
   await program.line(/loses power/)

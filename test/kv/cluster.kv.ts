@@ -8,6 +8,7 @@ import { judged } from '../e2e/judged.ts'
 import { Load } from '../e2e/load.ts'
 import { connect } from '../support/app.ts'
 import { eventually } from '../support/eventually.ts'
+import { stopwatch } from '../support/measuring.ts'
 import { EtcdServers } from './etcd.ts'
 
 /** Additional time for a busy machine (ms). */
@@ -24,21 +25,19 @@ async function started(t: ExecutionContext) {
 }
 
 test.serial('nodes are killed, paused and stopped under load, and nothing is lost', async (t) => {
-  t.timeout(240_000)
   const etcd = await EtcdServers.start()
   t.teardown(() => etcd.stop())
   await judged(t, new Cluster(t, etcd.url), ['SIGKILL', 'SIGSTOP', 'SIGTERM', 'SIGSTOP'])
 })
 
 test.serial('the leader of etcd is killed under load, and no request fails', async (t) => {
-  t.timeout(120_000)
   const { etcd, cluster, gatewayPort } = await started(t)
   const load = new Load(gatewayPort, new Judge(), 11)
   t.teardown(() => load.kill())
   const running = load.run(16)
   const more = (n: number) => {
     const goal = load.done + n
-    return eventually(() => load.done >= goal, `${n} transactions`, 30_000)
+    return eventually(() => load.done >= goal, `${n} transactions`)
   }
   await more(200)
   const before = performance.now()
@@ -54,7 +53,6 @@ test.serial('the leader of etcd is killed under load, and no request fails', asy
 test.serial(
   'without a quorum every request gets a clear error in time and /health fails, until there is a quorum again',
   async (t) => {
-    t.timeout(120_000)
     const { etcd, gatewayPort, httpPort } = await started(t)
     const client = await connect(t, { port: gatewayPort, timeoutMs: 30_000 })
     await client.registerTM()
@@ -63,10 +61,9 @@ test.serial(
     await etcd.kill(1)
     const health = async () => (await fetch(`http://127.0.0.1:${httpPort}/health`)).status
     for (let i = 0; i < 20; i++) {
-      const asked = performance.now()
+      const within = stopwatch(t)
       const answers = await Promise.all([client.begin(), client.status(xid), client.commit(xid)])
-      const ms = performance.now() - asked
-      t.true(ms <= PARK_MS + 100 + SLACK_MS, `answered after ${ms.toFixed(0)} ms`)
+      within(PARK_MS + 100 + SLACK_MS)
       for (const { resultCode, msg } of answers) {
         t.is(resultCode, 0)
         t.regex(msg, /try again later|the store does not answer/)
@@ -76,7 +73,7 @@ test.serial(
     t.is(await health(), 503)
     await etcd.restart(0)
     await etcd.restart(1)
-    await eventually(async () => (await health()) === 200, 'the recovery of /health', 30_000)
+    await eventually(async () => (await health()) === 200, 'the recovery of /health')
     t.is((await client.commit(xid)).globalStatus, GlobalStatus.Committed)
     t.is((await client.begin()).resultCode, 1)
   }

@@ -4,6 +4,7 @@ import { writeSlot } from '../../tc-core/replication/slot.ts'
 import { CHECKS } from '../../tc-core/storage/conformance.ts'
 import { openStorage } from '../../tc-core/storage/open.ts'
 import type { Lane, Storage, StorageError } from '../../tc-core/storage/port.ts'
+import { IS_MEASURING } from '../support/measuring.ts'
 import { EtcdServers } from './etcd.ts'
 
 let servers: EtcdServers
@@ -152,8 +153,7 @@ for (const [what, { do: harmIt, undo }] of Object.entries(harm)) {
           `${writer.acknowledged} acknowledged; next one after ${gap.toFixed()} ms; longest call ${longestCall.toFixed()} ms`
         )
         t.deepEqual(await writer.lost((await open(t)).lane('0')), [])
-        t.true(longestCall < 2500)
-        t.true(gap < 10_000)
+        if (IS_MEASURING) t.true(longestCall < 2500 && gap < 10_000)
       }
     )
   }

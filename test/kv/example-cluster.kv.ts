@@ -32,7 +32,6 @@ async function freeShift(): Promise<number> {
 }
 
 test('the example starts, commits through each gateway and across both, restarts killed processes, and stops', async (t) => {
-  t.timeout(120_000)
   const shift = await freeShift()
   const run = spawn(process.execPath, [join(root, 'examples/cluster/run.ts'), '--shift', String(shift)], {
     stdio: ['ignore', 'pipe', 'inherit']
@@ -73,7 +72,7 @@ test('the example starts, commits through each gateway and across both, restarts
   process.kill(Number(/^n1 +pid (\d+)/m.exec(out)![1]), 'SIGKILL')
   const { xid } = await a.begin()
   t.is((await b.commit(xid)).globalStatus, GlobalStatus.Committed)
-  await eventually(() => /^n1 is started again, pid \d+$/m.test(out), 'n1 started again', 20_000)
+  await eventually(() => /^n1 is started again, pid \d+$/m.test(out), 'n1 started again')
 
   const folder = /^data and logs in (.*)$/m.exec(out)![1]!
   t.true(existsSync(folder))

@@ -11,7 +11,6 @@ const SETTINGS = { maxTransactions: 20, growAbove: 20, maxFragments: 4, sampleIn
 const CALLERS = 16
 
 test('a cluster grows under load, a leader is killed, and it shrinks again, while no request fails', async (t) => {
-  t.timeout(300_000)
   const etcd = await EtcdServers.start()
   t.teardown(() => etcd.stop())
   const cluster = new Cluster(t, etcd.url, ['--fragments', '2', '--history-days', '0'])
@@ -28,15 +27,15 @@ test('a cluster grows under load, a leader is killed, and it shrinks again, whil
   t.teardown(() => load.kill())
   const running = load.run(CALLERS)
 
-  await eventually(async () => (await cluster.leaders()).has(2), 'a third fragment with a leader', 60_000)
+  await eventually(async () => (await cluster.leaders()).has(2), 'a third fragment with a leader')
   const leader = (await cluster.leaders()).get(2)!
   const { process, link } = cluster.nodes.get(leader)!
   await process.kill('SIGKILL')
   const isLedAgain = async () => ![undefined, leader].includes((await cluster.leaders()).get(2))
-  await eventually(isLedAgain, 'another leader of the new fragment', 30_000)
+  await eventually(isLedAgain, 'another leader of the new fragment')
   await cluster.node(leader, link)
   const { done } = load
-  await eventually(() => load.done > done + 500, 'further transactions', 60_000)
+  await eventually(() => load.done > done + 500, 'further transactions')
 
   load.stop()
   await running

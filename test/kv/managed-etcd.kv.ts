@@ -55,7 +55,6 @@ async function beginInAnyOrder(t: ExecutionContext, nodes: ManagedNodes): Promis
 }
 
 test('a cluster begins when all nodes have been started, in any order, and outlives kills, restarts and a lost node', async (t) => {
-  t.timeout(5 * LONG_MS)
   const nodes = await ManagedNodes.prepare(t, [...ALL, 'n4'])
   await beginInAnyOrder(t, nodes)
   const commit = await commits(t, nodes)
@@ -97,7 +96,6 @@ test('a cluster begins when all nodes have been started, in any order, and outli
 })
 
 test('members come and go with their nodes, and a node that has lost its disk gets a new one in the same cluster', async (t) => {
-  t.timeout(5 * LONG_MS)
   const nodes = await started(t, ['n4'])
   for (const name of ALL) {
     await nodes.processes.get(name)!.kill('SIGKILL')
@@ -125,7 +123,6 @@ test('members come and go with their nodes, and a node that has lost its disk ge
 })
 
 test.serial('with a certificate, etcd is encrypted and lets in only those who have one', async (t) => {
-  t.timeout(4 * LONG_MS)
   const nodes = await ManagedNodes.prepare(t, ALL)
   const authority = createCertificate({ name: 'authority', names: [] })
   const { cert, key } = createCertificate({ by: authority })
@@ -152,7 +149,6 @@ test.serial('with a certificate, etcd is encrypted and lets in only those who ha
 test.serial(
   'without etcd, or in the folder of another node, a node says what to do, and touches no etcd but its own',
   async (t) => {
-    t.timeout(4 * LONG_MS)
     const nodes = await ManagedNodes.prepare(t, ['n1', 'n2'])
     const without = nodes.start('n1', ['n1'], [], { PATH: nodes.folder })
     t.is((await without.exited).code, 1)

@@ -35,12 +35,11 @@ async function whole(t: ExecutionContext, asked: NodeProcess, name: string, role
     const { members, missingReplicas } = await detail(asked)
     return members.find((member) => member.name === name)?.role === role && missingReplicas.length === 0
   }
-  await eventually(isWhole, `${name} as ${role}, and all replicas`, 60_000)
+  await eventually(isWhole, `${name} as ${role}, and all replicas`)
   t.log(`${name}: ${role}, and all replicas are there, after ${(performance.now() - since).toFixed(0)} ms`)
 }
 
 test('killed and frozen nodes are replaced by a fourth one, return by themselves, and no request fails', async (t) => {
-  t.timeout(300_000)
   const etcd = await EtcdServers.start()
   t.teardown(() => etcd.stop())
   const cluster = new Cluster(t, etcd.url)
@@ -55,8 +54,8 @@ test('killed and frozen nodes are replaced by a fourth one, return by themselves
   await n3.process.kill('SIGKILL')
   await eventually(async () => (await detail(n1)).missingReplicas.length === FRAGMENTS, 'the report of lost replicas')
   const reported = async () => (await detail(gateway)).missingReplicas
-  await eventually(async () => (await reported()).length === FRAGMENTS, 'that of the gateway', 30_000).catch(
-    async (error) => t.fail(`${error}: ${JSON.stringify(await reported())}`)
+  await eventually(async () => (await reported()).length === FRAGMENTS, 'that of the gateway').catch(async (error) =>
+    t.fail(`${error}: ${JSON.stringify(await reported())}`)
   )
   const n4 = await cluster.node('n4')
   await whole(t, n1, 'n3', 'replaced')

@@ -2,6 +2,7 @@
 import test from 'ava'
 import { type Rm, RmSearch } from '../../tc-core/link/rm-search.ts'
 import { ResourceList, splitResourceIds } from '../../tc-core/wire/resource-list.ts'
+import { stopwatch } from '../support/measuring.ts'
 
 const ONE = 'jdbc:mysql://a:3306,b:3306/one'
 const TWO = 'jdbc:mysql://a:3306,b:3306/two'
@@ -96,15 +97,13 @@ test('the search examines few RMs, even if a resource or an application has many
 test('finding an id with commas takes the same time among thousands of others', (t) => {
   const resources = new ResourceList()
   const ids = Array.from({ length: 10_000 }, (_, i) => splitResourceIds(`jdbc:mysql://a:3306,b:3306/tenant${i}`))
-  // CPU time of this process, because the machine may be busy with others.
-  const { user } = process.cpuUsage()
+  const within = stopwatch(t)
   for (const id of ids) resources.add(id)
   for (const id of ids) if (!resources.has(id.join())) t.fail(id.join())
   for (const id of ids) resources.drop(id)
-  const ms = process.cpuUsage({ user, system: 0 }).user / 1000
+  within(1_000)
   t.is(resources.size, 0)
   t.is(resources.bytes, 0)
-  t.true(ms < 1000, `${ms} ms`)
 })
 
 test('an RM whose client id has changed is found by the new one', (t) => {

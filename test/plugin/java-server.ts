@@ -14,7 +14,11 @@ export async function startJava(t: ExecutionContext, sessions: () => readonly ob
   const runtime: Runtime = {
     ...systemRuntime,
     server: (accept) => {
-      const server = systemRuntime.server(accept)
+      const server = systemRuntime.server((stream) => {
+        // The gateway may reset its connections when it stops.
+        stream.on('error', () => {})
+        accept(stream)
+      })
       t.teardown(() => server.close())
       const listen = (_: number, host: string) => {
         const at = server.listen(0, host)

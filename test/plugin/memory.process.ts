@@ -22,7 +22,6 @@ async function fill(client: SeataClient): Promise<{ xids: string[]; refusal: str
 }
 
 test('begins that do not fit are refused, running transactions go on, and later ones begin again', async (t) => {
-  t.timeout(100_000)
   const args = ['start', '--port', '0', '--http-port', '0', '--kv', `sqlite:${temporaryDirectory(t)}`]
   const first = new ServerProcess(t, args, SMALL)
   const { port, httpPort } = await first.ready()
@@ -41,7 +40,7 @@ test('begins that do not fit are refused, running transactions go on, and later 
   }
   // A garbage collection between the two takes the place back, because it measures anew. That does not happen every time.
   let fits = false
-  for (let attempt = 0; attempt < 5 && !fits; attempt++) fits = await replaced()
+  for (let attempt = 0; attempt < 100 && !fits; attempt++) fits = await replaced()
   t.true(fits, 'where one has ended another fits')
 
   await first.kill('SIGKILL')

@@ -14,7 +14,6 @@ process.execve('/bin/sh', ['sh', '-c', 'ulimit -n ${FILES} && exec "$0" "$@"', .
 `
 
 test('connections beyond the limit of files are closed, and the log says so', async (t) => {
-  t.timeout(60_000)
   const server = new NodeProgram(t, ['--input-type=module', '-e', LIMITED])
   const [, port] = await server.line(/Seata on \S+:(\d+)/)
   const client = await connect(t, { port: Number(port) })

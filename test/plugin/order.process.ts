@@ -11,7 +11,6 @@ import { ServerProcess } from '../support/processes.ts'
 const FREE = ['--port', '0', '--http-port', '0']
 
 test('a second start on a port in use leaves the first process alone', async (t) => {
-  t.timeout(60_000)
   const kv = ['--kv', `sqlite:${temporaryDirectory(t)}`]
   const first = new ServerProcess(t, ['start', ...FREE, ...kv])
   const { port, httpPort } = await first.ready()
@@ -35,7 +34,6 @@ test('a second start on a port in use leaves the first process alone', async (t)
 })
 
 test('a node whose port is in use has not joined its cluster', async (t) => {
-  t.timeout(60_000)
   const kv = ['--kv', `sqlite:${temporaryDirectory(t)}`]
   const first = new ServerProcess(t, ['node', '--name', 'n1', '--link', '127.0.0.1:0', '--http-port', '0', ...kv])
   const [, link, http] = await first.line(/links on (\S+), HTTP on (\S+),/)
@@ -55,7 +53,6 @@ test('a node whose port is in use has not joined its cluster', async (t) => {
 })
 
 test('a node that waits for its store says so, and can be stopped', async (t) => {
-  t.timeout(60_000)
   const down = createServer((socket) => void socket.destroy()).listen(0, '127.0.0.1')
   await once(down, 'listening')
   t.teardown(() => down.close())

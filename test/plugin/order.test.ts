@@ -27,7 +27,6 @@ test('a request that arrives before the store is open is answered when it is', a
 })
 
 test('the health of a coordinator that waits for its store says why', async (t) => {
-  t.timeout(60_000)
   const down = createServer((socket) => void socket.destroy()).listen(0, '127.0.0.1')
   await once(down, 'listening')
   t.teardown(() => down.close())
@@ -38,6 +37,6 @@ test('the health of a coordinator that waits for its store says why', async (t) 
   void coordinator.open()
   const health = async () => (await app.inject('/health')).body
   const reason = new RegExp(`cannot open the store etcd://127.0.0.1:${port}: `)
-  await eventually(async () => reason.test(await health()), 'the reason', 30_000)
+  await eventually(async () => reason.test(await health()), 'the reason')
   t.notRegex(await health(), /secret/)
 })

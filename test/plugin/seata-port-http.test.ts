@@ -12,6 +12,7 @@ import { captures } from '../golden/golden.ts'
 import type { TestContext } from '../support/context.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually } from '../support/eventually.ts'
+import { stopwatch } from '../support/measuring.ts'
 
 const LOCAL = { host: '127.0.0.1', port: 0 }
 
@@ -155,13 +156,13 @@ test('a close waits for an answer, but not for silent connections or endless req
   const slow = fetch(`http://127.0.0.1:${port}/slow`)
   const none = answer
   await eventually(() => answer !== none && app.seata.health().connections === 0)
-  const started = performance.now()
+  const within = stopwatch(t)
   const ended = app.close()
   await closed(idle)
   answer()
   t.is(await (await slow).text(), 'done')
   await ended
-  t.true(performance.now() - started < 4_000, `${performance.now() - started} ms`)
+  within(4_000)
   for (const socket of others) await closed(socket)
 })
 

@@ -20,7 +20,6 @@ function files(folder: string): string[] {
 }
 
 test('compiled code is cached under XDG_CACHE_HOME or ~/.cache, and used at the next start', (t) => {
-  t.timeout(30_000)
   for (const [variable, below] of [
     ['XDG_CACHE_HOME', ''],
     ['HOME', '.cache']
@@ -35,7 +34,6 @@ test('compiled code is cached under XDG_CACHE_HOME or ~/.cache, and used at the 
 })
 
 test('compiled code is cached also if the process is killed', async (t) => {
-  t.timeout(60_000)
   const home = temporaryDirectory(t)
   const { NODE_COMPILE_CACHE: _, ...rest } = process.env
   const args = [CLI, 'start', '--port', '0', '--http-port', '0', '--kv', 'memory:']

@@ -1,16 +1,17 @@
 // A stop waits for nobody longer than allowed: HTTP clients, a trace collector, or the reader of the log.
 
-import { spawn } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, readFileSync } from 'node:fs'
 import { type AddressInfo, createServer, connect as dial, type Socket } from 'node:net'
 import { join } from 'node:path'
-import test from 'ava'
+import test, { type ExecutionContext } from 'ava'
 import { GlobalStatus } from '../../tc-core/wire/codes.ts'
 import { connect } from '../support/app.ts'
 import type { TestContext } from '../support/context.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually } from '../support/eventually.ts'
+import { stopwatch } from '../support/measuring.ts'
 import { ServerProcess } from '../support/processes.ts'
 
 const START = ['start', '--port', '0', '--http-port', '0', '--kv', 'memory:']
@@ -24,11 +25,10 @@ async function socket(t: TestContext, port: number, text: string): Promise<Socke
   return socket
 }
 
-/** Stops the process in order. Resolves with the time that it took (ms). */
-async function stopped(t: { is(a: unknown, b: unknown, text?: string): void }, server: ServerProcess): Promise<number> {
-  const start = performance.now()
+async function stop(t: ExecutionContext, server: ServerProcess): Promise<void> {
+  const within = stopwatch(t)
   t.is((await server.kill('SIGTERM')).code, 0, server.stderr)
-  return performance.now() - start
+  within(5_000)
 }
 
 test('HTTP connections that send nothing, or half a request, do not delay a stop', async (t) => {
@@ -42,12 +42,10 @@ test('HTTP connections that send nothing, or half a request, do not delay a stop
     await socket(t, httpPort, text)
     await socket(t, port, text)
   }
-  const ms = await stopped(t, server)
-  t.true(ms < 5_000, `${ms} ms`)
+  await stop(t, server)
 })
 
 test('a request that never ends is given up', async (t) => {
-  t.timeout(60_000)
   const server = new ServerProcess(t, START)
   const slow = await socket(
     t,
@@ -68,8 +66,7 @@ test('a trace collector that accepts everything and never answers does not delay
   await tm.registerTM()
   await tm.commit((await tm.begin()).xid)
   tm.close()
-  const ms = await stopped(t, server)
-  t.true(ms < 5_000, `${ms} ms`)
+  await stop(t, server)
   t.regex(server.stderr, /sending the last spans took too long/)
 })
 
@@ -86,19 +83,16 @@ test('the reader of the log may end before the coordinator', async (t) => {
   t.is((await server.kill('SIGTERM')).code, 0)
 })
 
-test('a stopped terminal, as by Ctrl-S, does not stop the coordinator', async (t) => {
+const withTerminal = spawnSync('script', ['--version']).status === 0 ? test : test.skip
+
+withTerminal('a stopped terminal, as by Ctrl-S, does not stop the coordinator', async (t) => {
   const said = join(temporaryDirectory(t), 'stdout')
   const command = `exec ${process.execPath} ${join(import.meta.dirname, '../../plugin/cli.ts')} ${START.join(' ')} > ${said}`
   // script(1) gives the program a terminal, and reads from it only while its own output is read.
   const terminal = spawn('script', ['-qefc', command, '/dev/null'], { stdio: ['ignore', 'pipe', 'ignore'] })
-  const failed = new Promise((resolve) => terminal.once('error', () => resolve(true)))
   t.teardown(() => terminal.kill('SIGKILL'))
-  if (await Promise.race([failed, once(terminal, 'spawn').then(() => false)])) {
-    t.log('skipped: there is no script(1) here')
-    return t.pass()
-  }
   const ports = () => / on \S+:(\d+), HTTP on \S+:(\d+)/.exec(existsSync(said) ? readFileSync(said, 'utf8') : '')
-  await eventually(() => ports() !== null, 'the start', 30_000)
+  await eventually(() => ports() !== null, 'the start')
   const tm = await connect(t, { port: Number(ports()![1]) })
   await tm.registerTM()
   // Each transaction that times out writes a line, which is more than terminals and pipes hold.

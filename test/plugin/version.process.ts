@@ -26,7 +26,6 @@ test('--version, and the help text that names it', async (t) => {
 })
 
 test('a coordinator, a node and a gateway', async (t) => {
-  t.timeout(60_000)
   const cluster = new Cluster(t)
   const node = await cluster.node('n1')
   const gateway = await cluster.gateway()

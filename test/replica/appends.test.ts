@@ -4,6 +4,7 @@ import { type Runtime, systemRuntime } from '../../tc-core/base/runtime.ts'
 import { MemoryData } from '../../tc-core/storage/memory.ts'
 import { BranchStatus } from '../../tc-core/wire/codes.ts'
 import { NodeHarness } from '../cluster/harness.ts'
+import { TestClock } from '../support/clock.ts'
 import { eventually } from '../support/eventually.ts'
 import { controlled, gate } from '../support/storage.ts'
 
@@ -133,30 +134,29 @@ test('a client that sends no further request delays the others no longer than a 
 test('a leader whose store does not answer stays idle, even with effects that nobody waits for', async (t) => {
   const appends = gate()
   let timers = 0
-  const runtime = {
-    ...systemRuntime,
-    timer(ms: number, then: () => void) {
-      timers++
-      return systemRuntime.timer(ms, then)
-    }
+  const runtime = new TestClock()
+  const { timer } = runtime
+  runtime.timer = (ms, then) => {
+    timers++
+    return timer(ms, then)
   }
   const control = { before: (kind: string) => (kind === 'setIfAbsent' ? appends.pass() : undefined) }
   const h = new NodeHarness({ storage: controlled(new MemoryData(), control), runtime })
-  await h.node.start()
-  const xid = await h.begin()
-  await h.request({ type: 11, xid, branchType: 1, resourceId: 'r', lockKey: '', applicationData: '' })
+  await runtime.run(h.node.start())
+  const xid = await runtime.run(h.begin())
+  await runtime.run(h.request({ type: 11, xid, branchType: 1, resourceId: 'r', lockKey: '', applicationData: '' }))
   const committed = h.request({ type: 7, xid, extraData: '' })
-  await eventually(() => h.calls.length === 1)
+  await runtime.until(() => h.calls.length === 1)
   appends.close()
   const next = h.begin()
-  await eventually(() => appends.waiting === 1)
+  await runtime.until(() => appends.waiting === 1)
   // The end of the transaction is an effect that nobody waits for.
   h.calls[0]!.done(BranchStatus.PhaseTwo_Committed)
-  await committed
+  await runtime.run(committed)
   timers = 0
-  await systemRuntime.sleep(200)
+  await runtime.advance(200)
   t.true(timers < 20, `${timers} timers in 200 ms`)
   appends.open()
-  await next
-  await h.node.stop(1000)
+  await runtime.run(next)
+  await runtime.run(h.node.stop(1000))
 })

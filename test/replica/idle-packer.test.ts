@@ -5,6 +5,7 @@ import { SessionBegun } from '../../tc-core/core/effects.ts'
 import { State } from '../../tc-core/core/state.ts'
 import { IdlePacker } from '../../tc-core/replica/idle-packer.ts'
 import { collectGarbage } from '../support/garbage.ts'
+import { measurement } from '../support/measuring.ts'
 
 function world(count: number) {
   const state = new State(0, DEFAULT_LIMITS)
@@ -50,7 +51,7 @@ test('after a pause, transactions get a whole round in which somebody can ask fo
   t.is(state.objects, 12_000)
 })
 
-test('after a peak, transactions that come and go leave nothing in memory', (t) => {
+measurement('after a peak, transactions that come and go leave nothing in memory', (t) => {
   const { state, pass } = world(6_000)
   const lock = (xid: string) => state.locks.lock(xid, 1n, 'r', [{ table: 't', pk: xid }], 0)
   for (let n = 0; n < 6_000; n++) lock(`x:1:${n}`)

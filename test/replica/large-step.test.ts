@@ -31,7 +31,6 @@ function strict(data: MemoryData, refused: number[]): Storage {
 }
 
 test('a rollback of thousands of branches exceeds the limit of the store, is completed, and is known to the next leader', async (t) => {
-  t.timeout(60_000)
   const data = new Data()
   const refused: number[] = []
   const storage = strict(data, refused)

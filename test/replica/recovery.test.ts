@@ -106,7 +106,7 @@ test('a record that is damaged in the store stops replicas that have not read it
   t.is(back.health.fragments[0]!.role, 'stopped')
   t.true(back.health.fragments[0]!.trouble!.includes(key))
   const running = load()
-  await eventually(() => leader.health.fragments[0]!.snapshotIndex > index, 'a snapshot', 30_000)
+  await eventually(() => leader.health.fragments[0]!.snapshotIndex > index, 'a snapshot')
   await running.stop()
   t.deepEqual(running.failures, [])
   await eventually(() => same(leader, back), 'the other being mended')
@@ -119,7 +119,7 @@ test('a node that lost everything recovers from a snapshot under load, catches u
   cluster.kill('n3')
   const running = load()
   const snapshots = () => [...cluster.nodes.values()].flatMap((node) => node.health.fragments)
-  await eventually(() => snapshots().every((f) => f.role !== 'leader' || f.snapshotIndex > 0), 'snapshots', 30_000)
+  await eventually(() => snapshots().every((f) => f.role !== 'leader' || f.snapshotIndex > 0), 'snapshots')
   const before = follows(cluster).length
   const back = await cluster.node('n3', SNAPSHOTS)
   t.true(
@@ -145,6 +145,8 @@ test('the leader is killed right after each acknowledgement, and everything ackn
   const { cluster, client } = await start(t, ['n1', 'n2', 'n3'], { fragments: 4, lockParts: 1, replicas: 3 })
   const ports = portsOf(cluster)
   const strike = async (xid: string) => {
+    // The lead may be on its way back to a node that has returned.
+    await eventually(() => cluster.leaders[fragmentOf(xid)] !== undefined, 'a leader')
     const leader = cluster.leaders[fragmentOf(xid)]!
     cluster.kill(leader)
     return leader
@@ -184,9 +186,9 @@ test('without a leader, clients get an error in time; they roll back when there 
   t.is((await client.register(xid, 'db', BranchType.AT, 't:1')).resultCode, 1)
   const ports = portsOf(cluster)
   for (const name of ['n1', 'n2']) cluster.kill(name)
-  const at = performance.now()
+  const sent = cluster.clock.steady()
   const answer = await client.register(xid, 'db', BranchType.AT, 't:2')
-  t.true(performance.now() - at < 6_000, 'before a client loses its patience')
+  t.true(cluster.clock.steady() - sent < 6_000, 'before a client loses its patience')
   t.is(answer.resultCode, 0)
   t.regex(answer.msg, /^TransactionException\[no leader serves fragment \d, try again later\]$/)
   for (const [name, port] of ports) await cluster.node(name, { port })

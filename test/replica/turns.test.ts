@@ -1,22 +1,13 @@
 // Long work in slices: requests get their turn in between, and short work need not wait for long work.
 import test from 'ava'
-import type { Clock } from '../../tc-core/base/runtime.ts'
 import { MAX_WORK, Turns } from '../../tc-core/replica/turns.ts'
+import { TestClock } from '../support/clock.ts'
 
-/** A clock that runs what is due when the test says so. */
+/** Deferred calls wait for `pass` as well. */
 function fake() {
-  let now = 1_000
-  let due: { at: number; then: () => void }[] = []
-  const after = (ms: number, then: () => void) => void due.push({ at: now + ms, then })
-  const clock = { steady: () => now, timer: after, defer: (then: () => void) => after(0, then) } as unknown as Clock
-  const pass = (ms: number) => {
-    now += ms
-    const ready = due.filter(({ at }) => at <= now)
-    due = due.filter(({ at }) => at > now)
-    for (const { then } of ready) then()
-    return ready.length
-  }
-  return { clock, pass }
+  const clock = new TestClock()
+  clock.defer = (then) => void clock.timer(0, then)
+  return { clock, pass: (ms: number) => clock.pass(ms) }
 }
 
 test('one slice in a turn, then a pause; all work advances', (t) => {
@@ -37,7 +28,8 @@ test('one slice in a turn, then a pause; all work advances', (t) => {
   t.deepEqual(done, ['long'], 'requests have their turn')
   for (let i = 0; i < 3; i++) pass(2)
   t.deepEqual(done, ['long', 'short', 'long', 'long'])
-  t.is(pass(1_000), 0, 'nothing is left')
+  t.is(clock.timers, 0, 'nothing is left')
+  pass(1_000)
   turns.add(work('next', 1))
   pass(0)
   t.is(done.at(-1), 'next', 'and after a while the next one begins at once')

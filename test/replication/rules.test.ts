@@ -2,10 +2,11 @@
 // that a rule prevents when this rule is broken.
 import test from 'ava'
 import { RULES } from '../../tc-core/replication/rules.ts'
+import { runs } from '../support/runs.ts'
 import { World } from './world.ts'
 
 const STEPS = 1000
-const WALKS_WITH_ALL = 1000
+const WALKS_WITH_ALL = runs(40, 1000)
 const WALKS_WITHOUT_ONE = 500
 
 /** An append was acknowledged that is not part of the one history. */

@@ -2,9 +2,10 @@
 import { writeFileSync } from 'node:fs'
 import test, { type ExecutionContext } from 'ava'
 import { openAccessFile } from '../../plugin/security/access-file.ts'
+import { silentLog } from '../support/log.ts'
 import { accessFile, RULES } from './access-files.ts'
 
-const logger = { debug() {}, info() {}, warn() {}, error() {} } as unknown as Parameters<typeof openAccessFile>[1]
+const logger = silentLog
 const [vera] = RULES.users
 const [tool] = RULES.tokens
 

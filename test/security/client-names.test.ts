@@ -2,6 +2,7 @@
 import test from 'ava'
 import { anyOf, notAllowed, pattern, resourcePattern } from '../../plugin/security/clients/names.ts'
 import { Networks } from '../../plugin/security/clients/networks.ts'
+import { stopwatch } from '../support/measuring.ts'
 
 test('a star stands for any characters, and everything else for itself', (t) => {
   const fits = (written: string, text: string) => pattern(written)(text)
@@ -33,11 +34,11 @@ test('a star stands for any characters, and everything else for itself', (t) => 
 })
 
 test('a pattern with many stars takes no time that grows out of proportion', (t) => {
-  const started = performance.now()
+  const within = stopwatch(t)
   t.false(pattern('*a'.repeat(500))(`${'a'.repeat(30_000)}b`))
   const patterns = ['a*', '*a', 'a*,*a'].map(resourcePattern)
   t.is(notAllowed(patterns, `${'a,'.repeat(10_000)}b`), 'b')
-  t.true(performance.now() - started < 2_000)
+  within(2_000)
 })
 
 test('of a list of resource ids, each one has to be allowed; an id may contain commas', (t) => {

@@ -12,7 +12,6 @@ const STEPS = {
 } as const
 
 test('the key of a running cluster is changed, and no request fails', async (t) => {
-  t.timeout(180_000)
   const cluster = new TestCluster(t)
   const refused: AuditRecord[] = []
   const audit = { record: (what: AuditRecord) => void refused.push(what) }

@@ -53,7 +53,6 @@ test('a move shows names of groups as text, also if it is refused', async (t) =>
 })
 
 test('a text from a client stays a text wherever it comes out', async (t) => {
-  t.timeout(300_000)
   const receiver = await Receiver.start(t)
   const args = ['start', '--kv', 'memory:', '--port', '0', '--http-port', '0', '--log-level', 'debug']
   const server = new ServerProcess(t, [...args, '--audit-log', '-'], {

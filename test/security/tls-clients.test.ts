@@ -17,7 +17,6 @@ import { recordingLog } from '../support/log.ts'
 import { createCertificate } from './certificates.ts'
 
 const MIB = 1024 * 1024
-const PATIENCE_MS = 60_000
 const HEADER = { version: 1, messageType: MessageType.Response, codec: Codec.Seata, compressor: 0, id: 1 } as const
 const { cert, key } = createCertificate()
 const request = (id: number) => frameOf({ type: 1, timeout: 60_000, transactionName: 'tx' }, { id })
@@ -53,7 +52,7 @@ async function start(t: ExecutionContext, maxUnread = 1024 * MIB) {
     t.teardown(() => socket.destroy())
     await once(socket, 'secureConnect')
     socket.on('error', () => {})
-    await eventually(() => listener.sessions.size === known.size + 1, 'the session', PATIENCE_MS)
+    await eventually(() => listener.sessions.size === known.size + 1, 'the session')
     return { socket, session: [...listener.sessions].find((session) => !known.has(session))! }
   }
   return { listener, logger, port, client, ids }
@@ -87,7 +86,7 @@ test('requests are read from records of any size that arrive in pieces, also the
   for (const byte of first!) socket.write(Buffer.of(byte))
   socket.end(Buffer.concat(others))
   socket.resume()
-  await eventually(() => listener.sessions.size === 0, 'the end of the connection', PATIENCE_MS)
+  await eventually(() => listener.sessions.size === 0, 'the end of the connection')
   t.deepEqual(
     ids,
     Array.from({ length: 50 }, (_, id) => id)
@@ -99,12 +98,12 @@ test('a client that does not read its answers is not read until it does', async 
   const { socket, session } = await client()
   // The kernel buffers up to 10 MB.
   session.send(HEADER, Buffer.alloc(20 * MIB))
-  await eventually(() => session.paused, 'backpressure', PATIENCE_MS)
+  await eventually(() => session.paused, 'backpressure')
   t.true(session.unread > MIB, `${session.unread} bytes are unread`)
   socket.write(request(1))
   let received = 0
   socket.on('data', ({ length }: Buffer) => (received += length))
-  await eventually(() => ids.length === 1, 'the request', PATIENCE_MS)
+  await eventually(() => ids.length === 1, 'the request')
   t.true(received > 10 * MIB, `the request was read after ${received} bytes of answers`)
 })
 
@@ -113,7 +112,7 @@ test('limit: of clients that do not read their answers, the one with most is clo
   const [some, most] = [await client(), await client()]
   some.session.send(HEADER, Buffer.alloc(15 * MIB))
   most.session.send(HEADER, Buffer.alloc(50 * MIB))
-  await eventually(() => listener.sessions.size === 1, 'the end of a connection', PATIENCE_MS)
+  await eventually(() => listener.sessions.size === 1, 'the end of a connection')
   t.deepEqual([some.session.closed, most.session.closed], [false, true])
   t.true(logger.lines.some(({ level, text }) => level === 'warn' && text.includes('bytes of unread answers')))
 })

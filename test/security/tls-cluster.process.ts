@@ -25,7 +25,6 @@ function optionsIn(folder: string, name: string, by = authority): string[] {
 }
 
 test('a running cluster is encrypted process by process, and no request fails', async (t) => {
-  t.timeout(300_000)
   const folder = temporaryDirectory(t)
   const cluster = new Cluster(t)
   for (const name of NODES) await cluster.node(name)
@@ -39,7 +38,7 @@ test('a running cluster is encrypted process by process, and no request fails', 
     for (const name of NODES) {
       await restart(name, mode)
       const goal = load.done + 50
-      await eventually(() => load.done >= goal, `50 transactions after ${name} is ${mode}`, 30_000)
+      await eventually(() => load.done >= goal, `50 transactions after ${name} is ${mode}`)
     }
     load.stop()
     await running
@@ -62,17 +61,16 @@ test('a running cluster is encrypted process by process, and no request fails', 
     const { link, process } = cluster.nodes.get(name)!
     await process.kill('SIGTERM')
     await cluster.node(name, link, { args: [...optionsIn(folder, name), '--tls', mode] })
-    await eventually(settled, `the return of ${name}`, 30_000)
+    await eventually(settled, `the return of ${name}`)
   }
   await restartNodes('optional')
   await gateway.process.kill('SIGTERM')
   gateway = await cluster.gateway(port, optionsIn(folder, 'gateway'))
-  await eventually(settled, 'the return of the gateway', 30_000)
+  await eventually(settled, 'the return of the gateway')
   await restartNodes('required')
 })
 
 test('a node with a certificate of another authority gets no links, and both sides say why', async (t) => {
-  t.timeout(60_000)
   const folder = temporaryDirectory(t)
   const cluster = new Cluster(t)
   const first = await cluster.node('n1', undefined, { args: optionsIn(folder, 'n1') })
@@ -82,7 +80,7 @@ test('a node with a certificate of another authority gets no links, and both sid
   const second = await eventually(() => cluster.nodes.size === 2, 'the second process').then(
     () => cluster.nodes.get('n2')!
   )
-  await eventually(() => /its certificate is not accepted: \S+/.test(first.process.stderr), 'the reason at n1', 30_000)
+  await eventually(() => /its certificate is not accepted: \S+/.test(first.process.stderr), 'the reason at n1')
   await eventually(
     () => /an encrypted connection .* did not come about/.test(second.process.stderr),
     'the reason at n2'

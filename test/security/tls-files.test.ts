@@ -9,13 +9,13 @@ import { openTls } from '../../plugin/security/tls.ts'
 import { NO_AUDIT } from '../../tc-core/base/audit.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually } from '../support/eventually.ts'
+import { silentLog } from '../support/log.ts'
 import { createCertificate } from './certificates.ts'
 
 const root = createCertificate({ name: 'root', names: [] })
 const middle = createCertificate({ name: 'middle', names: [], isAuthority: true, by: root })
 const own = createCertificate({ name: 'own', by: middle })
 const rsa = createCertificate({ name: 'rsa', by: root, type: 'rsa' })
-const silent = { debug() {}, info() {}, warn() {}, error() {} }
 
 /** @param key default: in the same file */
 function read(cert: string, key = cert, ca: string | null = null) {
@@ -68,7 +68,7 @@ test('a file that ends within a certificate is refused, because a part of the ch
 
 test('options that do not fit together are refused', (t) => {
   const none = { tls: 'optional', tlsClients: '', tlsCert: '', tlsKey: '', tlsCa: '' }
-  const open = (options: Partial<typeof none>) => openTls({ ...none, ...options }, silent, NO_AUDIT)
+  const open = (options: Partial<typeof none>) => openTls({ ...none, ...options }, silentLog, NO_AUDIT)
   t.is(open({}), null)
   for (const [options, reason] of [
     [{ tls: 'required' }, /needs tlsCert/],
@@ -84,7 +84,7 @@ test('options that do not fit together are refused', (t) => {
 
 test('a certificate that is about to expire is a warning', (t) => {
   const warnings: string[] = []
-  const logger = { ...silent, warn: (_: object, text: string) => warnings.push(text) }
+  const logger = { ...silentLog, warn: (_: object, text: string) => warnings.push(text) }
   const stateOf = (days: number) => {
     const { cert, key } = createCertificate({ days })
     const watch = new ExpiryWatch(() => read(cert, key), logger)
@@ -112,7 +112,7 @@ test('files are read again when they change, also if the certificate is replaced
   replace(tlsCert, own.cert)
   replace(tlsKey, own.key)
   const errors: object[] = []
-  const logger = { ...silent, error: (fields: object) => errors.push(fields) }
+  const logger = { ...silentLog, error: (fields: object) => errors.push(fields) }
   const tls = openTls({ tls: 'optional', tlsCert, tlsKey, tlsCa: '' }, logger, NO_AUDIT)!
   t.teardown(() => tls.close())
   const before = tls.health.expires

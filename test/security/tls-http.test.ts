@@ -13,6 +13,7 @@ import { mount } from '../../plugin/coordinator.ts'
 import { createApp, listen } from '../../plugin/http.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually } from '../support/eventually.ts'
+import { stopwatch } from '../support/measuring.ts'
 import { createCertificate } from './certificates.ts'
 
 const HOST = '::1'
@@ -63,7 +64,6 @@ const answerTo = async (sent: ClientRequest) => ((await once(sent, 'response')) 
 const POST = { method: 'POST', path: '/echo', headers: { 'content-type': 'application/octet-stream' } }
 
 test('large bodies, kept connections, 100-continue and upgrades', async (t) => {
-  t.timeout(60_000)
   const { ways } = await start(t)
   const large = Buffer.from(Uint32Array.from({ length: 2 ** 21 }, (_, i) => i).buffer)
   for (const { way, send } of ways) {
@@ -96,7 +96,6 @@ test('large bodies, kept connections, 100-continue and upgrades', async (t) => {
 })
 
 test('event streams arrive at once, and a stop ends them as well as connections that are half open', async (t) => {
-  t.timeout(60_000)
   const { app, ports, ways } = await start(t)
   for (const { way, send } of ways) {
     const answer = await answerTo(send({ path: '/events' }).end())
@@ -111,14 +110,13 @@ test('event streams arrive at once, and a stop ends them as well as connections 
     })
   )
   await Promise.all(halfOpen.map((socket) => once(socket, 'connect')))
-  const since = performance.now()
+  const within = stopwatch(t)
   await app.close()
-  t.true(performance.now() - since < 5_000, 'the stop')
+  within(5_000)
   await eventually(() => halfOpen.every(({ closed }) => closed), 'the end of the connections')
 })
 
 test('clients that are gone at once disturb nobody', async (t) => {
-  t.timeout(60_000)
   const { ports, ways } = await start(t)
   for (const port of Object.values(ports)) {
     const gone = Array.from({ length: 200 }, (_, i) => {

@@ -9,12 +9,13 @@ import { readIdentity } from '../../plugin/security/tls/identity.ts'
 import { certificateOf } from '../../tc-core/base/certificate.ts'
 import type { TestContext } from '../support/context.ts'
 import { eventually } from '../support/eventually.ts'
+import { silentLog } from '../support/log.ts'
 import { createCertificate } from './certificates.ts'
 
 const authority = createCertificate({ name: 'authority', names: [], isAuthority: true })
 const server = createCertificate({ name: 'server', by: authority })
 const identity = readIdentity(Buffer.from(server.cert), Buffer.from(server.key), Buffer.from(authority.cert))
-const logger = { debug() {}, info() {}, warn() {}, error() {} }
+const logger = silentLog
 
 /** Accepts connections and answers with what it reads. */
 async function open(t: TestContext, options: Partial<AcceptorOptions> = {}) {
@@ -159,7 +160,7 @@ test('unfinished connections end with their client', async (t) => {
   await t.throwsAsync(once(untrusting, 'secureConnect'), { message: /certificate/ })
   for (const socket of [await plain(t, port), await plain(t, port, Buffer.from([0x16]))]) socket.end()
   const count = () => new Promise<number>((resolve) => listener.getConnections((_, open) => resolve(open)))
-  await eventually(async () => (await count()) === 0, 'the end of all connections', 5_000)
+  await eventually(async () => (await count()) === 0, 'the end of all connections')
   t.pass()
 })
 

@@ -57,7 +57,6 @@ async function health(options: ConnectionOptions): Promise<string> {
 }
 
 test('with its own certificate, a client can do everything', async (t) => {
-  t.timeout(60_000)
   const { port, httpPort, ca, known: file } = await start(t, '--tls', 'verified')
   const client = await seataClient(t, { port, ...known })
   await client.registerTM()
@@ -69,7 +68,6 @@ test('with its own certificate, a client can do everything', async (t) => {
 })
 
 test('without one, nobody gets in', async (t) => {
-  t.timeout(60_000)
   const { port, httpPort, ca } = await start(t, '--tls', 'verified')
   const client = await seataClient(t, { port })
   await t.throwsAsync(client.registerTM(), { message: /closed|reset/i })
@@ -81,7 +79,6 @@ test('without one, nobody gets in', async (t) => {
 })
 
 test('Seata clients may be plain while HTTP is encrypted, also on their port', async (t) => {
-  t.timeout(60_000)
   const { port, httpPort } = await start(t, '--tls', 'required', '--tls-clients', 'optional')
   const client = await connectPlain(t, { port })
   await client.registerTM()

@@ -1,6 +1,7 @@
 // A failure of one fragment does not affect the others: their throughput and latency stay the same. This is measured on virtual time, so the result
 // does not depend on the machine. `npm run bench:failover` measures the same with real processes.
 import test, { type ExecutionContext } from 'ava'
+import { firstOrAll } from '../support/runs.ts'
 import { type Figures, Steady } from './steady.ts'
 
 const FRAGMENTS = 6
@@ -23,7 +24,7 @@ function unaffected(t: ExecutionContext, before: Figures, after: Figures): void 
   t.true(after.p99 <= 1.2 * before.p99, `p99 ${after.p99} ms after ${before.p99} ms`)
 }
 
-for (const seed of [1, 2]) {
+for (const seed of firstOrAll([1, 2])) {
   test(`the store does not answer for one fragment: throughput and latency of the others stay the same, seed ${seed}`, async (t) => {
     const steady = await started(seed)
     const [blocked, others] = [(f: number) => f === 0, (f: number) => f > 0]

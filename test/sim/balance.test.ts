@@ -3,6 +3,7 @@
 import test from 'ava'
 import { Balance, type BalanceLimits } from '../../tc-core/cluster/automation/balance.ts'
 import { Repair } from '../../tc-core/cluster/automation/repair.ts'
+import { runs } from '../support/runs.ts'
 import { Steady } from './steady.ts'
 
 /** Four fragments on three nodes: one node leads two of them. No move changes that. */
@@ -15,7 +16,7 @@ async function watch(seed: number, limits: Partial<BalanceLimits>) {
     automation: () => [new Repair(), new Balance({ window: 5_000, ...limits })]
   })
   await steady.settled()
-  steady.load()
+  steady.load(runs(5, 2))
   const moves: string[] = []
   let before = steady.leaders
   for (const end = steady.time.now + WATCHED_MS; steady.time.now < end; await steady.advance(20)) {
@@ -28,7 +29,8 @@ async function watch(seed: number, limits: Partial<BalanceLimits>) {
 }
 
 test.serial('with even load nothing moves, although one node leads more fragments than the others', async (t) => {
-  for (let seed = 1; seed <= 2; seed++) t.deepEqual(await watch(seed, {}), { moves: [], failures: [] }, `seed ${seed}`)
+  for (let seed = 1; seed <= runs(1, 2); seed++)
+    t.deepEqual(await watch(seed, {}), { moves: [], failures: [] }, `seed ${seed}`)
 })
 
 test.serial(

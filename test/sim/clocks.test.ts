@@ -3,6 +3,7 @@
 import test from 'ava'
 import { GlobalStatus } from '../../tc-core/wire/codes.ts'
 import { fragmentOf } from '../../tc-core/wire/xid.ts'
+import { runs } from '../support/runs.ts'
 import { Steady } from './steady.ts'
 
 const FRAGMENTS = 3
@@ -13,7 +14,8 @@ for (const ms of [3_000, -3_000, HOUR_MS, -HOUR_MS]) {
   test(`the clocks of a node and a gateway are corrected by ${ms / 1_000} s: no link breaks, no leader changes, no new request fails`, async (t) => {
     const steady = new Steady(7, FRAGMENTS)
     await steady.settled()
-    steady.load()
+    const pace = runs(20, 2)
+    steady.load(pace)
     await steady.advance(500)
     const { nodes, gateways } = steady.cluster
     const home = steady.leaders
@@ -28,7 +30,7 @@ for (const ms of [3_000, -3_000, HOUR_MS, -HOUR_MS]) {
     t.is(steady.failures.length, timedOut)
     t.deepEqual(steady.leaders, home)
     t.deepEqual(steady.warnings.slice(warnings), [])
-    t.true(steady.figures(steady.time.now - 1_000, () => true).commits > 300)
+    t.true(steady.figures(steady.time.now - 1_000, () => true).commits > 600 / pace)
   })
 }
 

@@ -3,6 +3,7 @@
 import test from 'ava'
 import type { ClusterNode } from '../../tc-core/cluster/cluster-node.ts'
 import { type Random, random } from '../core/random.ts'
+import { runs } from '../support/runs.ts'
 import type { Slot } from './cluster.ts'
 import { KV_HOST } from './kv.ts'
 import { Steady } from './steady.ts'
@@ -132,10 +133,10 @@ class Scenario {
 }
 
 const first = Number(process.env.SEED ?? 1)
-const runs = Number(process.env.RUNS ?? 60)
+const count = Number(process.env.RUNS ?? runs(5, 60))
 
 test('after membership requests at any time and through any node, all nodes agree and share the work', async (t) => {
-  for (let seed = first; seed < first + runs; seed++) {
+  for (let seed = first; seed < first + count; seed++) {
     const scenario = new Scenario(seed)
     const wrong = await scenario.run()
     t.deepEqual(wrong, [], `seed ${seed}\n${scenario.lines.join('\n')}`)

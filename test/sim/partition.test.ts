@@ -1,6 +1,7 @@
 // A node is cut off from other nodes, from the store or from both, and reconnected. Each fragment that it led moves to another node once and back
 // once. There are no other changes of leaders.
 import test from 'ava'
+import { firstOrAll, runs } from '../support/runs.ts'
 import { KV_HOST } from './kv.ts'
 import { Steady } from './steady.ts'
 
@@ -72,10 +73,10 @@ for (const [from, cut] of Object.entries(CUTS)) {
 // A firewall that refuses connections looks like a dead process. The store heartbeat shows that the process is alive.
 for (const direction of ['both directions', 'one direction']) {
   test(`connections between two nodes are refused in ${direction}: a fragment moves away and back at most once, and no request fails`, async (t) => {
-    for (const seed of [1, 10]) {
+    for (const seed of firstOrAll([1, 10])) {
       const steady = new Steady(seed, FRAGMENTS)
       await steady.settled()
-      steady.load()
+      steady.load(runs(20, 2))
       const { network, nodes } = steady.cluster
       const [a, b] = nodes.map(({ host }) => host) as [string, string]
       const routes: [string, string][] = [[a, b]]

@@ -1,5 +1,6 @@
 // Processes that are paused for longer than all timeouts, such as on a suspended virtual machine, and what they do after they resume.
 import test from 'ava'
+import { firstOrAll, runs } from '../support/runs.ts'
 import { Steady } from './steady.ts'
 
 const FRAGMENTS = 6
@@ -7,7 +8,7 @@ const FRAGMENTS = 6
 async function loaded(seed: number) {
   const steady = new Steady(seed, FRAGMENTS)
   await steady.settled()
-  steady.load()
+  steady.load(runs(20, 2))
   await steady.advance(400)
   steady.warnings.length = 0
   const { nodes, gateways } = steady.cluster
@@ -21,7 +22,7 @@ for (const [ms, seeds] of [
   [16_000, [3]]
 ] as const) {
   test(`a node that was paused for ${ms / 1_000} s gets its own fragments back and no others, and no request fails`, async (t) => {
-    for (const seed of seeds) {
+    for (const seed of firstOrAll<number>(seeds)) {
       const { steady, nodes, terms, home, before } = await loaded(seed)
       const [{ machine, name }] = nodes as [(typeof nodes)[0]]
       machine.pause()
@@ -39,7 +40,7 @@ for (const [ms, seeds] of [
   })
 
   test(`after all nodes and gateways were paused for ${ms / 1_000} s, links and leaders are unchanged`, async (t) => {
-    for (const seed of seeds) {
+    for (const seed of firstOrAll<number>(seeds)) {
       const { steady, nodes, gateways, terms, home, before } = await loaded(seed)
       for (const { machine } of [...nodes, ...gateways]) machine.pause()
       await steady.advance(ms)

@@ -1,11 +1,13 @@
 // The store has lost its quorum and does not answer: clients must get clear errors in time, also while nothing happens.
 import test from 'ava'
 import { PARK_MS } from '../../gateway/park.ts'
+import { runs } from '../support/runs.ts'
 import { Steady } from './steady.ts'
 
 const FRAGMENTS = 8
-const SEEDS = 5
+const SEEDS = runs(1, 5)
 /** How long a request may take in the middle of an outage (ms). */
+const PACE_MS = runs(20, 2)
 const QUICK_MS = 100
 const CLEAR =
   /^TransactionException\[(no leader serves fragment (\d+|any), try again later|the store does not answer: .+)\]$/
@@ -16,7 +18,7 @@ test('without a quorum every request gets a clear error at most 100 ms after its
     const steady = new Steady(seed, FRAGMENTS)
     const { failures, kv, open, time } = steady
     await steady.settled()
-    steady.load()
+    steady.load(PACE_MS)
     await steady.advance(400)
     t.deepEqual(failures, [])
     const fair = kv.conditions
@@ -30,7 +32,7 @@ test('without a quorum every request gets a clear error at most 100 ms after its
     await steady.advance(1_000)
     const slow = failures.filter(({ ms }) => ms > QUICK_MS).length
     t.is(slow, 0, 'requests wait in the middle of an outage, although others have waited in vain')
-    t.true(failures.length > 300)
+    t.true(failures.length > 600 / PACE_MS)
     all.push(longest)
     t.true(longest > PARK_MS / 2 && longest <= PARK_MS + 100, `${longest} ms`)
     for (const { text } of failures) t.regex(text, CLEAR)
@@ -40,7 +42,7 @@ test('without a quorum every request gets a clear error at most 100 ms after its
     const back = time.now
     await steady.advance(1_000)
     t.deepEqual(failures, [])
-    t.true(steady.figures(back, () => true).commits > 300)
+    t.true(steady.figures(back, () => true).commits > 600 / PACE_MS)
   }
   t.log(all.map((ms) => ms.toFixed(0)).join(', '))
 })

@@ -1,6 +1,7 @@
 // A node that gives no sign of life is replaced, and gets its share again when it is back. Meanwhile no request fails, and no fragment has fewer replicas
 // than the loss of the node explains.
 import test, { type ExecutionContext } from 'ava'
+import { runs } from '../support/runs.ts'
 import { KV_HOST } from './kv.ts'
 import { both } from './stage.ts'
 import { Steady } from './steady.ts'
@@ -10,7 +11,7 @@ const NODES = 4
 const REPLICAS = 3
 /** A node is replaced after a second here. */
 const LONG_MS = 2_500
-const SEEDS = 2
+const SEEDS = runs(1, 2)
 
 class Scenario {
   readonly steady: Steady
@@ -26,7 +27,7 @@ class Scenario {
     const { steady } = this
     await steady.settled()
     await steady.until(() => this.counts.every((count) => count === REPLICAS))
-    steady.load()
+    steady.load(runs(20, 2))
     this.#watch()
   }
 

@@ -1,5 +1,6 @@
 // The simulator: a seed always gives the same run, runs with faults have no breaches, and all kinds of faults occur.
 import test from 'ava'
+import { runs } from '../support/runs.ts'
 import { FAILED_SEEDS } from './failed-seeds.ts'
 import { FAULTS } from './faults.ts'
 import { runAll, seeds } from './pool.ts'
@@ -7,6 +8,7 @@ import { Time } from './time.ts'
 import { Totals } from './totals.ts'
 import type { Outcome } from './world.ts'
 
+const SAME = runs(2, 6)
 const RUNS = 25
 /** CI also runs the seeds from 1 on, with `npm run sim`. */
 const FIRST = 1_000_001
@@ -20,22 +22,21 @@ async function outcomes(...args: Parameters<typeof seeds>): Promise<Outcome[]> {
 test.serial(
   'the same seed gives exactly the same run, in any process and after any other runs; other seeds give other runs',
   async (t) => {
-    const first = await outcomes(1, 6)
-    const again = await outcomes(1, 6)
+    const first = await outcomes(1, SAME)
+    const again = await outcomes(1, SAME)
     t.deepEqual(again, first)
-    t.is(new Set(first.map(({ hash }) => hash)).size, 6)
+    t.is(new Set(first.map(({ hash }) => hash)).size, SAME)
   }
 )
 
 test.serial('without faults every transaction ends, and there is no breach', async (t) => {
-  for (const { seed, breach, counts } of await outcomes(1, 4, { faults: false })) {
+  for (const { seed, breach, counts } of await outcomes(1, runs(1, 4), { faults: false })) {
     t.is(breach, null, `seed ${seed}`)
     t.true(counts.committed! > 10)
   }
 })
 
 test.serial(`${RUNS} runs with faults have no breach, and include every kind of fault and request`, async (t) => {
-  t.timeout(280_000)
   const totals = new Totals()
   for (const outcome of await outcomes(FIRST, RUNS)) {
     t.is(outcome.breach, null, `npm run sim -- --seed ${outcome.seed} --trace`)

@@ -3,6 +3,7 @@ import test from 'ava'
 import { BranchStatus, BranchType, GlobalStatus } from '../../tc-core/wire/codes.ts'
 import { fragmentOf } from '../../tc-core/wire/xid.ts'
 import { random } from '../core/random.ts'
+import { firstOrAll } from '../support/runs.ts'
 import { Connection, type Message } from './client.ts'
 import { Machine } from './machine.ts'
 import { Steady } from './steady.ts'
@@ -39,7 +40,7 @@ function slowClient(steady: Steady, seed: number) {
 
 for (const at of [1_000, 5_500]) {
   test(`a node is stopped ${at / 1_000} s after a commit that the RM confirms after ${CONFIRMS_MS / 1_000} s: the client gets the outcome`, async (t) => {
-    for (const seed of [1, 2]) {
+    for (const seed of firstOrAll([1, 2])) {
       const steady = new Steady(seed, 3)
       await steady.settled()
       const { ask, calls } = slowClient(steady, seed)

@@ -1,17 +1,18 @@
 // How long clients wait when a node is killed, stopped, paused or cut off. This is measured on virtual time, where only the protocol takes time. Nodes
 // that are only slow must keep their fragments.
 import test from 'ava'
+import { firstOrAll, runs } from '../support/runs.ts'
 import { KV_HOST } from './kv.ts'
 import { Steady } from './steady.ts'
 
 const FRAGMENTS = 6
-const SEEDS = 3
+const SEEDS = runs(1, 3)
 const WATCHED_MS = 1_500
 
 async function loaded(seed: number) {
   const steady = new Steady(seed, FRAGMENTS)
   await steady.settled()
-  steady.load()
+  steady.load(runs(20, 2))
   await steady.advance(400)
   const [victim, ...others] = steady.cluster.nodes
   const { gateways, network } = steady.cluster
@@ -114,7 +115,7 @@ test('a node that is cut off from the gateways keeps its fragments: gateways rea
 
 test('no node claims a fragment that is being transferred, from a stopping node or back to it, even if the store is slow', async (t) => {
   for (const slow of [10, 60]) {
-    for (const seed of [1, 2]) {
+    for (const seed of firstOrAll([1, 2])) {
       const { steady, victim } = await loaded(seed)
       const terms = () =>
         steady.leaders.map((_, fragment) =>

@@ -109,9 +109,9 @@ export class Steady {
       if (this.time.now > late) throw new Error('the condition is not true after 10 s')
   }
 
-  /** Starts the load. */
-  load(): void {
-    this.time.after(PACE_MS, () => this.load())
+  /** Starts the load: a transaction every `pace` ms. */
+  load(pace = PACE_MS): void {
+    this.time.after(pace, () => this.load(pace))
     void this.#transaction(this.#clients[this.#begun++ % CLIENTS]!)
   }
 

@@ -13,6 +13,7 @@ import { openSqlite } from '../../tc-core/storage/sqlite.ts'
 import { CallerSide, Kind, newShared, Outcome, ThreadSide } from '../../tc-core/storage/sqlite-protocol.ts'
 import { damagesShared } from '../../tc-core/storage/sqlite-version.ts'
 import { random } from '../core/random.ts'
+import { eventually } from '../support/eventually.ts'
 
 let run = 0
 
@@ -304,7 +305,7 @@ for (const moment of ['is being replaced', 'has just been replaced']) {
     const storage = await openSqlite(join(directory, moment))
     await workers[0]!.terminate()
     // The next thread starts after a pause.
-    while (workers.length < 2) await new Promise((resolve) => setTimeout(resolve, 2))
+    await eventually(() => workers.length >= 2)
     const ended = new Promise((resolve) => workers[1]!.once('exit', resolve))
     if (moment !== 'is being replaced') {
       while (

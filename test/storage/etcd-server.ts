@@ -3,6 +3,7 @@ import { Server, ServerCredentials, type ServerUnaryCall, type sendUnaryData, st
 import protobuf from 'protobufjs/minimal.js'
 import { openEtcd } from '../../tc-core/storage/etcd.ts'
 import type { Storage } from '../../tc-core/storage/port.ts'
+import { eventually } from '../support/eventually.ts'
 
 const { Reader, Writer } = protobuf
 
@@ -214,10 +215,5 @@ export function holding(data: StandInData, held: (call: Call) => boolean = () =>
   }
 }
 
-/** Resolves when the condition holds. Otherwise the time limit of the test ends the wait. */
-export async function until(condition: () => boolean): Promise<void> {
-  while (!condition()) await new Promise((resolve) => setTimeout(resolve, 2))
-}
-
 /** Resolves when this many calls have reached the members. */
-export const reached = (data: StandInData, count: number) => until(() => data.calls.length >= count)
+export const reached = (data: StandInData, count: number) => eventually(() => data.calls.length >= count)

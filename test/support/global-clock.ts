@@ -1,44 +1,35 @@
-// A clock for tests of time limits: time passes only when the test says so, however busy the machine is.
-
+// Puts a virtual clock in place of the global one, for code that takes no Clock, such as gRPC. Only for *.isolated.test.ts.
 import { mock } from 'node:test'
-import type { TestContext } from './context.ts'
+import type { TestClock } from './clock.ts'
 
-const turn = () => new Promise((resolve) => setImmediate(resolve))
-
-export interface OwnClock {
-  /** Lets time pass (ms), and runs the timers that are due. */
-  pass(ms: number): void
-  /** Lets time pass until `work` has ended, `max` ms at the most. Resolves with how long it took (ms). */
-  until(work: PromiseLike<unknown>, max: number): Promise<number>
+/** The part of Node's Timeout that callers use. */
+class Timeout {
+  cancel = () => {}
+  ref = () => this
+  unref = () => this
 }
 
-/**
- * Replaces `setTimeout`, `performance.now` and `Date.now` of the whole process until the test ends: no other test may run beside it. gRPC computes its
- * deadlines from `Date.now`.
- */
-export function ownClock(t: TestContext): OwnClock {
-  let now = performance.now()
-  mock.timers.enable({ apis: ['setTimeout'] })
-  mock.method(performance, 'now', () => now)
-  const unix = Date.now() - now
-  mock.method(Date, 'now', () => Math.round(unix + now))
-  t.teardown(() => {
-    mock.timers.reset()
-    mock.restoreAll()
-  })
-  const pass = (ms: number) => {
-    now += ms
-    mock.timers.tick(ms)
-  }
-  return {
-    pass,
-    async until(work, max) {
-      let done = false
-      const end = () => void (done = true)
-      work.then(end, end)
-      const from = now
-      for (await turn(); !done && now - from < max; await turn()) pass(1)
-      return now - from
-    }
+/** Replaces `setTimeout`, `performance.now` and `Date.now`. Returns a function that restores them, and cancels the timers that are left. */
+export function replaceGlobalClock(clock: TestClock): () => void {
+  const { clearTimeout } = globalThis
+  const waiting = new Set<Timeout>()
+  const offset = Math.ceil(performance.now()) - clock.steady()
+  clock.today = Date.now()
+  const mocks = [
+    mock.method(performance, 'now', () => clock.steady() + offset),
+    mock.method(Date, 'now', () => Math.round(clock.today)),
+    mock.method(globalThis, 'setTimeout', (then: (...args: unknown[]) => void, ms = 0, ...args: unknown[]) => {
+      const timeout = new Timeout()
+      timeout.cancel = clock.timer(Math.max(1, ms), () => then(...args))
+      waiting.add(timeout)
+      return timeout
+    }),
+    mock.method(globalThis, 'clearTimeout', (timeout?: Timeout | NodeJS.Timeout) =>
+      timeout instanceof Timeout ? timeout.cancel() : clearTimeout(timeout)
+    )
+  ]
+  return () => {
+    for (const { mock } of mocks) mock.restore()
+    for (const timeout of waiting) timeout.cancel()
   }
 }

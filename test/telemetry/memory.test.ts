@@ -5,6 +5,7 @@ import { Admission } from '../../tc-core/replica/admission.ts'
 import { limitOf, Memory, MemoryLevel, type MemoryReading } from '../../tc-core/telemetry/memory.ts'
 import { eventually } from '../support/eventually.ts'
 import { collectGarbage } from '../support/garbage.ts'
+import { silentLog } from '../support/log.ts'
 
 const MIB = 1024 * 1024
 const GIB = 1024 * MIB
@@ -106,8 +107,7 @@ test('metrics report how full memory is and how many begins were refused', (t) =
 
 test('a process is measured after each full garbage collection', async (t) => {
   const { memory } = watched()
-  const quiet = () => {}
-  memory.watch({ debug: quiet, info: quiet, warn: quiet, error: quiet })
+  memory.watch(silentLog)
   collectGarbage()
   await eventually(() => memory.saturation > 0)
   t.true(memory.saturation < 0.5)

@@ -44,7 +44,7 @@ withJaeger('Jaeger finds the transfers of the example by their XIDs, each as one
     wanted.push('seata.TC/BranchRegister', 'seata.log.append')
     // The processes send their spans at different times.
     const whole = (found: string[][]) => found.length === 1 && wanted.every((name) => found[0]!.includes(name))
-    await eventually(async () => whole(await jaeger.find(xid)), `all of ${what} in Jaeger`, 20_000)
+    await eventually(async () => whole(await jaeger.find(xid)), `all of ${what} in Jaeger`)
     const [names = []] = await jaeger.find(xid)
     t.log(`${what}: ${names.length} spans`)
   }

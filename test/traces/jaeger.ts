@@ -87,8 +87,7 @@ export class Jaeger {
           (response) => response.ok,
           () => false
         ),
-      'an answer of Jaeger',
-      30_000
+      'an answer of Jaeger'
     )
     return jaeger
   }

@@ -27,7 +27,6 @@ interface Dashboard {
 const settings = () => parse(readFileSync(join(EXAMPLE, 'prometheus.yml'), 'utf8')) as Settings
 
 test('promtool accepts the metrics, and every query of every dashboard returns data', async (t) => {
-  t.timeout(180_000)
   const receiver = await Receiver.start(t)
   const cluster = new Cluster(t, undefined, [], { OTEL_EXPORTER_OTLP_ENDPOINT: receiver.endpoint })
   for (const name of ['n1', 'n2', 'n3']) await cluster.node(name)
@@ -45,16 +44,16 @@ test('promtool accepts the metrics, and every query of every dashboard returns d
   t.teardown(() => load.kill())
   const running = load.run(8)
   // Kill a node, so that requests are parked and retried.
-  await eventually(() => load.done > 100, 'a load', 30_000)
+  await eventually(() => load.done > 100, 'a load')
   await cluster.nodes.get('n3')!.process.kill('SIGKILL')
-  await eventually(() => load.done > 300, 'a load that goes on', 30_000)
+  await eventually(() => load.done > 300, 'a load that goes on')
   for (const name of readdirSync(join(EXAMPLE, 'grafana/dashboards'))) {
     const { title, panels } = JSON.parse(readFileSync(join(EXAMPLE, 'grafana/dashboards', name), 'utf8')) as Dashboard
     t.true(panels.length > 4)
     for (const { title: panel, targets } of panels) {
       for (const { expr } of targets) {
         const there = async () => (await prometheus.values(expr.replaceAll('$__rate_interval', '1m'))).some(isNumber)
-        await eventually(there, `${title}: ${panel}: ${expr}`, 15_000)
+        await eventually(there, `${title}: ${panel}: ${expr}`)
       }
     }
   }
@@ -62,7 +61,7 @@ test('promtool accepts the metrics, and every query of every dashboard returns d
   await eventually(async () => (await prometheus.values('count(up == 1)'))[0] === 4, 'four of five that are up')
   for (const metric of ['seata_gateway_request_duration_seconds_bucket', 'seata_log_append_duration_seconds_bucket']) {
     const found = async () => (await prometheus.traces(metric)).filter((id) => receiver.traces.has(id))
-    await eventually(async () => (await found()).length > 0, `${metric}: an exemplar with its trace`, 15_000)
+    await eventually(async () => (await found()).length > 0, `${metric}: an exemplar with its trace`)
   }
   const scraped = await (await fetch(`http://127.0.0.1:${ports[1]![0]}/metrics`)).text()
   // Known complaints: Seata's label is in camelCase, and some metrics of prom-client have unusual names.

@@ -35,7 +35,6 @@ const HOPS = [
 ]
 
 test('one trace for each transaction, with all hops and parents and nested times, also when a leader is killed under load', async (t) => {
-  t.timeout(120_000)
   const receiver = await Receiver.start(t)
   const env = {
     OTEL_EXPORTER_OTLP_ENDPOINT: receiver.endpoint,
@@ -52,7 +51,7 @@ test('one trace for each transaction, with all hops and parents and nested times
   const running = load.run(CALLERS)
   const more = async () => {
     const goal = load.done + TRANSACTIONS
-    await eventually(() => load.done >= goal, `${TRANSACTIONS} transactions`, 60_000)
+    await eventually(() => load.done >= goal, `${TRANSACTIONS} transactions`)
   }
   await more()
   const decided = await decidedAt('n1', t, cluster, gateway.port)
@@ -73,15 +72,13 @@ test('one trace for each transaction, with all hops and parents and nested times
   const all = async () => (await Promise.all([...cluster.nodes.values()].map((node) => node.fragments()))).flat()
   await eventually(
     async () => (await all()).every((f) => f.transactions === 0 && f.locks === 0),
-    'the end of every transaction',
-    60_000
+    'the end of every transaction'
   )
   const run = { spans: receiver.spans, kills, delay: DELAY_MS }
   const begun = new Set([...judge.transactions.keys(), ...decided.begun])
   await eventually(
     () => stories(run).filter(({ root, rootLost }) => root ?? rootLost).length >= begun.size,
-    'every transaction as a span',
-    20_000
+    'every transaction as a span'
   ).catch(() => {})
   await new Promise((resolve) => setTimeout(resolve, 5 * DELAY_MS))
 

@@ -16,6 +16,7 @@ test("the transaction of an HTTP request is a child of its span, and everything 
   const spanProcessors = [new SimpleSpanProcessor({ exporter })]
   trace.setGlobalTracerProvider(new TracerProvider({ idGenerator: transactionIds, spanProcessors }))
   propagation.setGlobalPropagator(new W3CTraceContextPropagator())
+  t.teardown(() => [trace, propagation].forEach((api) => void api.disable()))
   const app = Fastify({ forceCloseConnections: true })
   await app.register(new FastifyOtelInstrumentation().plugin())
   await app.register(seata, { port: 0, kv: 'memory:' })

@@ -25,6 +25,7 @@ interface Line {
 
 /** An app whose log is recorded, with a client. `traced`: the process has an SDK. */
 async function start(t: TestContext, traced: boolean) {
+  t.teardown(() => trace.disable())
   trace.disable()
   if (traced) {
     const spanProcessors = [new SimpleSpanProcessor({ exporter: new InMemorySpanExporter() })]

@@ -6,7 +6,6 @@ import { eventually } from '../support/eventually.ts'
 import { parseMetrics, sampleOf } from './prometheus-text.ts'
 
 test('a node and a gateway of a cluster have their own metrics, which show the lag of followers', async (t) => {
-  t.timeout(60_000)
   const cluster = new Cluster(t, undefined, ['--fragments', '2'])
   for (const name of ['n1', 'n2']) await cluster.node(name)
   const gateway = await cluster.gateway()

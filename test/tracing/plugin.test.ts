@@ -32,6 +32,7 @@ async function start(
   options: SeataOptions = {}
 ) {
   const exporter = new InMemorySpanExporter()
+  t.teardown(() => trace.disable())
   trace.disable()
   if (sdk !== 'none') {
     const provider = new TracerProvider({

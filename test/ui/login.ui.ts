@@ -71,7 +71,7 @@ test.serial('a login at the provider of the organization leads back to the pages
   writeFileSync(access, JSON.stringify({ oidc: oidcRules(issuer) }))
   const ways = async () =>
     ((await (await fetch(new URL('../api/v1/overview', url))).json()) as { login: string[] }).login
-  await eventually(async () => (await ways()).join() === 'oidc', 'the file is read again', 20_000)
+  await eventually(async () => (await ways()).join() === 'oidc', 'the file is read again')
 
   const { page } = await open(t, url)
   const logIn = async (name: string) => {

@@ -207,7 +207,7 @@ for (const view of VIEWS) {
       await page.goto(`${fake.url}${hash}`)
       try {
         await enter?.(page)
-        await page.locator(shown).first().waitFor({ timeout: 20_000 })
+        await page.locator(shown).first().waitFor()
         const wrong = await violations(page)
         const wide = Number(await page.evaluate('document.documentElement.scrollWidth - innerWidth'))
         if (wide > 0) wrong.push(`it is ${wide} pixels too wide`)

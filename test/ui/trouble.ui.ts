@@ -18,7 +18,7 @@ test.serial('a slow answer is waited for', async (t) => {
     await route.continue().catch(() => {})
   })
   await page.goto(`${fake.url}#/applications`)
-  await page.getByRole('cell', { name: 'storage-service' }).first().waitFor({ timeout: 15_000 })
+  await page.getByRole('cell', { name: 'storage-service' }).first().waitFor()
   t.pass()
 })
 
@@ -75,7 +75,7 @@ test.serial('while parts do not answer, nobody says that all is well', async (t)
   const { page } = await open(t, fake.url)
   await page.getByText('No problems').waitFor()
   await page.route('**/api/v1/cluster', (route) => route.fulfill({ status: 504, json: { error: 'no answer' } }))
-  await page.getByText('The server answered 504').waitFor({ timeout: 10_000 })
+  await page.getByText('The server answered 504').waitFor()
   t.is(await page.getByText('No problems').count(), 0)
 })
 
@@ -155,7 +155,7 @@ test.serial('whoever comes back to a tab sees new data at once', async (t) => {
     page.evaluate(`Object.defineProperty(document, 'hidden', { value: ${isHidden}, configurable: true })
       document.dispatchEvent(new Event('visibilitychange'))`)
   await show(true)
-  await Promise.all([page.waitForRequest('**/api/v1/transactions?*', { timeout: 5_000 }), show(false)])
+  await Promise.all([page.waitForRequest('**/api/v1/transactions?*'), show(false)])
   t.pass()
 })
 

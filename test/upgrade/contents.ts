@@ -1,5 +1,6 @@
 // What a stored data set holds: transactions of every kind in every state, written through the port for clients, and looked for there.
 
+import { isDeepStrictEqual } from 'node:util'
 import type { ExecutionContext } from 'ava'
 import { BranchStatus, BranchType, GlobalStatus } from '../../tc-core/wire/codes.ts'
 import type { SeataClient } from '../client/client.ts'
@@ -178,7 +179,7 @@ export async function fill(t: TestContext, port: number, counts: () => Promise<C
       const { globalStatus } = await client.status(xid)
       return status === undefined ? globalStatus !== GlobalStatus.Begin || end === undefined : globalStatus === status
     }
-    await eventually(reached, `${name} in its state`, 30_000)
+    await eventually(reached, `${name} in its state`)
     open.push({ xid, status: 0, branches: registered })
   }
   await endSome()
@@ -210,6 +211,8 @@ export async function expectAll(
 ): Promise<void> {
   const tm = await connect(t, { port })
   await tm.registerTM()
+  // A coordinator is ready before it has read all logs. If the counts never agree, the assertion shows the difference.
+  await eventually(async () => isDeepStrictEqual(await counts(), expected)).catch(() => {})
   t.deepEqual(await counts(), expected)
   for (const { xid, status } of ended) t.is((await tm.rollback(xid)).globalStatus, status, xid)
   const { xid: other } = await tm.begin('another')
@@ -241,7 +244,7 @@ export async function expectAll(
     const answer = await (i % 2 === 0 ? tm.commit(xid) : tm.rollback(xid))
     t.is(answer.resultCode, 1, answer.msg)
   }
-  await eventually(async () => (await counts()).transactions === 0, 'the end of every transaction', 30_000)
+  await eventually(async () => (await counts()).transactions === 0, 'the end of every transaction')
   t.is((await counts()).locks, 0)
   const sorted = (calls: Iterable<unknown[]>) => [...calls].map((call) => JSON.stringify(call)).sort()
   t.deepEqual(sorted(called.values()), sorted(expectedCalls))

@@ -5,7 +5,7 @@ import { RedisServer } from '../kv/redis-server.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { ServerProcess } from '../support/processes.ts'
 import { countsAt, expectAll, fill } from './contents.ts'
-import { checkout, RELEASED } from './released.ts'
+import { checkout, TESTED } from './released.ts'
 
 /** Enough for several snapshots with what is live in them, and for records after the last one. */
 const ENDED = 300
@@ -27,7 +27,7 @@ const STORES: Readonly<Record<string, Store>> = {
   }
 }
 
-for (const commit of RELEASED) {
+for (const commit of TESTED) {
   const folder = checkout(commit)
   for (const [name, open] of Object.entries(STORES)) {
     test(`what ${commit} stored in ${name} opens completely`, async (t) => {

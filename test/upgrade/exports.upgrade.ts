@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import test from 'ava'
 import { compile, packageOf } from './packages.ts'
-import { checkout, RELEASED } from './released.ts'
+import { checkout, TESTED } from './released.ts'
 
 const root = join(import.meta.dirname, '../..')
 const PROGRAM = join(import.meta.dirname, 'program.ts')
@@ -38,7 +38,7 @@ function run(made: string, options: object): unknown {
 
 const ours = packageOf(root)
 
-for (const commit of RELEASED) {
+for (const commit of TESTED) {
   const released = checkout(commit)
   const theirs = packageOf(released)
 

@@ -10,7 +10,7 @@ import { OLDEST_PROTOCOL } from '../../tc-core/link/protocol.ts'
 import { BranchType } from '../../tc-core/wire/codes.ts'
 import { Harness } from '../core/harness.ts'
 import { Walk } from '../core/walk.ts'
-import { checkout, RELEASED } from './released.ts'
+import { checkout, TESTED } from './released.ts'
 
 interface Core {
   readonly State: typeof State
@@ -43,7 +43,7 @@ function rowsOf({ locks }: State): string[] {
     .sort()
 }
 
-for (const commit of RELEASED) {
+for (const commit of TESTED) {
   test(`${commit} and this version`, async (t) => {
     const core = join(checkout(commit), 'tc-core/core')
     const effects = await import(join(core, 'effects.ts'))

@@ -7,7 +7,7 @@ import * as ourArguments from '../../plugin/arguments.ts'
 import * as ourConfig from '../../plugin/config.ts'
 import type * as ourOptions from '../../plugin/options.ts'
 import { temporaryDirectory } from '../support/directory.ts'
-import { checkout, RELEASED } from './released.ts'
+import { checkout, TESTED } from './released.ts'
 
 type Options = typeof ourOptions
 type Option = ourOptions.Option
@@ -61,7 +61,7 @@ function same(t: ExecutionContext, theirs: () => object, ours: () => object, opt
   t.deepEqual(Object.fromEntries(Object.keys(before).map((key) => [key, now[key]])), before, said)
 }
 
-for (const commit of RELEASED) {
+for (const commit of TESTED) {
   const folder = checkout(commit)
   const load = (name: string) => import(join(folder, `plugin/${name}.ts`)) as Promise<unknown>
   const [options, theirArguments, theirConfig] = (await Promise.all(['options', 'arguments', 'config'].map(load))) as [

@@ -46,7 +46,6 @@ void wrong
 `
 
 test('npm pack gives a package that works in an empty project: import, types and command', async (t) => {
-  t.timeout(300_000)
   const directory = temporaryDirectory(t)
   const packed = run('npm', ['pack', '--pack-destination', directory], root)
   t.is(packed.status, 0, packed.stderr)

@@ -3,11 +3,14 @@ import { execFileSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { runs } from '../support/runs.ts'
 
 const root = join(import.meta.dirname, '../..')
 
 /** Every commit that users run: what it stored has to open, and its processes have to work beside ours. */
 export const RELEASED = ['b8c4942', '73d68de'] as const
+/** The releases that the tests run: the last one, and all of them with LONG_TESTS=1. */
+export const TESTED = RELEASED.slice(-runs(1, RELEASED.length))
 
 /** A folder with the sources of `commit` and its dependencies, removed when the process ends. */
 export function checkout(commit: string): string {

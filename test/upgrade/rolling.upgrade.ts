@@ -5,14 +5,14 @@ import { Judge } from '../e2e/judge.ts'
 import { Load } from '../e2e/load.ts'
 import { EtcdServers } from '../kv/etcd.ts'
 import { eventually } from '../support/eventually.ts'
-import { checkout, RELEASED } from './released.ts'
+import { checkout, TESTED } from './released.ts'
 
 const CALLERS = 16
 /** Transactions with each mixture of versions. */
 const TRANSACTIONS = 300
 const NODES = ['n1', 'n2', 'n3'] as const
 
-for (const commit of RELEASED) {
+for (const commit of TESTED) {
   test(`a cluster of ${commit} is upgraded process by process under load, and back, judged from outside`, async (t) => {
     t.timeout(900_000)
     const etcd = await EtcdServers.start(1)
@@ -30,7 +30,7 @@ for (const commit of RELEASED) {
     const running = load.run(CALLERS)
     const more = async (when: string) => {
       const goal = load.done + TRANSACTIONS
-      await eventually(() => load.done >= goal, `${TRANSACTIONS} transactions ${when}`, 60_000)
+      await eventually(() => load.done >= goal, `${TRANSACTIONS} transactions ${when}`)
     }
     await more(`with ${commit} alone`)
     // A connection that is always busy loses a few answers with its gateway: its client asks again at the next one.
@@ -57,8 +57,7 @@ for (const commit of RELEASED) {
     const all = async () => (await Promise.all([...cluster.nodes.values()].map((node) => node.fragments()))).flat()
     await eventually(
       async () => (await all()).every((f) => f.transactions === 0 && f.locks === 0 && f.trouble === null),
-      'the end of every transaction and the last lock, on every replica',
-      60_000
+      'the end of every transaction and the last lock, on every replica'
     )
     t.deepEqual(judge.verdict(), [])
     t.log(

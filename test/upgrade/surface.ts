@@ -151,7 +151,7 @@ export class Version {
     const learner = await cluster.node('l1', undefined, { args: ['--learner'] })
     const gateway = await cluster.gateway()
     const health = `http://127.0.0.1:${gateway.httpPort}/health`
-    await eventually(async () => (await fetch(health)).status === 200, 'the gateway serving', 30_000)
+    await eventually(async () => (await fetch(health)).status === 200, 'the gateway serving')
     await use(this.#t, gateway.port)
     const at = ['--at', `127.0.0.1:${gateway.httpPort}`]
     for (const words of ['promote n1', 'drain n1', 'leave n1', 'leave nobody'])

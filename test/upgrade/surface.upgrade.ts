@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { flagOf, OPTIONS, variableOf } from '../../plugin/options.ts'
 import { silentServer } from '../support/ports.ts'
-import { checkout, RELEASED } from './released.ts'
+import { checkout, TESTED } from './released.ts'
 import { type Surface, Version } from './surface.ts'
 
 const root = join(import.meta.dirname, '../..')
@@ -25,7 +25,7 @@ function expectAll(t: ExecutionContext, before: Surface, now: Surface): void {
   t.deepEqual(missing, [])
 }
 
-for (const commit of RELEASED) {
+for (const commit of TESTED) {
   const folder = checkout(commit)
   const both = (t: ExecutionContext) => [new Version(t, folder), new Version(t, root)] as const
 

@@ -8,6 +8,7 @@ import { Compressor, compress, decompress, isKnownCompressor } from '../../tc-co
 import { MAX_FRAME_BYTES } from '../../tc-core/wire/frame.ts'
 import { readHeadMap, writeHeadMap } from '../../tc-core/wire/head-map.ts'
 import { javaCompressors } from '../golden/golden.ts'
+import { measurement } from '../support/measuring.ts'
 import { hex } from './frames.ts'
 
 const { Gzip, Zip, SevenZ, Bzip2, Lz4, Deflater, Zstd } = Compressor
@@ -149,7 +150,7 @@ test('a bomb is refused before it fills the memory: lz4, bzip2, zip of many entr
   t.throws(() => decompress(Bzip2, zeros, MAX_FRAME_BYTES), { message: /more than 1048576 bytes/ })
 })
 
-test('bzip2 takes no room for nine hundred thousand bytes when it unpacks a hundred', (t) => {
+measurement('bzip2 takes no room for nine hundred thousand bytes when it unpacks a hundred', (t) => {
   const body = javaCompressors().get('bzip2')!
   const before = process.memoryUsage().arrayBuffers
   decompress(Bzip2, body, MAX_FRAME_BYTES)

@@ -13,7 +13,6 @@ import { WorkersProcess } from './servers.ts'
 const WORKERS = 2
 
 test('every worker says that the audit log of one cannot be written, until it can', async (t) => {
-  t.timeout(120_000)
   const auditLog = join(temporaryDirectory(t), 'missing', 'audit.log')
   const server = new WorkersProcess(t, WORKERS, 'memory:', ['--audit-log', auditLog, '--separate-applications'])
   const { port, httpPort } = await server.ready()
@@ -34,9 +33,9 @@ test('every worker says that the audit log of one cannot be written, until it ca
   const { xid } = await owner.begin()
   await other.commit(xid)
   const fails = ({ trouble, waiting }: AuditHealth) => /ENOENT/.test(trouble ?? '') && waiting === 1
-  await eventually(() => allSay(fails), 'all tell of the line that waits', 10_000)
+  await eventually(() => allSay(fails), 'all tell of the line that waits')
 
   mkdirSync(dirname(auditLog))
-  await eventually(() => allSay(({ trouble, waiting }) => trouble === null && waiting === 0), 'it is written', 10_000)
+  await eventually(() => allSay(({ trouble, waiting }) => trouble === null && waiting === 0), 'it is written')
   t.like(JSON.parse(readFileSync(auditLog, 'utf8')), { result: 'refused', action: 'global-commit', subject: xid })
 })

@@ -1,10 +1,9 @@
 // Nodes and gateways of a cluster with workers: each worker is a node or a gateway of its own, behind the addresses that all share.
 import test from 'ava'
-import { connect } from '../support/app.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually } from '../support/eventually.ts'
 import { ServerProcess } from '../support/processes.ts'
-import { ended } from './servers.ts'
+import { connectToAll, ended } from './servers.ts'
 
 interface Detail {
   readonly connections: number
@@ -12,7 +11,6 @@ interface Detail {
 }
 
 test('node and gateway have workers too, and one that is killed comes back', async (t) => {
-  t.timeout(180_000)
   const kv = `sqlite:${temporaryDirectory(t)}`
   const env = { SEATA_HTTP_PORT: '0', SEATA_WORKERS: '2', SEATA_CLUSTER_KEY: 'only we know' }
   const nodes = new ServerProcess(t, ['node', '--name', 'n', '--kv', kv, '--link', '127.0.0.1:0'], env)
@@ -24,7 +22,7 @@ test('node and gateway have workers too, and one that is killed comes back', asy
     const { nodes } = (await ask('/health/detail')) as Detail
     return nodes.length === 2 && nodes.every(({ up }) => up)
   }
-  await eventually(areUp, 'links to both nodes', 30_000)
+  await eventually(areUp, 'links to both nodes')
   t.is(await (await fetch(`http://${nodeHttp}/health`)).text(), '"ok"')
   const metrics = await (await fetch(`http://${nodeHttp}/metrics`)).text()
   t.deepEqual([...metrics.matchAll(/^process_start_time_seconds\{worker="(\d)"\}/gm)].map(([, n]) => n).sort(), [
@@ -32,13 +30,12 @@ test('node and gateway have workers too, and one that is killed comes back', asy
     '2'
   ])
 
-  const clients = await Promise.all([1, 2, 3, 4].map(() => connect(t, { port })))
-  for (const client of clients) await client.registerTM()
+  const clients = (await connectToAll(t, { port, httpPort }, 2)).map(({ client }) => client)
   const { items, unavailable } = (await ask('/api/v1/clients')) as {
     items: { gateway: string }[]
     unavailable: string[]
   }
-  t.deepEqual([items.length, new Set(items.map(({ gateway }) => gateway)).size, unavailable], [4, 2, []])
+  t.deepEqual([items.length, new Set(items.map(({ gateway }) => gateway)).size, unavailable], [clients.length, 2, []])
 
   const pidOf = (worker: number) => {
     const found = [...nodes.stderr.matchAll(new RegExp(`"pid":(\\d+),"hostname":"[^"]*","worker":${worker}`, 'g'))]
@@ -50,8 +47,8 @@ test('node and gateway have workers too, and one that is killed comes back', asy
     const client = clients[i % clients.length]!
     t.is((await client.commit((await client.begin()).xid)).resultCode, 1)
   }
-  await eventually(() => pidOf(1) !== pids[0], 'a new worker', 30_000)
-  await eventually(areUp, 'the link to it', 60_000)
+  await eventually(() => pidOf(1) !== pids[0], 'a new worker')
+  await eventually(areUp, 'the link to it')
   t.is((await gateways.kill('SIGTERM')).code, 0)
   t.is((await nodes.kill('SIGTERM')).code, 0)
   await ended([...pids, pidOf(1)])

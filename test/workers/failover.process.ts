@@ -6,7 +6,8 @@ import { Load } from '../e2e/load.ts'
 import { connect } from '../support/app.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually } from '../support/eventually.ts'
-import { ended, lives, WorkersProcess } from './servers.ts'
+import { runs } from '../support/runs.ts'
+import { connectToAll, ended, lives, WorkersProcess } from './servers.ts'
 
 const WORKERS = 3
 const TRANSACTIONS = 200
@@ -32,39 +33,35 @@ async function probe(tm: SeataClient, isOver: () => boolean): Promise<{ longest:
 }
 
 test('a worker that is killed is replaced, the others take over, and nothing is lost', async (t) => {
-  t.timeout(300_000)
   const server = new WorkersProcess(t, WORKERS, `sqlite:${temporaryDirectory(t)}`)
-  const { port } = await server.ready()
+  const at = await server.ready()
   const judge = new Judge()
-  const load = new Load(port, judge, 11)
+  const load = new Load(at.port, judge, 11)
   t.teardown(() => load.kill())
   const running = load.run(16)
-  for (let kill = 0; kill < 2 * WORKERS; kill++) {
+  for (let kill = 0; kill < runs(1, 2) * WORKERS; kill++) {
     const more = async (when: string) => {
       const goal = load.done + TRANSACTIONS
-      await eventually(() => load.done >= goal, `${TRANSACTIONS} transactions ${when}`, 60_000)
+      await eventually(() => load.done >= goal, `${TRANSACTIONS} transactions ${when}`)
     }
     await more('before')
-    // Connections go to the workers in turn, so most of these are not to the one that is killed.
-    const probes = await Promise.all(Array.from({ length: 2 * WORKERS }, () => connect(t, { port })))
-    await Promise.all(probes.map((tm) => tm.registerTM()))
+    const probes = await connectToAll(t, at, WORKERS)
     let isOver = false
-    const results = Promise.all(probes.map((tm) => probe(tm, () => isOver)))
+    const results = Promise.all(probes.map(({ client }) => probe(client, () => isOver)))
     const number = 1 + (kill % WORKERS)
     const pid = server.pids.get(number)!
     process.kill(pid, 'SIGKILL')
     await more('after')
     isOver = true
-    const survivors = (await results).filter(({ survived }) => survived)
-    t.true(survivors.length >= WORKERS, `${survivors.length} connections to other workers went on`)
-    t.log(`longest request: ${Math.round(Math.max(...survivors.map(({ longest }) => longest)))} ms`)
-    for (const tm of probes) tm.close()
-    await eventually(() => server.pids.get(number) !== pid, `a new worker ${number}`, 30_000)
-    await eventually(
-      async () => (await server.nodes().catch(() => [])).filter(({ trouble }) => trouble === null).length === WORKERS,
-      'all workers again',
-      60_000
+    const survivors = (await results).filter((_, i) => probes[i]!.worker !== number)
+    t.true(
+      survivors.every(({ survived }) => survived),
+      'connections to other workers went on'
     )
+    t.log(`longest request: ${Math.round(Math.max(...survivors.map(({ longest }) => longest)))} ms`)
+    for (const { client } of probes) client.close()
+    await eventually(() => server.pids.get(number) !== pid, `a new worker ${number}`)
+    await eventually(async () => (await server.nodes()).every(({ trouble }) => trouble === null), 'all workers again')
   }
   load.stop()
   await running
@@ -73,14 +70,13 @@ test('a worker that is killed is replaced, the others take over, and nothing is 
     const { transactions, locks } = await server.counts()
     return transactions === 0 && locks === 0
   }
-  await eventually(isEmpty, 'the end of every transaction and the last lock', 60_000)
+  await eventually(isEmpty, 'the end of every transaction and the last lock')
   t.deepEqual(judge.verdict(), [])
   t.log(`${judge.transactions.size} transactions, ${judge.conflicts} conflicts, ${load.lost} answers lost to the kills`)
   await load.close()
 })
 
 test('when the primary is killed, the workers end too, and the next start has everything', async (t) => {
-  t.timeout(120_000)
   const kv = `sqlite:${temporaryDirectory(t)}`
   const server = new WorkersProcess(t, WORKERS, kv)
   const tm = await connect(t, await server.ready())

@@ -8,7 +8,6 @@ import { WorkersProcess } from './servers.ts'
 const WORKERS = 3
 
 test('when a group moves, its transactions begin at the new place, whichever worker a client has', async (t) => {
-  t.timeout(120_000)
   const upstream = await startJava(t)
   const options = ['--upstream', upstream, '--advertise', '127.0.0.9:8091']
   const server = new WorkersProcess(t, WORKERS, 'memory:', options)
@@ -29,7 +28,7 @@ test('when a group moves, its transactions begin at the new place, whichever wor
     })
     return (await response.text()).includes(`moved to ${to}`)
   }
-  await eventually(() => move('nodes'), 'the move', 30_000)
+  await eventually(() => move('nodes'), 'the move')
   for (const [i, xid] of (await begin()).entries()) {
     t.regex(xid, /^127\.0\.0\.9:8091:/)
     await clients[i]!.commit(xid)
@@ -37,9 +36,9 @@ test('when a group moves, its transactions begin at the new place, whichever wor
   // It cannot be asked any more, and need not be.
   const pid = server.pids.get(2)!
   process.kill(pid, 'SIGKILL')
-  await eventually(() => server.pids.get(2) !== pid, 'a new worker', 30_000)
+  await eventually(() => server.pids.get(2) !== pid, 'a new worker')
   const java = upstream.replace(/\?.*/, '')
-  await eventually(() => move(java), 'the move back', 60_000)
+  await eventually(() => move(java), 'the move back')
   const { xid } = await (await connected()).begin('tx', 60_000)
   t.notRegex(xid, /^127\.0\.0\.9/)
 })

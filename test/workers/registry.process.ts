@@ -9,7 +9,6 @@ interface Detail {
 }
 
 test('one worker registers the shared address, and the one that replaces it goes on', async (t) => {
-  t.timeout(120_000)
   const registry = await HttpRegistry.start(t, () => ({ json: { code: 0, data: 'ok' } }))
   const server = new WorkersProcess(t, 3, 'memory:', ['--registry', `nacos://127.0.0.1:${registry.port}`])
   const { port } = await server.ready()
@@ -18,11 +17,11 @@ test('one worker registers the shared address, and the one that replaces it goes
     const { registries } = await server.get<Detail>('/health/detail')
     return registries.length === 1 && registries[0]!.registered
   }
-  await eventually(isRegistered, 'the registration, as every worker tells it', 30_000)
+  await eventually(isRegistered, 'the registration, as every worker tells it')
   const before = instances().length
   process.kill(server.pids.get(1)!, 'SIGKILL')
-  await eventually(() => instances().length > before, 'the registration by the next worker', 60_000)
-  await eventually(isRegistered, 'the same as before', 30_000)
+  await eventually(() => instances().length > before, 'the registration by the next worker')
+  await eventually(isRegistered, 'the same as before')
   t.is((await server.kill('SIGTERM')).code, 0)
   t.deepEqual(new Set(instances().map(({ query }) => query.port)), new Set([String(port)]))
   t.is(instances().filter(({ method }) => method === 'DELETE').length, 1)

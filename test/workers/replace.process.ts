@@ -11,11 +11,10 @@ async function replace(server: WorkersProcess): Promise<void> {
   const pid = server.pids.get(1)!
   process.kill(pid, 'SIGKILL')
   const joined = new RegExp(`"pid":(?!${pid},).*"worker":1,.*the cluster has changed`)
-  await eventually(() => joined.test(server.stderr), 'a new worker joining', 30_000)
+  await eventually(() => joined.test(server.stderr), 'a new worker joining')
 }
 
 test.serial('a process that cannot be created is tried again', async (t) => {
-  t.timeout(90_000)
   const env = {
     TMPDIR: temporaryDirectory(t),
     NODE_OPTIONS: `--import ${join(import.meta.dirname, 'failing-fork.ts')}`
@@ -28,7 +27,6 @@ test.serial('a process that cannot be created is tried again', async (t) => {
 })
 
 test.serial('a new worker reaches the store after the temporary files were removed', async (t) => {
-  t.timeout(90_000)
   const folder = temporaryDirectory(t)
   const ours = () => readdirSync(folder).filter((name) => name.startsWith('fastify-seata-'))
   const server = new WorkersProcess(t, 2, 'memory:', [], { TMPDIR: folder })

@@ -18,7 +18,6 @@ import { WorkersProcess } from './servers.ts'
 const WORKERS = 3
 
 test('a login at one worker is valid at all, and a certificate of any kind does for them', async (t) => {
-  t.timeout(120_000)
   // It signs itself and has no address, so no process could verify another one with it.
   const { cert, key } = createCertificate({ names: ['seata.example'] })
   const pem = join(temporaryDirectory(t), 'own.pem')
@@ -68,11 +67,10 @@ test('a login at one worker is valid at all, and a certificate of any kind does 
 })
 
 test('an RM is admitted with the access key of its TM, whichever worker has its connection', async (t) => {
-  t.timeout(120_000)
   const access = accessFile(t, 'clients: { allow: [{ keys: [shop] }], keys: { shop: { secret: secret } } }')
   const server = new WorkersProcess(t, 2, 'memory:', ['--access', access])
   const { port } = await server.ready()
-  // Connections go to the workers in turn.
+  // Connections that follow each other usually reach different workers.
   for (const message of [tm({ extraData: signed('shop', 'secret') }), rm('db'), rm('db')]) {
     const client = await RawClient.connect(port)
     t.teardown(() => client.destroy())

@@ -1,10 +1,10 @@
 // `start --workers`: to clients and operators, several processes are one.
+import { spawnSync } from 'node:child_process'
 import test from 'ava'
-import { connect } from '../support/app.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually } from '../support/eventually.ts'
 import { promtool } from '../traces/prometheus.ts'
-import { ended, WorkersProcess } from './servers.ts'
+import { connectToAll, ended, WorkersProcess } from './servers.ts'
 
 const WORKERS = 3
 
@@ -14,15 +14,12 @@ interface Detail {
 }
 
 test.serial('all workers serve one address, and tell people of everything', async (t) => {
-  t.timeout(120_000)
   const server = new WorkersProcess(t, WORKERS, `sqlite:${temporaryDirectory(t)}`)
   const { port } = await server.ready()
   t.is(await server.get('/health'), 'ok')
 
-  // Connections go to the workers in turn.
-  const clients = await Promise.all(Array.from({ length: 2 * WORKERS }, () => connect(t, { port })))
+  const clients = (await connectToAll(t, { port, httpPort: server.httpPort }, WORKERS)).map(({ client }) => client)
   for (const [i, client] of clients.entries()) {
-    await client.registerTM()
     await client.registerRM(`db-${i}`)
   }
   const xids = await Promise.all(clients.map(async (client, i) => (await client.begin(`transaction ${i}`)).xid))
@@ -41,7 +38,6 @@ test.serial('all workers serve one address, and tell people of everything', asyn
   const list = async (path: string) => (await server.get<{ items: Record<string, string>[] }>(path)).items
   const connected = await list('/api/v1/clients')
   t.is(connected.length, clients.length)
-  t.is(new Set(connected.map(({ gateway }) => gateway)).size, WORKERS)
   const live = await list('/api/v1/transactions')
   t.deepEqual(live.map(({ xid }) => xid).sort(), [...xids].sort())
   const { nodes } = await server.get<{ nodes: object[] }>('/metadata/v1/cluster')
@@ -67,7 +63,6 @@ test.serial('all workers serve one address, and tell people of everything', asyn
 })
 
 test.serial('each page of metrics has those of all workers, in both formats', async (t) => {
-  t.timeout(120_000)
   const server = new WorkersProcess(t, WORKERS, 'memory:')
   await server.ready()
   const scrape = async (accept: string) => {
@@ -86,17 +81,20 @@ test.serial('each page of metrics has those of all workers, in both formats', as
       t.is(page.endsWith('\n# EOF\n'), accept !== 'text/plain')
     }
   }
-  try {
-    const errors = promtool(await scrape('text/plain')).filter((line) => /error/.test(line))
-    t.deepEqual(errors, [])
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error
-    t.log('there is no promtool here')
-  }
+})
+
+const withPromtool = spawnSync('promtool', ['--version']).status === 0 ? test.serial : test.serial.skip
+
+withPromtool('Prometheus finds no error in the metrics of all workers', async (t) => {
+  const server = new WorkersProcess(t, 2, 'memory:')
+  const page = await (await fetch(`http://127.0.0.1:${(await server.ready()).httpPort}/metrics`)).text()
+  t.deepEqual(
+    promtool(page).filter((line) => /error/.test(line)),
+    []
+  )
 })
 
 test.serial('workers start however long their code takes to load', async (t) => {
-  t.timeout(120_000)
   // Node.js reads messages meanwhile. Tools that people load in this way, for traces for example, have the same effect.
   const pause = 'data:text/javascript,await(new%20Promise((r)=>setTimeout(r,500)))'
   const server = new WorkersProcess(t, 2, 'memory:', [], { NODE_OPTIONS: `--import=${pause}` })
@@ -105,7 +103,6 @@ test.serial('workers start however long their code takes to load', async (t) => 
 })
 
 test.serial('the first start fails if a worker ends', async (t) => {
-  t.timeout(60_000)
   const end = 'data:text/javascript,if(process.send)process.exit(3)'
   const server = new WorkersProcess(t, 2, 'memory:', [], { NODE_OPTIONS: `--import=${end}` })
   t.deepEqual(await server.exited, { code: 1, signal: null })

@@ -6,10 +6,9 @@ import { eventually } from '../support/eventually.ts'
 import { ended, WorkersProcess } from './servers.ts'
 
 test('requests in flight are completed, also if TM, RM and leader are at different workers', async (t) => {
-  t.timeout(120_000)
   const server = new WorkersProcess(t, 3, 'memory:')
   const { port } = await server.ready()
-  // Connections go to the workers in turn, so the RM is at another one than its TM.
+  // Connections that follow each other usually reach different workers, so the RM is at another one than its TM.
   const { committed, answer } = await commitUnderWay(t, port)
   server.child.kill('SIGTERM')
   await eventually(() => server.stderr.includes('"stops"'))
@@ -21,13 +20,12 @@ test('requests in flight are completed, also if TM, RM and leader are at differe
 })
 
 test('a stop does not wait for workers that are still starting', async (t) => {
-  t.timeout(60_000)
   // Their code never finishes loading.
   const load = "console.error('loading',process.pid);setInterval(()=>{},1e3);await(new%20Promise(()=>{}))"
   const env = { NODE_OPTIONS: `--import=data:text/javascript,if(process.send){${load}}` }
   const server = new WorkersProcess(t, 2, 'memory:', [], env)
   const loading = () => [...server.stderr.matchAll(/^loading (\d+)\n/gm)].map(([, pid]) => Number(pid))
-  await eventually(() => loading().length === 2, 'both workers', 30_000)
+  await eventually(() => loading().length === 2, 'both workers')
   t.deepEqual(await server.kill('SIGTERM'), { code: 0, signal: null })
   t.is(server.stdout, '')
   t.notRegex(server.stderr, /took too long/)

@@ -30,7 +30,6 @@ async function begin(server: SeataClient, round: number): Promise<string[]> {
 }
 
 test.serial('the number of workers may change with every start, also to a single process', async (t) => {
-  t.timeout(300_000)
   const kv = `sqlite:${temporaryDirectory(t)}`
   const plain = () => new ServerProcess(t, ['start', '--port', '0', '--http-port', '0', '--kv', kv])
   const live: string[] = []
@@ -59,7 +58,6 @@ test.serial('the number of workers may change with every start, also to a single
 
 for (const name of DATA_SETS.filter((name) => /-(sqlite|lmdb)$/.test(name)))
   test.serial(`workers open ${name}, which a released version wrote`, async (t) => {
-    t.timeout(180_000)
     const { contents, values } = load(name)
     const folder = temporaryDirectory(t)
     putFiles(folder, values)
@@ -74,7 +72,6 @@ for (const name of DATA_SETS.filter((name) => /-(sqlite|lmdb)$/.test(name)))
   })
 
 test.serial('a start with workers leaves a process alone that has its port, or its folder', async (t) => {
-  t.timeout(180_000)
   const folder = temporaryDirectory(t)
   const kv = `sqlite:${folder}`
   const server = new WorkersProcess(t, 2, kv)
@@ -101,7 +98,6 @@ test.serial('a start with workers leaves a process alone that has its port, or i
 })
 
 test.serial('a store that cannot be opened ends the start, and the message says why', async (t) => {
-  t.timeout(60_000)
   const file = join(temporaryDirectory(t), 'file')
   writeFileSync(file, '')
   const server = new WorkersProcess(t, 2, `sqlite:${file}/data`)
@@ -110,7 +106,6 @@ test.serial('a store that cannot be opened ends the start, and the message says 
 })
 
 test.serial('a wrong option that only a worker finds ends the start with code 2', async (t) => {
-  t.timeout(60_000)
   const server = new WorkersProcess(t, 2, 'memory:', ['--tls', 'required'])
   t.deepEqual(await server.exited, { code: 2, signal: null })
   t.regex(server.stderr, /^fastify-seata: .*tls is required, which needs tlsCert/m)

@@ -3,6 +3,7 @@ import test from 'ava'
 import { Snapshot } from '../../../tc-core/core/snapshot.ts'
 import { Delta, NewBase, type Reuse } from '../../../tc-core/core/snapshot-reuse.ts'
 import type { State } from '../../../tc-core/core/state.ts'
+import { runs } from '../../support/runs.ts'
 import { Harness, packAll } from '../harness.ts'
 import { random } from '../random.ts'
 import { Walk } from '../walk.ts'
@@ -27,8 +28,9 @@ function joined(own: Buffer, { ranges }: Delta, base: Buffer): Buffer {
 }
 
 test('a delta with its base has the bytes of a full snapshot, while the state goes on changing', (t) => {
+  const seeds = runs(10, 40)
   let reused = 0
-  for (let seed = 1; seed <= 40; seed++) {
+  for (let seed = 1; seed <= seeds; seed++) {
     const walk = new Walk(seed, { packed: false })
     const { h } = walk
     const chance = random(3000 + seed)
@@ -58,7 +60,7 @@ test('a delta with its base has the bytes of a full snapshot, while the state go
       reused += delta.ranges.length
     }
   }
-  t.true(reused > 500, `${reused} ranges`)
+  t.true(reused > 12 * seeds, `${reused} ranges`)
 })
 
 test('limit: a delta that leaves out many transactions takes a break in between, also when it is behind', (t) => {

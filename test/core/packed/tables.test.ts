@@ -7,6 +7,7 @@ import { HashIndex } from '../../../tc-core/core/packed/hash-index.ts'
 import { Order } from '../../../tc-core/core/packed/order.ts'
 import { Records } from '../../../tc-core/core/packed/records.ts'
 import { collectGarbage } from '../../support/garbage.ts'
+import { measurement } from '../../support/measuring.ts'
 import { random } from '../random.ts'
 
 test('a text has the hash of its bytes', (t) => {
@@ -190,7 +191,7 @@ test('records keep their bytes, and the memory of removed ones is used again', (
   t.true(records.held <= 1024 * 1024)
 })
 
-test('a few numbers that stay while all others come and go take little memory', (t) => {
+measurement('a few numbers that stay while all others come and go take little memory', (t) => {
   const bytes = () => {
     collectGarbage()
     return process.memoryUsage().arrayBuffers

@@ -9,8 +9,9 @@ import type { Harness } from '../harness.ts'
 import { packAll } from '../harness.ts'
 import { random } from '../random.ts'
 import { Walk } from '../walk.ts'
+import { runs } from '../../support/runs.ts'
 
-const SEEDS = 40
+const SEEDS = runs(10, 40)
 const STEPS = 400
 
 /** Notes what a fragment answers and logs. */
@@ -126,7 +127,7 @@ test.serial('whatever finds no place in an index stays an object, or becomes one
   }
   t.teardown(() => Object.assign(HashIndex.prototype, { add }))
   let objects = 0
-  for (let seed = 1; seed <= 20; seed++) {
+  for (let seed = 1; seed <= runs(5, 20); seed++) {
     const walk = new Walk(seed)
     for (let i = 0; i < 300; i++) {
       walk.step()

@@ -2,13 +2,13 @@
 // reason in the protocol, must be found. `SEEDS=500 npx ava test/gateway/groups/moves.test.ts` tries more.
 import test from 'ava'
 import { BUGS, type Bug, MovingWorld } from './moving-world.ts'
+import { runs } from '../../support/runs.ts'
 
-const SEEDS = Number(process.env.SEEDS ?? 6)
+const SEEDS = Number(process.env.SEEDS ?? runs(2, 20))
 /** In so many runs, each planted bug must show. */
 const BUG_SEEDS = 60
 
 test('a group that moves is never served by two upstreams, and no begin fails', async (t) => {
-  t.timeout(60_000 + SEEDS * 5_000)
   let moved = 0
   let begun = 0
   for (let seed = 1; seed <= SEEDS; seed++) {

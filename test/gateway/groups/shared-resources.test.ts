@@ -3,6 +3,7 @@ import test from 'ava'
 import { SharedResources, type Use, unitOf } from '../../../gateway/groups/shared-resources.ts'
 import { statusQuery } from '../../../gateway/java/status-query.ts'
 import type { LinkRequest } from '../../../tc-core/link/contract.ts'
+import { stopwatch } from '../../support/measuring.ts'
 import { bodyOf } from '../fake-upstream.ts'
 
 const request = (bytes: Buffer): LinkRequest => ({
@@ -51,7 +52,7 @@ test('a unit has all groups that share rows, also over several steps, and is fou
     { group: '__proto__', because: { resource: 'r2', group: 'b' } }
   ])
   const many = Array.from({ length: 50_000 }, (_, i): Use => [`g${i}`, 'db'])
-  const begin = performance.now()
+  const within = stopwatch(t)
   t.is(unitOf(['g7'], many).length, many.length)
-  t.true(performance.now() - begin < 2_000, 'the gateway would stand still')
+  within(2_000)
 })

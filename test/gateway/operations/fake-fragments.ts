@@ -3,53 +3,11 @@
 import type { OtherGateway } from '../../../gateway/operations/clients.ts'
 import { ClusterOperations } from '../../../gateway/operations/cluster-operations.ts'
 import { Reader, Writer } from '../../../tc-core/base/bytes.ts'
-import { systemRuntime } from '../../../tc-core/base/runtime.ts'
 import type { LinkRequest, Refusal } from '../../../tc-core/link/contract.ts'
 import { LINK_DIALECT } from '../../../tc-core/link/link-frames.ts'
 import type { ActionPlan, FragmentRequest, TransactionSummary } from '../../../tc-core/link/operator.ts'
 import { OperateResult, readBody, writeBody } from '../../../tc-core/wire/messages/index.ts'
-
-/** Turns of the event loop after which nothing else can be expected to happen. */
-const QUIET = 10
-
-/** Virtual time: it goes on to the next timer when nothing else happens. */
-class VirtualClock {
-  readonly #timers = new Set<{ readonly at: number; readonly then: () => void }>()
-  #now = 1e9
-  #quiet = 0
-  #isRunning = false
-
-  now = () => this.#now
-  steady = () => this.#now
-  id = systemRuntime.id
-  sleep = (ms: number) => new Promise<void>((resolve) => this.timer(ms, resolve))
-
-  defer = (then: () => void) => {
-    this.#quiet = 0
-    setImmediate(then)
-  }
-
-  timer = (ms: number, then: () => void) => {
-    const timer = { at: this.#now + ms, then }
-    this.#timers.add(timer)
-    this.#quiet = 0
-    if (!this.#isRunning) this.#run()
-    return () => void this.#timers.delete(timer)
-  }
-
-  #run(): void {
-    this.#isRunning = this.#timers.size > 0
-    if (!this.#isRunning) return
-    if (this.#quiet++ >= QUIET) {
-      const [first] = [...this.#timers].sort((a, b) => a.at - b.at)
-      this.#timers.delete(first!)
-      this.#now = first!.at
-      this.#quiet = 0
-      first!.then()
-    }
-    setImmediate(() => this.#run())
-  }
-}
+import { TestClock } from '../../support/clock.ts'
 
 /** A text is a refusal. `null`: no answer at all. */
 type Answer = object | Refusal | null
@@ -63,7 +21,7 @@ export interface Asked {
 export class FakeFragments {
   readonly asked: Asked[] = []
   readonly operations: ClusterOperations
-  readonly #clock = new VirtualClock()
+  readonly #clock = TestClock.automatic()
   readonly #answer: (asked: Asked) => Answer | { readonly message: object }
   readonly #count: number
 

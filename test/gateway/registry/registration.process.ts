@@ -2,6 +2,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import test from 'ava'
+import { stopwatch } from '../../support/measuring.ts'
 import { HttpRegistry } from './http-registry.ts'
 
 test('registries that do not answer keep no process alive after the stop', async (t) => {
@@ -17,7 +18,7 @@ test('registries that do not answer keep no process alive after the stop', async
     stdio: ['ignore', 'pipe', 'inherit']
   })
   await once(child.stdout, 'data')
-  const stopped = performance.now()
-  await once(child, 'exit')
-  t.true(performance.now() - stopped < 4_000, `it ended after ${performance.now() - stopped} ms`)
+  const within = stopwatch(t)
+  t.deepEqual(await once(child, 'exit'), [0, null])
+  within(4_000)
 })

@@ -6,8 +6,9 @@ import { Registries } from '../../../gateway/registry/registries.ts'
 import type { Registry } from '../../../gateway/registry/registry.ts'
 import { parseRegistryUrl } from '../../../gateway/registry/url.ts'
 import type { TestContext } from '../../support/context.ts'
-import { eventually } from '../../support/eventually.ts'
+import { eventually, turns } from '../../support/eventually.ts'
 import { recordingLog } from '../../support/log.ts'
+import { stopwatch } from '../../support/measuring.ts'
 import { ENTRY, HttpRegistry } from './http-registry.ts'
 
 /** A registry in memory. `trouble` is the error with which it answers. */
@@ -43,7 +44,7 @@ test('renews the entry until it stops, and then removes it', async (t) => {
   const { kept } = state
   t.is(state.removed, 1)
   t.false(registration.health.registered)
-  await new Promise((resolve) => setTimeout(resolve, 20))
+  await turns()
   t.is(state.kept, kept, 'no further renewal')
   t.deepEqual(
     lines.map(({ text }) => text),
@@ -83,9 +84,9 @@ test('a registry that does not answer delays a stop by at most two seconds', asy
   const all = registries(silent.port)
   all.announce('10.0.0.21:8091', '10.0.0.21:7091')
   await eventually(() => silent.requests.length === 1)
-  const before = performance.now()
+  const within = stopwatch(t)
   await all.withdraw()
-  t.true(performance.now() - before < 2_500)
+  within(2_500)
 })
 
 test('a gateway that stops before it is ready does not register', async (t) => {
@@ -93,7 +94,7 @@ test('a gateway that stops before it is ready does not register', async (t) => {
   const all = registries(server.port)
   await all.withdraw()
   all.announce('10.0.0.21:8091', '10.0.0.21:7091')
-  await new Promise((resolve) => setTimeout(resolve, 50))
+  await turns()
   t.is(server.requests.length, 0)
 })
 

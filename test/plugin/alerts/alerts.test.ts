@@ -5,10 +5,7 @@ import { startApp } from '../../support/app.ts'
 import { eventually } from '../../support/eventually.ts'
 import { Receiver } from './receiver.ts'
 
-const LIMIT_MS = 30_000
-
 test('people are told when there is hardly room for transactions, and when there is room again', async (t) => {
-  t.timeout(120_000)
   const receiver = await Receiver.start(t)
   const { app, client } = await startApp(t, {
     maxTransactions: 10,
@@ -19,12 +16,12 @@ test('people are told when there is hardly room for transactions, and when there
   await c.registerTM()
   const xids: string[] = []
   for (let i = 0; i < 9; i++) xids.push((await c.begin()).xid!)
-  await eventually(() => receiver.received.length === 1, 'the alert', LIMIT_MS)
+  await eventually(() => receiver.received.length === 1, 'the alert')
   const metric = async () =>
     /seata_open_problems\{kind="saturation"\} (\d)/.exec((await app.inject('/metrics')).body)![1]
   t.is(await metric(), '1')
   for (const xid of xids) await c.rollback(xid)
-  await eventually(() => receiver.received.length === 2, 'its end', LIMIT_MS)
+  await eventually(() => receiver.received.length === 2, 'its end')
   t.is(await metric(), '0')
   const [open, solved] = receiver.received.map(({ message }) => message)
   const { id, at, since, ...rest } = open!
@@ -50,7 +47,6 @@ test('people are told when there is hardly room for transactions, and when there
 })
 
 test('people are told of a transaction that needs action', async (t) => {
-  t.timeout(120_000)
   const receiver = await Receiver.start(t)
   const { client } = await startApp(t, { alertUrl: receiver.url })
   const [tm, rm] = [await client(), await client()]
@@ -60,7 +56,7 @@ test('people are told of a transaction that needs action', async (t) => {
   const { xid } = await tm.begin()
   await rm.register(xid!, 'stock', BranchType.AT, 't:1')
   await tm.rollback(xid!)
-  await eventually(() => receiver.received.length === 1, 'the alert', LIMIT_MS)
+  await eventually(() => receiver.received.length === 1, 'the alert')
   const { title, text } = receiver.received[0]!.message
   t.is(title, `Transaction ${xid} needs action`)
   t.regex(text!, /RollbackFailed/)

@@ -92,7 +92,7 @@ test('a receiver that does not answer is given up after 5 s, and closing does no
   receiver.status = 0
   const { hook, logger } = webhook(t, receiver.url)
   hook.send('a', { problem: 'a' })
-  await eventually(() => logger.lines.length === 1, 'the log line', 20_000)
+  await eventually(() => logger.lines.length === 1, 'the log line')
   t.is(logger.lines[0]!.fields!.reason, 'no answer within 5000 ms')
   hook.close()
   t.pass()
@@ -113,6 +113,6 @@ test('a receiver that closes the connection or does not speak HTTP as expected i
   t.teardown(() => server.close())
   const { hook, logger } = webhook(t, `http://127.0.0.1:${(server.address() as AddressInfo).port}/`)
   hook.send('a', { problem: 'a' })
-  await eventually(() => logger.lines.length === 2, 'the accepted alert', 20_000)
+  await eventually(() => logger.lines.length === 2, 'the accepted alert')
   t.is(asked, answers.length + 1)
 })

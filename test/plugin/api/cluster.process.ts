@@ -6,7 +6,6 @@ import { eventually } from '../../support/eventually.ts'
 import { at } from './app.ts'
 
 test('one gateway shows the whole cluster, and acts on transactions that began at another', async (t) => {
-  t.timeout(120_000)
   const cluster = new Cluster(t)
   await cluster.node('n1')
   await cluster.node('n2')

@@ -4,6 +4,7 @@ import Fastify from 'fastify'
 import seata from '../../../plugin/index.ts'
 import { connect } from '../../support/app.ts'
 import { eventually } from '../../support/eventually.ts'
+import { stopwatch } from '../../support/measuring.ts'
 import { startJava } from '../java-server.ts'
 import { at } from './app.ts'
 
@@ -81,13 +82,12 @@ test('a gateway without own nodes shows them too', async (t) => {
 test('a console that does not answer is named, and delays nobody after the first time', async (t) => {
   const { get } = await start(t, { kv: 'memory:' }, () => null)
   const list = async () => {
-    const began = performance.now()
     const { items, unavailable, reasons } = await get('/transactions')
     t.deepEqual([items, unavailable], [[], []])
     t.regex(reasons.join(), /^java:file:.*: they have not answered yet$/)
-    return performance.now() - began
   }
   await list()
-  const times = [await list(), await list(), await list()]
-  t.true(Math.min(...times) < 500, `${times} ms`)
+  const within = stopwatch(t)
+  await list()
+  within(500)
 })

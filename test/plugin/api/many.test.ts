@@ -4,21 +4,25 @@ import Fastify from 'fastify'
 import type { Operations } from '../../../gateway/operations/operations.ts'
 import { MANY_PATH, manyRoute } from '../../../plugin/api/many.ts'
 import { plan, summary } from '../../gateway/operations/fake-fragments.ts'
+import { turns } from '../../support/eventually.ts'
 
 test('when the app ends, the rest is not done, and the client notices', async (t) => {
   const items = Array.from({ length: 500 }, (_, i) => summary(`x${i}`, i))
   let acts = 0
+  const closing = Promise.withResolvers<void>()
   const operations = {
     transactions: async () => ({ items, matches: items.length, next: null, unavailable: [] }),
     plan: async () => plan(),
     act: async () => {
       acts++
-      await new Promise((resolve) => setTimeout(resolve, 50))
+      await closing.promise
+      await turns()
       return plan()
     }
   } as unknown as Operations
   const app = Fastify()
   manyRoute(app, operations)
+  app.addHook('preClose', async () => closing.resolve())
   const url = await app.listen({ host: '127.0.0.1', port: 0 })
   const body = JSON.stringify({ action: 'retry', filter: { name: 'x' }, expected: items.length, reason: 'test' })
   const answer = await fetch(`${url}${MANY_PATH}`, {

@@ -7,6 +7,7 @@ import { MAX_STREAMS, Streams } from '../../../plugin/api/streams.ts'
 import { systemRuntime } from '../../../tc-core/base/runtime.ts'
 import type { TestContext } from '../../support/context.ts'
 import { eventually } from '../../support/eventually.ts'
+import { stopwatch } from '../../support/measuring.ts'
 import { startApi } from './app.ts'
 
 class Reader {
@@ -50,10 +51,10 @@ test('the overview and a transaction are sent when they change, also on the Seat
   await eventually(() => stream.events.length === 3, 'the new overview')
   t.deepEqual(stream.events[2]![1].stages, { open: 2 })
   const end = once(stream.response!, 'end')
-  const began = performance.now()
+  const within = stopwatch(t)
   await app.close()
   await end
-  t.true(performance.now() - began < 900, 'streams do not delay the end of the app')
+  within(900)
 })
 
 test('readers that leave make room for others, and HEAD opens no stream', async (t) => {

@@ -7,10 +7,10 @@ import { configure } from '../../../plugin/config.ts'
 import { argumentsOf, environmentFor } from '../../../plugin/managed-etcd/arguments.ts'
 import { begin } from '../../../plugin/managed-etcd/found.ts'
 import { MemberClient } from '../../../plugin/managed-etcd/members.ts'
+import { silentLog } from '../../support/log.ts'
 import { standInMember } from './stand-in.ts'
 
-const nothing = () => {}
-const logger = { debug: nothing, info: nothing, warn: nothing, error: nothing }
+const logger = silentLog
 const OWN = 'a:1'
 const FOUNDERS = [OWN, 'b:1', 'c:1']
 

@@ -7,7 +7,6 @@ import { eventually } from '../../support/eventually.ts'
 import { at } from '../api/app.ts'
 
 test('any gateway lists what was done at another, and says when that one is silent', async (t) => {
-  t.timeout(120_000)
   const cluster = new Cluster(t)
   await cluster.node('n1')
   const [one, other] = [await cluster.gateway(), await cluster.gateway()]
@@ -23,7 +22,7 @@ test('any gateway lists what was done at another, and says when that one is sile
   const ask = async (query = '') =>
     (await (await fetch(`http://127.0.0.1:${one.httpPort}/api/v1/events${query}`)).json()) as any
   const actions = async (query?: string) => (await ask(query)).items.filter(({ kind }: any) => kind === 'action')
-  await eventually(async () => (await actions()).length === 1, 'the gateways know each other', 30_000)
+  await eventually(async () => (await actions()).length === 1, 'the gateways know each other')
   const [{ event, subject, text, by }] = await actions()
   t.deepEqual([event, subject, text, by], ['rollback', xid, 'nobody needs it', 'Kim'])
   t.deepEqual(await actions('?local=true'), [])
@@ -35,13 +34,12 @@ test('any gateway lists what was done at another, and says when that one is sile
         () => true,
         () => false
       ),
-    'the new node is promoted',
-    30_000
+    'the new node is promoted'
   )
   const promotions = async () => (await ask()).items.filter(({ event }: any) => event === 'member')
-  await eventually(async () => (await promotions()).length > 0, 'it is an event', 30_000)
+  await eventually(async () => (await promotions()).length > 0, 'it is an event')
   t.like(await promotions(), [{ subject: 'n2', by: 'Lee' }])
   other.process.child.kill('SIGSTOP')
-  await eventually(async () => (await ask()).unavailable.length === 1, 'the silent one is named', 30_000)
+  await eventually(async () => (await ask()).unavailable.length === 1, 'the silent one is named')
   other.process.child.kill('SIGCONT')
 })

@@ -4,7 +4,8 @@ import { type AddressInfo, createServer, type Socket } from 'node:net'
 import test from 'ava'
 import Fastify from 'fastify'
 import seata from '../../plugin/index.ts'
-import { ownClock } from '../support/global-clock.ts'
+import { TestClock } from '../support/clock.ts'
+import { replaceGlobalClock } from '../support/global-clock.ts'
 
 test('an app is ready in time although the store does not answer, and its health shows why it does not serve', async (t) => {
   const sockets: Socket[] = []
@@ -19,19 +20,22 @@ test('an app is ready in time although the store does not answer, and its health
   const write = (line: string) => void (line.includes('fastify-seata starts') && clock.pass(500))
   const app = Fastify({ pluginTimeout: 3_000, logger: { stream: { write } } })
   t.teardown(() => app.close())
-  const clock = ownClock(t)
+  const clock = new TestClock()
+  t.teardown(replaceGlobalClock(clock))
+  const timeOf = async (work: PromiseLike<unknown>) => {
+    const start = clock.steady()
+    await clock.run(Promise.resolve(work))
+    return clock.steady() - start
+  }
   const registered = app.register(seata, {
     port: 0,
     kv: `redis://me:secret@127.0.0.1:${(silent.address() as AddressInfo).port}`
   })
   const loaded = registered.then(() => {})
   await asked
-  const opening = await clock.until(loaded, 4_000)
-  await loaded
+  const opening = await timeOf(loaded)
   t.true(opening > 1_000 && Math.round(opening) <= 1_900, `${opening} ms: the time for the port counts`)
-  const ready = app.ready()
-  const starting = await clock.until(ready, 4_000)
-  await ready
+  const starting = await timeOf(app.ready())
   t.true(starting < 1_000, `${starting} ms: the time is there once, not for each step`)
   t.false(app.seata.health().ok)
   t.truthy(app.seata.address)

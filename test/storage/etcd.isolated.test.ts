@@ -9,7 +9,14 @@ import { readEtcdUrl } from '../../tc-core/storage/etcd-address.ts'
 import { openStorage } from '../../tc-core/storage/open.ts'
 import { StorageError, ValueTooLarge } from '../../tc-core/storage/port.ts'
 import { createCertificate } from '../security/certificates.ts'
-import { cluster, type Fate, holding, open, reached, StandIn, StandInData, until } from './etcd-server.ts'
+import { TestClock } from '../support/clock.ts'
+import { eventually } from '../support/eventually.ts'
+import { replaceGlobalClock } from '../support/global-clock.ts'
+import { cluster, type Fate, holding, open, reached, StandIn, StandInData } from './etcd-server.ts'
+
+// The engine gives a member a second to answer. On this clock, a busy machine makes no member late.
+const clock = TestClock.automatic(5)
+test.after.always(replaceGlobalClock(clock))
 
 /** Fails the calls of the member that gets the first one; the others answer. */
 function firstAskedIs(data: StandInData, fate: Fate): void {
@@ -65,10 +72,10 @@ for (const fate of [{ code: status.UNAVAILABLE }, 'silent'] as const) {
       data.values.set('k', bytes('v'))
       const lane = (await open(t, url)).lane('0')
       firstAskedIs(data, fate)
-      const began = performance.now()
+      const began = clock.steady()
       t.deepEqual(await lane.get('k'), bytes('v'))
       t.deepEqual(await lane.getMany(['k', 'l']), [bytes('v'), null])
-      t.true(performance.now() - began < 2000)
+      t.true(clock.steady() - began < 2000)
       const [first, second, third] = data.calls.map(({ server }) => server)
       t.not(first, second)
       t.is(second, third)
@@ -81,9 +88,9 @@ for (const fate of [{ code: status.UNAVAILABLE }, 'silent'] as const) {
       const { data, url } = await cluster(t, 2)
       const lane = (await open(t, url)).lane('0')
       firstAskedIs(data, fate)
-      const began = performance.now()
+      const began = clock.steady()
       await t.throwsAsync(lane.setIfAbsent('k', bytes('v')), failure)
-      t.true(performance.now() - began < 1500)
+      t.true(clock.steady() - began < 1500)
       t.is(data.calls.length, 1)
       t.true(await lane.setIfAbsent('k', bytes('v')))
       t.not(data.calls[0]!.server, data.calls[1]!.server)
@@ -125,10 +132,10 @@ test.serial('when no member answers, every call rejects within its time limit', 
   const { data, url } = await cluster(t, 3)
   const lane = (await open(t, url)).lane('0')
   data.fate = () => 'silent'
-  const began = performance.now()
+  const began = clock.steady()
   const calls = [lane.get('a'), lane.set('b', bytes('b')), lane.setIfAbsent('c', bytes('c')), lane.get('d')]
   for (const call of calls) await t.throwsAsync(call, { ...failure, message: /^etcd .*(no answer|in time|no time)/ })
-  t.true(performance.now() - began < 2500)
+  t.true(clock.steady() - began < 2500)
 })
 
 test.serial(
@@ -299,11 +306,11 @@ test.serial('only the connection to the chosen member stays open, and closing en
   const { members } = await cluster(t, 1)
   const [silent, good] = [await door(t), await door(t, members[0]!.port)]
   const storage = await openEtcd(`etcd://${silent.address},${good.address}`)
-  await until(() => silent.opened() > 0 && silent.inside.size === 0)
+  await eventually(() => silent.opened() > 0 && silent.inside.size === 0)
   t.is(good.inside.size, 1)
   t.true(await storage.lane('0').setIfAbsent('k', bytes('v')))
   await storage.close()
-  await until(() => good.inside.size === 0)
+  await eventually(() => good.inside.size === 0)
 })
 
 test.serial('etcds uses TLS: an untrusted certificate is refused, a trusted one is accepted', async (t) => {
@@ -328,8 +335,8 @@ test.serial('a member that is silent at the login is asked again while the store
 })
 
 test.serial('a store that does not answer is not opened', async (t) => {
-  const began = performance.now()
+  const began = clock.steady()
   const refused = { code: 'SEATA_STORE_OPEN_FAILED', message: /ECONNREFUSED/ }
   await t.throwsAsync(openStorage('etcd://127.0.0.1:1'), refused)
-  t.true(performance.now() - began < 8000)
+  t.true(clock.steady() - began < 8000)
 })

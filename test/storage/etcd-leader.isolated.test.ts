@@ -1,13 +1,20 @@
 // The choice of the etcd member: the leader is used if it answers soon. With a clock of its own, a test has no late members on a busy machine.
 import { status } from '@grpc/grpc-js'
 import test from 'ava'
+import { TestClock } from '../support/clock.ts'
+import type { TestContext } from '../support/context.ts'
 import { eventually } from '../support/eventually.ts'
-import { ownClock } from '../support/global-clock.ts'
+import { replaceGlobalClock } from '../support/global-clock.ts'
 import { cluster, open, type StandIn } from './etcd-server.ts'
+
+function use(t: TestContext, clock: TestClock): TestClock {
+  t.teardown(replaceGlobalClock(clock))
+  return clock
+}
 
 test.serial('the leader is used, even if another member answers first', async (t) => {
   const { data, members, url } = await cluster(t, 3)
-  ownClock(t)
+  use(t, new TestClock())
   const [, , leader] = members
   data.leader = leader!
   let answer = () => {}
@@ -25,7 +32,8 @@ test.serial('the leader is used, even if another member answers first', async (t
   )
 })
 
-test('members of another cluster are not used, even if they are the only ones that answer', async (t) => {
+test.serial('members of another cluster are not used, even if they are the only ones that answer', async (t) => {
+  use(t, TestClock.automatic(5))
   const { data, members, url } = await cluster(t, 2)
   const [own, other] = members
   data.leader = other!
@@ -38,7 +46,8 @@ test('members of another cluster are not used, even if they are the only ones th
   t.true(data.calls.every(({ server }) => server === own))
 })
 
-test('a slow leader is not waited for', async (t) => {
+test.serial('a slow leader is not waited for', async (t) => {
+  use(t, TestClock.automatic(5))
   const { data, members, url } = await cluster(t, 2)
   const [other, leader] = members
   data.leader = leader!
@@ -58,7 +67,7 @@ const GONE: Readonly<Record<string, (leader: StandIn, other: StandIn) => void>> 
 for (const [what, ends] of Object.entries(GONE)) {
   test.serial(`nothing is sent to members that would forward it to a leader which ${what}`, async (t) => {
     const { data, members, url } = await cluster(t, 3)
-    const clock = ownClock(t)
+    const clock = use(t, new TestClock())
     const [first, second, third] = members
     data.leader = first!
     const lane = (await open(t, url)).lane('a')
@@ -78,7 +87,8 @@ for (const [what, ends] of Object.entries(GONE)) {
   })
 }
 
-test('a leader that only we cannot reach is accepted again after a while', async (t) => {
+test.serial('a leader that only we cannot reach is accepted again after a while', async (t) => {
+  use(t, TestClock.automatic(5))
   const { data, members, url } = await cluster(t, 2)
   const [first, second] = members
   data.leader = first!
@@ -93,7 +103,7 @@ test('a leader that only we cannot reach is accepted again after a while', async
 
 test.serial('a member that reports its leader only to authenticated clients is asked again with a token', async (t) => {
   const { data, members, url } = await cluster(t, 3, 'u:p@')
-  ownClock(t)
+  use(t, new TestClock())
   data.leader = members[2]!
   data.fate = ({ method, token }) =>
     method === 'Status' && !token ? { code: status.INVALID_ARGUMENT, text: 'etcdserver: user name is empty' } : null

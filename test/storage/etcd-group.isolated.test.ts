@@ -2,7 +2,13 @@
 import { status } from '@grpc/grpc-js'
 import test, { type ExecutionContext } from 'ava'
 import { StorageError } from '../../tc-core/storage/port.ts'
+import { TestClock } from '../support/clock.ts'
+import { replaceGlobalClock } from '../support/global-clock.ts'
 import { cluster, holding, open, reached } from './etcd-server.ts'
+
+// The engine gives a member a second to answer. On this clock, a busy machine makes no member late.
+const clock = TestClock.automatic(5)
+test.after.always(replaceGlobalClock(clock))
 
 const bytes = (text: string) => Buffer.from(text)
 const failure = { instanceOf: StorageError }

@@ -1,0 +1,44 @@
+// Runs many test files in one worker of ava. A worker needs seconds to load ava and the product, far more than most files need for their tests.
+import { globSync } from 'node:fs'
+import { registerHooks } from 'node:module'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { setFlagsFromString } from 'node:v8'
+import { crc32 } from 'node:zlib'
+import test from 'ava'
+import { declarations } from './recorded-ava.ts'
+
+const TESTS = join(import.meta.dirname, '..')
+/** Each number below this has a file in test/batches. */
+export const BATCHES = 5
+
+/** The test files of a batch. A file's batch follows from its name alone, so adding a file moves no other. */
+export function filesOf(batch: number): string[] {
+  return globSync('**/*.test.ts', { cwd: TESTS })
+    .map((file) => file.replaceAll('\\', '/'))
+    .filter((file) => !file.endsWith('.isolated.test.ts') && crc32(file) % BATCHES === batch)
+    .sort()
+}
+
+/** Declares the tests of all files of a batch. They run one after the other, and their titles begin with their file. */
+export async function declareBatch(batch: number): Promise<void> {
+  // All batches share few cores. Helper threads of the garbage collector would only wait for each other.
+  setFlagsFromString('--no-parallel-scavenge')
+  setFlagsFromString('--heap-growing-percent=300')
+  // Ava starts to run as soon as the first test is declared. So declarations are recorded until all files are loaded.
+  const recorder = new URL('recorded-ava.ts', import.meta.url).href
+  const hooks = registerHooks({ resolve: (name, context, next) => next(name === 'ava' ? recorder : name, context) })
+  const loaded = []
+  for (const file of filesOf(batch)) {
+    await import(pathToFileURL(join(TESTS, file)).href)
+    loaded.push(...declarations.splice(0).map((declaration) => ({ file, ...declaration })))
+  }
+  hooks.deregister()
+  for (const { file, modifiers, args } of loaded) {
+    if (modifiers.some((name) => name.endsWith('Each')))
+      throw new Error(`${file}: a hook for each test would apply to the whole batch; use t.teardown, or name the file *.isolated.test.ts`)
+    const declare = modifiers.reduce((chain: any, name) => (name === 'serial' ? chain : chain[name]), test.serial)
+    const [title, ...rest] = typeof args[0] === 'string' ? args : [modifiers.join('.'), ...args]
+    declare(`${file} › ${title}`, ...rest)
+  }
+}
