@@ -1,0 +1,76 @@
+# What .ci/run and .ci/release share: a clean checkout of HEAD, stages that are timed and counted, and the summary.
+set -uo pipefail
+
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+touch "$work/times" "$work/failures" "$work/all.log"
+passed=0 failed=0 skipped=0
+export FORCE_COLOR=0
+
+checkout() {
+  git clone --quiet "$root" "$work/checkout" && cd "$work/checkout" || exit 1
+  stage npm ci || summary
+}
+
+# Installs the outside programs that tests need, unless all are there (Debian).
+install_tools() {
+  local tool missing=""
+  for tool in java javac mvn mariadbd etcd redis-server go prometheus promtool strace chromium stunnel curl openssl /usr/share/zookeeper/bin/zkServer.sh; do
+    command -v "$tool" > /dev/null || missing+=" $tool"
+  done
+  [ -n "$missing" ] || return 0
+  echo "missing:$missing"
+  local sudo=""
+  [ "$(id -u)" = 0 ] || sudo=sudo
+  $sudo apt-get update -qq
+  $sudo env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends \
+    openjdk-17-jdk-headless maven mariadb-server etcd-server redis-server zookeeper golang-go prometheus strace chromium stunnel4 curl openssl \
+    > "$work/apt.log" 2>&1 || { tail -20 "$work/apt.log"; return 1; }
+}
+
+# The number of tests with this result, from ava's closing lines ("3 tests passed") or from a line "3 passed, 0 failed".
+counted() { # result
+  grep -E '^  [0-9]+ tests? (passed|failed|skipped)$|^[0-9]+ passed, [0-9]+ failed' "$work/stage.log" \
+    | grep -oE "[0-9]+ (tests? )?$1" | awk '{ sum += $1 } END { print sum + 0 }'
+}
+
+# Runs a command once and counts its tests. If it fails without a failed test, as types and lint do, that counts as one failure.
+stage() { # command
+  echo "=== $*"
+  local start=$SECONDS
+  "$@" 2>&1 | tee "$work/stage.log"
+  local code=${PIPESTATUS[0]} bad
+  bad=$(counted failed)
+  [ "$code" = 0 ] || [ "$bad" -gt 0 ] || bad=1
+  passed=$((passed + $(counted passed)))
+  skipped=$((skipped + $(counted skipped)))
+  failed=$((failed + bad))
+  printf '%6d s  %s\n' $((SECONDS - start)) "$*" >> "$work/times"
+  cat "$work/stage.log" >> "$work/all.log"
+  if [ "$bad" -gt 0 ]; then
+    # Ava's closing lines are left out, so that only the summary has totals.
+    { echo "--- $*"; grep -E '✘|^not ok' "$work/stage.log" | head -30; tail -40 "$work/stage.log" | grep -vE '[0-9]+ (tests? )?(passed|failed)'; } >> "$work/failures"
+  fi
+  [ "$bad" = 0 ]
+}
+
+# Ava prints "✔ folder › file › title (1m 2.5s)". This adds up the times of each file.
+slowest_files() {
+  sed -E 's/batches › [0-9]+\.batch › //' "$work/all.log" \
+    | sed -nE 's/^ *✔ (([^ ]+ › )*[^ ]+\.[a-z]+) › .*\((([0-9]+)m )?([0-9.]+)(m?s)\)$/\1|\4|\5|\6/p' \
+    | awk -F'|' '{ sum[$1] += $2 * 60 + ($4 == "ms" ? $3 / 1000 : $3) } END { for (file in sum) printf "%6d s  %s\n", sum[file], file }' \
+    | sort -rn | head -10 | sed 's# › #/#g'
+}
+
+# Prints times and failures, and ends the script. The last line is "N passed, N failed", with ", N skipped" if there are any.
+summary() {
+  echo "=== Stages"
+  cat "$work/times"
+  printf '%6d s  in all\n' "$SECONDS"
+  echo "=== Slowest files (sum of their tests)"
+  slowest_files
+  [ "$failed" = 0 ] || { echo "=== Failures"; cat "$work/failures"; }
+  echo "$passed passed, $failed failed$([ "$skipped" = 0 ] || echo ", $skipped skipped")"
+  exit $((failed > 0))
+}
