@@ -25,7 +25,13 @@ test('a gateway learns from the leaders where transactions lock rows whose RMs i
     return fragmentOf(xid)
   }
   const areAtHome = async () => String(await Promise.all(tables.map(run))) === String(homes)
-  await eventually(areAtHome, 'every transaction beginning at the home of its table')
+  // A batch of begins may reach a home by chance. Batches change every 100 ms, so chance does not last for a second.
+  let missedAt = cluster.clock.steady()
+  const staysAtHome = async () => {
+    if (!(await areAtHome())) missedAt = cluster.clock.steady()
+    return cluster.clock.steady() - missedAt > 1_000
+  }
+  await eventually(staysAtHome, 'every transaction beginning at the home of its table')
   await cluster.sampled(2)
   t.true(await areAtHome())
 })

@@ -119,7 +119,7 @@ test('an old process is named once, and also when it is the one that was asked',
   const reason = `the cluster cannot use protocol ${NEXT} yet: node n1 ${old}; gateway g1 ${old}`
   for (const node of [n1, n2]) {
     // The link between the nodes may come up after those of the gateways.
-    await eventually(async () => !/cannot be reached/.test(JSON.stringify(await node.confirmUpgrade())))
+    await eventually(async () => JSON.stringify(await node.confirmUpgrade()).includes(reason))
     t.deepEqual(await node.confirmUpgrade(), { refused: 'not now', reason })
   }
 })
