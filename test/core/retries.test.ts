@@ -6,6 +6,7 @@ import { writeEffect } from '../../tc-core/core/effects.ts'
 import { Fragment } from '../../tc-core/core/fragment.ts'
 import { Outputs } from '../../tc-core/core/outputs.ts'
 import { BranchStatus, BranchType, GlobalStatus } from '../../tc-core/wire/codes.ts'
+import { IS_LONG } from '../support/runs.ts'
 import { Harness } from './harness.ts'
 
 const {
@@ -274,7 +275,7 @@ test('a slow RM delays nobody else: its calls wait in their own line, bounded, a
 })
 
 test('limit: calls in line for RMs that answer well; one more begin is refused, until the line is shorter or they answer few', (t) => {
-  const h = new Harness()
+  const h = new Harness({ packed: IS_LONG })
   const owe = (count: number) => {
     const xids = Array.from({ length: count }, () => h.begin())
     for (const xid of xids) {
@@ -347,7 +348,7 @@ test('a slow RM fills the line of its own application, also where ids of applica
 })
 
 test('what times out together is spread over ticks: each logs about what one record holds', (t) => {
-  const h = new Harness()
+  const h = new Harness({ packed: IS_LONG })
   const xids = Array.from({ length: 64 }, () => h.begin(1000))
   for (const xid of xids) {
     for (let n = 0; n < 1000; n++) h.report(xid, h.tcc(xid), BranchStatus.PhaseOne_Failed)
@@ -366,7 +367,7 @@ test('what times out together is spread over ticks: each logs about what one rec
 })
 
 test('what a new leader has to call for thousands of branches is spread over ticks', (t) => {
-  const h = new Harness()
+  const h = new Harness({ packed: IS_LONG })
   for (let i = 0; i < 20; i++) {
     const xid = h.begin()
     for (let n = 0; n < 1000; n++) h.at(xid, `t:${i}_${n}`)

@@ -3,14 +3,14 @@
 import test from 'ava'
 import { RULES, type Rule } from '../../tc-core/core/rules.ts'
 import { Snapshot, stateHash } from '../../tc-core/core/snapshot.ts'
+import { runs } from '../support/runs.ts'
 import { Breach } from './judge.ts'
 import { fromChunks } from './leaders.ts'
 import { holds, lose, named, open, scripted } from './script.ts'
 import { World, type WorldOptions } from './world-of-fragments.ts'
-import { runs } from '../support/runs.ts'
 
 const STEPS = 500
-const WALKS_WITH_ALL = runs(100, 2000)
+const WALKS_WITH_ALL = runs(60, 2000)
 const WALKS_WITHOUT_ONE = 1000
 /** Lines of a failed walk that are shown. */
 const SHOWN = 60

@@ -189,7 +189,7 @@ export async function startGateway(
   const error = (fields: { reason?: string }, text: string) => void lines.push({ level: 'error', text, ...fields })
   const logger = { ...log, lines, error: error as typeof log.error }
   const given = nodes.map(({ address }) => address)
-  const runtime = nodes[0]!.clock
+  const runtime = more.runtime ?? nodes[0]!.clock
   const links = new Links({ nodes: given, cluster: 'test', name: 'g1', logger, runtime, ...more })
   const gateway = new Gateway({
     host: '127.0.0.1',

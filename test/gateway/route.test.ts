@@ -111,7 +111,8 @@ test('an XID goes to one existing fragment, whatever the strategy, and whatever 
         t.is(fragmentOfXid(xid, exists, shardingStrategy(later, after)), chosen)
         t.is(fragmentOfXid(xid, exists, shardingStrategy(later, [])), chosen)
       }
-    })
+    }),
+    { numRuns: runs(20, 100) }
   )
 })
 

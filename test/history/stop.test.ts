@@ -4,19 +4,18 @@ import { DEFAULT_HISTORY } from '../../tc-core/history/settings.ts'
 import { MemoryData, openMemory } from '../../tc-core/storage/memory.ts'
 import { GlobalStatus } from '../../tc-core/wire/codes.ts'
 import { NodeHarness } from '../cluster/harness.ts'
-
-const timers = () => process.getActiveResourcesInfo().filter((name) => name === 'Timeout').length
+import { TestClock } from '../support/clock.ts'
 
 test('a stop saves the history at once', async (t) => {
-  const before = timers()
+  const runtime = new TestClock()
   const data = new MemoryData()
-  const harness = new NodeHarness({ storage: openMemory(data), history: DEFAULT_HISTORY })
-  await harness.node.start()
-  const xid = await harness.begin()
-  t.is(await harness.outcome(xid), GlobalStatus.Rollbacked)
+  const harness = new NodeHarness({ storage: openMemory(data), history: DEFAULT_HISTORY, runtime })
+  await runtime.run(harness.node.start())
+  const xid = await runtime.run(harness.begin())
+  t.is(await runtime.run(harness.outcome(xid)), GlobalStatus.Rollbacked)
   const segments = () => [...data.values.keys()].filter((key) => key.includes(':h:')).length
   t.is(segments(), 0)
-  await harness.node.stop(5_000)
+  await runtime.run(harness.node.stop(5_000))
   t.is(segments(), 1)
-  t.is(timers(), before)
+  t.is(runtime.timers, 0)
 })

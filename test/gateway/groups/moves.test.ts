@@ -1,8 +1,8 @@
 // Transaction groups move to and fro under load while gateways fail, and no two upstreams ever serve a group at the same time. Planted bugs, one for each
 // reason in the protocol, must be found. `SEEDS=500 npx ava test/gateway/groups/moves.test.ts` tries more.
 import test from 'ava'
+import { firstOrAll, runs } from '../../support/runs.ts'
 import { BUGS, type Bug, MovingWorld } from './moving-world.ts'
-import { runs } from '../../support/runs.ts'
 
 const SEEDS = Number(process.env.SEEDS ?? runs(2, 20))
 /** In so many runs, each planted bug must show. */
@@ -24,7 +24,8 @@ test('a group that moves is never served by two upstreams, and no begin fails', 
   t.true(moved >= SEEDS, 'moves that succeeded')
 })
 
-for (const bug of Object.keys(BUGS) as Bug[]) {
+// This tests the judge, not the product, so the short run takes one bug.
+for (const bug of firstOrAll(Object.keys(BUGS) as Bug[])) {
   test(`the judge notices when this is wrong: ${BUGS[bug]}`, async (t) => {
     for (let seed = 1; seed <= BUG_SEEDS; seed++) {
       const world = new MovingWorld(seed, bug)

@@ -85,7 +85,7 @@ test('a registry that does not answer delays a stop by at most two seconds', asy
   all.announce('10.0.0.21:8091', '10.0.0.21:7091')
   await eventually(() => silent.requests.length === 1)
   const within = stopwatch(t)
-  await all.withdraw()
+  await t.notThrowsAsync(all.withdraw())
   within(2_500)
 })
 
