@@ -1,6 +1,5 @@
 // The limits of what operators get: items, rows and texts. The longest answer still fits into one frame between a node and a gateway.
 import test from 'ava'
-import { IS_LONG } from '../support/runs.ts'
 import { MAX_BRANCHES, MAX_MISSING, MAX_ROWS } from '../../tc-core/core/inspect/detail.ts'
 import type { Led, Sliced } from '../../tc-core/core/inspect/led.ts'
 import { MAX_OVERVIEW } from '../../tc-core/core/inspect/lists.ts'
@@ -12,9 +11,9 @@ import { MAX_LINK_FRAME_BYTES } from '../../tc-core/link/link-frames.ts'
 import type { FragmentAnswers } from '../../tc-core/link/operator.ts'
 import { compareNewest, MAX_ITEMS } from '../../tc-core/link/operator-lists.ts'
 import { BranchStatus, BranchType } from '../../tc-core/wire/codes.ts'
+import { IS_LONG } from '../support/runs.ts'
 import { clientOf, Harness } from './harness.ts'
 import { random } from './random.ts'
-import { runs } from '../support/runs.ts'
 
 /** JSON takes six bytes for it, more than for any other character. */
 const LARGE = '\u0001'

@@ -7,15 +7,15 @@ import { NodeHarness } from '../cluster/harness.ts'
 import { TestClock } from '../support/clock.ts'
 
 test('a stop saves the history at once', async (t) => {
-  const runtime = new TestClock()
+  const runtime = TestClock.automatic(1)
   const data = new MemoryData()
   const harness = new NodeHarness({ storage: openMemory(data), history: DEFAULT_HISTORY, runtime })
-  await runtime.run(harness.node.start())
-  const xid = await runtime.run(harness.begin())
-  t.is(await runtime.run(harness.outcome(xid)), GlobalStatus.Rollbacked)
+  await harness.node.start()
+  const xid = await harness.begin()
+  t.is(await harness.outcome(xid), GlobalStatus.Rollbacked)
   const segments = () => [...data.values.keys()].filter((key) => key.includes(':h:')).length
   t.is(segments(), 0)
-  await runtime.run(harness.node.stop(5_000))
+  await harness.node.stop(5_000)
   t.is(segments(), 1)
   t.is(runtime.timers, 0)
 })
