@@ -17,13 +17,6 @@ const CALLERS = 100
 const TIMEOUT_MS = 3_000_000
 const CLOCK = new URL('clock.ts', import.meta.url)
 
-type Stages = Record<'open' | 'rolling-back', number>
-
-interface Overview {
-  readonly stages: Partial<Stages>
-  readonly unavailable: readonly unknown[]
-}
-
 export interface Capped {
   readonly server: ServerProcess
   readonly port: number
@@ -72,24 +65,27 @@ export async function fillUp(client: SeataClient, kind: Kind): Promise<string[]>
   return xids
 }
 
-/** Waits until the numbers of live transactions by stage fit. Rejects if the coordinator ends. */
-export function untilStages(
-  { server, httpPort }: Capped,
-  what: string,
-  fits: (stages: Stages) => boolean
-): Promise<void> {
+/** Waits until a series of the metrics has a value that fits. Rejects if the coordinator ends. */
+function untilMetric({ server, httpPort }: Capped, series: string, fits: (value: number) => boolean): Promise<void> {
   const look = async () => {
-    if (server.child.exitCode !== null || server.child.signalCode !== null)
-      throw new Error(`it ended before ${what}: ${server.stderr}`)
-    // An overview looks at every transaction, so asking without a pause would slow down what is waited for.
+    const { exitCode, signalCode } = server.child
+    if (exitCode !== null || signalCode !== null) throw new Error(`it has ended: ${server.stderr}`)
+    // Asking without a pause would slow down what is waited for.
     await sleep(POLL_MS)
-    const response = await fetch(`http://127.0.0.1:${httpPort}/api/v1/overview`).catch(() => null)
-    const overview = response?.ok ? ((await response.json()) as Overview) : null
-    return (
-      overview !== null && overview.unavailable.length === 0 && fits({ open: 0, 'rolling-back': 0, ...overview.stages })
-    )
+    const response = await fetch(`http://127.0.0.1:${httpPort}/metrics`).catch(() => null)
+    const line = (await response?.text())?.split('\n').find((line) => line.startsWith(series))
+    return line !== undefined && fits(Number(line.split(' ').at(-1)))
   }
-  return eventually(look, what, PATIENCE_MS)
+  return eventually(look, series, PATIENCE_MS)
+}
+
+/** Waits until this many rollbacks have found no RM. Timeouts are due before any retry, so they come first. */
+export function untilFailedCalls(capped: Capped, calls: number): Promise<void> {
+  return untilMetric(
+    capped,
+    'seata_gateway_rm_calls_total{kind="rollback",outcome="not-connected"}',
+    (value) => value >= calls
+  )
 }
 
 /** Connects the RM, and waits until it has rolled back everything. Resolves with the number of transactions that it was called for. */
@@ -105,6 +101,6 @@ export async function rollBackAll(t: ExecutionContext, capped: Capped, kind: Kin
     }
     await rm.registerRM(...resources.slice(at, at + RESOURCES_PER_RM))
   }
-  await untilStages(capped, 'the end of all transactions', (stages) => stages.open + stages['rolling-back'] === 0)
+  await untilMetric(capped, 'seata_fragment_transactions', (value) => value === 0)
   return called.size
 }

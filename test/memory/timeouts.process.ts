@@ -3,7 +3,7 @@ import test from 'ava'
 import { BranchType } from '../../tc-core/wire/codes.ts'
 import { Cluster } from '../e2e/cluster.ts'
 import { temporaryDirectory } from '../support/directory.ts'
-import { application, fillUp, PATIENCE_MS, rollBackAll, startCapped, untilStages } from './capped.ts'
+import { application, fillUp, PATIENCE_MS, rollBackAll, startCapped, untilFailedCalls } from './capped.ts'
 
 const HEAP_MIB = 80
 const heapOf = (mib: number) => ({ NODE_OPTIONS: `--max-old-space-size=${mib}` })
@@ -18,7 +18,7 @@ for (const kind of ['one row', 'a table per row', 'a resource per row', 'data wi
     t.true(length > 1000, `${length} were admitted`)
     client.close()
     first.server.child.kill('SIGUSR2')
-    await untilStages(first, 'all timeouts', (stages) => stages['rolling-back'] === length)
+    await untilFailedCalls(first, length)
     await first.server.kill('SIGKILL')
     t.is(await rollBackAll(t, await startCapped(t, kv, HEAP_MIB, 1), kind, length), length)
     t.log(`${length} transactions`)

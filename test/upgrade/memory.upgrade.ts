@@ -1,10 +1,10 @@
 // Version 0.2.0 admitted more than fits when everything times out. With the same small heap, this version opens what it left, and finishes it.
 import test from 'ava'
-import { application, fillUp, PATIENCE_MS, rollBackAll, startCapped, untilStages } from '../memory/capped.ts'
+import { application, fillUp, PATIENCE_MS, rollBackAll, startCapped, untilFailedCalls } from '../memory/capped.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { checkout } from './released.ts'
 
-const HEAP_MIB = 128
+const HEAP_MIB = 96
 const released = checkout('73d68de')
 
 for (const kind of ['one row', 'a table per row', 'data with one Chinese character'] as const) {
@@ -12,10 +12,19 @@ for (const kind of ['one row', 'a table per row', 'data with one Chinese charact
     t.timeout(PATIENCE_MS)
     const kv = `sqlite:${temporaryDirectory(t)}`
     const old = await startCapped(t, kv, HEAP_MIB, 0, released)
-    const { length } = await fillUp(await application(t, old.port), kind)
+    const client = await application(t, old.port)
+    const { length } = await fillUp(client, kind)
+    client.close()
+    old.server.child.kill('SIGUSR2')
+    // It usually runs out of heap here, and leaves a part of the transactions timed out.
+    const end = await untilFailedCalls(old, length).then(
+      () => 'survived',
+      () => 'died'
+    )
+    t.log(`0.2.0 admitted ${length} transactions, and ${end}`)
     await old.server.kill('SIGKILL')
     const next = await startCapped(t, kv, HEAP_MIB, 1)
-    await untilStages(next, 'timeouts', (stages) => stages['rolling-back'] > 1000)
+    await untilFailedCalls(next, length)
     t.is(await rollBackAll(t, next, kind, length), length)
   })
 }
