@@ -14,8 +14,9 @@ export const TABLE_BYTES = 150
 export const ROW_BYTES = 180
 
 /** What a leader adds while phase two does not succeed: the pass, the calls, and the notes for people. */
-export const PHASE_TWO_SESSION_BYTES = 450
-export const PHASE_TWO_BRANCH_BYTES = 420
+export function phaseTwoBytes(sessions: number, branches: number): number {
+  return 450 * sessions + 420 * branches
+}
 
 const WIDE = /[\u0100-\uffff]/
 

@@ -9,7 +9,7 @@ import { conflictCode, failure, success } from './answers.ts'
 import { callReported } from './call-results.ts'
 import type { Context } from './context.ts'
 import { BranchAdded, BranchChanged } from './effects.ts'
-import { branchBytes, holdingBytes, PHASE_TWO_BRANCH_BYTES, textBytes } from './footprint.ts'
+import { branchBytes, holdingBytes, phaseTwoBytes, textBytes } from './footprint.ts'
 import type { Branch, Session } from './global-session.ts'
 import type { Request } from './inputs.ts'
 import { type Row, readLockKey, rowName, writeLockKey } from './lock-key.ts'
@@ -53,7 +53,7 @@ export function register(f: Context, request: Request, message: Register): void 
 /** What the branch can need in the memory of this fragment. */
 function bytesOf({ client }: Request, { resourceId, applicationData }: Register, { lockKey, here }: Plan): number {
   const branch = branchBytes({ resourceId, clientId: client.clientId, lockKey, applicationData })
-  return branch + PHASE_TWO_BRANCH_BYTES + holdingBytes({ resourceId, rows: here })
+  return branch + phaseTwoBytes(0, 1) + holdingBytes({ resourceId, rows: here })
 }
 
 function refuse(f: Context, request: Request, [code, ...details]: Refusal): void {

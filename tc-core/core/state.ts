@@ -18,7 +18,7 @@ import {
   SessionTraced,
   StatusChanged
 } from './effects.ts'
-import { PHASE_TWO_BRANCH_BYTES, PHASE_TWO_SESSION_BYTES, textBytes } from './footprint.ts'
+import { phaseTwoBytes, textBytes } from './footprint.ts'
 import { branchOf, isOwed, Session } from './global-session.ts'
 import { parseLockKey, rowsHere } from './lock-key.ts'
 import { Locks } from './locks.ts'
@@ -174,18 +174,28 @@ export class State {
     return [this.sessions.records, this.locks.owners.records]
   }
 
+  /** Bytes that packed sessions and lock owners take, and that they would take as objects in phase two. */
+  get packedBytes(): { held: number; asObjects: number } {
+    const { sessions } = this
+    const { owners } = this.locks
+    const phaseTwo = phaseTwoBytes(sessions.records.size, sessions.packedBranches)
+    return {
+      held: sessions.records.held + owners.records.held,
+      asObjects: sessions.unpackedBytes + owners.unpackedBytes + phaseTwo
+    }
+  }
+
   /**
    * Memory in bytes: what is on the heap, what can be needed there later, and what is packed. All transactions may time out at once while their RMs are
    * away, and any follower may have to lead them then.
    */
   get footprint(): { objects: number; reserved: number; packed: number } {
     const { sessions } = this
-    const { owners } = this.locks
-    const phaseTwo = sessions.size * PHASE_TWO_SESSION_BYTES + sessions.branches * PHASE_TWO_BRANCH_BYTES
+    const { held, asObjects } = this.packedBytes
     return {
-      objects: sessions.objectBytes + owners.objectBytes,
-      reserved: sessions.unpackedBytes + owners.unpackedBytes + phaseTwo,
-      packed: sessions.records.held + owners.records.held
+      objects: sessions.objectBytes + this.locks.owners.objectBytes,
+      reserved: asObjects + phaseTwoBytes(sessions.awakeSize, sessions.branches - sessions.packedBranches),
+      packed: held
     }
   }
 

@@ -46,7 +46,7 @@ for (const kind of Object.keys(KINDS) as Kind[]) {
     const state = filled(kind, 10)
     const bytes = needed(state)
     packAll(state)
-    t.is(state.footprint.objects, 0)
+    t.is(state.packedBytes.asObjects, bytes)
     t.is(needed(state), bytes)
     const copy = restored(state)
     t.is(needed(copy), bytes)

@@ -4,7 +4,7 @@ import { application, fillUp, PATIENCE_MS, rollBackAll, startCapped, untilFailed
 import { temporaryDirectory } from '../support/directory.ts'
 import { checkout } from './released.ts'
 
-const HEAP_MIB = 96
+const HEAP_MIB = 144
 const released = checkout('73d68de')
 
 for (const kind of ['one row', 'a table per row', 'data with one Chinese character'] as const) {

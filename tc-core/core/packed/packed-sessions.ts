@@ -48,8 +48,9 @@ export class PackedSessions extends PackedMap<Session> {
   readonly applications = new Applications()
   /** Null while this replica does not lead. */
   timers: SessionTimers | null = null
-  /** The number of branches of all sessions. */
+  /** The number of branches of all sessions, and of the packed ones. */
   branches = 0
+  packedBranches = 0
 
   constructor(texts: StringPool) {
     super()
@@ -89,6 +90,7 @@ export class PackedSessions extends PackedMap<Session> {
     const number = this.records.adopt(sequence, segment, start, end)
     this.enterLater(number, session.xid, session.heapBytes)
     this.branches += session.branches
+    this.packedBranches += session.branches
     this.#add(number, session, deadlineOf(session) + 1)
   }
 
@@ -137,6 +139,7 @@ export class PackedSessions extends PackedMap<Session> {
   }
 
   protected packed(number: number, session: Session): void {
+    this.packedBranches += session.branches.length
     this.#add(number, session, this.timers?.packed(session) ?? session.deadline + 1)
   }
 
@@ -148,6 +151,7 @@ export class PackedSessions extends PackedMap<Session> {
   protected woke(number: number, session: Session): void {
     const due = this.deadlines.dueOf(number)
     this.deadlines.clear(number)
+    this.packedBranches -= session.branches.length
     this.applications.add(session, -1)
     this.timers?.woke(session, due)
   }
