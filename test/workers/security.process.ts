@@ -14,6 +14,7 @@ import { createCertificate } from '../security/certificates.ts'
 import { rm, signed, tm } from '../security/clients.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { WorkersProcess } from './servers.ts'
+import { eventually } from '../support/eventually.ts'
 
 const WORKERS = 3
 
@@ -51,8 +52,9 @@ test('a login at one worker is valid at all, and a certificate of any kind does 
       t.is(clients.items.length, 1)
       t.deepEqual(clients.unavailable, [])
       t.true((await ask('/api/v1/transactions', headers)).body.includes(xid))
-      const page = (await ask('/metrics', headers)).body
-      t.is(page.match(/^seata_gateway_connections\{/gm)?.length, WORKERS)
+      // A worker that answers late is left out of a page.
+      const workers = async () => (await ask('/metrics', headers)).body.match(/^seata_gateway_connections\{/gm)?.length
+      await eventually(async () => (await workers()) === WORKERS, 'the metrics of all workers')
       t.is((await ask('/nodes/worker:1/health/detail', headers)).status, 200)
       const drain = await ask(
         '/nodes/worker:1/members/worker:2/drain',

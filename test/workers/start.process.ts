@@ -72,8 +72,14 @@ test.serial('each page of metrics has those of all workers, in both formats', as
   const connections = /^seata_gateway_connections\{worker="(\d)"\} 0$/gm
   for (let i = 0; i < 2 * WORKERS; i++) {
     for (const accept of ['text/plain', 'application/openmetrics-text']) {
-      const page = await scrape(accept)
-      t.deepEqual([...page.matchAll(connections)].map(([, worker]) => worker).sort(), ['1', '2', '3'])
+      // A worker that answers late is left out of a page.
+      let page = ''
+      const workers = () => [...page.matchAll(connections)].map(([, worker]) => worker).sort()
+      await eventually(async () => {
+        page = await scrape(accept)
+        return workers().length >= WORKERS
+      }, 'a page with all workers')
+      t.deepEqual(workers(), ['1', '2', '3'])
       const described = [...page.matchAll(/^# TYPE (\S+)/gm)].map(([, name]) => name)
       t.is(new Set(described).size, described.length, 'each metric is described once')
       const series = [...page.matchAll(/^([^#{\s]+(?:\{.*\})?) /gm)].map(([, name]) => name)

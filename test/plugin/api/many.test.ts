@@ -15,7 +15,7 @@ test('when the app ends, the rest is not done, and the client notices', async (t
     plan: async () => plan(),
     act: async () => {
       acts++
-      await closing.promise
+      if (acts > 50) await closing.promise
       await turns()
       return plan()
     }
