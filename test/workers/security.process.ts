@@ -13,8 +13,8 @@ import { accessFile, bearer, PASSWORD, TOKENS } from '../security/access-files.t
 import { createCertificate } from '../security/certificates.ts'
 import { rm, signed, tm } from '../security/clients.ts'
 import { temporaryDirectory } from '../support/directory.ts'
-import { WorkersProcess } from './servers.ts'
 import { eventually } from '../support/eventually.ts'
+import { WorkersProcess } from './servers.ts'
 
 const WORKERS = 3
 
