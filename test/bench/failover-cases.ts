@@ -308,6 +308,7 @@ export async function runCase(name: string, settings: Settings, print: (line: st
     for (const node of ['n2', 'n3']) await cluster.node(node)
     const gateways = [await cluster.gateway(), await cluster.gateway()]
     await cluster.settled()
+    await cluster.turnRepairOff()
     const load = new FailoverLoad(gateways.map(({ port }) => port))
     t.teardown(() => load.close())
     await load.start(settings.callers)

@@ -107,6 +107,13 @@ export class Cluster {
     return { process, ...(await process.ready()) }
   }
 
+  /** For runs that kill a node again and again, and expect it to lead each time. */
+  async turnRepairOff(): Promise<void> {
+    const [{ httpPort }] = this.nodes.values() as unknown as [NodeProcess]
+    const { code } = await this.#start(['cluster', 'set', 'replaceAfter=0', '--at', `127.0.0.1:${httpPort}`]).exited
+    if (code !== 0) throw new Error('the setting replaceAfter was not changed')
+  }
+
   /** The name of each fragment's leader, according to the nodes. */
   async leaders(): Promise<Map<number, string>> {
     const leaders = new Map<number, { name: string; term: number }>()

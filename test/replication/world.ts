@@ -11,7 +11,7 @@ import { Keys } from '../../tc-core/replication/keys.ts'
 import { RecordKind } from '../../tc-core/replication/record.ts'
 import { keeps, type Rule } from '../../tc-core/replication/rules.ts'
 import { Abandoned } from '../../tc-core/replication/slot.ts'
-import { type Lane, StorageError } from '../../tc-core/storage/port.ts'
+import { checkExpected, type Lane, StorageError } from '../../tc-core/storage/port.ts'
 import { type Random, random } from '../core/random.ts'
 import { type Saved, sourceOf, whole } from './loading.ts'
 
@@ -117,13 +117,17 @@ export class World {
     const later = <T>(effect: () => T) => this.#later(replica, effect)
     const { values, r } = this
     return {
-      setIfAbsent: (key, value) => {
+      setIfAbsent: (key, value, after) => {
         const bytes = Buffer.from(value)
         this.issued.push([key, bytes])
         return later(() => {
           const fate = r.next()
           if (fate < 0.05) throw new StorageError('lost')
+          // Anchors would also stop some breaches that other rules are there for.
+          const anchor = this.without ? undefined : after
+          if (anchor && fate < 0.5) checkExpected(anchor, values.get(anchor.key) ?? null)
           const wrote = this.#setIfAbsent(key, bytes)
+          if (anchor) checkExpected(anchor, values.get(anchor.key) ?? null)
           if (fate < 0.1) throw new StorageError('done, but unknown')
           return wrote
         })
@@ -169,6 +173,10 @@ export class World {
       machine,
       sleep: () => this.#later(replica, () => {}),
       onTrouble: () => {},
+      ...(!this.without && {
+        storage: { linearizableReads: true, embedded: false },
+        onLoss: ({ message }: Error) => void (this.breach ??= new Breach(`a false alarm: ${message}`))
+      }),
       abandoned: () => life.over || this.closed,
       ...(this.without && { without: this.without })
     }
