@@ -15,6 +15,7 @@ import { LoadShares } from './load-shares.ts'
 import { NodeLink, type NodeLinkOwner } from './node-link.ts'
 import { AddedFragments, type OpenFragments, openFragments } from './open-fragments.ts'
 import { resourceFrames } from './resource-frames.ts'
+import { firstChoice, wasMistake } from './store-choice.ts'
 
 /** The state of a link, for people. */
 export interface LinkState {
@@ -28,6 +29,9 @@ export interface LinkState {
 
 /** How often the routes are compared with the last reports of the nodes (ms). */
 const CHECK_MS = 1_000
+
+const TIE =
+  'the nodes have different stores: correct the option kv of one of them, or name the right store with storeId'
 
 interface Leader {
   readonly link: NodeLink
@@ -52,6 +56,9 @@ export class Links implements Upstream, NodeLinkOwner {
   readonly #shares = new LoadShares()
   readonly #hot = new HotNode((fragment) => this.#leaders.get(fragment)?.link)
   #closed = false
+  /** When a node first reported its cluster (steady ms). */
+  #firstViewAt: number | null = null
+  #isTied = false
   reachedAt = 0
   #relayTurn = 0
   /** Why processes at some addresses cannot be used, by address. */
@@ -119,6 +126,7 @@ export class Links implements Upstream, NodeLinkOwner {
   }
 
   troubles(): string[] {
+    if (this.#isTied) return [TIE]
     if (this.#view.fragments === 0) return ['no node has been reached yet', ...this.#refusals.values()]
     // A fragment that has just been added gets its first leader soon, and nobody needs it before.
     const isNew = (fragment: number) => fragment >= this.#view.fragments && !this.#wereLed.has(fragment)
@@ -245,6 +253,7 @@ export class Links implements Upstream, NodeLinkOwner {
   /** Routes must not depend on every change being reported at once and in order. */
   #check(): void {
     this.#redialWhenAlone()
+    if (this.#view.born === '' && !this.#options.storeId) this.#chooseStore()
     const fragments = new Set(this.#leaders.keys())
     for (const { terms } of this.#links.values()) for (const fragment of terms.keys()) fragments.add(fragment)
     const wrong = [...fragments].filter((fragment) => this.#updateRoute(fragment))
@@ -290,13 +299,37 @@ export class Links implements Upstream, NodeLinkOwner {
     this.downstream?.fragmentsChanged()
   }
 
-  /** Adopts a node's view of the cluster if it is newer: dials new nodes and closes the links to nodes that left. */
-  viewReceived(link: NodeLink, json: string): void {
-    const view = JSON.parse(json) as ClusterView
-    link.born = view.born
+  /** Adopts a node's view of the cluster if it is newer, and of the right store. */
+  reported(link: NodeLink): void {
+    const { storeId } = this.#options
     const known = this.#view
-    if (view.born === known.born ? view.version <= known.version : !this.#mayChangeTo(view))
-      return this.#checkStore(link)
+    const view = link.isUp ? link.view : null
+    if (view?.born === known.born) return view.version > known.version ? this.#adopt(view) : undefined
+    if (known.born === '' && !storeId) return this.#chooseStore()
+    if (!view) return
+    if (storeId ? storeIdOf(view.born) === storeId : wasMistake(known, view)) this.#adopt(view)
+    else this.#checkStore(link)
+  }
+
+  #chooseStore(): void {
+    const links = [...this.#links.values()]
+    const reports = links.map(({ address, view, born, isUp, isRefused }) => ({
+      address,
+      isRefused,
+      view: isUp && born ? view : null
+    }))
+    if (reports.some(({ view }) => view)) this.#firstViewAt ??= this.runtime.steady()
+    const choice = firstChoice(reports, this.runtime.steady() - (this.#firstViewAt ?? 0) >= CHECK_MS)
+    if (choice === 'tie' && !this.#isTied) this.#options.logger.error({ nodes: this.#options.nodes }, TIE)
+    this.#isTied = choice === 'tie'
+    if (typeof choice === 'string') return
+    this.#adopt(choice)
+    for (const link of links) this.reported(link)
+  }
+
+  /** Dials new nodes and closes the links to nodes that left. */
+  #adopt(view: ClusterView): void {
+    const known = this.#view
     this.#view = view
     if (view.born !== known.born) for (const other of this.#links.values()) this.#updateLeaders(other)
     this.#added.see(view)
@@ -310,18 +343,6 @@ export class Links implements Upstream, NodeLinkOwner {
     if (totalOf(view) !== totalOf(known)) this.downstream?.fragmentsChanged()
     for (const fragment of this.#wereLed) if (fragment >= totalOf(view)) this.#wereLed.delete(fragment)
     this.gatewaysChanged()
-  }
-
-  /**
-   * A gateway stays with the store that it found first: on an emptied or wrong one, nodes would call every open transaction finished. But the first node
-   * may have been the one with the wrong store. Then it is alone in its cluster, and another cluster misses it.
-   */
-  #mayChangeTo({ born, members }: ClusterView): boolean {
-    const { storeId } = this.#options
-    if (storeId) return storeIdOf(born) === storeId
-    if (this.#view.born === '') return true
-    const known = this.#view.members
-    return members.length > known.length && known.every(({ link }) => members.some((member) => member.link === link))
   }
 
   /**

@@ -14,6 +14,7 @@ import type { LinkIdentity } from '../tc-core/link/link-attempt.ts'
 import { type DialHandler, DialledLink } from '../tc-core/link/link-dial.ts'
 import * as f from '../tc-core/link/link-frames.ts'
 import { fragmentOf } from '../tc-core/wire/xid.ts'
+import type { ClusterView } from './cluster-view.ts'
 
 export interface NodeLinkOwner {
   readonly identity: LinkIdentity
@@ -25,7 +26,8 @@ export interface NodeLinkOwner {
   foreign(link: NodeLink, reason: string): void
   leadsChanged(link: NodeLink): void
   loadsChanged(link: NodeLink): void
-  viewReceived(link: NodeLink, json: string): void
+  /** The link has a new view, or has turned out to be refused. */
+  reported(link: NodeLink): void
   gatewaysChanged(): void
   /** `host:port` of another node that may reach a node which this gateway does not reach. */
   relayFor(link: NodeLink): string | undefined
@@ -46,8 +48,10 @@ export class NodeLink {
   node = ''
   /** The gateways that have a link to this node, as the node reports. */
   gateways: readonly GatewayAddress[] = []
-  /** The cluster that the node belongs to, as it reports: see ClusterView. */
-  born = ''
+  /** The cluster as the node has reported it last. */
+  view: ClusterView | null = null
+  /** The last attempt found no process, or one that does not belong to the cluster. */
+  isRefused = false
   /** The fragments that the node leads and serves, as it reports, with the term of each. */
   terms: ReadonlyMap<number, number> = new Map()
   /** The load of these fragments, as the node has sampled it last. Nodes of the first release do not report it. */
@@ -67,15 +71,24 @@ export class NodeLink {
       up: ({ name }) => {
         this.#connects++
         this.node = name
+        this.isRefused = false
         owner.up(this)
       },
       frame: (frame) => this.#frame(frame),
       down: (reason) => this.#down(reason),
-      refused: () => {},
-      foreign: (reason) => owner.foreign(this, reason),
+      refused: () => this.#refused(),
+      foreign: (reason) => {
+        owner.foreign(this, reason)
+        this.#refused()
+      },
       findRelay: () => owner.relayFor(this)
     }
     this.#link = new DialledLink(address, owner.identity, owner.runtime, handler)
+  }
+
+  /** The cluster that the node belongs to: see ClusterView. */
+  get born(): string {
+    return this.view?.born ?? ''
   }
 
   get address(): string {
@@ -107,6 +120,11 @@ export class NodeLink {
     return this.#link.relay
   }
 
+  #refused(): void {
+    this.isRefused = true
+    this.#owner.reported(this)
+  }
+
   #frame(frame: f.LinkFrame): void {
     switch (frame.type) {
       case f.Answer.code:
@@ -125,7 +143,8 @@ export class NodeLink {
         this.gateways = JSON.parse(frame.json) as GatewayAddress[]
         return this.#owner.gatewaysChanged()
       case f.View.code:
-        return this.#owner.viewReceived(this, frame.json)
+        this.view = JSON.parse(frame.json) as ClusterView
+        return this.#owner.reported(this)
       case f.Call.code:
         return this.#call(frame)
     }

@@ -22,6 +22,11 @@ import {
 
 /** Records in one read. With the anchor, this is the number of keys that etcd reads at once. */
 const BATCH = 31
+/** How long reads may lag behind before a write finds the end of the log, and the pause between them (ms). */
+const LAG_MS = 200
+const LAG_PAUSE_MS = 20
+/** The least time between two such writes (ms): they stay in the log, and any client can cause them. */
+const END_WRITE_MS = 10_000
 
 export interface ClusterLogOptions extends Omit<LogAccess, 'keys' | 'position'> {
   /** A clock for durations (ms). */
@@ -47,6 +52,7 @@ export class ClusterLog {
   #anchor: Anchor | undefined
   #clusterId = ''
   #probes = 0
+  #endWrittenAt = Number.NEGATIVE_INFINITY
   #reading: Promise<void> | null = null
   /** Begins when the current reading has ended. */
   #nextReading: Promise<void> | null = null
@@ -116,21 +122,26 @@ export class ClusterLog {
   /** Like `readOn`, but it also proves on a store with stale reads that no record is missing. */
   async readToEnd(): Promise<void> {
     await this.readOn()
-    const { storage, lane, node, writer } = this.#options
+    const { storage, lane, node, writer, now, sleep, abandoned } = this.#options
     if (storage?.linearizableReads) return
     // A read that shows a value written just now also shows everything that was written before.
     const key = this.#keys.probe(node)
     const probe = ++this.#probes
     await retry(this.#options, () => lane.set(key, Buffer.from(`${writer}:${probe}`)))
-    for (;;) {
+    for (const since = now(); !abandoned(); ) {
       const index = this.#index + 1
       const [seen, next] = await retry(this.#options, () => lane.getMany([key, this.#keys.entry(index)]))
       const [seenWriter, seenProbe] = String(seen).split(':')
       const isCurrent = seenWriter === String(writer) && Number(seenProbe) >= probe
       if (next) this.#takeAll(index, [next])
-      // While reads lag behind, only a write finds the end.
-      else if (isCurrent || (await this.#append([]))) return
+      else if (isCurrent) return
+      else if (now() - since < LAG_MS || now() - this.#endWrittenAt < END_WRITE_MS) await sleep(LAG_PAUSE_MS)
+      else if (await this.#append([])) {
+        this.#endWrittenAt = now()
+        return
+      }
     }
+    throw new Abandoned()
   }
 
   /** @param first the index of the first record. Those that were taken meanwhile are skipped */

@@ -121,11 +121,13 @@ export class ClusterNode {
     this.notices = new Notices({ clock: runtime, protocol, peers: this.#peers })
     const { state } = this.#cluster.log
     this.#reachability = new Reachability({
+      name,
+      cluster: state,
       peers: this.#peers,
       heartbeats: this.#heartbeats,
       clock: runtime,
       logger,
-      hasGateway: () => this.#gateways.size > 0
+      gateways: () => this.#gateways.size
     })
     this.#replicas = new Replicas({
       ...{ name, rules },

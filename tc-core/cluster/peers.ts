@@ -5,8 +5,8 @@ import type { Runtime } from '../base/runtime.ts'
 import type { LinkIdentity } from '../link/link-attempt.ts'
 import { type DialHandler, DialledLink } from '../link/link-dial.ts'
 import * as f from '../link/link-frames.ts'
-import type { MemoryUse } from '../telemetry/memory.ts'
 import { isKeyRefusal } from '../link/link-key.ts'
+import type { MemoryUse } from '../telemetry/memory.ts'
 import type { Member } from './cluster-state.ts'
 import { Lives } from './crashes.ts'
 
@@ -145,7 +145,8 @@ export class Peer {
 
   /** Silent for longer than a healthy node usually is. */
   get quiet(): boolean {
-    return !this.dead && (!this.introduced || this.#link.silence > QUIET_MS)
+    // One that dials this node lives, even if its advertised address refuses connections.
+    return (!this.dead || this.hasDialled) && (!this.introduced || this.#link.silence > QUIET_MS)
   }
 
   /** @param canWait the frame is not urgent */

@@ -158,12 +158,12 @@ export class Replicas {
   }
 
   /**
-   * Whether the store answers this node. If not, the node would soon lose any lead that it takes. A node that is stopping stays ready, so that
+   * Whether the store answers this node, and it has not stepped aside. If not, the node would soon lose any lead that it takes. A node that is stopping stays ready, so that
    * others wait for its transfer.
    */
   get #ready(): boolean {
     const troubled = [...this.#replicas.values()].some(({ troubledSince }) => troubledSince > 0)
-    return !troubled && this.#options.storeSilence() < TROUBLE_MS
+    return !troubled && !this.#options.reachability.isUnreachable && this.#options.storeSilence() < TROUBLE_MS
   }
 
   /** How far this node has read the fragments that it follows, and written those that it leads. */
@@ -304,7 +304,9 @@ export class Replicas {
   }
 
   #nodeAhead(fragment: number, { replica }: ReplicaStatus): Peer | undefined {
-    return [...this.#options.peers.all].find(({ follows }) => (follows.get(fragment) ?? 0) > replica.index)
+    return [...this.#options.peers.all].find(
+      ({ isUp, follows }) => isUp && (follows.get(fragment) ?? 0) > replica.index
+    )
   }
 
   /** Nodes announce only confirmed records. If the store no longer has them, a node that has just started would not notice by itself. */
@@ -327,6 +329,7 @@ export class Replicas {
   /** A leader that is not the preferred one transfers the fragment back. */
   #decideLeader(fragment: number, status: ReplicaStatus): void {
     status.ledIn = status.replica.term
+    status.behind = null
     if (status.moving || this.#isOutdated(fragment, status)) return
     const { clock, cluster, peers } = this.#options
     const now = clock.steady()

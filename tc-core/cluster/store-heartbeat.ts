@@ -40,6 +40,8 @@ interface Standing {
 export class StoreHeartbeat {
   /** The counter stands still, so that the others take over from this node. */
   isMuted = false
+  /** Is published with the counter: see reachability.ts. */
+  rank: readonly number[] = []
   readonly #lane: Lane
   readonly #clock: Clock
   readonly #cluster: string
@@ -79,10 +81,12 @@ export class StoreHeartbeat {
     const done = () => {
       this.#busy = false
     }
-    this.#lane.set(this.#key(this.#name), Buffer.from(`${this.#writer}:${++this.#beats}`)).then(() => {
-      this.#written++
-      done()
-    }, done)
+    this.#lane
+      .set(this.#key(this.#name), Buffer.from([this.#writer, ++this.#beats, ...this.rank].join(':')))
+      .then(() => {
+        this.#written++
+        done()
+      }, done)
   }
 
   stop(): void {
@@ -117,6 +121,21 @@ export class StoreHeartbeat {
    */
   stillFor(name: string): number {
     return this.#standing.get(name)?.ms ?? 0
+  }
+
+  /** The process that wrote a watched counter last. */
+  writerOf(name: string): bigint | undefined {
+    const [writer = ''] = this.#fieldsOf(name)
+    return /^-?\d+$/.test(writer) ? BigInt(writer) : undefined
+  }
+
+  rankOf(name: string): readonly number[] | undefined {
+    const [, , ...rank] = this.#fieldsOf(name)
+    return rank.length > 0 ? rank.map(Number) : undefined
+  }
+
+  #fieldsOf(name: string): string[] {
+    return this.#watched.get(name)?.value?.split(':') ?? []
   }
 
   /** The node gave another sign of life. */

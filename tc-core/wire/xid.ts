@@ -66,21 +66,26 @@ export function prefixOf(xid: string): string {
 /** The fragment in an XID; -1 if its last part is not a transaction id. */
 export function fragmentOf(xid: string): number {
   const id = splitTransactionId(xid)
-  if (!id) return -1
+  return id ? fragmentOfId(id.high, id.low) : -1
+}
+
+function fragmentOfId(high: number, low: number): number {
   // As a double, the id loses only its lowest bits. They do not affect the fragment unless the time is close to 2020 or 2089.
-  const fragment = Math.floor((id.high * 1e9 + id.low) / FRAGMENT_SHIFT)
+  const fragment = Math.floor((high * 1e9 + low) / FRAGMENT_SHIFT)
   return fragment > MAX_FRAGMENT ? -1 : fragment
 }
 
 /** The same for an XID in `bytes[start, end)`, without making a string of it. */
 export function fragmentIn(bytes: Uint8Array, start: number, end: number): number {
-  let id = 0
+  let high = 0
+  let low = 0
   let i = end - 1
   for (let scale = 1; i >= start && bytes[i] !== COLON; i--, scale *= 10) {
     const digit = bytes[i]! - ZERO
     if (digit < 0 || digit > 9 || end - i > MAX_DIGITS) return -1
-    id += digit * scale
+    if (end - i === LOW_DIGITS + 1) scale = 1
+    if (end - i <= LOW_DIGITS) low += digit * scale
+    else high += digit * scale
   }
-  const fragment = Math.floor(id / FRAGMENT_SHIFT)
-  return i === end - 1 || fragment > MAX_FRAGMENT ? -1 : fragment
+  return i === end - 1 ? -1 : fragmentOfId(high, low)
 }

@@ -89,13 +89,17 @@ test('a stale read does not prove that a fragment does not exist', async (t) => 
   t.is((await behind.client.commit(xid)).globalStatus, GlobalStatus.Committed)
 })
 
-test('XIDs of other servers add nothing to the cluster log while reads are up to date', async (t) => {
+test('XIDs of other servers add nothing to the cluster log while reads are up to date, and little otherwise', async (t) => {
   const cluster = new VirtualCluster({ fragments: 1 })
-  await cluster.node(1, { storage: lagging(cluster).storage })
+  const { storage, lag } = lagging(cluster)
+  await cluster.node(1, { storage })
   const { links, client, committed } = await cluster.gatewayTo([1])
   await committed()
   const { version } = links.view
   for (let n = 0; n < 3; n++)
     t.like(await client.commit(FOREIGN_XID), { resultCode: 1, globalStatus: GlobalStatus.Finished })
   t.is(links.view.version, version)
+  lag()
+  t.deepEqual([(await client.commit(FOREIGN_XID)).resultCode, (await client.commit(FOREIGN_XID)).resultCode], [1, 0])
+  t.is(links.view.version, version + 1)
 })

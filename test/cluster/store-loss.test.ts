@@ -137,6 +137,20 @@ test('a node with a wrong store gets no requests, also from a gateway that finds
   for (const xid of xids) t.is((await later.client.commit(xid)).globalStatus, 9)
 })
 
+test('a gateway that starts waits for all its nodes, and serves no store while two are equally likely', async (t) => {
+  const cluster = new VirtualCluster()
+  await cluster.node(1)
+  const xid = await (await cluster.gatewayTo([1])).client.begin()
+  const wrong = await cluster.node(2, { storage: openMemory(new MemoryData()) })
+  cluster.network.slow('10.0.0.1', '10.0.2.2', 200)
+  const { links, client } = await cluster.gatewayTo([1, 2])
+  t.is((await client.commit(xid)).resultCode, 0)
+  t.regex(links.troubles().join(), /the nodes have different stores/)
+  wrong.kill()
+  await cluster.until(() => links.troubles().length === 0, 'the choice')
+  t.is((await client.commit(xid)).globalStatus, 9)
+})
+
 test('with storeId, nodes and gateways refuse an empty store and another one', async (t) => {
   const cluster = new VirtualCluster()
   const empty = await t.throwsAsync(cluster.node(9, { storeId: '0000-0000-0000-0001' }))

@@ -101,6 +101,9 @@ test('they are refused if the reading takes too long, or fails', async (t) => {
 
 test('the bytes of an XID name the same fragment as its text', (t) => {
   const odd = ['', 'a:', '7', 'a:1x', 'ä:5', `a:${'9'.repeat(19)}`, `a:${'0'.repeat(20)}`]
+  // Just below a fragment, where rounding decides.
+  for (let fragment = 1n; fragment < 64n; fragment++)
+    for (const below of [1n, 9n, 17n, 33n]) odd.push(`a:${(fragment << 53n) - below}`)
   for (const xid of [...odd, ...Array.from({ length: 1025 }, (_, fragment) => xidIn(fragment))]) {
     const bytes = Buffer.from(`1${xid}1`)
     t.is(fragmentIn(bytes, 1, bytes.length - 1), fragmentOf(xid), xid)

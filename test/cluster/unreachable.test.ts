@@ -4,9 +4,11 @@ import { both } from '../sim/stage.ts'
 import { VirtualCluster } from './virtual-cluster.ts'
 
 const REPLACE_AFTER = 8
+/** The clocks of simulated machines differ by up to this. In a tie, they tell which process has started later. */
+const CLOCK_SKEW_MS = 4_000
 
-async function setUp(size: number, given = [1]) {
-  const cluster = new VirtualCluster({ fragments: 4, settings: { replaceAfter: REPLACE_AFTER } })
+async function setUp(size: number, given = [1], replicas = 2) {
+  const cluster = new VirtualCluster({ fragments: 4, replicas, settings: { replaceAfter: REPLACE_AFTER } })
   const nodes = [await cluster.node(1)]
   while (nodes.length < size) nodes.push(await cluster.node(nodes.length + 1))
   const gateway = await cluster.gatewayTo(given)
@@ -57,10 +59,11 @@ for (const [what, mistake] of Object.entries(MISTAKES)) {
     const { cluster, nodes, roleOf, stall, committed } = await setUp(2, [1, 2])
     const routes = ['10.0.0.1', '10.0.2.1'].flatMap((host) => both(host, '10.0.0.2'))
     nodes[1]!.kill()
+    await cluster.advance(CLOCK_SKEW_MS)
     if (what === 'a firewall') for (const route of routes) cluster.network.cut(...route)
     const bad = await cluster.node(2, mistake)
     await cluster.advance(3_000)
-    t.regex(bad.health.trouble!, /none has a link to this one/)
+    t.regex(bad.health.trouble!, /this one cannot link to them/)
     await stall()
     t.deepEqual([bad.leads(), await committed()], [0, 12])
     await cluster.until(() => roleOf('n2') === 'replaced', 'the repair')
@@ -83,6 +86,28 @@ test('a node with a wrong key that has started first gives its leads up', async 
   await cluster.until(() => good.leads() === 4, 'the takeover', 5_000)
   t.is(await committed(), 12)
 })
+
+test('members that return with the same wrong key step aside, although they have a gateway and each other', async (t) => {
+  const { cluster, nodes, stall, committed } = await setUp(4, [1], 3)
+  for (const node of nodes.slice(2)) node.kill()
+  await cluster.advance(CLOCK_SKEW_MS)
+  const bad = [await cluster.node(3, { key: 'mistyped' }), await cluster.node(4, { key: 'mistyped' })]
+  await cluster.gatewayTo([3], { key: 'mistyped' })
+  await cluster.advance(3_000)
+  await stall()
+  t.deepEqual([...bad.map((node) => node.leads()), await committed()], [0, 0, 12])
+})
+
+for (const learner of [false, true]) {
+  test(`a new node that can be dialled but cannot dial does not push the first one aside; learner: ${learner}`, async (t) => {
+    const { cluster, first, committed } = await setUp(1)
+    await cluster.advance(CLOCK_SKEW_MS)
+    cluster.network.refuse('10.0.0.2', '10.0.0.1')
+    const bad = await cluster.node(2, { learner })
+    await cluster.advance(4_500)
+    t.deepEqual([first.health.trouble, bad.leads(), await committed()], [null, 0, 12])
+  })
+}
 
 async function crashLoop() {
   const set = await setUp(2)

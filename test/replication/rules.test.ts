@@ -61,7 +61,7 @@ test('the random walks are effective: leaders change, snapshots are taken and va
 test('the random walks are effective: leads are transferred and accepted, and snapshots are deltas', async (t) => {
   let takenOver = 0
   let deltas = 0
-  for (let seed = 1; seed <= 40; seed++) {
+  for (let seed = 1; seed <= 80; seed++) {
     const world = new World(seed)
     await world.run(STEPS)
     takenOver += world.takenOver

@@ -49,5 +49,6 @@ export const blindSpot: Fault = (stage) => {
     far.kill(false)
     far.start()
   })
+  for (let ms = 1_200; ms < 3_000; ms += 120) time.after(ms, () => random.pick(stage.apps).connection.reconnect())
   return { text: cut.text, end: () => endAll(cut.end, thaw) }
 }

@@ -109,7 +109,7 @@ class World implements Stage {
     this.judges = new Judges(() => this.time.now)
     const planted = isPlanted(without) ? without : undefined
     const StoreKind = planted === 'newest-snapshot' ? ChainKv : Kv
-    this.kv = new StoreKind(this.network, chance(4), draw.next() < 0.75, (key, value) =>
+    this.kv = new StoreKind(this.network, chance(4), draw.next() < 0.75 && aim !== 'read-to-end', (key, value) =>
       this.judges.history.first(key, value)
     )
     this.kv.embedded = aim === undefined && seed % 4 === 1
@@ -202,7 +202,7 @@ class World implements Stage {
     const error = (fields: { err?: unknown }, text: string) => {
       line('error')(fields, text)
       if (text.startsWith('the store fails') || isRemoved(text)) return
-      if (this.#hasLost || text.includes('none has a link to this one')) return
+      if (this.#hasLost || text.includes('this one cannot link to them')) return
       if (this.#repairs && text.endsWith('need to be handled it manually.')) return
       this.#fail(new Breach(`${machine.name} says: ${text} ${describe(fields)}`))
     }

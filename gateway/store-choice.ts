@@ -1,0 +1,34 @@
+// Which cluster a gateway serves if its nodes have different stores. Nodes on an emptied or wrong store would call every open transaction finished, so a
+// gateway chooses with care when it starts, and then stays with its choice.
+import type { ClusterView } from './cluster-view.ts'
+
+/** What is known about an address that the gateway was given. */
+export interface Report {
+  readonly address: string
+  /** The view of the node there; null until it has joined a cluster, and while its link is down. */
+  readonly view: ClusterView | null
+  /** No usable process listens there. */
+  readonly isRefused: boolean
+}
+
+/**
+ * The cluster with the most members: a node that was started with a wrong store is alone in its own.
+ * @param isLate addresses that have not answered are no longer waited for
+ */
+export function firstChoice(reports: readonly Report[], isLate: boolean): ClusterView | 'wait' | 'tie' {
+  const views = reports.flatMap(({ view }) => view ?? [])
+  const [best] = views.sort((a, b) => b.members.length - a.members.length)
+  if (!best) return 'wait'
+  const isKnown = ({ address, view, isRefused }: Report) => view !== null || isRefused || hasMemberAt(best, address)
+  if (!isLate && !reports.every(isKnown)) return 'wait'
+  return views.some(({ born, members }) => born !== best.born && members.length === best.members.length) ? 'tie' : best
+}
+
+/** Whether the first choice was a member of `other` that had been started with a wrong store, while the rest of `other` could not be reached. */
+export function wasMistake(chosen: ClusterView, other: ClusterView): boolean {
+  return other.members.length > chosen.members.length && chosen.members.every(({ link }) => hasMemberAt(other, link))
+}
+
+function hasMemberAt({ members }: ClusterView, address: string): boolean {
+  return members.some(({ link }) => link === address)
+}
