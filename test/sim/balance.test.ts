@@ -8,7 +8,7 @@ import { Steady } from './steady.ts'
 
 /** Four fragments on three nodes: one node leads two of them. No move changes that. */
 const FRAGMENTS = 4
-const WATCHED_MS = 15_000
+const WATCHED_MS = runs(7_000, 15_000)
 
 /** The moves of leads, as `fragment>node`, and the requests that failed. */
 async function watch(seed: number, limits: Partial<BalanceLimits>) {
@@ -16,7 +16,7 @@ async function watch(seed: number, limits: Partial<BalanceLimits>) {
     automation: () => [new Repair(), new Balance({ window: 5_000, ...limits })]
   })
   await steady.settled()
-  steady.load(runs(5, 2))
+  steady.load()
   const moves: string[] = []
   let before = steady.leaders
   for (const end = steady.time.now + WATCHED_MS; steady.time.now < end; await steady.advance(20)) {
