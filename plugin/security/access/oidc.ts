@@ -52,7 +52,7 @@ export class Provider {
     this.#configuration = import('openid-client').then(({ discovery, allowInsecureRequests, None }) => {
       const execute = issuer.startsWith('http:') ? [allowInsecureRequests] : []
       const authentication = clientSecret === undefined ? None() : undefined
-      return discovery(new URL(issuer), clientId, clientSecret, authentication, { execute, timeout: ANSWER_S })
+      return discovery(new URL(issuer), clientId, clientSecret?.trim(), authentication, { execute, timeout: ANSWER_S })
     })
     this.#configuration.catch(() => {
       this.#discoverAt = this.#now() + PAUSE_MS
