@@ -5,7 +5,7 @@ import { type JavaUrl, overlapsOf, parseJavaUrl } from '../gateway/java/java-url
 import { parseRegistryUrl } from '../gateway/registry/url.ts'
 import { SeataError } from '../tc-core/base/errors.ts'
 import type { Limits } from '../tc-core/base/limits.ts'
-import { bareSecret, withoutLogin } from '../tc-core/base/secrets.ts'
+import { withoutLogin } from '../tc-core/base/secrets.ts'
 import { MAX_XID_BYTES } from '../tc-core/wire/xid.ts'
 import { ANY_NAME, PEER_ABOVE_LINK } from './managed-etcd/options.ts'
 import { isSecret } from './option.ts'
@@ -115,7 +115,6 @@ export function configure(
   mistakes.push(...registryMistakes(config.registry).map((why) => `${nameOf('registry')}: ${why}`))
   mistakes.push(...javaMistakes(config.upstream).map((why) => `${nameOf('upstream')} ${why}`))
   mistakes.push(...etcdMistakes(config, kind, nameOf))
-  mistakes.push(...blankSecrets(config).map((key) => `${nameOf(key)} has nothing but white space or quotes`))
   const hasUpstream = config.nodes !== '' || config.upstream !== ''
   if (kind === 'gateway' && !hasUpstream) mistakes.push(wrong('nodes', config, nameOf))
   // A gateway of Java servers alone needs no store.
@@ -205,13 +204,6 @@ function wrong(key: string, config: object, nameOf: (key: string) => string): st
 
 function shownValue(value: unknown): string {
   return JSON.stringify(value, (_, one) => (typeof one === 'string' ? withoutLogin(one) : one))
-}
-
-/** A secret of nothing but a line break or quotes comes from an empty file or variable. It would look like protection. */
-function blankSecrets(config: Config): string[] {
-  const values = config as unknown as Record<string, unknown>
-  const isBlank = (value: unknown) => typeof value === 'string' && value !== '' && bareSecret(value).trim() === ''
-  return OPTIONS.filter((option) => isSecret(option) && isBlank(values[option.key])).map(({ key }) => key)
 }
 
 /** Names the closest option, if one is close. */

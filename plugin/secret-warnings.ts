@@ -10,6 +10,8 @@ const PLACEHOLDER = /^\$(\{[\w.]+(:.*)?\}|\(\w+\)|[A-Z][A-Z_]+)$/
  */
 export function warningOf(name: string, secret: string): string | null {
   if (secret === '') return `${name} is empty, so it is not used`
+  if (bareSecret(secret).trim() === '')
+    return `${name} has nothing but white space or quotes. It is used as written, so it is easy to guess`
   if (PLACEHOLDER.test(bareSecret(secret)))
     return `${name} looks like the name of a variable that nothing has replaced. It is used as written, so it is easy to guess`
   if (secret !== bareSecret(secret))

@@ -159,7 +159,7 @@ test('variables from Kubernetes secrets and env files', (t) => {
   t.regex(warning('')!, /SEATA_CLUSTER_KEY is empty/)
   t.regex(warning(`${HEAD}\n`)!, /a line break/)
   t.regex(warning('$(CLUSTER_KEY)')!, /easy to guess/)
-  for (const blank of ['\n', ' ', '""']) t.is(warning(blank), undefined)
+  for (const blank of ['\n', ' ', '""']) t.regex(warning(blank)!, /nothing but white space/)
   t.is(started(t, [], { SEATA_ALERT_URL: `https://a/${HEAD}\n` })!.config.alertUrl, `https://a/${HEAD}`)
   t.is(parseRedisUrl(started(t, [], { SEATA_KV: `redis://:${HEAD}\n@a:1` })!.config.kv).password, HEAD)
 })
