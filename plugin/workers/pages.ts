@@ -7,8 +7,8 @@ import type { OtherWorkers } from '../metrics.ts'
 import { mergePages } from './merge-pages.ts'
 import type { Place } from './place.ts'
 
-/** How long another worker may take to answer (ms). Otherwise its metrics are missing this time. */
-const ANSWER_MS = 2_000
+/** How long another worker may take to answer (ms). Otherwise its metrics are missing this time. Scrapers usually wait 5 or 10 s. */
+const ANSWER_MS = 4_000
 /** With this header, a worker answers only for itself. */
 const ALONE = 'x-seata-one-worker'
 

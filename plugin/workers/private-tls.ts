@@ -6,7 +6,8 @@ import type { Socket } from 'node:net'
 import { connect, createServer } from 'node:tls'
 import type { Connect } from '../../gateway/peer-fetch.ts'
 
-const HANDSHAKE_MS = 2_000
+/** No shorter than the time that any request between workers may take (ms). A handshake needs several turns of both processes, which may be busy. */
+const HANDSHAKE_MS = 4_000
 const PROTOCOL = { ciphers: 'ECDHE-PSK-AES128-CBC-SHA256', maxVersion: 'TLSv1.2' } as const
 
 export class PrivateTls {

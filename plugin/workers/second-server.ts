@@ -19,6 +19,8 @@ export async function listenAlso(
 ): Promise<string> {
   const server = createServer(HTTP_TIMEOUTS, (request, response) => app.routing(request, response))
   server.maxConnections = app.server.maxConnections
+  // With Node's default of 5 s, each scrape of the metrics would need a new TLS handshake with every worker.
+  server.keepAliveTimeout = app.server.keepAliveTimeout
   const endUnfinished = tls?.protect(server)
   app.server.once('close', () => {
     endUnfinished?.()
