@@ -8,7 +8,7 @@ import type { GroupState } from '../../tc-core/link/group-state.ts'
 import { withBody } from '../body.ts'
 import { actorOf, addressOf } from '../caller.ts'
 import type { GroupPlaces } from './group-places.ts'
-import { ADOPT_PATH, NEWS_PATH, NOT_ME, SURVEY_PATH } from './http-peer.ts'
+import { ADOPT_PATH, BODY_BYTES, NEWS_PATH, NOT_ME, SURVEY_PATH } from './http-peer.ts'
 import type { GatewayPeer, MoveRequest, Mover } from './mover.ts'
 import type { News, SharedResources } from './shared-resources.ts'
 import { requireKey } from './signed-post.ts'
@@ -16,8 +16,6 @@ import { requireKey } from './signed-post.ts'
 export const MOVE_PATH = '/groups/move'
 /** How long new transactions may wait for a move (ms). Gateways hold them for a few seconds longer, and clients wait 30 s. */
 export const MAX_PATIENCE_MS = 15_000
-/** There may be thousands of groups, and news of thousands of branches. */
-const BODY_BYTES = 2 * 1024 * 1024
 
 const TEXTS = { type: 'array', items: { type: 'string' } } as const
 const MOVE = {

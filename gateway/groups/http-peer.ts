@@ -12,6 +12,8 @@ export const NOT_ME = 410
 /** Status of an app that closes. */
 const CLOSING = 503
 const ANSWER_MS = 2_000
+/** The body limit of the routes for groups. There may be thousands of groups, and news of thousands of branches. */
+export const BODY_BYTES = 2 * 1024 * 1024
 
 export class HttpPeer implements GatewayPeer {
   readonly #gateway: MovingGateway
@@ -35,7 +37,7 @@ export class HttpPeer implements GatewayPeer {
   }
 
   async tell(news: News): Promise<void> {
-    await this.#post(NEWS_PATH, news)
+    for (const part of partsOf(news)) await this.#post(NEWS_PATH, part)
   }
 
   async #post<Answer>(path: string, body: object): Promise<Answer> {
@@ -49,6 +51,17 @@ export class HttpPeer implements GatewayPeer {
       throw error instanceof PostFailed && error.status === CLOSING ? new Error('it is being stopped') : error
     }
   }
+}
+
+/** Halves the news until each part fits well into a body. */
+function partsOf({ uses, foreign }: News): News[] {
+  const isSmall = Buffer.byteLength(JSON.stringify([uses, foreign])) <= BODY_BYTES / 2
+  if (isSmall || uses.length + foreign.length === 1) return [{ uses, foreign }]
+  const [usesHalf, foreignHalf] = [Math.ceil(uses.length / 2), Math.floor(foreign.length / 2)]
+  return [
+    { uses: uses.slice(0, usesHalf), foreign: foreign.slice(0, foreignHalf) },
+    { uses: uses.slice(usesHalf), foreign: foreign.slice(foreignHalf) }
+  ].flatMap(partsOf)
 }
 
 /** Nobody listens there, or another process does. */
