@@ -16,7 +16,11 @@ async function start(t: ExecutionContext, audience?: string) {
   const server = createServer(({ url = '' }, response) => {
     state.asked.push(url)
     response.writeHead(url === state.failing ? 503 : 200, { 'content-type': 'application/json', connection: 'close' })
-    response.end(JSON.stringify(url === DISCOVERY ? { issuer, jwks_uri: `${issuer}/keys` } : { keys }))
+    response.end(
+      JSON.stringify(
+        url === DISCOVERY ? { issuer, jwks_uri: `${issuer}/keys`, token_endpoint: `${issuer}/token` } : { keys }
+      )
+    )
   })
   t.teardown(() => server.close())
   await once(server.listen(0, '127.0.0.1'), 'listening')
@@ -28,7 +32,7 @@ async function start(t: ExecutionContext, audience?: string) {
     const signed = await token.setProtectedHeader({ alg: 'ES256', typ }).sign(privateKey)
     return (await provider.read(signed).catch(() => null)) !== null
   }
-  return { state, clock, accepts }
+  return { state, clock, accepts, provider }
 }
 
 test('an ID token is no access token', async (t) => {
@@ -62,3 +66,17 @@ for (const path of [DISCOVERY, '/keys'])
     clock.pass(1)
     t.true(await accepts({}, 'at+jwt'))
   })
+
+test('an outage pauses the confirmation of logins, and a wrong code does not', async (t) => {
+  const { state, clock, provider } = await start(t)
+  const pending = { redirect: 'http://127.0.0.1/callback', state: 's', nonce: 'n', verifier: 'v' }
+  const askedAfterThreeLogins = async () => {
+    for (let i = 0; i < 3; i++) await t.throwsAsync(provider.finish('code=wrong&state=s', pending))
+    return state.asked.filter((one) => one === '/token').length
+  }
+  t.is(await askedAfterThreeLogins(), 3)
+  state.failing = '/token'
+  t.is(await askedAfterThreeLogins(), 4)
+  clock.pass(PAUSE_MS)
+  t.is(await askedAfterThreeLogins(), 5)
+})

@@ -34,9 +34,10 @@ export class Provider {
   #configuration: Promise<Configuration> | undefined
   #keys: JWTVerifyGetKey | undefined
   readonly #now: () => number
-  /** When a discovery that has failed may be repeated, and when the keys may be fetched again (ms). */
+  /** When a discovery that has failed may be repeated, when the keys may be fetched again, and when logins may be completed again (ms). */
   #discoverAt = Number.POSITIVE_INFINITY
   #fetchKeysAt = 0
+  #finishAt = 0
 
   /** @param now ms of a clock that never goes back */
   constructor(oidc: Oidc, now = () => performance.now()) {
@@ -49,11 +50,16 @@ export class Provider {
     if (this.#configuration && this.#now() < this.#discoverAt) return this.#configuration
     const { issuer, clientId, clientSecret } = this.#oidc
     this.#discoverAt = Number.POSITIVE_INFINITY
-    this.#configuration = import('openid-client').then(({ discovery, allowInsecureRequests, None }) => {
-      const execute = issuer.startsWith('http:') ? [allowInsecureRequests] : []
-      const authentication = clientSecret === undefined ? None() : undefined
-      return discovery(new URL(issuer), clientId, clientSecret?.trim(), authentication, { execute, timeout: ANSWER_S })
-    })
+    this.#configuration = import('openid-client').then(
+      async ({ discovery, allowInsecureRequests, customFetch, None }) => {
+        const execute = issuer.startsWith('http:') ? [allowInsecureRequests] : []
+        const authentication = clientSecret === undefined ? None() : undefined
+        const options = { execute, timeout: ANSWER_S }
+        const configuration = await discovery(new URL(issuer), clientId, clientSecret?.trim(), authentication, options)
+        configuration[customFetch] = (url, init) => this.#fetchForLogin(url, init as RequestInit)
+        return configuration
+      }
+    )
     this.#configuration.catch(() => {
       this.#discoverAt = this.#now() + PAUSE_MS
     })
@@ -66,6 +72,18 @@ export class Provider {
     return fetch(url, init).finally(() => {
       this.#fetchKeysAt = this.#now() + PAUSE_MS
     })
+  }
+
+  /** Anybody can begin a login and come back with a made-up code. A refusal of that code must not pause the logins of others, so only outages do. */
+  async #fetchForLogin(url: string, init: RequestInit): Promise<Response> {
+    if (this.#now() < this.#finishAt) throw new Error('the provider failed a moment ago')
+    let response: Response | undefined
+    try {
+      response = await fetch(url, init)
+      return response
+    } finally {
+      if (!response || response.status >= 502) this.#finishAt = this.#now() + PAUSE_MS
+    }
   }
 
   /** @param redirect where the provider sends the browser afterwards. The provider has to know this address */
