@@ -26,7 +26,7 @@ import { Streams } from './api/streams.ts'
 import { backendOf } from './backend.ts'
 import { type Backend, type ClusterHealth, type JavaHealth, ownFragments } from './backend-port.ts'
 import type { Config } from './config.ts'
-import { httpAddressOf, httpSchemeOf } from './http-address.ts'
+import { httpAddressOf, httpSchemeOf, routesPathOf } from './http-address.ts'
 import { withTimeout } from './in-time.ts'
 import type { LedFragments } from './led-overviews.ts'
 import { metricsRoutes } from './metrics.ts'
@@ -131,7 +131,7 @@ export async function mount(app: FastifyInstance, config: Config, prefix = '', p
     },
     health
   })
-  const urlAt = (address: string) => `${httpSchemeOf(app)}://${address}${prefix}`
+  const urlAt = (address: string) => `${httpSchemeOf(app)}://${address}${routesPathOf(app, prefix)}`
   const { clients, others, ...plain } = operationsOf(gateway, backend, config.clusterKey, urlAt)
   const listening = await gateway.listen()
   const recent = new Recent({

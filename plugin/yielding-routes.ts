@@ -1,6 +1,7 @@
 // Lets routes yield to those that the app has itself, whether they were added before or after. So an app still starts, and answers as it did, when a new
 // version of the plugin brings further routes.
 import type { FastifyInstance, RouteOptions } from 'fastify'
+import { belowPrefix } from './security/access/route-name.ts'
 
 /** Routes that were not in 0.1. All others are the plugin's since then, and an app that has one of them does not start. */
 const NEW = /^\/(ui|api\/v1|metadata\/v1\/(groups|changeCluster))(\/|$)/
@@ -37,7 +38,7 @@ export function yieldToApp(app: FastifyInstance, scope: FastifyInstance): void {
   const added: { readonly method: RouteOptions['method']; readonly url: string; readonly turn: Turn }[] = []
   scope.addHook('onRoute', (route) => {
     const { method, url } = route
-    if (!NEW.test(url.slice(scope.prefix.length))) return
+    if (!NEW.test(belowPrefix(url, scope.prefix))) return
     const turn = { yields: false }
     route.constraints = { ...route.constraints, [NAME]: turn }
     added.push({ method, url, turn })

@@ -2,6 +2,7 @@
 import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
 import type { FastifyInstance, FastifySchema } from 'fastify'
+import { belowPrefix } from '../security/access/route-name.ts'
 
 export interface Route {
   readonly method: string
@@ -15,7 +16,7 @@ export interface Route {
 export function openapiRoute(scope: FastifyInstance): void {
   const routes: Route[] = []
   scope.addHook('onRoute', ({ method, url, schema }) => {
-    const path = url.slice(scope.prefix.length)
+    const path = belowPrefix(url, scope.prefix)
     for (const one of [method].flat()) if (one !== 'HEAD') routes.push({ method: one, path, url, schema })
   })
   let document: Promise<string> | undefined

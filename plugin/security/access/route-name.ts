@@ -7,7 +7,12 @@ import { pathAtNode } from '../../../gateway/caller.ts'
  * @param prefix of our routes, as it was registered
  */
 export function routeOf(request: FastifyRequest, prefix: string): string {
-  return pathAtNode(request) ?? (request.routeOptions.url ?? '').slice(prefix.length)
+  return pathAtNode(request) ?? belowPrefix(request.routeOptions.url ?? '', prefix)
+}
+
+/** If the prefix ends with a slash, Fastify does not repeat it for the route. */
+export function belowPrefix(url: string, prefix: string): string {
+  return url.slice(prefix.replace(/\/$/, '').length)
 }
 
 /** For the audit log. */
