@@ -11,6 +11,7 @@ import type {
 import { MAX_ITEMS } from '../../tc-core/link/operator-lists.ts'
 import { shownResource } from '../../tc-core/link/shown-resource.ts'
 import { fragmentOf } from '../../tc-core/wire/xid.ts'
+import { findTransaction } from '../java/status-query.ts'
 import { askGateways, CLIENTS_PATH, type OtherGateway } from './clients.ts'
 import { overviewOf, page } from './merge.ts'
 import { NotAnswered } from './not-answered.ts'
@@ -58,7 +59,7 @@ export class ClusterOperations implements Operations {
   }
 
   async transaction(xid: string): Promise<TransactionDetail | null> {
-    const fragment = this.#fragmentOf(xid)
+    const fragment = await this.#fragmentOf(xid)
     if (fragment === null) return null
     return (await this.#questions.ask(fragment, { ask: 'transaction', xid })).transaction
   }
@@ -115,7 +116,7 @@ export class ClusterOperations implements Operations {
 
   /** The fragment that an action is for: a row is released where it is guarded. */
   async #placeOf({ action, xid, row }: Action): Promise<number> {
-    const own = this.#fragmentOf(xid)
+    const own = await this.#fragmentOf(xid)
     if (action !== 'release' || !row) return own ?? 0
     const { fragments } = this.#questions
     const shown = { ...row, resource: shownResource(row.resource) }
@@ -137,9 +138,13 @@ export class ClusterOperations implements Operations {
   }
 
   /** Null if no fragment can know the transaction, for example because it belongs to a Java server. */
-  #fragmentOf(xid: string): number | null {
+  async #fragmentOf(xid: string): Promise<number | null> {
     const fragment = fragmentOf(xid)
-    return this.#questions.fragments.includes(fragment) ? fragment : null
+    const isKnown = () => this.#questions.fragments.includes(fragment)
+    // It may have been added lately. A node that is asked for the transaction tells the gateway so before it answers.
+    if (!isKnown() && fragment >= 0 && this.#questions.fragments.length > 0)
+      await findTransaction(this.#options.upstream, 0, xid)
+    return isKnown() ? fragment : null
   }
 }
 

@@ -1,5 +1,6 @@
 // `Finished` is said only by whoever can prove that the transaction does not exist.
 import test from 'ava'
+import { ClusterOperations } from '../../gateway/operations/cluster-operations.ts'
 import { ClusterLog } from '../../tc-core/cluster/cluster-log.ts'
 import { FragmentAdded, Placed } from '../../tc-core/cluster/cluster-state.ts'
 import { openMemory } from '../../tc-core/storage/memory.ts'
@@ -72,7 +73,8 @@ function lagging(cluster: VirtualCluster) {
   return { storage, lag: () => void (old = new Map(cluster.data.values)) }
 }
 
-test('a stale read does not prove that a fragment does not exist', async (t) => {
+/** A transaction in an added fragment, and a gateway whose only node reads a cluster log without that fragment. */
+async function behindStaleReads() {
   const cluster = new VirtualCluster({ fragments: 1, replicas: 1 })
   const { storage, lag } = lagging(cluster)
   await cluster.node(1, { storage })
@@ -84,9 +86,25 @@ test('a stale read does not prove that a fragment does not exist', async (t) => 
   const routes = ['10.0.0.1', behind.machine.host].flatMap((host) => both(host, '10.0.0.2'))
   for (const route of routes) cluster.network.cut(...route)
   const xid = await beginInAddedFragment(cluster)
-  t.is(behind.links.view.total, 1)
   for (const route of routes) cluster.network.heal(...route)
-  t.is((await behind.client.commit(xid)).globalStatus, GlobalStatus.Committed)
+  return { cluster, xid, ...behind }
+}
+
+test('a stale read does not prove that a fragment does not exist', async (t) => {
+  const { links, client, xid } = await behindStaleReads()
+  t.is(links.view.total, 1)
+  t.is((await client.commit(xid)).globalStatus, GlobalStatus.Committed)
+})
+
+test('operators find a transaction in a fragment that their gateway does not know yet', async (t) => {
+  const { cluster, links, machine, xid } = await behindStaleReads()
+  const operations = new ClusterOperations({
+    upstream: links,
+    runtime: machine,
+    ownClients: () => [],
+    others: () => []
+  })
+  t.like(await cluster.settle(operations.transaction(xid)), { xid, status: 'Begin' })
 })
 
 test('XIDs of other servers add nothing to the cluster log while reads are up to date, and little otherwise', async (t) => {

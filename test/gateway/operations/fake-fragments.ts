@@ -46,6 +46,8 @@ export class FakeFragments {
 
   request(link: LinkRequest): void {
     const { json } = readBody(new Reader(link.bytes.subarray(0, link.end)), LINK_DIALECT) as unknown as { json: string }
+    // A status query for an XID of an unknown fragment.
+    if (json === undefined) return link.refuse('unavailable')
     const { fragment, idempotencyKey: key, isRetry } = link
     const asked = { fragment, request: JSON.parse(json) as FragmentRequest, key, isRetry }
     this.asked.push(asked)
