@@ -125,7 +125,7 @@ test('with one replica of each fragment, the leader continues until its successo
   const { cluster, load } = await start(t, ['n1'], { fragments: 4, lockParts: 1, replicas: 1 })
   // It takes some time to read its new fragments.
   const storage = controlled(cluster.data, {
-    before: (kind, key) => (kind === 'getMany' && key.includes(':e:') ? cluster.clock.sleep(20) : undefined)
+    before: (kind, key) => cluster.clock.sleep(kind === 'getMany' && key.includes(':e:') ? 20 : 4)
   })
   await cluster.node('n2', { storage })
   await cluster.settled()

@@ -1,5 +1,6 @@
 // The key of a running cluster is changed node by node and gateway by gateway, as docs/cluster.md says, and no client notices.
 import test from 'ava'
+import { Links } from '../../gateway/links.ts'
 import type { AuditRecord } from '../../tc-core/base/audit.ts'
 import { Load, TestCluster } from '../cluster/cluster.ts'
 import { eventually } from '../support/eventually.ts'
@@ -50,9 +51,18 @@ test('the key of a running cluster is changed, and no request fails', async (t) 
   t.deepEqual(refused, [], 'nobody was refused')
   await end(serving, 'in the end')
 
-  const late = cluster.gateway({ key: 'old', name: 'late' }).catch(() => {})
+  const nodes = cluster.nodes.get('n1')!.health.members.map(({ link }) => link)
+  const late = new Links({
+    nodes,
+    cluster: 'test',
+    name: 'late',
+    key: 'old',
+    logger: cluster.log,
+    runtime: cluster.clock
+  })
+  t.teardown(() => late.close())
+  late.start()
   await eventually(() => refused.length > 0)
   t.like(refused[0], { result: 'refused', action: 'link', who: 'late', reason: 'it has another cluster key' })
   t.true(cluster.log.lines.some(({ fields }) => fields?.reason === 'it has another cluster key'))
-  await late
 })

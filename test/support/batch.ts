@@ -36,7 +36,9 @@ export async function declareBatch(batch: number): Promise<void> {
   hooks.deregister()
   for (const { file, modifiers, args } of loaded) {
     if (modifiers.some((name) => name.endsWith('Each')))
-      throw new Error(`${file}: a hook for each test would apply to the whole batch; use t.teardown, or name the file *.isolated.test.ts`)
+      throw new Error(
+        `${file}: a hook for each test would apply to the whole batch; use t.teardown, or name the file *.isolated.test.ts`
+      )
     const declare = modifiers.reduce((chain: any, name) => (name === 'serial' ? chain : chain[name]), test.serial)
     const [title, ...rest] = typeof args[0] === 'string' ? args : [modifiers.join('.'), ...args]
     declare(`${file} › ${title}`, ...rest)

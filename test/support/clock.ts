@@ -10,6 +10,7 @@ interface Timer {
 /** How often `until` looks at its condition while the clock runs by itself (virtual ms). */
 const POLL_MS = 5
 const REAL_STEP_MS = 4
+const BUSY_ROUNDS = 10
 
 export class TestClock implements Runtime {
   /** The time of day (Unix ms). A test may set it, as an administrator sets the clock of a machine. */
@@ -70,7 +71,7 @@ export class TestClock implements Runtime {
   pass(ms: number): void {
     const end = this.#steady + ms
     while (this.#runNext(end));
-    this.skip(end - this.#steady)
+    this.skip(Math.max(0, end - this.#steady))
   }
 
   /** Like `pass`, for asynchronous code: what a timer starts comes to rest before the next one runs. */
@@ -120,8 +121,13 @@ export class TestClock implements Runtime {
     this.skip(Math.max(0, Math.min(end, this.#next()?.at ?? end) - this.#steady))
   }
 
+  /** Waits until nothing happens any more. Code that stays busy may be waiting for the time to move, so for it a millisecond passes now and then. */
   async #rest(): Promise<void> {
-    for (let seen = -1; seen !== this.#activity; await turns()) seen = this.#activity
+    for (let seen = -1, round = 1; seen !== this.#activity; round++) {
+      seen = this.#activity
+      if (round % BUSY_ROUNDS === 0) this.pass(1)
+      await turns()
+    }
   }
 
   #next(): Timer | undefined {

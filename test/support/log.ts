@@ -1,4 +1,4 @@
-// Loggers for tests.
+// Loggers for tests: one that records its lines, and a silent one.
 import type { Logger } from '../../tc-core/base/logger.ts'
 
 export interface Logged {
