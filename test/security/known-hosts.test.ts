@@ -69,3 +69,10 @@ test('the pages load under any name, so that they can show why an action is refu
   const headers = { host: 'seata.example', origin: 'http://seata.example' }
   t.is((await send(port, 'GET', '/ui/any/main.js', { headers })).status, 200)
 })
+
+test('a refusal names the value that the option needs', async (t) => {
+  const request = { url: '/health', headers: { origin: 'https://seata.example.com:8443' } }
+  const { error } = (await (await startApp(t, {})).app.inject(request)).json()
+  const [, allowedHosts = ''] = /add (\S+) to the option allowedHosts/.exec(error) ?? []
+  t.is((await (await startApp(t, { allowedHosts })).app.inject(request)).statusCode, 200)
+})

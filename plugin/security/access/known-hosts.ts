@@ -58,7 +58,9 @@ export class KnownHosts {
       const action = actionOf(request, scope.prefix)
       const reason = `the ${header} is not a known name of this server`
       this.#audit.record({ result: 'refused', action, subject, who: '', from: addressOf(request), reason })
-      const error = `the ${header} ${subject} is not a known name of this server: if it is one, add it to the option allowedHosts`
+      // The option takes no URLs.
+      const name = subject.replace(/^https?:\/\//, '')
+      const error = `the ${header} ${subject} is not a known name of this server: if it is one, add ${name} to the option allowedHosts`
       return reply.code(403).header('cache-control', 'no-store').send({ error })
     })
   }
