@@ -7,8 +7,8 @@ import { Kv, NORMAL } from '../sim/kv.ts'
 import { Machine } from '../sim/machine.ts'
 import { Network } from '../sim/network.ts'
 import { Time } from '../sim/time.ts'
-import { NodeHarness } from './harness.ts'
 import { runs } from '../support/runs.ts'
+import { NodeHarness } from './harness.ts'
 
 /** The first seeds, and those that failed once. */
 const SEEDS = [...Array.from({ length: runs(10, 60) }, (_, i) => i + 1), 1142]

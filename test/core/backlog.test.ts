@@ -14,10 +14,10 @@ import {
 import { stateHash } from '../../tc-core/core/snapshot.ts'
 import { State } from '../../tc-core/core/state.ts'
 import { GlobalStatus } from '../../tc-core/wire/codes.ts'
+import { runs } from '../support/runs.ts'
 import { Harness } from './harness.ts'
 import { random } from './random.ts'
 import { Walk } from './walk.ts'
-import { runs } from '../support/runs.ts'
 
 function payloadOf(some: readonly Effect[]): Buffer {
   const w = new Writer()

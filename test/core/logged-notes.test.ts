@@ -1,6 +1,5 @@
 // What people want to know of a transaction is the same after a change of leader: who acted and why, why it was decided, and why it was given up.
 import test from 'ava'
-import { IS_LONG } from '../support/runs.ts'
 import { DEFAULT_LIMITS } from '../../tc-core/base/limits.ts'
 import { canSplitBetween, SessionNoted } from '../../tc-core/core/effects.ts'
 import { summaryOf } from '../../tc-core/core/inspect/summary.ts'
@@ -9,6 +8,7 @@ import { MAX_LOGGED } from '../../tc-core/core/notes.ts'
 import { State } from '../../tc-core/core/state.ts'
 import type { Action, ActionName, Cause } from '../../tc-core/link/operator.ts'
 import { BranchStatus, BranchType, GlobalStatus } from '../../tc-core/wire/codes.ts'
+import { IS_LONG } from '../support/runs.ts'
 import { World } from './views.ts'
 
 const { PhaseOne_Failed, PhaseOne_PrepareFailed, PhaseTwo_RollbackFailed_Retryable } = BranchStatus

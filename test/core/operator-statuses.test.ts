@@ -4,8 +4,8 @@ import test from 'ava'
 import { stateHash } from '../../tc-core/core/snapshot.ts'
 import { ACTIONS, type Action, type ActionName, stageOf } from '../../tc-core/link/operator.ts'
 import { BranchStatus, BranchType, statusName } from '../../tc-core/wire/codes.ts'
-import { Harness } from './harness.ts'
 import { runs } from '../support/runs.ts'
+import { Harness } from './harness.ts'
 
 const { AT, TCC, SAGA, XA, SAGA_ANNOTATION } = BranchType
 const MODES: Readonly<Record<string, readonly number[]>> = {

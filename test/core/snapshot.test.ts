@@ -1,6 +1,5 @@
 // Snapshots at the limits: the largest numbers and names, one huge transaction, and missing or surplus bytes.
 import test from 'ava'
-import { IS_LONG } from '../support/runs.ts'
 import { Writer } from '../../tc-core/base/bytes.ts'
 import { str16, str32 } from '../../tc-core/base/fields.ts'
 import { DEFAULT_LIMITS } from '../../tc-core/base/limits.ts'
@@ -20,6 +19,7 @@ import {
 } from '../../tc-core/core/snapshot-format.ts'
 import { branchId, State } from '../../tc-core/core/state.ts'
 import { BranchType } from '../../tc-core/wire/codes.ts'
+import { IS_LONG } from '../support/runs.ts'
 import { Harness } from './harness.ts'
 
 function chunksOf(state: State, chunkBytes?: number): Buffer[] {

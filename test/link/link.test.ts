@@ -86,6 +86,10 @@ function valuesOf(name: string, initial: unknown): fc.Arbitrary<unknown> {
   if (typeof initial === 'bigint') return fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n })
   if (Buffer.isBuffer(initial)) return fc.uint8Array({ maxLength: 300 }).map((bytes) => Buffer.from(bytes))
   if (Array.isArray(initial)) return marks
+  if (name === 'fullMemory')
+    return fc.option(
+      fc.record({ level: fc.nat(255), usedMiB: fc.nat(), limitMiB: fc.nat() }, { noNullPrototype: true })
+    )
   const narrow = ['protocol', 'role', 'version', 'codec', 'reason', 'kind', 'branchType']
   if (narrow.includes(name)) return fc.nat(255)
   if (name === 'timeout') return fc.nat(2 ** 31 - 1)

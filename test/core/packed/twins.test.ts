@@ -5,11 +5,11 @@ import { DEFAULT_LIMITS } from '../../../tc-core/base/limits.ts'
 import { HashIndex } from '../../../tc-core/core/packed/hash-index.ts'
 import { restore, Snapshot, stateHash } from '../../../tc-core/core/snapshot.ts'
 import { State } from '../../../tc-core/core/state.ts'
+import { runs } from '../../support/runs.ts'
 import type { Harness } from '../harness.ts'
 import { packAll } from '../harness.ts'
 import { random } from '../random.ts'
 import { Walk } from '../walk.ts'
-import { runs } from '../../support/runs.ts'
 
 const SEEDS = runs(10, 40)
 const STEPS = 400
