@@ -115,6 +115,7 @@ export function configure(
   mistakes.push(...registryMistakes(config.registry).map((why) => `${nameOf('registry')}: ${why}`))
   mistakes.push(...javaMistakes(config.upstream).map((why) => `${nameOf('upstream')} ${why}`))
   mistakes.push(...etcdMistakes(config, kind, nameOf))
+  mistakes.push(...pastedFiles(config).map((key) => `${nameOf(key)} must be the name of a file, not its contents`))
   const hasUpstream = config.nodes !== '' || config.upstream !== ''
   if (kind === 'gateway' && !hasUpstream) mistakes.push(wrong('nodes', config, nameOf))
   // A gateway of Java servers alone needs no store.
@@ -202,8 +203,20 @@ function wrong(key: string, config: object, nameOf: (key: string) => string): st
   return `${nameOf(key)} is ${shown}, but must be ${allowedOf(option)}`
 }
 
+/** A block may contain a password under any key, as in `registry: { password: … }`, so its values are not shown. */
 function shownValue(value: unknown): string {
-  return JSON.stringify(value, (_, one) => (typeof one === 'string' ? withoutLogin(one) : one))
+  return JSON.stringify(value, function (this: unknown, key, one) {
+    if (key !== '' && !Array.isArray(this)) return '…'
+    return typeof one === 'string' ? withoutLogin(one) : one
+  })
+}
+
+/** The beginning of a PEM file, also in base64 as in a Kubernetes secret. */
+const PEM = /-----BEGIN |^LS0tLS1CRUdJTi/
+
+/** A private key in the place of its file's name would be logged, and quoted as a file that does not exist. */
+function pastedFiles(config: Config): string[] {
+  return (['tlsCert', 'tlsKey', 'tlsCa'] as const).filter((key) => PEM.test(String(config[key])))
 }
 
 /** Names the closest option, if one is close. */

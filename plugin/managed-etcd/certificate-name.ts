@@ -34,18 +34,29 @@ export function commonName(
   former?: string
 ): string | null {
   const listed = [...(own.subjectAltName ?? '').matchAll(/(?:^|, )DNS:([\w.-]+)(?=,|$)/g)].map(([, name]) => name!)
-  const names = [host, ...others.map((other) => other.host), ...listed].sort((a, b) => rankOf(a) - rankOf(b))
-  // A node that does not answer is taken to have our certificate if that has its address.
+  const hosts = [host, ...others.map((other) => other.host)]
+  // If our certificate has the address of a node that does not answer, that one probably has all addresses too. Its other names may be its own.
   const isAt = ({ host, certificate }: OtherNode, name: string) =>
-    certificate ? hasName(certificate, name) : name === former || hasName(own, host)
-  const candidates = former === undefined ? names : [former, ...names]
+    certificate ? hasName(certificate, name) : name === former || (hosts.includes(name) && hasName(own, host))
+  // The sort is stable: the former name is kept unless the certificates now have a better one.
+  const candidates = [...(former === undefined ? [] : [former]), ...hosts, ...listed]
+  candidates.sort((a, b) => rankOf(a) - rankOf(b))
   return candidates.find((name) => hasName(own, name) && others.every((other) => isAt(other, name))) ?? null
 }
 
 /** The certificate of a service is most likely to have a loopback name too, and then the address of a machine that it shares with a node. */
 function rankOf(name: string): number {
-  if (name === 'localhost' || name === '::1' || name.startsWith('127.')) return 2
+  if (isLoopback(name)) return 2
   return isIP(name) ? 1 : 0
+}
+
+function isLoopback(name: string): boolean {
+  return name === 'localhost' || name === '::1' || name.startsWith('127.')
+}
+
+/** Whether a name keeps services out. Many tools put a loopback name into every certificate, so it tells nothing about a node on another address. */
+export function identifiesNodes(name: string, host: string): boolean {
+  return !isLoopback(name) || isLoopback(host)
 }
 
 /** Looks at the certificate of the etcd or the waiting node at `address`. One that is not trusted counts as no answer. */

@@ -11,7 +11,7 @@ import type { TlsFiles } from '../../tc-core/storage/tls-files.ts'
 import type { Config } from '../config.ts'
 import { invalid } from '../invalid.ts'
 import { argumentsOf, environmentFor } from './arguments.ts'
-import { commonName, hasName, otherNodeAt, ownCertificate } from './certificate-name.ts'
+import { commonName, hasName, identifiesNodes, otherNodeAt, ownCertificate } from './certificate-name.ts'
 import { Folder } from './folder.ts'
 import { begin, MAX_MEMBERS } from './found.ts'
 import { clientsOf, type EtcdMember, type EtcdMembers, MemberClient } from './members.ts'
@@ -209,9 +209,14 @@ export class ManagedEtcd {
   }
 
   #logAccess(certificateName: string | undefined): void {
-    const { config, logger } = this.#options
-    if (certificateName) return logger.info({ certificateName }, 'etcd accepts only certificates with this name')
-    if (this.#tls?.ca && config.etcdCertName === '')
+    const { config, place, logger } = this.#options
+    if (certificateName && !identifiesNodes(certificateName, parseAddress(place.own.client)!.host))
+      logger.warn(
+        { certificateName },
+        'etcd accepts every certificate with this loopback name, probably also those of services: give the certificates of all nodes another common name, and restart the nodes'
+      )
+    else if (certificateName) logger.info({ certificateName }, 'etcd accepts only certificates with this name')
+    else if (this.#tls?.ca && config.etcdCertName === '')
       logger.warn(
         {},
         'etcd accepts every certificate of tlsCa, also those of services: give the certificates of all nodes a common name, and restart the nodes'

@@ -1,7 +1,6 @@
 // Reads the part of HOCON that file.conf and registry.conf use: nested blocks, `key = value`, quotes, lists and comments. No package for it is both
-import { isSecretKey, looksLikeSecret } from '../secret-keys.ts'
-
 // maintained and free of things that a server should not load, such as an HTTP client.
+import { isSecretKey, looksLikeSecret } from '../secret-keys.ts'
 
 /** A key with its blocks, as in `store.db.url`, and its value. Names in braces are left for placeholders.ts. */
 type Pair = [key: string, value: string | string[]]

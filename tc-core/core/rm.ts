@@ -45,9 +45,17 @@ export function register(f: Context, request: Request, message: Register): void 
   const plan = planBranch(f, message, session!, f.newBranchId())
   if (Array.isArray(plan)) return refuse(f, request, plan)
   if (plan.away.size > 0 && f.rounds.full) return tooMany(f, request)
-  if (!f.memory.hasRoomFor(bytesOf(request, message, plan)))
+  if (!mayGrow(f, session!, bytesOf(request, message, plan)))
     return refuse(f, request, ['SEATA_BRANCH_MEMORY_FULL', message.xid])
   add(f, request, message, session!, plan)
+}
+
+/**
+ * A saga registers its compensations after the decision, and cannot end without them. If they had to fit beside all reservations, no saga would ever
+ * free its memory. So a decided transaction is refused only while the heap is really full.
+ */
+function mayGrow({ memory }: Context, session: Session, bytes: number): boolean {
+  return memory.hasRoomFor(bytes) || (session.status !== GlobalStatus.Begin && !memory.isShort)
 }
 
 /** What the branch can need in the memory of this fragment. */
@@ -179,10 +187,12 @@ export function report(f: Context, request: Request, message: MessageOf<typeof B
   if (bytes > dataLimit(f)) return refuse(f, request, ['SEATA_APPLICATION_DATA_TOO_LONG', xid, bytes, dataLimit(f)])
   if (!useAsAnswer(f, session, branch, branchStatus)) {
     const growth = textBytes(applicationData) - textBytes(branch.applicationData)
-    if (growth > 0 && !f.memory.hasRoomFor(growth)) return refuse(f, request, ['SEATA_BRANCH_MEMORY_FULL', xid])
+    const fits = growth <= 0 || mayGrow(f, session, growth)
     const status = branchStatus > BranchStatus.PhaseOne_PrepareFailed ? BranchStatus.Unknown : branchStatus
     if (status !== BranchStatus.PhaseOne_Done) note(f, session, 'report', { branchId, status })
-    f.emit({ type: BranchChanged.code, xid, branchId, status, applicationData })
+    // The status counts even if the data is refused: a branch that has failed must not be committed.
+    f.emit({ type: BranchChanged.code, xid, branchId, status, applicationData: fits ? applicationData : '' })
+    if (!fits) return refuse(f, request, ['SEATA_BRANCH_MEMORY_FULL', xid])
   }
   f.reply(request, success(message, {}), 'confirmed')
 }

@@ -1,5 +1,6 @@
 // Transactions that have ended and are not in the history yet. A follower keeps them until the leader says so, at most a minute: if it
 // takes the lead, it adds what its predecessor had not written.
+import { textBytes } from '../core/footprint.ts'
 import { type Branch, branchOf, Session } from '../core/global-session.ts'
 import type { End } from '../core/inspect/summary.ts'
 import type { Kind } from './catalog.ts'
@@ -34,15 +35,16 @@ export function weightOf({
   transactionServiceGroup,
   transactionName
 }: Session): number {
-  let weight = SESSION_BYTES + applicationId.length + transactionServiceGroup.length + transactionName.length
+  let weight =
+    SESSION_BYTES + textBytes(applicationId) + textBytes(transactionServiceGroup) + textBytes(transactionName)
   for (const branch of branches) weight += weightOfBranch(branch)
   for (const branch of notes?.done ?? []) weight += weightOfBranch(branch)
-  for (const { text } of notes?.list ?? []) weight += NOTE_BYTES + text.length
+  for (const { text } of notes?.list ?? []) weight += NOTE_BYTES + textBytes(text)
   return weight
 }
 
 function weightOfBranch({ lockKey, applicationData, resourceId }: Branch): number {
-  return BRANCH_BYTES + lockKey.length + applicationData.length + resourceId.length
+  return BRANCH_BYTES + textBytes(lockKey) + textBytes(applicationData) + textBytes(resourceId)
 }
 
 const AS_IT_IS = { intern: (text: string) => text }

@@ -8,6 +8,7 @@ import { LockRows } from '../../tc-core/core/lock-messages.ts'
 import { UNLIMITED } from '../../tc-core/core/memory-budget.ts'
 import { restore, Snapshot } from '../../tc-core/core/snapshot.ts'
 import { State } from '../../tc-core/core/state.ts'
+import { weightOf } from '../../tc-core/history/ended.ts'
 import { IdlePacker } from '../../tc-core/replica/idle-packer.ts'
 import { BranchStatus, BranchType } from '../../tc-core/wire/codes.ts'
 import { Harness, packAll } from '../core/harness.ts'
@@ -94,6 +95,40 @@ test('a transaction cannot grow beyond the memory that is left, but it can end',
   h.commit(xid)
   h.answer(BranchStatus.PhaseTwo_Committed)
   t.true(h.atRest)
+})
+
+/** A new leader has the transactions, but no room for anything more. */
+function exhaust(h: Harness, isShort: boolean): void {
+  h.fragment = new Fragment(h.state, SETTINGS, { isShort, hasRoomFor: () => false })
+  h.fragment.lead(h.now)
+}
+
+test('a reported failure counts although there is no room for its data', (t) => {
+  const h = new Harness()
+  const xid = h.begin()
+  const branchId = h.tcc(xid)
+  exhaust(h, false)
+  t.regex(h.report(xid, branchId, BranchStatus.PhaseOne_Failed, 'x'.repeat(3000)).msg!, /memory/)
+  const { status, applicationData } = h.state.live(xid)!.branch(branchId)!
+  t.is(status, BranchStatus.PhaseOne_Failed)
+  t.true(applicationData.length < 3000)
+})
+
+test('a saga that is rolled back registers its compensations as long as the heap itself has room', (t) => {
+  const h = new Harness()
+  const xid = h.begin()
+  h.register(xid, BranchType.SAGA)
+  exhaust(h, false)
+  t.regex(h.register(xid, BranchType.SAGA).msg!, /memory/)
+  h.rollback(xid)
+  t.is(h.register(xid, BranchType.SAGA).resultCode, 1)
+  exhaust(h, true)
+  t.regex(h.register(xid, BranchType.SAGA).msg!, /memory/)
+})
+
+test('the history counts two bytes for each character of a text with a Chinese one', (t) => {
+  const weight = (kind: Kind) => weightOf([...filled(kind, 1).sessions.values()][0]!)
+  t.is(weight('data with one Chinese character') - weight('ASCII data'), 2 * 2002 - 2001)
 })
 
 test('while memory is short, most transactions that time out stay packed until their RM is back', (t) => {

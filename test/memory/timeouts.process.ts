@@ -3,12 +3,15 @@ import test from 'ava'
 import { BranchType } from '../../tc-core/wire/codes.ts'
 import { Cluster } from '../e2e/cluster.ts'
 import { temporaryDirectory } from '../support/directory.ts'
+import { firstOrAll } from '../support/runs.ts'
 import { application, fillUp, PATIENCE_MS, rollBackAll, startCapped, untilFailedCalls } from './capped.ts'
 
 const HEAP_MIB = 80
 const heapOf = (mib: number) => ({ NODE_OPTIONS: `--max-old-space-size=${mib}` })
 
-for (const kind of ['one row', 'a table per row', 'a resource per row', 'data with one Chinese character'] as const) {
+const KINDS = ['a table per row', 'one row', 'a resource per row', 'data with one Chinese character'] as const
+
+for (const kind of firstOrAll(KINDS)) {
   test.serial(`${kind}: the process survives the timeouts and a restart, and rolls everything back`, async (t) => {
     t.timeout(PATIENCE_MS)
     const kv = `sqlite:${temporaryDirectory(t)}`

@@ -2,7 +2,7 @@
 import { X509Certificate } from 'node:crypto'
 import test from 'ava'
 import { configure } from '../../../plugin/config.ts'
-import { commonName } from '../../../plugin/managed-etcd/certificate-name.ts'
+import { commonName, identifiesNodes } from '../../../plugin/managed-etcd/certificate-name.ts'
 import { createCertificate } from '../../security/certificates.ts'
 
 const named = (...names: string[]) => new X509Certificate(createCertificate({ names }).cert)
@@ -26,10 +26,19 @@ test('a name that another node lacks is never required', (t) => {
   t.is(commonName(named('10.0.0.1', 'n1', 'seata'), '10.0.0.1', second(named('10.0.0.2', 'n2', 'seata'))), 'seata')
   t.is(commonName(named('10.0.0.1', 'n1'), '10.0.0.1', second(named('10.0.0.2', 'n2')), 'n1'), null)
   t.is(commonName(named('10.0.0.1', 'n1'), '10.0.0.1', second(null)), null)
+  t.is(commonName(named('10.0.0.1', '10.0.0.2', 'n1'), '10.0.0.1', second(null)), '10.0.0.1')
 })
 
 test('the name of the last start is kept while the others are down', (t) => {
   t.is(commonName(named('10.0.0.1', 'n1', 'seata'), '10.0.0.1', second(null), 'seata'), 'seata')
+})
+
+test('a loopback name is not trusted to keep services out, and is given up when the certificates have a better one', (t) => {
+  t.is(commonName(named('10.0.0.1', 'localhost'), '10.0.0.1', second(named('10.0.0.2', 'localhost'))), 'localhost')
+  t.deepEqual([identifiesNodes('localhost', '10.0.0.1'), identifiesNodes('localhost', '127.0.0.1')], [false, true])
+  const renewed = named('10.0.0.1', 'localhost', 'seata')
+  t.is(commonName(renewed, '10.0.0.1', second(named('10.0.0.2', 'localhost', 'seata')), 'localhost'), 'seata')
+  t.is(commonName(renewed, '10.0.0.1', second(null), 'localhost'), 'localhost')
 })
 
 test('a name without an authority is refused, because it would protect nothing', (t) => {
