@@ -16,12 +16,9 @@ for (const kind of ['one row', 'a table per row', 'data with one Chinese charact
     const { length } = await fillUp(client, kind)
     client.close()
     old.server.child.kill('SIGUSR2')
-    // It usually runs out of heap here, and leaves a part of the transactions timed out.
-    const end = await untilFailedCalls(old, length).then(
-      () => 'survived',
-      () => 'died'
-    )
-    t.log(`0.2.0 admitted ${length} transactions, and ${end}`)
+    // It would run out of heap later, after minutes of garbage collection. Like then, it leaves a part of the transactions timed out.
+    await untilFailedCalls(old, 1)
+    t.log(`0.2.0 admitted ${length} transactions`)
     await old.server.kill('SIGKILL')
     const next = await startCapped(t, kv, HEAP_MIB, 1)
     await untilFailedCalls(next, length)
