@@ -149,6 +149,7 @@ function sample(key: string): string {
     advertise: 'seata.example:8091',
     kv: 'sqlite:/var/lib/seata',
     cluster: 'c1',
+    etcdCertName: 'seata.example',
     storeId: '3f9a-07c2-e415-b86d',
     clusterKey: 'only we know',
     name: 'n1',
