@@ -77,7 +77,10 @@ export function exactNow(): number {
 
 /** Longer than any duration that is measured (ms). */
 const LONG_AGO_MS = 1e9
-const wallClock = new WallClock(Date.now, () => performance.now())
+const wallClock = new WallClock(
+  () => Date.now(),
+  () => performance.now()
+)
 
 /** Like `systemRuntime.now`, but read at this moment and with a fraction. */
 export function unixNow(): number {

@@ -124,7 +124,7 @@ export class Reachability {
     if (isUnreachable === this.isUnreachable) return
     const { heartbeats, logger } = this.#options
     this.isUnreachable = heartbeats.isMuted = isUnreachable
-    if (isUnreachable) logger.error({}, UNREACHABLE)
+    if (isUnreachable) logger.error({ reason: UNREACHABLE }, 'this node cannot link to the others, and steps aside')
     else logger.info({}, 'this node can be reached again')
   }
 }

@@ -346,7 +346,7 @@ export class Replicas {
 
   /** An idle leader appends nothing and would never meet another leader's records. So look for them. True: another node says that it leads. */
   #isOutdated(fragment: number, status: ReplicaStatus): boolean {
-    const { clock, peers } = this.#options
+    const { clock, cluster, name, peers } = this.#options
     const { replica } = status
     if ((peers.leaderOf(fragment)?.term ?? 0) > replica.term) {
       replica.verify(true)
@@ -355,8 +355,9 @@ export class Replicas {
     const now = clock.steady()
     if (now - status.readAt < POLL_MS) return false
     status.readAt = now
-    // Also check when no node claims to lead: another leader may be unable to reach this node, or the store may have lost records.
-    replica.verify()
+    // Also check when no node claims to lead: another leader may be unable to reach this node.
+    if (cluster.nodesOf(fragment).every((node) => node === name || peers.get(node)?.alive)) replica.checkLog()
+    else replica.verify()
     return false
   }
 

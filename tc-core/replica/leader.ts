@@ -309,12 +309,16 @@ export class Leader {
     this.#rounds.schedule(this.#onTurn)
   }
 
-  /** Checks whether another node leads, or the store has lost records. Appends in flight find out by themselves; without any, the next index is read. */
-  verify(): void {
+  /**
+   * Checks whether another node leads, or the store has lost records. Appends in flight find out by themselves; without any, the next index is read.
+   * @param isRoutine a failing store is no trouble: an idle leader need not step down for a hiccup
+   */
+  verify(isRoutine = false): void {
     if (this.#verifying || this.#appender.inflight > 0) return
     this.#verifying = true
     const index = this.#appender.next
-    isNextTaken(this.#options.log)
+    const { log } = this.#options
+    isNextTaken(isRoutine ? { ...log, onTrouble: () => {} } : log)
       .then(
         (taken) => {
           if (taken && index === this.#appender.next) this.#deposed()

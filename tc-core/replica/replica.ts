@@ -341,6 +341,11 @@ export class Replica {
     else leader?.verify()
   }
 
+  /** Lets an idle leader notice a store that has lost records. */
+  checkLog(): void {
+    leaderOf(this.#phase)?.verify(true)
+  }
+
   /** Receives a message from the leader of another fragment. Ignored unless this replica leads. */
   between(from: number, term: number, message: HomeMessage, trace = ''): void {
     leaderOf(this.#phase)?.input({ kind: 'between', from, term, message, trace })

@@ -17,7 +17,10 @@ export class FencedStorage implements Storage {
   readonly fence = (error: StorageError): void => {
     if (this.#error) return
     this.#error = error
-    this.#logger.error({ store: this.url }, error.message)
+    this.#logger.error(
+      { store: this.url, reason: error.message },
+      'the store has lost data: this process acknowledges nothing more'
+    )
   }
 
   get url(): string {

@@ -22,7 +22,7 @@ const SPEED = 5
 
 /** A store that takes some ms for a write, like real ones: records fill up meanwhile. */
 function slow(data: MemoryData, clock: TestClock): Storage {
-  return controlled(data, { before: (kind) => (kind === 'setIfAbsent' ? clock.sleep(4) : undefined) })
+  return controlled(data, { before: (kind) => (kind === 'setIfAbsent' ? clock.sleep(12) : undefined) })
 }
 
 export class TestCluster {
@@ -181,7 +181,8 @@ export class Load {
   }
 
   async #run(caller: number): Promise<void> {
-    for (let n = 0; !this.#stopped; n++) {
+    // On a closed connection every request fails at once, and this loop would starve the event loop.
+    for (let n = 0; !this.#stopped && !this.#client.socket.destroyed; n++) {
       try {
         // In many tables, so that every fragment is the home of some rows.
         await this.#transaction(`t${n % 16}:${caller}-${n}`)

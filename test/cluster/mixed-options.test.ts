@@ -36,6 +36,7 @@ test('a node that advertises the address of another node is not taken for alive'
 
 test('a gateway names a node that has another store, and therefore is another cluster', async (t) => {
   const [a, b] = [new TestCluster(t), new TestCluster(t)]
+  await a.node('n0')
   const nodes = []
   for (const [cluster, name] of [
     [a, 'n1'],
@@ -43,13 +44,13 @@ test('a gateway names a node that has another store, and therefore is another cl
   ] as const) {
     const node = await cluster.node(name)
     await cluster.settled()
-    nodes.push(node.health.members[0]!.link)
+    nodes.push(node.health.members.at(-1)!.link)
   }
   const { links } = await a.gateway({ nodes })
   const reported = () =>
     a.log.lines.find(({ text }) => text === 'a node has another store, and so belongs to another cluster')
   await eventually(() => reported() !== undefined, 'the reason in the log')
-  t.is(links.state.length, 1)
+  t.deepEqual(links.state.map(({ node }) => node).sort(), ['n0', 'n1'])
 })
 
 test('a gateway keeps its link to a node that has not joined yet, and one to a node that leaves is closed without a warning', async (t) => {

@@ -13,7 +13,8 @@ test('each fragment is sampled at the configured interval, also after a change',
   const led = [1, 5].map((fragment) => ({ fragment, transactions: 0, maxTransactions: 1, locks: 0, requests: 0 }))
   const automation = new Automation({
     ...{ name: 'n1', automationRules: [], led: () => led, busy: () => 0, missing: () => [], announce: () => {} },
-    ...{ runtime: { steady: () => now }, cluster: { isMember: true, log: { state } }, peers: { all: [] } }
+    ...{ runtime: { steady: () => now }, cluster: { isMember: true, log: { state } }, peers: { all: [] } },
+    isUnreachable: () => false
   } as unknown as AutomationOptions)
   for (const interval of [200, 5_000, 100]) {
     state.apply({ type: SettingChanged.code, name: 'sampleInterval', value: interval })

@@ -22,7 +22,11 @@ for (const linearizableReads of [true, false]) {
       t.false(node.health.ok)
       t.regex(node.health.fragments[0]!.trouble!, LOST)
       t.deepEqual(cluster.data.values, found)
-      t.is(cluster.log.lines.filter(({ level, text }) => level === 'error' && LOST.test(text)).length, 1)
+      t.is(
+        cluster.log.lines.filter(({ level, text }) => level === 'error' && text.startsWith('the store has lost data'))
+          .length,
+        1
+      )
     })
   }
 }

@@ -6,6 +6,8 @@ import test from 'ava'
 import { captures } from '../golden/golden.ts'
 import { type Difference, Replay } from '../golden/replay.ts'
 import { startApp } from '../support/app.ts'
+import { TestClock } from '../support/clock.ts'
+import { replaceGlobalClock } from '../support/global-clock.ts'
 
 interface Accepted {
   /** The situation, as in the last table of docs/clients.md. Null: only the capture differs, not the servers. */
@@ -127,8 +129,13 @@ const text = (value: unknown) => JSON.stringify(value, (_, v) => (typeof v === '
 /** Conversations in HTTP are repeated in metadata.test.ts and seata-port-http.test.ts. */
 const HTTP = /^probes\/(http|raft-metadata|raft-watch)/
 
+// The conversations keep their pauses and wait for timeouts, so they run on virtual time.
+let restoreClock = () => {}
+test.before(() => void (restoreClock = replaceGlobalClock(TestClock.automatic())))
+test.after.always(() => restoreClock())
+
 for (const capture of captures().filter(({ name }) => !HTTP.test(name))) {
-  test(`${capture.name}: the gateway answers as the Java server did`, async (t) => {
+  test.serial(`${capture.name}: the gateway answers as the Java server did`, async (t) => {
     // Shorter than Java's: a silent RM is called again after four times this timeout, and the captured client must not be idle for 15 s.
     const { port } = await startApp(t, { rpcTcRequestTimeout: 3_500 })
     const replay = new Replay(capture, port)

@@ -1,7 +1,6 @@
 // Replays a captured conversation against our coordinator: the client's frames as they were, at the pace they came, and every answer
 // held against what the Java server gave. What differs is returned; ids of transactions and branches never count.
 import { connect, type Socket } from 'node:net'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import { Writer } from '../../tc-core/base/bytes.ts'
 import { MessageType } from '../../tc-core/wire/codes.ts'
@@ -36,6 +35,9 @@ const REGISTER_RESULT = 12
 const BRANCH_RESULTS: readonly number[] = [4, 6]
 const UNDO_LOG_DELETE = 111
 const HEARTBEATS: readonly number[] = [MessageType.Ping, MessageType.Pong]
+
+/** By the global clock, which a test may have replaced. */
+const sleep = (ms: number) => new Promise<void>((resolve) => setTimeout(resolve, ms))
 
 interface RmAnswer {
   readonly conn: number

@@ -28,7 +28,7 @@ function broken(data: MemoryData, change: (lane: Lane) => Partial<Lane>, more: P
       lane: (name) => {
         const lane = storage.lane(name)
         const whole: Lane = {
-          setIfAbsent: (k, v) => lane.setIfAbsent(k, v),
+          setIfAbsent: (k, v, after) => lane.setIfAbsent(k, v, after),
           get: (k) => lane.get(k),
           getMany: (ks) => lane.getMany(ks),
           set: (k, v) => lane.set(k, v),
@@ -58,9 +58,9 @@ test('sqlite: every promise is kept, every connection is closed, and no data is 
     open++
     const storage = await openStorage(url)
     const remembering = (lane: Lane): Lane => ({
-      setIfAbsent(k, v) {
+      setIfAbsent(k, v, after) {
         named.add(k)
-        return lane.setIfAbsent(k, v)
+        return lane.setIfAbsent(k, v, after)
       },
       get: (k) => lane.get(k),
       getMany: (ks) => lane.getMany(ks),

@@ -76,6 +76,8 @@ for (const direction of ['both directions', 'one direction']) {
     for (const seed of firstOrAll([1, 10])) {
       const steady = new Steady(seed, FRAGMENTS)
       await steady.settled()
+      // Links that break in their first seconds count as a mistake in the setup.
+      await steady.advance(2_000)
       steady.load(runs(20, 2))
       const { network, nodes } = steady.cluster
       const [a, b] = nodes.map(({ host }) => host) as [string, string]

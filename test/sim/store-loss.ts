@@ -44,7 +44,9 @@ export class StoreLoss {
     })
     time.at(lostAt + NOTICE_MS, () => {
       const isBroken = this.#ends.some((end, fragment) => this.#readable(fragment) < end)
-      const says = cluster.nodes.some(({ process }) => process!.health.fragments.some(({ trouble }) => trouble))
+      const says = cluster.nodes.some(({ process }) =>
+        [process!.health, ...process!.health.fragments].some(({ trouble }) => trouble)
+      )
       if (isBroken && !says) throw new Breach('the store has lost records, and no node says so')
       done()
     })

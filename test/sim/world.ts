@@ -202,7 +202,7 @@ class World implements Stage {
     const error = (fields: { err?: unknown }, text: string) => {
       line('error')(fields, text)
       if (text.startsWith('the store fails') || isRemoved(text)) return
-      if (this.#hasLost || text.includes('this one cannot link to them')) return
+      if (this.#hasLost || text.endsWith('and steps aside')) return
       if (this.#repairs && text.endsWith('need to be handled it manually.')) return
       this.#fail(new Breach(`${machine.name} says: ${text} ${describe(fields)}`))
     }

@@ -157,9 +157,16 @@ export class StandIn {
     return this.#transaction(fields, operations)
   }
 
-  /** The only condition that is ever sent: the key does not exist. */
+  /** The conditions that are ever sent: the key does not exist, or its value is greater (1) or less (2) than some bytes. */
+  #holds(compare: Fields): boolean {
+    const value = this.#data.values.get(textIn(compare, 3))
+    const [other] = bytesIn(compare, 7)
+    if (!other) return value === undefined
+    return value !== undefined && Buffer.compare(value, other) === (Number(compare.get(1)?.[0]) === 1 ? 1 : -1)
+  }
+
   #transaction(fields: Fields, operations: readonly Fields[]): Uint8Array {
-    const held = bytesIn(fields, 1).every((compare) => !this.#data.values.has(textIn(fieldsOf(compare), 3)))
+    const held = bytesIn(fields, 1).every((compare) => this.#holds(fieldsOf(compare)))
     const answers = held ? operations.map((op) => wrapped(3, this.#operation(op))) : []
     return Buffer.concat([Writer.create().uint32(16).bool(held).finish(), ...answers])
   }

@@ -49,7 +49,8 @@ export class TestClock implements Runtime {
   }
 
   timer = (ms: number, then: () => void) => {
-    const timer = { at: this.#steady + ms, then }
+    // Like Node's timers. Otherwise one that sets itself again for the same moment would never let a running clock move on.
+    const timer = { at: this.#steady + (this.#speed > 0 ? Math.max(1, Math.ceil(ms)) : ms), then }
     this.#timers.add(timer)
     this.#activity++
     if (this.#speed > 0 && !this.#isRunning) void this.#runAll()
