@@ -9,7 +9,8 @@ const SOURCES = join(import.meta.dirname, 'java')
 const APACHE = 'org.apache.seata'
 const BEFORE_APACHE = 'io.seata'
 const BUILD_MS = 600_000
-const RUN_MS = 180_000
+/** Only ends a program that would otherwise hang. */
+const RUN_MS = 600_000
 
 /** The Maven group and Java package of a version. It changed in 2.1.0. */
 function groupOf(version: string): string {

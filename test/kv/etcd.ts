@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { freePort } from '../interop/processes.ts'
+import { PATIENCE_MS } from '../support/eventually.ts'
 
-const START_MS = 30_000
 const POLL_MS = 50
 const ASK_MS = 500
 
@@ -101,7 +101,7 @@ export class EtcdServers {
 
   /** Waits until at least `agreeing` members, by default a majority, agree on a leader, and returns it. */
   async leader(agreeing = Math.floor(this.#members.length / 2) + 1): Promise<number> {
-    for (const until = performance.now() + START_MS; ; ) {
+    for (const until = performance.now() + PATIENCE_MS; ; ) {
       const states = await Promise.all(this.#members.map((member) => this.#state(member)))
       const votes = new Map<string, number>()
       for (const state of states) if (state) votes.set(state.leader, (votes.get(state.leader) ?? 0) + 1)

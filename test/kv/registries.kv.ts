@@ -5,14 +5,12 @@ import test from 'ava'
 import { createClient } from 'redis'
 import { NO_SESSION, ZooKeeperConnection } from '../../gateway/registry/zookeeper-connection.ts'
 import type { TestContext } from '../support/context.ts'
-import { eventually } from '../support/eventually.ts'
+import { eventually, PATIENCE_MS } from '../support/eventually.ts'
 import { ServerProcess } from '../support/processes.ts'
 import { EtcdServers } from './etcd.ts'
 import { RedisServer } from './redis-server.ts'
 import { ZooKeeperServer } from './zookeeper-server.ts'
 
-/** Longer than every lease and session. */
-const EXPIRED_MS = 30_000
 const PASSWORD = 'p@ss/w%rd+:1'
 
 type Registry = 'etcd' | 'redis' | 'zookeeper'
@@ -66,7 +64,7 @@ const FIND: Readonly<Record<Registry, (place: string) => Promise<unknown>>> = {
 const ALL = Object.keys(FIND) as Registry[]
 
 /** Waits until a gateway is in these registries, or in none of them. */
-async function awaitEntries(place: string, exist: boolean, ms = 10_000, registries = ALL): Promise<void> {
+async function awaitEntries(place: string, exist: boolean, registries = ALL, ms = PATIENCE_MS): Promise<void> {
   for (const registry of registries) {
     const what = `the entry ${exist ? 'in' : 'leaves'} ${registry}`
     const look = async () => ((await FIND[registry](place)) !== undefined) === exist
@@ -101,8 +99,8 @@ test.serial('the entries of a killed gateway expire, those of another one stay',
   await Promise.all([awaitEntries(place, true), awaitEntries(other, true)])
   const written = await FIND.etcd(other)
   await killed.kill('SIGKILL')
-  await awaitEntries(place, false, EXPIRED_MS)
-  await awaitEntries(other, true, 0)
+  await awaitEntries(place, false)
+  await awaitEntries(other, true, ALL, 0)
   t.is(await FIND.etcd(other), written, 'an entry that is only renewed is no news for clients')
 })
 
@@ -114,6 +112,6 @@ test.serial('a gateway registers again in registries that were restarted without
   zookeeper.forget()
   await redis.start()
   zookeeper.start()
-  await awaitEntries(place, true, EXPIRED_MS, ['redis', 'zookeeper'])
+  await awaitEntries(place, true, ['redis', 'zookeeper'])
   t.pass()
 })

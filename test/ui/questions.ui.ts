@@ -19,7 +19,6 @@ const ACCOUNT = 'jdbc:mysql://10.0.3.8:3306/account'
 const ROW = 'storage_tbl:4711'
 /** How often each client has a transaction without trouble: the curves need some, and connections that are silent for long are closed. */
 const BEAT_MS = 250
-const LIMIT_MS = 30_000
 
 async function connect(t: TestContext, port: number, applicationId: string, resource: string): Promise<SeataClient> {
   const client = await SeataClient.connect({ port, applicationId, group: 'shop_tx_group', version: '2.5.0' })
@@ -46,11 +45,7 @@ async function trouble(t: TestContext, port: number) {
   // A customer's order that was undone because the application took too long.
   const { xid: late } = await storage.begin('create-order', 1_000)
   await storage.register(late, STORAGE, BranchType.AT, 'order_tbl:4711')
-  await eventually(
-    async () => (await storage.status(late)).globalStatus === GlobalStatus.Finished,
-    'the timeout',
-    LIMIT_MS
-  )
+  await eventually(async () => (await storage.status(late)).globalStatus === GlobalStatus.Finished, 'the timeout')
 
   // Somebody has changed the row, so the RM cannot roll back. Another transaction needs the row.
   let dirty = ''
@@ -74,10 +69,9 @@ async function trouble(t: TestContext, port: number) {
 }
 
 /** Playwright waits for each text; a page that does not say it fails the test. */
-const says = (page: Page, text: string | RegExp) => page.getByText(text).first().waitFor({ timeout: LIMIT_MS })
+const says = (page: Page, text: string | RegExp) => page.getByText(text).first().waitFor()
 
-const menu = (page: Page, name: string) =>
-  page.getByRole('navigation').getByRole('link', { name, exact: true }).click({ timeout: LIMIT_MS })
+const menu = (page: Page, name: string) => page.getByRole('navigation').getByRole('link', { name, exact: true }).click()
 
 async function picture(page: Page, name: string): Promise<void> {
   if (process.env.SCREENSHOTS !== '1') return
@@ -97,7 +91,7 @@ test.serial('ten questions at 3 a.m.', async (t) => {
   const { late, dirty, waiting, stuck, wait } = await trouble(t, port)
   // Only changes are events, so the gateway must have seen the cluster as it was.
   const rates = `http://127.0.0.1:${httpPort}/api/v1/rates`
-  await eventually(async () => /begun/.test(await (await fetch(rates)).text()), 'the first rates', LIMIT_MS)
+  await eventually(async () => /begun/.test(await (await fetch(rates)).text()), 'the first rates')
   // What only a leader knew (causes, and what ended in its last seconds) is lost with it, so another one dies.
   const leaders = await cluster.leaders()
   const needed = [late, dirty].map((xid) => leaders.get(fragmentOf(xid)))
@@ -134,7 +128,7 @@ test.serial('ten questions at 3 a.m.', async (t) => {
   await page.goto(`http://127.0.0.1:${httpPort}/ui/#/transactions?ended=true`)
   await page.getByLabel('Row (key or table:key)').fill('4711')
   await page.keyboard.press('Enter')
-  await page.getByRole('link', { name: late }).click({ timeout: LIMIT_MS })
+  await page.getByRole('link', { name: late }).click()
   // 4. Why did this one roll back?
   await says(page, 'It was rolled back, because the application did not decide within 1 s.')
   // 5. Where did the time go?
@@ -145,7 +139,7 @@ test.serial('ten questions at 3 a.m.', async (t) => {
   // 4 and 6 again, for the dirty row.
   await menu(page, 'Overview')
   // The curves begin with what the gateway remembers.
-  await page.getByText('The curves begin in a few seconds.').first().waitFor({ state: 'detached', timeout: LIMIT_MS })
+  await page.getByText('The curves begin in a few seconds.').first().waitFor({ state: 'detached' })
   await says(page, `No RM of ${ACCOUNT}`)
   await picture(page, 'overview')
   await page.getByRole('link', { name: dirty }).click()
@@ -170,12 +164,8 @@ test.serial('ten questions at 3 a.m.', async (t) => {
   t.regex(await act.innerText(), /Mark as repaired.*Kim.*set the stock by hand/s)
 
   // 10. Is it us or them? A leader was lost, and others have taken over; all fragments work.
-  await page
-    .getByRole('row')
-    .filter({ hasText: 'Node does not answer' })
-    .filter({ hasText: killed })
-    .waitFor({ timeout: LIMIT_MS })
-  await page.getByRole('row').filter({ hasText: 'New leader' }).first().waitFor({ timeout: LIMIT_MS })
+  await page.getByRole('row').filter({ hasText: 'Node does not answer' }).filter({ hasText: killed }).waitFor()
+  await page.getByRole('row').filter({ hasText: 'New leader' }).first().waitFor()
   await menu(page, 'Cluster')
   await says(page, 'Does not answer')
   t.is(await page.getByText('No leader').count(), 0)
