@@ -43,6 +43,7 @@ interface Waiting {
   timer: NodeJS.Timeout
 }
 
+const HEARTBEAT_MS = 5_000
 const DIALECT: Dialect = { version: 1, shortMsg: false }
 
 const commitOk: BranchHandler = (_, kind) =>
@@ -83,6 +84,16 @@ export class SeataClient {
     socket.on('data', (chunk: Buffer) => this.#reader.push(chunk))
     socket.on('error', () => {})
     socket.on('close', () => this.#fail(new Error('connection closed')))
+  }
+
+  /** Sends heartbeats from now on, as Seata's clients do. A gateway closes a connection that is silent for 15 seconds. */
+  keepAlive(): this {
+    const ping = new Writer(32)
+    const head = { version: 1, messageType: MessageType.Ping, codec: Codec.Seata, compressor: 0, id: 0 } as const
+    writeFrame(ping, head, Buffer.alloc(0))
+    const timer = setInterval(() => this.socket.write(ping.written), HEARTBEAT_MS).unref()
+    this.socket.once('close', () => clearInterval(timer))
+    return this
   }
 
   get #identity() {
@@ -133,7 +144,7 @@ export class SeataClient {
     return this.rollback(xid)
   }
 
-  /** Sends a request and waits for its answer; rejects after `timeoutMs` (default 15 s) or when the connection closes. */
+  /** Sends a request and waits for its answer; rejects after `timeoutMs` (default: a minute) or when the connection closes. */
   request<T extends AnyMessage>(message: { type: number; [field: string]: unknown }): Promise<T> {
     const id = ++this.#id
     return this.#wait<T>(id, () => this.send(message, MessageType.Request, id))

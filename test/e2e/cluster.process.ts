@@ -2,8 +2,8 @@
 // gateways are killed.
 import test from 'ava'
 import { BranchStatus, BranchType, GlobalStatus } from '../../tc-core/wire/codes.ts'
-import { connect } from '../support/app.ts'
 import { eventually } from '../support/eventually.ts'
+import { connect } from '../support/processes.ts'
 import { Cluster } from './cluster.ts'
 import { Judge } from './judge.ts'
 import { judged } from './judged.ts'

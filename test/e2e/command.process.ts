@@ -6,10 +6,9 @@ import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { readArguments } from '../../plugin/arguments.ts'
 import { BranchType, GlobalStatus } from '../../tc-core/wire/codes.ts'
-import { connect } from '../support/app.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually } from '../support/eventually.ts'
-import { ServerProcess } from '../support/processes.ts'
+import { connect, ServerProcess } from '../support/processes.ts'
 import { commitUnderWay } from './under-way.ts'
 
 const free = ['--port', '0', '--http-port', '0']

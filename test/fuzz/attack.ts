@@ -136,7 +136,7 @@ export async function attack(t: TestContext, options: AttackOptions): Promise<Re
 }
 
 async function registered(port: number): Promise<SeataClient> {
-  const client = await SeataClient.connect({ port })
+  const client = (await SeataClient.connect({ port })).keepAlive()
   await client.registerTM()
   await client.registerRM('behaving')
   return client

@@ -30,7 +30,7 @@ async function transaction(client: SeataClient, n: number): Promise<void> {
 }
 
 const { port, ended } = workerData as Given
-const client = await SeataClient.connect({ port })
+const client = (await SeataClient.connect({ port })).keepAlive()
 await client.registerTM()
 await client.registerRM('behaving')
 

@@ -3,9 +3,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { ExecutionContext } from 'ava'
 import { BranchStatus } from '../../tc-core/wire/codes.ts'
 import type { SeataClient } from '../client/client.ts'
-import { connect } from '../support/app.ts'
 import { eventually } from '../support/eventually.ts'
-import { ServerProcess } from '../support/processes.ts'
+import { connect, ServerProcess } from '../support/processes.ts'
 import { KINDS, type Kind } from './kinds.ts'
 
 export const PATIENCE_MS = 600_000

@@ -2,9 +2,8 @@
 import test from 'ava'
 import { GlobalStatus } from '../../tc-core/wire/codes.ts'
 import type { SeataClient } from '../client/client.ts'
-import { connect } from '../support/app.ts'
 import { temporaryDirectory } from '../support/directory.ts'
-import { ServerProcess } from '../support/processes.ts'
+import { connect, ServerProcess } from '../support/processes.ts'
 
 const SMALL = { NODE_OPTIONS: '--max-old-space-size=64' }
 const AT_A_TIME = 200

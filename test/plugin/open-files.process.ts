@@ -2,9 +2,8 @@
 import { once } from 'node:events'
 import { connect as dial } from 'node:net'
 import test from 'ava'
-import { connect } from '../support/app.ts'
 import { eventually } from '../support/eventually.ts'
-import { NodeProgram } from '../support/processes.ts'
+import { connect, NodeProgram } from '../support/processes.ts'
 
 const FILES = 200
 /** Replaces itself by the command with a lower limit, which only a shell can set. */

@@ -7,12 +7,11 @@ import { type AddressInfo, createServer, connect as dial, type Socket } from 'no
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { GlobalStatus } from '../../tc-core/wire/codes.ts'
-import { connect } from '../support/app.ts'
 import type { TestContext } from '../support/context.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually } from '../support/eventually.ts'
 import { stopwatch } from '../support/measuring.ts'
-import { ServerProcess } from '../support/processes.ts'
+import { connect, ServerProcess } from '../support/processes.ts'
 
 const START = ['start', '--port', '0', '--http-port', '0', '--kv', 'memory:']
 

@@ -7,9 +7,8 @@ import { text } from 'node:stream/consumers'
 import { type ConnectionOptions, connect } from 'node:tls'
 import test, { type ExecutionContext } from 'ava'
 import { SeataClient } from '../client/client.ts'
-import { connect as connectPlain } from '../support/app.ts'
 import { temporaryDirectory } from '../support/directory.ts'
-import { ServerProcess } from '../support/processes.ts'
+import { connect as connectPlain, ServerProcess } from '../support/processes.ts'
 import { createCertificate } from './certificates.ts'
 
 const authority = createCertificate({ name: 'authority', names: [] })
@@ -47,7 +46,7 @@ async function seataClient(t: ExecutionContext, options: ConnectionOptions): Pro
   const socket = connect({ host: '127.0.0.1', ca: authority.cert, ...options })
   t.teardown(() => socket.destroy())
   await once(socket, 'secureConnect')
-  return new SeataClient(socket, { port: options.port! })
+  return new SeataClient(socket, { port: options.port! }).keepAlive()
 }
 
 async function health(options: ConnectionOptions): Promise<string> {

@@ -1,6 +1,7 @@
 // Starts the product and other Node.js programs as child processes.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { join } from 'node:path'
+import { type ClientOptions, SeataClient } from '../client/client.ts'
 import type { TestContext } from './context.ts'
 
 export interface Exit {
@@ -59,4 +60,11 @@ export class ServerProcess extends NodeProgram {
     const [, port, httpPort] = await this.line(/Seata on \S+:(\d+), HTTP on \S+:(\d+), store/)
     return { port: Number(port), httpPort: Number(httpPort) }
   }
+}
+
+/** Connects a client to a process. It sends heartbeats, so it stays connected however long the test waits for other processes. */
+export async function connect(t: TestContext, options: ClientOptions): Promise<SeataClient> {
+  const client = await SeataClient.connect(options)
+  t.teardown(() => client.close())
+  return client.keepAlive()
 }

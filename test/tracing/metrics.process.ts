@@ -1,8 +1,8 @@
 // The metrics of the processes of a cluster.
 import test from 'ava'
 import { Cluster } from '../e2e/cluster.ts'
-import { connect } from '../support/app.ts'
 import { eventually } from '../support/eventually.ts'
+import { connect } from '../support/processes.ts'
 import { parseMetrics, sampleOf } from './prometheus-text.ts'
 
 test('a node and a gateway of a cluster have their own metrics, which show the lag of followers', async (t) => {

@@ -2,8 +2,7 @@
 import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
 import test from 'ava'
-import { connect } from '../support/app.ts'
-import { ServerProcess } from '../support/processes.ts'
+import { connect, ServerProcess } from '../support/processes.ts'
 import { Receiver } from './receiver.ts'
 
 async function run(t: Parameters<typeof connect>[0], env: NodeJS.ProcessEnv, traceparent = ''): Promise<ServerProcess> {

@@ -4,9 +4,9 @@ import { isDeepStrictEqual } from 'node:util'
 import type { ExecutionContext } from 'ava'
 import { BranchStatus, BranchType, GlobalStatus } from '../../tc-core/wire/codes.ts'
 import type { SeataClient } from '../client/client.ts'
-import { connect } from '../support/app.ts'
 import type { TestContext } from '../support/context.ts'
 import { eventually } from '../support/eventually.ts'
+import { connect } from '../support/processes.ts'
 
 export interface StoredBranch {
   readonly branchId: string

@@ -3,9 +3,8 @@ import test from 'ava'
 import { GlobalStatus } from '../../tc-core/wire/codes.ts'
 import { canRead, flagsOf, issue, openPorts } from '../kv/etcd-access.ts'
 import { ManagedNodes } from '../kv/managed.ts'
-import { connect } from '../support/app.ts'
 import { eventually } from '../support/eventually.ts'
-import { ServerProcess } from '../support/processes.ts'
+import { connect, ServerProcess } from '../support/processes.ts'
 import { checkout } from './released.ts'
 
 const ALL = ['n1', 'n2', 'n3'] as const
@@ -35,7 +34,6 @@ test('a cluster of 0.2.0 closes its etcd to services in a rolling restart, and a
     'optional'
   ]
   const { port } = await new ServerProcess(t, args, KEY, undefined, released).ready()
-  // The client sends no heartbeats, so the gateway would close a connection that waits for a restart.
   const tm = async () => {
     const client = await connect(t, { port, timeoutMs: LONG_MS })
     await client.registerTM()

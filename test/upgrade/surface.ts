@@ -5,11 +5,10 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { BranchStatus, BranchType } from '../../tc-core/wire/codes.ts'
 import { Cluster } from '../e2e/cluster.ts'
-import { connect } from '../support/app.ts'
 import type { TestContext } from '../support/context.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually } from '../support/eventually.ts'
-import { ServerProcess } from '../support/processes.ts'
+import { connect, ServerProcess } from '../support/processes.ts'
 import { parseMetrics } from '../tracing/prometheus-text.ts'
 
 /** By what was asked; each word is something that a program may rely on. */

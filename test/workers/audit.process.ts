@@ -5,9 +5,9 @@ import { dirname, join } from 'node:path'
 import { json } from 'node:stream/consumers'
 import test from 'ava'
 import type { AuditHealth } from '../../plugin/security/audit/audit-log.ts'
-import { connect } from '../support/app.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually } from '../support/eventually.ts'
+import { connect } from '../support/processes.ts'
 import { WorkersProcess } from './servers.ts'
 
 const WORKERS = 2

@@ -1,8 +1,8 @@
 // Java servers behind workers: a transaction group moves at all of them, or at none.
 import test from 'ava'
 import { startJava } from '../plugin/java-server.ts'
-import { connect } from '../support/app.ts'
 import { eventually } from '../support/eventually.ts'
+import { connect } from '../support/processes.ts'
 import { WorkersProcess } from './servers.ts'
 
 const WORKERS = 3

@@ -41,7 +41,7 @@ test('a login at one worker is valid at all, and a certificate of any kind does 
   const socket = connect({ ...at, port })
   t.teardown(() => socket.destroy())
   await once(socket, 'secureConnect')
-  const client = new SeataClient(socket, { port })
+  const client = new SeataClient(socket, { port }).keepAlive()
   await client.registerTM()
   const { xid } = await client.begin('seen by all')
   for (let i = 0; i < 2 * WORKERS; i++) {

@@ -4,9 +4,8 @@ import type { ExecutionContext } from 'ava'
 import type { ClientView } from '../../gateway/operations/operations.ts'
 import type { ClusterNodeHealth } from '../../tc-core/cluster/cluster-node.ts'
 import type { SeataClient } from '../client/client.ts'
-import { connect } from '../support/app.ts'
 import { eventually } from '../support/eventually.ts'
-import { ServerProcess } from '../support/processes.ts'
+import { connect, ServerProcess } from '../support/processes.ts'
 import { type Counts, countsOf } from '../upgrade/contents.ts'
 
 const ANY_PORTS = ['--port', '0', '--http-port', '0']

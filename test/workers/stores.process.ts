@@ -3,9 +3,8 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import type { SeataClient } from '../client/client.ts'
-import { connect } from '../support/app.ts'
 import { temporaryDirectory } from '../support/directory.ts'
-import { ServerProcess } from '../support/processes.ts'
+import { connect, ServerProcess } from '../support/processes.ts'
 import { expectAll } from '../upgrade/contents.ts'
 import { DATA_SETS, load, putFiles } from '../upgrade/stored.ts'
 import { WorkersProcess } from './servers.ts'
@@ -90,7 +89,6 @@ test.serial('a start with workers leaves a process alone that has its port, or i
   await refused(new ServerProcess(t, same('--workers', '2', '--port', '0', '--http-port', '0')), isUsed)
   await refused(new ServerProcess(t, same('--port', '0', '--http-port', '0')), isUsed)
   t.is(await server.get('/health'), 'ok')
-  // The first one has been silent for too long.
   const tm = await client(t, port)
   for (const xid of xids) t.is((await tm.commit(xid)).resultCode, 1)
   t.is(server.pids.size, 2)

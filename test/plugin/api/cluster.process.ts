@@ -1,8 +1,8 @@
 // The HTTP API of a cluster: every gateway shows all fragments, nodes, gateways and clients, and acts on any transaction.
 import test from 'ava'
 import { Cluster } from '../../e2e/cluster.ts'
-import { connect } from '../../support/app.ts'
 import { eventually } from '../../support/eventually.ts'
+import { connect } from '../../support/processes.ts'
 import { at } from './app.ts'
 
 test('one gateway shows the whole cluster, and acts on transactions that began at another', async (t) => {

@@ -2,8 +2,8 @@
 import test from 'ava'
 import { operatorCommand } from '../../../plugin/operator-command.ts'
 import { Cluster } from '../../e2e/cluster.ts'
-import { connect } from '../../support/app.ts'
 import { eventually } from '../../support/eventually.ts'
+import { connect } from '../../support/processes.ts'
 import { at } from '../api/app.ts'
 
 test('any gateway lists what was done at another, and says when that one is silent', async (t) => {
