@@ -324,7 +324,7 @@ export class Links implements Upstream, NodeLinkOwner {
     this.#isTied = choice === 'tie'
     if (typeof choice === 'string') return
     this.#adopt(choice)
-    for (const link of links) this.reported(link)
+    for (const link of links) this.#checkStore(link)
   }
 
   /** Dials new nodes and closes the links to nodes that left. */

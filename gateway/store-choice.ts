@@ -17,11 +17,13 @@ export interface Report {
  */
 export function firstChoice(reports: readonly Report[], isLate: boolean): ClusterView | 'wait' | 'tie' {
   const views = reports.flatMap(({ view }) => view ?? [])
-  const [best] = views.sort((a, b) => b.members.length - a.members.length)
+  // Of the views of one cluster, only the newest counts.
+  const clusters = new Map(views.sort((a, b) => a.version - b.version).map((view) => [view.born, view]))
+  const [best, second] = [...clusters.values()].sort((a, b) => b.members.length - a.members.length)
   if (!best) return 'wait'
   const isKnown = ({ address, view, isRefused }: Report) => view !== null || isRefused || hasMemberAt(best, address)
   if (!isLate && !reports.every(isKnown)) return 'wait'
-  return views.some(({ born, members }) => born !== best.born && members.length === best.members.length) ? 'tie' : best
+  return second?.members.length === best.members.length ? 'tie' : best
 }
 
 /** Whether the first choice was a member of `other` that had been started with a wrong store, while the rest of `other` could not be reached. */

@@ -1,6 +1,6 @@
 // The simulator: a seed always gives the same run, runs with faults have no breaches, and all kinds of faults occur.
 import test from 'ava'
-import { runs } from '../support/runs.ts'
+import { firstOrAll, IS_LONG, runs } from '../support/runs.ts'
 import { FAILED_SEEDS } from './failed-seeds.ts'
 import { FAULTS } from './faults.ts'
 import { runAll, seeds } from './pool.ts'
@@ -9,7 +9,7 @@ import { Totals } from './totals.ts'
 import type { Outcome } from './world.ts'
 
 const SAME = runs(2, 6)
-const RUNS = 25
+const RUNS = runs(6, 25)
 /** CI also runs the seeds from 1 on, with `npm run sim`. */
 const FIRST = 1_000_001
 
@@ -36,21 +36,24 @@ test.serial('without faults every transaction ends, and there is no breach', asy
   }
 })
 
-test.serial(`${RUNS} runs with faults have no breach, and include every kind of fault and request`, async (t) => {
-  const totals = new Totals()
-  for (const outcome of await outcomes(FIRST, RUNS)) {
-    t.is(outcome.breach, null, `npm run sim -- --seed ${outcome.seed} --trace`)
-    totals.add(outcome)
+test.serial(
+  `${RUNS} runs with faults have no breach, and include every kind of request; the long ones every kind of fault`,
+  async (t) => {
+    const totals = new Totals()
+    for (const outcome of await outcomes(FIRST, RUNS)) {
+      t.is(outcome.breach, null, `npm run sim -- --seed ${outcome.seed} --trace`)
+      totals.add(outcome)
+    }
+    t.log(totals.text)
+    if (IS_LONG) for (const name of Object.keys(FAULTS)) t.true(totals.faultsOf(name) > 0, name)
+    for (const name of ['committed', 'rolledBack', 'registered', 'conflicts', 'statuses', 'queries', 'errors']) {
+      t.true(totals.count(name) > RUNS, `${totals.count(name)} ${name}`)
+    }
   }
-  t.log(totals.text)
-  for (const name of Object.keys(FAULTS)) t.true(totals.faultsOf(name) > 0, name)
-  for (const name of ['committed', 'rolledBack', 'registered', 'conflicts', 'statuses', 'queries', 'errors']) {
-    t.true(totals.count(name) > RUNS, `${totals.count(name)} ${name}`)
-  }
-})
+)
 
 test.serial('seeds that failed once have no breach', async (t) => {
-  const failed = Object.keys(FAILED_SEEDS).map((seed) => ({ seed: Number(seed) }))
+  const failed = firstOrAll(Object.keys(FAILED_SEEDS)).map((seed) => ({ seed: Number(seed) }))
   const found: string[] = []
   await runAll(failed, ({ seed, breach }) => {
     if (breach) found.push(`${seed} (${FAILED_SEEDS[seed]}): ${breach}`)
