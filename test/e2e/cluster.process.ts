@@ -43,15 +43,13 @@ test('a gateway is killed under load: its clients continue at the other one, als
   t.teardown(() => load.kill())
   const running = load.run(32)
   for (let kill = 0; kill < 2; kill++) {
-    const goal = load.done + 200
-    await eventually(() => load.done >= goal, '200 transactions')
+    await load.more(200)
     // Kill the gateway that the clients use. They continue at the other one.
     const [used] = gateways.splice(0, 1)
     await used!.process.kill('SIGKILL')
     gateways.push(await cluster.gateway())
   }
-  const goal = load.done + 200
-  await eventually(() => load.done >= goal, '200 transactions after the last kill')
+  await load.more(200)
   load.stop()
   await running
   const all = async () => (await Promise.all([...cluster.nodes.values()].map((node) => node.fragments()))).flat()

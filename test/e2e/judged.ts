@@ -22,10 +22,7 @@ export async function judged(
   const load = new Load(gateway.port, judge, 7)
   t.teardown(() => load.kill())
   const running = load.run(CALLERS)
-  const more = async (when: string) => {
-    const goal = load.done + TRANSACTIONS
-    await eventually(() => load.done >= goal, `${TRANSACTIONS} transactions ${when}`)
-  }
+  const more = (when: string) => load.more(TRANSACTIONS, when)
   for (const [i, signal] of failures.entries()) {
     await more(`before failure ${i}`)
     const node = cluster.nodes.get(`n${(i % 3) + 1}`)!

@@ -35,8 +35,7 @@ test('one process with one fragment is killed again and again under load, and no
   t.teardown(() => load.kill())
   const running = load.run(CALLERS)
   for (let kill = 1; kill <= KILLS; kill++) {
-    const goal = load.done + TRANSACTIONS + kill * 37
-    await eventually(() => load.done >= goal, `${TRANSACTIONS} transactions`)
+    await load.more(TRANSACTIONS + kill * 37)
     await server.kill('SIGKILL')
     server = new ServerProcess(t, ['start', '--port', String(port), ...options])
     ;({ port, httpPort } = await server.ready())

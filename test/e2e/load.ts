@@ -2,6 +2,7 @@
 import { BranchStatus, BranchType } from '../../tc-core/wire/codes.ts'
 import { SeataClient } from '../client/client.ts'
 import { type Random, random } from '../core/random.ts'
+import { eventually } from '../support/eventually.ts'
 import type { Decision, Judge } from './judge.ts'
 
 const AT_RESOURCE = 'jdbc:db'
@@ -40,6 +41,14 @@ export class Load {
   /** Runs `callers` transactions at a time, until `stop`. */
   async run(callers: number): Promise<void> {
     await Promise.all(Array.from({ length: callers }, () => this.#caller()))
+  }
+
+  /** Resolves when `count` more transactions are done. It only fails if the load stands still, however slow the machine is. */
+  async more(count: number, when = 'of the load'): Promise<void> {
+    for (const goal = this.done + count; this.done < goal; ) {
+      const { done } = this
+      await eventually(() => this.done > done, `the next transaction ${when}`)
+    }
   }
 
   stop(): void {

@@ -27,10 +27,7 @@ test('nodes are drained and removed under load, by commands to a node and to a g
   const load = new Load(gateway.port, judge, 11)
   t.teardown(() => load.kill())
   const running = load.run(16)
-  const more = async () => {
-    const goal = load.done + 100
-    await eventually(() => load.done >= goal, '100 transactions')
-  }
+  const more = () => load.more(100)
   await more()
   const at = (port: number) => ['--at', `127.0.0.1:${port}`]
   const n1 = cluster.nodes.get('n1')!

@@ -37,8 +37,7 @@ test('kill -9 and restart: every transaction that ended is found', async (t) => 
   t.teardown(() => load.kill())
   const running = load.run(CALLERS)
   for (let kill = 1; kill <= KILLS; kill++) {
-    const goal = load.done + TRANSACTIONS
-    await eventually(() => load.done >= goal, `${TRANSACTIONS} transactions`)
+    await load.more(TRANSACTIONS)
     await restart()
   }
   load.stop()

@@ -37,8 +37,7 @@ test('a running cluster is encrypted process by process, and no request fails', 
     const running = load.run(4)
     for (const name of NODES) {
       await restart(name, mode)
-      const goal = load.done + 50
-      await eventually(() => load.done >= goal, `50 transactions after ${name} is ${mode}`)
+      await load.more(50)
     }
     load.stop()
     await running

@@ -49,10 +49,7 @@ test('one trace for each transaction, with all hops and parents and nested times
   const load = new Load(gateway.port, judge, 11)
   t.teardown(() => load.kill())
   const running = load.run(CALLERS)
-  const more = async () => {
-    const goal = load.done + TRANSACTIONS
-    await eventually(() => load.done >= goal, `${TRANSACTIONS} transactions`)
-  }
+  const more = () => load.more(TRANSACTIONS)
   await more()
   const decided = await decidedAt('n1', t, cluster, gateway.port)
   // By then n1 has sent the spans of this transaction.

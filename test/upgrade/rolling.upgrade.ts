@@ -5,11 +5,12 @@ import { Judge } from '../e2e/judge.ts'
 import { Load } from '../e2e/load.ts'
 import { EtcdServers } from '../kv/etcd.ts'
 import { eventually } from '../support/eventually.ts'
+import { runs } from '../support/runs.ts'
 import { checkout, TESTED } from './released.ts'
 
 const CALLERS = 16
 /** Transactions with each mixture of versions. */
-const TRANSACTIONS = 300
+const TRANSACTIONS = runs(100, 300)
 const NODES = ['n1', 'n2', 'n3'] as const
 
 for (const commit of TESTED) {
@@ -18,7 +19,9 @@ for (const commit of TESTED) {
     const etcd = await EtcdServers.start(1)
     t.teardown(() => etcd.stop())
     // Small snapshots: each version has to read what the other one saved. With a key, each also has to prove to the other that it knows it.
-    const cluster = new Cluster(t, etcd.url, ['--snapshot-records', '300'], { SEATA_CLUSTER_KEY: 'only we know' })
+    const cluster = new Cluster(t, etcd.url, ['--snapshot-records', `${TRANSACTIONS}`], {
+      SEATA_CLUSTER_KEY: 'only we know'
+    })
     const released = checkout(commit)
     cluster.checkout = released
     for (const name of NODES) await cluster.node(name)
@@ -28,10 +31,7 @@ for (const commit of TESTED) {
     const load = new Load(() => gateway.port, judge, 22)
     t.teardown(() => load.kill())
     const running = load.run(CALLERS)
-    const more = async (when: string) => {
-      const goal = load.done + TRANSACTIONS
-      await eventually(() => load.done >= goal, `${TRANSACTIONS} transactions ${when}`)
-    }
+    const more = (when: string) => load.more(TRANSACTIONS, when)
     await more(`with ${commit} alone`)
     // A connection that is always busy loses a few answers with its gateway: its client asks again at the next one.
     let lostWithGateways = 0

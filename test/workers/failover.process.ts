@@ -40,10 +40,7 @@ test('a worker that is killed is replaced, the others take over, and nothing is 
   t.teardown(() => load.kill())
   const running = load.run(16)
   for (let kill = 0; kill < runs(1, 2) * WORKERS; kill++) {
-    const more = async (when: string) => {
-      const goal = load.done + TRANSACTIONS
-      await eventually(() => load.done >= goal, `${TRANSACTIONS} transactions ${when}`)
-    }
+    const more = (when: string) => load.more(TRANSACTIONS, when)
     await more('before')
     const probes = await connectToAll(t, at, WORKERS)
     let isOver = false
