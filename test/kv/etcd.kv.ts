@@ -23,12 +23,10 @@ async function open(t: ExecutionContext, url = servers.url): Promise<Storage> {
 for (const check of CHECKS) {
   test.serial(`etcd: ${check.name}`, async (t) => {
     const prefix = `{check:${++run}}`
-    await t.notThrowsAsync(
-      check.run(
-        () => open(t),
-        (name) => `${prefix}:${name}`
-      )
-    )
+    // Eight stores that connect to three members at the same time exceed the engine's time limit on a busy machine.
+    let last: Promise<Storage> | undefined
+    const openNext = () => (last = Promise.resolve(last).then(() => open(t)))
+    await t.notThrowsAsync(check.run(openNext, (name) => `${prefix}:${name}`))
   })
 }
 

@@ -46,8 +46,8 @@ export class NoPeer extends Error {}
 
 /** The server refuses 127.0.0.1 as its own address, and binds every address whatever it is told. */
 const HOST = '127.0.0.2'
-/** Ms until it serves; a raft group takes more than a minute for its first leader. */
-const START_MS = { file: 90_000, redis: 90_000, db: 120_000, raft: 240_000 }
+/** Only ends a start that would otherwise hang (ms). A raft group takes more than a minute for its first leader. */
+const START_MS = 300_000
 const SERVERS = { file: 1, redis: 1, db: 1, raft: 3 }
 const ADD_OPENS = ['java.lang', 'java.lang.invoke', 'sun.security.action', 'java.util'].flatMap((name) => [
   '--add-opens',
@@ -194,7 +194,7 @@ export async function startPeer(
     onSpawn(child)
     return { member, child }
   })
-  const until = Date.now() + START_MS[o.mode]
+  const until = Date.now() + START_MS
   for (;;) {
     const gone = running.find(({ child }) => child.exitCode !== null) ?? (Date.now() > until ? running[0] : undefined)
     if (gone) {
