@@ -2,12 +2,14 @@
 
 import type { TestContext } from '../support/context.ts'
 import { temporaryDirectory } from '../support/directory.ts'
-import { eventually } from '../support/eventually.ts'
+import { eventually, PATIENCE_MS } from '../support/eventually.ts'
 import { freePort } from '../support/ports.ts'
 import { ServerProcess as Process, type ServerProcess } from '../support/processes.ts'
 
 /** Timeout for a node's health report (ms). */
 const ANSWER_MS = 10_000
+/** A node only leads after it has read the logs, while a load goes on writing to them (ms). */
+const SETTLE_MS = 4 * PATIENCE_MS
 
 export interface FragmentState {
   readonly fragment: number
@@ -131,10 +133,14 @@ export class Cluster {
   async settled(fragments = 8): Promise<void> {
     const share = fragments / this.nodes.size
     const isShare = (count: number) => count === Math.floor(share) || count === Math.ceil(share)
-    await eventually(async () => {
-      const leaders = [...(await this.leaders()).values()]
-      const counts = [...this.nodes.keys()].map((name) => leaders.filter((leader) => leader === name).length)
-      return leaders.length === fragments && counts.every(isShare)
-    }, 'every node leading its share')
+    await eventually(
+      async () => {
+        const leaders = [...(await this.leaders()).values()]
+        const counts = [...this.nodes.keys()].map((name) => leaders.filter((leader) => leader === name).length)
+        return leaders.length === fragments && counts.every(isShare)
+      },
+      'every node leading its share',
+      SETTLE_MS
+    )
   }
 }
