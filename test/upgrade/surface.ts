@@ -14,10 +14,12 @@ import { parseMetrics } from '../tracing/prometheus-text.ts'
 /** By what was asked; each word is something that a program may rely on. */
 export type Surface = Map<string, Set<string>>
 
-/** What differs with each run: numbers, and where it runs. */
+/** What differs with each run: numbers, new tokens, and where it runs. */
 export function plain(text: string): string {
   return text
     .replace(/\/tmp\/[\w./-]+/g, 'DIR')
+    .replace(/(?<=token: seata_)[\w-]+/g, 'TOKEN')
+    .replace(/(?<=sha256:)[\da-f]+/g, 'HASH')
     .replace(/\d+(\.\d+)*/g, 'N')
     .trimEnd()
 }
