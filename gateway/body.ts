@@ -14,15 +14,20 @@ export interface BodyRules {
   readonly types?: readonly string[]
   /** An empty body, of any content type, counts as `{}`. */
   readonly isOptional?: boolean
+  /** A request with neither a body nor a content type gets 415 instead of 400. */
+  readonly needsType?: boolean
 }
 
 /** The options of a route that reads its body. The checks run after all `onRequest` hooks, which is where callers are authenticated. */
-export function withBody({ schema, bytes = SMALL_BODY_BYTES, types = [JSON_TYPE], isOptional = false }: BodyRules) {
+export function withBody(rules: BodyRules) {
+  const { schema, bytes = SMALL_BODY_BYTES, types = [JSON_TYPE], isOptional = false, needsType = false } = rules
   return {
     bodyLimit: bytes,
     schema: { body: schema },
     preParsing: (request, reply, _payload, done) => {
-      if (types.includes(mediaTypeOf(request)) || (isOptional && isEmpty(request))) return done()
+      const type = mediaTypeOf(request)
+      // A missing body has no wrong type. If one is needed, the schema refuses the request with 400.
+      if (types.includes(type) || (isEmpty(request) && (isOptional || (type === '' && !needsType)))) return done()
       reply.code(415).send({ error: `the content-type must be ${types.join(' or ')}` })
     },
     preValidation: (request, _reply, done) => {

@@ -60,7 +60,7 @@ const ACTION_BYTES = 1024 * 1024
 
 /** The options of a route that acts on transactions. */
 export function actionOptions<S extends { readonly body: object }>(schema: S) {
-  return { ...withBody({ schema: schema.body, bytes: ACTION_BYTES }), schema }
+  return { ...withBody({ schema: schema.body, bytes: ACTION_BYTES, needsType: true }), schema }
 }
 
 const OUTCOMES = ['committed', 'rolled-back'] as const
