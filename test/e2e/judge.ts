@@ -27,6 +27,8 @@ export class Judge {
   readonly transactions = new Map<string, TransactionRecord>()
   readonly breaches: string[] = []
   readonly #owners = new Map<string, string>()
+  /** Calls that the RM got before it handled the answer to the registration, by XID and branch. */
+  readonly #early = new Map<string, Decision[]>()
   conflicts = 0
 
   begun(xid: string): void {
@@ -38,7 +40,10 @@ export class Judge {
   registered(xid: string, branchId: bigint, rows: readonly string[]): void {
     const transaction = this.#known(xid)
     if (transaction.branches.has(branchId)) this.#breach(`branch ${branchId} of ${xid} was given twice`)
-    transaction.branches.set(branchId, { branchId, calls: [] })
+    const early = this.#early.get(`${xid} ${branchId}`) ?? []
+    transaction.branches.set(branchId, { branchId, calls: [...early] })
+    // The rollback has already freed its rows.
+    if (early.includes('rollback')) return
     for (const row of rows) {
       const owner = this.#owners.get(row)
       if (owner !== undefined && owner !== xid) this.#breach(`${row} was granted to ${xid} while ${owner} had it`)
@@ -77,7 +82,9 @@ export class Judge {
     if (!transaction) return
     const branch = transaction.branches.get(branchId)
     // A branch may be called even if its registration was not acknowledged.
-    branch?.calls.push(decision)
+    const key = `${xid} ${branchId}`
+    if (branch) branch.calls.push(decision)
+    else this.#early.set(key, [...(this.#early.get(key) ?? []), decision])
     if (decision === 'commit' && transaction.asked !== 'commit') this.#breach(`${xid} commits, and nobody asked`)
     if (decision === 'rollback') this.#free(transaction)
   }
