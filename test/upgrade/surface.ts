@@ -26,6 +26,8 @@ export function plain(text: string): string {
 
 /** Every field of a JSON value with its type; what may be null has two. */
 function fieldsOf(value: unknown, path = ''): string[] {
+  // A percentile is null in a period without transactions. Whether there is such a period depends on the speed of the machine.
+  if (value === null && /\.p\d+$/.test(path)) return [`${path}: number`]
   if (Array.isArray(value)) return [`${path}[]`, ...value.flatMap((item) => fieldsOf(item, `${path}[]`))]
   if (value === null || typeof value !== 'object') return [`${path}: ${value === null ? null : typeof value}`]
   return [path, ...Object.entries(value).flatMap(([key, item]) => fieldsOf(item, `${path}.${key}`))]
