@@ -1,8 +1,9 @@
 // Checks what the automation of the nodes proposes, at the moment when it does: a node that lives must not be replaced. Also plants bugs in its rules.
 import { Balance } from '../../tc-core/cluster/automation/balance.ts'
 import { Growth } from '../../tc-core/cluster/automation/growth.ts'
-import type { AutomationRule, Proposal } from '../../tc-core/cluster/automation/rule.ts'
+import type { AutomationRule, Proposal, Sample } from '../../tc-core/cluster/automation/rule.ts'
 import { automationRules } from '../../tc-core/cluster/automation/rules.ts'
+import { CRASH_LOOP } from '../../tc-core/cluster/crashes.ts'
 import { StoreHeartbeat } from '../../tc-core/cluster/store-heartbeat.ts'
 import { Breach } from '../core/judge.ts'
 import { KV_HOST, type Kv } from './kv.ts'
@@ -25,10 +26,13 @@ const BUGS: Readonly<Record<string, Filter>> = {
   'take-in': (proposal) => (proposal?.event.event === 'return' ? null : proposal)
 }
 
-function filtered(rule: AutomationRule, filter: Filter): AutomationRule {
+function filtered(rule: AutomationRule, see: (sample: Sample) => void, filter: Filter): AutomationRule {
   return {
     isUrgent: rule.isUrgent ?? false,
-    observe: (sample, state) => rule.observe(sample, state),
+    observe: (sample, state) => {
+      see(sample)
+      rule.observe(sample, state)
+    },
     propose: (state, rules) => filter(rule.propose(state, rules))
   }
 }
@@ -84,9 +88,12 @@ export class Automated {
       return rule instanceof Growth ? new Growth({ rest: this.#bug === 'empty-goes' ? 0 : REST }) : rule
     }
     const rules = automationRules().map(quick)
+    // A node that has stepped aside wants to be treated as dead.
+    const see = ({ me, isUnreachable }: Sample) => void (isUnreachable && this.#livesSince.delete(me))
     return rules.map((rule) =>
-      filtered(rule, (proposal) => {
-        if (proposal?.event.event === 'replace') this.#judge(machine.name, proposal.event.subject.split(', '))
+      filtered(rule, see, (proposal) => {
+        if (proposal?.event.event === 'replace' && !proposal.event.text.startsWith(CRASH_LOOP))
+          this.#judge(machine.name, proposal.event.subject.split(', '))
         return bug(proposal)
       })
     )
