@@ -81,6 +81,8 @@ export interface Watcher {
 interface FragmentLog {
   next: number
   term: number
+  /** When the first record of the term was written (ms). */
+  termSince: number
   /** Records that were written before a record with a lower index. */
   readonly ahead: Map<number, Buffer>
 }
@@ -119,7 +121,7 @@ export class History {
     const fragment = Number(match[1])
     const index = Number(match[2])
     let log = this.#logs.get(fragment)
-    if (!log) this.#logs.set(fragment, (log = { next: 1, term: 0, ahead: new Map() }))
+    if (!log) this.#logs.set(fragment, (log = { next: 1, term: 0, termSince: 0, ahead: new Map() }))
     log.ahead.set(index, value)
     for (let bytes = log.ahead.get(log.next); bytes; bytes = log.ahead.get(log.next)) {
       log.ahead.delete(log.next)
@@ -131,6 +133,7 @@ export class History {
   #take(fragment: number, log: FragmentLog, bytes: Buffer): void {
     const record = decodeRecord(bytes, log.next, 'the judge')
     if (record.term < log.term) return
+    if (record.term > log.term) log.termSince = this.#now()
     log.term = record.term
     if (record.kind !== RecordKind.Data && record.kind !== RecordKind.Barrier) return
     this.records++
@@ -259,6 +262,11 @@ export class History {
   /** The term of the leader of the transaction's fragment. */
   termOf(xid: string): number {
     return this.#logs.get(this.transactions.get(xid)!.fragment)!.term
+  }
+
+  /** Since when that term lasts (ms). */
+  termSince(xid: string): number {
+    return this.#logs.get(this.transactions.get(xid)!.fragment)!.termSince
   }
 
   /** Since when no transaction needs the row (ms). Infinity if one may still need it. */

@@ -167,7 +167,8 @@ export class Judges {
     const { status, since } = this.history.transactions.get(xid)!.statuses.at(-1)!
     if (stageOf(status) === 'paused' && this.#now() > since + this.patience)
       throw new Breach(`${xid}: an RM is called, and the transaction is paused since ${Math.round(since)}`)
-    // A new leader does not know which RMs are at work.
+    // A new leader does not know which RMs are at work, and calls of the old one may still be on their way.
+    if (this.history.termOf(xid) > 1 && this.#now() < this.history.termSince(xid) + this.patience) return
     const work = `${xid} ${branchId} ${kind} ${this.history.termOf(xid)}`
     const called = this.#atWork.get(work)
     if (this.isCalm && called !== undefined && this.#now() < called + RESTS_MS)

@@ -71,7 +71,8 @@ export async function open(
   const problems: string[] = []
   page.on('pageerror', (error) => problems.push(String(error.stack ?? error)))
   page.on('console', (message) => {
-    if (message.type() === 'error' || message.type() === 'warning') problems.push(message.text())
+    if (message.type() === 'error' || message.type() === 'warning')
+      problems.push(`${message.text()} ${message.location().url}`.trim())
   })
   const own = new URL(url).origin
   page.on('request', (request) => {
