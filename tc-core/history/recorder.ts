@@ -30,6 +30,7 @@ const SEARCH_MS = 1_500
 const LATE_MS = 500
 const MAX_SEARCHES = 20
 const BUSY = 'too many searches at the same time: try again'
+const SLOW = 'the search in the history ran out of time: try again'
 const AWAY = 'the store does not answer'
 /** Transactions that are looked at without a pause. */
 const SLICE = 32
@@ -202,7 +203,9 @@ export class Recorder {
   }
 
   async transaction(xid: string): Promise<TransactionDetail | null> {
-    const { items } = await this.#search({ xid }, 1, undefined, (detail) => detail)
+    const { items, more } = await this.#search({ xid }, 1, undefined, (detail) => detail)
+    // Only a complete search shows that the transaction is not there.
+    if (items.length === 0 && more) throw new Error(SLOW)
     return items[0] ?? null
   }
 

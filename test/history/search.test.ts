@@ -45,6 +45,22 @@ test('by XID, name, application, resource, row, status, time and duration', asyn
   t.true(world.keys.length > 0)
 })
 
+test('a search for an XID that runs out of time does not say that the transaction is unknown', async (t) => {
+  const world = new HistoryWorld(1)
+  for (let segment = 0; segment < 7; segment++) {
+    world.end(0, 1)
+    await world.pass(20_000)
+  }
+  const xid = world.expected[0]!
+  t.like(await world.answer(world.recorder.transaction(xid)), { xid })
+
+  // The first read of the store takes all the time that a search has.
+  const { machine } = world.replicas[0]!
+  const [start, steady] = [world.time.now, machine.steady.bind(machine)]
+  machine.steady = () => steady() + (world.time.now > start ? 1_600 : 0)
+  await t.throwsAsync(world.answer(world.recorder.transaction(xid)), { message: /ran out of time/ })
+})
+
 /** Segments with random transactions; some of them took long, so that the times of the segments overlap. */
 function segments(seed: number) {
   const r = random(seed)
