@@ -2,7 +2,7 @@
 import type { Clock } from '../base/runtime.ts'
 import type { Fragment } from '../core/fragment.ts'
 import type { Led, Sliced } from '../core/inspect/led.ts'
-import { answerQuestion, BadQuestion, readQuestion } from '../core/inspect/question.ts'
+import { answerQuestion, BadQuestion, type Live, readQuestion } from '../core/inspect/question.ts'
 import type { FragmentAnswers, FragmentRequest } from '../link/operator.ts'
 import { Turns } from './turns.ts'
 
@@ -55,20 +55,28 @@ export class Questions {
         else tell({ items: [], more: false } satisfies FragmentAnswers['history'])
         return true
       case 'transaction': {
+        if (!history) break
         const { xid } = question
-        if (history && !this.#led.state.sessions.has(xid)) {
-          history
+        const fromHistory = () =>
+          void history
             .transaction(xid)
             .then((transaction) => tell({ transaction }))
             .catch(fail)
-          return true
-        }
+        // It may end while the question waits for its turn.
+        const found = (value: object) => ('transaction' in value && value.transaction ? tell(value) : fromHistory())
+        if (this.#led.state.sessions.has(xid)) this.#fromState(question, found, fail)
+        else fromHistory()
+        return true
       }
     }
+    this.#fromState(question, tell, fail)
+    return true
+  }
+
+  #fromState(question: Live, tell: (value: object) => void, fail: (error: unknown) => void): void {
     const slices = answerQuestion(this.#led, question, this.#options.clock.now())
     if (!Turns.of(this.#options.clock).add(() => this.#go(slices, tell, fail)))
       fail('too many questions at the same time: try again')
-    return true
   }
 
   #go(slices: Sliced<object>, tell: (value: object) => void, fail: (error: unknown) => void): boolean {

@@ -13,7 +13,7 @@ import { Replica } from '../../tc-core/replica/replica.ts'
 import { MAX_WORK } from '../../tc-core/replica/turns.ts'
 import { MemoryData } from '../../tc-core/storage/memory.ts'
 import { BranchStatus, BranchType } from '../../tc-core/wire/codes.ts'
-import { Operate, type OperateResult, readBody, writeBody } from '../../tc-core/wire/messages/index.ts'
+import { GlobalCommit, Operate, type OperateResult, readBody, writeBody } from '../../tc-core/wire/messages/index.ts'
 import { clientOf } from '../core/harness.ts'
 import type { TestContext } from '../support/context.ts'
 import { recordingLog } from '../support/log.ts'
@@ -139,4 +139,13 @@ test('a leader that ends refuses open questions as it does requests', async (t) 
   const open = [ask(replica, { ask: 'overview' }), ask(replica, { ask: 'history', filter: {}, limit: 1 })]
   await replica.transferLead(1_000, null)
   t.deepEqual(await Promise.all(open), ['lost', 'lost'])
+})
+
+test('a transaction that ends while the question about it waits for its turn is found in the history', async (t) => {
+  const history = { transaction: async (xid) => ({ xid, stage: 'ended' }) } as History
+  const replica = await leader(t, { history })
+  const { xid } = (await begin(replica)) as unknown as { xid: string }
+  const asked = ask(replica, { ask: 'transaction', xid })
+  await send(replica, { type: GlobalCommit.code, xid, extraData: '' })
+  t.deepEqual(await asked, { transaction: { xid, stage: 'ended' } })
 })

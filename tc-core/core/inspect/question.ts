@@ -57,7 +57,7 @@ function isCursor(value: unknown): boolean {
   return Number.isFinite(begun) && typeof xid === 'string'
 }
 
-type Live = Extract<FragmentRequest, { ask: 'overview' | 'transactions' | 'transaction' | 'locks' }>
+export type Live = Extract<FragmentRequest, { ask: 'overview' | 'transactions' | 'transaction' | 'locks' }>
 
 /** @param now the time of the question (Unix ms) */
 export function answerQuestion(led: Led, request: Live, now: number): Sliced<FragmentAnswers[Live['ask']]> {
