@@ -5,7 +5,8 @@ import type { MessageOf } from '../tc-core/base/schema.ts'
 import type { Refusal } from '../tc-core/link/contract.ts'
 import { traceTime } from '../tc-core/telemetry/tracing.ts'
 import { type GlobalBeginResult, readBody } from '../tc-core/wire/messages/index.ts'
-import type { RequestSteps, RequestTrace } from './request-trace.ts'
+import type { RequestSteps } from './pending.ts'
+import type { RequestTrace } from './request-trace.ts'
 
 export class BeginTrace implements RequestSteps {
   readonly traceparent = ''

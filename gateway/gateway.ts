@@ -27,8 +27,9 @@ import type { Pending } from './pending.ts'
 import { GatewayTracing } from './request-tracing.ts'
 import { type ShardingStrategy, shardingStrategy } from './ring.ts'
 import { RmCalls } from './rm-calls.ts'
-import { allFragments, endsTransaction, fragmentOfXid, treatmentOf } from './route.ts'
+import { allFragments, fragmentOfXid } from './route.ts'
 import { forwardStrayAnswer } from './stray-answers.ts'
+import { endsTransaction, treatmentOf } from './treatment.ts'
 import { XidSource } from './xid-source.ts'
 
 /** Delay of the first UndoLogDelete after a start, as in Java. */

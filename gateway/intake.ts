@@ -26,8 +26,8 @@ import type { GatewayMetrics } from './metrics.ts'
 import { type Envelope, Pending, type PendingOwner } from './pending.ts'
 import { type ClientIdentity, LATER, type RmRegistry, takeRegistration, tooLarge } from './registration.ts'
 import type { RmCalls } from './rm-calls.ts'
-import { treatmentOf } from './route.ts'
 import { dialectOf, isKnownCodec, toSeata } from './serializer.ts'
+import { treatmentOf } from './treatment.ts'
 
 export type Overload = readonly [AnswerCode, ...details: unknown[]]
 

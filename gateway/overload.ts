@@ -1,9 +1,11 @@
 // Refuses new transactions: while too many requests wait, while RMs do not keep up with phase two, or because of a configured rate.
-import { RateLimited } from '../tc-core/base/logger.ts'
+
+import type { Limits } from '../tc-core/base/limits.ts'
+import { type Logger, RateLimited } from '../tc-core/base/logger.ts'
+import type { Admission } from './admission.ts'
 import type { ClientSession } from './client-session.ts'
 import type { Failure } from './failure.ts'
 import { FairShare, SCARCE_MS } from './fair-share.ts'
-import type { GatewayOptions } from './gateway-options.ts'
 import type { Overload } from './intake.ts'
 import type { Listener } from './listener.ts'
 import type { GatewayMetrics } from './metrics.ts'
@@ -11,7 +13,11 @@ import type { GatewayMetrics } from './metrics.ts'
 /** How long begins are refused after a fragment refused one because RMs do not keep up (ms). Asking it every time would cost what it lacks. */
 const REFUSE_MS = 10
 
-type Options = Pick<GatewayOptions, 'limits' | 'admission' | 'logger'>
+interface Options {
+  readonly limits: Limits
+  readonly admission?: Admission | null
+  readonly logger: Logger
+}
 
 export class OverloadGuard {
   readonly #listener: Listener

@@ -4,7 +4,25 @@ import type { Client, LinkRequest, Refusal } from '../tc-core/link/contract.ts'
 import type { Header } from '../tc-core/wire/frame.ts'
 import type { ClientSession } from './client-session.ts'
 import { type Failure, failureIn } from './failure.ts'
-import type { RequestSteps } from './request-trace.ts'
+
+/** What a request tells its trace on its way. Times are Unix ms, by default now. */
+export interface RequestSteps {
+  /** The traceparent for the node; empty if it is not known. */
+  readonly traceparent: string
+  readonly traceId: string
+  /** The traceparent in the client's answer; undefined if the request is not traced. */
+  readonly clientTraceparent: string | undefined
+  /** The request is sent to its fragment, for the first time or again. */
+  sent(now?: number): void
+  hop(node: string, fragment: number, now?: number): void
+  refused(reason: Refusal, now?: number): void
+  parked(fragment: number, now?: number): void
+  /**
+   * @param failure null if the request succeeded
+   * @param answer the result that the client gets; null if nobody gets one
+   */
+  end(failure: { type: string; message: string } | null, answer: Buffer | null): void
+}
 
 /** A merged request: it collects the answers of its parts. */
 export interface Envelope {

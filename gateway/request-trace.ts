@@ -15,6 +15,7 @@ import {
 } from '../tc-core/telemetry/tracing.ts'
 import { statusName } from '../tc-core/wire/codes.ts'
 import { messages } from '../tc-core/wire/messages/index.ts'
+import type { RequestSteps } from './pending.ts'
 
 /** What a trace needs to know of its request. */
 interface TracedRequest {
@@ -22,25 +23,6 @@ interface TracedRequest {
   readonly fragment: number
   readonly client: { readonly applicationId: string }
   readonly session: { readonly ip: string; readonly port: number }
-}
-
-/** What a request tells its trace on its way. Times are Unix ms, by default now. */
-export interface RequestSteps {
-  /** The traceparent for the node; empty if it is not known. */
-  readonly traceparent: string
-  readonly traceId: string
-  /** The traceparent in the client's answer; undefined if the request is not traced. */
-  readonly clientTraceparent: string | undefined
-  /** The request is sent to its fragment, for the first time or again. */
-  sent(now?: number): void
-  hop(node: string, fragment: number, now?: number): void
-  refused(reason: Refusal, now?: number): void
-  parked(fragment: number, now?: number): void
-  /**
-   * @param failure null if the request succeeded
-   * @param answer the result that the client gets; null if nobody gets one
-   */
-  end(failure: { type: string; message: string } | null, answer: Buffer | null): void
 }
 
 /** All spans are exported together when the request ends, outer spans first, so that no span is ever without its parent. */

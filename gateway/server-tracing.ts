@@ -10,7 +10,7 @@ import { type GlobalBegin, readBody } from '../tc-core/wire/messages/index.ts'
 import { BeginTrace } from './begin-trace.ts'
 import type { Pending } from './pending.ts'
 import { RequestTrace } from './request-trace.ts'
-import { endsTransaction } from './route.ts'
+import { endsTransaction } from './treatment.ts'
 
 /** Maximum number of transactions whose decision is remembered; the oldest are forgotten first. */
 const REMEMBERED = 20_000

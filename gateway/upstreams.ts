@@ -18,7 +18,7 @@ import { type JavaUrl, keepsInMemory } from './java/java-url.ts'
 import { typeOf, xidOf } from './java/requests.ts'
 import { findTransaction, NO_XID } from './java/status-query.ts'
 import { askEverywhere, isLocalLockQuery } from './lock-query.ts'
-import { treatmentOf } from './route.ts'
+import { treatmentOf } from './treatment.ts'
 
 /** Java servers are the fragments from here on, in the order of their URLs. */
 export const FIRST_JAVA_FRAGMENT = MAX_FRAGMENT + 1

@@ -3,8 +3,10 @@ import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { invalid } from './invalid.ts'
 import { parseHocon } from './seata-config/hocon.ts'
-import type { Entry } from './seata-config/settings.ts'
 import { parseYamlDocuments } from './yaml-document.ts'
+
+/** A key as it is in the file, and its value: a text, a list, or further keys. */
+export type Entry = readonly [key: string, value: unknown]
 
 /** Loads packages that only few starts need. */
 const require = createRequire(import.meta.url)

@@ -1,8 +1,10 @@
 // The formats of alerts: our own JSON, the robots of chats, and Alertmanager.
+
 import { createHmac } from 'node:crypto'
 import { bareSecret } from '../../tc-core/base/secrets.ts'
 import type { Format } from './alert.ts'
 import { chatText, withoutMarkup } from './chat-text.ts'
+import { FORMAT_NAMES, type FormatName } from './options.ts'
 
 /** Slack asks for at most 4,000 characters. DingTalk and Feishu take bodies of 20,000 bytes, which this does not reach even if JSON escapes all of it. */
 const CHAT_BYTES = 4_000
@@ -80,11 +82,7 @@ const alertmanager: Format = {
   }
 }
 
-const FORMATS = { json, dingtalk, wecom, feishu, slack, alertmanager }
-
-export type FormatName = keyof typeof FORMATS
-
-export const FORMAT_NAMES = Object.keys(FORMATS) as readonly FormatName[]
+const FORMATS: Record<FormatName, Format> = { json, dingtalk, wecom, feishu, slack, alertmanager }
 
 export interface FormatChoice {
   readonly url: string

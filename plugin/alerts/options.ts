@@ -1,6 +1,8 @@
 // The options of alerts; see docs/alerts.md.
 import type { Option } from '../option.ts'
-import { FORMAT_NAMES } from './formats.ts'
+
+export const FORMAT_NAMES = ['json', 'dingtalk', 'wecom', 'feishu', 'slack', 'alertmanager'] as const
+export type FormatName = (typeof FORMAT_NAMES)[number]
 
 const URL_PATTERN = '^(https?://.+)?$'
 

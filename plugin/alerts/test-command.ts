@@ -5,7 +5,8 @@ import { readArguments } from '../arguments.ts'
 import { invalid } from '../invalid.ts'
 import type { Alert } from './alert.ts'
 import { deliver, unusedSecret } from './delivery.ts'
-import { FORMAT_NAMES, formatOf } from './formats.ts'
+import { formatOf } from './formats.ts'
+import { FORMAT_NAMES } from './options.ts'
 
 export const TEST_ALERT_HELP = `fastify-seata test-alert [options]: sends a test alert, and shows what the receiver answers
 

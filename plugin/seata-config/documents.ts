@@ -1,10 +1,11 @@
 // Separates our own options from settings of Seata's server in the documents of a file.
 import { nearest } from '../config.ts'
+import type { Entry } from '../config-file.ts'
 import { invalid } from '../invalid.ts'
 import { OPTIONS } from '../options.ts'
 import { sameName } from '../values.ts'
 import { isKnown } from './patterns.ts'
-import { type Entry, flatten } from './settings.ts'
+import { flatten } from './settings.ts'
 
 export function isSeatas(document: readonly Entry[]): boolean {
   return flatten(document).some(

@@ -1,12 +1,12 @@
 // Finds the folder in which version 0.2 kept its store. It read fewer sources, and in another order, so the same settings may now name another folder.
 import { existsSync } from 'node:fs'
 import { dirname, isAbsolute, join, resolve } from 'node:path'
-import { readConfigFile } from '../config-file.ts'
+import { type Entry, readConfigFile } from '../config-file.ts'
 import { isSeatas } from './documents.ts'
 import { variantOf } from './locations.ts'
 import { conditionsOf } from './profiles.ts'
 import type { Context } from './reading.ts'
-import { type Entry, flatten, nameOf, Settings } from './settings.ts'
+import { flatten, nameOf, Settings } from './settings.ts'
 import { DEFAULT_FOLDER, folderIn } from './store.ts'
 import { isOfKubernetes } from './variables.ts'
 

@@ -1,7 +1,7 @@
 // Spring's locations of settings: which files a location means, and which files a profile adds to it.
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { basename, dirname, extname, isAbsolute, join } from 'node:path'
-import type { Entry } from './settings.ts'
+import type { Entry } from '../config-file.ts'
 
 /** Later ones take precedence. */
 export const EXTENSIONS = ['.yaml', '.yml', '.properties']

@@ -2,12 +2,12 @@
 import { openNacosConfig } from '../../gateway/registry/nacos-config.ts'
 import { withoutSecrets } from '../../gateway/registry/registry.ts'
 import { parseRegistryUrl } from '../../gateway/registry/url.ts'
-import { parseConfigText } from '../config-file.ts'
+import { type Entry, parseConfigText } from '../config-file.ts'
 import { invalid } from '../invalid.ts'
 import { PATTERNS } from './patterns.ts'
 import { urlsOf } from './registries.ts'
 import type { Note } from './row.ts'
-import { type Entry, flatten, type Layer, nameOf, type Settings } from './settings.ts'
+import { flatten, type Layer, nameOf, type Settings } from './settings.ts'
 
 /** How long the start waits for Nacos (ms). */
 const TIMEOUT_MS = 10_000

@@ -1,6 +1,8 @@
 // Spring's profiles: which are active, and which documents count with them.
+
+import type { Entry } from '../config-file.ts'
 import { invalid } from '../invalid.ts'
-import { type Entry, flatten, nameOf, type Settings } from './settings.ts'
+import { flatten, nameOf, type Settings } from './settings.ts'
 
 /** The second one is its name up to Spring Boot 2.3. */
 const ON_PROFILE = ['spring.config.activate.onProfile', 'spring.profiles'].map(nameOf)

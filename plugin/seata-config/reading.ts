@@ -1,13 +1,13 @@
 // Reads files in the order in which Spring Boot ranks them: each document, then what it imports, and last the files of the active profiles.
 import { existsSync } from 'node:fs'
 import { dirname, extname, resolve } from 'node:path'
-import { readConfigFile } from '../config-file.ts'
+import { type Entry, readConfigFile } from '../config-file.ts'
 import { invalid } from '../invalid.ts'
 import { byOptionKey, isSeatas, othersOf, ownOf } from './documents.ts'
 import { EXTENSIONS, isFolder, locationOf, readTree, variantOf } from './locations.ts'
 import { choosesProfiles, conditionsOf, matches, platformOf } from './profiles.ts'
 import type { Note } from './row.ts'
-import { type Entry, flatten, type Layer, nameOf, Settings } from './settings.ts'
+import { flatten, type Layer, nameOf, Settings } from './settings.ts'
 
 const IMPORT = 'spring.config.import'
 const OF_PROFILE = { origin: 'found', isReferred: true, isOfProfile: true } as const

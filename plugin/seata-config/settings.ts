@@ -1,12 +1,10 @@
 // The settings of Seata's server from all sources, by name. Names match however they are written, as in Spring.
 
 import { homedir, tmpdir } from 'node:os'
+import type { Entry } from '../config-file.ts'
 import { invalid } from '../invalid.ts'
 import { isSecretKey } from '../secret-keys.ts'
 import { resolvePlaceholders } from './placeholders.ts'
-
-/** A key as it is in the file, and its value: a text, a list, or further keys. */
-export type Entry = readonly [key: string, value: unknown]
 
 /** `named`: a file of --config, or its `file.conf`. `found`: any other file. */
 export type Origin = 'named' | 'found' | 'nacos' | 'variable'

@@ -12,8 +12,7 @@ import type { Admission } from './admission.ts'
 import type { LeaderTracing } from './leader-tracing.ts'
 import type { NodeMetrics } from './metrics.ts'
 import type { History } from './questions.ts'
-import type { Between } from './replica-options.ts'
-import type { SnapshotPolicy } from './snapshotter.ts'
+import type { Between, SnapshotPolicy } from './replica-options.ts'
 
 export interface LeaderOptions {
   readonly fragment: Fragment

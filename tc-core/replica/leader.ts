@@ -259,7 +259,13 @@ export class Leader {
         this.#unconfirmedBytes -= payload.length
         this.#outbox.confirmed(batch)
         if (storeCall) this.#tracing!.endStoreCall(storeCall)
-        this.#options.metrics?.appended(this.#fragment.state.fragment, batch, performance.now() - start)
+        const outputs = batch.replies.length + batch.calls.length
+        this.#options.metrics?.appended(
+          this.#fragment.state.fragment,
+          outputs,
+          performance.now() - start,
+          batch.steps[0]?.parent.traceId
+        )
         await this.#rounds.end(round, batch.replies.length + batch.calls.length, this.#onTurn)
         this.#release(batch)
       },

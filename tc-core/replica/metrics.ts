@@ -20,7 +20,6 @@ import {
 import { GlobalStatus } from '../wire/codes.ts'
 import { OperateResult } from '../wire/messages/operate.ts'
 import type { FragmentHealth } from './fragment-health.ts'
-import type { Parcel } from './outbox.ts'
 import { StoreAnswers } from './store-answers.ts'
 
 /** Maximum number of applications and groups with their own counters. Further ones are counted together. */
@@ -147,10 +146,10 @@ export class NodeMetrics {
     }
   }
 
-  /** A record was confirmed after `ms`. */
-  appended(fragment: number, { replies, calls, steps }: Parcel, ms: number): void {
-    this.#append.add(String(fragment), ms / 1000, steps[0]?.parent.traceId)
-    this.#batch.add(replies.length + calls.length)
+  /** A record was confirmed after `ms`, and released this many replies and calls. */
+  appended(fragment: number, outputs: number, ms: number, traceId?: string): void {
+    this.#append.add(String(fragment), ms / 1000, traceId)
+    this.#batch.add(outputs)
   }
 
   /** Counts an outage of the store. */

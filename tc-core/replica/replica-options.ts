@@ -12,7 +12,18 @@ import type { Storage, StorageError } from '../storage/port.ts'
 import type { MemoryUse } from '../telemetry/memory.ts'
 import type { Tracing } from '../telemetry/tracing.ts'
 import type { NodeMetrics } from './metrics.ts'
-import type { SnapshotPolicy } from './snapshotter.ts'
+
+export interface SnapshotPolicy {
+  /** A snapshot is due after this many records, bytes of effects, or ms, whichever comes first. */
+  readonly records: number
+  readonly bytes: number
+  readonly ms: number
+  /**
+   * What another replica is assumed to read (bytes per ms); missing if there are none. One that starts has to begin again if the next snapshot is saved
+   * before it has finished. A full snapshot takes longer to write than to read, but a delta does not, so it waits until its base can have been read.
+   */
+  readonly readRate?: number
+}
 
 /** Sends a message from one fragment to the leader of another; it may be lost. `term` is the sender's, `trace` has the form of a request's. */
 export type Between = (from: number, to: number, term: number, message: HomeMessage, trace: string) => void

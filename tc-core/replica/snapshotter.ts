@@ -12,20 +12,9 @@ import { findLeads, type SnapshotSource, saveSnapshot, trim } from '../replicati
 import { searchLeftovers } from '../replication/chunk-sweep.ts'
 import type { LogContext } from '../replication/context.ts'
 import { Abandoned } from '../replication/slot.ts'
+import type { SnapshotPolicy } from './replica-options.ts'
 import { SnapshotBase } from './snapshot-base.ts'
 import { SLICE_BYTES, SnapshotPace } from './snapshot-pace.ts'
-
-export interface SnapshotPolicy {
-  /** A snapshot is due after this many records, bytes of effects, or ms, whichever comes first. */
-  readonly records: number
-  readonly bytes: number
-  readonly ms: number
-  /**
-   * What another replica is assumed to read (bytes per ms); missing if there are none. One that starts has to begin again if the next snapshot is saved
-   * before it has finished. A full snapshot takes longer to write than to read, but a delta does not, so it waits until its base can have been read.
-   */
-  readonly readRate?: number
-}
 
 /** How long a new leader waits before it cleans up after its predecessor (ms): waiting clients come first. */
 const TIDY_MS = 2_000

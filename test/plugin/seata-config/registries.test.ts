@@ -1,7 +1,8 @@
 // Seata's registries as URLs of the option `registry`: each of them is one that the gateway takes.
 import test from 'ava'
 import { parseRegistryUrl } from '../../../gateway/registry/url.ts'
-import { type Entry, type Layer, nameOf, Settings } from '../../../plugin/seata-config/settings.ts'
+import type { Entry } from '../../../plugin/config-file.ts'
+import { type Layer, nameOf, Settings } from '../../../plugin/seata-config/settings.ts'
 import { ROWS } from '../../../plugin/seata-config/table.ts'
 import { readText } from './read.ts'
 
