@@ -4,7 +4,7 @@ import type { Logger } from '../tc-core/base/logger.ts'
 import type { ByteStream, Runtime } from '../tc-core/base/runtime.ts'
 import type { Upstream } from '../tc-core/link/contract.ts'
 import type { Tracing } from '../tc-core/telemetry/tracing.ts'
-import type { Admission } from './admission.ts'
+import type { Admission } from './clients/admission.ts'
 
 export interface GatewayOptions {
   readonly host: string

@@ -7,7 +7,7 @@ import { homedir } from 'node:os'
 import { join } from 'node:path'
 
 try {
-  await import('./node-version.ts')
+  await import('./system/node-version.ts')
 } catch (error) {
   process.stderr.write(`${(error as Error).message}\n`)
   process.exit(1)
@@ -30,6 +30,6 @@ try {
 } catch {
   // There is no home folder, or it is not writable: nothing is cached.
 }
-const { tuneHeap } = await import('./heap.ts')
+const { tuneHeap } = await import('./system/heap.ts')
 tuneHeap()
-await import('./commands.ts')
+await import('./commands/commands.ts')

@@ -1,15 +1,15 @@
 // The Fastify plugin: a Seata coordinator in an app, or with `nodes` a gateway of a cluster.
-import './node-version.ts'
+import './system/node-version.ts'
 
 import type { FastifyInstance } from 'fastify'
 import fp from 'fastify-plugin'
 import type { Logger } from '../tc-core/base/logger.ts'
-import { type Config, configure } from './config.ts'
-import { mount } from './coordinator.ts'
-import { VERSION } from './version.ts'
+import { type Config, configure } from './config/config.ts'
+import { mount } from './server/coordinator.ts'
+import { VERSION } from './system/version.ts'
 
-export type { CoordinatorHealth, GatewayHealth, Seata, SeataHealth } from './coordinator.ts'
-export { transactionIds } from './trace-ids.ts'
+export type { CoordinatorHealth, GatewayHealth, Seata, SeataHealth } from './server/coordinator.ts'
+export { transactionIds } from './telemetry/trace-ids.ts'
 
 /** All options are optional. See docs/configuration.md. */
 export type SeataOptions = Partial<Omit<Config, 'httpPort' | 'logLevel' | 'link' | 'replicas' | 'learner'>> & {

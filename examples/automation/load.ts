@@ -1,6 +1,6 @@
 // Clients of the demonstration: they transfer money all the time, and count what goes wrong.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { BranchType, GlobalStatus } from '../../tc-core/wire/codes.ts'
+import { BranchType, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { SeataClient } from '../../test/client/client.ts'
 
 const CALLERS = 4

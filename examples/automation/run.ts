@@ -1,6 +1,7 @@
 // A cluster that repairs itself, grows and shrinks, on this machine and in about two minutes. It prints what happens. Ctrl-C stops everything.
-import type { ClusterEvent } from '../../tc-core/cluster/cluster-state.ts'
-import type { ClusterStatus } from '../../tc-core/cluster/cluster-status.ts'
+
+import type { ClusterStatus } from '../../tc-core/cluster/admin/cluster-status.ts'
+import type { ClusterEvent } from '../../tc-core/cluster/metadata/cluster-state.ts'
 import { Load } from './load.ts'
 import { Programs, until } from './programs.ts'
 

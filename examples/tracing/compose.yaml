@@ -18,7 +18,7 @@ services:
     image: prom/prometheus:v3.5.0
     restart: unless-stopped
     command: --config.file=/etc/prometheus/prometheus.yml --storage.tsdb.path=/prometheus --enable-feature=exemplar-storage
-    volumes: ["../tracing/prometheus.yml:/etc/prometheus/prometheus.yml:ro"]
+    volumes: ["./prometheus.yml:/etc/prometheus/prometheus.yml:ro"]
     ports: ["127.0.0.1:9090:9090"]
 
   grafana:

@@ -2,9 +2,9 @@
 
 import { formatAddress } from '../../tc-core/base/address.ts'
 import { excerpt } from '../../tc-core/base/one-line.ts'
-import { V1_5_0, V2_5_0 } from '../../tc-core/wire/version.ts'
-import { reasonOf } from '../fetch-failure.ts'
-import { outsideFetch } from '../outside-fetch.ts'
+import { V1_5_0, V2_5_0 } from '../../tc-core/wire/messages/version.ts'
+import { reasonOf } from '../http/fetch-failure.ts'
+import { outsideFetch } from '../http/outside-fetch.ts'
 import type { JavaUpstream } from './java-upstream.ts'
 
 /** By default the HTTP port is this far below the Seata port; since Seata 2.5 it is the same port. */

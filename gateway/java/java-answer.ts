@@ -8,7 +8,7 @@ import {
   GlobalStatus,
   ResultCode,
   statusFor
-} from '../../tc-core/wire/codes.ts'
+} from '../../tc-core/wire/messages/codes.ts'
 import { GlobalCommitResult, readBody, writeBody } from '../../tc-core/wire/messages/index.ts'
 import { JAVA_DIALECT } from './java-connection.ts'
 

@@ -4,9 +4,9 @@ import { Reader, Writer } from '../../tc-core/base/bytes.ts'
 import type { Dialect } from '../../tc-core/base/fields.ts'
 import { type ByteStream, every, type Runtime } from '../../tc-core/base/runtime.ts'
 import type { AnyMessage, MessageOf } from '../../tc-core/base/schema.ts'
-import { Codec, MessageType, serializerName } from '../../tc-core/wire/codes.ts'
-import { decompress } from '../../tc-core/wire/compress.ts'
+import { decompress } from '../../tc-core/wire/compression/compress.ts'
 import { type Frame, FrameReader, MAX_FRAME_BYTES, writeFrame } from '../../tc-core/wire/frame.ts'
+import { Codec, MessageType, serializerName } from '../../tc-core/wire/messages/codes.ts'
 import {
   BranchCommit,
   type BranchCommitResult,
@@ -16,8 +16,8 @@ import {
   readBody,
   writeBody
 } from '../../tc-core/wire/messages/index.ts'
-import { parseVersion } from '../../tc-core/wire/version.ts'
-import { isKnownCodec, newContext, toSeata } from '../serializer.ts'
+import { parseVersion } from '../../tc-core/wire/messages/version.ts'
+import { isKnownCodec, newContext, toSeata } from '../../tc-core/wire/serializers/serializer.ts'
 
 /** Java servers are always addressed in this form, whatever the clients use. */
 export const JAVA_DIALECT: Dialect = { version: 1, shortMsg: false }

@@ -1,7 +1,7 @@
 // Remembers how transactions ended, as far as phase two passed through this gateway. A Java server answers Finished when the end of a transaction is
 // requested again, or when a new leader has rolled it back. Then the client would not learn the outcome.
 import { RecentMap } from '../../tc-core/base/collections.ts'
-import { answerToCommit, BranchStatus, GlobalStatus } from '../../tc-core/wire/codes.ts'
+import { answerToCommit, BranchStatus, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { GlobalCommit } from '../../tc-core/wire/messages/index.ts'
 
 const REMEMBERED = 20_000

@@ -1,9 +1,9 @@
 // Questions of the gateway itself to an upstream: the status of a transaction.
 import { Writer } from '../../tc-core/base/bytes.ts'
 import type { LinkRequest, Upstream } from '../../tc-core/link/contract.ts'
-import { Codec, exceptionName, ResultCode, GlobalStatus as Status } from '../../tc-core/wire/codes.ts'
+import { GATEWAY_CLIENT } from '../../tc-core/link/gateway-client.ts'
+import { Codec, exceptionName, ResultCode, GlobalStatus as Status } from '../../tc-core/wire/messages/codes.ts'
 import { GlobalStatus, writeBody } from '../../tc-core/wire/messages/index.ts'
-import { GATEWAY_CLIENT } from '../gateway-client.ts'
 import { type AnyResult, readResult, succeeded } from './java-answer.ts'
 import { JAVA_DIALECT } from './java-connection.ts'
 

@@ -1,6 +1,6 @@
 // What operators can see and do at a gateway, whatever stands behind it.
-import { JavaConsole } from '../groups/java-console.ts'
-import { Upstreams } from '../upstreams.ts'
+import { JavaConsole } from '../java/java-console.ts'
+import { Upstreams } from '../migration/upstreams.ts'
 import { ClusterOperations, type ClusterOperationsOptions } from './cluster-operations.ts'
 import { JavaTransactions } from './java-transactions.ts'
 import type { Operations } from './operations.ts'

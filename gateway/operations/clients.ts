@@ -2,9 +2,9 @@
 
 import type { Clock } from '../../tc-core/base/runtime.ts'
 import { shownResource, withoutListedLogins } from '../../tc-core/link/shown-resource.ts'
-import type { ClientSession } from '../client-session.ts'
-import { signedGet } from '../groups/signed-post.ts'
-import type { RefusalLog } from '../refusal-log.ts'
+import type { ClientSession } from '../clients/client-session.ts'
+import type { RefusalLog } from '../http/refusal-log.ts'
+import { signedGet } from '../http/signed-post.ts'
 import type { ClientView } from './operations.ts'
 
 /** The path on every gateway, below the prefix of its routes. */
@@ -62,7 +62,7 @@ function idsOf(parts: readonly string[]): string[] {
   return ids.map((id) => id.join())
 }
 
-/** See wire/version.ts. */
+/** See wire/messages/version.ts. */
 function versionOf(version: number): string {
   if (version === 0) return ''
   return [version / 1_000_000, (version / 1_000) % 1_000, version % 1_000].map(Math.floor).join('.')

@@ -12,13 +12,13 @@ import type {
 import { MAX_ITEMS } from '../../tc-core/link/operator-lists.ts'
 import { shownResource } from '../../tc-core/link/shown-resource.ts'
 import { fragmentOf } from '../../tc-core/wire/xid.ts'
+import type { RefusalLog } from '../http/refusal-log.ts'
 import { findTransaction } from '../java/status-query.ts'
-import type { RefusalLog } from '../refusal-log.ts'
+import { ONE_MS, Questions, type QuestionsOptions } from './admin-queries.ts'
 import { askGateways, CLIENTS_PATH, type OtherGateway } from './clients.ts'
 import { overviewOf, page } from './merge.ts'
 import { NotAnswered } from './not-answered.ts'
 import type { ClientView, Incomplete, LockPage, Operations, TransactionPage } from './operations.ts'
-import { ONE_MS, Questions, type QuestionsOptions } from './questions.ts'
 
 export interface ClusterOperationsOptions extends QuestionsOptions {
   /** The clients of this gateway. */

@@ -2,9 +2,9 @@
 import type { Clock } from '../../tc-core/base/runtime.ts'
 import { type BranchDetail, stageOf, type TransactionDetail } from '../../tc-core/link/operator.ts'
 import { shownResource } from '../../tc-core/link/shown-resource.ts'
-import { BranchStatus, statusName } from '../../tc-core/wire/codes.ts'
-import type { JavaSessions } from '../groups/java-console.ts'
+import { BranchStatus, statusName } from '../../tc-core/wire/messages/codes.ts'
 import type { JavaBranch, JavaSession } from '../java/console-client.ts'
+import type { JavaSessions } from '../java/java-console.ts'
 
 /** How long a list is used again (ms): a page asks every second. */
 const FRESH_MS = 2_000

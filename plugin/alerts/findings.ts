@@ -1,7 +1,7 @@
 // What a process that holds fragments finds wrong with them and with the store.
 import { isNearlyFull } from '../../tc-core/link/room.ts'
-import type { FragmentHealth } from '../../tc-core/replica/fragment-health.ts'
-import type { StoreAnswers } from '../../tc-core/replica/store-answers.ts'
+import type { FragmentHealth } from '../../tc-core/replica/common/fragment-health.ts'
+import type { StoreAnswers } from '../../tc-core/replica/common/store-answers.ts'
 import type { Finding } from './kinds.ts'
 
 /** A store that has not answered for this long is down (ms). Shorter hiccups disturb nobody. */

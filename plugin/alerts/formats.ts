@@ -2,9 +2,9 @@
 
 import { createHmac } from 'node:crypto'
 import { bareSecret } from '../../tc-core/base/secrets.ts'
+import { FORMAT_NAMES, type FormatName } from '../config/options/alerts.ts'
 import type { Format } from './alert.ts'
 import { chatText, withoutMarkup } from './chat-text.ts'
-import { FORMAT_NAMES, type FormatName } from './options.ts'
 
 /** Slack asks for at most 4,000 characters. DingTalk and Feishu take bodies of 20,000 bytes, which this does not reach even if JSON escapes all of it. */
 const CHAT_BYTES = 4_000

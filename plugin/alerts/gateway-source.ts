@@ -1,6 +1,6 @@
 // Reports that a gateway reaches no node: if all nodes are dead, only gateways can tell people. Other problems are reported by the nodes.
-import { signedGet } from '../../gateway/groups/signed-post.ts'
-import type { LinkState } from '../../gateway/links.ts'
+import { signedGet } from '../../gateway/http/signed-post.ts'
+import type { LinkState } from '../../gateway/nodes/links.ts'
 import { type Clock, systemRuntime } from '../../tc-core/base/runtime.ts'
 import type { AlertSource } from './alerts.ts'
 import type { Finding } from './kinds.ts'

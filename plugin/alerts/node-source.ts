@@ -1,6 +1,7 @@
 // The problems of a cluster, as one of its nodes sees them. What only one node can see, it tells the others, so that one node can report everything.
-import type { ClusterNode, ClusterNodeHealth } from '../../tc-core/cluster/cluster-node.ts'
-import type { ClusterStatus } from '../../tc-core/cluster/cluster-status.ts'
+
+import type { ClusterStatus } from '../../tc-core/cluster/admin/cluster-status.ts'
+import type { ClusterNode, ClusterNodeHealth } from '../../tc-core/node/cluster-node.ts'
 import type { AlertSource } from './alerts.ts'
 import { type StoreState, saturated, storeFindings, unlessRoom } from './findings.ts'
 import { type Finding, isKind, type Kind, readFindings } from './kinds.ts'

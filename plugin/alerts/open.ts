@@ -1,9 +1,9 @@
 // Creates the alerts of a process, from its options and what it can see.
 import type { Logger } from '../../tc-core/base/logger.ts'
-import type { StoreAnswers } from '../../tc-core/replica/store-answers.ts'
-import { type Backend, ownFragments } from '../backend-port.ts'
-import type { Config } from '../config.ts'
-import type { LedFragments } from '../led-overviews.ts'
+import type { StoreAnswers } from '../../tc-core/replica/common/store-answers.ts'
+import { type Backend, ownFragments } from '../backend/backend-port.ts'
+import type { LedFragments } from '../backend/led-overviews.ts'
+import type { Config } from '../config/config.ts'
 import { type AlertSource, Alerts } from './alerts.ts'
 import { GatewaySource, type GatewaySourceOptions } from './gateway-source.ts'
 import { NodeSource, type NodeSourceOptions } from './node-source.ts'

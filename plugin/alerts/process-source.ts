@@ -1,5 +1,5 @@
 // The problems of a coordinator in one process.
-import type { NodeHealth } from '../../tc-core/cluster/single-node.ts'
+import type { NodeHealth } from '../../tc-core/node/single-node.ts'
 import type { AlertSource } from './alerts.ts'
 import { type StoreState, saturated, storeFindings, unlessRoom } from './findings.ts'
 import type { Finding } from './kinds.ts'

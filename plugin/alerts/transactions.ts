@@ -1,7 +1,7 @@
 // Finds the transactions that need a person, among those of the fragments that this process leads.
 import { every, systemRuntime } from '../../tc-core/base/runtime.ts'
 import type { FragmentOverview, TransactionSummary } from '../../tc-core/link/operator.ts'
-import { askLed, type LedFragments } from '../led-overviews.ts'
+import { askLed, type LedFragments } from '../backend/led-overviews.ts'
 import type { Finding } from './kinds.ts'
 
 const PERIOD_MS = 2_000

@@ -1,7 +1,7 @@
 // The command line of a managed etcd, with the settings that docs/kv.md recommends.
 import { formatAddress, parseAddress } from '../../tc-core/base/address.ts'
-import type { Config } from '../config.ts'
-import type { Place } from './place.ts'
+import type { Config } from '../config/config.ts'
+import type { Place } from './topology.ts'
 
 /**
  * Without what matters only for a member that begins.

@@ -4,7 +4,7 @@ import { X509Certificate } from 'node:crypto'
 import { isIP } from 'node:net'
 import { connect } from 'node:tls'
 import { parseAddress } from '../../tc-core/base/address.ts'
-import { readTlsFiles, type TlsFiles } from '../../tc-core/storage/tls-files.ts'
+import { readTlsFiles, type TlsFiles } from '../../tc-core/storage/common/tls-files.ts'
 
 const ASK_MS = 2_000
 

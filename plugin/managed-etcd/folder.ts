@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { SeataError } from '../../tc-core/base/errors.ts'
-import { makePrivateDirectory, PRIVATE_FILE } from '../../tc-core/storage/directory.ts'
+import { makePrivateDirectory, PRIVATE_FILE } from '../../tc-core/storage/common/directory.ts'
 import { commandOf } from './process.ts'
 
 /** Identifies a running process. Its command line may contain secrets, so only a hash of it is kept. */

@@ -2,7 +2,7 @@
 import { connect } from 'node:http2'
 import { createRequire } from 'node:module'
 import type { Root } from 'protobufjs'
-import { readTlsFiles, type TlsFiles } from '../../tc-core/storage/tls-files.ts'
+import { readTlsFiles, type TlsFiles } from '../../tc-core/storage/common/tls-files.ts'
 
 /** Loads packages that only few starts need. */
 const require = createRequire(import.meta.url)

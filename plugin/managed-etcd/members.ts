@@ -1,6 +1,6 @@
 // Shows and changes the members of etcd. The addresses are `host:port` of members' client ports.
-import { peerFetch } from '../../gateway/peer-fetch.ts'
-import type { TlsFiles } from '../../tc-core/storage/tls-files.ts'
+import { peerFetch } from '../../gateway/http/peer-fetch.ts'
+import type { TlsFiles } from '../../tc-core/storage/common/tls-files.ts'
 import { type Call, callEtcd } from './grpc.ts'
 
 export interface EtcdMember {

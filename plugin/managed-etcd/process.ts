@@ -5,7 +5,7 @@ import { closeSync, copyFileSync, openSync, readFileSync, statfsSync, statSync, 
 import { dirname } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
-import { PRIVATE_FILE } from '../../tc-core/storage/directory.ts'
+import { PRIVATE_FILE } from '../../tc-core/storage/common/directory.ts'
 
 /** How often a process is looked at that is not our child, and how often the size of the log is checked (ms). */
 const LOOK_MS = 250

@@ -1,11 +1,11 @@
 // The access file: who may use the HTTP routes, and which Seata clients may do what.
 import { Ajv, type ErrorObject } from 'ajv'
 import type { Logger } from '../../tc-core/base/logger.ts'
-import { decoded } from '../config-file.ts'
-import { parseYamlDocuments, syntaxError } from '../yaml-document.ts'
+import { decoded } from '../config/files/config-file.ts'
+import { parseYamlDocuments, syntaxError } from '../config/files/yaml-document.ts'
+import { WatchedFiles } from '../system/watched-files.ts'
 import { HTTP_PROPERTIES, type HttpRules, mistakesIn } from './access/schema.ts'
 import { CLIENTS_SCHEMA, type ClientRules } from './clients/schema.ts'
-import { WatchedFiles } from './watched-files.ts'
 
 export interface AccessRules extends HttpRules {
   readonly clients?: ClientRules

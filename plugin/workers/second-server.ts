@@ -3,7 +3,7 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import type { FastifyInstance } from 'fastify'
 import { formatAddress, reachable } from '../../tc-core/base/address.ts'
-import { HTTP_TIMEOUTS, type ServerTls } from '../http.ts'
+import { HTTP_TIMEOUTS, type ServerTls } from '../server/http.ts'
 
 export interface SecondAddress {
   readonly host: string

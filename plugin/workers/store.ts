@@ -3,13 +3,13 @@ import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Logger } from '../../tc-core/base/logger.ts'
-import { bootstrap } from '../../tc-core/cluster/bootstrap.ts'
-import { whenStoreAnswers } from '../../tc-core/cluster/open-store.ts'
+import { bootstrap } from '../../tc-core/cluster/metadata/bootstrap.ts'
+import { whenStoreAnswers } from '../../tc-core/node/open-store.ts'
+import type { Storage } from '../../tc-core/storage/common/port.ts'
 import { openStorage } from '../../tc-core/storage/open.ts'
-import type { Storage } from '../../tc-core/storage/port.ts'
 import { lockFolder } from '../../tc-core/storage/shared/folder-lock.ts'
 import { serveStorage } from '../../tc-core/storage/shared/server.ts'
-import type { Config } from '../config.ts'
+import type { Config } from '../config/config.ts'
 
 /** With more fragments than workers, the others share the work of one that has died. */
 const FRAGMENTS_EACH = 2

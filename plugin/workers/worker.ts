@@ -1,21 +1,21 @@
 // One worker of a command: a gateway, a node, or both. The primary tells it what to do, and it ends with the primary.
 import type { FastifyInstance } from 'fastify'
 import { formatAddress } from '../../tc-core/base/address.ts'
-import type { ClusterNode } from '../../tc-core/cluster/cluster-node.ts'
+import type { ClusterNode } from '../../tc-core/node/cluster-node.ts'
 import { memory } from '../../tc-core/telemetry/memory.ts'
-import type { Config } from '../config.ts'
-import type { Coordinator } from '../coordinator.ts'
-import { shareCores } from '../heap.ts'
-import { addressOf, createApp, leadToConsole, listen } from '../http.ts'
-import { invalid } from '../invalid.ts'
-import { logTo } from '../log-stream.ts'
-import { startNode } from '../node-command.ts'
-import type { Tls } from '../security/security.ts'
-import { startSdk } from '../telemetry.ts'
-import { VERSION } from '../version.ts'
+import type { Config } from '../config/config.ts'
+import type { Coordinator } from '../server/coordinator.ts'
+import { addressOf, createApp, leadToConsole, listen } from '../server/http.ts'
+import { startNode } from '../server/node-command.ts'
+import type { Tls } from '../server/security.ts'
+import { Place } from '../server/worker-context.ts'
+import type { Assignment, FromWorker, ToWorker } from '../server/worker-messages.ts'
+import { shareCores } from '../system/heap.ts'
+import { invalid } from '../system/invalid.ts'
+import { logTo } from '../system/log-stream.ts'
+import { VERSION } from '../system/version.ts'
+import { startSdk } from '../telemetry/telemetry.ts'
 import { clusterNode, gatewayIn, LOOPBACK, localNode, ownHttpPort } from './configs.ts'
-import type { Assignment, FromWorker, ToWorker } from './messages.ts'
-import { Place } from './place.ts'
 import { listenAlso } from './second-server.ts'
 
 /** How often a worker looks whether there is something new to say of it (ms). */
@@ -127,7 +127,7 @@ class Worker {
 
   async #openGateway(config: Config): Promise<Coordinator> {
     // Loaded here because a node needs no gateway.
-    const { mount } = await import('../coordinator.ts')
+    const { mount } = await import('../server/coordinator.ts')
     const place = this.#place
     const { config: given, number } = this.#assignment
     const { host, httpPort } = given

@@ -1,5 +1,5 @@
 // The limits of the product. Everything that can grow has one, and tests check what happens there.
-// Users can set the limits in `Limits`, see plugin/options.ts.
+// Users can set the limits in `Limits`, see plugin/config/options/options.ts.
 
 export interface Limits {
   /** Active global transactions of a fragment. Further begins are refused. */

@@ -3,7 +3,7 @@
 import type { AuditRecord } from '../base/audit.ts'
 import { MAX_I32, MAX_RECORD_BYTES } from '../base/limits.ts'
 import type { AnyMessage, MessageOf } from '../base/schema.ts'
-import { GlobalStatus } from '../wire/codes.ts'
+import { GlobalStatus } from '../wire/messages/codes.ts'
 import {
   BranchRegister,
   BranchReport,
@@ -16,15 +16,13 @@ import {
   Operate
 } from '../wire/messages/index.ts'
 import { MAX_XID_BYTES } from '../wire/xid.ts'
-import { failure } from './answers.ts'
-import { callAnswered, callFailed, callTimedOut } from './call-results.ts'
-import { Calls } from './calls.ts'
-import { Conflicts } from './conflicts.ts'
-import type { Context } from './context.ts'
-import { isUnfinished } from './direction.ts'
-import { BeginsClosed, type Effect, SessionEnded } from './effects.ts'
-import { Call, Session } from './global-session.ts'
-import type { Input, Request } from './inputs.ts'
+import { lockQuery } from './locking/lock-query.ts'
+import { branchNeeded, Sweep } from './locking/lock-sweep.ts'
+import { answerLockQuery, branchNeededResult, lockRows, rollbacking, unlockRows } from './locking/row-home.ts'
+import { resumeUnlock, rowsFreed } from './locking/unlock.ts'
+import { BeginsClosed, type Effect, SessionEnded } from './model/effects.ts'
+import { Call, Session } from './model/global-session.ts'
+import type { Input, Request } from './model/inputs.ts'
 import {
   BranchNeeded,
   BranchNeededResult,
@@ -38,27 +36,29 @@ import {
   StatusQuery,
   StatusQueryResult,
   UnlockRows
-} from './lock-messages.ts'
-import { lockQuery } from './lock-query.ts'
-import { branchNeeded, Sweep } from './lock-sweep.ts'
-import { awaitUpgrade, recall } from './logged-notes.ts'
-import { type MemoryBudget, UNLIMITED } from './memory-budget.ts'
+} from './model/lock-messages.ts'
+import { type MemoryBudget, UNLIMITED } from './model/memory-budget.ts'
+import type { Release } from './model/release.ts'
+import { type Due, Timers } from './model/timers.ts'
 import { operate } from './operator/operate.ts'
 import { answerStatusQuery } from './operator/release.ts'
-import type { Outputs } from './outputs.ts'
-import { Ownership } from './ownership.ts'
-import { PackedTimer } from './packed/packed-timer.ts'
-import { resume } from './phase-two.ts'
-import { Progress } from './progress.ts'
-import type { Release } from './release.ts'
-import { register, report } from './rm.ts'
-import { Rounds } from './rounds.ts'
-import { answerLockQuery, branchNeededResult, lockRows, rollbacking, unlockRows } from './row-home.ts'
-import type { Settings } from './settings.ts'
-import { branchId, branchNumber, type State } from './state.ts'
-import { type Due, Timers } from './timers.ts'
-import { begin, commit, globalReport, rollback, status, timedOut } from './tm.ts'
-import { resumeUnlock, rowsFreed } from './unlock.ts'
+import { branchId, branchNumber, type State } from './state/state.ts'
+import { failure } from './step/answers.ts'
+import { Calls } from './step/calls.ts'
+import { Conflicts } from './step/conflicts.ts'
+import type { Context } from './step/context.ts'
+import { isUnfinished } from './step/direction.ts'
+import { awaitUpgrade, recall } from './step/logged-notes.ts'
+import type { Outputs } from './step/outputs.ts'
+import { PackedTimer } from './step/packed-timer.ts'
+import { Progress } from './step/progress.ts'
+import { Rounds } from './step/rounds.ts'
+import type { Settings } from './step/settings.ts'
+import { callAnswered, callFailed, callTimedOut } from './transactions/call-results.ts'
+import { Ownership } from './transactions/ownership.ts'
+import { resume } from './transactions/phase-two.ts'
+import { register, report } from './transactions/rm.ts'
+import { begin, commit, globalReport, rollback, status, timedOut } from './transactions/tm.ts'
 
 /** Maximum timers that one tick handles. All other inputs wait for it. */
 const TICK_SLICE = 256

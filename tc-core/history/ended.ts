@@ -1,8 +1,9 @@
 // Transactions that have ended and are not in the history yet. A follower keeps them until the leader says so, at most a minute: if it
 // takes the lead, it adds what its predecessor had not written.
-import { textBytes } from '../core/footprint.ts'
-import { type Branch, branchOf, Session } from '../core/global-session.ts'
+
 import type { End } from '../core/inspect/summary.ts'
+import { textBytes } from '../core/model/footprint.ts'
+import { type Branch, branchOf, Session } from '../core/model/global-session.ts'
 import type { Kind } from './catalog.ts'
 
 export interface Ended {

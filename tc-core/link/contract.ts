@@ -10,7 +10,7 @@ export interface Client {
   readonly transactionServiceGroup: string
   /** `applicationId:ip:port`. Phase two of a branch looks for this connection first. */
   readonly clientId: string
-  /** The client's version as a number, see wire/version.ts. */
+  /** The client's version as a number, see wire/messages/version.ts. */
   readonly version: number
 }
 

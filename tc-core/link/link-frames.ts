@@ -207,7 +207,7 @@ export interface FragmentLoad {
   readonly missing?: MissingReplicas | undefined
 }
 
-/** See cluster/notices.ts. Sent since AUTOMATION_PROTOCOL, to nodes. */
+/** See cluster/peers/notices.ts. Sent since AUTOMATION_PROTOCOL, to nodes. */
 export const Notice = schema(25, 'notice', { json: str32 })
 
 export const linkFrames = new Registry([

@@ -1,6 +1,6 @@
 // What operators ask the leader of a fragment, and what they can do to a transaction. Gateways send it as JSON in the message Operate, because it is
 // sent rarely, and fields can be added later. The HTTP API returns the same objects.
-import { GlobalStatus } from '../wire/codes.ts'
+import { GlobalStatus } from '../wire/messages/codes.ts'
 
 /** Where a transaction is on its way. `failed`: phase two was given up, and somebody has to act. */
 export const STAGES = ['open', 'committing', 'rolling-back', 'paused', 'failed', 'ended'] as const

@@ -2,7 +2,7 @@
 // it. Nothing is written unless a process asks.
 
 import { type Clock, every } from '../base/runtime.ts'
-import type { Lane } from '../storage/port.ts'
+import type { Lane } from '../storage/common/port.ts'
 
 /** How often a leader looks for a question (ms). */
 const LOOK_MS = 2_000

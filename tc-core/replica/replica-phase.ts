@@ -1,10 +1,10 @@
 // The phases of a replica. Each one holds everything that belongs to it and ends with it.
 
-import type { FragmentHealth, Role } from './fragment-health.ts'
-import type { Leader } from './leader.ts'
-import type { LogView } from './log-view.ts'
-import type { RecordBuffer } from './record-buffer.ts'
-import type { ReplicaOptions } from './replica-options.ts'
+import type { FragmentHealth, Role } from './common/fragment-health.ts'
+import type { ReplicaOptions } from './common/replica-options.ts'
+import type { LogView } from './follower/log-view.ts'
+import type { RecordBuffer } from './follower/record-buffer.ts'
+import type { Leader } from './leader/leader.ts'
 
 interface Base {
   readonly view: LogView

@@ -1,7 +1,7 @@
 // Notices a store that has gone back in time: it was restored, emptied or replaced. A free index alone does not show that, so every append and every
 // reading also checks its anchor: the newest value that the log depends on, usually the previous record.
 import { errorText } from '../base/errors.ts'
-import { type Expected, isExpected, StorageError, ValueMissing } from '../storage/port.ts'
+import { type Expected, isExpected, StorageError, ValueMissing } from '../storage/common/port.ts'
 import type { LogAccess, LogContext } from './context.ts'
 import type { Keys } from './keys.ts'
 import { encodeHeader, type Header } from './record.ts'

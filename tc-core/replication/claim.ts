@@ -1,5 +1,5 @@
 // Taking the lead: claim the next index, check the claim, and seal the previous leader's window. Also transfers the lead.
-import { StorageError } from '../storage/port.ts'
+import { StorageError } from '../storage/common/port.ts'
 import { anchorOf, reportLoss, writeAnchored } from './anchor.ts'
 import type { LogContext } from './context.ts'
 import { applyRecord, noteManifest } from './follow.ts'

@@ -1,6 +1,6 @@
 // The context of a fragment's log: its position, its store, and the state machine that its records drive.
 
-import type { Storage, StorageError } from '../storage/port.ts'
+import type { Storage, StorageError } from '../storage/common/port.ts'
 import type { Keys } from './keys.ts'
 import type { Header, Record } from './record.ts'
 import type { Rule } from './rules.ts'

@@ -1,6 +1,6 @@
 // Reads the log forward: the newest snapshot first, then all records up to the end.
 import { SeataError } from '../base/errors.ts'
-import { isExpected } from '../storage/port.ts'
+import { isExpected } from '../storage/common/port.ts'
 import { anchorOf, explainMissing } from './anchor.ts'
 import { type LogContext, MAX_BATCH, type Position } from './context.ts'
 import { loadSnapshot } from './load-snapshot.ts'

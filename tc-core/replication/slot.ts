@@ -1,7 +1,7 @@
 // Writes one index of the log. The outcome is written, taken by another writer, or unknown, which is retried until it is one of the other two.
 
 import { SeataError } from '../base/errors.ts'
-import { type Expected, type Lane, StorageError, ValueMissing, ValueTooLarge } from '../storage/port.ts'
+import { type Expected, type Lane, StorageError, ValueMissing, ValueTooLarge } from '../storage/common/port.ts'
 
 export type SlotOutcome =
   | { readonly kind: 'written' }

@@ -1,6 +1,6 @@
 // The conformance suite: what a store must guarantee so that the log is safe on it. It runs for every engine, and users can run it for their own
 // store.
-import { type Lane, type Storage, ValueMissing, ValueTooLarge } from './port.ts'
+import { type Lane, type Storage, ValueMissing, ValueTooLarge } from './common/port.ts'
 
 /** Size of the largest value written here. Some engines accept far larger ones, which would only take time. */
 const LARGE_BYTES = 2 * 1024 * 1024

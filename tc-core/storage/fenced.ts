@@ -1,7 +1,7 @@
 // A store that its process stops using once it has lost confirmed data. From then on every call fails with the reason, so nothing more is
 // acknowledged, written or deleted, and whatever reports a failing store says why.
 import type { Logger } from '../base/logger.ts'
-import type { Lane, Storage, StorageError } from './port.ts'
+import type { Lane, Storage, StorageError } from './common/port.ts'
 
 export class FencedStorage implements Storage {
   readonly #storage: Storage

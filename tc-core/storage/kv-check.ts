@@ -1,10 +1,10 @@
 // `kv-check`: tests a store before it is used, with the conformance suite and a short benchmark. It uses its own keys and deletes them afterwards.
 import { randomBytes } from 'node:crypto'
+import { type Lane, type Storage, StorageError } from './common/port.ts'
 import { CHECKS } from './conformance.ts'
 import { openStorage } from './open.ts'
-import { type Lane, type Storage, StorageError } from './port.ts'
 
-export type { Lane, Storage } from './port.ts'
+export type { Lane, Storage } from './common/port.ts'
 
 export interface CheckResult {
   readonly name: string

@@ -7,7 +7,7 @@ import {
   MAX_VALUE_BYTES,
   type Storage,
   StorageError
-} from './port.ts'
+} from './common/port.ts'
 
 /** Decides for each operation what goes wrong. The engine itself uses no random numbers. */
 export interface Faults {

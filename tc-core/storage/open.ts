@@ -2,9 +2,9 @@
 
 import { SeataError } from '../base/errors.ts'
 import { withoutLogin } from '../base/secrets.ts'
+import type { Storage } from './common/port.ts'
 import { openMemory } from './memory.ts'
-import type { Storage } from './port.ts'
-import { openSqlite } from './sqlite.ts'
+import { openSqlite } from './sqlite/sqlite.ts'
 
 /** The URL formats of `--kv`, for messages and help. */
 export const STORAGE_URLS = [
@@ -26,9 +26,10 @@ export async function openStorage(url: string, signal?: AbortSignal): Promise<St
   if (scheme === 'sqlite' && address !== '') return openSqlite(address)
   if (scheme === 'memory') return openMemory()
   // Loaded only when needed: LMDB has a native library, and each client costs 0.2 s and 30 MB.
-  if (scheme === 'lmdb' && address !== '') return (await import('./lmdb.ts')).openLmdb(address)
-  if (scheme === 'redis' || scheme === 'rediss') return (await import('./redis.ts')).openRedis(url, undefined, signal)
-  if (scheme === 'etcd' || scheme === 'etcds') return (await import('./etcd.ts')).openEtcd(url, signal)
+  if (scheme === 'lmdb' && address !== '') return (await import('./lmdb/lmdb.ts')).openLmdb(address)
+  if (scheme === 'redis' || scheme === 'rediss')
+    return (await import('./redis/redis.ts')).openRedis(url, undefined, signal)
+  if (scheme === 'etcd' || scheme === 'etcds') return (await import('./etcd/etcd.ts')).openEtcd(url, signal)
   // The store of another process of this machine: only for our own processes, so it is not among STORAGE_URLS.
   if (scheme === 'shared') return (await import('./shared/client.ts')).openShared(address)
   throw new SeataError('SEATA_STORE_OPEN_FAILED', [withoutLogin(url), `a store is one of ${STORAGE_URLS.join(', ')}`])

@@ -13,7 +13,7 @@ import {
   trace
 } from '@opentelemetry/api'
 import { unixNow } from '../base/runtime.ts'
-import { GlobalStatus } from '../wire/codes.ts'
+import { GlobalStatus } from '../wire/messages/codes.ts'
 import { isTraced } from '../wire/xid.ts'
 import { SharedLimit } from './shared-limit.ts'
 import { isSampled, parseTraceparent, rankOf, rootSpanIdOf, traceIdOf } from './trace-context.ts'

@@ -2,7 +2,7 @@
 
 import { type AnswerCode, ERRORS, errorMessage } from '../base/errors.ts'
 import type { AnyMessage } from '../base/schema.ts'
-import { exceptionOrdinal, GlobalStatus, ResultCode, statusFor } from './codes.ts'
+import { exceptionOrdinal, GlobalStatus, ResultCode, statusFor } from './messages/codes.ts'
 import { GlobalCommit, GlobalStatusResult, messages, RegisterTM } from './messages/index.ts'
 
 /**

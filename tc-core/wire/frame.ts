@@ -4,9 +4,9 @@
 import { Reader, ShortInput, type Writer } from '../base/bytes.ts'
 import type { Dialect } from '../base/fields.ts'
 import { readFields } from '../base/schema.ts'
-import { MessageType } from './codes.ts'
-import { canCompress, compress } from './compress.ts'
+import { canCompress, compress } from './compression/compress.ts'
 import { writeHeadMap } from './head-map.ts'
+import { MessageType } from './messages/codes.ts'
 import { isBadBody, schemaOf } from './messages/index.ts'
 
 export const MAX_FRAME_BYTES = 8 * 1024 * 1024

@@ -1,9 +1,9 @@
 // The load program's own honesty: an open loop counts what a stalled server makes others wait, conflicts are retried, rows are as said.
 import test from 'ava'
 import type { AnyMessage } from '../../tc-core/base/schema.ts'
-import { exceptionOrdinal, GlobalStatus } from '../../tc-core/wire/codes.ts'
+import { exceptionOrdinal, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import * as m from '../../tc-core/wire/messages/index.ts'
-import { V2_0_0 } from '../../tc-core/wire/version.ts'
+import { V2_0_0 } from '../../tc-core/wire/messages/version.ts'
 import { eventually } from '../support/eventually.ts'
 import { Callers, type CallersOptions } from './callers.ts'
 import type { Channel, Outgoing } from './channel.ts'

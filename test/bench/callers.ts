@@ -9,9 +9,9 @@ import {
   GlobalStatus,
   MessageType,
   ResultCode
-} from '../../tc-core/wire/codes.ts'
+} from '../../tc-core/wire/messages/codes.ts'
 import * as m from '../../tc-core/wire/messages/index.ts'
-import { V2_0_0 } from '../../tc-core/wire/version.ts'
+import { V2_0_0 } from '../../tc-core/wire/messages/version.ts'
 import type { Channel, Outgoing } from './channel.ts'
 import { branchFields, Rows, type Workload } from './workloads.ts'
 

@@ -5,8 +5,8 @@ import { connect as connectTls } from 'node:tls'
 import { Reader, Writer } from '../../tc-core/base/bytes.ts'
 import type { Dialect } from '../../tc-core/base/fields.ts'
 import type { AnyMessage, MessageOf } from '../../tc-core/base/schema.ts'
-import { Codec, MessageType } from '../../tc-core/wire/codes.ts'
 import { type Frame, FrameReader, writeFrame } from '../../tc-core/wire/frame.ts'
+import { Codec, MessageType } from '../../tc-core/wire/messages/codes.ts'
 import { BatchResult, MergedWarp, MergeResult, readBody, writeBody } from '../../tc-core/wire/messages/index.ts'
 
 export interface Target {

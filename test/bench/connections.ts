@@ -1,7 +1,7 @@
 // The connections of the load program, registered as TM or RM, with their heartbeats.
 
 import type { MessageOf } from '../../tc-core/base/schema.ts'
-import { MessageType } from '../../tc-core/wire/codes.ts'
+import { MessageType } from '../../tc-core/wire/messages/codes.ts'
 import {
   RegisterRM,
   type RegisterRMResult,

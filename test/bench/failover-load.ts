@@ -1,6 +1,6 @@
 // The load of bench:failover: clients that know both gateways, as many transactions at a time as are asked for, every answer timed and
 // told to the judge.
-import { BranchStatus } from '../../tc-core/wire/codes.ts'
+import { BranchStatus } from '../../tc-core/wire/messages/codes.ts'
 import { fragmentOf } from '../../tc-core/wire/xid.ts'
 import { SeataClient } from '../client/client.ts'
 import { Judge } from '../e2e/judge.ts'

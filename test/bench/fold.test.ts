@@ -25,7 +25,7 @@ test('a sample stands for the time until the next one, and belongs to the room o
 })
 
 test('a thread that waits does nothing', (t) => {
-  const waits = { id: 1, callFrame: frame('wait', 'file:///p/tc-core/storage/sqlite-protocol.ts') }
+  const waits = { id: 1, callFrame: frame('wait', 'file:///p/tc-core/storage/sqlite/protocol.ts') }
   const { rooms, functions } = fold({ ...profile, nodes: [waits, ...profile.nodes.slice(1)] }, 0, 10_000)
   t.false(rooms.has('storage'))
   t.false([...functions.keys()].some((where) => where.startsWith('wait')))

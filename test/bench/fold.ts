@@ -22,7 +22,9 @@ export interface Folded {
 const PLACES: readonly (readonly [part: string, room: string])[] = [
   ...['base', 'wire', 'link', 'telemetry'].map((folder) => [`/tc-core/${folder}/`, 'wire'] as const),
   ['/tc-core/core/', 'core'],
-  ...['replication', 'replica', 'cluster'].map((folder) => [`/tc-core/${folder}/`, 'replication and cluster'] as const),
+  ...['replication', 'replica', 'cluster', 'node'].map(
+    (folder) => [`/tc-core/${folder}/`, 'replication and cluster'] as const
+  ),
   ['/tc-core/storage/', 'storage'],
   ['/gateway/', 'gateway'],
   ['/plugin/', 'plugin'],
@@ -47,7 +49,7 @@ export const ROOMS = [
 function roomOf(name: string, url: string): string | null {
   if (name === '(idle)' || name === '(root)') return null
   // The database's threads wait in Atomics.wait, which to the profiler is work.
-  if (name === 'wait' && url.includes('/sqlite-protocol.')) return null
+  if (name === 'wait' && url.includes('/sqlite/protocol.')) return null
   if (name === '(garbage collector)') return GC
   if (url.startsWith('node:sqlite')) return 'storage'
   if (url.startsWith('node:')) return NODE

@@ -1,7 +1,7 @@
 // `npm run bench:footprint`: compares the memory that is reserved for each kind of transaction with the heap that it really takes.
 import { DEFAULT_LIMITS } from '../../tc-core/base/limits.ts'
 import { Fragment } from '../../tc-core/core/fragment.ts'
-import { State } from '../../tc-core/core/state.ts'
+import { State } from '../../tc-core/core/state/state.ts'
 import { BEGIN_TIME, fill, runTimers, SETTINGS, TIMEOUT_MS, xidOf } from '../memory/fill.ts'
 import { KINDS, type Kind } from '../memory/kinds.ts'
 import { collectGarbage } from '../support/garbage.ts'

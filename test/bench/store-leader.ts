@@ -3,7 +3,7 @@ import { exec } from 'node:child_process'
 import { connect } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
-import { parseRedisUrl, splitNode } from '../../tc-core/storage/redis-url.ts'
+import { parseRedisUrl, splitNode } from '../../tc-core/storage/redis/url.ts'
 import type { EtcdServers } from '../kv/etcd.ts'
 
 export interface StoreSettings {

@@ -3,7 +3,7 @@
 import { type AddressInfo, createServer } from 'node:net'
 import { parseArgs } from 'node:util'
 import type { AnyMessage, MessageOf } from '../../tc-core/base/schema.ts'
-import { BranchType, GlobalStatus, MessageType, ResultCode } from '../../tc-core/wire/codes.ts'
+import { BranchType, GlobalStatus, MessageType, ResultCode } from '../../tc-core/wire/messages/codes.ts'
 import * as m from '../../tc-core/wire/messages/index.ts'
 import { transactionId } from '../../tc-core/wire/xid.ts'
 import { Channel, type Outgoing } from './channel.ts'

@@ -1,7 +1,7 @@
 // One process whose clients encrypt their connections.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { createCertificate } from '../security/certificates.ts'
+import { createCertificate } from '../plugin/security/tls/certificates.ts'
 import { makeDir, ours, type Side } from './servers.ts'
 
 export function encrypted(root: string, kv: string | undefined): Side {

@@ -1,5 +1,5 @@
 // What the load program's transactions are: one table of workloads, and the rows that their branches lock.
-import { BranchType } from '../../tc-core/wire/codes.ts'
+import { BranchType } from '../../tc-core/wire/messages/codes.ts'
 
 export interface Workload {
   /** What one transaction is. */

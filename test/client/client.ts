@@ -4,9 +4,9 @@ import { connect, type Socket } from 'node:net'
 import { Reader, Writer } from '../../tc-core/base/bytes.ts'
 import type { Dialect } from '../../tc-core/base/fields.ts'
 import type { AnyMessage, MessageOf } from '../../tc-core/base/schema.ts'
-import { BranchStatus, Codec, MessageType } from '../../tc-core/wire/codes.ts'
 import { type Frame, FrameReader, writeFrame } from '../../tc-core/wire/frame.ts'
 import { readHeadMap } from '../../tc-core/wire/head-map.ts'
+import { BranchStatus, Codec, MessageType } from '../../tc-core/wire/messages/codes.ts'
 import {
   type BatchResult,
   type BranchCommit,

@@ -3,8 +3,8 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
 import { parse } from 'yaml'
-import { readArguments } from '../../plugin/arguments.ts'
-import type { Config } from '../../plugin/config.ts'
+import { readArguments } from '../../plugin/commands/arguments.ts'
+import type { Config } from '../../plugin/config/config.ts'
 
 interface Service {
   readonly command?: readonly ['node' | 'gateway']

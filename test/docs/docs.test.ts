@@ -2,7 +2,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import test from 'ava'
-import { OPTIONS } from '../../plugin/options.ts'
+import { OPTIONS } from '../../plugin/config/options/options.ts'
 import { ERRORS } from '../../tc-core/base/errors.ts'
 import { openStorage } from '../../tc-core/storage/open.ts'
 import { clientsPage, clusterPage, configurationPage, errorsPage } from './generate.ts'

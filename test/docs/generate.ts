@@ -12,11 +12,11 @@ import {
   OPTIONS,
   type Option,
   variableOf
-} from '../../plugin/options.ts'
+} from '../../plugin/config/options/options.ts'
 import { ERRORS } from '../../tc-core/base/errors.ts'
-import { CLUSTER_SETTINGS, SETTING_NAMES } from '../../tc-core/cluster/cluster-settings.ts'
-import { exceptionOrdinal } from '../../tc-core/wire/codes.ts'
-import { parseVersion, V2_0_0 } from '../../tc-core/wire/version.ts'
+import { CLUSTER_SETTINGS, SETTING_NAMES } from '../../tc-core/cluster/metadata/cluster-settings.ts'
+import { exceptionOrdinal } from '../../tc-core/wire/messages/codes.ts'
+import { parseVersion, V2_0_0 } from '../../tc-core/wire/messages/version.ts'
 import { type Cell, savedResults } from '../interop/matrix.ts'
 import { SCENARIOS, SETTINGS } from '../interop/rounds.ts'
 import { readmePage } from './gains.ts'

@@ -3,8 +3,8 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
 import { parseAllDocuments } from 'yaml'
-import { readArguments } from '../../plugin/arguments.ts'
-import type { Command } from '../../plugin/options.ts'
+import { readArguments } from '../../plugin/commands/arguments.ts'
+import type { Command } from '../../plugin/config/options/options.ts'
 
 interface Variable {
   readonly name: string

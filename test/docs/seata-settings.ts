@@ -1,6 +1,6 @@
 // Makes docs/seata-settings.md from the table of the settings of Seata's server.
-import type { Row } from '../../plugin/seata-config/row.ts'
-import { ROWS } from '../../plugin/seata-config/table.ts'
+import type { Row } from '../../plugin/config/seata/row.ts'
+import { ROWS } from '../../plugin/config/seata/table.ts'
 import { tableOf } from './table.ts'
 
 function code(names: readonly string[]): string {

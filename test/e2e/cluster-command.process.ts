@@ -1,9 +1,9 @@
 // The command `cluster` and Seata's `changeCluster`, with real processes: what they show and change, through nodes and gateways, and who may do it.
 import test, { type ExecutionContext } from 'ava'
-import { clusterCommand } from '../../plugin/operate/cluster-command.ts'
-import { operatorCommand } from '../../plugin/operator-command.ts'
-import type { ClusterStatus } from '../../tc-core/cluster/cluster-status.ts'
-import { accessFile, PASSWORD, TOKENS } from '../security/access-files.ts'
+import { clusterCommand } from '../../plugin/commands/operate/cluster-command.ts'
+import { operatorCommand } from '../../plugin/commands/operate/member-command.ts'
+import type { ClusterStatus } from '../../tc-core/cluster/admin/cluster-status.ts'
+import { accessFile, PASSWORD, TOKENS } from '../plugin/security/access-files.ts'
 import { eventually } from '../support/eventually.ts'
 import { Cluster } from './cluster.ts'
 

@@ -1,7 +1,7 @@
 // Three nodes and two gateways as processes: leaders are spread evenly, every gateway serves every transaction, and no request fails when nodes or
 // gateways are killed.
 import test from 'ava'
-import { BranchStatus, BranchType, GlobalStatus } from '../../tc-core/wire/codes.ts'
+import { BranchStatus, BranchType, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { eventually } from '../support/eventually.ts'
 import { connect } from '../support/processes.ts'
 import { Cluster } from './cluster.ts'

@@ -1,8 +1,8 @@
 // A load that continues when the coordinator is killed: TMs that retry, and RMs that answer. Everything is reported to a judge.
-import { BranchStatus, BranchType } from '../../tc-core/wire/codes.ts'
+import { BranchStatus, BranchType } from '../../tc-core/wire/messages/codes.ts'
 import { SeataClient } from '../client/client.ts'
-import { type Random, random } from '../core/random.ts'
 import { eventually } from '../support/eventually.ts'
+import { type Random, random } from '../tc-core/core/random.ts'
 import type { Decision, Judge } from './judge.ts'
 
 const AT_RESOURCE = 'jdbc:db'

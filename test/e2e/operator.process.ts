@@ -2,7 +2,7 @@
 
 import test from 'ava'
 import { NEWEST_PROTOCOL } from '../../tc-core/link/protocol.ts'
-import { GlobalStatus } from '../../tc-core/wire/codes.ts'
+import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import type { TestContext } from '../support/context.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually } from '../support/eventually.ts'

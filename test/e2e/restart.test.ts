@@ -1,6 +1,6 @@
 // The real command, once: a transaction over real sockets, `kill -9`, and a restart. The other tests with processes are in `npm run test:process`.
 import test from 'ava'
-import { BranchStatus, BranchType, GlobalStatus } from '../../tc-core/wire/codes.ts'
+import { BranchStatus, BranchType, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { SeataClient } from '../client/client.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually } from '../support/eventually.ts'

@@ -1,6 +1,6 @@
 // A transaction whose commit is under way: its RM has been called and has not answered.
 
-import { BranchStatus, BranchType } from '../../tc-core/wire/codes.ts'
+import { BranchStatus, BranchType } from '../../tc-core/wire/messages/codes.ts'
 import { connect } from '../support/app.ts'
 import { eventually } from '../support/eventually.ts'
 

@@ -2,7 +2,7 @@
 // One transaction with a branch after the other; each has to commit.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parentPort, workerData } from 'node:worker_threads'
-import { BranchType, GlobalStatus } from '../../tc-core/wire/codes.ts'
+import { BranchType, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { SeataClient } from '../client/client.ts'
 
 export interface Given {

@@ -1,8 +1,8 @@
 // Frames of real clients, damaged: the same seed gives the same frames.
 import { Writer } from '../../tc-core/base/bytes.ts'
-import { Codec, MessageType } from '../../tc-core/wire/codes.ts'
-import { Compressor } from '../../tc-core/wire/compress.ts'
+import { Compressor } from '../../tc-core/wire/compression/compress.ts'
 import { HEADER_BYTES, writeFrame } from '../../tc-core/wire/frame.ts'
+import { Codec, MessageType } from '../../tc-core/wire/messages/codes.ts'
 import { RegisterRM } from '../../tc-core/wire/messages/index.ts'
 import { captures, javaCompressors } from '../golden/golden.ts'
 

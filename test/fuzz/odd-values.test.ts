@@ -2,15 +2,15 @@
 // breaks. A gateway and its nodes run here, so an exception that nobody handles fails the test.
 import { InMemorySpanExporter, SimpleSpanProcessor, TracerProvider } from '@opentelemetry/sdk-trace'
 import test from 'ava'
-import { transactionIds } from '../../plugin/trace-ids.ts'
+import { transactionIds } from '../../plugin/telemetry/trace-ids.ts'
 import type { AnyMessage } from '../../tc-core/base/schema.ts'
 import { Tracing } from '../../tc-core/telemetry/tracing.ts'
-import { BranchType, GlobalStatus } from '../../tc-core/wire/codes.ts'
+import { BranchType, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { messages } from '../../tc-core/wire/messages/index.ts'
 import type { SeataClient } from '../client/client.ts'
-import { TestCluster } from '../cluster/cluster.ts'
-import { type Random, random } from '../core/random.ts'
 import { runs } from '../support/runs.ts'
+import { TestCluster } from '../tc-core/cluster/cluster.ts'
+import { type Random, random } from '../tc-core/core/random.ts'
 
 const MESSAGES = runs(1_000, 3_000)
 const CLIENTS = 6

@@ -1,6 +1,6 @@
 // A gateway with a fake upstream: the test decides how each request is answered.
 
-import type { Admission } from '../../gateway/admission.ts'
+import type { Admission } from '../../gateway/clients/admission.ts'
 import { Gateway } from '../../gateway/gateway.ts'
 import { Writer } from '../../tc-core/base/bytes.ts'
 import { DEFAULT_LIMITS, type Limits } from '../../tc-core/base/limits.ts'

@@ -1,11 +1,11 @@
 // The gateway with a fake upstream: parking, proposed XIDs, limits, backpressure and idle connections.
 import { connect } from 'node:net'
 import test from 'ava'
-import { failedBody } from '../../gateway/intake.ts'
+import { failedBody } from '../../gateway/clients/intake.ts'
 import { Writer } from '../../tc-core/base/bytes.ts'
 import { errorMessage } from '../../tc-core/base/errors.ts'
 import type { LinkRequest } from '../../tc-core/link/contract.ts'
-import { parseVersion } from '../../tc-core/wire/version.ts'
+import { parseVersion } from '../../tc-core/wire/messages/version.ts'
 import { frameOf, identity, RawClient } from '../client/raw.ts'
 import { eventually, turns } from '../support/eventually.ts'
 import { begin, begun, bodyOf, start } from './fake-upstream.ts'

@@ -3,8 +3,8 @@
 import { connect, type Socket } from 'node:net'
 import { isDeepStrictEqual } from 'node:util'
 import { Writer } from '../../tc-core/base/bytes.ts'
-import { MessageType } from '../../tc-core/wire/codes.ts'
 import { FrameReader, writeFrame } from '../../tc-core/wire/frame.ts'
+import { MessageType } from '../../tc-core/wire/messages/codes.ts'
 import {
   type Answer,
   type Decoded,

@@ -1,7 +1,7 @@
 // The Java program for one version of Seata: adapts the sources to that version, builds them with Maven, and runs them with a coordinator.
 import { cpSync, globSync, readFileSync, writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
-import { parseVersion, V1_5_0, V2_3_0 } from '../../tc-core/wire/version.ts'
+import { parseVersion, V1_5_0, V2_3_0 } from '../../tc-core/wire/messages/version.ts'
 import type { Database } from './mariadb.ts'
 import { download, findTool, MAVEN, type Processes } from './processes.ts'
 

@@ -1,7 +1,7 @@
 // Clients without encryption of their own, at a coordinator that accepts only known certificates: stunnel beside them encrypts for them.
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { createCertificate } from '../security/certificates.ts'
+import { createCertificate } from '../plugin/security/tls/certificates.ts'
 import { startCoordinator } from './coordinator.ts'
 import type { GoClient } from './go-client.ts'
 import type { JavaClient } from './java-client.ts'

@@ -1,10 +1,10 @@
 // Hides transactions that hold rows among several pages of other ones at real Java servers, and checks that their console gives them away.
 import type { ExecutionContext } from 'ava'
-import { JavaConsole } from '../../gateway/groups/java-console.ts'
+import { JavaConsole } from '../../gateway/java/java-console.ts'
 import { JavaUpstream } from '../../gateway/java/java-upstream.ts'
 import { type JavaUrl, parseJavaUrl } from '../../gateway/java/java-url.ts'
 import { systemRuntime } from '../../tc-core/base/runtime.ts'
-import { BranchStatus, BranchType } from '../../tc-core/wire/codes.ts'
+import { BranchStatus, BranchType } from '../../tc-core/wire/messages/codes.ts'
 import type { SeataClient } from '../client/client.ts'
 import { eventually } from '../support/eventually.ts'
 import { recordingLog } from '../support/log.ts'

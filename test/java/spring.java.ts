@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import test from 'ava'
 import { jars } from '../bench/java-server/peer.ts'
-import { KEY, ORDERS, prepare } from '../plugin/seata-config/orders.ts'
+import { KEY, ORDERS, prepare } from '../plugin/config/seata/orders.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 
 test('Spring Boot ranks files, profiles, imports and variables as we do', (t) => {

@@ -1,6 +1,6 @@
 // A cluster on a real etcd that is frozen and killed: health, latency and alerts, also while nothing happens.
 import test, { type ExecutionContext } from 'ava'
-import { PARK_MS } from '../../gateway/park.ts'
+import { PARK_MS } from '../../gateway/routing/park.ts'
 import type { SeataClient } from '../client/client.ts'
 import { Cluster } from '../e2e/cluster.ts'
 import { Receiver } from '../plugin/alerts/receiver.ts'

@@ -1,7 +1,7 @@
 // A cluster on a real etcd. Its nodes and the members of etcd are killed and paused under load.
 import test, { type ExecutionContext } from 'ava'
-import { PARK_MS } from '../../gateway/park.ts'
-import { GlobalStatus } from '../../tc-core/wire/codes.ts'
+import { PARK_MS } from '../../gateway/routing/park.ts'
+import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { Cluster } from '../e2e/cluster.ts'
 import { Judge } from '../e2e/judge.ts'
 import { judged } from '../e2e/judged.ts'

@@ -4,8 +4,8 @@ import { get } from 'node:https'
 import { join } from 'node:path'
 import { callEtcd } from '../../plugin/managed-etcd/grpc.ts'
 import { formatAddress, parseAddress } from '../../tc-core/base/address.ts'
-import { readTlsFiles, type TlsFiles } from '../../tc-core/storage/tls-files.ts'
-import { createCertificate } from '../security/certificates.ts'
+import { readTlsFiles, type TlsFiles } from '../../tc-core/storage/common/tls-files.ts'
+import { createCertificate } from '../plugin/security/tls/certificates.ts'
 import type { ManagedNodes } from './managed.ts'
 
 const PATIENCE_MS = 60_000

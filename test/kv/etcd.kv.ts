@@ -1,9 +1,9 @@
 // The etcd engine with three real members: the conformance suite, and a leader that is killed or paused during writes.
 import test, { type ExecutionContext } from 'ava'
 import { writeSlot } from '../../tc-core/replication/slot.ts'
+import type { Lane, Storage, StorageError } from '../../tc-core/storage/common/port.ts'
 import { CHECKS, type Check } from '../../tc-core/storage/conformance.ts'
 import { openStorage } from '../../tc-core/storage/open.ts'
-import type { Lane, Storage, StorageError } from '../../tc-core/storage/port.ts'
 import { IS_MEASURING } from '../support/measuring.ts'
 import { EtcdServers } from './etcd.ts'
 

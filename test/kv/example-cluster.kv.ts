@@ -5,7 +5,7 @@ import { existsSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import test from 'ava'
-import { BranchType, GlobalStatus } from '../../tc-core/wire/codes.ts'
+import { BranchType, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { SeataClient } from '../client/client.ts'
 import { eventually } from '../support/eventually.ts'
 

@@ -2,10 +2,10 @@
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { writeSlot } from '../../tc-core/replication/slot.ts'
+import type { Storage } from '../../tc-core/storage/common/port.ts'
 import { CHECKS } from '../../tc-core/storage/conformance.ts'
 import { openStorage } from '../../tc-core/storage/open.ts'
-import type { Storage } from '../../tc-core/storage/port.ts'
-import { createCertificate } from '../security/certificates.ts'
+import { createCertificate } from '../plugin/security/tls/certificates.ts'
 import { RedisServer } from './redis-server.ts'
 
 async function start(t: ExecutionContext, ...how: Parameters<typeof RedisServer.start>): Promise<RedisServer> {

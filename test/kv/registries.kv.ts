@@ -3,7 +3,7 @@
 
 import test from 'ava'
 import { createClient } from 'redis'
-import { NO_SESSION, ZooKeeperConnection } from '../../gateway/registry/zookeeper-connection.ts'
+import { NO_SESSION, ZooKeeperConnection } from '../../gateway/discovery/registry/zookeeper-connection.ts'
 import type { TestContext } from '../support/context.ts'
 import { eventually, PATIENCE_MS } from '../support/eventually.ts'
 import { ServerProcess } from '../support/processes.ts'

@@ -1,6 +1,6 @@
 // The lead returns from a process that has ended, on real servers.
 import test from 'ava'
-import { leadComesBack } from '../cluster/successor.ts'
+import { leadComesBack } from '../tc-core/cluster/leadership/successor.ts'
 import { EtcdServers } from './etcd.ts'
 import { RedisServer } from './redis-server.ts'
 

@@ -1,7 +1,7 @@
 // Coordinators with a small heap, filled until they refuse more.
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ExecutionContext } from 'ava'
-import { BranchStatus } from '../../tc-core/wire/codes.ts'
+import { BranchStatus } from '../../tc-core/wire/messages/codes.ts'
 import type { SeataClient } from '../client/client.ts'
 import { eventually } from '../support/eventually.ts'
 import { connect, ServerProcess } from '../support/processes.ts'

@@ -1,11 +1,11 @@
 // Fills a state with transactions of one kind, from bytes as a follower does, and lets them time out.
 import { Reader, Writer } from '../../tc-core/base/bytes.ts'
 import { DEFAULT_LIMITS } from '../../tc-core/base/limits.ts'
-import { BranchAdded, type Effect, readEffect, SessionBegun, writeEffect } from '../../tc-core/core/effects.ts'
 import type { Fragment } from '../../tc-core/core/fragment.ts'
-import { Outputs } from '../../tc-core/core/outputs.ts'
-import { DEFAULT_SETTINGS } from '../../tc-core/core/settings.ts'
-import type { State } from '../../tc-core/core/state.ts'
+import { BranchAdded, type Effect, readEffect, SessionBegun, writeEffect } from '../../tc-core/core/model/effects.ts'
+import type { State } from '../../tc-core/core/state/state.ts'
+import { Outputs } from '../../tc-core/core/step/outputs.ts'
+import { DEFAULT_SETTINGS } from '../../tc-core/core/step/settings.ts'
 import { KINDS, type Kind } from './kinds.ts'
 
 export const BEGIN_TIME = 1.8e12

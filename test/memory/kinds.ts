@@ -1,5 +1,5 @@
 // Kinds of transactions that take very different amounts of memory for the same number of bytes on the wire.
-import { BranchType } from '../../tc-core/wire/codes.ts'
+import { BranchType } from '../../tc-core/wire/messages/codes.ts'
 
 export interface BranchOfKind {
   readonly branchType: number

@@ -1,6 +1,6 @@
 // A coordinator with a small heap admits transactions until it is full. Then all of them time out while their RM is away.
 import test from 'ava'
-import { BranchType } from '../../tc-core/wire/codes.ts'
+import { BranchType } from '../../tc-core/wire/messages/codes.ts'
 import { Cluster } from '../e2e/cluster.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { firstOrAll } from '../support/runs.ts'

@@ -1,6 +1,6 @@
 // A fault that hides an added fragment from one gateway and the only node that it reaches, while transactions begin there at the other gateway.
-import { ClusterLog } from '../../tc-core/cluster/cluster-log.ts'
-import { FragmentAdded, Placed } from '../../tc-core/cluster/cluster-state.ts'
+import { ClusterLog } from '../../tc-core/cluster/metadata/cluster-log.ts'
+import { FragmentAdded, Placed } from '../../tc-core/cluster/metadata/cluster-state.ts'
 import { both, cutRoutes, endAll, type Fault } from './stage.ts'
 
 export const blindSpot: Fault = (stage) => {

@@ -1,7 +1,7 @@
 // Wall clocks are set forward and back by seconds and hours while a cluster is under load. This must not affect anything that depends on durations,
 // and transactions keep their timeouts, also after a change of leader.
 import test from 'ava'
-import { GlobalStatus } from '../../tc-core/wire/codes.ts'
+import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { fragmentOf } from '../../tc-core/wire/xid.ts'
 import { runs } from '../support/runs.ts'
 import { Steady } from './steady.ts'

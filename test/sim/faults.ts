@@ -1,5 +1,5 @@
 // The faults of a run, drawn from its seed. Each fault has a start and a duration.
-import type { Random } from '../core/random.ts'
+import type { Random } from '../tc-core/core/random.ts'
 import { blindSpot } from './blind-spot.ts'
 import { KV_HOST, NORMAL } from './kv.ts'
 import {

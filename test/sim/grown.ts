@@ -1,6 +1,6 @@
 // Bugs in clusters that add and remove fragments.
 import { Growth } from '../../tc-core/cluster/automation/growth.ts'
-import { ClusterLog } from '../../tc-core/cluster/cluster-log.ts'
+import { ClusterLog } from '../../tc-core/cluster/metadata/cluster-log.ts'
 import { Fragment } from '../../tc-core/core/fragment.ts'
 import { ALL_HERE } from '../../tc-core/link/lock-homes.ts'
 

@@ -13,12 +13,12 @@ import {
   SessionEnded,
   SessionNoted,
   StatusChanged
-} from '../../tc-core/core/effects.ts'
-import { loggedKey } from '../../tc-core/core/lock-key.ts'
+} from '../../tc-core/core/model/effects.ts'
+import { loggedKey } from '../../tc-core/core/model/lock-key.ts'
 import { stageOf } from '../../tc-core/link/operator.ts'
 import { decodeRecord, RecordKind } from '../../tc-core/replication/record.ts'
-import { GlobalStatus } from '../../tc-core/wire/codes.ts'
-import { Breach } from '../core/judge.ts'
+import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
+import { Breach } from '../tc-core/core/judge.ts'
 import { rowOf, SAGA } from './names.ts'
 
 const COMMITS: readonly number[] = [

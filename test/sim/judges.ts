@@ -1,8 +1,8 @@
 // Checks a run from outside: compares what clients were told and did with the logs. It does not depend on how the product works.
 import { stageOf } from '../../tc-core/link/operator.ts'
-import { BranchStatus, GlobalStatus, statusFor } from '../../tc-core/wire/codes.ts'
-import { V2_0_0 } from '../../tc-core/wire/version.ts'
-import { Breach } from '../core/judge.ts'
+import { BranchStatus, GlobalStatus, statusFor } from '../../tc-core/wire/messages/codes.ts'
+import { V2_0_0 } from '../../tc-core/wire/messages/version.ts'
+import { Breach } from '../tc-core/core/judge.ts'
 import { Excuses } from './excuses.ts'
 import { type Decision, decisionOf, History, type Logged } from './history.ts'
 

@@ -9,8 +9,8 @@ import {
   type Storage,
   StorageError,
   ValueMissing
-} from '../../tc-core/storage/port.ts'
-import type { Random } from '../core/random.ts'
+} from '../../tc-core/storage/common/port.ts'
+import type { Random } from '../tc-core/core/random.ts'
 import type { Machine } from './machine.ts'
 import type { Network } from './network.ts'
 import type { Event, Time } from './time.ts'

@@ -1,7 +1,7 @@
 // The last part of some runs: a leader is killed after hundreds of snapshots without a failover. The failover must take no longer than in a new
 // cluster, and the store must not contain more.
 import { fragmentOf } from '../../tc-core/wire/xid.ts'
-import { Breach } from '../core/judge.ts'
+import { Breach } from '../tc-core/core/judge.ts'
 import type { Cluster } from './cluster.ts'
 import type { Kv } from './kv.ts'
 import { storedBeyond } from './replicas.ts'

@@ -3,7 +3,7 @@
 import type { Address } from '../../tc-core/base/address.ts'
 import type { ByteServer, ByteStream, Runtime } from '../../tc-core/base/runtime.ts'
 import { WallClock } from '../../tc-core/base/wall-clock.ts'
-import type { Random } from '../core/random.ts'
+import type { Random } from '../tc-core/core/random.ts'
 import type { Network } from './network.ts'
 import type { Time } from './time.ts'
 

@@ -1,9 +1,9 @@
 // Operators drain, remove and promote nodes at any time and through any node, while nodes are killed, paused and cut off. In the end all running nodes
 // must agree on the membership and share the work.
 import test from 'ava'
-import type { ClusterNode } from '../../tc-core/cluster/cluster-node.ts'
-import { type Random, random } from '../core/random.ts'
+import type { ClusterNode } from '../../tc-core/node/cluster-node.ts'
 import { runs } from '../support/runs.ts'
+import { type Random, random } from '../tc-core/core/random.ts'
 import type { Slot } from './cluster.ts'
 import { KV_HOST } from './kv.ts'
 import { Steady } from './steady.ts'

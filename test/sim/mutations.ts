@@ -1,10 +1,10 @@
 // Mutations: each disables one rule of the product or injects a bug of an earlier version. The judges must find exactly this bug.
-import { RULES as CORE, PHASE_TWO_RULES, REPEAT_RULES, type Rule } from '../../tc-core/core/rules.ts'
+import { RULES as CORE, PHASE_TWO_RULES, REPEAT_RULES, type Rule } from '../../tc-core/core/step/rules.ts'
 import { RULES as LOG, type Rule as LogRule, MORE_RULES } from '../../tc-core/replication/rules.ts'
 import { PLANTED, type Planted } from './planted.ts'
 import type { Situation } from './situation.ts'
 
-/** Only the random walks in test/replication can disable this rule. The product has no switch for it. */
+/** Only the random walks in test/tc-core/replication can disable this rule. The product has no switch for it. */
 const NOT_HERE = 'last-word'
 
 export type Mutation = Rule | Exclude<LogRule, typeof NOT_HERE> | Planted

@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net'
 import { crc32 } from 'node:zlib'
 import type { Address } from '../../tc-core/base/address.ts'
 import type { ByteServer, ByteStream } from '../../tc-core/base/runtime.ts'
-import type { Random } from '../core/random.ts'
+import type { Random } from '../tc-core/core/random.ts'
 import type { Machine } from './machine.ts'
 import type { Time } from './time.ts'
 

@@ -1,7 +1,7 @@
 // An operator who drains, removes and promotes a node, and changes the number of replicas, at any time and through any node. After the last fault he makes
 // the node a member again.
-import type { ClusterNode } from '../../tc-core/cluster/cluster-node.ts'
-import type { Random } from '../core/random.ts'
+import type { ClusterNode } from '../../tc-core/node/cluster-node.ts'
+import type { Random } from '../tc-core/core/random.ts'
 import type { Cluster, Slot } from './cluster.ts'
 
 const ACTIONS = ['drain', 'leave', 'promote'] as const

@@ -5,10 +5,10 @@ import { Packed } from '../../tc-core/core/packed/packed-map.ts'
 import { PackedOwners } from '../../tc-core/core/packed/packed-owners.ts'
 import { PackedSessions } from '../../tc-core/core/packed/packed-sessions.ts'
 import { Records } from '../../tc-core/core/packed/records.ts'
-import { IdlePacker } from '../../tc-core/replica/idle-packer.ts'
-import { SnapshotBase } from '../../tc-core/replica/snapshot-base.ts'
-import { packAll } from '../core/harness.ts'
-import type { Random } from '../core/random.ts'
+import { IdlePacker } from '../../tc-core/replica/common/idle-packer.ts'
+import { SnapshotBase } from '../../tc-core/replica/leader/snapshot-base.ts'
+import { packAll } from '../tc-core/core/harness.ts'
+import type { Random } from '../tc-core/core/random.ts'
 
 /** The shares of steps and records after which everything is packed. A run has one of them. */
 const SHARES = [0, 0.1, 0.5, 1]

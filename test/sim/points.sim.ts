@@ -1,6 +1,6 @@
 // The leader is killed at many points of a transaction. Acknowledged steps are not lost, and open requests are completed by the next leader.
 import test from 'ava'
-import { BranchType, GlobalStatus } from '../../tc-core/wire/codes.ts'
+import { BranchType, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import type { Message } from './client.ts'
 import { Steady } from './steady.ts'
 

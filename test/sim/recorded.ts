@@ -2,8 +2,8 @@
 // operators have done, whoever led its fragment meanwhile.
 import { ClusterOperations } from '../../gateway/operations/cluster-operations.ts'
 import type { Cursor } from '../../tc-core/link/operator.ts'
-import { statusName } from '../../tc-core/wire/codes.ts'
-import { Breach } from '../core/judge.ts'
+import { statusName } from '../../tc-core/wire/messages/codes.ts'
+import { Breach } from '../tc-core/core/judge.ts'
 import type { Cluster } from './cluster.ts'
 import type { Judges } from './judges.ts'
 

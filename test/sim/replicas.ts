@@ -1,7 +1,7 @@
 // Checks the replicas of a cluster. Replicas at the same index must have the same state. At the end of a run each fragment must have one leader and no
 // transactions or locks, and the store must not contain more than snapshots leave there.
-import { MAX_LOGGED } from '../../tc-core/core/notes.ts'
-import { Breach } from '../core/judge.ts'
+import { MAX_LOGGED } from '../../tc-core/core/model/notes.ts'
+import { Breach } from '../tc-core/core/judge.ts'
 import type { Cluster } from './cluster.ts'
 import type { Judges } from './judges.ts'
 import type { Kv } from './kv.ts'

@@ -1,7 +1,7 @@
 // The saga engine in an application. It completes or compensates a saga when the coordinator calls it. Sometimes a user compensates a saga that the
 // engine has just completed, before the coordinator has the engine's answer.
-import { BranchStatus, BranchType, GlobalStatus } from '../../tc-core/wire/codes.ts'
-import type { Random } from '../core/random.ts'
+import { BranchStatus, BranchType, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
+import type { Random } from '../tc-core/core/random.ts'
 import type { Message } from './client.ts'
 import type { Judges } from './judges.ts'
 import type { Machine } from './machine.ts'

@@ -1,5 +1,5 @@
 // The special conditions of a run, drawn from its seed. Conditions that are rare in production are frequent here.
-import type { Random } from '../core/random.ts'
+import type { Random } from '../tc-core/core/random.ts'
 
 export interface Situation {
   /** Names contain the characters that clients use as separators. */

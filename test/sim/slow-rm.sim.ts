@@ -1,9 +1,9 @@
 // A node is stopped gracefully while an RM takes longer to confirm a commit than requests wait for a leader. The client must still get the outcome.
 import test from 'ava'
-import { BranchStatus, BranchType, GlobalStatus } from '../../tc-core/wire/codes.ts'
+import { BranchStatus, BranchType, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { fragmentOf } from '../../tc-core/wire/xid.ts'
-import { random } from '../core/random.ts'
 import { firstOrAll } from '../support/runs.ts'
+import { random } from '../tc-core/core/random.ts'
 import { Connection, type Message } from './client.ts'
 import { Machine } from './machine.ts'
 import { Steady } from './steady.ts'

@@ -1,6 +1,6 @@
 // What faults act on, and their building blocks: kill or pause a process, cut routes of the network.
-import type { ClusterNode } from '../../tc-core/cluster/cluster-node.ts'
-import type { Random } from '../core/random.ts'
+import type { ClusterNode } from '../../tc-core/node/cluster-node.ts'
+import type { Random } from '../tc-core/core/random.ts'
 import type { Cluster, Slot } from './cluster.ts'
 import { KV_HOST, type Kv } from './kv.ts'
 import type { Network } from './network.ts'

@@ -3,10 +3,10 @@
 
 import type { Logger } from '../../tc-core/base/logger.ts'
 import type { AutomationRule } from '../../tc-core/cluster/automation/rule.ts'
-import type { ClusterSettings } from '../../tc-core/cluster/cluster-settings.ts'
-import { BranchStatus, BranchType } from '../../tc-core/wire/codes.ts'
+import type { ClusterSettings } from '../../tc-core/cluster/metadata/cluster-settings.ts'
+import { BranchStatus, BranchType } from '../../tc-core/wire/messages/codes.ts'
 import { fragmentOf } from '../../tc-core/wire/xid.ts'
-import { random } from '../core/random.ts'
+import { random } from '../tc-core/core/random.ts'
 import { Connection, type Message } from './client.ts'
 import { Cluster } from './cluster.ts'
 import { Kv } from './kv.ts'

@@ -2,7 +2,7 @@
 // nothing may be acknowledged that a restart would not find. The run ends with that, because only an operator can go on.
 import { Keys } from '../../tc-core/replication/keys.ts'
 import { manifestAt } from '../../tc-core/replication/snapshots.ts'
-import { Breach } from '../core/judge.ts'
+import { Breach } from '../tc-core/core/judge.ts'
 import type { Judges } from './judges.ts'
 import type { Stage } from './stage.ts'
 

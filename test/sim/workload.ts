@@ -1,7 +1,7 @@
 // The clients of a run. Each application is TM and RM, and retries like Java clients: commit, rollback and reports up to five times, and registrations
 // with a lock conflict up to thirty times, every 10 ms.
-import { BranchStatus, BranchType } from '../../tc-core/wire/codes.ts'
-import type { Random } from '../core/random.ts'
+import { BranchStatus, BranchType } from '../../tc-core/wire/messages/codes.ts'
+import type { Random } from '../tc-core/core/random.ts'
 import { Connection, GROUP, type Message } from './client.ts'
 import type { Judges } from './judges.ts'
 import type { Machine } from './machine.ts'

@@ -2,11 +2,11 @@
 // everything must recover in time. A violation is a breach, and the same seed reproduces it.
 
 import type { Logger } from '../../tc-core/base/logger.ts'
-import type { Settings } from '../../tc-core/core/settings.ts'
-import { BranchType } from '../../tc-core/wire/codes.ts'
+import type { Settings } from '../../tc-core/core/step/settings.ts'
+import { BranchType } from '../../tc-core/wire/messages/codes.ts'
 import { fragmentOf } from '../../tc-core/wire/xid.ts'
-import { Breach } from '../core/judge.ts'
-import { type Random, random } from '../core/random.ts'
+import { Breach } from '../tc-core/core/judge.ts'
+import { type Random, random } from '../tc-core/core/random.ts'
 import { Automated, overlookCounters } from './automated.ts'
 import { Cluster } from './cluster.ts'
 import { QUICK, schedule } from './faults.ts'

@@ -1,11 +1,17 @@
 // The structure of the code: which folder may import which and what every file has to say in its first line.
-import { readdirSync, readFileSync } from 'node:fs'
-import { dirname, join, normalize, relative } from 'node:path'
+import { readdirSync } from 'node:fs'
 import test from 'ava'
-
-const root = join(import.meta.dirname, '../..')
+import { importedFiles, importedPackages, root, shipped, sources, textOf } from './sources.ts'
 
 const CORE = ['tc-core/base', 'tc-core/wire', 'tc-core/link']
+const REPLICA = [
+  ...CORE,
+  'tc-core/core',
+  'tc-core/history',
+  'tc-core/replication',
+  'tc-core/storage/common/port.ts',
+  'tc-core/telemetry'
+]
 
 /** A folder and the folders that it may import besides itself. */
 const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
@@ -15,32 +21,19 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   'tc-core/link': ['tc-core/base', 'tc-core/wire'],
   'tc-core/storage': ['tc-core/base'],
   'tc-core/core': CORE,
-  'tc-core/replication': ['tc-core/base', 'tc-core/storage/port.ts'],
-  'tc-core/history': [...CORE, 'tc-core/core', 'tc-core/replication', 'tc-core/storage/port.ts'],
-  'tc-core/replica': [
-    ...CORE,
-    'tc-core/core',
-    'tc-core/history',
-    'tc-core/replication',
-    'tc-core/storage/port.ts',
-    'tc-core/telemetry'
-  ],
-  'tc-core/cluster': [
-    ...CORE,
-    'tc-core/core',
-    'tc-core/history',
-    'tc-core/replica',
-    'tc-core/replication',
-    'tc-core/storage',
-    'tc-core/telemetry'
-  ],
+  'tc-core/replication': ['tc-core/base', 'tc-core/storage/common/port.ts'],
+  'tc-core/history': [...CORE, 'tc-core/core', 'tc-core/replication', 'tc-core/storage/common/port.ts'],
+  'tc-core/replica': REPLICA,
+  'tc-core/cluster': [...REPLICA, 'tc-core/replica', 'tc-core/storage'],
+  'tc-core/node': ['tc-core'],
   gateway: [...CORE, 'tc-core/telemetry'],
-  'gateway/registry': ['tc-core/base', 'tc-core/storage/redis-connection.ts', 'tc-core/telemetry'],
+  'gateway/discovery/registry': ['tc-core/base', 'tc-core/storage/redis/connection.ts', 'tc-core/telemetry'],
   plugin: [
     ...CORE,
     'gateway',
     'tc-core/cluster',
     'tc-core/history',
+    'tc-core/node',
     'tc-core/replica',
     'tc-core/storage',
     'tc-core/telemetry'
@@ -93,16 +86,6 @@ const TOP_LEVEL = [
 ]
 const MADE = ['node_modules', 'dist', 'data']
 
-function sources(directory: string): string[] {
-  const entries = readdirSync(join(root, directory), { recursive: true, encoding: 'utf8' })
-  return entries.filter((name) => name.endsWith('.ts')).map((name) => join(directory, name))
-}
-
-function imports(file: string): string[] {
-  const text = readFileSync(join(root, file), 'utf8')
-  return [...text.matchAll(/(?:\bfrom|\bimport)\s*\(?\s*'([\w@./-]+)'/g)].map((match) => match[1]!)
-}
-
 function folderOf(file: string): string {
   const folders = Object.keys(MAY_IMPORT).filter((name) => file === name || file.startsWith(`${name}/`))
   const [folder] = folders.sort((a, b) => b.length - a.length)
@@ -110,14 +93,10 @@ function folderOf(file: string): string {
   return folder
 }
 
-const shipped = ['plugin', 'gateway', 'tc-core'].flatMap(sources)
-
 test('every import stays within what its folder may import', (t) => {
   for (const file of shipped) {
     const folder = folderOf(file)
-    for (const specifier of imports(file)) {
-      if (!specifier.startsWith('.')) continue
-      const target = relative(root, normalize(join(root, dirname(file), specifier)))
+    for (const target of importedFiles(file)) {
       const allowed = [folder, ...MAY_IMPORT[folder]!].some(
         (place) => target === place || target.startsWith(`${place}/`)
       )
@@ -128,18 +107,16 @@ test('every import stays within what its folder may import', (t) => {
 
 test('packages are imported only by the folders that need them', (t) => {
   for (const file of shipped) {
-    for (const specifier of imports(file)) {
-      if (specifier.startsWith('.') || specifier.startsWith('node:')) continue
-      const name = specifier.startsWith('@') ? specifier.split('/').slice(0, 2).join('/') : specifier.split('/')[0]!
-      t.true((PACKAGES[folderOf(file)] ?? []).includes(name), `${file} imports ${specifier}`)
+    for (const name of importedPackages(file)) {
+      if (!name.startsWith('node:')) t.true(PACKAGES[folderOf(file)]?.includes(name), `${file} imports ${name}`)
     }
   }
 })
 
 test('the core is pure: no clock, chance, socket, timer or waiting in it', (t) => {
   for (const file of sources('tc-core/core')) {
-    const text = readFileSync(join(root, file), 'utf8')
-    for (const specifier of imports(file)) {
+    const text = textOf(file)
+    for (const specifier of importedPackages(file)) {
       if (specifier.startsWith('node:')) t.true(CORE_MODULES.includes(specifier), `${file} imports ${specifier}`)
     }
     const impure =
@@ -152,7 +129,7 @@ test('the core is pure: no clock, chance, socket, timer or waiting in it', (t) =
 test('every file says in its first line what it is for', (t) => {
   for (const file of [...shipped, ...sources('test'), ...sources('examples')]) {
     if (file.includes('node_modules')) continue
-    const lines = readFileSync(join(root, file), 'utf8').split('\n')
+    const lines = textOf(file).split('\n')
     const first = lines[0]!.startsWith('#!') ? lines[1]! : lines[0]!
     t.regex(first, /^\/\/ .{20,}/, file)
   }
@@ -166,8 +143,8 @@ test('the top level is what was agreed', (t) => {
 })
 
 test('a breach of the import rules is seen', (t) => {
-  t.is(folderOf('tc-core/core/modes/saga.ts'), 'tc-core/core')
+  t.is(folderOf('tc-core/core/transactions/saga.ts'), 'tc-core/core')
   t.is(folderOf('plugin/index.ts'), 'plugin')
-  t.false(MAY_IMPORT.gateway!.some((place) => 'tc-core/core/state.ts'.startsWith(`${place}/`)))
+  t.false(MAY_IMPORT.gateway!.some((place) => 'tc-core/core/state/state.ts'.startsWith(`${place}/`)))
   t.throws(() => folderOf('elsewhere/x.ts'))
 })

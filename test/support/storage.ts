@@ -1,6 +1,7 @@
 // A store whose operations a test can watch, delay and fail.
+
+import type { Lane, Storage } from '../../tc-core/storage/common/port.ts'
 import { type MemoryData, openMemory } from '../../tc-core/storage/memory.ts'
-import type { Lane, Storage } from '../../tc-core/storage/port.ts'
 
 /** A memory store that passes each operation to the test. `read` is a getMany that is about to be answered. */
 export function controlled(

@@ -1,7 +1,7 @@
 // Three nodes and a gateway as processes, under load, with a killed leader: checks the spans that an OTLP receiver gets.
 
 import test from 'ava'
-import { BranchStatus } from '../../tc-core/wire/codes.ts'
+import { BranchStatus } from '../../tc-core/wire/messages/codes.ts'
 import { fragmentOf } from '../../tc-core/wire/xid.ts'
 import { Cluster } from '../e2e/cluster.ts'
 import { Judge } from '../e2e/judge.ts'

@@ -1,6 +1,6 @@
 // Trace ids derived from XIDs, and traceparent as clients send it.
 import test from 'ava'
-import { XidSource } from '../../gateway/xid-source.ts'
+import { XidSource } from '../../gateway/routing/xid-source.ts'
 import { systemRuntime } from '../../tc-core/base/runtime.ts'
 import {
   formatTraceparent,

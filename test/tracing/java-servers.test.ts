@@ -1,10 +1,10 @@
 // Transactions of Java servers behind gateways: one trace for each, whose spans all come from the gateways.
 import { InMemorySpanExporter, SimpleSpanProcessor, TracerProvider } from '@opentelemetry/sdk-trace'
 import test from 'ava'
-import { transactionIds } from '../../plugin/trace-ids.ts'
+import { transactionIds } from '../../plugin/telemetry/trace-ids.ts'
 import { traceIdOf } from '../../tc-core/telemetry/trace-context.ts'
 import { Tracing, type TracingOptions } from '../../tc-core/telemetry/tracing.ts'
-import { GlobalStatus } from '../../tc-core/wire/codes.ts'
+import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { type Client, World } from '../gateway/java/world.ts'
 import { complaints, edges, stories } from './judge.ts'
 import type { ReceivedSpan, Values } from './receiver.ts'

@@ -1,6 +1,6 @@
 // The metrics of a coordinator, a gateway and a node. Nothing that a client sends makes their number grow without limit.
 import test from 'ava'
-import { NodeMetrics } from '../../tc-core/replica/metrics.ts'
+import { NodeMetrics } from '../../tc-core/replica/common/metrics.ts'
 import { openMemory } from '../../tc-core/storage/memory.ts'
 import { Counters, Histogram } from '../../tc-core/telemetry/metrics.ts'
 import { startApp } from '../support/app.ts'

@@ -1,6 +1,6 @@
 // OpenTelemetry's environment variables, value by value.
 import test from 'ava'
-import { type Env, OtelEnv } from '../../plugin/otel-env.ts'
+import { type Env, OtelEnv } from '../../plugin/telemetry/otel-env.ts'
 
 const OTEL_EXPORTER_OTLP_ENDPOINT = 'http://127.0.0.1:4318'
 

@@ -1,10 +1,10 @@
 // Processes are often traced one after the other. Transactions end in every combination.
 import { InMemorySpanExporter, SimpleSpanProcessor, TracerProvider } from '@opentelemetry/sdk-trace'
 import test from 'ava'
-import { transactionIds } from '../../plugin/trace-ids.ts'
+import { transactionIds } from '../../plugin/telemetry/trace-ids.ts'
 import { Tracing } from '../../tc-core/telemetry/tracing.ts'
-import { BranchType, GlobalStatus } from '../../tc-core/wire/codes.ts'
-import { TestCluster } from '../cluster/cluster.ts'
+import { BranchType, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
+import { TestCluster } from '../tc-core/cluster/cluster.ts'
 
 function sdk() {
   const exporter = new InMemorySpanExporter()

@@ -1,7 +1,7 @@
 // The limit of traced transactions at gateways that cannot ask each other.
 import test from 'ava'
 import { SharedLimit } from '../../tc-core/telemetry/shared-limit.ts'
-import { random } from '../core/random.ts'
+import { random } from '../tc-core/core/random.ts'
 
 const LIMIT = 100
 const SECONDS = 60

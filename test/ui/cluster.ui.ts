@@ -1,6 +1,6 @@
 // The pages with real processes: three nodes and a gateway with a key, a leader that is killed, and a node that is drained and removed.
 import test from 'ava'
-import { BranchType } from '../../tc-core/wire/codes.ts'
+import { BranchType } from '../../tc-core/wire/messages/codes.ts'
 import { SeataClient } from '../client/client.ts'
 import { Cluster } from '../e2e/cluster.ts'
 import { temporaryDirectory } from '../support/directory.ts'

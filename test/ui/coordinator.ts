@@ -2,7 +2,7 @@
 
 import Fastify, { type FastifyInstance } from 'fastify'
 import seata, { type SeataOptions } from '../../plugin/index.ts'
-import { BranchStatus, BranchType } from '../../tc-core/wire/codes.ts'
+import { BranchStatus, BranchType } from '../../tc-core/wire/messages/codes.ts'
 import { SeataClient } from '../client/client.ts'
 import type { TestContext } from '../support/context.ts'
 

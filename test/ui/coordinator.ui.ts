@@ -1,6 +1,6 @@
 // The pages with a real coordinator: from the first look at the overview to the repaired transaction.
 import test from 'ava'
-import { BranchType } from '../../tc-core/wire/codes.ts'
+import { BranchType } from '../../tc-core/wire/messages/codes.ts'
 import { closeBrowser, open } from './browser.ts'
 import { RESOURCE, startCoordinator } from './coordinator.ts'
 

@@ -1,8 +1,8 @@
 // Transactions, locks, clients and a cluster for the fake server: every kind of trouble, and texts that try to break the pages.
 import type { ClientView } from '../../gateway/operations/operations.ts'
-import type { ClusterAnswer } from '../../plugin/api/cluster.ts'
-import type { EventKind } from '../../plugin/recent/change.ts'
-import type { RecentEvent } from '../../plugin/recent/event-log.ts'
+import type { ClusterAnswer } from '../../plugin/admin/api/cluster.ts'
+import type { RecentEvent } from '../../plugin/admin/events/event-log.ts'
+import type { EventKind } from '../../plugin/backend/change.ts'
 import {
   type BranchDetail,
   type LockDetail,
@@ -11,7 +11,7 @@ import {
   type TransactionEvent,
   type TransactionSummary
 } from '../../tc-core/link/operator.ts'
-import { GlobalStatus } from '../../tc-core/wire/codes.ts'
+import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 
 export const STORAGE = 'jdbc:mysql://10.0.3.7:3306/storage'
 export const ACCOUNT = 'jdbc:mysql://10.0.3.8:3306/account'

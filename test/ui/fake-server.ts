@@ -1,7 +1,7 @@
 // A server with the real pages and an API that answers from memory: quick, with any trouble that a test wants, and with 100,000 transactions.
 
 import Fastify, { type FastifyInstance } from 'fastify'
-import { isAuthorized } from '../../gateway/signature.ts'
+import { isAuthorized } from '../../gateway/http/signature.ts'
 import { uiRoutes } from '../../plugin/ui/routes.ts'
 import type {
   ActionPlan,

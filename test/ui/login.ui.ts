@@ -1,9 +1,9 @@
 // The login of the pages in a real browser: by keyboard and on a phone, in two languages, and what each role sees.
 import { writeFileSync } from 'node:fs'
 import test, { type ExecutionContext } from 'ava'
-import { BranchType } from '../../tc-core/wire/codes.ts'
-import { accessFile, PASSWORD } from '../security/access-files.ts'
-import { oidcRules, startProvider } from '../security/oidc-server.ts'
+import { BranchType } from '../../tc-core/wire/messages/codes.ts'
+import { oidcRules, startProvider } from '../plugin/security/access/oidc-server.ts'
+import { accessFile, PASSWORD } from '../plugin/security/access-files.ts'
 import { eventually } from '../support/eventually.ts'
 import { closeBrowser, open, violations } from './browser.ts'
 import { RESOURCE, startCoordinator } from './coordinator.ts'

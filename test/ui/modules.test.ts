@@ -1,6 +1,6 @@
 // What the pages compute, without a browser: exports, sentences, the timeline, rates, commands and signatures.
 import test from 'ava'
-import { authorization } from '../../gateway/signature.ts'
+import { authorization } from '../../gateway/http/signature.ts'
 import * as data from './fake-data.ts'
 import { load } from './web.ts'
 

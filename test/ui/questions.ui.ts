@@ -4,7 +4,7 @@
 import { join } from 'node:path'
 import test from 'ava'
 import type { Page } from 'playwright-core'
-import { BranchStatus, BranchType, GlobalStatus } from '../../tc-core/wire/codes.ts'
+import { BranchStatus, BranchType, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { fragmentOf } from '../../tc-core/wire/xid.ts'
 import { SeataClient } from '../client/client.ts'
 import { Cluster } from '../e2e/cluster.ts'

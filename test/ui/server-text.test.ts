@@ -1,7 +1,7 @@
 // The sentences that the core writes about troubles are known in Chinese.
 import test from 'ava'
 import { troubleOf } from '../../tc-core/core/inspect/trouble.ts'
-import { BranchStatus, GlobalStatus } from '../../tc-core/wire/codes.ts'
+import { BranchStatus, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { load } from './web.ts'
 
 const branch = { branchId: 1n, resourceId: 'db', branchType: 0, status: BranchStatus.PhaseOne_Failed, since: 0 }

@@ -1,9 +1,9 @@
 // The sources of the pages: their size, their imports, and that both languages have every text.
 import { posix } from 'node:path'
 import test from 'ava'
-import { EVENTS } from '../../plugin/recent/change.ts'
+import { EVENTS } from '../../plugin/backend/change.ts'
 import { ACTIONS, STAGES, stageOf } from '../../tc-core/link/operator.ts'
-import { BranchStatus, GlobalStatus } from '../../tc-core/wire/codes.ts'
+import { BranchStatus, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { filesOf, load, textOf } from './web.ts'
 
 test('every file says in its first line what it is for, and none has more than 400 lines', (t) => {

@@ -1,7 +1,7 @@
-// The pages show what clients have sent as text, and run none of it; nor does a spreadsheet. test/security/text.process.ts looks at everything else.
+// The pages show what clients have sent as text, and run none of it; nor does a spreadsheet. test/plugin/security/text.process.ts looks at everything else.
 import { readFile } from 'node:fs/promises'
 import test from 'ava'
-import { sendEverywhere, TEXTS } from '../security/texts.ts'
+import { sendEverywhere, TEXTS } from '../plugin/security/texts.ts'
 import { closeBrowser, open } from './browser.ts'
 import { startCoordinator } from './coordinator.ts'
 

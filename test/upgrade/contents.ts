@@ -2,7 +2,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import type { ExecutionContext } from 'ava'
-import { BranchStatus, BranchType, GlobalStatus } from '../../tc-core/wire/codes.ts'
+import { BranchStatus, BranchType, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import type { SeataClient } from '../client/client.ts'
 import type { TestContext } from '../support/context.ts'
 import { eventually } from '../support/eventually.ts'

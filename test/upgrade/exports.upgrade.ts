@@ -76,7 +76,7 @@ export const options = (theirs: OptionsOf<typeof before.default>): OptionsOf<typ
   test(`a program that takes everything does with this version what it does with ${commit}`, async (t) => {
     const { OPTIONS, hasOption, defaultOf } = (await import(
       join(released, 'plugin/options.ts')
-    )) as typeof import('../../plugin/options.ts')
+    )) as typeof import('../../plugin/config/options/options.ts')
     const all = OPTIONS.filter((option) => hasOption('plugin', option))
     const defaults = Object.fromEntries(all.map((option) => [option.key, defaultOf('plugin', option)]))
     const options = { ...defaults, port: 0, kv: 'memory:', prefix: '/seata' }

@@ -6,8 +6,8 @@ import { readFields, writeFields } from '../../tc-core/base/schema.ts'
 import { DialledLink } from '../../tc-core/link/link-dial.ts'
 import * as f from '../../tc-core/link/link-frames.ts'
 import { Protocol } from '../../tc-core/link/protocol.ts'
-import { TestCluster } from '../cluster/cluster.ts'
 import { eventually } from '../support/eventually.ts'
+import { TestCluster } from '../tc-core/cluster/cluster.ts'
 
 const bytes = (text: string) => Buffer.from(text)
 const list = [{ fragment: 1, mark: 2 }]

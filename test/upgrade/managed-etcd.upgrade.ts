@@ -1,6 +1,6 @@
 // The etcd of 0.2.0 accepts the certificate of every service. One rolling restart with this version ends that, while transactions go on.
 import test from 'ava'
-import { GlobalStatus } from '../../tc-core/wire/codes.ts'
+import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { canRead, flagsOf, issue, openPorts } from '../kv/etcd-access.ts'
 import { ManagedNodes } from '../kv/managed.ts'
 import { eventually } from '../support/eventually.ts'

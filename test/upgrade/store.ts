@@ -1,9 +1,9 @@
 // Writes the data sets of a released version that `npm test` opens: `npx node test/upgrade/store.ts COMMIT`, once with each release.
 import { Cluster } from '../e2e/cluster.ts'
-import { StandIn as Etcd, StandInData } from '../storage/etcd-server.ts'
-import { StandIn as Redis } from '../storage/redis-stand-in.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { ServerProcess } from '../support/processes.ts'
+import { StandIn as Etcd, StandInData } from '../tc-core/storage/etcd/server.ts'
+import { StandIn as Redis } from '../tc-core/storage/redis/stand-in.ts'
 import { countsAt, fill } from './contents.ts'
 import { checkout } from './released.ts'
 import { filesOf, save } from './stored.ts'

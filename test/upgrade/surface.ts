@@ -3,7 +3,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { BranchStatus, BranchType } from '../../tc-core/wire/codes.ts'
+import { BranchStatus, BranchType } from '../../tc-core/wire/messages/codes.ts'
 import { Cluster } from '../e2e/cluster.ts'
 import type { TestContext } from '../support/context.ts'
 import { temporaryDirectory } from '../support/directory.ts'

@@ -1,7 +1,7 @@
 // What scripts, probes and dashboards see of a released version is there in this one: commands, exit codes, lines, routes, fields and metrics.
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
-import { flagOf, OPTIONS, variableOf } from '../../plugin/options.ts'
+import { flagOf, OPTIONS, variableOf } from '../../plugin/config/options/options.ts'
 import { silentServer } from '../support/ports.ts'
 import { checkout, TESTED } from './released.ts'
 import { type Surface, Version } from './surface.ts'

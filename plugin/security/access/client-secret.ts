@@ -1,5 +1,5 @@
 // Shows the secret of our client to the provider of OpenID Connect, in the way that the provider accepts.
-import { outsideFetch } from '../../../gateway/outside-fetch.ts'
+import { outsideFetch } from '../../../gateway/http/outside-fetch.ts'
 
 type Method = 'client_secret_basic' | 'client_secret_post'
 

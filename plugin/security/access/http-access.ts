@@ -1,13 +1,13 @@
 // Asks for a login on all HTTP routes of this process, and refuses what the role of the caller does not allow.
 
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
-import { addressOf, type Caller, ROLES, setCaller } from '../../../gateway/caller.ts'
+import { addressOf, type Caller, ROLES, setCaller } from '../../../gateway/http/caller.ts'
 import type { Audit } from '../../../tc-core/base/audit.ts'
+import { routeOf } from '../../http/route-name.ts'
 import type { Access } from './access.ts'
 import { Identities, type Identity } from './identity.ts'
 import { loginRoutes } from './login-routes.ts'
 import { type Need, needOf } from './needs.ts'
-import { routeOf } from './route-name.ts'
 import type { HttpRules, Openable } from './schema.ts'
 
 /** How often it is checked whether the reader of an event stream may still read it (ms). */

@@ -1,11 +1,11 @@
 // Finds out who sends a request: by the cluster's key, a token, or a login.
 
 import type { FastifyRequest } from 'fastify'
-import { type Caller, signedCaller } from '../../../gateway/caller.ts'
+import { type Caller, signedCaller } from '../../../gateway/http/caller.ts'
 import { RateLimited } from '../../../tc-core/base/logger.ts'
-import { namingServerUser } from '../../seata-console/caller.ts'
 import { cookiesOf, SESSION_COOKIE } from './cookies.ts'
 import { algorithmOf, type Claims } from './jwt.ts'
+import { namingServerUser } from './naming-server-token.ts'
 import { Provider, roleOf } from './oidc.ts'
 import { type HttpRules, type Oidc, sameText, type User } from './schema.ts'
 import { Sessions } from './sessions.ts'

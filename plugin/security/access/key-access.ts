@@ -1,10 +1,10 @@
 // Without logins, the cluster key alone protects what changes something over HTTP. This recognises requests that are signed with it, and records refusals.
 
 import type { FastifyInstance, FastifyRequest } from 'fastify'
-import { addressOf, setCaller, signedCaller } from '../../../gateway/caller.ts'
+import { addressOf, setCaller, signedCaller } from '../../../gateway/http/caller.ts'
 import type { Audit } from '../../../tc-core/base/audit.ts'
+import { actionOf } from '../../http/route-name.ts'
 import type { Access } from './access.ts'
-import { actionOf } from './route-name.ts'
 
 export class KeyAccess implements Access {
   readonly #keys: readonly string[]

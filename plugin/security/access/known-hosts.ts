@@ -4,12 +4,12 @@
 import { isIP } from 'node:net'
 import { hostname } from 'node:os'
 import type { FastifyInstance, FastifyRequest } from 'fastify'
-import { addressOf } from '../../../gateway/caller.ts'
+import { addressOf } from '../../../gateway/http/caller.ts'
 import { parseAddress } from '../../../tc-core/base/address.ts'
 import type { Audit } from '../../../tc-core/base/audit.ts'
-import type { Config } from '../../config.ts'
+import type { Config } from '../../config/config.ts'
+import { actionOf } from '../../http/route-name.ts'
 import { PAGE_HEADER } from './http-access.ts'
-import { actionOf } from './route-name.ts'
 
 type HostOptions = Pick<Config, 'allowedHosts' | 'checkHost' | 'consoleUrl' | 'host' | 'advertise' | 'link'>
 

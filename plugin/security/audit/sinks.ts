@@ -2,7 +2,7 @@
 import { constants, type Stats } from 'node:fs'
 import { open } from 'node:fs/promises'
 import type { Writable } from 'node:stream'
-import { withoutBlocking } from '../../log-stream.ts'
+import { withoutBlocking } from '../../system/log-stream.ts'
 
 export interface Sink {
   /** Resolves with how many of the lines are written, from the first one on. Rejects if none is. The next call comes after that. */

@@ -4,7 +4,7 @@ import { createHmac, timingSafeEqual } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { networkInterfaces } from 'node:os'
 import { bareSecret, spellingsOf } from '../../../tc-core/base/secrets.ts'
-import { decoded } from '../../config-file.ts'
+import { decoded } from '../../config/files/config-file.ts'
 import { plainAddress } from './networks.ts'
 import type { AccessKeySource, ClientRules } from './schema.ts'
 

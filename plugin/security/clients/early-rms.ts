@@ -1,6 +1,6 @@
 // RMs that have come before their TM. After a restart of the gateway, Java reconnects each of them with a timer of its own, and an RM that is refused comes
 // again only ten seconds later. Until then it could do nothing.
-import type { ClientSession } from '../../../gateway/client-session.ts'
+import type { ClientSession } from '../../../gateway/clients/client-session.ts'
 import type { Clock } from '../../../tc-core/base/runtime.ts'
 import type { AnyMessage } from '../../../tc-core/base/schema.ts'
 

@@ -1,8 +1,8 @@
 // Which access keys clients have shown. Only TMs sign. An RM counts as having the keys of all TMs that are connected from the same address for the same
 // application: usually one of them is in its process.
 import { createHash, randomUUID } from 'node:crypto'
-import type { ClientSession } from '../../../gateway/client-session.ts'
-import type { ClientIdentity } from '../../../gateway/registration.ts'
+import type { ClientSession } from '../../../gateway/clients/client-session.ts'
+import type { ClientIdentity } from '../../../gateway/clients/registration.ts'
 import { type AccessKey, type AccessKeys, readSigned, refuteSignature } from './access-key.ts'
 
 /** It counts as long as the key has this secret. */

@@ -2,7 +2,7 @@
 // no TLS, because it has no certificate yet, the connection is opened again without encryption, unless that is forbidden.
 import { connect as connectPlain, isIP, type Socket } from 'node:net'
 import { checkServerIdentity, connect, type PeerCertificate } from 'node:tls'
-import type { Connect } from '../../../gateway/peer-fetch.ts'
+import type { Connect } from '../../../gateway/http/peer-fetch.ts'
 import type { Address } from '../../../tc-core/base/address.ts'
 import { dnsNamesIn } from '../../../tc-core/base/certificate.ts'
 import { type Logger, RateLimited } from '../../../tc-core/base/logger.ts'

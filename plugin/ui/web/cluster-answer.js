@@ -1,6 +1,6 @@
-// The types of GET /api/v1/cluster. They repeat plugin/api/cluster.ts, which would bring the types of the whole server here.
+// The types of GET /api/v1/cluster. They repeat plugin/admin/api/cluster.ts, which would bring the types of the whole server here.
 
-/** @import { FragmentHealth } from '../../../tc-core/replica/fragment-health.ts' */
+/** @import { FragmentHealth } from '../../../tc-core/replica/common/fragment-health.ts' */
 
 /**
  * @typedef {object} MemberView

@@ -1,6 +1,6 @@
 // Balancing by load: the lead of a fragment moves from the busiest node to a quieter one that has a replica.
-import { settingsOf } from '../cluster-settings.ts'
-import { type ClusterState, Placed } from '../cluster-state.ts'
+import { settingsOf } from '../metadata/cluster-settings.ts'
+import { type ClusterState, Placed } from '../metadata/cluster-state.ts'
 import type { AutomationRule, Proposal, Sample } from './rule.ts'
 
 export interface BalanceLimits {

@@ -1,7 +1,7 @@
 // Growth: adds a fragment when the open ones are nearly full, or when their leaders are busy and other nodes lead none. Closes it when the others suffice, and
 // removes it when nobody needs it any more.
 import type { FragmentLoad } from '../../link/link-frames.ts'
-import { settingsOf } from '../cluster-settings.ts'
+import { settingsOf } from '../metadata/cluster-settings.ts'
 import {
   type ClusterEffect,
   type ClusterState,
@@ -9,8 +9,8 @@ import {
   FragmentClosed,
   FragmentRemoved,
   Placed
-} from '../cluster-state.ts'
-import { type PlacementRules, replicasIn } from '../placement.ts'
+} from '../metadata/cluster-state.ts'
+import { type PlacementRules, replicasIn } from '../metadata/placement.ts'
 import type { AutomationRule, Proposal, Sample } from './rule.ts'
 
 /** So many samples in a row have to be above the limit: a short peak passes. */

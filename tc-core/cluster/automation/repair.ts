@@ -1,8 +1,8 @@
 // Repair: moves the replicas of a node that is gone or keeps crashing to others, and takes the node in again when it is back.
-import { settingsOf } from '../cluster-settings.ts'
-import { type ClusterEffect, type ClusterState, NodeRole, Placed, ROLES } from '../cluster-state.ts'
-import { CRASH_LOOP, isOnProbation, probationMs } from '../crashes.ts'
-import { type PlacementRules, placementChanges } from '../placement.ts'
+import { settingsOf } from '../metadata/cluster-settings.ts'
+import { type ClusterEffect, type ClusterState, NodeRole, Placed, ROLES } from '../metadata/cluster-state.ts'
+import { CRASH_LOOP, isOnProbation, probationMs } from '../metadata/crashes.ts'
+import { type PlacementRules, placementChanges } from '../metadata/placement.ts'
 import type { AutomationRule, Proposal, Sample } from './rule.ts'
 
 /**

@@ -1,7 +1,7 @@
 // What a rule of the automation gets and returns. Every node applies the same rules, and the cluster log decides who was first.
 import type { FragmentLoad } from '../../link/link-frames.ts'
-import type { ClusterEffect, ClusterEvent, ClusterState } from '../cluster-state.ts'
-import type { PlacementRules } from '../placement.ts'
+import type { ClusterEffect, ClusterEvent, ClusterState } from '../metadata/cluster-state.ts'
+import type { PlacementRules } from '../metadata/placement.ts'
 
 /** What a node has seen of the cluster at one moment. */
 export interface Sample {

@@ -1,7 +1,7 @@
 // How long members have given no sign of life. A dead node is told from one that only this node cannot reach: that one lets its counter in the store move.
-import type { ClusterFollower } from '../cluster-follower.ts'
-import type { Peers } from '../peers.ts'
-import type { StoreHeartbeat } from '../store-heartbeat.ts'
+import type { ClusterFollower } from '../metadata/cluster-follower.ts'
+import type { Peers } from '../peers/peers.ts'
+import type { StoreHeartbeat } from '../peers/store-heartbeat.ts'
 
 export interface SilenceSources {
   readonly name: string

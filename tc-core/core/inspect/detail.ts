@@ -1,18 +1,18 @@
 // Everything that operators can see of one transaction.
 import type { BranchDetail, TransactionDetail } from '../../link/operator.ts'
 import { shownResource } from '../../link/shown-resource.ts'
-import { directionOf } from '../direction.ts'
-import type { Branch, Direction, Session } from '../global-session.ts'
-import { shownKey } from '../lock-key.ts'
-import type { Note } from '../notes.ts'
+import type { Branch, Direction, Session } from '../model/global-session.ts'
+import { shownKey } from '../model/lock-key.ts'
+import type { Note } from '../model/notes.ts'
 import { modeName } from '../operator/plan.ts'
 import { possibleActions } from '../operator/possible.ts'
-import { allBranches, isDone, isFailure, lastFailure, outcomeOf, statusOf } from './branches.ts'
+import { rowsOf } from '../operator/rows.ts'
+import { allBranches, isDone, isFailure, lastFailure, outcomeOf, statusOf } from '../step/branches.ts'
+import { directionOf } from '../step/direction.ts'
+import { branchStatusName, cut, MAX_DATA } from '../step/texts.ts'
 import { eventsOf } from './events.ts'
-import { Effort, type Led, type Sliced } from './led.ts'
-import { rowsOf } from './rows.ts'
+import { Effort, type Led, type Sliced } from './leader-view.ts'
 import { type End, summaryOf } from './summary.ts'
-import { branchStatusName, cut, MAX_DATA } from './texts.ts'
 
 /** Branches in one answer. Those that need attention come before those that are done. */
 export const MAX_BRANCHES = 300

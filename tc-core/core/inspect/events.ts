@@ -1,13 +1,13 @@
 // What happened to a transaction, in the order of time. Made from the leader's notes and the times at the branches.
 import type { TransactionEvent } from '../../link/operator.ts'
-import { GlobalStatus, statusName } from '../../wire/codes.ts'
-import { DONE } from '../direction.ts'
-import type { Branch, Call, Session } from '../global-session.ts'
-import type { Note } from '../notes.ts'
-import { outcomeOf } from './branches.ts'
-import type { Led } from './led.ts'
+import { GlobalStatus, statusName } from '../../wire/messages/codes.ts'
+import type { Branch, Call, Session } from '../model/global-session.ts'
+import type { Note } from '../model/notes.ts'
+import { outcomeOf } from '../step/branches.ts'
+import { DONE } from '../step/direction.ts'
+import { branchStatusName, cut } from '../step/texts.ts'
+import type { Led } from './leader-view.ts'
 import type { End } from './summary.ts'
-import { branchStatusName, cut } from './texts.ts'
 
 type Seen = Pick<Led, 'since' | 'inherited' | 'settings'>
 

@@ -1,10 +1,10 @@
 // The filters of lists: which fields there are, and which transactions and locks fit.
 import { type LockFilter, STAGES, stageOf, type TransactionFilter } from '../../link/operator.ts'
 import { shownResource } from '../../link/shown-resource.ts'
-import { statusName } from '../../wire/codes.ts'
-import type { Branch, Session } from '../global-session.ts'
-import { loggedKey, type Row } from '../lock-key.ts'
-import type { Holding } from '../lock-owner.ts'
+import { statusName } from '../../wire/messages/codes.ts'
+import type { Branch, Session } from '../model/global-session.ts'
+import { loggedKey, type Row } from '../model/lock-key.ts'
+import type { Holding } from '../model/lock-owner.ts'
 
 /** What each field accepts. A table, so that a field that is missing here is an error. */
 type Kinds<F> = { readonly [K in keyof F]-?: 'text' | 'number' | readonly string[] }

@@ -10,16 +10,16 @@ import {
 } from '../../link/operator.ts'
 import { compareNewest, MAX_ITEMS } from '../../link/operator-lists.ts'
 import { shownResource } from '../../link/shown-resource.ts'
-import { Session } from '../global-session.ts'
-import { type Row, shownKey } from '../lock-key.ts'
-import type { Holding } from '../lock-owner.ts'
+import { Session } from '../model/global-session.ts'
+import { type Row, shownKey } from '../model/lock-key.ts'
+import type { Holding } from '../model/lock-owner.ts'
+import { hasRow } from '../operator/rows.ts'
 import { SeenSession } from '../packed/packed-sessions.ts'
-import { allBranches } from './branches.ts'
+import { allBranches } from '../step/branches.ts'
+import { cut } from '../step/texts.ts'
 import { matcherOf, rowFinderOf } from './filters.ts'
-import { Effort, type Led, type Sliced } from './led.ts'
-import { hasRow } from './rows.ts'
+import { Effort, type Led, type Sliced } from './leader-view.ts'
 import { summaryOf } from './summary.ts'
-import { cut } from './texts.ts'
 
 /** Transactions in each list of an overview. */
 export const MAX_OVERVIEW = 100

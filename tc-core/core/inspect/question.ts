@@ -2,7 +2,7 @@
 import type { FragmentAnswers, FragmentRequest } from '../../link/operator.ts'
 import { detailOf } from './detail.ts'
 import { filterError, LOCK_FIELDS, TRANSACTION_FIELDS } from './filters.ts'
-import type { Led, Sliced } from './led.ts'
+import type { Led, Sliced } from './leader-view.ts'
 import { locks, overview, transactions } from './lists.ts'
 import { endOf } from './summary.ts'
 

@@ -1,12 +1,12 @@
 // A transaction as operators see it in lists.
 import { type Cause, stageOf, type TransactionSummary } from '../../link/operator.ts'
-import { statusName } from '../../wire/codes.ts'
-import { causeOf } from '../causes.ts'
-import type { Session } from '../global-session.ts'
-import { logsNotes } from '../logged-notes.ts'
-import { allBranches, branchCount } from './branches.ts'
-import type { Led } from './led.ts'
-import { cut } from './texts.ts'
+import { statusName } from '../../wire/messages/codes.ts'
+import type { Session } from '../model/global-session.ts'
+import { allBranches, branchCount } from '../step/branches.ts'
+import { causeOf } from '../step/causes.ts'
+import { logsNotes } from '../step/logged-notes.ts'
+import { cut } from '../step/texts.ts'
+import type { Led } from './leader-view.ts'
 import { troubleOf } from './trouble.ts'
 
 /** The end of a transaction: its final status, and when that was (Unix ms). */

@@ -2,16 +2,16 @@
 
 import { type ActionPlan, type Actor, type Remains, type RowName, stageOf } from '../../link/operator.ts'
 import { shownResource } from '../../link/shown-resource.ts'
-import { BranchStatus, BranchType, statusName } from '../../wire/codes.ts'
-import type { Context } from '../context.ts'
-import { decisionOf } from '../direction.ts'
-import type { Branch, Direction, Session } from '../global-session.ts'
-import { rowsOf } from '../inspect/rows.ts'
-import { cut } from '../inspect/texts.ts'
-import { parseLockKey, type Row, shownKey } from '../lock-key.ts'
-import { locksRows, needsNoCommit, needsNoRollback } from '../modes/modes.ts'
-import { isSaga } from '../modes/saga.ts'
+import { BranchStatus, BranchType, statusName } from '../../wire/messages/codes.ts'
+import type { Branch, Direction, Session } from '../model/global-session.ts'
+import { parseLockKey, type Row, shownKey } from '../model/lock-key.ts'
+import { locksRows, needsNoCommit, needsNoRollback } from '../model/modes.ts'
+import type { Context } from '../step/context.ts'
+import { decisionOf } from '../step/direction.ts'
+import { cut } from '../step/texts.ts'
+import { isSaga } from '../transactions/saga.ts'
 import type { Refusal } from './refusal.ts'
+import { rowsOf } from './rows.ts'
 
 /** What an action does to a transaction, and `carryOut` does it. */
 export interface Change {

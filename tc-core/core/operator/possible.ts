@@ -1,7 +1,7 @@
 // Which actions an operator can take now.
 import { type ActionName, type Stage, stageOf } from '../../link/operator.ts'
-import { decisionOf } from '../direction.ts'
-import type { Session } from '../global-session.ts'
+import type { Session } from '../model/global-session.ts'
+import { decisionOf } from '../step/direction.ts'
 
 const POSSIBLE: Readonly<Record<Stage, readonly ActionName[]>> = {
   open: ['rollback'],

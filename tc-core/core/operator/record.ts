@@ -2,9 +2,9 @@
 import type { MessageOf } from '../../base/schema.ts'
 import type { ActionPlan, Actor } from '../../link/operator.ts'
 import { OperateResult } from '../../wire/messages/operate.ts'
-import type { Context } from '../context.ts'
-import type { Request } from '../inputs.ts'
-import { describeAction } from '../logged-notes.ts'
+import type { Request } from '../model/inputs.ts'
+import type { Context } from '../step/context.ts'
+import { describeAction } from '../step/logged-notes.ts'
 
 export function answerPlan(f: Context, request: Request, plan: ActionPlan): void {
   const result = { type: OperateResult.code, json: JSON.stringify(plan) } as MessageOf<typeof OperateResult>

@@ -20,7 +20,7 @@ interface Table {
   /** For each record: its segment, where it begins there, its length, and the length of the notes after it. A free one has the next free number. */
   readonly places: Uint32Array
   readonly sequences: Float64Array
-  /** Where it begins in the base of the next snapshots, see snapshot-reuse.ts; 0 if it is not there. */
+  /** Where it begins in the base of the next snapshots, see snapshot/reuse.ts; 0 if it is not there. */
   readonly starts: Float64Array
 }
 

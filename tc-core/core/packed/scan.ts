@@ -11,7 +11,7 @@ import {
   storedTextBytes,
   TABLE_BYTES,
   textBytes
-} from '../footprint.ts'
+} from '../model/footprint.ts'
 import { hashStored, joined } from './hash.ts'
 import { MAX_PACKED_BYTES } from './packed-map.ts'
 

@@ -2,7 +2,7 @@
 // event loop leave in one write.
 import type { Socket } from 'node:net'
 import { Reader, Writer } from '../../base/bytes.ts'
-import { MAX_VALUE_BYTES, StorageError } from '../port.ts'
+import { MAX_VALUE_BYTES, StorageError } from '../common/port.ts'
 
 const LENGTH_BYTES = 4
 const OUT_BYTES = 64 * 1024

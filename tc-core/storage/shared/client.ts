@@ -1,7 +1,7 @@
 // The store of another process of this machine, used like one that was opened here.
 import { connect } from 'node:net'
 import { SeataError } from '../../base/errors.ts'
-import { checkSize, type Expected, type Lane, type Storage, StorageError, StoreUnavailable } from '../port.ts'
+import { checkSize, type Expected, type Lane, type Storage, StorageError, StoreUnavailable } from '../common/port.ts'
 import { addressOf } from './address.ts'
 import { Connection } from './connection.ts'
 import { type Hello, Request, writeKey } from './frames.ts'

@@ -1,7 +1,7 @@
 // A client's connection to the process that has the store, and the calls that wait for answers.
 import type { Socket } from 'node:net'
 import type { Reader, Writer } from '../../base/bytes.ts'
-import { StorageError } from '../port.ts'
+import { StorageError } from '../common/port.ts'
 import { Channel } from './channel.ts'
 import { Answer, type Hello, readError } from './frames.ts'
 

@@ -2,7 +2,7 @@
 
 import { join } from 'node:path'
 import { SeataError } from '../../base/errors.ts'
-import { makePrivateFile } from '../directory.ts'
+import { makePrivateFile } from '../common/directory.ts'
 
 const EMBEDDED = /^(?:sqlite|lmdb):(.+)$/
 const FILE = 'workers.lock'

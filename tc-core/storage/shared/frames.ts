@@ -3,7 +3,7 @@
 //   A write after another value has both keys, and then u8 length, prefix.
 //   answer:   i32 length | u8 kind | i32 id | value or error
 import type { Reader, Writer } from '../../base/bytes.ts'
-import { StorageError, StoreUnavailable, ValueMissing, ValueTooLarge } from '../port.ts'
+import { StorageError, StoreUnavailable, ValueMissing, ValueTooLarge } from '../common/port.ts'
 
 export const Request = { SetIfAbsent: 1, Set: 2, Get: 3, GetMany: 4, Delete: 5, SetIfAbsentAfter: 6 } as const
 

@@ -1,7 +1,7 @@
 // Serves the store of this process to other processes of this machine.
 import { createServer, type Socket } from 'node:net'
 import type { Reader } from '../../base/bytes.ts'
-import type { Lane, Storage } from '../port.ts'
+import type { Lane, Storage } from '../common/port.ts'
 import { listenAt } from './address.ts'
 import { Channel } from './channel.ts'
 import { Answer, type Hello, Request, readKey, readKeys, writeError } from './frames.ts'

@@ -1,7 +1,7 @@
 // A fake Java server on the simulated network. It keeps the rules of real ones that matter to a gateway: who may send requests, and which connection
 // is called in phase two.
 import type { Runtime } from '../../../tc-core/base/runtime.ts'
-import { BranchStatus } from '../../../tc-core/wire/codes.ts'
+import { BranchStatus } from '../../../tc-core/wire/messages/codes.ts'
 import { type Message, Peer } from './peer.ts'
 
 export const JAVA_PORT = 8091

@@ -1,6 +1,6 @@
 // A Java server that restarts, refuses, keeps silent or sends garbage: every request gets an answer, and the gateway serves on.
 import test from 'ava'
-import { FIRST_JAVA_FRAGMENT } from '../../../gateway/upstreams.ts'
+import { FIRST_JAVA_FRAGMENT } from '../../../gateway/migration/upstreams.ts'
 import type { LinkRequest, Refusal } from '../../../tc-core/link/contract.ts'
 import { COMMITTED } from './fake-server.ts'
 import { World } from './world.ts'

@@ -1,6 +1,6 @@
 // What a client is told when a Java server answers Finished: it says so of every transaction that it no longer knows.
 import test from 'ava'
-import { BranchStatus, GlobalStatus } from '../../../tc-core/wire/codes.ts'
+import { BranchStatus, GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
 import { World } from './world.ts'
 
 const { PhaseTwo_Committed, PhaseTwo_Rollbacked } = BranchStatus

@@ -1,9 +1,9 @@
 // One end of a connection that speaks Seata's protocol over the simulated network: the base of the fake Java server and of its clients.
 import { Reader, Writer } from '../../../tc-core/base/bytes.ts'
 import type { ByteStream } from '../../../tc-core/base/runtime.ts'
-import { Codec, MessageType } from '../../../tc-core/wire/codes.ts'
 import { FrameReader, writeFrame } from '../../../tc-core/wire/frame.ts'
 import { readHeadMap } from '../../../tc-core/wire/head-map.ts'
+import { Codec, MessageType } from '../../../tc-core/wire/messages/codes.ts'
 import { readBody, writeBody } from '../../../tc-core/wire/messages/index.ts'
 
 export type Message = { readonly type: number; readonly [field: string]: any }

@@ -3,8 +3,8 @@ import test from 'ava'
 import type { JavaSession } from '../../../gateway/java/console-client.ts'
 import type { JavaMode } from '../../../gateway/java/java-url.ts'
 import { PAGE_SIZE, readList } from '../../../gateway/java/session-list.ts'
-import { random } from '../../core/random.ts'
-import { session, tablePage } from '../groups/fake-console.ts'
+import { random } from '../../tc-core/core/random.ts'
+import { session, tablePage } from './fake-console.ts'
 
 interface Scenario {
   readonly mode: JavaMode

@@ -1,6 +1,6 @@
 // Upstreams whose XIDs have the same address, behind a gateway that has seen that address at only one of them.
 import test from 'ava'
-import { CountingNodes } from '../groups/upstream.ts'
+import { CountingNodes } from '../migration/upstream.ts'
 import type { FakeServer } from './fake-server.ts'
 import { World } from './world.ts'
 

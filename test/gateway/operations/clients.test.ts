@@ -1,6 +1,6 @@
 // What is shown of the clients that are connected to a gateway.
 import test from 'ava'
-import type { ClientSession } from '../../../gateway/client-session.ts'
+import type { ClientSession } from '../../../gateway/clients/client-session.ts'
 import { clientsOf } from '../../../gateway/operations/clients.ts'
 import { systemRuntime } from '../../../tc-core/base/runtime.ts'
 import { ResourceList, splitResourceIds } from '../../../tc-core/wire/resource-list.ts'

@@ -1,6 +1,6 @@
 // Alerts of a coordinator in one process, as their receiver sees them.
 import test from 'ava'
-import { BranchStatus, BranchType } from '../../../tc-core/wire/codes.ts'
+import { BranchStatus, BranchType } from '../../../tc-core/wire/messages/codes.ts'
 import { startApp } from '../../support/app.ts'
 import { eventually } from '../../support/eventually.ts'
 import { Receiver } from './receiver.ts'

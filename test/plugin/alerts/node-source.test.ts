@@ -2,7 +2,7 @@
 import test from 'ava'
 import { NodeSource } from '../../../plugin/alerts/node-source.ts'
 import type { TroubledTransactions } from '../../../plugin/alerts/transactions.ts'
-import { StoreAnswers } from '../../../tc-core/replica/store-answers.ts'
+import { StoreAnswers } from '../../../tc-core/replica/common/store-answers.ts'
 
 const fragment = (fragment: number, more = {}) => ({ fragment, leader: 'n1', closed: false, ...more })
 const led = (fragment: number, transactions = 0) => ({ fragment, role: 'leader', transactions, maxTransactions: 100 })

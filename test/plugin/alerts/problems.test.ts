@@ -2,7 +2,7 @@
 import test from 'ava'
 import type { Finding, Kind } from '../../../plugin/alerts/kinds.ts'
 import { type Notice, Problems, type Told } from '../../../plugin/alerts/problems.ts'
-import { random } from '../../core/random.ts'
+import { random } from '../../tc-core/core/random.ts'
 
 const TICK_MS = 500
 

@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
-import { testAlertCommand } from '../../../plugin/alerts/test-command.ts'
+import { testAlertCommand } from '../../../plugin/commands/test-alert.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { Receiver } from './receiver.ts'
 

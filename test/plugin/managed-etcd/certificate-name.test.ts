@@ -1,9 +1,9 @@
 // The name that a managed etcd requires in certificates.
 import { X509Certificate } from 'node:crypto'
 import test from 'ava'
-import { configure } from '../../../plugin/config.ts'
+import { configure } from '../../../plugin/config/config.ts'
 import { commonName, identifiesNodes } from '../../../plugin/managed-etcd/certificate-name.ts'
-import { createCertificate } from '../../security/certificates.ts'
+import { createCertificate } from '../security/tls/certificates.ts'
 
 const named = (...names: string[]) => new X509Certificate(createCertificate({ names }).cert)
 const second = (certificate: X509Certificate | null) => [{ host: '10.0.0.2', certificate }]

@@ -1,0 +1,350 @@
+// One client connection: reads its frames, writes its answers, and knows who registered over it.
+
+import { Writer } from '../../tc-core/base/bytes.ts'
+import { SlotMap } from '../../tc-core/base/collections.ts'
+import type { Dialect } from '../../tc-core/base/fields.ts'
+import { MAX_UNSENT_BYTES, MAX_UNSENT_BYTES_HARD } from '../../tc-core/base/limits.ts'
+import { type ByteStream, exactNow } from '../../tc-core/base/runtime.ts'
+import type { Client } from '../../tc-core/link/contract.ts'
+import { type Frame, FrameError, FrameReader, type Header, writeFrame } from '../../tc-core/wire/frame.ts'
+import { Codec, MessageType } from '../../tc-core/wire/messages/codes.ts'
+import { ResourceList } from '../../tc-core/wire/resource-list.ts'
+import { fromSeata, newContext } from '../../tc-core/wire/serializers/serializer.ts'
+import type { Traffic } from './metrics.ts'
+
+/** The listener, as a session sees it. */
+export interface SessionOwner {
+  now(): number
+  /** Runs `then` after the input of this turn of the event loop has been read. */
+  defer(then: () => void): void
+  /** Gets the first bytes of the connection. True: they are not Seata's protocol, and somebody else has the connection now. */
+  handOver(session: ClientSession, first: Buffer): boolean
+  /** A complete frame; valid only during the call. */
+  frame(session: ClientSession, frame: Frame): void
+  /** A response arrived with a header but no body. Its call will get no other answer. */
+  headerWithoutBody(session: ClientSession, id: number): void
+  invalidFrame(session: ClientSession, error: FrameError): void
+  /** A frame could not be handled, because of a fault of ours. */
+  failed(session: ClientSession, error: unknown): void
+  /** The number of bytes held of unfinished frames changed by `bytes`. */
+  heldChanged(bytes: number): void
+  closed(session: ClientSession): void
+  readonly maxInFlight: number
+  /** Requests of all sessions that wait for an answer. */
+  waiting: number
+  readonly traffic: Traffic
+}
+
+/** Bytes that are read from one connection before others get their turn: some hundred requests. */
+const TURN_BYTES = 16 * 1024
+/** The same limit for the work that the input causes, in bytes. Compressed bodies count with their uncompressed size. */
+const TURN_WORK = 256 * 1024
+const NO_BYTES = Buffer.alloc(0)
+/** A client with this many requests in flight gets a quarter of each turn. */
+const MANY_IN_FLIGHT = 500
+const OUT_BYTES = 1024
+const OUT_BYTES_KEPT = 64 * 1024
+
+export class ClientSession {
+  readonly stream: ByteStream
+  readonly ip: string
+  readonly port: number
+  /** When the connection was accepted (ms). */
+  readonly connectedAt: number
+  readonly #owner: SessionOwner
+  readonly #reader: FrameReader
+  #out = new Writer(OUT_BYTES)
+  /** The writer of the last write that was not done at once. It can be used again when the stream is empty. */
+  #sent: Writer | null = null
+  #flushing = false
+  readonly #flush = () => this.flush()
+  /** The socket is not read at the moment. */
+  paused = false
+  closed = false
+  /** When the last bytes arrived or reading was resumed (ms). */
+  receivedAt: number
+  /** When the last bytes arrived, with fractions (ms); 0 before the first ones. */
+  receivedAtExact = 0
+  /** When a response header arrived without any of its body (ms); 0 if there is none. */
+  headerOnlySince = 0
+  #inFlight = 0
+  #held = 0
+
+  /** Null until the client registered. */
+  client: Client | null = null
+  isRm = false
+  readonly resources = new ResourceList()
+  /** Dialect and serializer of the registration. Calls to the client use the same. */
+  dialect: Dialect = { version: 1, shortMsg: false }
+  codec: number = Codec.Seata
+  /** How the client speaks protobuf, if it does. */
+  readonly protobuf = newContext()
+  /** Answers are held back, to leave together with the end of the connection. A client that waits for an answer sends no new request here. */
+  #holdsAnswers = false
+  /** Nothing more is read until the answers are released or the connection ends. */
+  #readingStopped = false
+  /** Input that is read when other connections had their turn. */
+  #postponed: Buffer | null = null
+  #work = 0
+  /** Further input is read and dropped. */
+  #ignoresInput = false
+  /** Input is being read, so more requests may be answered at once. */
+  #isReading = false
+  /** Ids of phase-two calls that the client has not answered yet. */
+  readonly calls = new SlotMap<number, true>()
+  /** The client's answers to calls of other processes, while they are on their way to the leaders. */
+  strayAnswers = 0
+
+  constructor(stream: ByteStream, owner: SessionOwner) {
+    this.stream = stream
+    this.#owner = owner
+    // For an IPv4 client on a dual-stack socket, show the same address as Java.
+    this.ip = (stream.remoteAddress ?? '').replace(/^::ffff:/, '')
+    this.port = stream.remotePort ?? 0
+    this.connectedAt = this.receivedAt = owner.now()
+    this.#reader = new FrameReader(
+      (frame) => owner.frame(this, frame),
+      (id) => owner.headerWithoutBody(this, id)
+    )
+    stream.on('data', (chunk: Buffer) => this.#onData(chunk))
+    stream.on('drain', () => this.#adjustReading())
+    stream.on('error', () => {})
+    stream.on('close', () => {
+      this.closed = true
+      // The client is gone, so its requests no longer wait.
+      owner.waiting -= this.#inFlight
+      this.#inFlight = 0
+      this.#setHeld(0)
+      owner.closed(this)
+    })
+  }
+
+  get address(): string {
+    return `${this.ip}:${this.port}`
+  }
+
+  /** Requests that wait for an answer. */
+  get inFlight(): number {
+    return this.#inFlight
+  }
+
+  /** Adds requests that wait for an answer. */
+  addRequests(count: number): void {
+    this.#inFlight += count
+    this.#owner.waiting += count
+  }
+
+  /** One of the waiting requests was answered. */
+  answered(): void {
+    if (this.closed) return
+    this.#inFlight--
+    this.#owner.waiting--
+    // Sending an answer also adjusts reading, but not every answer is sent.
+    if (this.paused) this.#adjustReading()
+  }
+
+  /** Bytes held of an unfinished frame. */
+  get held(): number {
+    return this.#held
+  }
+
+  #setHeld(bytes: number): void {
+    const more = bytes - this.#held
+    if (more === 0) return
+    this.#held = bytes
+    this.#owner.heldChanged(more)
+  }
+
+  /** Bytes that were sent and that the client has not read. */
+  get unread(): number {
+    return this.stream.writableLength
+  }
+
+  /** The client does not read what it is sent. */
+  get stuck(): boolean {
+    return this.unread > MAX_UNSENT_BYTES
+  }
+
+  get clientId(): string {
+    return this.client?.clientId ?? ''
+  }
+
+  /** seata-go, the only client with this dialect, sends no answer if the commit or rollback of a branch fails. */
+  get answersFailures(): boolean {
+    return !this.dialect.shortMsg
+  }
+
+  /** The client can be asked to commit or roll back a branch. */
+  get usable(): boolean {
+    return !this.closed && !this.stuck
+  }
+
+  #onData(chunk: Buffer): void {
+    this.#owner.traffic.bytesIn += chunk.length
+    if (this.#postponed) this.#postponed = Buffer.concat([this.#postponed, chunk])
+    else this.#read(chunk)
+  }
+
+  /** Large input is read over several turns of the event loop, so that other clients get theirs. */
+  #read(chunk: Buffer): void {
+    if (this.closed || this.#ignoresInput) return
+    if (this.receivedAtExact === 0 && this.#owner.handOver(this, chunk)) return
+    this.receivedAt = this.#owner.now()
+    this.receivedAtExact = exactNow()
+    // A large frame costs little until it is complete.
+    const turn = this.#inFlight < MANY_IN_FLIGHT ? TURN_BYTES : TURN_BYTES / 4
+    const isMuch = chunk.length > turn && this.held < TURN_BYTES
+    this.#work = 0
+    this.#push(isMuch ? chunk.subarray(0, turn) : chunk)
+    this.#postponed = isMuch ? chunk.subarray(turn) : this.#reader.paused ? NO_BYTES : null
+    if (this.#postponed) this.#owner.defer(this.#readPostponed)
+    this.#adjustReading()
+  }
+
+  /** The current input causes as much work as `bytes` would. Above a limit, the rest of it is read in a later turn of the event loop. */
+  addWork(bytes: number): void {
+    this.#work += bytes
+    if (this.#work > TURN_WORK) this.#reader.paused = true
+  }
+
+  readonly #readPostponed = () => {
+    if (this.#postponed) this.#read(this.#postponed)
+  }
+
+  /** Handles input of a former turn of the event loop, unless the connection is closed. A fault of ours closes it, and affects no other client. */
+  handle(then: () => void): void {
+    if (this.closed) return
+    try {
+      then()
+    } catch (error) {
+      this.#owner.failed(this, error)
+    }
+  }
+
+  #push(chunk: Buffer): void {
+    this.#isReading = true
+    try {
+      this.#reader.push(chunk)
+    } catch (error) {
+      return error instanceof FrameError ? this.#owner.invalidFrame(this, error) : this.#owner.failed(this, error)
+    } finally {
+      this.#isReading = false
+      this.#setHeld(this.#reader.bufferedBytes)
+    }
+    this.headerOnlySince = this.#reader.headerOnly >= 0 ? this.receivedAt : 0
+  }
+
+  /** The id of the response whose header arrived without its body. */
+  get headerOnly(): number {
+    return this.#reader.headerOnly
+  }
+
+  /** Sends the response to a request. */
+  answer(request: Omit<Header, 'messageType'>, body: Buffer, traceparent = ''): void {
+    const { version, codec, compressor, id } = request
+    this.send({ version, messageType: MessageType.Response, codec, compressor, id, traceparent }, body)
+  }
+
+  /**
+   * Appends a frame. `body` is in Seata's own serializer. All frames of one turn of the event loop leave in one write. But a client that waits for
+   * nothing else gets its answer at once, and can send its next request while others are still being answered.
+   */
+  send(header: Header, body: Buffer): void {
+    if (this.closed) return
+    writeFrame(this.#out, header, fromSeata(header.codec, body, this.protobuf))
+    const isAnswer = header.messageType === MessageType.Response
+    if (isAnswer && this.#holdsAnswers) return
+    if (isAnswer && this.#inFlight === 0 && !this.#isReading) return this.flush()
+    if (this.#flushing) return
+    this.#flushing = true
+    this.#owner.defer(this.#flush)
+  }
+
+  flush(): void {
+    this.#flushing = false
+    if (this.closed || this.#out.pos === 0) return
+    this.#owner.traffic.bytesOut += this.#out.pos
+    const spare = this.stream.writableLength === 0 ? this.#sent : null
+    this.stream.write(this.#out.written)
+    const { writableLength } = this.stream
+    const kept = this.#out.bytes.length > OUT_BYTES_KEPT ? null : this.#out
+    if (writableLength > 0) {
+      // The stream still refers to the writer's bytes. Encrypted streams always do, so two writers take turns.
+      this.#sent = kept
+      this.#out = spare ?? new Writer(OUT_BYTES)
+    } else this.#out = kept ?? new Writer(OUT_BYTES)
+    this.#out.pos = 0
+    if (writableLength > MAX_UNSENT_BYTES_HARD) this.destroy()
+    else this.#adjustReading()
+  }
+
+  /** The client owes an answer to a phase-two call. It may be behind requests that were not read yet. */
+  addCall(call: number): void {
+    this.calls.set(call, true)
+    if (this.paused) this.#adjustReading()
+  }
+
+  /** The client was read beyond its limit because it owes answers, and keeps sending requests. */
+  get overfull(): boolean {
+    return this.#inFlight >= 2 * this.#owner.maxInFlight
+  }
+
+  /**
+   * Backpressure: a client that does not read its answers, or has too many requests in flight, is not read. Other clients are not affected. While the
+   * client owes answers to phase-two calls, the limit of requests does not apply: a commit may wait for the very client that sent it.
+   */
+  #adjustReading(): void {
+    const hold =
+      !this.#ignoresInput &&
+      (this.#postponed !== null ||
+        this.#readingStopped ||
+        this.stuck ||
+        (this.#inFlight >= this.#owner.maxInFlight && this.calls.size === 0))
+    if (hold === this.paused) return
+    this.paused = hold
+    if (hold) return void this.stream.pause()
+    this.receivedAt = this.#owner.now()
+    this.stream.resume()
+  }
+
+  destroy(): void {
+    this.closed = true
+    this.stream.destroy()
+  }
+
+  /** The connection will be closed as soon as all requests are answered. */
+  get holdsAnswers(): boolean {
+    return this.#holdsAnswers
+  }
+
+  /** Neither side waits for an answer of the other. */
+  get idle(): boolean {
+    return this.#inFlight === 0 && this.calls.size === 0
+  }
+
+  /** Holds back answers, because the connection is about to end. */
+  holdAnswers(): void {
+    this.#holdsAnswers = true
+  }
+
+  /** Leaves new requests unread. If the connection ends they get no answer, otherwise they are read later. */
+  stopReading(): void {
+    this.#readingStopped = true
+    this.#adjustReading()
+  }
+
+  /** The connection does not end yet: sends the held answers and reads again. */
+  releaseAnswers(): void {
+    this.#holdsAnswers = this.#readingStopped = false
+    this.flush()
+    this.#adjustReading()
+  }
+
+  /** Sends what is left and closes. Input is still read, because the client's end of the stream is only seen behind it. */
+  end(): void {
+    this.#ignoresInput = true
+    this.flush()
+    this.stream.end()
+    this.#adjustReading()
+  }
+}

@@ -1,0 +1,331 @@
+// Handles each frame of a client: a ping, a registration, requests to fragments, or the answer to a phase-two call. All else gets a clear error.
+import { Reader, Writer } from '../../tc-core/base/bytes.ts'
+import { type AnswerCode, ERRORS } from '../../tc-core/base/errors.ts'
+import type { Dialect } from '../../tc-core/base/fields.ts'
+import { type AnyMessage, envelopeEnd, skipFields } from '../../tc-core/base/schema.ts'
+import { formatTraceparent, parseTraceparent } from '../../tc-core/telemetry/trace-context.ts'
+import { GATEWAY_APPLICATION } from '../../tc-core/wire/client-id.ts'
+import { decompress, isKnownCompressor } from '../../tc-core/wire/compression/compress.ts'
+import { failedResult } from '../../tc-core/wire/failed-result.ts'
+import { type Frame, type Header, MAX_FRAME_BYTES } from '../../tc-core/wire/frame.ts'
+import { readHeadMap } from '../../tc-core/wire/head-map.ts'
+import { Codec, MessageType, serializerName } from '../../tc-core/wire/messages/codes.ts'
+import {
+  GlobalBegin,
+  isBadBody,
+  plain,
+  RegisterRM,
+  RegisterTM,
+  readBody,
+  UnknownType,
+  writeBody
+} from '../../tc-core/wire/messages/index.ts'
+import { dialectOf, isKnownCodec, toSeata } from '../../tc-core/wire/serializers/serializer.ts'
+import type { ClientSession } from './client-session.ts'
+import { envelopeFor, mergeResult, type Part } from './merged.ts'
+import type { GatewayMetrics } from './metrics.ts'
+import { type Envelope, Pending, type PendingOwner } from './pending.ts'
+import { type ClientIdentity, LATER, type RmRegistry, takeRegistration, tooLarge } from './registration.ts'
+import type { RmCalls } from './rm-calls.ts'
+import { treatmentOf } from './treatment.ts'
+
+export type Overload = readonly [AnswerCode, ...details: unknown[]]
+
+/** The gateway, as the intake sees it. */
+export interface IntakeTarget extends RmRegistry, PendingOwner {
+  readonly phaseTwo: RmCalls
+  readonly metrics: Pick<GatewayMetrics, 'rejected'>
+  /** Whether the traceparent of clients is used. */
+  readonly traces: boolean
+  /** Maximum length of an application id or a transaction service group. */
+  readonly maxNameBytes: number
+  /** Whether there are Java servers behind this gateway. */
+  readonly hasJavaServers: boolean
+  /** Called before a client is registered. Returns why it is refused, or null. After LATER, `again` is called to register it once more. */
+  refuseRegistration(session: ClientSession, message: AnyMessage, again: () => void): string | null | typeof LATER
+  /** Called before each begin. Returns the error with which it is refused, or null if it may begin. */
+  refuseBegin(session: ClientSession): Overload | null
+  dispatch(pending: Pending): void
+  /** Runs `then` after other connections had their turn. */
+  defer(then: () => void): void
+}
+
+const NO_BODY = Buffer.alloc(0)
+
+/** The body of a frame, decompressed, with its type code in front. */
+interface Body {
+  readonly bytes: Buffer
+  readonly start: number
+  readonly end: number
+}
+
+/** The answer to a refused begin. The bytes are the same for clients of every version and dialect. */
+interface RefusedBegin {
+  readonly code: AnswerCode
+  /** The numbers in the text are recent enough until then (ms). */
+  readonly until: number
+  readonly body: Buffer
+}
+
+const REUSE_MS = 10
+/** Bytes of a merged request that are dispatched in one turn of the event loop. */
+const TURN_BYTES = 256 * 1024
+
+interface Merged {
+  readonly session: ClientSession
+  readonly dialect: Dialect
+  readonly header: Header
+  readonly envelope: Envelope
+  readonly parts: readonly Part[]
+}
+
+export class Intake {
+  readonly #target: IntakeTarget
+  readonly #scratch = new Writer(1024)
+  #lastRefused: RefusedBegin | null = null
+
+  constructor(target: IntakeTarget) {
+    this.#target = target
+  }
+
+  frame(session: ClientSession, frame: Frame): void {
+    const { version, codec, compressor, id, messageType } = frame
+    if (messageType === MessageType.Ping) {
+      return session.send({ version, messageType: MessageType.Pong, codec, compressor, id }, NO_BODY)
+    }
+    if (messageType === MessageType.Pong) return
+    const dialect = dialectOf(codec, version, session.dialect.shortMsg)
+    const body = this.#body(session, frame, dialect)
+    if (!body) return
+    const type = body.bytes.readUInt16BE(body.start)
+    const treatment = treatmentOf(type)
+    switch (treatment) {
+      case 'registration':
+        return this.#registration(session, frame, dialect, body)
+      case 'branch-result':
+        return this.#target.phaseTwo.answered(session, id, body.bytes, body.start, body.end, dialect)
+      case 'split':
+        return this.#merged(session, frame, dialect, body)
+      case undefined:
+        return this.#error(session, frame, dialect, type, 'SEATA_NOT_A_REQUEST', type)
+      default:
+        if (!session.client) return this.#error(session, frame, dialect, type, 'SEATA_NOT_REGISTERED')
+        if (session.overfull) return this.#error(session, frame, dialect, type, 'SEATA_OVERLOADED', session.inFlight)
+        // This check comes as early as possible: refusing must cost almost nothing, or transactions that have begun make no progress.
+        if (treatment === 'begin') {
+          const overload = this.#target.refuseBegin(session)
+          if (overload) return session.answer(frame, this.#refusedBegin(session, overload))
+        }
+        this.#request(session, frame, dialect, type, body)
+    }
+  }
+
+  #body(session: ClientSession, frame: Frame, dialect: Dialect): Body | null {
+    const { bytes, bodyStart, bodyEnd, codec, compressor, v0Type } = frame
+    if (v0Type >= 0) {
+      const body = Buffer.allocUnsafe(bodyEnd - bodyStart + 2)
+      body.writeUInt16BE(v0Type)
+      bytes.copy(body, 2, bodyStart, bodyEnd)
+      return { bytes: body, start: 0, end: body.length }
+    }
+    if (!isKnownCodec(codec)) return this.#unknownSerializer(session, frame, dialect)
+    if (!isKnownCompressor(compressor))
+      return this.#noBody(session, frame, dialect, 'SEATA_COMPRESSOR_UNKNOWN', compressor)
+    let body: Body = { bytes, start: bodyStart, end: bodyEnd }
+    if (compressor !== 0) {
+      try {
+        const plainBytes = decompress(compressor, bytes.subarray(bodyStart, bodyEnd), MAX_FRAME_BYTES)
+        session.addWork(plainBytes.length)
+        body = { bytes: plainBytes, start: 0, end: plainBytes.length }
+      } catch (error) {
+        return this.#noBody(session, frame, dialect, 'SEATA_BODY_UNREADABLE', (error as Error).message)
+      }
+    }
+    if (codec !== Codec.Seata) {
+      try {
+        const seata = toSeata(codec, body.bytes.subarray(body.start, body.end), session.protobuf)
+        body = { bytes: seata, start: 0, end: seata.length }
+      } catch (error) {
+        if (!isBadBody(error)) throw error
+        this.#error(session, frame, dialect, 0, 'SEATA_BODY_UNREADABLE', error.message)
+        return null
+      }
+    }
+    if (body.end - body.start < 2)
+      return this.#noBody(session, frame, dialect, 'SEATA_BODY_UNREADABLE', 'the type code is missing')
+    return body
+  }
+
+  #noBody(session: ClientSession, frame: Frame, dialect: Dialect, code: AnswerCode, detail: unknown): null {
+    this.#error(session, { ...frame, codec: Codec.Seata, compressor: 0 }, dialect, 0, code, detail)
+    return null
+  }
+
+  /** The body cannot be read, so its type is unknown. Clients first register, as TM or RM: they get both results, and ignore the other one. */
+  #unknownSerializer(session: ClientSession, frame: Frame, dialect: Dialect): null {
+    const header = { ...frame, codec: Codec.Seata, compressor: 0 }
+    for (const type of session.client ? [0] : [RegisterTM.code, RegisterRM.code]) {
+      this.#error(session, header, dialect, type, 'SEATA_CODEC_UNKNOWN', serializerName(frame.codec))
+    }
+    return null
+  }
+
+  #registration(session: ClientSession, frame: Frame, dialect: Dialect, body: Body): void {
+    try {
+      const message = readBody(new Reader(body.bytes, body.start, body.end), dialect)
+      const { version, messageType, codec, compressor, id } = frame
+      this.#register(session, { version, messageType, codec, compressor, id }, dialect, message)
+    } catch (error) {
+      if (!isBadBody(error)) throw error
+      const type = body.bytes.readUInt16BE(body.start)
+      this.#error(session, frame, dialect, type, 'SEATA_BODY_UNREADABLE', error.message)
+    }
+  }
+
+  #register(session: ClientSession, header: Header, dialect: Dialect, message: AnyMessage): void {
+    const limits = { name: this.#target.maxNameBytes, ofAll: this.#target.phaseTwo.resourceBytes }
+    const refused = tooLarge(session, message, limits)
+    if (refused) return this.#error(session, header, dialect, message.type, 'SEATA_REGISTRATION_TOO_LARGE', ...refused)
+    // Requests would go round in a circle if the address of a Java server has become that of a gateway.
+    if (this.#target.hasJavaServers && (message as ClientIdentity).applicationId === GATEWAY_APPLICATION)
+      return this.#error(session, header, dialect, message.type, 'SEATA_UPSTREAM_IS_GATEWAY')
+    const again = () => session.handle(() => this.#register(session, header, dialect, message))
+    const why = this.#target.refuseRegistration(session, message, again)
+    if (why === LATER) return
+    if (why !== null) return this.#error(session, header, dialect, message.type, 'SEATA_CLIENT_REFUSED', why)
+    const result = takeRegistration(session, message, header, this.#target)
+    this.#scratch.pos = 0
+    writeBody(this.#scratch, result, dialect)
+    session.answer(header, this.#scratch.written)
+  }
+
+  #request(session: ClientSession, frame: Frame, dialect: Dialect, type: number, body: Body): void {
+    const target = this.#target
+    session.addRequests(1)
+    const { version, codec, compressor, id } = frame
+    const traceparent = target.traces ? traceparentOf(frame) : ''
+    const header = { version, codec, compressor, id, traceparent }
+    target.dispatch(new Pending(session, dialect, header, type, body, null, target))
+  }
+
+  #merged(session: ClientSession, frame: Frame, dialect: Dialect, body: Body): void {
+    const { version, codec, compressor, id } = frame
+    if (!session.client) return this.#error(session, frame, dialect, 0, 'SEATA_NOT_REGISTERED')
+    if (session.overfull) return this.#error(session, frame, dialect, 0, 'SEATA_OVERLOADED', session.inFlight)
+    let parts: Part[]
+    let ids: number[]
+    try {
+      ;({ parts, ids } = splitMerged(body))
+    } catch (error) {
+      if (!isBadBody(error)) throw error
+      return this.#error(session, frame, dialect, 0, 'SEATA_BODY_UNREADABLE', error.message)
+    }
+    const traceparent = this.#target.traces ? traceparentOf(frame) : ''
+    const header = { version, messageType: MessageType.Response, codec, compressor, id, traceparent }
+    if (parts.length === 0) return session.send(header, mergeResult([]))
+    const envelope = envelopeFor(session, header, session.client.version, parts, ids)
+    session.addRequests(parts.length)
+    this.#parts({ session, dialect, header, envelope, parts }, 0, body.bytes, 0)
+  }
+
+  /**
+   * Dispatches the parts of a merged request from `first` on. Large requests take several turns of the event loop, so that other clients get theirs.
+   * @param offset where `bytes` begins in the buffer that the parts refer to
+   */
+  #parts(merged: Merged, first: number, bytes: Buffer, offset: number): void {
+    const { session, dialect, header, envelope, parts } = merged
+    const target = this.#target
+    let part = first
+    for (let bytesTaken = 0; part < parts.length && bytesTaken < TURN_BYTES; part++) {
+      const { type, start, end } = parts[part]!
+      bytesTaken += end - start
+      const overload = treatmentOf(type) === 'begin' ? target.refuseBegin(session) : null
+      if (overload) {
+        session.answered()
+        envelope.answer(part, this.#refusedBegin(session, overload))
+        continue
+      }
+      const inner = { bytes, start: start - offset, end: end - offset }
+      target.dispatch(new Pending(session, dialect, header, type, inner, { envelope, part }, target))
+    }
+    if (part === parts.length) return
+    // The connection reuses the frame's buffer after this turn.
+    const rest = parts[part]!.start
+    const kept = first === 0 ? Buffer.from(bytes.subarray(rest - offset, parts.at(-1)!.end - offset)) : bytes
+    target.defer(() => session.handle(() => this.#parts(merged, part, kept, first === 0 ? rest : offset)))
+  }
+
+  /** There may be tens of thousands of refusals per second, so one answer is reused for a while. */
+  #refusedBegin({ client, dialect, receivedAt }: ClientSession, [code, ...details]: Overload): Buffer {
+    const last = this.#lastRefused
+    if (last?.code === code && receivedAt < last.until) return last.body
+    const body = Buffer.from(failedBody(this.#scratch, GlobalBegin.code, client!.version, dialect, code, ...details))
+    this.#lastRefused = { code, until: receivedAt + REUSE_MS, body }
+    return body
+  }
+
+  #error(
+    session: ClientSession,
+    frame: Header,
+    dialect: Dialect,
+    type: number,
+    code: AnswerCode,
+    ...details: unknown[]
+  ): void {
+    const { id, messageType } = frame
+    // An unreadable response of an RM ends its call.
+    if (messageType === MessageType.Response) this.#target.phaseTwo.lost(session, id)
+    else this.#target.metrics.rejected(type, ERRORS[code].exception)
+    const body = failedBody(this.#scratch, type, session.client?.version ?? 0, dialect, code, ...details)
+    session.answer(frame, body)
+  }
+}
+
+/** Returns the body of a failed result; valid until the writer is used again. */
+export function failedBody(
+  w: Writer,
+  requestType: number,
+  version: number,
+  dialect: Dialect,
+  code: AnswerCode,
+  ...details: readonly unknown[]
+): Buffer {
+  w.pos = 0
+  writeBody(w, failedResult(requestType, version, code, details), dialect)
+  return w.written
+}
+
+/** Returns the client's traceparent; empty if there is none or it cannot be read. */
+function traceparentOf({ bytes, headStart, bodyStart }: Frame): string {
+  if (headStart === bodyStart) return ''
+  try {
+    const context = parseTraceparent(readHeadMap(bytes, headStart, bodyStart).get('traceparent'))
+    return context ? formatTraceparent(context) : ''
+  } catch (error) {
+    if (!isBadBody(error)) throw error
+    return ''
+  }
+}
+
+function isRequest(type: number): boolean {
+  const treatment = treatmentOf(type)
+  return treatment === 'begin' || treatment === 'by-xid'
+}
+
+/** Finds the parts of a MergedWarp and their ids without decoding them. */
+function splitMerged(body: Body): { parts: Part[]; ids: number[] } {
+  const r = new Reader(body.bytes, body.start + 2, body.end)
+  r.end = envelopeEnd(r)
+  const parts: Part[] = []
+  for (let count = r.u16(); count > 0; count--) {
+    const start = r.pos
+    const type = r.u16()
+    const table = isRequest(type) ? plain.find(type) : undefined
+    if (!table) throw new UnknownType(type)
+    skipFields(table, r)
+    parts.push({ type, start, end: r.pos })
+  }
+  const ids: number[] = []
+  while (r.left >= 4) ids.push(r.i32())
+  return { parts, ids }
+}

@@ -1,0 +1,216 @@
+// The Seata port: accepts client connections, enforces limits on them, and closes them.
+import type { AddressInfo } from 'node:net'
+import { errorText } from '../../tc-core/base/errors.ts'
+import { type Logger, RateLimited } from '../../tc-core/base/logger.ts'
+import { type ByteServer, type ByteStream, every, type Runtime } from '../../tc-core/base/runtime.ts'
+import type { Frame, FrameError } from '../../tc-core/wire/frame.ts'
+import { ClientSession, type SessionOwner } from './client-session.ts'
+import type { Traffic } from './metrics.ts'
+
+export interface ListenerOptions {
+  readonly maxClients: number
+  readonly maxInFlight: number
+  /** Limits for all clients together: bytes of unfinished frames, and bytes that clients do not read. */
+  readonly maxHeld: number
+  readonly maxUnread: number
+  readonly traffic: Traffic
+  readonly logger: Logger
+  readonly runtime: Runtime
+  /** See GatewayOptions.http. */
+  readonly http?: ((stream: ByteStream, first: Buffer) => void) | undefined
+  frame(session: ClientSession, frame: Frame): void
+  /** The client will not answer this phase-two call. */
+  lost(session: ClientSession, id: number): void
+  closed(session: ClientSession): void
+}
+
+/** A connection without input for this long is closed (ms). Java has the same limit, and its clients are never silent for more than 10 s. */
+const IDLE_MS = 15_000
+/** If a response's header is not followed by its body within this time (ms), the RM failed while it wrote the response. */
+const HEADER_ONLY_MS = 1_000
+const SWEEP_MS = 500
+/** How requests begin that are HTTP. The preface of HTTP/2, `PRI * HTTP/2.0`, is none of them. */
+const HTTP_METHODS = ['GET ', 'HEAD ', 'POST ', 'PUT ', 'PATCH ', 'DELETE ', 'OPTIONS ']
+const LATE_MS = 4 * SWEEP_MS
+
+export class Listener implements SessionOwner {
+  readonly maxInFlight: number
+  readonly traffic: Traffic
+  waiting = 0
+  readonly #options: ListenerOptions
+  readonly #server: ByteServer
+  readonly #sessions = new Set<ClientSession>()
+  readonly #noBodyLog = new RateLimited()
+  readonly #invalidFrameLog = new RateLimited()
+  readonly #faultLog = new RateLimited()
+  readonly #idleLog = new RateLimited()
+  readonly #refusedLog = new RateLimited()
+  readonly #tooMuchHeldLog = new RateLimited()
+  #stopSweeps: () => void = () => {}
+  #sweptAt = 0
+  /** Bytes of unfinished frames, including those of connections that are being closed. */
+  #held = 0
+
+  constructor(options: ListenerOptions) {
+    this.#options = options
+    this.maxInFlight = options.maxInFlight
+    this.traffic = options.traffic
+    this.#server = options.runtime.server((stream) => this.#accept(stream))
+  }
+
+  /** Resolves with the address; rejects if the port cannot be opened. */
+  async listen(host: string, port: number): Promise<AddressInfo> {
+    const address = await this.#server.listen(port, host, true)
+    this.#stopSweeps = every(this.#options.runtime, SWEEP_MS, () => this.#sweep())
+    return address
+  }
+
+  get sessions(): ReadonlySet<ClientSession> {
+    return this.#sessions
+  }
+
+  now(): number {
+    return this.#options.runtime.steady()
+  }
+
+  defer(then: () => void): void {
+    this.#options.runtime.defer(then)
+  }
+
+  #accept(stream: ByteStream): void {
+    const { maxClients, logger } = this.#options
+    if (this.#sessions.size >= maxClients) {
+      stream.destroy()
+      const text = errorText('SEATA_TOO_MANY_CLIENTS', maxClients)
+      return this.#refusedLog.pass(this.now(), (held) => logger.warn({ code: 'SEATA_TOO_MANY_CLIENTS', held }, text))
+    }
+    this.#sessions.add(new ClientSession(stream, this))
+  }
+
+  handOver(session: ClientSession, first: Buffer): boolean {
+    const { http } = this.#options
+    if (!http || !isHttp(first)) return false
+    session.closed = true
+    this.closed(session)
+    http(session.stream, first)
+    return true
+  }
+
+  frame(session: ClientSession, frame: Frame): void {
+    this.traffic.framesIn++
+    this.#options.frame(session, frame)
+  }
+
+  headerWithoutBody(session: ClientSession, id: number): void {
+    const text = 'the RM sent a header without a body, because its handler failed'
+    this.#noBodyLog.pass(this.now(), (held) => this.#options.logger.warn({ client: session.address, id, held }, text))
+    this.#options.lost(session, id)
+  }
+
+  invalidFrame(session: ClientSession, error: FrameError): void {
+    session.destroy()
+    const fields = { code: 'SEATA_FRAME_INVALID', client: session.address }
+    const text = errorText('SEATA_FRAME_INVALID', error.message)
+    this.#invalidFrameLog.pass(this.now(), (held) => this.#options.logger.warn({ ...fields, held }, text))
+  }
+
+  /** The fault ends this connection and not the process, which serves others. */
+  failed(session: ClientSession, error: unknown): void {
+    session.destroy()
+    const fields = { err: error, client: session.address }
+    this.#faultLog.pass(this.now(), (held) =>
+      this.#options.logger.error({ ...fields, held }, 'a frame could not be handled, so its connection was closed')
+    )
+  }
+
+  heldChanged(bytes: number): void {
+    this.#held += bytes
+    if (bytes > 0 && this.#held > this.#options.maxHeld) this.#limitHeld()
+  }
+
+  #limitHeld(): void {
+    this.#closeLargest(this.#options.maxHeld, 'unfinished requests', (session) => session.held)
+  }
+
+  closed(session: ClientSession): void {
+    this.#sessions.delete(session)
+    try {
+      this.#options.closed(session)
+    } catch (error) {
+      this.failed(session, error)
+    }
+  }
+
+  #sweep(): void {
+    const now = this.now()
+    this.#closeLargest(this.#options.maxUnread, 'unread answers', (session) => session.unread)
+    const late = now - this.#sweptAt > LATE_MS
+    this.#sweptAt = now
+    // After the process was suspended, timers run first, while the clients' bytes still wait in the sockets.
+    if (late) return
+    for (const session of this.#sessions) {
+      if (now - session.receivedAt >= IDLE_MS && !session.paused) this.#closeIdle(session, now)
+      else if (session.headerOnlySince > 0 && now - session.headerOnlySince >= HEADER_ONLY_MS) {
+        // If the body still arrives, the frame is complete. If another frame begins instead, the reader notices it.
+        session.headerOnlySince = 0
+        this.headerWithoutBody(session, session.headerOnly)
+      }
+    }
+  }
+
+  /** Closes the connections that hold most, until the rest stays within `max`. */
+  #closeLargest(max: number, what: string, of: (session: ClientSession) => number): void {
+    const open = [...this.#sessions].filter((session) => !session.closed)
+    let sum = open.reduce((all, session) => all + of(session), 0)
+    if (sum <= max) return
+    for (const session of open.sort((a, b) => of(b) - of(a))) {
+      if (sum <= max) return
+      const bytes = of(session)
+      const text = errorText('SEATA_TOO_MUCH_HELD', sum, what, max, bytes)
+      const fields = { code: 'SEATA_TOO_MUCH_HELD', client: session.address }
+      this.#tooMuchHeldLog.pass(this.now(), (held) => this.#options.logger.warn({ ...fields, held }, text))
+      session.destroy()
+      sum -= bytes
+    }
+  }
+
+  #closeIdle(session: ClientSession, now: number): void {
+    session.destroy()
+    const text = errorText('SEATA_IDLE', IDLE_MS)
+    this.#idleLog.pass(now, (held) => this.#options.logger.info({ client: session.address, held }, text))
+  }
+
+  stopAccepting(): void {
+    this.#server.close()
+  }
+
+  /** Whether a client waits for an answer. With `all`: whether any connection is open. */
+  busy(all: boolean): boolean {
+    for (const session of this.#sessions) if (all || session.inFlight > 0) return true
+    return false
+  }
+
+  /** Sends what is left, for at most `ms`, and closes every connection. */
+  async close(ms: number): Promise<void> {
+    this.#server.close()
+    this.#stopSweeps()
+    const ends = [...this.#sessions].map((session) => {
+      session.end()
+      // Not events.once, which rejects if the client is already gone.
+      return new Promise<void>((resolve) => session.stream.on('close', resolve))
+    })
+    await new Promise<void>((resolve) => {
+      const stop = this.#options.runtime.timer(ms, resolve)
+      void Promise.all(ends).then(() => {
+        stop()
+        resolve()
+      })
+    })
+    for (const session of this.#sessions) session.destroy()
+  }
+}
+
+/** The bytes may end within the method: what follows is checked by the HTTP server. */
+function isHttp(first: Buffer): boolean {
+  return HTTP_METHODS.some((method) => method.startsWith(first.toString('latin1', 0, method.length)))
+}

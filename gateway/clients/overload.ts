@@ -1,0 +1,67 @@
+// Refuses new transactions: while too many requests wait, while RMs do not keep up with phase two, or because of a configured rate.
+
+import type { Limits } from '../../tc-core/base/limits.ts'
+import { type Logger, RateLimited } from '../../tc-core/base/logger.ts'
+import type { Failure } from '../../tc-core/wire/failure.ts'
+import type { Admission } from './admission.ts'
+import type { ClientSession } from './client-session.ts'
+import { FairShare, SCARCE_MS } from './fair-share.ts'
+import type { Overload } from './intake.ts'
+import type { Listener } from './listener.ts'
+import type { GatewayMetrics } from './metrics.ts'
+
+/** How long begins are refused after a fragment refused one because RMs do not keep up (ms). Asking it every time would cost what it lacks. */
+const REFUSE_MS = 10
+
+interface Options {
+  readonly limits: Limits
+  readonly admission?: Admission | null
+  readonly logger: Logger
+}
+
+export class OverloadGuard {
+  readonly #listener: Listener
+  readonly #options: Options
+  readonly #metrics: GatewayMetrics
+  readonly #share: FairShare
+  readonly #logLimit = new RateLimited()
+  /** Begins are refused until then (ms). */
+  #refuseUntil = 0
+  /** Places are divided among the applications until then (ms). Otherwise the one that sends most would get those that become free. */
+  #scarceUntil = 0
+
+  constructor(listener: Listener, options: Options, metrics: GatewayMetrics) {
+    this.#listener = listener
+    this.#options = options
+    this.#metrics = metrics
+    this.#share = new FairShare(listener.sessions, options.limits.maxWaiting)
+  }
+
+  /** Returns the error if this client should not begin another transaction now, and counts it. Null: it may begin. */
+  refuseBegin(session: ClientSession): Overload | null {
+    // The rate comes last, so that it counts only transactions that begin.
+    const reason = this.#overload(session) ?? this.#options.admission?.refuseBegin(session) ?? null
+    if (reason) this.#metrics.beginRefused(reason[0])
+    return reason
+  }
+
+  #overload(session: ClientSession): Overload | null {
+    const { waiting } = this.#listener
+    const max = this.#options.limits.maxWaiting
+    const now = session.receivedAt
+    const isScarce = waiting >= max || now < this.#scarceUntil
+    const isFull = isScarce && (waiting >= 2 * max || !this.#share.take(session, now))
+    if (!isFull && now >= this.#refuseUntil) return null
+    if (isFull) this.#scarceUntil = now + SCARCE_MS
+    const reason: Overload = isFull ? ['SEATA_OVERLOADED', waiting] : ['SEATA_RM_BEHIND']
+    this.#logLimit.pass(now, (held) =>
+      this.#options.logger.warn({ code: reason[0], waiting, held }, 'overload: new transactions are refused')
+    )
+    return reason
+  }
+
+  /** Called for each failure that a client is told of. */
+  requestFailed({ code }: Failure): void {
+    if (code === 'SEATA_RM_BEHIND') this.#refuseUntil = this.#listener.now() + REFUSE_MS
+  }
+}

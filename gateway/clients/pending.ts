@@ -1,0 +1,169 @@
+// A client's request while it waits for its answer.
+import type { Dialect } from '../../tc-core/base/fields.ts'
+import type { Client, LinkRequest, Refusal } from '../../tc-core/link/contract.ts'
+import { type Failure, failureIn } from '../../tc-core/wire/failure.ts'
+import type { Header } from '../../tc-core/wire/frame.ts'
+import type { ClientSession } from './client-session.ts'
+
+/** What a request tells its trace on its way. Times are Unix ms, by default now. */
+export interface RequestSteps {
+  /** The traceparent for the node; empty if it is not known. */
+  readonly traceparent: string
+  readonly traceId: string
+  /** The traceparent in the client's answer; undefined if the request is not traced. */
+  readonly clientTraceparent: string | undefined
+  /** The request is sent to its fragment, for the first time or again. */
+  sent(now?: number): void
+  hop(node: string, fragment: number, now?: number): void
+  refused(reason: Refusal, now?: number): void
+  parked(fragment: number, now?: number): void
+  /**
+   * @param failure null if the request succeeded
+   * @param answer the result that the client gets; null if nobody gets one
+   */
+  end(failure: { type: string; message: string } | null, answer: Buffer | null): void
+}
+
+/** A merged request: it collects the answers of its parts. */
+export interface Envelope {
+  answer(part: number, body: Buffer): void
+}
+
+/** The gateway as a pending request sees it. */
+export interface PendingOwner {
+  /** Derives the key from a request's number in this gateway. No other request of any gateway has the same key. */
+  idempotencyKeyOf(number: number): bigint
+  /** Whether the gateway knows this fragment. */
+  exists(fragment: number): boolean
+  refused(pending: Pending, reason: Refusal): void
+  /** A full fragment has refused the begin. Returns false if no other one is asked. */
+  beginElsewhere(pending: Pending): boolean
+  answered(pending: Pending, failure: Failure | null): void
+}
+
+const NONE: readonly number[] = []
+
+export class Pending implements LinkRequest {
+  readonly session: ClientSession
+  readonly client: Client
+  /** Protocol version of the request's frame, and of the answer's. */
+  readonly version: 0 | 1 | 2
+  /** Dialect of `bytes`, after any conversion from another serializer. */
+  readonly dialect: Dialect
+  readonly codec: number
+  readonly compressor: number
+  /** The id of the frame. */
+  readonly id: number
+  readonly type: number
+  fragment = -1
+  bytes: Buffer
+  start: number
+  end: number
+  proposed = ''
+  /** Counts the requests of this gateway. A retry keeps its number. */
+  number = 0
+  isRetry = false
+  waited = 0
+  /** When it was last sent to a fragment (ms); 0 if never. */
+  sentAt = 0
+  /** Since when it waits for a leader (ms). The time that a leader spent on ending the transaction does not count. */
+  waitingSince: number
+  kept = false
+  /** The fragments that were too full for this begin. */
+  refusedBy: readonly number[] = NONE
+  /** The fragment that the XID names, if the gateway does not know it and asks another one; otherwise -1. */
+  unknown = -1
+  /** The client's traceparent; empty if it sent none or tracing is off. */
+  readonly traceparent: string
+  /** Null if the request is not traced. */
+  spans: RequestSteps | null = null
+  origin = ''
+  /** The merged request that this is a part of; null if the request has its own frame. */
+  readonly envelope: Envelope | null
+  readonly part: number
+  /** When it arrived (ms). */
+  readonly arrivedAt: number
+  /** The same with fractions of a millisecond, for durations. */
+  readonly arrivedAtExact: number
+  readonly #owner: PendingOwner
+
+  constructor(
+    session: ClientSession,
+    dialect: Dialect,
+    header: Omit<Header, 'messageType'>,
+    type: number,
+    body: { readonly bytes: Buffer; readonly start: number; readonly end: number },
+    merged: { envelope: Envelope; part: number } | null,
+    owner: PendingOwner
+  ) {
+    this.session = session
+    this.client = session.client!
+    this.version = header.version
+    this.dialect = dialect
+    this.codec = header.codec
+    this.compressor = header.compressor
+    this.id = header.id
+    this.traceparent = header.traceparent ?? ''
+    this.type = type
+    this.bytes = body.bytes
+    this.start = body.start
+    this.end = body.end
+    this.envelope = merged?.envelope ?? null
+    this.part = merged?.part ?? 0
+    this.arrivedAt = this.waitingSince = session.receivedAt
+    this.arrivedAtExact = session.receivedAtExact
+    this.#owner = owner
+  }
+
+  /** Computed on demand: most requests never need it. */
+  get idempotencyKey(): bigint {
+    return this.#owner.idempotencyKeyOf(this.number)
+  }
+
+  get trace(): string {
+    return this.spans?.traceparent ?? ''
+  }
+
+  hop(node: string): void {
+    this.spans?.hop(node, this.fragment)
+  }
+
+  /** Whether the gateway knows the fragment that the XID names. */
+  names(fragment: number): boolean {
+    const isKnown = this.#owner.exists(fragment)
+    this.unknown = isKnown ? -1 : fragment
+    return isKnown
+  }
+
+  answer(body: Buffer): void {
+    // The cluster has just added the fragment. Nodes of version 0.2 then still answer that its transactions have finished.
+    if (this.unknown >= 0 && this.#owner.exists(this.unknown)) return this.refuse('moved')
+    const failure = failureIn(body, this.dialect, this.client.version)
+    if (failure?.code === 'SEATA_TOO_MANY_TRANSACTIONS' && this.#owner.beginElsewhere(this)) return
+    this.session.answered()
+    this.spans?.end(failure && { type: failure.exception, message: failure.message }, body)
+    this.#owner.answered(this, failure)
+    if (this.envelope) this.envelope.answer(this.part, body)
+    else this.session.answer(this, body, this.#clientTraceparent)
+  }
+
+  refuse(reason: Refusal): void {
+    // A node knows the fragment that the XID names, and the gateway does not yet: wait instead of asking again at once.
+    const isEarly = reason === 'moved' && this.unknown >= 0 && !this.#owner.exists(this.unknown)
+    this.#owner.refused(this, isEarly ? 'unavailable' : reason)
+  }
+
+  /** The traceparent for the answer. Only clients that sent one get one. */
+  get #clientTraceparent(): string {
+    return this.traceparent === '' ? '' : (this.spans?.clientTraceparent ?? this.traceparent)
+  }
+
+  /** Copies the body, because the connection reuses the buffer that it arrived in. */
+  keep(): void {
+    if (this.kept) return
+    this.kept = true
+    this.bytes = Buffer.from(this.bytes.subarray(this.start, this.end))
+    this.start = 0
+    this.end = this.bytes.length
+  }
+}

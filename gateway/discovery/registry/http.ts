@@ -1,0 +1,166 @@
+// HTTP requests to the servers of a registry. The one that answered last is asked first.
+
+import { formatAddress } from '../../../tc-core/base/address.ts'
+import { excerpt } from '../../../tc-core/base/one-line.ts'
+import { requestOutside } from '../../../tc-core/base/outside-request.ts'
+import { ANSWER_MS, type RegistryUrl, withoutSecrets } from './registry.ts'
+
+/** How much of an answer is kept for error messages. */
+const MAX_REASON = 200
+/** Answers have a few hundred characters. Whatever sends more is no registry. */
+const MAX_ANSWER = 1024 * 1024
+const NOT_IMPLEMENTED = 501
+
+export interface Request {
+  readonly method: 'GET' | 'POST' | 'PUT' | 'DELETE'
+  /** Below the path of the registry's URL. */
+  readonly path: string
+  readonly query?: Readonly<Record<string, string | number | boolean>>
+  readonly json?: unknown
+  readonly form?: Readonly<Record<string, string>>
+}
+
+export interface Answer {
+  readonly status: number
+  readonly text: string
+}
+
+type Headers = Readonly<Record<string, string>>
+
+/** Logs in with `send`, and resolves with the headers that prove it. */
+export type Login = (send: (request: Request) => Promise<Answer>) => Promise<Headers>
+
+interface Session {
+  readonly headers: Headers
+  /** Why the login failed, if it did. */
+  readonly refusal?: Error
+}
+
+export class HttpServers {
+  readonly #url: RegistryUrl
+  readonly #bases: string[]
+  readonly #login: Login
+  readonly #answerMs: number
+  #session: Session | null = null
+
+  constructor(url: RegistryUrl, login: Login = async () => ({}), answerMs = ANSWER_MS) {
+    const { tls, servers, path } = url
+    this.#url = url
+    const scheme = tls ? 'https' : 'http'
+    this.#bases = servers.map(
+      ({ host, port }) => `${scheme}://${formatAddress({ address: host, port })}${path && `/${path}`}`
+    )
+    this.#login = login
+    this.#answerMs = answerMs
+  }
+
+  /** Resolves with the answer, unless it is a failure of the server. Rejects if no server gives one, or if the login is refused. */
+  async send(request: Request): Promise<Answer> {
+    const reasons: string[] = []
+    for (const base of [...this.#bases]) {
+      try {
+        const answer = await this.#authorized(base, request)
+        if (answer.status >= 500 && answer.status !== NOT_IMPLEMENTED) throw new Error(describe(answer))
+        this.#bases.sort((a, b) => Number(b === base) - Number(a === base))
+        return answer
+      } catch (error) {
+        const { message, code } = error as NodeJS.ErrnoException
+        reasons.push(`${new URL(base).host}: ${message || code}`) // several addresses of one host: only a code
+      }
+    }
+    throw new Error(reasons.join('; '))
+  }
+
+  /**
+   * Logs in before the first request, and again when the login has expired. A server that needs no login may refuse every login, so a refusal counts
+   * only if the request fails without it.
+   */
+  async #authorized(base: string, request: Request): Promise<Answer> {
+    const session = this.#session ?? (await this.#logIn(base))
+    const isNew = session !== this.#session
+    this.#session = session
+    const answer = await this.#exchange(base, request, session.headers)
+    // Mostly 401 or 403, but 400 from etcd when its users have changed.
+    if (![400, 401, 403].includes(answer.status)) return answer
+    this.#session = null
+    if (!isNew) return this.#authorized(base, request)
+    if (session.refusal) throw new Error(`${session.refusal.message}; without a login: ${describe(answer)}`)
+    return answer
+  }
+
+  async #logIn(base: string): Promise<Session> {
+    let isAnswered = false
+    const send = async (request: Request) => {
+      isAnswered = false
+      const answer = await this.#exchange(base, request, {})
+      isAnswered = true
+      return answer
+    }
+    try {
+      return { headers: await this.#login(send) }
+    } catch (error) {
+      if (!isAnswered) throw error
+      return { headers: {}, refusal: error as Error }
+    }
+  }
+
+  /** An error may quote the request, and is shortened later. */
+  async #exchange(base: string, request: Request, login: Headers): Promise<Answer> {
+    const { status, text } = await exchange(base, request, login, this.#answerMs)
+    return { status, text: status < 300 ? text : withoutSecrets(text, this.#url) }
+  }
+}
+
+async function exchange(base: string, request: Request, login: Headers, answerMs: number): Promise<Answer> {
+  const { method, path, query = {}, json, form } = request
+  const search = new URLSearchParams(
+    Object.entries(query).map(([name, value]): [string, string] => [name, String(value)])
+  )
+  const type = json !== undefined ? 'application/json' : form && 'application/x-www-form-urlencoded'
+  const signal = AbortSignal.timeout(answerMs)
+  const options = { method, signal, headers: { ...login, ...(type && { 'content-type': type }) } }
+  const body = json !== undefined ? JSON.stringify(json) : form && new URLSearchParams(form).toString()
+  try {
+    const response = await requestOutside(`${base}${path}${search.size > 0 ? `?${search}` : ''}`, { ...options, body })
+    const { statusCode: status = 0, headers } = response
+    let text = ''
+    for await (const chunk of response.setEncoding('utf8')) {
+      text += chunk
+      if (text.length > MAX_ANSWER) throw new Error('the answer is too long')
+    }
+    return { status, text: status >= 300 && headers.location ? `it redirects to ${headers.location}` : text }
+  } catch (error) {
+    throw signal.aborted ? new Error(`no answer within ${answerMs} ms`) : error
+  }
+}
+
+/** Returns the answer if the request succeeded; otherwise throws an error with the registry's own reason. */
+export function accepted(answer: Answer): Answer {
+  if (answer.status >= 300) throw new Error(describe(answer))
+  return answer
+}
+
+/** The JSON object in an answer. Throws if there is none. */
+export function jsonOf({ text }: Answer): Readonly<Record<string, unknown>> {
+  try {
+    const value: unknown = JSON.parse(text)
+    if (typeof value === 'object' && value !== null) return value as Record<string, unknown>
+  } catch {}
+  throw new Error('this is another server: it answers without JSON')
+}
+
+function describe({ status, text }: Answer): string {
+  const reason = excerpt(messageIn(text), MAX_REASON)
+  const refused = status === 401 || status === 403 ? ' (the login is refused)' : ''
+  return `HTTP ${status}${refused}${reason && `: ${reason}`}`
+}
+
+/** The `message` of an answer in JSON. What is around it may differ each time. */
+function messageIn(text: string): string {
+  try {
+    const { message } = JSON.parse(text)
+    return typeof message === 'string' ? message : text
+  } catch {
+    return text
+  }
+}

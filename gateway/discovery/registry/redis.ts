@@ -1,0 +1,77 @@
+// Redis: a key that expires after five seconds, a field in a hash for Java clients up to 1.4.2, and a message to the clients when the gateway comes
+// and goes.
+import { Connection } from '../../../tc-core/storage/redis/connection.ts'
+import { ANSWER_MS, type Entry, placeOf, type Registry, type RegistryUrl } from './registry.ts'
+
+const LIFE_S = '5'
+/** Tells our entries from those of Seata's servers. */
+const OWNER = 'fastify-seata'
+const PERIOD_MS = 2_000
+const LIMITS = { connectMs: ANSWER_MS, commandMs: ANSWER_MS }
+
+export function openRedis(url: RegistryUrl, { transaction }: Entry): Registry {
+  const { servers, tls, username, password, path, options } = url
+  const login = { username: username || undefined, password: password || undefined, tls: tls ? {} : null }
+  const channel = `registry.redis.${options.cluster}`
+  const place = placeOf(transaction)
+  const keyOf = (address: string) => `${channel}_${address}`
+  let connection: Connection | null = null
+
+  /** Clients cut the message at the dash, so a host name with one cannot be announced. They find its key within two seconds. */
+  async function tell(change: 'register' | 'unregister', address = place): Promise<void> {
+    if (!address.includes('-')) await connection?.send(['PUBLISH', channel, `${address}-${change}`])
+  }
+
+  /** Without hashes, or without the right to this one, all newer clients still find the gateway. */
+  async function onHash(command: string, ...args: string[]): Promise<unknown> {
+    try {
+      return await connection?.send([command, channel, ...args])
+    } catch (error) {
+      if (!/NOPERM|unknown command/i.test((error as Error).message)) throw error
+      return null
+    }
+  }
+
+  /** Fields do not expire, so each gateway removes those of gateways that have crashed. */
+  async function sweep(redis: Connection): Promise<void> {
+    for (const address of (((await onHash('HKEYS')) ?? []) as unknown[]).map(String)) {
+      if (address === place || (await redis.send(['EXISTS', keyOf(address)])) !== 0) continue
+      if (String(await onHash('HGET', address)) !== OWNER) continue
+      // In this order, a gateway that was only slow misses its field after the message, and announces itself again.
+      await tell('unregister', address)
+      await onHash('HDEL', address)
+    }
+  }
+
+  async function connect(): Promise<Connection> {
+    const opened = await Connection.open(placeOf(servers[0]!), login, LIMITS)
+    try {
+      if (Number(path) > 0) await opened.send(['SELECT', path])
+    } catch (error) {
+      opened.drop('the database cannot be selected')
+      throw error
+    }
+    return opened
+  }
+
+  return {
+    period: PERIOD_MS,
+    async keep() {
+      const isNew = !connection?.up
+      if (!connection?.up) connection = await connect()
+      await connection.send(['SET', keyOf(place), OWNER, 'EX', LIFE_S])
+      const isAdded = (await onHash('HSET', place, OWNER)) === 1
+      if (isNew || isAdded) await tell('register')
+      await sweep(connection)
+    },
+    async remove() {
+      try {
+        await connection?.send(['DEL', keyOf(place)])
+        await onHash('HDEL', place)
+        await tell('unregister')
+      } finally {
+        connection?.drop('the gateway stops')
+      }
+    }
+  }
+}

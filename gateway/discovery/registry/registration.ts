@@ -1,0 +1,120 @@
+// Keeps the gateway registered in one registry, whatever happens to the registry. It logs changes, not attempts.
+import type { Logger } from '../../../tc-core/base/logger.ts'
+import { KINDS } from './kinds.ts'
+import {
+  type Entry,
+  NotListed,
+  type OpenRegistry,
+  type Registry,
+  type RegistryUrl,
+  withoutSecrets
+} from './registry.ts'
+
+/** The pauses after failures: the first one, and the longest (ms). */
+const FIRST_PAUSE_MS = 500
+const LONGEST_PAUSE_MS = 10_000
+/** Attempts after which a new entry has to be listed: 3.5 s after the first one. */
+const LISTED_AFTER = 3
+/** Different reasons that are logged while the registry fails. */
+const MAX_REASONS = 10
+
+export interface RegistrationHealth {
+  /** The registry's URL without login. */
+  readonly registry: string
+  readonly registered: boolean
+  /** Why it is not registered; null if it is, or if the registry has not had the time to list it. */
+  readonly trouble: string | null
+}
+
+export class Registration {
+  readonly #url: RegistryUrl
+  readonly #logger: Logger
+  readonly #load: () => Promise<OpenRegistry>
+  #registry: Registry | null = null
+  #registered = false
+  #trouble: string | null = null
+  /** Why it failed since it was last registered. */
+  readonly #reasons = new Set<string>()
+  #stopped = false
+  #wake = () => {}
+  #running: Promise<void> = Promise.resolve()
+
+  constructor(url: RegistryUrl, logger: Logger, load: () => Promise<OpenRegistry> = KINDS[url.kind]!.load) {
+    this.#url = url
+    this.#load = load
+    this.#logger = logger
+  }
+
+  get health(): RegistrationHealth {
+    return { registry: this.#url.shown, registered: this.#registered, trouble: this.#trouble }
+  }
+
+  start(entry: Entry): void {
+    this.#running = this.#run(entry)
+  }
+
+  async #run(entry: Entry): Promise<void> {
+    let failures = 0
+    while (!this.#stopped) {
+      try {
+        this.#registry ??= (await this.#load())(this.#url, entry)
+        await this.#registry.keep()
+        failures = 0
+        this.#succeeded()
+      } catch (error) {
+        this.#failed(error as Error, failures++)
+      }
+      const pause =
+        failures > 0 ? Math.min(FIRST_PAUSE_MS * 2 ** (failures - 1), LONGEST_PAUSE_MS) : this.#registry!.period
+      if (!this.#stopped) await this.#sleep(pause)
+    }
+  }
+
+  #sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      const timer = setTimeout(resolve, ms)
+      this.#wake = () => {
+        clearTimeout(timer)
+        resolve()
+      }
+    })
+  }
+
+  #succeeded(): void {
+    if (!this.#registered) this.#logger.info({ registry: this.#url.shown }, 'registered in a service registry')
+    this.#registered = true
+    this.#trouble = null
+    this.#reasons.clear()
+  }
+
+  #failed(error: Error, failuresBefore: number): void {
+    // One lost heartbeat changes nothing: the entry outlives several.
+    if (this.#registered && failuresBefore === 0) return
+    this.#registered = false
+    if (error instanceof NotListed && failuresBefore < LISTED_AFTER) return
+    const trouble = withoutSecrets(error.message, this.#url)
+    this.#trouble = trouble
+    const reason = trouble.replace(/\d+/g, '') // without ports and times, which differ each time
+    if (this.#reasons.has(reason) || this.#reasons.size >= MAX_REASONS) return
+    this.#reasons.add(reason)
+    this.#logger.warn({ registry: this.#url.shown, trouble }, 'cannot register in a service registry; keeps trying')
+  }
+
+  /** Removes the entry. Resolves when the registry has confirmed that, or has failed to. */
+  async stop(): Promise<void> {
+    this.#stopped = true
+    this.#wake()
+    await this.#running
+    const wasRegistered = this.#registered
+    this.#registered = false
+    try {
+      // Also if the last attempt failed: the registry may have executed it.
+      await this.#registry?.remove()
+      if (wasRegistered) this.#logger.info({ registry: this.#url.shown }, 'left a service registry')
+    } catch (error) {
+      if (!wasRegistered) return
+      const trouble = withoutSecrets((error as Error).message, this.#url)
+      this.#logger.warn({ registry: this.#url.shown, trouble }, 'cannot leave a service registry; the entry expires')
+    }
+  }
+}

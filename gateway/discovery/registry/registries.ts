@@ -1,0 +1,62 @@
+// Registers the gateway in service registries, as a Seata server registers itself, so that clients find it without a change.
+import { parseAddress } from '../../../tc-core/base/address.ts'
+import type { Logger } from '../../../tc-core/base/logger.ts'
+import { type Family, gauge } from '../../../tc-core/telemetry/metrics.ts'
+import { Registration, type RegistrationHealth } from './registration.ts'
+import { parseRegistryUrl } from './url.ts'
+
+/** How long a stop waits for the registries (ms). An entry that was not removed by then expires. */
+const WITHDRAW_MS = 2_000
+
+const LOOPBACK = /^(127\.|::1$|localhost$)/i
+
+export class Registries {
+  readonly #registrations: readonly Registration[]
+  readonly #logger: Logger
+  #isAnnounced = false
+
+  /** @param urls valid URLs; repeated ones count once */
+  constructor(urls: readonly string[], logger: Logger) {
+    this.#logger = logger
+    const registries = new Map(urls.flatMap(parseRegistryUrl).map((url) => [url.shown, url]))
+    this.#registrations = [...registries.values()].map((url) => new Registration(url, logger))
+  }
+
+  /**
+   * Keeps the gateway registered from now on. Further calls do nothing.
+   * @param transaction `host:port` for Seata clients
+   * @param control `host:port` of the HTTP server
+   */
+  announce(transaction: string, control: string): void {
+    if (this.#isAnnounced) return
+    this.#isAnnounced = true
+    const entry = { transaction: parseAddress(transaction)!, control: parseAddress(control)! }
+    if (this.#registrations.length > 0 && LOOPBACK.test(entry.transaction.host)) {
+      this.#logger.warn(
+        { address: transaction },
+        'registers an address that only this machine can reach; see --advertise'
+      )
+    }
+    for (const registration of this.#registrations) registration.start(entry)
+  }
+
+  /** Removes the entries. Resolves within two seconds, also if a registry does not answer. */
+  async withdraw(): Promise<void> {
+    let timer: NodeJS.Timeout | undefined
+    const late = new Promise((resolve) => {
+      timer = setTimeout(resolve, WITHDRAW_MS)
+    })
+    await Promise.race([Promise.all(this.#registrations.map((registration) => registration.stop())), late])
+    clearTimeout(timer)
+  }
+
+  get health(): readonly RegistrationHealth[] {
+    return this.#registrations.map((registration) => registration.health)
+  }
+
+  get families(): Family[] {
+    const samples = () =>
+      this.health.map(({ registry, registered }) => ({ labels: { registry }, value: Number(registered) }))
+    return [gauge('seata_gateway_registered', 'Whether the gateway is registered in a service registry.', samples)]
+  }
+}

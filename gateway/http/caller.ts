@@ -1,0 +1,86 @@
+// Who sends an HTTP request, as far as that is proven: a user who has logged in, a tool with a token, or a process that knows the cluster's key.
+import type { FastifyRequest } from 'fastify'
+import { formatAddress } from '../../tc-core/base/address.ts'
+import { isAuthorized } from './signature.ts'
+
+/** Each role may do what the ones before it may. */
+export const ROLES = ['viewer', 'operator', 'admin'] as const
+export type Role = (typeof ROLES)[number]
+
+export interface Caller {
+  /** Empty if only the key is known: then callers say themselves who they are. */
+  readonly name: string
+  readonly role: Role
+}
+
+/** With this header, a gateway that signs a request says for whom. */
+export const USER_HEADER = 'x-seata-user'
+
+const callers = new WeakMap<FastifyRequest, Caller>()
+
+export function setCaller(request: FastifyRequest, caller: Caller): void {
+  callers.set(request, caller)
+}
+
+/** Undefined if nobody had to prove anything. */
+export function callerOf(request: FastifyRequest): Caller | undefined {
+  return callers.get(request)
+}
+
+/**
+ * Who acts, for people who read it later. Who has logged in cannot name somebody else.
+ * @param by how the caller names itself
+ */
+export function actorOf(request: FastifyRequest, by?: string): string {
+  return callerOf(request)?.name || by || request.ip
+}
+
+/**
+ * The caller, if the request is signed with the key.
+ * For a request to a node, the path at that node is signed.
+ */
+export function signedCaller(key: string, request: FastifyRequest): Caller | null {
+  const { headers, method } = request
+  const { authorization = '' } = headers
+  if (key === '' || !authorization.startsWith('Seata ')) return null
+  const paths = [pathOf(request), pathAtNode(request) ?? []].flat()
+  // Commands sign the names of nodes as they are, and send them percent-encoded.
+  const isSigned = paths
+    .flatMap((path) => [path, decoded(path)])
+    .some((path) => isAuthorized(key, path, authorization, method))
+  return isSigned ? { name: decoded(String(headers[USER_HEADER] ?? '')), role: 'admin' } : null
+}
+
+/** `ip:port` of the connection, and for whom, if a proxy or a gateway has sent the request. Not `request.ip`, which an app may take from that header. */
+export function addressOf({ socket, headers }: FastifyRequest): string {
+  const { 'x-forwarded-for': client } = headers
+  const address = formatAddress({ address: socket.remoteAddress ?? '', port: socket.remotePort ?? 0 })
+  return client === undefined ? address : `${address} for ${client}`
+}
+
+export function pathOf({ url }: FastifyRequest): string {
+  return url.split('?', 1)[0]!
+}
+
+declare module 'fastify' {
+  interface FastifyContextConfig {
+    /** The route passes its requests on to a node. */
+    isForwardedToNode?: boolean
+  }
+}
+
+/** What a request to `/nodes/NAME/…` asks of the node, as the router has read it; null if it is for this process. Exactly this path is forwarded. */
+export function pathAtNode({ routeOptions, params }: FastifyRequest): string | null {
+  if (!routeOptions.config.isForwardedToNode) return null
+  const { '*': rest = '' } = params as { '*'?: string }
+  return `/${rest.split('/').map(encodeURIComponent).join('/')}`
+}
+
+/** As it is, if it cannot be decoded. */
+export function decoded(text: string): string {
+  try {
+    return decodeURIComponent(text)
+  } catch {
+    return text
+  }
+}

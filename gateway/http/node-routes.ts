@@ -1,0 +1,87 @@
+// Forwards HTTP requests to the nodes.
+import { Readable } from 'node:stream'
+import httpProxy from '@fastify/http-proxy'
+import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
+import { SMALL_BODY_BYTES } from './body.ts'
+import { callerOf, decoded, pathAtNode, USER_HEADER } from './caller.ts'
+import { peerConnector } from './peer-fetch.ts'
+import { authorization } from './signature.ts'
+import { requireKey } from './signed-post.ts'
+
+/** How long a node may take to accept a connection (ms). */
+const CONNECT_MS = 2_000
+/** How long it may take to answer (ms): longer than it tries to write a change of the cluster. */
+const ANSWER_MS = 4_000
+
+/**
+ * Without headers that concern only the connection of the client, which the HTTP client refuses to send, and without the origin, which only this
+ * gateway can check. The node learns who has asked.
+ */
+function forwarded<T extends object>(headers: T, ip: string): T {
+  const removed = { expect: undefined, 'keep-alive': undefined, upgrade: undefined, origin: undefined }
+  return { ...headers, ...removed, 'x-forwarded-for': ip }
+}
+
+/** The node does not have to know users and tokens: this gateway has checked them, and signs the request for them. */
+function signed(request: FastifyRequest, key: string): object {
+  const caller = callerOf(request)
+  if (!caller || key === '') return {}
+  // Nodes of version 0.1 check the names as they are, not percent-encoded.
+  const path = decoded(pathAtNode(request)!)
+  const authorized = authorization(key, path, Date.now(), request.method)
+  return { authorization: authorized, cookie: undefined, [USER_HEADER]: encodeURIComponent(caller.name.toWellFormed()) }
+}
+
+/**
+ * `/nodes/<name>/…` answers what `/…` answers on that node's HTTP server.
+ * @param key the key of the cluster; empty if it has none
+ */
+export function nodeRoutes(app: FastifyInstance, httpOf: (node: string) => string | undefined, key = ''): void {
+  const checkKey = requireKey(key)
+  // The proxy would log every request, including those of anonymous callers.
+  const options = { logLevel: 'error' } as const
+  app.register(async (scope) => {
+    scope.addHook('onRoute', (route) => {
+      route.bodyLimit = SMALL_BODY_BYTES
+    })
+    // All routes of a node that have a body need the key, so it is checked before the body is read.
+    scope.addHook('onRequest', async (request, reply) =>
+      request.method === 'GET' || request.method === 'HEAD' ? undefined : checkKey(request, reply)
+    )
+    scope.removeAllContentTypeParsers()
+    // The proxy passes streams on unchanged. The node checks the content type and the schema.
+    scope.addContentTypeParser('*', { parseAs: 'buffer' }, (_request, bytes, done) =>
+      done(null, bytes.length === 0 ? undefined : Readable.from([bytes], { objectMode: false }))
+    )
+    proxy(scope, httpOf, key)
+  }, options)
+}
+
+function proxy(scope: FastifyInstance, httpOf: (node: string) => string | undefined, key: string): void {
+  const nodeOf = (request: FastifyRequest) => (request.params as { node: string }).node
+  scope.register(httpProxy, {
+    upstream: '',
+    prefix: '/nodes/:node',
+    rewritePrefix: '/',
+    config: { isForwardedToNode: true },
+    proxyPayloads: false,
+    handler: (request, reply, _path, options) => reply.from(pathAtNode(request)!, options),
+    undici: { connect: peerConnector(CONNECT_MS), headersTimeout: ANSWER_MS, bodyTimeout: ANSWER_MS },
+    replyOptions: {
+      rewriteRequestHeaders: (request, headers) => ({
+        ...forwarded(headers, request.ip),
+        ...signed(request as FastifyRequest, key)
+      }),
+      getUpstream: (request) => `http://${httpOf(nodeOf(request as FastifyRequest))}`,
+      onError: (reply, { error }) => {
+        const status = (error as { statusCode?: number }).statusCode === 504 ? 504 : 502
+        reply.code(status).send({ error: `node ${nodeOf((reply as FastifyReply).request)} does not answer` })
+      }
+    },
+    preHandler: async (request: FastifyRequest, reply: FastifyReply) => {
+      const node = nodeOf(request)
+      if (httpOf(node) === undefined) return reply.code(404).send({ error: `there is no node ${node} in the cluster` })
+      return undefined
+    }
+  })
+}

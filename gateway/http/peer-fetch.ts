@@ -1,0 +1,47 @@
+// HTTP requests to other processes of the cluster. They are encrypted if this process has a certificate, also if the URL says `http`: other processes
+// only know the address, and whether a port takes encrypted connections may change while the cluster runs.
+// A proxy is for services outside the cluster, so its processes never use one to reach each other.
+import type { buildConnector } from 'undici'
+import { isInNoProxy, proxyVariables } from '../../tc-core/base/proxy.ts'
+import { type Fetch, fetchOver } from './outside-fetch.ts'
+
+export type Connect = buildConnector.connector
+
+/**
+ * A process has one certificate, so this is not passed along. Several plugins in one process each add theirs, and requests use the newest that is left.
+ */
+const connects: Connect[] = []
+let ownFetch: Promise<Fetch> | null = null
+let isCommand = false
+
+const THIS_MACHINE = /^http:\/\/(127\.[\d.]+|\[::1\]|localhost)[:/]/i
+
+/** A command such as `tx list` may run outside the cluster, so it uses Node's proxy to reach other machines. */
+export function allowProxyForPeers(): void {
+  isCommand = true
+}
+
+/** Requests use these connections until the returned function is called. */
+export function connectPeersWith(own: Connect): () => void {
+  connects.push(own)
+  ownFetch = null
+  return () => {
+    const at = connects.indexOf(own)
+    if (at < 0) return
+    connects.splice(at, 1)
+    ownFetch = null
+  }
+}
+
+export const peerFetch: Fetch = async (url, init) => {
+  const connect = connects.at(-1)
+  const mayUseProxy = isCommand && !THIS_MACHINE.test(url) && !isInNoProxy(new URL(url))
+  if (!connect && (mayUseProxy || !proxyVariables())) return fetch(url, init)
+  ownFetch ??= fetchOver(connect)
+  return (await ownFetch)(url, init)
+}
+
+/** How undici connects to other processes. */
+export function peerConnector(ms: number): Connect | { readonly timeout: number } {
+  return connects.at(-1) ?? { timeout: ms }
+}

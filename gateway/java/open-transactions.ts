@@ -1,0 +1,60 @@
+// Asks an upstream whether transactions of some groups still hold rows there, or may lock some.
+import type { LinkRequest, Upstream } from '../../tc-core/link/contract.ts'
+import type { GroupRecord, OpenInFragment } from '../../tc-core/link/group-state.ts'
+import { allFragments } from '../routing/route.ts'
+import { statusQuery } from './status-query.ts'
+
+export interface OpenTransactions {
+  readonly open: number
+  /** How long ago the oldest one began (ms). */
+  readonly oldest: number
+  /** How long they stay open if the old ones have been abandoned, and run into their timeout (ms). */
+  readonly wait: number
+  /** Some of them, for people. */
+  readonly xids: readonly string[]
+}
+
+/** A `proof` misses no transaction, but may end at the first one. A `forecast` looks at all kinds of transactions, but may miss some. */
+export type Purpose = 'proof' | 'forecast'
+
+/** Rejects if it is not known. */
+export type AskOpen = (groups: readonly string[], purpose?: Purpose) => Promise<OpenTransactions>
+
+/** Asks our own nodes. */
+export function openAtNodes(nodes: Upstream, record: GroupRecord): AskOpen {
+  return async (groups, purpose) => {
+    const first = await record.openTransactions(groups)
+    if (purpose === 'forecast') return sum(first)
+    const fragments = allFragments(nodes).length
+    if (first.length < fragments || fragments === 0) throw new Error('some fragments have no leader')
+    if (first.some(({ open }) => open > 0)) return sum(first)
+    // A leader counts with its newest decisions, which may not be durable yet. They are when it has answered a request and still leads.
+    await Promise.all(first.map(({ fragment }) => confirmed(nodes, fragment)))
+    const second = await record.openTransactions(groups)
+    // The answers came behind the news of earlier changes.
+    if (allFragments(nodes).length !== fragments) throw new Error('the cluster has added or removed a fragment')
+    const hasLed = ({ fragment, term }: OpenInFragment) =>
+      second.some((other) => other.fragment === fragment && other.term === term)
+    if (!first.every(hasLed)) throw new Error('the leader of a fragment has changed')
+    return sum(second)
+  }
+}
+
+/** All open transactions of several places. */
+export function sum(list: readonly OpenTransactions[]): OpenTransactions {
+  return {
+    open: list.reduce((all, { open }) => all + open, 0),
+    oldest: Math.max(0, ...list.map(({ oldest }) => oldest)),
+    wait: Math.max(0, ...list.map(({ wait }) => wait)),
+    xids: list.flatMap(({ xids }) => xids)
+  }
+}
+
+/** Resolves when the leader of the fragment has answered, which it does when everything before is in its log. */
+function confirmed(nodes: Upstream, fragment: number): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const refuse: LinkRequest['refuse'] = (reason) =>
+      reject(new Error(`fragment ${fragment} does not answer: ${reason}`))
+    nodes.request({ ...statusQuery('', { answer: () => resolve(), refuse }), fragment })
+  })
+}

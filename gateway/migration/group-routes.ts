@@ -1,0 +1,119 @@
+// HTTP routes of a gateway with several upstreams: shows where transaction groups belong, and moves them.
+
+import { Readable } from 'node:stream'
+import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
+import { type Audit, failed, MAX_REASON } from '../../tc-core/base/audit.ts'
+import { safeJson } from '../../tc-core/base/one-line.ts'
+import type { GroupState } from '../../tc-core/link/group-state.ts'
+import { withBody } from '../http/body.ts'
+import { actorOf, addressOf } from '../http/caller.ts'
+import { requireKey } from '../http/signed-post.ts'
+import type { GroupPlaces } from './group-places.ts'
+import { ADOPT_PATH, BODY_BYTES, NEWS_PATH, NOT_ME, SURVEY_PATH } from './http-peer.ts'
+import type { GatewayPeer, MoveRequest, Mover } from './mover.ts'
+import type { News, SharedResources } from './shared-resources.ts'
+
+export const MOVE_PATH = '/groups/move'
+/** How long new transactions may wait for a move (ms). Gateways hold them for a few seconds longer, and clients wait 30 s. */
+export const MAX_PATIENCE_MS = 15_000
+
+const TEXTS = { type: 'array', items: { type: 'string' } } as const
+const MOVE = {
+  type: 'object',
+  required: ['groups', 'to'],
+  properties: {
+    groups: { ...TEXTS, minItems: 1 },
+    to: { type: 'string' },
+    patience: { type: 'number', minimum: 0, maximum: MAX_PATIENCE_MS, default: 10_000 },
+    quietBelow: { type: 'number', minimum: 0, default: 0 },
+    dryRun: { type: 'boolean', default: false },
+    gone: { ...TEXTS, default: [] },
+    by: { type: 'string', maxLength: 100 },
+    reason: { type: 'string', maxLength: MAX_REASON }
+  }
+} as const
+const ADOPT = {
+  type: 'object',
+  required: ['state'],
+  properties: {
+    state: {
+      type: 'object',
+      required: ['number', 'places', 'move', 'gateways'],
+      properties: { number: { type: 'number' }, places: { type: 'array' }, gateways: { type: 'array' } }
+    }
+  }
+} as const
+const SURVEY = { type: 'object', properties: { id: { type: 'string' } } } as const
+const PAIRS = { type: 'array', items: { ...TEXTS, minItems: 2, maxItems: 2 } } as const
+const NEWS = { type: 'object', required: ['uses', 'foreign'], properties: { uses: PAIRS, foreign: PAIRS } } as const
+
+export interface GroupRoutesOptions {
+  readonly key: string
+  /** Is told of moves that were refused. */
+  readonly audit: Audit
+  /** The id under which this gateway takes part in moves. */
+  readonly id: string
+  readonly places: GroupPlaces
+  readonly resources: SharedResources
+  readonly mover: Mover
+  /** This gateway. */
+  readonly peer: GatewayPeer
+}
+
+/** A line of the answer to a move: progress, or why the move was not made. */
+export type MoveLine = { readonly progress: string } | { readonly refused: string }
+
+export function groupRoutes(app: FastifyInstance, options: GroupRoutesOptions): void {
+  const { key, audit, id, places, resources, mover, peer } = options
+  app.get('/groups', async () => ({
+    upstreams: (await peer.survey()).upstreams.map(([name, groups]) => ({ name, groups })),
+    moved: places.state?.places.map(([group, upstream]) => ({ group, upstream })) ?? [],
+    move: places.state?.move ?? null,
+    waiting: places.held
+  }))
+  app.register(async (scope) => {
+    scope.addHook('onRequest', requireKey(key))
+    scope.post(MOVE_PATH, withBody({ schema: MOVE, bytes: BODY_BYTES }), async (incoming, reply) => {
+      reply.type('application/x-ndjson')
+      const given = incoming.body as MoveRequest
+      const request = { ...given, by: actorOf(incoming, given.by), from: addressOf(incoming) }
+      const refused = (why: string) => {
+        const { groups, to, by: who, from, reason, dryRun } = request
+        const subject = groups.join(', ')
+        if (!dryRun) audit.record({ ...failed(why, reason), action: 'move', subject, who, from, after: to })
+      }
+      return reply.send(Readable.from(progress(mover, request, () => incoming.socket.destroyed, refused)))
+    })
+    scope.register(async (peers) => {
+      peers.addHook('preHandler', async ({ body }: FastifyRequest, reply: FastifyReply) =>
+        (body as { id?: string } | null)?.id === id
+          ? undefined
+          : reply.code(NOT_ME).send({ error: 'another gateway has this address now' })
+      )
+      peers.post(SURVEY_PATH, withBody({ schema: SURVEY }), () => peer.survey())
+      peers.post(ADOPT_PATH, withBody({ schema: ADOPT, bytes: BODY_BYTES }), async ({ body }) => ({
+        isQuiet: await peer.adopt((body as { state: GroupState }).state)
+      }))
+      peers.post(NEWS_PATH, withBody({ schema: NEWS, bytes: BODY_BYTES }), async ({ body }) => {
+        resources.hear(body as News)
+        return {}
+      })
+    })
+  })
+}
+
+async function* progress(
+  mover: Mover,
+  request: MoveRequest,
+  cancelled: () => boolean,
+  refused: (reason: string) => void
+): AsyncGenerator<string> {
+  const line = (content: MoveLine) => `${safeJson(JSON.stringify(content))}\n`
+  try {
+    for await (const text of mover.move(request, cancelled)) yield line({ progress: text })
+  } catch (error) {
+    const { message } = error as Error
+    refused(message)
+    yield line({ refused: message })
+  }
+}

@@ -1,0 +1,72 @@
+// Another gateway during a move, over HTTP.
+import type { GroupState, MovingGateway } from '../../tc-core/link/group-state.ts'
+import { PostFailed, signedPost } from '../http/signed-post.ts'
+import { GatewayGone, type GatewayPeer, type Survey } from './mover.ts'
+import type { News } from './shared-resources.ts'
+
+export const ADOPT_PATH = '/groups/adopt'
+export const SURVEY_PATH = '/groups/survey'
+export const NEWS_PATH = '/groups/news'
+/** Status of a process that is not the gateway which was asked for. */
+export const NOT_ME = 410
+/** Status of an app that closes. */
+const CLOSING = 503
+const ANSWER_MS = 2_000
+/** The body limit of the routes for groups. There may be thousands of groups, and news of thousands of branches. */
+export const BODY_BYTES = 2 * 1024 * 1024
+
+export class HttpPeer implements GatewayPeer {
+  readonly #gateway: MovingGateway
+  readonly #key: string
+  /** Whether it uses the same network interfaces as this process. Then the address where it listens leads to it, or to nobody any more. */
+  readonly #isNear: boolean
+
+  /** @param network of this process */
+  constructor(gateway: MovingGateway, key: string, network: string) {
+    this.#gateway = gateway
+    this.#key = key
+    this.#isNear = network !== '' && gateway.network === network && gateway.localUrl !== ''
+  }
+
+  survey(): Promise<Survey> {
+    return this.#post(SURVEY_PATH, {})
+  }
+
+  async adopt(state: GroupState): Promise<boolean> {
+    return (await this.#post<{ isQuiet: boolean }>(ADOPT_PATH, { state })).isQuiet
+  }
+
+  async tell(news: News): Promise<void> {
+    for (const part of partsOf(news)) await this.#post(NEWS_PATH, part)
+  }
+
+  async #post<Answer>(path: string, body: object): Promise<Answer> {
+    const { id, localUrl } = this.#gateway
+    const url = this.#isNear ? localUrl : this.#gateway.url
+    if (url === '') throw new Error('its HTTP server does not listen')
+    try {
+      return await signedPost<Answer>(`${url}${path}`, { id, ...body }, this.#key, ANSWER_MS)
+    } catch (error) {
+      if (this.#isNear && isElsewhere(error)) throw new GatewayGone()
+      throw error instanceof PostFailed && error.status === CLOSING ? new Error('it is being stopped') : error
+    }
+  }
+}
+
+/** Halves the news until each part fits well into a body. */
+function partsOf({ uses, foreign }: News): News[] {
+  const isSmall = Buffer.byteLength(JSON.stringify([uses, foreign])) <= BODY_BYTES / 2
+  if (isSmall || uses.length + foreign.length === 1) return [{ uses, foreign }]
+  const [usesHalf, foreignHalf] = [Math.ceil(uses.length / 2), Math.floor(foreign.length / 2)]
+  return [
+    { uses: uses.slice(0, usesHalf), foreign: foreign.slice(0, foreignHalf) },
+    { uses: uses.slice(usesHalf), foreign: foreign.slice(foreignHalf) }
+  ].flatMap(partsOf)
+}
+
+/** Nobody listens there, or another process does. */
+function isElsewhere(error: unknown): boolean {
+  if (error instanceof PostFailed) return error.status === NOT_ME
+  const refused = (error as { cause?: { cause?: NodeJS.ErrnoException } }).cause?.cause
+  return refused?.code === 'ECONNREFUSED'
+}

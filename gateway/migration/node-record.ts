@@ -1,0 +1,61 @@
+// The record of transaction groups as the nodes of a cluster keep it, for gateways, which have no store.
+import type { GroupAnswer, GroupChange, GroupRecord, OpenInFragment } from '../../tc-core/link/group-state.ts'
+import { PostFailed, signedPost } from '../http/signed-post.ts'
+
+export const CHANGE_PATH = '/groups/change'
+export const OPEN_PATH = '/groups/open'
+/** Longer than a node tries to write a change. */
+const ANSWER_MS = 5_000
+
+/** A node that can be reached. */
+export interface RecordNode {
+  /** `host:port` of its HTTP server. */
+  readonly http: string
+  /** Whether it leads any fragment. */
+  readonly leads: boolean
+}
+
+export class NodeRecord implements GroupRecord {
+  readonly #nodes: () => readonly RecordNode[]
+  readonly #key: string
+
+  constructor(nodes: () => readonly RecordNode[], key: string) {
+    this.#nodes = nodes
+    this.#key = key
+  }
+
+  /** Any node can write a change. If one does not answer, the next one may write it again: that changes nothing. */
+  async change(change: GroupChange): Promise<GroupAnswer> {
+    let last = new Error('no node can be reached')
+    for (const { http } of this.#nodes()) {
+      try {
+        return await this.#post<GroupAnswer>(http, CHANGE_PATH, change)
+      } catch (error) {
+        last = error as Error
+      }
+    }
+    throw last
+  }
+
+  async #post<Answer>(node: string, path: string, body: object): Promise<Answer> {
+    try {
+      return await signedPost<Answer>(`http://${node}${path}`, body, this.#key, ANSWER_MS)
+    } catch (error) {
+      const isOld = error instanceof PostFailed && error.status === 404
+      const reason = isOld ? 'it has an older version, so upgrade it' : (error as Error).message
+      throw new Error(`the node at ${node} fails: ${reason}`)
+    }
+  }
+
+  /** Each node counts what it leads. After a change of leader two may answer, and the one with the higher term is right. */
+  async openTransactions(groups: readonly string[]): Promise<readonly OpenInFragment[]> {
+    const leaders = this.#nodes().filter(({ leads }) => leads)
+    const answers = await Promise.all(
+      leaders.map(({ http }) => this.#post<OpenInFragment[]>(http, OPEN_PATH, { groups }))
+    )
+    const newest = new Map<number, OpenInFragment>()
+    for (const count of answers.flat())
+      if (count.term > (newest.get(count.fragment)?.term ?? -1)) newest.set(count.fragment, count)
+    return [...newest.values()]
+  }
+}

@@ -1,0 +1,341 @@
+// Several upstreams as one: our own nodes and any number of Java servers. Each transaction group belongs to one of them, and a transaction stays where
+// it began.
+import { RecentMap } from '../../tc-core/base/collections.ts'
+import type { Logger } from '../../tc-core/base/logger.ts'
+import type { Runtime } from '../../tc-core/base/runtime.ts'
+import type { Client, Downstream, LinkRequest, Upstream } from '../../tc-core/link/contract.ts'
+import { type GroupRecord, NODES } from '../../tc-core/link/group-state.ts'
+import type { LockHomes } from '../../tc-core/link/lock-homes.ts'
+import { BranchRegister, GlobalBegin } from '../../tc-core/wire/messages/index.ts'
+import { fragmentOf, MAX_FRAGMENT, prefixOf } from '../../tc-core/wire/xid.ts'
+import { treatmentOf } from '../clients/treatment.ts'
+import { JavaUpstream } from '../java/java-upstream.ts'
+import { type JavaUrl, keepsInMemory } from '../java/java-url.ts'
+import { typeOf, xidOf } from '../java/requests.ts'
+import { findTransaction, NO_XID } from '../java/status-query.ts'
+import { CheckedRegistration } from './checked-registration.ts'
+import { GroupPlaces } from './group-places.ts'
+import { GuessedRequest, mayBeGuessed } from './guessed-request.ts'
+import { askEverywhere, isLocalLockQuery } from './lock-query.ts'
+import { SharedResources, type Use } from './shared-resources.ts'
+import { TrackedBegin } from './tracked-begin.ts'
+
+/** Java servers are the fragments from here on, in the order of their URLs. */
+export const FIRST_JAVA_FRAGMENT = MAX_FRAGMENT + 1
+/** The fragment of transactions whose upstream is not known yet. */
+const NOT_FOUND_YET = 2 * FIRST_JAVA_FRAGMENT
+/** How long an upstream may take to answer before groups move there (ms). */
+const ANSWER_MS = 2_000
+/** For how many transactions the place is remembered at least. */
+const REMEMBERED = 10_000
+/** The length of an XID in the tables of Java servers. Longer ones can only be ours. */
+const MAX_XID_LENGTH = 128
+
+export interface UpstreamsOptions {
+  /** Our own nodes; null if there are none. */
+  readonly nodes: Upstream | null
+  /** `host:port` in the XIDs of our own nodes: the addresses of all gateways. */
+  readonly ownPrefixes: () => readonly string[]
+  readonly urls: readonly JavaUrl[]
+  /** Where moves of transaction groups are recorded. Default: groups cannot move. */
+  readonly record?: GroupRecord | null
+  readonly logger: Logger
+  readonly runtime: Runtime
+}
+
+export class Upstreams implements Upstream {
+  readonly java: readonly JavaUpstream[]
+  readonly places: GroupPlaces
+  readonly resources: SharedResources
+  readonly #options: UpstreamsOptions
+  /** `host:port` in XIDs of our nodes, also of those that were begun by gateways which are gone. */
+  readonly #ownPrefixes = new Set<string>()
+  /** The places of transactions that began here or were searched for, by XID. One that nobody knows belongs to the place of its client. */
+  readonly #found = new RecentMap<string, string | null>(REMEMBERED)
+  /** Transactions that are not where their XID suggests. */
+  readonly #misguessed = new RecentMap<string, true>(REMEMBERED)
+  #downstream: Downstream | null = null
+
+  constructor(options: UpstreamsOptions) {
+    const { urls, logger, runtime } = options
+    this.#options = options
+    this.java = urls.map(
+      (url, i) =>
+        new JavaUpstream({
+          url,
+          fragment: FIRST_JAVA_FRAGMENT + i,
+          logger,
+          runtime,
+          downstream: () => this.#downstream
+        })
+    )
+    const { record = null } = options
+    this.places = new GroupPlaces({ record, runtime, logger, configured: (group) => this.configured(group) })
+    this.resources = new SharedResources((use, groups) => this.#checkUse(use, groups))
+  }
+
+  /** The place of a group that was never moved. */
+  configured(group: string): string {
+    const given = this.java.find(({ url }) => url.groups.includes(group))
+    return (given ?? this.java.find(({ url }) => url.groups.length === 0))?.name ?? NODES
+  }
+
+  /** Two upstreams must never serve transactions that lock the same rows. */
+  #checkUse([group, resource]: Use, users: ReadonlySet<string>): void {
+    const place = this.places.placeOf(group)
+    const other = [...users].find((user) => this.places.placeOf(user) !== place)
+    if (other === undefined || place === null) return
+    const text =
+      'transactions of two groups lock rows of one resource at different upstreams, which do not know each other: move one of them'
+    this.#options.logger.error(
+      { resource, groups: [group, other], upstreams: [place, this.places.placeOf(other)] },
+      text
+    )
+  }
+
+  /** The Java servers without those that all groups have left. Those may be stopped: nothing waits for them any more. */
+  get javaInUse(): JavaUpstream[] {
+    return this.java.filter(({ name }) => !this.places.isRetired(name))
+  }
+
+  /** False if there are only Java servers. */
+  get hasNodes(): boolean {
+    return this.#options.nodes !== null
+  }
+
+  get downstream(): Downstream | null {
+    return this.#downstream
+  }
+
+  set downstream(downstream: Downstream | null) {
+    this.#downstream = downstream
+    if (this.#options.nodes) this.#options.nodes.downstream = downstream
+  }
+
+  close(): void {
+    this.places.close()
+    for (const servers of this.java) servers.close()
+  }
+
+  get tableHomes(): LockHomes | null {
+    return this.#options.nodes?.tableHomes ?? null
+  }
+
+  get closest(): readonly number[] {
+    return this.#options.nodes?.closest ?? []
+  }
+
+  takes(fragment: number, waiting: number): boolean {
+    return this.#options.nodes?.takes?.(fragment, waiting) ?? true
+  }
+
+  fragmentFor(home: number): number {
+    return this.#options.nodes?.fragmentFor?.(home) ?? home
+  }
+
+  /** The Java servers with this name; undefined if the place is our nodes. */
+  #javaAt(place: string | null): JavaUpstream | undefined {
+    return this.java.find(({ name }) => name === place)
+  }
+
+  #fragmentOfJava(servers: JavaUpstream): number {
+    return FIRST_JAVA_FRAGMENT + this.java.indexOf(servers)
+  }
+
+  #at(fragment: number): JavaUpstream | undefined {
+    return this.java[fragment - FIRST_JAVA_FRAGMENT]
+  }
+
+  openFragments(client: Client, all = false): readonly number[] {
+    const place = this.places.placeOf(client.transactionServiceGroup)
+    const servers = this.#javaAt(place)
+    if (servers) return [this.#fragmentOfJava(servers)]
+    return place === NODES ? (this.#options.nodes?.openFragments(client, all) ?? []) : []
+  }
+
+  /**
+   * The address in an XID is a good guess where the transaction began. But several upstreams may use one address: servers in containers often have the
+   * same one, or one that another server had before.
+   */
+  fragmentOf(xid: string, client: Client): number | undefined {
+    if (this.hasNodes && xid.length > MAX_XID_LENGTH) return undefined
+    if (this.#isInDoubt(xid)) {
+      if (this.#misguessed.get(xid)) return NOT_FOUND_YET
+      const began = this.javaInUse.filter((servers) => servers.began(xid))
+      const isOwn = this.hasNodes && this.#isOwn(xid)
+      if (began.length === 1 && !isOwn) return this.#fragmentOfJava(began[0]!)
+      return began.length === 0 && isOwn ? undefined : NOT_FOUND_YET
+    }
+    const place = this.#found.get(xid) ?? this.places.placeOf(client.transactionServiceGroup)
+    const servers = this.#hasChoice ? this.#javaAt(place) : this.java[0]
+    return servers && this.#fragmentOfJava(servers)
+  }
+
+  get #hasChoice(): boolean {
+    return this.java.length + (this.hasNodes ? 1 : 0) > 1
+  }
+
+  /** Whether more than one upstream may have the transaction. A lock query of a local transaction has no XID. */
+  #isInDoubt(xid: string): boolean {
+    return this.#hasChoice && xid !== '' && xid.length <= MAX_XID_LENGTH && this.#found.get(xid) === undefined
+  }
+
+  #isOwn(xid: string): boolean {
+    const prefix = prefixOf(xid)
+    if (!this.#ownPrefixes.has(prefix) && this.#options.ownPrefixes().includes(prefix)) this.#ownPrefixes.add(prefix)
+    return this.#ownPrefixes.has(prefix)
+  }
+
+  request(request: LinkRequest): void {
+    if (request.fragment === NOT_FOUND_YET) return void this.#find(request)
+    if (isLocalLockQuery(request)) return this.#askForLocks(request)
+    const type = typeOf(request)
+    if (type === GlobalBegin.code) return this.#begin(request)
+    if (type === BranchRegister.code && this.#options.record) this.resources.registers(request)
+    if (treatmentOf(type) !== 'by-xid' || !this.#isInDoubt(xidOf(request))) return this.#forward(request)
+    if (!mayBeGuessed(type)) return void this.#find(request)
+    request.keep()
+    this.#forward(new GuessedRequest(request, (answer) => void this.#find(request, answer)))
+  }
+
+  #forward(request: LinkRequest): void {
+    const servers = this.#at(request.fragment)
+    if (servers && !keepsInMemory(servers.url.mode) && this.#options.record && typeOf(request) === BranchRegister.code)
+      return servers.request(new CheckedRegistration(request, servers, this.places))
+    const upstream = servers ?? this.#options.nodes
+    if (upstream) upstream.request(request)
+    else request.refuse('unavailable')
+  }
+
+  #askForLocks(query: LinkRequest): void {
+    const everywhere = this.#everywhere(query)
+    // The query is repeated until all can answer. It must not burden the others meanwhile.
+    if (!everywhere.every((fragment) => this.serves(fragment))) return query.refuse('unavailable')
+    askEverywhere(query, everywhere, (one) => this.#forward(one))
+  }
+
+  /** A fragment of each upstream. */
+  #everywhere({ fragment }: LinkRequest): number[] {
+    const own = this.#at(fragment) ? 0 : fragment
+    return [...this.javaInUse.map((servers) => this.#fragmentOfJava(servers)), ...(this.exists(own) ? [own] : [])]
+  }
+
+  /** Every begin passes here just before it is sent, also one that was parked or that is repeated. So none reaches an upstream that its group has left. */
+  #begin(begin: LinkRequest): void {
+    if (!this.#options.record) return this.#forward(this.#hasChoice ? this.#tracked(begin) : begin)
+    const group = begin.client.transactionServiceGroup
+    const place = this.places.placeOf(group)
+    if (place === null) return this.places.hold(begin)
+    if ((this.#at(begin.fragment)?.name ?? NODES) !== place) {
+      return begin.refuse(place === NODES || this.#javaAt(place) ? 'moved' : 'unavailable')
+    }
+    this.places.began(group)
+    const tracked = this.#tracked(begin, (xid) => {
+      this.places.answered(group)
+      if (xid !== '') this.resources.began(xid, group)
+    })
+    this.#forward(tracked)
+  }
+
+  #tracked(begin: LinkRequest, ended?: (xid: string) => void): TrackedBegin {
+    const place = this.#at(begin.fragment)?.name ?? NODES
+    return new TrackedBegin(begin, (xid) => {
+      if (xid !== '') this.#found.set(xid, place)
+      ended?.(xid)
+    })
+  }
+
+  /**
+   * Asks the upstreams for the transaction, and sends the request where it is.
+   * @param unknown the answer of the upstream that was guessed. It is valid if no other one has the transaction
+   */
+  async #find(request: LinkRequest, unknown?: Buffer): Promise<void> {
+    request.keep()
+    const xid = xidOf(request)
+    const guessed = unknown && (this.#at(request.fragment)?.name ?? NODES)
+    const places = [...this.javaInUse.map(({ name }) => name), ...(this.hasNodes ? [NODES] : [])]
+    const asked = places.flatMap((place) => (place === guessed ? [] : this.#ask(place, xid)))
+    // The first that has it ends the search: others may be frozen.
+    const place = await Promise.any(asked).catch(({ errors }: AggregateError) =>
+      errors.every((answer) => answer === 'unknown') ? null : undefined
+    )
+    if (place === undefined) {
+      // The request waits for the others, and not for the upstream that has answered.
+      if (unknown) this.#misguessed.set(xid, true)
+      return request.refuse(unknown ? 'moved' : 'unavailable')
+    }
+    if (place === NODES) this.#ownPrefixes.add(prefixOf(xid))
+    else this.#javaAt(place)?.learn(xid)
+    this.#found.set(xid, place ?? guessed ?? null)
+    if (unknown && place === null) request.answer(unknown)
+    else request.refuse('moved')
+  }
+
+  /** Resolves with the place if it has the transaction, and otherwise rejects with its answer. */
+  async #ask(place: string, xid: string): Promise<string> {
+    const named = fragmentOf(xid)
+    // The nodes may have a fragment that this gateway does not know yet. Any other one finds that out.
+    const fragment = named >= 0 && this.exists(named) ? named : 0
+    const answer = await findTransaction(this.#javaAt(place) ?? this.#options.nodes!, fragment, xid)
+    return answer === 'found' ? place : Promise.reject(answer)
+  }
+
+  xidsBy(fragment: number): 'gateway' | 'server' | 'unknown' {
+    if (fragment === NOT_FOUND_YET) return 'unknown'
+    return this.#at(fragment) ? 'server' : 'gateway'
+  }
+
+  /** Whether transactions can begin at a place: it answers a question now. A server that is frozen looks as if it could serve for some seconds. */
+  async servesAt(place: string): Promise<boolean> {
+    const upstream = place === NODES ? this.#options.nodes : this.#javaAt(place)
+    if (!upstream) return false
+    const late = Promise.withResolvers<'no answer'>()
+    const stop = this.#options.runtime.timer(ANSWER_MS, () => late.resolve('no answer'))
+    const answer = await Promise.race([findTransaction(upstream, 0, place === NODES ? '' : NO_XID), late.promise])
+    stop()
+    return answer !== 'no answer'
+  }
+
+  /** Why transactions of some groups cannot begin, in words: for example, they were moved to an upstream which this gateway does not have. */
+  get troubles(): string[] {
+    const { trouble, state } = this.places
+    if (trouble !== '') return [trouble]
+    return (state?.places ?? []).flatMap(([group, place]) =>
+      place === NODES || this.#javaAt(place) ? [] : `${group} belongs to ${place}, which is not an upstream here`
+    )
+  }
+
+  nameOf(fragment: number): string | undefined {
+    return fragment === NOT_FOUND_YET ? 'any' : this.#at(fragment)?.name
+  }
+
+  serves(fragment: number): boolean {
+    // The upstreams that could be reached have been asked, so only the others may know the transaction.
+    if (fragment === NOT_FOUND_YET) return this.javaInUse.every((servers) => servers.serves)
+    return this.#at(fragment)?.serves ?? this.#options.nodes?.serves(fragment) ?? false
+  }
+
+  get reachedAt(): number {
+    return Math.max(this.#options.nodes?.reachedAt ?? 0, ...this.java.map((servers) => servers.reachedAt))
+  }
+
+  exists(fragment: number): boolean {
+    return this.#options.nodes?.exists(fragment) ?? false
+  }
+
+  /** Every RM is known everywhere: a transaction may call RMs whose own transactions begin elsewhere. */
+  rmServes(client: Client, resourceIds: readonly string[]): void {
+    this.#options.nodes?.rmServes(client, resourceIds)
+    for (const servers of this.java) servers.rmServes(client, resourceIds)
+  }
+
+  rmDrops(client: Client, resourceIds: readonly string[]): void {
+    this.#options.nodes?.rmDrops(client, resourceIds)
+    for (const servers of this.java) servers.rmDrops(client, resourceIds)
+  }
+
+  clientGone(client: Client): void {
+    this.#options.nodes?.clientGone(client)
+    for (const servers of this.java) servers.clientGone(client)
+  }
+}

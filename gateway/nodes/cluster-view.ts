@@ -1,0 +1,30 @@
+// What a gateway knows about the cluster: its members and its fixed properties.
+
+/** The cluster as a node reports it, see tc-core/cluster/metadata/cluster-state.ts. The highest version is the newest. */
+export interface ClusterView {
+  /** Identifies the cluster. It changes if the cluster is created again in an emptied store. */
+  readonly born: string
+  readonly version: number
+  /** The fragments that the cluster was created with. They guard all rows. */
+  readonly fragments: number
+  /** All fragments, numbered from 0. Nodes of the first release do not send it. */
+  readonly total?: number
+  /** Fragments that take no new transactions. */
+  readonly closed?: readonly number[]
+  /** Begins avoid fragments with more than this share of their limit (percent). */
+  readonly growAbove?: number
+  /** See tc-core/link/lock-homes.ts. */
+  readonly lockParts: number
+  /** See tc-core/link/protocol.ts. Nodes of the first release do not send it. */
+  readonly protocol?: number
+  readonly members: readonly {
+    readonly name: string
+    readonly link: string
+    readonly http: string
+    readonly role?: string
+  }[]
+}
+
+export function totalOf({ total, fragments }: ClusterView): number {
+  return total ?? fragments
+}

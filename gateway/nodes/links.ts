@@ -1,0 +1,434 @@
+// The gateway's view of the cluster: its links to the nodes, the leader of each fragment, and the other gateways.
+
+import { every, type Runtime, systemRuntime } from '../../tc-core/base/runtime.ts'
+import type {
+  CallDone,
+  Client,
+  Downstream,
+  GatewayAddress,
+  LinkRequest,
+  Upstream
+} from '../../tc-core/link/contract.ts'
+import type { LinkIdentity } from '../../tc-core/link/link-attempt.ts'
+import * as f from '../../tc-core/link/link-frames.ts'
+import { type LockHomes, lockHomes, tablesHaveHomes } from '../../tc-core/link/lock-homes.ts'
+import { OLDEST_PROTOCOL, Protocol } from '../../tc-core/link/protocol.ts'
+import { storeIdOf } from '../../tc-core/link/store-id.ts'
+import { ResourceList } from '../../tc-core/wire/resource-list.ts'
+import { type ClusterView, totalOf } from './cluster-view.ts'
+import { HotNode } from './hot-node.ts'
+import type { LinksOptions } from './links-options.ts'
+import { LoadShares } from './load-shares.ts'
+import { NodeLink, type NodeLinkOwner } from './node-link.ts'
+import { AddedFragments, type OpenFragments, openFragments } from './open-fragments.ts'
+import { resourceFrames } from './resource-frames.ts'
+import { firstChoice, wasMistake } from './store-choice.ts'
+
+/** The state of a link, for people. */
+export interface LinkState {
+  readonly node: string
+  readonly address: string
+  readonly up: boolean
+  /** The node that relays this link; null if it is direct. */
+  readonly through: string | null
+  readonly leads: readonly number[]
+}
+
+/** How often the routes are compared with the last reports of the nodes (ms). */
+const CHECK_MS = 1_000
+
+const TIE =
+  'the nodes have different stores: correct the option kv of one of them, or name the right store with storeId'
+
+interface Leader {
+  readonly link: NodeLink
+  readonly term: number
+}
+
+export class Links implements Upstream, NodeLinkOwner {
+  downstream: Downstream | null = null
+  readonly identity: LinkIdentity
+  readonly runtime: Runtime
+  readonly #options: LinksOptions
+  readonly #links = new Map<string, NodeLink>()
+  readonly #leaders = new Map<number, Leader>()
+  /** The fragments that have had a leader. */
+  readonly #wereLed = new Set<number>()
+  /** The resources that each RM connection serves. Every node is told of them. */
+  readonly #rms = new Map<string, ResourceList>()
+  #view: ClusterView = { born: '', version: -1, fragments: 0, lockParts: 0, members: [] }
+  #open: OpenFragments = { all: [], roomy: [], closest: [] }
+  tableHomes: LockHomes | null = null
+  readonly #added: AddedFragments
+  readonly #shares = new LoadShares()
+  readonly #hot = new HotNode((fragment) => this.#leaders.get(fragment)?.link)
+  #closed = false
+  /** When a node first reported its cluster (steady ms). */
+  #firstViewAt: number | null = null
+  #isTied = false
+  reachedAt = 0
+  #relayTurn = 0
+  /** Why processes at some addresses cannot be used, by address. */
+  readonly #refusals = new Map<string, string>()
+  #stopChecks: (() => void) | null = null
+  /** How many routes were wrong and were corrected. */
+  mismatches = 0
+  #ownAddress: GatewayAddress | null = null
+  #gateways: readonly GatewayAddress[] = []
+  /** Nodes with a link that follow all fragments and never lead. */
+  learners = 0
+  /** Called when the gateways or the number of learners change. */
+  onGateways: () => void = () => {}
+
+  constructor(options: LinksOptions) {
+    this.#options = options
+    const { cluster, name, key = '', acceptedKey = '', runtime = systemRuntime } = options
+    const protocol = new Protocol(options.newestProtocol)
+    this.identity = { role: f.LinkRole.Gateway, cluster, name, writer: runtime.id(), key, acceptedKey, protocol }
+    this.runtime = runtime
+    this.#added = new AddedFragments(runtime, () => this.#updateOpenFragments())
+  }
+
+  start(): void {
+    this.#redial()
+    this.#stopChecks = every(this.runtime, CHECK_MS, () => this.#check())
+  }
+
+  #redial(): void {
+    for (const address of this.#options.nodes) this.#link(address)
+  }
+
+  close(): void {
+    this.#closed = true
+    this.#stopChecks?.()
+    for (const link of this.#links.values()) link.close()
+  }
+
+  get view(): ClusterView {
+    return this.#view
+  }
+
+  /** The state of every link. */
+  get state(): LinkState[] {
+    return [...this.#links.values()].map(({ node, address, isUp, relay, terms }) => ({
+      node,
+      address,
+      up: isUp,
+      through: relay ?? null,
+      leads: [...terms.keys()]
+    }))
+  }
+
+  /** The leader of each fragment. */
+  get leaders(): { fragment: number; leader: string | null }[] {
+    return Array.from({ length: totalOf(this.#view) }, (_, fragment) => ({
+      fragment,
+      leader: this.#leaders.get(fragment)?.link.node ?? null
+    }))
+  }
+
+  /** The fragments that have too few replicas, as their leaders reported last. */
+  get missingReplicas(): f.MissingReplicas[] {
+    return this.leaders.flatMap(({ fragment }) => this.#leaders.get(fragment)?.link.loads.get(fragment)?.missing ?? [])
+  }
+
+  troubles(): string[] {
+    if (this.#isTied) return [TIE]
+    if (this.#view.fragments === 0) return ['no node has been reached yet', ...this.#refusals.values()]
+    // A fragment that has just been added gets its first leader soon, and nobody needs it before.
+    const isNew = (fragment: number) => fragment >= this.#view.fragments && !this.#wereLed.has(fragment)
+    const leaderless = this.leaders.flatMap(({ fragment, leader }) =>
+      leader === null && !isNew(fragment) ? [`fragment ${fragment}: it has no leader`] : []
+    )
+    return leaderless.length === 0 ? [] : [...leaderless, ...this.#refusals.values()]
+  }
+
+  #link(address: string): void {
+    if (!this.#links.has(address)) this.#links.set(address, new NodeLink(address, this))
+  }
+
+  /** Tells every node where clients reach this gateway. */
+  announce(transaction: string, control: string): void {
+    this.#ownAddress = { name: this.#options.name, transaction, control }
+    this.#broadcast({ type: f.GatewayAt.code, transaction, control })
+    this.gatewaysChanged()
+  }
+
+  /** This gateway stops: clients are no longer sent to it. */
+  withdraw(): void {
+    this.#ownAddress = null
+    this.#broadcast({ type: f.GatewayAt.code, transaction: '', control: '' })
+  }
+
+  /** All gateways of the cluster, this one first. */
+  get gateways(): readonly GatewayAddress[] {
+    return this.#gateways
+  }
+
+  gatewaysChanged(): void {
+    const { name } = this.#options
+    const places = new Map<string, GatewayAddress>(this.#ownAddress ? [[name, this.#ownAddress]] : [])
+    for (const { gateways } of this.#links.values()) {
+      for (const place of gateways) if (place.name !== name) places.set(place.name, place)
+    }
+    const [first, ...others] = places.values()
+    const list = first ? [first, ...others.sort((a, b) => (a.name < b.name ? -1 : 1))] : []
+    const up = new Set([...this.#links.values()].flatMap(({ isUp, address }) => (isUp ? address : [])))
+    const learners = this.#view.members.filter(({ role, link }) => role === 'learner' && up.has(link)).length
+    if (JSON.stringify(list) === JSON.stringify(this.#gateways) && learners === this.learners) return
+    this.#gateways = list
+    this.learners = learners
+    this.onGateways()
+  }
+
+  /** `host:port` of a node's HTTP server. */
+  httpOf(node: string): string | undefined {
+    return this.#view.members.find(({ name }) => name === node)?.http
+  }
+
+  up(link: NodeLink): void {
+    this.reachedAt = this.runtime.steady()
+    this.#refusals.delete(link.address)
+    if (this.#ownAddress) {
+      const { transaction, control } = this.#ownAddress
+      link.send({ type: f.GatewayAt.code, transaction, control })
+    }
+    this.#options.logger.info({ node: link.node, address: link.address }, 'the link to a node is up')
+    for (const [clientId, resources] of this.#rms) {
+      for (const resourceIds of resourceFrames(resources)) link.send({ type: f.RmServes.code, clientId, resourceIds })
+    }
+    this.#prune()
+    this.gatewaysChanged()
+  }
+
+  /** The nodes take turns as the relay: one of them may not reach the other node either. */
+  relayFor(link: NodeLink): string | undefined {
+    const canRelay = (l: NodeLink) => l !== link && l.isUp && !l.isQuiet && l.relay === undefined
+    const others = [...this.#links.values()].filter(canRelay)
+    return others[this.#relayTurn++ % others.length]?.address
+  }
+
+  foreign({ address }: NodeLink, reason: string): void {
+    this.#refusals.set(address, `${address}: ${reason}`)
+    this.#options.logger.error({ address, reason }, 'cannot link to the process at the address of a node')
+  }
+
+  down(link: NodeLink, reason: string): void {
+    this.#options.logger.warn({ node: link.node, address: link.address, reason }, 'the link to a node is down')
+    this.#updateLeaders(link)
+    this.gatewaysChanged()
+    this.#redialWhenAlone()
+  }
+
+  /** All nodes may have moved. The configured addresses may be names that lead to their new places, so they are dialled until a node answers. */
+  #redialWhenAlone(): void {
+    if (!this.#closed && ![...this.#links.values()].some(({ isUp }) => isUp)) this.#redial()
+  }
+
+  leadsChanged(link: NodeLink): void {
+    this.#updateLeaders(link)
+  }
+
+  /** Updates the routes after a node's report changed. */
+  #updateLeaders(changed: NodeLink): void {
+    const touched = new Set<number>(changed.terms.keys())
+    for (const [fragment, { link }] of this.#leaders) if (link === changed) touched.add(fragment)
+    for (const fragment of touched) this.#updateRoute(fragment)
+    if (touched.size === 0) return
+    this.#updateOpenFragments()
+    for (const fragment of touched) this.downstream?.servingChanged(fragment)
+  }
+
+  /** The highest term wins. Returns false if the route was right already. */
+  #updateRoute(fragment: number): boolean {
+    const before = this.#leaders.get(fragment)
+    let best: Leader | undefined
+    for (const link of this.#links.values()) {
+      const term = link.born === this.#view.born ? link.terms.get(fragment) : undefined
+      if (term !== undefined && (best === undefined || term > best.term)) best = { link, term }
+    }
+    if (best?.link === before?.link && best?.term === before?.term) return false
+    if (best) {
+      this.#leaders.set(fragment, best)
+      this.#wereLed.add(fragment)
+    } else this.#leaders.delete(fragment)
+    // Requests to other nodes are retried, also if a former leader has already reported that it no longer leads.
+    if (best) for (const link of this.#links.values()) if (link !== best.link) link.giveUp(fragment)
+    return true
+  }
+
+  /** Routes must not depend on every change being reported at once and in order. */
+  #check(): void {
+    this.#redialWhenAlone()
+    if (this.#view.born === '' && !this.#options.storeId) this.#chooseStore()
+    const fragments = new Set(this.#leaders.keys())
+    for (const { terms } of this.#links.values()) for (const fragment of terms.keys()) fragments.add(fragment)
+    const wrong = [...fragments].filter((fragment) => this.#updateRoute(fragment))
+    if (wrong.length === 0) return
+    this.mismatches += wrong.length
+    this.#options.logger.warn({ fragments: wrong }, 'wrong routes were corrected')
+    this.#updateOpenFragments()
+    for (const fragment of wrong) this.downstream?.servingChanged(fragment)
+  }
+
+  /** Makes a route wrong, for tests. */
+  corrupt(fragment: number, node: string): void {
+    const link = [...this.#links.values()].find((other) => other.node === node)
+    if (link) this.#leaders.set(fragment, { link, term: Number.MAX_SAFE_INTEGER })
+    else this.#leaders.delete(fragment)
+  }
+
+  loadsChanged(link: NodeLink): void {
+    this.#shares.sample(link, [...this.#links.values()])
+    for (const { misplaced = [] } of link.loads.values()) this.downstream?.begins?.learnHomes(misplaced)
+    this.#updateOpenFragments()
+  }
+
+  get closest(): readonly number[] {
+    return this.#open.closest
+  }
+
+  takes(fragment: number, waiting: number): boolean {
+    return this.#shares.takes(this.#leaders.get(fragment)?.link, waiting)
+  }
+
+  fragmentFor(home: number): number {
+    // Workers do the work of gateways too, and what waits for their own node is not counted.
+    return this.#options.ownNode ? home : this.#hot.fragmentFor(home)
+  }
+
+  #updateOpenFragments(): void {
+    const leaderOf = (fragment: number) => this.#leaders.get(fragment)?.link
+    const open = openFragments(this.#view, this.#added.known, leaderOf, this.#options.ownNode?.name)
+    this.#hot.fragmentsChanged(open.roomy)
+    if (JSON.stringify(open) === JSON.stringify(this.#open)) return
+    this.#open = open
+    this.downstream?.fragmentsChanged()
+  }
+
+  /** Adopts a node's view of the cluster if it is newer, and of the right store. */
+  reported(link: NodeLink): void {
+    const { storeId } = this.#options
+    const known = this.#view
+    const view = link.isUp ? link.view : null
+    if (view?.born === known.born) return view.version > known.version ? this.#adopt(view) : undefined
+    if (known.born === '' && !storeId) return this.#chooseStore()
+    if (!view) return
+    if (storeId ? storeIdOf(view.born) === storeId : wasMistake(known, view)) this.#adopt(view)
+    else this.#checkStore(link)
+  }
+
+  #chooseStore(): void {
+    const links = [...this.#links.values()]
+    const reports = links.map(({ address, view, born, isUp, isRefused }) => ({
+      address,
+      isRefused,
+      view: isUp && born ? view : null
+    }))
+    if (reports.some(({ view }) => view)) this.#firstViewAt ??= this.runtime.steady()
+    const choice = firstChoice(reports, this.runtime.steady() - (this.#firstViewAt ?? 0) >= CHECK_MS)
+    if (choice === 'tie' && !this.#isTied) this.#options.logger.error({ nodes: this.#options.nodes }, TIE)
+    this.#isTied = choice === 'tie'
+    if (typeof choice === 'string') return
+    this.#adopt(choice)
+    for (const link of links) this.#checkStore(link)
+  }
+
+  /** Dials new nodes and closes the links to nodes that left. */
+  #adopt(view: ClusterView): void {
+    const known = this.#view
+    this.#view = view
+    if (view.born !== known.born) for (const other of this.#links.values()) this.#updateLeaders(other)
+    this.#added.see(view)
+    this.identity.protocol.inUse = view.protocol ?? OLDEST_PROTOCOL
+    if (view.born !== known.born || view.fragments !== known.fragments)
+      this.tableHomes = tablesHaveHomes(view) ? lockHomes(view) : null
+    for (const { link } of view.members) this.#link(link)
+    this.#prune()
+    this.#updateOpenFragments()
+    // Also if the open fragments are the same: requests must not go to a fragment that is gone.
+    if (totalOf(view) !== totalOf(known)) this.downstream?.fragmentsChanged()
+    for (const fragment of this.#wereLed) if (fragment >= totalOf(view)) this.#wereLed.delete(fragment)
+    this.gatewaysChanged()
+  }
+
+  /**
+   * A node with another store is in another cluster, which does not know the transactions and locks of this one. It gets no requests. Its link is closed,
+   * except for a member: that may be started again with the right store.
+   */
+  #checkStore({ node, address, born }: NodeLink): void {
+    // A node that has just started has no cluster yet.
+    if (born === '' || born === this.#view.born) return
+    const wanted = this.#options.storeId || storeIdOf(this.#view.born)
+    const reason = `its store has the id ${storeIdOf(born)} instead of ${wanted}; if the cluster was created anew, restart this gateway`
+    this.#refusals.set(address, `${address}: ${reason}`)
+    this.#options.logger.warn({ node, address, reason }, 'a node has another store, and so belongs to another cluster')
+    this.#prune()
+  }
+
+  /**
+   * Closes links to nodes that left. A configured address stays until its node is connected under the address that the cluster reports, or the
+   * cluster no longer has that node.
+   */
+  #prune(): void {
+    const { members } = this.#view
+    const addresses = new Set(members.map((member) => member.link))
+    const reached = new Set(
+      [...this.#links.values()].flatMap((l) => (l.isUp && addresses.has(l.address) ? l.node : []))
+    )
+    for (const [address, link] of this.#links) {
+      const { node, born } = link
+      // A node that has not reported its cluster yet may be about to join.
+      const left = reached.size > 0 && born !== '' && !members.some(({ name }) => name === node)
+      const given = this.#options.nodes.includes(address) && !reached.has(node) && !left
+      if (addresses.has(address) || given) continue
+      this.#links.delete(address)
+      link.close()
+    }
+  }
+
+  call({ node }: NodeLink, call: Extract<f.LinkFrame, { type: typeof f.Call.code }>, done: CallDone): void {
+    if (!this.downstream) return void done('not-connected')
+    this.downstream.call({ ...call, node, kind: call.kind === 0 ? 'commit' : 'rollback' }, done)
+  }
+
+  request(request: LinkRequest): void {
+    const leader = this.#leaders.get(request.fragment)
+    const { ownNode } = this.#options
+    if (ownNode && leader?.link.node === ownNode.name && ownNode.takes(request)) return
+    if (!leader?.link.request(request)) request.refuse('unavailable')
+  }
+
+  rmServes({ clientId }: Client, resourceIds: readonly string[]): void {
+    let resources = this.#rms.get(clientId)
+    if (!resources) this.#rms.set(clientId, (resources = new ResourceList()))
+    resources.add(resourceIds)
+    this.#broadcast({ type: f.RmServes.code, clientId, resourceIds: resourceIds.join(',') })
+  }
+
+  rmDrops({ clientId }: Client, resourceIds: readonly string[]): void {
+    this.#rms.get(clientId)?.drop(resourceIds)
+    this.#broadcast({ type: f.RmDrops.code, clientId, resourceIds: resourceIds.join(',') })
+  }
+
+  clientGone(client: Client): void {
+    for (const link of this.#links.values()) link.clientGone(client)
+    if (this.#rms.delete(client.clientId)) this.#broadcast({ type: f.RmGone.code, clientId: client.clientId })
+  }
+
+  #broadcast(frame: f.LinkFrame): void {
+    for (const link of this.#links.values()) if (link.isUp) link.send(frame)
+  }
+
+  openFragments(_client?: Client, all = false): readonly number[] {
+    return all ? this.#open.all : this.#open.roomy
+  }
+
+  serves(fragment: number): boolean {
+    return this.#leaders.get(fragment)?.link.isUp ?? false
+  }
+
+  exists(fragment: number): boolean {
+    return fragment < totalOf(this.#view)
+  }
+}

@@ -1,0 +1,76 @@
+// Which fragments of a cluster take new transactions.
+import type { Clock } from '../../tc-core/base/runtime.ts'
+import type { FragmentLoad } from '../../tc-core/link/link-frames.ts'
+import { withRoom } from '../../tc-core/link/room.ts'
+import { type ClusterView, totalOf } from './cluster-view.ts'
+
+/** What is known of the leader of a fragment. */
+interface Leader {
+  readonly node: string
+  readonly loads: ReadonlyMap<number, FragmentLoad>
+}
+
+export interface OpenFragments {
+  /** If no fragment has a leader, begins go to any fragment and are parked. */
+  readonly all: readonly number[]
+  /** Those that have room; all of them if none has. */
+  readonly roomy: readonly number[]
+  /** Those of them that the node in this process leads. */
+  readonly closest: readonly number[]
+}
+
+/**
+ * How long a gateway waits before transactions begin in an added fragment (ms). By then all gateways and nodes usually know it. For those that do not,
+ * see tc-core/node/stray-requests.ts.
+ */
+const ADDED_MS = 2_000
+
+/** The fragments that everybody knows. */
+export class AddedFragments {
+  /** Their number: they are numbered from 0. */
+  known = 0
+  readonly #clock: Clock
+  readonly #changed: () => void
+  #born = ''
+
+  constructor(clock: Clock, changed: () => void) {
+    this.#clock = clock
+    this.#changed = changed
+  }
+
+  see(view: ClusterView): void {
+    const total = totalOf(view)
+    // What a gateway finds when it starts is not new.
+    if (view.born !== this.#born || total < this.known) this.known = total
+    this.#born = view.born
+    if (total === this.known) return
+    this.#clock.timer(ADDED_MS, () => {
+      if (view.born !== this.#born) return
+      this.known = Math.max(this.known, total)
+      this.#changed()
+    })
+  }
+}
+
+/**
+ * @param known the number of fragments that everybody knows
+ * @param ownNode the name of the node in this process, if there is one
+ */
+export function openFragments(
+  view: ClusterView,
+  known: number,
+  leaderOf: (fragment: number) => Leader | undefined,
+  ownNode?: string
+): OpenFragments {
+  const { closed = [], growAbove = 100 } = view
+  const numbers = Array.from({ length: Math.min(known, totalOf(view)) }, (_, fragment) => fragment)
+  const open = numbers.filter((fragment) => !closed.includes(fragment))
+  const led = open.filter((fragment) => leaderOf(fragment) !== undefined)
+  if (led.length === 0) return { all: open, roomy: open, closest: [] }
+  const roomy = withRoom(led, (fragment) => {
+    const load = leaderOf(fragment)!.loads.get(fragment)
+    return load !== undefined && load.transactions * 100 > load.maxTransactions * growAbove
+  })
+  const closest = ownNode === undefined ? [] : roomy.filter((fragment) => leaderOf(fragment)!.node === ownNode)
+  return { all: led, roomy, closest }
+}

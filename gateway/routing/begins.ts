@@ -1,0 +1,169 @@
+// Decides in which fragment a transaction begins: near the rows that it will probably lock, and otherwise in batches.
+import type { Reader } from '../../tc-core/base/bytes.ts'
+import type { Dialect } from '../../tc-core/base/fields.ts'
+import { readFields, schema } from '../../tc-core/base/schema.ts'
+import type { Upstream } from '../../tc-core/link/contract.ts'
+import { type KindHome, kindOf } from '../../tc-core/link/kinds.ts'
+import type { LockHomes } from '../../tc-core/link/lock-homes.ts'
+import { BranchRegister } from '../../tc-core/wire/messages/index.ts'
+import type { Pending } from '../clients/pending.ts'
+import type { ShardingStrategy } from './ring.ts'
+
+/** What the choice depends on. */
+export interface BeginContext {
+  /** Fragments that take new transactions. */
+  readonly open: readonly number[]
+  /** Knows which fragments are close, and which are too busy to get all begins. */
+  readonly upstream: Pick<Upstream, 'closest' | 'takes' | 'fragmentFor'>
+  readonly ring: ShardingStrategy
+  /** Tells which fragment guards the rows of a table. Null if that is not one fragment, or if begins are to be spread in any case. */
+  readonly homes: LockHomes | null
+  /** Requests that wait for an answer. */
+  readonly waiting: number
+}
+
+/** The fragment of requests that are parked before any fragment is known. */
+export const NO_FRAGMENT = -1
+/** A batch of begins goes to one fragment. It ends after this many begins or after this time. */
+const BATCH_SIZE = 512
+const BATCH_MS = 100
+/** Attempts to draw an open fragment from the ring. After that, any open fragment is taken. */
+const DRAWS = 32
+/** A fragment that has refused a begin because it is full gets no more for this time (ms), unless all others have refused one as well. */
+const FULL_MS = 100
+/** So many fragments are asked for a begin. If all refuse it, others are probably full as well, and asking them costs what they lack. */
+const MAX_ASKED = 4
+/** One begin per interval is followed, to learn which rows its transaction locks. */
+const FOLLOW_MS = 10
+/** So is one of this many begins whose home is not known: the first of an interval is often of the same few kinds. */
+const FOLLOW_UNKNOWN = 31
+const MAX_FOLLOWED = 1_024
+/** Kinds of transactions whose home is remembered. The one learned longest ago is dropped first. */
+const MAX_KINDS = 256
+/** Where the name is in a begin: behind the type, the timeout and its length. */
+const NAME_AT = 8
+
+export class Begins {
+  /** The current batch: its fragment, how many begins it still takes, and when it ends (ms). */
+  readonly #batch = { fragment: NO_FRAGMENT, left: 0, until: 0 }
+  #drawn = 0
+  /** Fragments that were full, and until when they get no begins (ms). */
+  readonly #full = new Map<number, number>()
+  /** By kind of transaction: the fragment that guards the first rows that one of this kind locked. */
+  readonly #homeOf = new Map<number, number>()
+  /** The kinds of the followed transactions, by XID. */
+  readonly #followed = new Map<string, number>()
+  #followAt = 0
+  #unknown = 0
+
+  /**
+   * A transaction that locks rows in its own fragment needs one log record there and asks no other fragment. A begin does not say which rows will be
+   * locked, so we assume that transactions of the same application and name lock rows of the same fragment.
+   * All other begins go in batches: those that arrive together go to one fragment and share a log record. So do the next requests of their
+   * transactions, which arrive together as well. Over time every fragment gets its share.
+   */
+  pickFragment(pending: Pending, context: BeginContext): number {
+    const { homes } = context
+    if (context.open.length <= 1) return context.open[0] ?? NO_FRAGMENT
+    const open = this.#withRoom(context.open, pending.arrivedAt)
+    if (homes !== null) {
+      const near = this.#homeOf.get(kindOfBegin(pending))
+      if (near === undefined) this.#unknown++
+      else if (open.includes(near)) {
+        const fragment = context.upstream.fragmentFor?.(near) ?? near
+        return fragment === near || open.includes(fragment) ? fragment : near
+      }
+    }
+    const batch = this.#batch
+    const now = pending.arrivedAt
+    if (batch.left === 0 || now >= batch.until || !open.includes(batch.fragment)) {
+      batch.fragment = this.#draw(now, closestOf(open, context), context.ring)
+      batch.left = BATCH_SIZE
+      batch.until = now + BATCH_MS
+    }
+    batch.left--
+    return batch.fragment
+  }
+
+  /** Returns the first open fragment that the ring names for a series of new keys. */
+  #draw(now: number, open: readonly number[], ring: ShardingStrategy): number {
+    for (let n = 0; n < DRAWS; n++) {
+      const fragment = ring.determineGroup(`${now}:${this.#drawn++}`)
+      if (open.includes(fragment)) return fragment
+    }
+    return open[this.#drawn % open.length] ?? NO_FRAGMENT
+  }
+
+  /**
+   * Finds another fragment for a begin after its own one was too full. NO_FRAGMENT: the begin has to fail.
+   * @param all the open fragments, also those that seemed nearly full when their load was sampled
+   */
+  pickOther(pending: Pending, context: BeginContext, all: readonly number[], now: number): number {
+    this.#full.set(pending.fragment, now + FULL_MS)
+    // An earlier attempt may have been executed, and only the same fragment would notice. Without its body, the begin cannot be sent again.
+    if (pending.isRetry || !pending.kept || pending.session.closed) return NO_FRAGMENT
+    pending.refusedBy = [...pending.refusedBy, pending.fragment]
+    const others = (some: readonly number[]) => some.filter((fragment) => !pending.refusedBy.includes(fragment))
+    const preferred = others(context.open)
+    const open = preferred.length > 0 ? preferred : others(all)
+    if (open.length === 0 || pending.refusedBy.length >= MAX_ASKED) return NO_FRAGMENT
+    return this.pickFragment(pending, { ...context, open })
+  }
+
+  #withRoom(open: readonly number[], now: number): readonly number[] {
+    if (this.#full.size === 0) return open
+    for (const [fragment, until] of this.#full) if (now >= until) this.#full.delete(fragment)
+    const others = open.filter((fragment) => !this.#full.has(fragment))
+    return others.length > 0 ? others : open
+  }
+
+  /** Called when a begin was given its XID, `pending.proposed`. */
+  follow(pending: Pending): void {
+    if (this.#unknown >= FOLLOW_UNKNOWN) this.#unknown = 0
+    else if (pending.arrivedAt >= this.#followAt) this.#followAt = pending.arrivedAt + FOLLOW_MS
+    else return
+    remember(this.#followed, pending.proposed, kindOfBegin(pending), MAX_FOLLOWED)
+  }
+
+  /** Called when a transaction registers a branch; `r` is positioned after the XID. Throws if the rest of the body cannot be read. */
+  learnHome(xid: string, r: Reader, dialect: Dialect, homes: LockHomes): void {
+    const kind = this.#followed.get(xid)
+    if (kind === undefined) return
+    const { resourceId, lockKey } = readFields(AFTER_XID, r, dialect)
+    const colon = lockKey.indexOf(':')
+    if (colon < 0) return
+    this.#followed.delete(xid)
+    remember(this.#homeOf, kind, homes.of(resourceId, lockKey.slice(0, colon), ''), MAX_KINDS)
+  }
+
+  /** Called with what a leader has seen: the branches may have come through another gateway. */
+  learnHomes(kinds: readonly KindHome[]): void {
+    for (const [kind, home] of kinds) remember(this.#homeOf, kind, home, MAX_KINDS)
+  }
+
+  /** Called when the set of open fragments changes. */
+  endBatch(): void {
+    this.#batch.left = 0
+  }
+}
+
+/** The fragments in this process cost least, unless it is too busy. */
+function closestOf(open: readonly number[], { upstream, waiting }: BeginContext): readonly number[] {
+  const closest = (upstream.closest ?? []).filter((fragment) => open.includes(fragment))
+  const isFree = closest[0] !== undefined && (upstream.takes?.(closest[0], waiting) ?? true)
+  return isFree ? closest : open
+}
+
+const { xid: _, ...fields } = BranchRegister.fields
+const AFTER_XID = schema(BranchRegister.code, BranchRegister.name, fields)
+
+function kindOfBegin({ client, bytes, start, end }: Pending): number {
+  return kindOf(client.applicationId, bytes, start + NAME_AT, end)
+}
+
+/** Adds an entry as the newest one. Above `max` entries, the oldest one is dropped. */
+function remember<K>(known: Map<K, number>, key: K, value: number, max: number): void {
+  known.delete(key)
+  known.set(key, value)
+  if (known.size > max) known.delete(known.keys().next().value!)
+}

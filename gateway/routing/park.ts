@@ -1,0 +1,129 @@
+// Keeps requests while no node serves their fragment, within limits. They go on when it is served, and fail when their time is up.
+import type { Clock } from '../../tc-core/base/runtime.ts'
+import type { Upstream } from '../../tc-core/link/contract.ts'
+import type { Pending } from '../clients/pending.ts'
+import { Outages } from './outages.ts'
+
+/** How long a request may be parked (ms). It is below the timeout of every client. */
+export const PARK_MS = 5_000
+const MAX_PARKED_BYTES = 64 * 1024 * 1024
+const SWEEP_MS = 20
+
+export interface ParkOptions {
+  readonly max: number
+  readonly clock: Clock
+  readonly upstream: Pick<Upstream, 'serves' | 'reachedAt'>
+  /** The fragment of these requests is served. */
+  resume(parked: readonly Pending[]): void
+  /** Nobody has served the request in time. */
+  expired(pending: Pending): void
+}
+
+export class Park {
+  readonly #options: ParkOptions
+  readonly #outages = new Outages(PARK_MS)
+  readonly #byFragment = new Map<number, Pending[]>()
+  #bytes = 0
+  #size = 0
+  /** The number of all fragments. */
+  #total = 0
+  /** Set while requests are parked or a fragment is out of service. */
+  #stopSweeper: (() => void) | null = null
+  #isStopped = false
+
+  constructor(options: ParkOptions) {
+    this.#options = options
+  }
+
+  get size(): number {
+    return this.#size
+  }
+
+  /** Returns false if there is no room. A request may take at most half of what is left, so large requests are refused before small ones. */
+  add(pending: Pending): boolean {
+    const bytes = pending.end - pending.start
+    if (this.#size >= this.#options.max || 2 * bytes > MAX_PARKED_BYTES - this.#bytes) return false
+    pending.keep()
+    let waiting = this.#byFragment.get(pending.fragment)
+    if (!waiting) this.#byFragment.set(pending.fragment, (waiting = []))
+    waiting.push(pending)
+    this.#size++
+    this.#bytes += bytes
+    this.#keepSweeping()
+    return true
+  }
+
+  /** The fragment has answered a request, even if it never seems to be ready: it may be at the limit of its load. */
+  answered(fragment: number): void {
+    if (this.#outages.some) this.#outages.observe(fragment, true, 0)
+  }
+
+  /** To be called when a fragment may have begun or ceased to be served. */
+  servingChanged(fragment: number): void {
+    const { upstream, clock } = this.#options
+    const isServed = upstream.serves(fragment)
+    this.#outages.observe(fragment, isServed, clock.steady())
+    this.#keepSweeping()
+    if (!isServed) return
+    const waiting = this.#byFragment.get(fragment)
+    if (!waiting) return
+    this.#byFragment.delete(fragment)
+    this.#forget(waiting)
+    this.#options.resume(waiting)
+  }
+
+  /** To be called with the number of all fragments. One that was removed is not out of service. */
+  fragmentsChanged(total: number): void {
+    if (total !== this.#total) this.#outages.forget()
+    this.#total = total
+  }
+
+  #keepSweeping(): void {
+    if (!this.#isStopped && (this.#size > 0 || this.#outages.some))
+      this.#stopSweeper ??= this.#options.clock.timer(SWEEP_MS, () => this.#sweep())
+  }
+
+  /** Not every change is announced. */
+  #sweep(): void {
+    this.#stopSweeper = null
+    for (const fragment of new Set([...this.#byFragment.keys(), ...this.#outages.fragments]))
+      this.servingChanged(fragment)
+    const { clock, upstream, expired } = this.#options
+    const now = clock.steady()
+    const isStarting = now - (upstream.reachedAt ?? 0) <= PARK_MS
+    for (const pending of this.takeIf((pending) => this.#isTimeUp(pending, now, isStarting))) expired(pending)
+    this.#keepSweeping()
+  }
+
+  /**
+   * Once a request has waited in vain, others of its fragment need not wait as well, unless a node is starting again. But what a lost leader has
+   * received may have been executed.
+   */
+  #isTimeUp({ waitingSince, isRetry, fragment }: Pending, now: number, isStarting: boolean): boolean {
+    return now - waitingSince > PARK_MS || (!isRetry && !isStarting && this.#outages.isLong(fragment, now))
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#stopSweeper?.()
+  }
+
+  /** Removes and returns the requests that match. Those of one fragment are in the order of their arrival. */
+  takeIf(fits: (pending: Pending) => boolean): Pending[] {
+    const taken: Pending[] = []
+    for (const [fragment, waiting] of this.#byFragment) {
+      const left = waiting.filter((pending) => !fits(pending))
+      if (left.length === waiting.length) continue
+      for (const pending of waiting) if (fits(pending)) taken.push(pending)
+      if (left.length > 0) this.#byFragment.set(fragment, left)
+      else this.#byFragment.delete(fragment)
+    }
+    this.#forget(taken)
+    return taken
+  }
+
+  #forget(gone: readonly Pending[]): void {
+    this.#size -= gone.length
+    for (const pending of gone) this.#bytes -= pending.end - pending.start
+  }
+}

@@ -1,0 +1,57 @@
+// The trace of a begin whose XID comes with the answer. Until then nobody knows to which trace it belongs, so its steps are only written down.
+import { Reader } from '../../tc-core/base/bytes.ts'
+import type { Dialect } from '../../tc-core/base/fields.ts'
+import type { MessageOf } from '../../tc-core/base/schema.ts'
+import type { Refusal } from '../../tc-core/link/contract.ts'
+import { traceTime } from '../../tc-core/telemetry/tracing.ts'
+import { type GlobalBeginResult, readBody } from '../../tc-core/wire/messages/index.ts'
+import type { RequestSteps } from '../clients/pending.ts'
+import type { RequestTrace } from './request-trace.ts'
+
+export class BeginTrace implements RequestSteps {
+  readonly traceparent = ''
+  readonly #since = traceTime()
+  readonly #dialect: Dialect
+  readonly #start: (xid: string, since: number) => RequestTrace | null
+  readonly #steps: ((trace: RequestTrace) => void)[] = []
+  #trace: RequestTrace | null = null
+
+  /** @param start begins the spans if the transaction is traced; the XID is empty if no transaction began */
+  constructor(dialect: Dialect, start: (xid: string, since: number) => RequestTrace | null) {
+    this.#dialect = dialect
+    this.#start = start
+  }
+
+  get traceId(): string {
+    return this.#trace?.traceId ?? ''
+  }
+
+  get clientTraceparent(): string | undefined {
+    return this.#trace?.clientTraceparent
+  }
+
+  sent(now = traceTime()): void {
+    this.#steps.push((trace) => trace.sent(now))
+  }
+
+  hop(node: string, fragment: number, now = traceTime()): void {
+    this.#steps.push((trace) => trace.hop(node, fragment, now))
+  }
+
+  refused(reason: Refusal, now = traceTime()): void {
+    this.#steps.push((trace) => trace.refused(reason, now))
+  }
+
+  parked(fragment: number, now = traceTime()): void {
+    this.#steps.push((trace) => trace.parked(fragment, now))
+  }
+
+  end(failure: { type: string; message: string } | null, answer: Buffer | null): void {
+    const result = failure || !answer ? null : readBody(new Reader(answer), this.#dialect)
+    const { xid = '' } = (result ?? {}) as Partial<MessageOf<typeof GlobalBeginResult>>
+    this.#trace = this.#start(xid, this.#since)
+    if (!this.#trace) return
+    for (const step of this.#steps) step(this.#trace)
+    this.#trace.end(failure, answer)
+  }
+}

@@ -1,0 +1,147 @@
+// The spans of one request, from its frame to its answer: the request itself, the time it is parked, and each hop over a link.
+
+import { type Span, type SpanContext, SpanKind } from '@opentelemetry/api'
+import type { Refusal } from '../../tc-core/link/contract.ts'
+import { shownMessage } from '../../tc-core/link/shown-resource.ts'
+import { formatTraceparent, isSampled } from '../../tc-core/telemetry/trace-context.ts'
+import {
+  Attribute,
+  EventName,
+  markFailed,
+  NOT_COMMITTED,
+  SpanName,
+  type Tracing,
+  traceTime
+} from '../../tc-core/telemetry/tracing.ts'
+import { statusName } from '../../tc-core/wire/messages/codes.ts'
+import { messages } from '../../tc-core/wire/messages/index.ts'
+import type { RequestSteps } from '../clients/pending.ts'
+
+/** What a trace needs to know of its request. */
+interface TracedRequest {
+  readonly type: number
+  readonly fragment: number
+  readonly client: { readonly applicationId: string }
+  readonly session: { readonly ip: string; readonly port: number }
+}
+
+/** All spans are exported together when the request ends, outer spans first, so that no span is ever without its parent. */
+export class RequestTrace implements RequestSteps {
+  readonly #tracing: Tracing
+  readonly #server: Span
+  readonly #context: SpanContext
+  /** Inner spans in the order of their start. Only the last one may still be open; its `end` is 0. */
+  readonly #inner: { readonly span: Span; end: number }[] = []
+  #link: SpanContext | null = null
+  #attempt = 0
+  /** The result contains the outcome of the transaction, and no other span does. */
+  readonly #hasOutcome: boolean
+
+  /**
+   * @param xid empty if no transaction began
+   * @param proposedBefore the begin was already sent under another XID
+   */
+  constructor(
+    tracing: Tracing,
+    request: TracedRequest,
+    xid: string,
+    parent: SpanContext,
+    start: number,
+    proposedBefore = false,
+    hasOutcome = false
+  ) {
+    this.#tracing = tracing
+    this.#hasOutcome = hasOutcome
+    const method = `seata.TC/${messages.find(request.type)?.name ?? '_OTHER'}`
+    const { client, session } = request
+    this.#server = tracing
+      .startSpan(method, SpanKind.SERVER, parent, start)
+      .setAttribute('rpc.system.name', 'seata')
+      .setAttribute('rpc.method', method)
+      .setAttribute('client.address', session.ip)
+      .setAttribute('client.port', session.port)
+      .setAttribute(Attribute.Xid, xid)
+      .setAttribute(Attribute.Application, client.applicationId)
+    this.#context = this.#server.spanContext()
+    if (proposedBefore) this.#server.addEvent(EventName.ProposedAnew, {}, start)
+    this.routed(request.fragment, start)
+  }
+
+  /** The request was assigned to a fragment, or to another one than before. */
+  routed(fragment: number, now: number): void {
+    this.#server.addEvent(EventName.Route, { [Attribute.Fragment]: fragment }, now)
+  }
+
+  get traceparent(): string {
+    return formatTraceparent(this.#link ?? this.#context)
+  }
+
+  get traceId(): string {
+    return isSampled(this.#context) ? this.#context.traceId : ''
+  }
+
+  get clientTraceparent(): string {
+    return formatTraceparent(this.#context)
+  }
+
+  proposedAnew(xid: string, fragment: number): void {
+    const now = traceTime()
+    this.#server.setAttribute(Attribute.Xid, xid)
+    this.#server.addEvent(EventName.ProposedAnew, {}, now)
+    this.routed(fragment, now)
+  }
+
+  #open(name: string, kind: SpanKind, fragment: number, now: number): Span {
+    this.#close(now)
+    const span = this.#tracing.startSpan(name, kind, this.#context, now).setAttribute(Attribute.Fragment, fragment)
+    this.#inner.push({ span, end: 0 })
+    return span
+  }
+
+  /** Ends the open inner span, if any, as failed if there is a reason. */
+  #close(now: number, reason?: string): void {
+    const last = this.#inner.at(-1)
+    if (last && last.end === 0) {
+      if (reason) markFailed(last.span, reason)
+      last.end = now
+    }
+  }
+
+  sent(now = traceTime()): void {
+    this.#attempt++
+    this.#close(now)
+  }
+
+  hop(node: string, fragment: number, now = traceTime()): void {
+    const span = this.#open(SpanName.Link, SpanKind.CLIENT, fragment, now)
+    this.#link = span.setAttribute(Attribute.Node, node).setAttribute(Attribute.Attempt, this.#attempt).spanContext()
+  }
+
+  refused(reason: Refusal, now = traceTime()): void {
+    this.#close(now, reason)
+    this.#link = null
+    this.#server.addEvent(EventName.Retry, { [Attribute.Reason]: reason, [Attribute.Attempt]: this.#attempt }, now)
+    if (reason === 'lost') this.#server.addEvent(EventName.LeaderChanged, {}, now)
+  }
+
+  parked(fragment: number, now = traceTime()): void {
+    this.#open(SpanName.Park, SpanKind.INTERNAL, fragment, now)
+  }
+
+  end(failure: { type: string; message: string } | null, answer: Buffer | null): void {
+    const now = traceTime()
+    this.#close(now, failure?.type)
+    if (failure) markFailed(this.#server, failure.type, shownMessage(failure.message))
+    else if (answer && this.#hasOutcome) this.#addOutcome(answer)
+    this.#server.end(now)
+    for (const { span, end } of this.#inner) span.end(end)
+  }
+
+  /** The status of the transaction is the last field of the result. */
+  #addOutcome(result: Buffer): void {
+    const status = result.at(-1)!
+    this.#server.setAttribute(Attribute.Status, statusName(status))
+    const reason = NOT_COMMITTED[status]
+    if (reason) markFailed(this.#server, reason)
+  }
+}

@@ -1,0 +1,139 @@
+// The HTTP API for operators, below /api/v1: shows the transactions, locks and clients of the whole cluster, and acts on transactions.
+import type { FastifyInstance, FastifyReply } from 'fastify'
+import { actorOf, addressOf } from '../../../gateway/http/caller.ts'
+import { requireKey } from '../../../gateway/http/signed-post.ts'
+import { CLIENTS_PATH } from '../../../gateway/operations/clients.ts'
+import type { ClientView, Operations } from '../../../gateway/operations/operations.ts'
+import type { Action, ActionPlan, LockFilter, TransactionFilter } from '../../../tc-core/link/operator.ts'
+import { about } from '../../http/schema.ts'
+import { Refused, useValidation } from '../../http/validation.ts'
+import { manyRoute } from './bulk-action.ts'
+import { type ClusterReport, reportCluster } from './cluster.ts'
+import { CLUSTER } from './cluster-view.ts'
+import { cursorText, parseCursor } from './cursor.ts'
+import { ACT_BODY, actionOptions, CLIENT_QUERY, LIST_QUERY, LOCK_QUERY, PLAN_BODY, XID_PARAM } from './inputs.ts'
+import { streamRoute } from './stream.ts'
+import type { Streams } from './streams.ts'
+import { CLIENTS, LOCKS, OVERVIEW, PAGE, PLAN, TRANSACTION } from './views.ts'
+
+const API = '/api/v1'
+
+export interface ApiOptions {
+  readonly operations: Operations
+  readonly ownClients: () => Promise<readonly ClientView[]>
+  readonly cluster: ClusterReport
+  readonly streams: Streams
+  /** The key of the cluster; empty if it has none. */
+  readonly key: string
+}
+
+interface ListQuery extends TransactionFilter {
+  readonly ended: boolean
+  readonly limit: number
+  readonly after?: string
+}
+
+interface ActBody extends Omit<Action, 'xid'> {
+  readonly reason: string
+  readonly by?: string
+  readonly confirm?: string
+}
+
+type WithXid = { Params: { xid: string } }
+
+export function apiRoutes(app: FastifyInstance, options: ApiOptions): void {
+  app.register(async (scope) => {
+    useValidation(scope)
+    scope.addHook('onRequest', async (_request, reply) => void reply.header('cache-control', 'no-store'))
+    questions(scope, options)
+    streamRoute(scope, options.streams)
+    scope.register(async (posts) => {
+      posts.addHook('onRequest', requireKey(options.key))
+      actions(posts, options.operations)
+      manyRoute(posts, options.operations)
+    })
+  })
+}
+
+function questions(scope: FastifyInstance, { operations, ownClients, cluster, key }: ApiOptions): void {
+  const overview = about('The state of all transactions, and those that need attention', OVERVIEW)
+  scope.get(`${API}/overview`, { schema: overview }, () => operations.overview())
+
+  const list = { ...about('Live or ended transactions, the newest first', PAGE), querystring: LIST_QUERY }
+  scope.get<{ Querystring: ListQuery }>(`${API}/transactions`, { schema: list }, async ({ query }) => {
+    const { ended, limit, after, ...filter } = query
+    const cursor = after === undefined ? {} : { after: parseCursor(after) }
+    const { next, ...page } = await operations.transactions(filter, { ended, limit, ...cursor })
+    return { ...page, next: next && cursorText(next) }
+  })
+
+  const one = { ...about('A transaction with its branches and events', TRANSACTION), params: XID_PARAM }
+  scope.get<WithXid>(`${API}/transactions/:xid`, { schema: one }, async ({ params: { xid } }) => {
+    const transaction = await operations.transaction(xid)
+    if (!transaction) throw new Refused(404, `there is no transaction ${xid}, and none is remembered`)
+    return transaction
+  })
+
+  const locks = { ...about('Locked rows, and who waits for them', LOCKS), querystring: LOCK_QUERY }
+  scope.get<{ Querystring: LockFilter & { limit: number } }>(`${API}/locks`, { schema: locks }, ({ query }) => {
+    const { limit, ...filter } = query
+    return operations.locks(filter, limit)
+  })
+
+  const clients = { ...about('Connected clients of all gateways', CLIENTS), querystring: CLIENT_QUERY }
+  scope.get<{ Querystring: { local: boolean } }>(CLIENTS_PATH, { schema: clients }, async ({ query: { local } }) =>
+    local ? { items: await ownClients(), unavailable: [] } : operations.clients()
+  )
+
+  const members = about('Nodes, fragments with their leaders, gateways and the store', CLUSTER)
+  scope.get(`${API}/cluster`, { schema: members }, () => reportCluster(cluster, key))
+}
+
+function actions(scope: FastifyInstance, operations: Operations): void {
+  const answers = (summary: string) => ({
+    ...about(summary, PLAN),
+    params: XID_PARAM,
+    response: { 200: PLAN, 409: { ...PLAN, description: 'The same with `refused`: nothing is done' } }
+  })
+  const answer = (reply: FastifyReply, plan: ActionPlan) => reply.code(plan.refused ? 409 : 200).send(plan)
+
+  const plan = { ...answers('Shows what an action would do, and changes nothing'), body: PLAN_BODY }
+  scope.post<WithXid & { Body: Omit<Action, 'xid'> }>(
+    `${API}/transactions/:xid/plan`,
+    actionOptions(plan),
+    async ({ params: { xid }, body }, reply) => answer(reply, await operations.plan(actionOf(xid, body)))
+  )
+
+  const act = { ...answers('Carries out an action'), body: ACT_BODY }
+  scope.post<WithXid & { Body: ActBody }>(
+    `${API}/transactions/:xid/act`,
+    actionOptions(act),
+    async (request, reply) => {
+      const { xid } = request.params
+      const { reason, by, confirm, ...rest } = request.body
+      const action = actionOf(xid, rest)
+      const plan = await operations.plan(action)
+      const actor = { by: actorOf(request, by), reason, from: addressOf(request) }
+      if (plan.refused) {
+        operations.impossible?.(action, actor, plan)
+        return answer(reply, plan)
+      }
+      if (plan.dangerous && confirm !== xid) return answer(reply, { ...plan, refused: UNCONFIRMED })
+      return answer(reply, await operations.act(action, actor))
+    }
+  )
+}
+
+const UNCONFIRMED = {
+  code: 'not-confirmed',
+  text: 'Data can become wrong. If you want this, send the XID as `confirm`.'
+}
+
+/** Refuses details that would be ignored: who pauses a branch must not pause the whole transaction. */
+function actionOf(xid: string, rest: Omit<Action, 'xid'>): Action {
+  const { action, branch, outcome, row } = rest
+  if (action !== 'mark' && (branch ?? outcome) !== undefined)
+    throw new Refused(400, `only mark has a branch and an outcome, not ${action}`)
+  if (action !== 'release' && row) throw new Refused(400, `only release has a row, not ${action}`)
+  return { ...rest, xid }
+}

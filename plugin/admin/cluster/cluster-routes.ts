@@ -1,0 +1,91 @@
+// Routes of every node for the cluster as a whole: its state and events, and changes of its settings and members.
+
+import type { FastifyInstance, FastifyRequest } from 'fastify'
+import { withBody } from '../../../gateway/http/body.ts'
+import { addressOf } from '../../../gateway/http/caller.ts'
+import { requireKey } from '../../../gateway/http/signed-post.ts'
+import { type Audit, failed } from '../../../tc-core/base/audit.ts'
+import { systemRuntime } from '../../../tc-core/base/runtime.ts'
+import { type Adapted, adaptMembers } from '../../../tc-core/cluster/admin/adapt-members.ts'
+import type { ClusterNode } from '../../../tc-core/node/cluster-node.ts'
+import type { NoteChange } from '../../backend/change.ts'
+import { CHANGE_CLUSTER, CLUSTER, CLUSTER_EVENTS, CLUSTER_SETTINGS } from './cluster-paths.ts'
+import { readMembers } from './member-list.ts'
+import { refusal, single } from './results.ts'
+import { ACTOR_BODY, ACTOR_FIELDS, CHANGE_CLUSTER_QUERY, whoActs, whyActs } from './who-acts.ts'
+
+const SETTINGS = {
+  type: 'object',
+  required: ['settings'],
+  properties: {
+    ...ACTOR_FIELDS,
+    settings: { type: 'object', minProperties: 1, maxProperties: 50, additionalProperties: { type: 'number' } }
+  }
+} as const
+
+interface Settings {
+  readonly settings: Readonly<Record<string, number>>
+}
+
+/**
+ * @param key the key of the cluster; if it is empty, everybody who reaches this port may call
+ * @param note is told who has changed what
+ * @param audit is told what anybody has done or tried
+ */
+export function clusterRoutes(
+  app: FastifyInstance,
+  node: ClusterNode,
+  { key, note, audit }: { readonly key: string; readonly note: NoteChange; readonly audit: Audit }
+): void {
+  app.get(CLUSTER, (_request, reply) => reply.header('cache-control', 'no-store').send(node.status))
+  app.get(CLUSTER_EVENTS, (_request, reply) =>
+    reply.header('cache-control', 'no-store').send({ items: node.events.toReversed() })
+  )
+  const callerOf = (request: FastifyRequest) => ({ who: whoActs(request), from: addressOf(request) })
+  const onRequest = requireKey(key)
+  app.post(CLUSTER_SETTINGS, { ...withBody({ schema: SETTINGS }), onRequest }, async (request, reply) => {
+    const caller = callerOf(request)
+    const reason = whyActs(request)
+    const answer = await node.changeSettings((request.body as Settings).settings, caller.who)
+    const about = { action: 'settings', subject: '', ...caller }
+    if ('refused' in answer) {
+      audit.record({ ...about, ...failed(answer.reason, reason) })
+      return reply.code(answer.refused === 'invalid' ? 400 : 409).send({ error: answer.reason })
+    }
+    const { changed } = answer
+    if (changed.length === 0) return answer
+    const textOf = (when: 'before' | 'after') => changed.map((one) => `${one.name}=${one[when]}`).join(' ')
+    audit.record({ ...about, result: 'done', reason, before: textOf('before'), after: textOf('after') })
+    note({ kind: 'settings', event: 'changed', subject: '', text: textOf('after') }, caller.who)
+    return answer
+  })
+  const schema = { ...ACTOR_BODY.schema, querystring: CHANGE_CLUSTER_QUERY }
+  app.post(CHANGE_CLUSTER, { ...ACTOR_BODY, schema, onRequest }, async (request) => {
+    const caller = callerOf(request)
+    const reason = whyActs(request)
+    const { raftClusterStr = '' } = request.query as { raftClusterStr?: string }
+    const listed = readMembers(raftClusterStr)
+    if (typeof listed === 'string') return refusal(listed)
+    const { node: me, members } = node.status
+    const { membership } = node
+    const answer = await adaptMembers({ membership, members, me, clock: systemRuntime }, listed, caller.who)
+    const about = { action: 'members', subject: '', ...caller }
+    if ('refused' in answer) {
+      audit.record({ ...about, ...failed(answer.reason, reason) })
+      return refusal(answer.reason)
+    }
+    const text = describe(answer)
+    if (answer.promoted.length + answer.removed.length > 0)
+      audit.record({ ...about, result: 'done', reason, after: text })
+    return single(null, text)
+  })
+}
+
+function describe({ promoted, removed, expected }: Adapted): string {
+  const parts = [
+    ...promoted.map((name) => `${name} may lead again`),
+    ...removed.map((name) => `${name} has left the cluster`),
+    ...(expected.length === 0 ? [] : [`no node has joined yet with the address ${expected.join(', ')}`])
+  ]
+  return parts.length === 0 ? 'nothing had to be changed' : parts.join('; ')
+}

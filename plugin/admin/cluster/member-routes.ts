@@ -1,0 +1,114 @@
+// Routes with which an operator changes the cluster, on the HTTP server of every node: `POST /members/<name>/drain`, `leave` and `promote`, and
+// `POST /cluster/confirm-upgrade`. admin/cluster/cluster-routes.ts has those for its settings.
+
+import type { FastifyInstance } from 'fastify'
+import { withBody } from '../../../gateway/http/body.ts'
+import { addressOf } from '../../../gateway/http/caller.ts'
+import { requireKey } from '../../../gateway/http/signed-post.ts'
+import { CHANGE_PATH, OPEN_PATH } from '../../../gateway/migration/node-record.ts'
+import { type AuditRecord, failed, NO_AUDIT } from '../../../tc-core/base/audit.ts'
+import type { UpgradeAnswer } from '../../../tc-core/cluster/admin/confirm-upgrade.ts'
+import type { MemberAnswer } from '../../../tc-core/cluster/admin/membership.ts'
+import { GROUP_CHANGES, type GroupChange } from '../../../tc-core/link/group-state.ts'
+import type { ClusterNode } from '../../../tc-core/node/cluster-node.ts'
+import type { Change, NoteChange } from '../../backend/change.ts'
+import { clusterRoutes } from './cluster-routes.ts'
+import { ACTOR_BODY, whoActs, whyActs } from './who-acts.ts'
+
+export const MEMBER_ACTIONS = ['drain', 'leave', 'promote'] as const
+export type MemberAction = (typeof MEMBER_ACTIONS)[number]
+export const CONFIRM_UPGRADE = '/cluster/confirm-upgrade'
+
+/** A move may name thousands of groups. */
+const GROUPS_BYTES = 1024 * 1024
+
+const TEXT = { type: 'string' } as const
+const texts = (...names: string[]) => ({
+  required: names,
+  properties: Object.fromEntries(names.map((name) => [name, TEXT]))
+})
+const gateway = { type: 'object', ...texts('id', 'name', 'url', 'localUrl', 'network') } as const
+const move = {
+  type: 'object',
+  required: ['id', 'groups', 'to', 'patience'],
+  properties: { id: TEXT, groups: { type: 'array', items: TEXT }, to: TEXT, patience: { type: 'number' } }
+} as const
+/** A change is kept for good, and every gateway reads it. */
+const CHANGE = {
+  type: 'object',
+  required: ['kind'],
+  properties: { kind: { enum: GROUP_CHANGES } },
+  oneOf: [
+    { properties: { kind: { const: 'gateway-started' }, gateway }, required: ['gateway'] },
+    { properties: { kind: { const: 'move-began' }, move, after: TEXT }, required: ['move', 'after'] },
+    {
+      properties: { kind: { enum: ['gateway-gone', 'move-finished', 'move-cancelled'] }, id: TEXT },
+      required: ['id']
+    }
+  ]
+} as const
+const GROUPS = {
+  type: 'object',
+  required: ['groups'],
+  properties: { groups: { type: 'array', items: { type: 'string' } } }
+} as const
+
+/**
+ * @param key the key of the cluster; if it is empty, everybody who reaches this port may call
+ * @param note is told who has changed what
+ * @param audit is told what anybody has done or tried
+ */
+export function operatorRoutes(
+  app: FastifyInstance,
+  node: ClusterNode,
+  key: string,
+  note: NoteChange,
+  audit = NO_AUDIT
+): void {
+  const onRequest = requireKey(key)
+  const post = (path: string, act: (name: string, by: string) => Promise<MemberAnswer | UpgradeAnswer>) =>
+    app.post<{ Params: { name?: string } }>(path, { ...ACTOR_BODY, onRequest }, async (request, reply) => {
+      const { name = '' } = request.params
+      // A drain is repeated until it is complete, but begins only once.
+      const before = node.health.members.find((member) => member.name === name)?.role
+      const who = whoActs(request)
+      const reason = whyActs(request)
+      const answer = await act(name, who)
+      const action = path.slice(path.lastIndexOf('/') + 1)
+      const isRepeated = action === 'drain' && before === 'draining'
+      const caller = { who, from: addressOf(request) }
+      if (!isRepeated) audit.record({ action, subject: name, ...caller, ...resultOf(answer, reason, before) })
+      if (!('refused' in answer)) {
+        const change = changeOf(answer, before)
+        if (change) note(change, who)
+        return answer
+      }
+      return reply.code(answer.refused === 'unknown' ? 404 : 409).send({ error: answer.reason })
+    })
+  for (const action of MEMBER_ACTIONS) post(`/members/:name/${action}`, (name, by) => node.membership[action](name, by))
+  post(CONFIRM_UPGRADE, (_name, by) => node.confirmUpgrade(by))
+  clusterRoutes(app, node, { key, note, audit })
+  const withGroups = (schema: object) => ({ ...withBody({ schema, bytes: GROUPS_BYTES }), onRequest })
+  app.post(CHANGE_PATH, withGroups(CHANGE), ({ body }) => node.groups.change(body as GroupChange))
+  app.post(OPEN_PATH, withGroups(GROUPS), ({ body }) =>
+    node.groups.openTransactions((body as { groups: string[] }).groups)
+  )
+}
+
+function resultOf(
+  answer: MemberAnswer | UpgradeAnswer,
+  reason: string,
+  before = ''
+): Pick<AuditRecord, 'result' | 'reason' | 'callerReason' | 'before' | 'after'> {
+  if ('refused' in answer) return { ...failed(answer.reason, reason), before }
+  if ('protocol' in answer) return { result: 'done', reason, after: `protocol ${answer.protocol}` }
+  return { result: 'done', reason, before, after: `${answer.role}, ${answer.replicas} replicas` }
+}
+
+/** What an action has changed; null if nothing. */
+function changeOf(answer: Exclude<MemberAnswer | UpgradeAnswer, { refused: unknown }>, before?: string): Change | null {
+  if ('protocol' in answer)
+    return answer.changed ? { kind: 'upgrade', event: 'confirmed', subject: '', text: String(answer.protocol) } : null
+  const { node, role } = answer
+  return role === before ? null : { kind: 'node', event: role === 'gone' ? 'left' : role, subject: node, text: '' }
+}

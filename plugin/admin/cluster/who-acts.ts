@@ -1,0 +1,34 @@
+// Who changes the cluster and why, for people who read it later.
+
+import type { FastifyRequest } from 'fastify'
+import { withBody } from '../../../gateway/http/body.ts'
+import { actorOf } from '../../../gateway/http/caller.ts'
+import { MAX_REASON } from '../../../tc-core/base/audit.ts'
+
+/** Longer names of callers are cut off. */
+const MAX_NAME = 100
+
+/** The fields with which a caller says who it is, and why it acts. `whyActs` checks the reason, because a schema would convert a number to a text. */
+export const ACTOR_FIELDS = { by: { type: 'string' }, reason: {} } as const
+/** The body of a change that has no other parameters. */
+export const ACTOR_BODY = withBody({ schema: { type: 'object', properties: ACTOR_FIELDS }, isOptional: true })
+/** Seata's own route `changeCluster` has its parameters in the query. */
+export const CHANGE_CLUSTER_QUERY = {
+  type: 'object',
+  properties: { raftClusterStr: { type: 'string' }, reason: ACTOR_FIELDS.reason }
+} as const
+
+/** The user, or how the caller names itself, or else its address. */
+export function whoActs(request: FastifyRequest): string {
+  const { by } = (request.body ?? {}) as { by?: unknown }
+  const { 'x-forwarded-for': from } = request.headers
+  return actorOf(request, typeof by === 'string' && by !== '' ? by : from?.toString()).slice(0, MAX_NAME)
+}
+
+/** The reason that the caller gives; empty if none. Throws an error with the status 400 if it is no text or too long. */
+export function whyActs({ body, query }: FastifyRequest): string {
+  const reason = (body as { reason?: unknown } | null)?.reason ?? (query as { reason?: unknown }).reason ?? ''
+  // Characters are counted as the schemas of other routes count them.
+  if (typeof reason === 'string' && [...reason].length <= MAX_REASON) return reason
+  throw Object.assign(new Error(`reason must be a text of at most ${MAX_REASON} characters`), { statusCode: 400 })
+}

@@ -1,0 +1,71 @@
+// The last events that a process has noticed, in memory; and those of several processes as one list.
+import type { Clock } from '../../../tc-core/base/runtime.ts'
+import type { Change } from '../../backend/change.ts'
+
+/** The path on every gateway, below the prefix of its routes, and on every node. */
+export const EVENTS_PATH = '/api/v1/events'
+export const MAX_EVENTS = 1_000
+/** All gateways notice the same changes, up to this much later than each other, and than whoever made them (ms). */
+const SAME_MS = 20_000
+
+export interface RecentEvent extends Change {
+  /** Unix ms. */
+  readonly at: number
+  /** The gateway that noticed it, or the node that was asked for it. */
+  readonly gateway: string
+  /** Who acted; empty if nobody did. */
+  readonly by: string
+}
+
+export class EventLog {
+  readonly #gateway: string
+  readonly #clock: Pick<Clock, 'now'>
+  readonly #events: RecentEvent[] = []
+
+  constructor(gateway: string, clock: Pick<Clock, 'now'>) {
+    this.#gateway = gateway
+    this.#clock = clock
+  }
+
+  add(change: Change, by = ''): void {
+    this.#events.push({ at: this.#clock.now(), gateway: this.#gateway, ...change, by })
+    if (this.#events.length <= MAX_EVENTS) return
+    // An action on a thousand transactions must not push out everything else.
+    const counts = Map.groupBy(this.#events, ({ kind }) => kind)
+    const [most] = [...counts.values()].sort((a, b) => b.length - a.length)
+    this.#events.splice(this.#events.indexOf(most![0]!), 1)
+  }
+
+  /** The newest first. */
+  get items(): RecentEvent[] {
+    return this.#events.toReversed()
+  }
+}
+
+/**
+ * The newest first. A change that several gateways have noticed is listed once, with the person who made it. Actions on transactions are known to one
+ * gateway only.
+ */
+export function merged(lists: readonly (readonly RecentEvent[])[]): RecentEvent[] {
+  const events: RecentEvent[] = []
+  /** The place of the last event of each kind. */
+  const places = new Map<string, number>()
+  for (const event of lists.flat().sort((a, b) => b.at - a.at)) {
+    const key = JSON.stringify([event.kind, event.event, event.subject, event.text])
+    const place = places.get(key)
+    const later = place === undefined ? undefined : events[place]
+    if (event.kind !== 'action' && later && isSame(later, event)) {
+      events[place!] = { ...later, by: later.by || event.by }
+    } else {
+      places.set(key, events.length)
+      events.push(event)
+    }
+  }
+  return events.slice(0, MAX_EVENTS)
+}
+
+/** Who makes a change tells it once, so two people have made two. */
+function isSame(later: RecentEvent, { at, gateway, by }: RecentEvent): boolean {
+  if (later.at - at > SAME_MS || (later.by !== '' && by !== '')) return false
+  return later.gateway !== gateway || later.by !== by
+}

@@ -1,0 +1,89 @@
+// Notices what happens in the cluster and who acts on transactions, and asks the other gateways and the nodes what they know.
+
+import type { RefusalLog } from '../../../gateway/http/refusal-log.ts'
+import { askGateways, type OtherGateway } from '../../../gateway/operations/clients.ts'
+import { type Operations, withAct } from '../../../gateway/operations/operations.ts'
+import { type Clock, every } from '../../../tc-core/base/runtime.ts'
+import type { Change } from '../../backend/change.ts'
+import type { ClusterAnswer } from '../api/cluster.ts'
+import { changesBetween, isComplete, type Look, lookAt } from './changes.ts'
+import { EVENTS_PATH, EventLog, merged, type RecentEvent } from './event-log.ts'
+
+export const LOOK_MS = 5_000
+/** A gateway that starts learns of nodes and leaders one by one, which is no news. After so many looks, what is missing is really missing. */
+const FIRST_LOOKS = 4
+
+export interface EventsOptions {
+  /** Of this gateway. */
+  readonly name: string
+  readonly clock: Clock
+  readonly cluster: () => Promise<ClusterAnswer>
+  readonly more: () => Pick<Look, 'protocol' | 'groups'>
+  /** The other gateways and the nodes. */
+  readonly others: () => readonly OtherGateway[]
+  readonly logRefusal?: RefusalLog
+}
+
+export class Events {
+  readonly #options: EventsOptions
+  readonly #log: EventLog
+  readonly #stop: () => void
+  #last: Look | null = null
+  #looks = 0
+  #isLooking = false
+
+  constructor(options: EventsOptions) {
+    this.#options = options
+    this.#log = new EventLog(options.name, options.clock)
+    this.#stop = every(options.clock, LOOK_MS, () => void this.#look())
+  }
+
+  close(): void {
+    this.#stop()
+  }
+
+  async #look(): Promise<void> {
+    // Nodes that do not answer are waited for.
+    if (this.#isLooking) return
+    this.#isLooking = true
+    try {
+      const { cluster, more } = this.#options
+      const look = lookAt(await cluster(), more(), this.#last)
+      if (this.#last && this.#looks >= FIRST_LOOKS) {
+        for (const change of changesBetween(this.#last, look)) this.#log.add(change)
+      }
+      this.#looks = isComplete(look) ? FIRST_LOOKS : this.#looks + 1
+      this.#last = look
+    } catch {
+      // The next look sees the same.
+    } finally {
+      this.#isLooking = false
+    }
+  }
+
+  /** Notes a change that somebody has made here. */
+  note(change: Change, by: string): void {
+    this.#log.add(change, by)
+  }
+
+  /** The same operations; whoever acts is noted. */
+  noting(operations: Operations): Operations {
+    return withAct(operations, async (action, actor) => {
+      const plan = await operations.act(action, actor)
+      const { xid, action: event } = action
+      if (!plan.refused) this.note({ kind: 'action', event, subject: xid, text: actor.reason }, actor.by)
+      return plan
+    })
+  }
+
+  /** What this gateway has noticed, the newest first. */
+  get own(): RecentEvent[] {
+    return this.#log.items
+  }
+
+  async all(): Promise<{ items: readonly RecentEvent[]; unavailable: readonly string[] }> {
+    const { others, logRefusal } = this.#options
+    const { lists, unavailable } = await askGateways<RecentEvent>(others(), EVENTS_PATH, logRefusal)
+    return { items: merged([this.own, ...lists]), unavailable }
+  }
+}

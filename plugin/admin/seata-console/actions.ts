@@ -1,0 +1,81 @@
+// What the actions of Seata's console do here. In Seata several of them lose data: they ask no RM, free rows that a rollback still needs, or end a
+// rollback without one of its branches. Here each becomes an action that is safe, or is refused with the reason.
+import type { Operations } from '../../../gateway/operations/operations.ts'
+import type { Action, ActionName, ActionPlan, Actor, Remains } from '../../../tc-core/link/operator.ts'
+import { Refused } from '../cluster/results.ts'
+import type { RowQuery } from './parameters.ts'
+
+export const GLOBAL_ACTIONS: readonly (readonly ['PUT' | 'DELETE', path: string, ActionName])[] = [
+  ['PUT', 'stopGlobalSession', 'pause'],
+  ['PUT', 'startGlobalSession', 'resume'],
+  ['PUT', 'sendCommitOrRollback', 'retry'],
+  // The name promises more: in Seata as well, phase two of a failed transaction is tried again.
+  ['PUT', 'changeGlobalStatus', 'retry'],
+  ['DELETE', 'deleteGlobalSession', 'give-up'],
+  ['DELETE', 'forceDeleteGlobalSession', 'give-up']
+]
+
+const REPAIRED =
+  'a branch is not deleted, because nobody would undo or complete its changes. If its data were repaired by hand, say so with: fastify-seata tx mark XID --branch ID --outcome committed|rolled-back'
+
+/** Nothing is done to single branches. */
+export const BRANCH_ACTIONS: readonly (readonly ['PUT' | 'DELETE', path: string, reason: string])[] = [
+  ['PUT', 'stopBranchSession', 'a branch cannot be stopped alone: stop the global transaction'],
+  ['PUT', 'startBranchSession', 'branches are never stopped alone: start the global transaction'],
+  ['DELETE', 'deleteBranchSession', REPAIRED],
+  ['DELETE', 'forceDeleteBranchSession', REPAIRED]
+]
+
+const REMAINS: Readonly<Record<Remains, string>> = {
+  'undo-log': 'its undo log stays',
+  prepared: 'it stays prepared in the database',
+  reserved: 'what it reserved stays reserved',
+  changes: 'its changes stay',
+  nothing: 'nothing stays'
+}
+
+/** Branches in a message. */
+const MAX_NAMED = 3
+
+export function releaseOf({
+  xid,
+  branchId: branch,
+  resourceId: resource,
+  tableName: table,
+  pk: key
+}: RowQuery): Action {
+  return { action: 'release', xid, branch, row: { resource, table, key } }
+}
+
+/**
+ * Carries the action out. If data can become wrong, the user has to know what will happen, and Seata's page cannot show that.
+ * @param isWarned the page has said so, as it does before it deletes a lock
+ */
+export async function carryOut(operations: Operations, action: Action, actor: Actor, isWarned = false): Promise<void> {
+  const plan = await operations.plan(action)
+  if (plan.refused) {
+    operations.impossible?.(action, actor, plan)
+    throw new Refused(plan.refused.text)
+  }
+  if (plan.dangerous && !isWarned) throw new Refused(dangerOf(action, plan))
+  const { refused } = await operations.act(action, actor)
+  if (refused) throw new Refused(refused.text)
+}
+
+function dangerOf({ action, xid }: Action, { branches, rows, rowCount }: ActionPlan): string {
+  const left = branches.filter(({ fate, remains }) => fate === 'forgotten' && remains !== 'nothing')
+  const isRolledBack = branches.some(({ fate }) => fate === 'called')
+  const more = left.length - MAX_NAMED
+  const row = `${rows[0]?.table}:${rows[0]?.key}`
+  const effects = [
+    // Rows are only freed before a rollback if an operator releases them.
+    ...(isRolledBack ? ['rows were released that others may have changed since'] : []),
+    ...left.slice(0, MAX_NAMED).map(({ id, resource, remains }) => `branch ${id} in ${resource}: ${REMAINS[remains]}`),
+    ...(more > 0 ? [`further branches: ${more}`] : []),
+    ...(rowCount > 0
+      ? [rowCount === 1 ? `row ${row} becomes free` : `${rowCount} rows become free, such as ${row}`]
+      : [])
+  ]
+  const named = effects.length > 0 ? ` (${effects.join('; ')})` : ''
+  return `data can become wrong${named}. To do it all the same: fastify-seata tx ${action} ${xid}`
+}

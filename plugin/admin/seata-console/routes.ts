@@ -1,0 +1,174 @@
+// The HTTP endpoints of Seata's own console, in its format, for its naming server, its MCP tools and seata-k8s. docs/seata-console.md has a table.
+
+import type { FastifyError, FastifyInstance, FastifyRequest } from 'fastify'
+import { ignoreBodies, WITHOUT_BODY } from '../../../gateway/http/body.ts'
+import { addressOf, callerOf as provenCaller } from '../../../gateway/http/caller.ts'
+import { NotAnswered } from '../../../gateway/operations/not-answered.ts'
+import type { Operations } from '../../../gateway/operations/operations.ts'
+import { type Audit, NO_AUDIT } from '../../../tc-core/base/audit.ts'
+import { type Action, STAGES } from '../../../tc-core/link/operator.ts'
+import { checkOfTexts } from '../../http/validation.ts'
+import { callerOf, namingServerUser } from '../../security/access/naming-server-token.ts'
+import type { ChangeMembers } from '../cluster/change-members.ts'
+import { CHANGE_CLUSTER } from '../cluster/cluster-paths.ts'
+import { Refused, refusal, single } from '../cluster/results.ts'
+import { CHANGE_CLUSTER_QUERY, whyActs } from '../cluster/who-acts.ts'
+import { BRANCH_ACTIONS, carryOut, GLOBAL_ACTIONS, releaseOf } from './actions.ts'
+import { listLocks } from './locks.ts'
+import {
+  BRANCH,
+  type BranchQuery,
+  LOCK_QUERY,
+  type LockQuery,
+  ROW,
+  type RowQuery,
+  SESSION_QUERY,
+  type SessionQuery,
+  TRANSACTION,
+  type TransactionQuery,
+  withoutBlanks
+} from './parameters.ts'
+import { listSessions } from './sessions.ts'
+
+const CONSOLE = '/api/v1/console'
+const NO_USERS = 'there are no users here, so the token is not needed and says nothing'
+const NO_RAFT = 'there are no nodes behind this process, so nothing had to be changed'
+const GROUPS =
+  'this gateway serves every transaction group. Which of them the naming server knows is set with groups= in the option registry'
+const KEY =
+  'the cluster has a key, so actions need a token that is signed with it: set seata.security.secretKey of the naming server to the key. Its MCP tools send no token; use the commands of fastify-seata instead'
+
+export interface SeataConsoleOptions {
+  /** The key of the cluster; empty if it has none. Actions need it then. */
+  readonly key: string
+  /** There are users, and a login for them. */
+  readonly hasLogin?: boolean
+  /** Another key that is accepted too; empty if there is none. */
+  readonly acceptedKey?: string
+  /** Adapts the nodes of the cluster to a list; null if there are none. */
+  readonly changeMembers?: ChangeMembers | null
+  /** Is told of refused actions. */
+  readonly audit?: Audit
+}
+
+export function seataConsoleRoutes(scope: FastifyInstance, operations: Operations, options: SeataConsoleOptions): void {
+  scope.register(async (app) => {
+    prepare(app)
+    lists(app, operations)
+    actions(app, operations, options)
+    others(app, operations, options)
+    if (!options.hasLogin) loginOfNobody(app)
+  })
+}
+
+/** Everything but a body that is too large is answered with the HTTP status 200, because Seata's page does not show the reason otherwise. */
+function prepare(app: FastifyInstance): void {
+  // No route has a body that matters, but proxies send a content type without one.
+  ignoreBodies(app)
+  app.addHook('preValidation', async (request, reply) => {
+    reply.header('cache-control', 'no-store')
+    request.query = withoutBlanks(request.query as object as Record<string, unknown>)
+  })
+  app.setValidatorCompiler(({ schema }) => checkOfTexts(schema as object))
+  app.setErrorHandler((error: FastifyError, request, reply) => {
+    const isExpected = error instanceof Refused || error instanceof NotAnswered || (error.statusCode ?? 500) < 500
+    if (!isExpected) request.log.error(error, `${request.method} ${request.url} failed`)
+    return reply.code(error.statusCode === 413 ? 413 : 200).send(refusal(error.message))
+  })
+}
+
+function lists(app: FastifyInstance, operations: Operations): void {
+  app.get(`${CONSOLE}/globalSession/query`, { schema: SESSION_QUERY }, ({ query }) =>
+    listSessions(operations, query as SessionQuery)
+  )
+  app.get(`${CONSOLE}/globalLock/query`, { schema: LOCK_QUERY }, ({ query }) =>
+    listLocks(operations, query as LockQuery)
+  )
+  // The page asks this before it deletes a lock, to warn that a branch may still need it.
+  app.get(`${CONSOLE}/globalLock/check`, { schema: BRANCH }, async ({ query }) => {
+    const { xid, branchId } = query as BranchQuery
+    const transaction = await operations.transaction(xid)
+    return single(transaction?.branchList.some(({ id, done }) => id === branchId && !done) ?? false)
+  })
+}
+
+function actions(app: FastifyInstance, operations: Operations, options: SeataConsoleOptions): void {
+  const proving = (action: string) => ({
+    ...WITHOUT_BODY,
+    onRequest: async (request: FastifyRequest) =>
+      requireProof(request, options, action, String((request.query as Partial<TransactionQuery>).xid ?? '').trim())
+  })
+  const act = async (request: FastifyRequest, action: Action, isWarned = false) => {
+    const from = addressOf(request)
+    const path = request.routeOptions.url!
+    const reason = `${path.slice(path.lastIndexOf('/') + 1)} in Seata's console, from ${request.ip}`
+    await carryOut(operations, action, { by: callerOf(request), reason, from }, isWarned)
+    return single()
+  }
+  for (const [method, path, action] of GLOBAL_ACTIONS) {
+    const url = `${CONSOLE}/globalSession/${path}`
+    app.route({
+      ...proving(action),
+      method,
+      url,
+      schema: TRANSACTION,
+      handler: (request) => act(request, { action, xid: (request.query as TransactionQuery).xid })
+    })
+  }
+  for (const [method, path, reason] of BRANCH_ACTIONS) {
+    app.route({
+      ...WITHOUT_BODY,
+      method,
+      url: `${CONSOLE}/branchSession/${path}`,
+      schema: BRANCH,
+      handler: async () => refusal(reason)
+    })
+  }
+  app.delete(`${CONSOLE}/globalLock/delete`, { ...proving('release'), schema: ROW }, (request) =>
+    act(request, releaseOf(request.query as RowQuery), true)
+  )
+}
+
+/** Throws if the cluster has a key, and the caller has neither logged in nor a token that is signed with it. */
+function requireProof(
+  request: FastifyRequest,
+  { key, acceptedKey = '', audit = NO_AUDIT }: SeataConsoleOptions,
+  action: string,
+  subject: string
+): void {
+  if (key === '' || provenCaller(request)) return
+  if ([key, acceptedKey].some((one) => namingServerUser(one, request) !== null)) return
+  const reason = 'there is no token that is signed with the cluster key'
+  audit.record({ result: 'refused', action, subject, who: '', from: addressOf(request), reason })
+  throw new Refused(KEY)
+}
+
+function others(app: FastifyInstance, operations: Operations, options: SeataConsoleOptions): void {
+  // Seata answers ten rows of sample data with these fields.
+  app.get('/api/v1/overview/getData', async () => {
+    const { stages } = await operations.overview()
+    return single(STAGES.map((stage, id) => ({ id, name: `${stage}: ${stages[stage] ?? 0}` })))
+  })
+  // seata-k8s announces the members of a Raft group.
+  const onRequest = async (request: FastifyRequest) => {
+    if (options.changeMembers) requireProof(request, options, 'members', '')
+  }
+  const schema = { querystring: CHANGE_CLUSTER_QUERY }
+  app.post(CHANGE_CLUSTER, { ...WITHOUT_BODY, schema, onRequest }, async (request) => {
+    if (!options.changeMembers) return single(null, NO_RAFT)
+    const { raftClusterStr = '' } = request.query as { raftClusterStr?: string }
+    return options.changeMembers(raftClusterStr, callerOf(request), whyActs(request))
+  })
+  // The naming server takes every answer with the HTTP status 200 for a success.
+  for (const path of ['addVGroup', 'removeVGroup'])
+    app.get(`/vgroup/v1/${path}`, async (_request, reply) => reply.code(409).send(refusal(GROUPS)))
+}
+
+/** Seata clients and seata-k8s log in if they are configured to. */
+function loginOfNobody(app: FastifyInstance): void {
+  app.post('/api/v1/auth/login', WITHOUT_BODY, async (_request, reply) => {
+    const token = 'Bearer none'
+    reply.header('authorization', token)
+    return single(token, NO_USERS)
+  })
+}

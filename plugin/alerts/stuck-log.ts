@@ -1,0 +1,32 @@
+// Logs transactions whose phase two does not come to an end: once a minute, as long as there are some, in the process that leads them.
+import type { Logger } from '../../tc-core/base/logger.ts'
+import { every, systemRuntime } from '../../tc-core/base/runtime.ts'
+import type { TransactionSummary } from '../../tc-core/link/operator.ts'
+import { askLed, type LedFragments } from '../backend/led-overviews.ts'
+
+const PERIOD_MS = 60_000
+/** XIDs in a line. */
+const MAX_NAMED = 10
+
+/** Returns a function that ends it. */
+export function logStuck(options: LedFragments & { readonly logger: Logger }): () => void {
+  const { logger, runtime = systemRuntime } = options
+  const ask = askLed(options)
+  const look = async () => {
+    const stuck = (await ask()).flatMap((overview) => overview?.retrying ?? [])
+    if (stuck.length > 0) logger.warn(...lineOf(stuck.sort((a, b) => a.begun - b.begun)))
+  }
+  return every(
+    runtime,
+    PERIOD_MS,
+    () => void look().catch((err) => logger.error({ err }, 'stuck transactions cannot be listed'))
+  )
+}
+
+function lineOf(stuck: readonly TransactionSummary[]): [object, string] {
+  const { xid, status, application, name, attempts, trouble, begun } = stuck[0]!
+  const xids = stuck.slice(0, MAX_NAMED).map(({ xid }) => xid)
+  const count = stuck.length === 1 ? '1 transaction is' : `${stuck.length} transactions are`
+  const text = `${count} in phase two for long; the oldest is ${xid}: ${trouble}`
+  return [{ xids, status, application, name, attempts, begun: new Date(begun).toISOString() }, text]
+}

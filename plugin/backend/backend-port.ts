@@ -1,0 +1,78 @@
+// What a gateway needs of whatever stands behind it.
+import type { FastifyInstance } from 'fastify'
+import type { JavaServerState } from '../../gateway/java/java-upstream.ts'
+import type { LinkState } from '../../gateway/nodes/links.ts'
+import type { Audit } from '../../tc-core/base/audit.ts'
+import type { GatewayAddress, Upstream } from '../../tc-core/link/contract.ts'
+import type { GroupRecord } from '../../tc-core/link/group-state.ts'
+import type { MissingReplicas } from '../../tc-core/link/link-frames.ts'
+import type { NodeHealth } from '../../tc-core/node/single-node.ts'
+import type { StoreAnswers } from '../../tc-core/replica/common/store-answers.ts'
+import type { Family } from '../../tc-core/telemetry/metrics.ts'
+import type { HttpAddress } from '../http/http-address.ts'
+import type { NoteChange } from './change.ts'
+
+/** The health of a gateway's links to nodes. */
+export interface ClusterHealth {
+  readonly ok: boolean
+  /** Empty until a node has been reached. */
+  readonly storeId: string
+  readonly nodes: readonly LinkState[]
+  readonly fragments: readonly { readonly fragment: number; readonly leader: string | null }[]
+  /** Fragments with too few replicas. */
+  readonly missingReplicas: readonly MissingReplicas[]
+  /** How many routes the periodic check found wrong and corrected. */
+  readonly routesCorrected: number
+}
+
+/** The state of Java servers in `/health/detail`. */
+export interface JavaHealth {
+  readonly upstream: string
+  /** Whether requests can be sent to them now. */
+  readonly serves: boolean
+  /** The transaction groups that belong to them; empty: all that belong to no other upstream. */
+  readonly groups: readonly string[]
+  readonly servers: readonly JavaServerState[]
+}
+
+export interface Backend {
+  /** The name of this gateway. */
+  readonly name: string
+  readonly upstream: Upstream
+  /** All gateways of the cluster. */
+  gateways(): readonly GatewayAddress[]
+  /** The store, or the configured nodes. For people. */
+  readonly store: string
+  /** Returns the address of a node's HTTP server; null if the node runs in this process. */
+  readonly httpOf: ((node: string) => string | undefined) | null
+  readonly families: readonly Family[]
+  /** Whether the store answers; undefined if there is none. */
+  readonly storeAnswers?: StoreAnswers | undefined
+  /** Adds HTTP routes of its own. `note` is told what people have changed with them, and `audit` also what they have tried. */
+  routes?(app: FastifyInstance, note: NoteChange, audit: Audit): void
+  /** The gateway listens. Called before `start`, and again when the app listens. */
+  join?(http: HttpAddress): void
+  /** Opens the store, if there is one. */
+  open(): Promise<void>
+  /** Resolves when the backend serves, or is found to be unable to: see `health`. This may take any time. */
+  start(): Promise<void>
+  /** Tells clients where to connect: `host:port` for Seata's protocol and for HTTP. */
+  announce(transaction: string, control: string): void
+  /** Sends clients to other gateways. */
+  withdraw(): void
+  /** Waits up to `ms` for requests in flight. */
+  stop(ms: number): Promise<void>
+  /** What is wrong, in words. */
+  troubles(): string[]
+  health(): NodeHealth | ClusterHealth
+}
+
+/** Our own nodes, in this process or in a cluster. */
+export interface NodesBackend extends Backend {
+  readonly record: GroupRecord
+}
+
+/** The fragments of this process. Behind a gateway, the nodes have them. */
+export function ownFragments(health: NodeHealth | ClusterHealth): NodeHealth['fragments'] {
+  return 'nodes' in health ? [] : health.fragments
+}

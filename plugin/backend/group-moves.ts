@@ -1,0 +1,147 @@
+// Lets a gateway with our own nodes and Java servers behind it move transaction groups between them.
+import { randomUUID } from 'node:crypto'
+import { readFileSync, readlinkSync } from 'node:fs'
+import type { FastifyInstance } from 'fastify'
+import { JavaConsole } from '../../gateway/java/java-console.ts'
+import { type AskOpen, openAtNodes } from '../../gateway/java/open-transactions.ts'
+import { groupRoutes } from '../../gateway/migration/group-routes.ts'
+import { HttpPeer } from '../../gateway/migration/http-peer.ts'
+import { type GatewayPeer, Mover, type Survey } from '../../gateway/migration/mover.ts'
+import type { Upstreams } from '../../gateway/migration/upstreams.ts'
+import { type Audit, NO_AUDIT } from '../../tc-core/base/audit.ts'
+import { every, systemRuntime } from '../../tc-core/base/runtime.ts'
+import type { Upstream } from '../../tc-core/link/contract.ts'
+import { type GroupRecord, type MovingGateway, NODES } from '../../tc-core/link/group-state.ts'
+import type { HttpAddress } from '../http/http-address.ts'
+import type { NoteChange } from './change.ts'
+
+export interface GroupMovesOptions {
+  readonly upstreams: Upstreams
+  readonly nodes: Upstream
+  readonly record: GroupRecord
+  /** The key of the cluster; empty if it has none. */
+  readonly key: string
+  /** The name of this gateway. */
+  readonly name: string
+  /** The names of all gateways that our nodes know. */
+  readonly gateways: () => readonly string[]
+}
+
+/** How long a stop waits until the record knows that this gateway is gone (ms). */
+const LEAVE_MS = 1_000
+/** How often other gateways are told which rows transactions lock (ms). */
+const TELL_MS = 1_000
+
+export class GroupMoves {
+  readonly #options: GroupMovesOptions
+  readonly #id = randomUUID()
+  readonly #network = networkOf()
+  /** Since when this gateway knows which rows groups share (ms). */
+  #since = systemRuntime.steady()
+  readonly #openAt: ReadonlyMap<string, AskOpen>
+  readonly #mover: Mover
+  readonly #self: GatewayPeer
+  #stopTelling: () => void = () => {}
+  #note: NoteChange = () => {}
+  #audit = NO_AUDIT
+
+  constructor(options: GroupMovesOptions) {
+    this.#options = options
+    const { upstreams, nodes, record, gateways } = options
+    const { places, resources } = upstreams
+    const consoles = upstreams.java.map((servers) => [servers.name, new JavaConsole(servers)] as const)
+    this.#openAt = new Map<string, AskOpen>([
+      [NODES, openAtNodes(nodes, record)],
+      ...consoles.map(([name, console]) => [name, console.open.bind(console)] as const)
+    ])
+    const names: Survey['upstreams'] = [
+      [NODES, []],
+      ...upstreams.java.map(({ name, url }) => [name, url.groups] as const)
+    ]
+    this.#self = {
+      survey: async () => ({
+        upstreams: names,
+        uses: resources.uses,
+        seen: [...resources.seen],
+        learnedFor: systemRuntime.steady() - this.#since,
+        movesUpstreams: true
+      }),
+      adopt: (state) => places.adopt(state)
+    }
+    this.#mover = new Mover({
+      clock: systemRuntime,
+      record,
+      upstreams: names,
+      configured: (group) => upstreams.configured(group),
+      peer: (gateway) => (gateway.id === this.#id ? this.#self : this.#peer(gateway)),
+      gateways,
+      serves: (place) => upstreams.servesAt(place),
+      openAt: (place) => this.#openAt.get(place),
+      moved: (groups, { to, by = '', from = '', reason = '' }) => {
+        for (const subject of groups) {
+          this.#note({ kind: 'group', event: 'moved', subject, text: to }, by)
+          this.#audit.record({ result: 'done', action: 'move', subject, who: by, from, reason, after: to })
+        }
+      },
+      id: randomUUID
+    })
+  }
+
+  #peer(gateway: MovingGateway): HttpPeer {
+    return new HttpPeer(gateway, this.#options.key, this.#network)
+  }
+
+  /** @param note is told who has moved a group */
+  routes(app: FastifyInstance, note: NoteChange, audit: Audit): void {
+    this.#note = note
+    this.#audit = audit
+    const { upstreams, key } = this.#options
+    const { places, resources } = upstreams
+    groupRoutes(app, { key, audit, id: this.#id, places, resources, mover: this.#mover, peer: this.#self })
+  }
+
+  join({ url, localUrl }: HttpAddress): void {
+    const { upstreams, name } = this.#options
+    const joined = upstreams.places.join({ id: this.#id, name, url, localUrl, network: this.#network })
+    void joined.then(() => this.#ask())
+    this.#stopTelling()
+    this.#stopTelling = every(systemRuntime, TELL_MS, () => this.#tell())
+  }
+
+  get #others(): HttpPeer[] {
+    const gateways = this.#options.upstreams.places.state?.gateways ?? []
+    return gateways.filter(({ id }) => id !== this.#id).map((gateway) => this.#peer(gateway))
+  }
+
+  /** A gateway that starts learns what the others know: they may be restarted next. */
+  #ask(): void {
+    const hear = ({ uses, learnedFor }: Survey) => {
+      this.#options.upstreams.resources.hear({ uses, foreign: [] })
+      this.#since = Math.min(this.#since, systemRuntime.steady() - learnedFor)
+    }
+    for (const other of this.#others) void other.survey().then(hear, () => {})
+  }
+
+  /** A gateway that does not hear it has others to ask, or learns it from the next transaction. */
+  #tell(): void {
+    const news = this.#options.upstreams.resources.takeNews()
+    if (!news) return
+    for (const other of this.#others) void other.tell(news).catch(() => {})
+  }
+
+  /** This gateway sends nothing any more, so nobody has to ask it before a move. */
+  async leave(): Promise<void> {
+    this.#stopTelling()
+    const left = this.#options.record.change({ kind: 'gateway-gone', id: this.#id }).catch(() => {})
+    await Promise.race([left, systemRuntime.sleep(LEAVE_MS)])
+  }
+}
+
+/** Identifies the network interfaces of this process: containers have their own. Empty where that is not known. */
+function networkOf(): string {
+  try {
+    return `${readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim()} ${readlinkSync('/proc/self/ns/net')}`
+  } catch {
+    return ''
+  }
+}

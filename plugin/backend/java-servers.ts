@@ -1,0 +1,85 @@
+// Puts Java servers behind the gateway, beside our own nodes if there are any.
+
+import type { Metadata } from '../../gateway/discovery/metadata.ts'
+import { type JavaUrl, parseJavaUrl } from '../../gateway/java/java-url.ts'
+import { Upstreams } from '../../gateway/migration/upstreams.ts'
+import type { Logger } from '../../tc-core/base/logger.ts'
+import { systemRuntime } from '../../tc-core/base/runtime.ts'
+import { urlsOf } from '../config/options/values.ts'
+import type { Backend, ClusterHealth, JavaHealth, NodesBackend } from './backend-port.ts'
+import { GroupMoves } from './group-moves.ts'
+
+/** What `/health/detail` says of our own nodes if there are none. */
+const NO_NODES: ClusterHealth = {
+  ok: true,
+  storeId: '',
+  nodes: [],
+  fragments: [],
+  missingReplicas: [],
+  routesCorrected: 0
+}
+
+export interface JavaServersOptions {
+  /** The option `upstream`. */
+  readonly upstream: string
+  /** The key of the cluster; empty if it has none. */
+  readonly key: string
+  readonly logger: Logger
+  readonly metadata: Metadata
+}
+
+/** @param own null if there are only Java servers */
+export function withJavaServers(own: NodesBackend | null, options: JavaServersOptions): Backend {
+  const { logger, metadata, key } = options
+  const upstreams = new Upstreams({
+    nodes: own?.upstream ?? null,
+    ownPrefixes: () => own?.gateways().map(({ transaction }) => transaction) ?? [],
+    record: own?.record ?? null,
+    urls: urlsOf(options.upstream).map((url) => parseJavaUrl(url) as JavaUrl),
+    logger,
+    runtime: systemRuntime
+  })
+  const java = upstreams.java
+  const gateways = () => own?.gateways().map(({ name }) => name) ?? []
+  const moves =
+    own && new GroupMoves({ upstreams, nodes: own.upstream, record: own.record, key, name: own.name, gateways })
+  const health = (): JavaHealth[] =>
+    upstreams.javaInUse.map(({ name, serves, url, servers }) => ({
+      upstream: name,
+      serves,
+      groups: url.groups,
+      servers
+    }))
+  const troubles = () => [
+    ...(own?.troubles() ?? []),
+    ...upstreams.javaInUse.flatMap((servers) => servers.troubles),
+    ...upstreams.troubles
+  ]
+  return {
+    name: own?.name ?? 'local',
+    upstream: upstreams,
+    gateways: () => own?.gateways() ?? [],
+    get store() {
+      return [own?.store ?? [], ...java.map(({ name }) => name)].flat().join(', ')
+    },
+    httpOf: own?.httpOf ?? null,
+    families: own?.families ?? [],
+    storeAnswers: own?.storeAnswers,
+    routes: (app, note, audit) => moves?.routes(app, note, audit),
+    join: (http) => moves?.join(http),
+    open: async () => own?.open(),
+    start: async () => own?.start(),
+    announce: (transaction, control) => {
+      if (own) own.announce(transaction, control)
+      else metadata.set([{ name: 'local', transaction, control }])
+    },
+    withdraw: () => own?.withdraw(),
+    stop: async (ms) => {
+      upstreams.close()
+      await moves?.leave()
+      await own?.stop(ms)
+    },
+    troubles,
+    health: () => ({ ...(own?.health() ?? NO_NODES), ok: troubles().length === 0, upstreams: health() })
+  }
+}

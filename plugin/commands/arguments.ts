@@ -1,0 +1,225 @@
+// Reads a command's options from flags, SEATA_ variables and files. A flag wins over a variable, and a variable over the file.
+
+import { parseArgs } from 'node:util'
+import { parseRegistryUrl } from '../../gateway/discovery/registry/url.ts'
+import { withoutLogin } from '../../tc-core/base/secrets.ts'
+import { type Config, configure, nearest } from '../config/config.ts'
+import { isSecret } from '../config/options/option.ts'
+import {
+  allowedOf,
+  type Command,
+  defaultOf,
+  flagOf,
+  hasOption,
+  OPTIONS,
+  type Option,
+  variableOf
+} from '../config/options/options.ts'
+import { warningOf } from '../config/options/secret-warnings.ts'
+import { folderOf, parseValue, sameName, urlsOf } from '../config/options/values.ts'
+import type { Note } from '../config/seata/row.ts'
+import { optionsOf, readSources, type Sources, withConfigCenter } from '../config/seata/sources.ts'
+import { isOfKubernetes, OWN_VARIABLES } from '../config/seata/variables.ts'
+import { invalid } from '../system/invalid.ts'
+
+export interface Arguments {
+  readonly help: boolean
+  readonly config: Config
+  /** The options that were given, as parsed, and the folder of the store. For people. */
+  readonly given: Readonly<Record<string, unknown>>
+  /** SEATA_ variables that are not options, perhaps misspelt. */
+  readonly unknownVariables: readonly string[]
+  /** What happened to settings of Seata's server in the file, and warnings about secrets. */
+  readonly notes: readonly Note[]
+}
+
+const HELP: Arguments = { help: true, config: {} as Config, given: {}, unknownVariables: [], notes: [] }
+
+/** Reads all sources, including the configuration center that Seata's settings may name. Throws SEATA_OPTION_INVALID. */
+export async function loadArguments(
+  command: Command,
+  args: readonly string[],
+  env: NodeJS.ProcessEnv
+): Promise<Arguments> {
+  const flags = readFlags(args, command)
+  return flags.has('help') ? HELP : combine(command, flags, env, await withConfigCenter(localSources(flags, env)))
+}
+
+/** The same without the configuration center. */
+export function readArguments(command: Command, args: readonly string[], env: NodeJS.ProcessEnv): Arguments {
+  const flags = readFlags(args, command)
+  return flags.has('help') ? HELP : combine(command, flags, env, localSources(flags, env))
+}
+
+function localSources(flags: ReadonlyMap<string, string>, env: NodeJS.ProcessEnv): Sources {
+  return readSources(flags.get('config') || env.SEATA_CONFIG || '', env)
+}
+
+function combine(
+  command: Command,
+  flags: ReadonlyMap<string, string>,
+  env: NodeJS.ProcessEnv,
+  sources: Sources
+): Arguments {
+  const options = OPTIONS.filter((option) => hasOption(command, option))
+  const given: Record<string, unknown> = Object.create(null)
+  const names = new Map<string, string>()
+  for (const option of options) {
+    const variable = variableOf(option)
+    const flag = flags.get(flagOf(option).slice(2))
+    // Compose and Helm set variables without a value to an empty text.
+    const text = flag ?? (isOfKubernetes(variable, env[variable]) ? undefined : env[variable] || undefined)
+    if (parseValue(option, text) === undefined) continue
+    given[option.key] = text
+    names.set(option.key, flag === undefined ? variable : flagOf(option))
+  }
+  const fromFile = optionsOf(sources, { command, has: (option) => names.has(option) })
+  for (const [key, { value, from }] of fromFile.values) {
+    // One file may serve several commands, so options of other commands are ignored.
+    if (names.has(key) || OPTIONS.some((option) => option.key === key && !options.includes(option))) continue
+    given[key] = value
+    names.set(key, from)
+  }
+  const known = new Set([...OWN_VARIABLES, ...fromFile.variables])
+  const config = configure(given, command, (key) => names.get(key) ?? key)
+  return {
+    help: false,
+    config,
+    given: describeGiven(config, names),
+    unknownVariables: Object.keys(env).filter(
+      (name) => name.startsWith('SEATA_') && !known.has(name) && !isOfKubernetes(name, env[name])
+    ),
+    notes: [...fromFile.notes, ...secretNotes(options, config, names, env)]
+  }
+}
+
+function secretNotes(
+  options: readonly Option[],
+  config: Config,
+  names: ReadonlyMap<string, string>,
+  env: NodeJS.ProcessEnv
+): Note[] {
+  return options.filter(isSecret).flatMap((option) => {
+    const name = names.get(option.key) ?? (variableOf(option) in env ? variableOf(option) : undefined)
+    const secret = String(config[option.key as keyof Config])
+    // Only without the cluster key is something open. The others are often left empty in templates.
+    const text = name && (secret !== '' || option.key === 'clusterKey') && warningOf(name, secret)
+    return text ? [{ level: 'warn', text }] : []
+  })
+}
+
+function describeGiven(config: Config, names: ReadonlyMap<string, string>): Record<string, unknown> {
+  const values = config as unknown as Record<string, unknown>
+  const shown = (key: string) => {
+    const value = values[key]
+    if (typeof value !== 'string' || value === '') return value
+    return OPTIONS.some((option) => option.key === key && isSecret(option)) ? '…' : withoutLogin(value)
+  }
+  const given = Object.fromEntries([...names.keys()].map((key) => [key, shown(key)]))
+  const folder = folderOf(config.kv ?? '')
+  if (given.upstream !== undefined) given.upstream = urlsOf(config.upstream).map(withoutLogin).join(' ')
+  if (given.registry !== undefined) {
+    const registries = urlsOf(config.registry).flatMap(parseRegistryUrl)
+    given.registry = registries.map(({ shown }) => shown).join(' ')
+  }
+  return { ...given, ...(folder !== null && { folder }) }
+}
+
+function readFlags(args: readonly string[], command: Command): Map<string, string> {
+  const options = OPTIONS.filter((option) => hasOption(command, option))
+  const booleans = new Map(
+    options.filter(({ type }) => type === 'boolean').map((option) => [flagOf(option).slice(2), option])
+  )
+  const known = ['config', 'help', ...options.map((option) => flagOf(option).slice(2))]
+  const secrets = options.filter(isSecret).map((option) => flagOf(option).slice(2))
+  const flags = new Map<string, string>()
+  const written = args.map((arg) => normalizedFlag(arg, known))
+  const { tokens } = parseArgs({ args: written, strict: false, tokens: true, options: optionTypes(known) })
+  let last = ''
+  for (const token of tokens) {
+    // `--learner false`
+    const before = booleans.get(last)
+    const isValue = token.kind === 'positional' && before && typeof parseValue(before, token.value) === 'boolean'
+    if (isValue) flags.set(last, token.value)
+    if (token.kind !== 'option' && secrets.includes(last)) throw afterSecret(last)
+    if (token.kind !== 'option') last = ''
+    if (isValue) continue
+    if (token.kind !== 'option') throw notAnOption(args[token.index]!)
+    const { name, value } = token
+    if (!known.includes(name))
+      throw secrets.includes(last) && !nearest(name) ? afterSecret(last) : notAnOption(args[token.index]!)
+    // `--cluster-key $KEY --learner` with an empty variable
+    if (secrets.includes(name) && known.some((flag) => value?.split('=')[0] === `--${flag}`))
+      throw invalid(`--${name} needs a value`)
+    last = name
+    if (name === 'help') flags.set(name, 'true')
+    else if (value !== undefined) flags.set(name, value)
+    else if (booleans.has(name)) flags.set(name, 'true')
+    else throw invalid(`--${name} needs a value`)
+  }
+  return flags
+}
+
+/** Writes a flag as the option table does, however its words are joined: `--httpPort` becomes `--http-port`. */
+function normalizedFlag(arg: string, known: readonly string[]): string {
+  const [, name = '', value = ''] = /^--([^=]+)(=.*)?$/s.exec(arg) ?? []
+  const same = name === '' ? undefined : known.find((flag) => sameName(flag, name))
+  return same === undefined ? arg : `--${same}${value}`
+}
+
+/** A secret with a space and without quotes becomes several arguments. */
+function afterSecret(flag: string): Error {
+  return invalid(`what follows the value of --${flag} is not an option: put a value with spaces in quotes`)
+}
+
+/** The second URL of a list without quotes is such an argument, and may have a login. The value of a misspelled flag may be a secret. */
+function notAnOption(arg: string): Error {
+  const meant = nearest(nameIn(arg))
+  const isHarmless = arg.includes('://') ? !/^[^:]*=/.test(arg) : meant !== undefined && !isSecret(meant)
+  const shown = isHarmless ? withoutLogin(arg) : withoutLogin(arg.replace(/=.*$/s, '=…'))
+  return invalid(`${shown} is not an option${suggestFlag(arg)}`)
+}
+
+function nameIn(written: string): string {
+  return written.replace(/^[-\u2010-\u2015\u2212]+/, '').replace(/=.*$/s, '')
+}
+
+/** Suggests a flag for one that does not exist. Its dashes may be missing, or be those of a word processor. */
+function suggestFlag(written: string): string {
+  const option = nearest(nameIn(written))
+  if (!option) return ''
+  const flag = flagOf(option)
+  return written.replace(/=.*$/s, '') === flag ? ' of this command' : `, did you mean ${flag}?`
+}
+
+function optionTypes(known: readonly string[]) {
+  const types: Record<string, { type: 'string' | 'boolean'; short?: string }> = {}
+  for (const name of known) types[name] = { type: 'string' }
+  for (const option of OPTIONS) if (option.type === 'boolean') types[flagOf(option).slice(2)] = { type: 'boolean' }
+  types.help = { type: 'boolean', short: 'h' }
+  return types
+}
+
+const DESCRIPTIONS: Readonly<Record<Command, string>> = {
+  start: 'a Seata coordinator in one process',
+  node: 'a node of a cluster: holds replicas of fragments, accepts no clients',
+  gateway: 'a gateway of a cluster: accepts clients, stores nothing'
+}
+
+export function helpText(command: Command): string {
+  const lines = OPTIONS.filter((option) => hasOption(command, option) && !option.isObsolete).map((option) => {
+    const value = option.type === 'boolean' ? '' : ` ${option.type === 'integer' ? 'N' : 'TEXT'}`
+    const head = `  ${flagOf(option)}${value}`
+    const byDefault = defaultOf(command, option)
+    const standard = byDefault === '' ? '' : ` (default ${byDefault})`
+    return `${head.padEnd(36)}${option.doc}${standard}\n${' '.repeat(36)}${variableOf(option)}; ${allowedOf(option)}`
+  })
+  return `fastify-seata ${command} [options]: ${DESCRIPTIONS[command]}
+
+  --config FILE                     file with options as keys: host, port, httpPort, …, or a file of Seata's server (SEATA_CONFIG)
+${lines.join('\n')}
+  -h, --help                        this text
+
+Flags take precedence over variables, and variables over the file.
+`
+}

@@ -1,0 +1,75 @@
+// The state and the events of a cluster as text.
+
+import type { ClusterStatus, FragmentStatus, MemberStatus } from '../../../tc-core/cluster/admin/cluster-status.ts'
+import { CLUSTER_SETTINGS, SETTING_NAMES } from '../../../tc-core/cluster/metadata/cluster-settings.ts'
+import type { ClusterEvent } from '../../../tc-core/cluster/metadata/cluster-state.ts'
+import { AUTOMATION_PROTOCOL } from '../../../tc-core/link/protocol.ts'
+import { duration, plain, short, table } from './terminal.ts'
+
+export function statusText(status: ClusterStatus): string[] {
+  const { cluster, node, protocol, members, fragments } = status
+  return [
+    `cluster ${plain(cluster)}, as node ${plain(node)} sees it`,
+    '',
+    ...table(['NODE', 'ROLE', 'STATE', 'REPLICAS', 'LEADS', 'LINK', 'HTTP'], members.map(memberRow)),
+    '',
+    ...table(
+      ['FRAGMENT', 'LEADER', 'REPLICAS ON', 'TRANSACTIONS', 'ROWS', 'REQUESTS/S', 'STATE'],
+      fragments.map(fragmentRow)
+    ),
+    '',
+    ...operations(status),
+    '',
+    ...settingsText(status),
+    ...(protocol < AUTOMATION_PROTOCOL
+      ? ['', 'The settings can be changed after fastify-seata confirm-upgrade. Until then, only the first two apply.']
+      : [])
+  ]
+}
+
+function memberRow({ name, role, up, silentFor, replicas, leads, link, http }: MemberStatus): string[] {
+  const silent = silentFor ? `silent for ${duration(silentFor)}` : 'silent'
+  return [plain(name), role, up ? 'up' : silent, String(replicas), String(leads), plain(link), plain(http)]
+}
+
+function fragmentRow({ fragment, leader, nodes, added, closed, load }: FragmentStatus): string[] {
+  const figures = load ? [load.transactions, load.locks, load.requests].map(String) : ['', '', '']
+  const state = [added && 'added', closed && 'closed'].filter(Boolean).join(', ')
+  return [String(fragment), plain(leader ?? 'none'), nodes.map(plain).join(', '), ...figures, state]
+}
+
+/** What is going on. */
+function operations({ members, moves, fragments }: ClusterStatus): string[] {
+  const lines = [
+    ...members
+      .filter(({ role, replicas }) => role === 'draining' && replicas > 0)
+      .map(({ name, replicas }) => `${plain(name)} is being drained: it still has ${replicas} replicas`),
+    ...moves.map(({ fragment, from, to }) => {
+      const [source, target] = [from, to].map((names) => names.map(plain).join(', '))
+      if (to.length === 0) return `fragment ${fragment} moves away from ${source}`
+      return `fragment ${fragment} moves to ${target}${from.length === 0 ? '' : `, away from ${source}`}`
+    }),
+    ...fragments.filter(({ leader }) => leader === null).map(({ fragment }) => `fragment ${fragment} has no leader`)
+  ]
+  return lines.length === 0 ? ['Nothing is being moved.'] : lines
+}
+
+function settingsText({ settings, created }: ClusterStatus): string[] {
+  const rows = SETTING_NAMES.map((name) => [name, String(settings[name] ?? ''), CLUSTER_SETTINGS[name].text])
+  const fixed = [
+    ['fragments', String(created.fragments), 'Fragments that the cluster was created with. Cannot be changed.'],
+    ['lockParts', String(created.lockParts), 'Parts of a table, each with its row locks. Cannot be changed.']
+  ]
+  return table(['SETTING', 'VALUE', 'MEANING'], [...rows, ...fixed])
+}
+
+export function eventTable(items: readonly ClusterEvent[]): string[] {
+  const rows = items.map(({ at, by, event, subject, text }) => [
+    new Date(at).toISOString(),
+    short(by, 40),
+    short(event, 30),
+    short(subject, 64),
+    short(text, 300)
+  ])
+  return table(['TIME', 'BY', 'EVENT', 'SUBJECT', 'DETAILS'], rows)
+}

@@ -1,0 +1,78 @@
+// What commands print for people: tables, and texts from elsewhere without characters that a terminal would obey.
+import { createInterface } from 'node:readline/promises'
+import { safeText } from '../../../tc-core/base/one-line.ts'
+
+export interface Terminal {
+  print(line: string): void
+  /** Null if nobody is there to answer. */
+  readonly ask: ((question: string) => Promise<string>) | null
+}
+
+/** Questions go to stderr, because stdout may be a file. */
+export function terminalOf({ stdin, stdout, stderr }: Pick<NodeJS.Process, 'stdin' | 'stdout' | 'stderr'>): Terminal {
+  const ask = async (question: string) => {
+    const reader = createInterface({ input: stdin, output: stderr })
+    // Ctrl-D and Ctrl-C are answers too: no.
+    const closed = new Promise<string>((resolve) => reader.once('close', () => resolve('')))
+    const answer = await Promise.race([reader.question(question), closed])
+    reader.close()
+    return answer.trim()
+  }
+  return { print: (line) => void stdout.write(`${safeText(line)}\n`), ask: stdin.isTTY && stderr.isTTY ? ask : null }
+}
+
+const LONG = 60
+
+/** Names may contain anything, also commands to a terminal and marks that reverse the text. */
+export function plain(text: string): string {
+  return text.replace(/[\p{Cc}\p{Cf}\u2028\u2029]/gu, (character) => {
+    const escaped = JSON.stringify(character).slice(1, -1)
+    return escaped === character ? `\\u${character.codePointAt(0)!.toString(16).padStart(4, '0')}` : escaped
+  })
+}
+
+export function short(text: string, max = LONG): string {
+  const characters = [...plain(text)]
+  return characters.length <= max ? characters.join('') : `${characters.slice(0, max - 1).join('')}…`
+}
+
+/** Chinese, Japanese and Korean characters and emoji take two columns. */
+const WIDE =
+  /[\u1100-\u115f\u2e80-\ua4cf\uac00-\ud7a3\uf900-\ufaff\ufe30-\ufe6f\uff00-\uff60\uffe0-\uffe6]|\p{Emoji_Presentation}/gu
+
+function widthOf(text: string): number {
+  return [...text].length + (text.match(WIDE)?.length ?? 0)
+}
+
+/** Columns are as wide as their longest text. */
+export function table(head: readonly string[], rows: readonly (readonly string[])[]): string[] {
+  const all = [head, ...rows]
+  // Not with Math.max(...), which takes only about 100,000 numbers.
+  const widths = head.map((_, i) => all.reduce((width, row) => Math.max(width, widthOf(row[i]!)), 0))
+  return all.map((row) =>
+    row
+      .map((text, i) => text + ' '.repeat(widths[i]! - widthOf(text)))
+      .join('  ')
+      .trimEnd()
+  )
+}
+
+const UNITS = [
+  ['d', 86_400_000],
+  ['h', 3_600_000],
+  ['m', 60_000],
+  ['s', 1_000]
+] as const
+
+/** For example `3h` or `25s`. */
+export function duration(ms: number): string {
+  const [unit, size] = UNITS.find(([, size]) => ms >= size) ?? UNITS[3]
+  return `${Math.max(0, Math.floor(ms / size))}${unit}`
+}
+
+/** The same read back, in ms; null if it is something else. */
+export function parseDuration(text: string): number | null {
+  const [, number, unit] = /^(\d+(?:\.\d+)?)\s*(ms|s|m|h|d)$/.exec(text) ?? []
+  if (number === undefined) return null
+  return Number(number) * (UNITS.find(([name]) => name === unit)?.[1] ?? 1)
+}

@@ -1,0 +1,81 @@
+// Reads YAML that may contain secrets. The messages of the parser quote the file, so errors here name only the kind of a mistake and its place.
+import { createRequire } from 'node:module'
+import type { Document, Pair, YAMLError } from 'yaml'
+import { isSecretKey, looksLikeSecret } from '../options/secret-keys.ts'
+
+/** Loads packages that only few starts need. */
+const require = createRequire(import.meta.url)
+
+const QUOTES = 'texts with special characters need quotes'
+
+/** The usual cause of an error, by the parser's code. */
+const HINTS: Readonly<Record<string, string>> = {
+  // `kv: memory:`, or a key that is indented
+  BLOCK_AS_IMPLICIT_KEY: 'put a value that ends with a colon in quotes, and indent the keys of a block equally',
+  // `host: *`
+  BAD_ALIAS: 'put a value that begins with * in quotes',
+  // `advertise: [::1]:8091`, or a file of another kind
+  UNEXPECTED_TOKEN: 'use YAML or JSON, and put a value that begins with a bracket in quotes',
+  TAB_AS_INDENT: 'indent with spaces'
+}
+
+/** Returns the documents of a file. Throws if it is not valid, or if YAML would take a part of a secret for syntax. */
+export function parseYamlDocuments(text: string): Document.Parsed[] {
+  const { parseAllDocuments } = require('yaml') as typeof import('yaml')
+  const documents = [...parseAllDocuments(text, { merge: true, logLevel: 'error' })]
+  for (const document of documents) {
+    if (document.errors[0]) throw syntaxError(text, document.errors[0])
+    checkValues(text, document)
+  }
+  return documents
+}
+
+/** For the warnings and errors of the parser. */
+export function syntaxError(text: string, { code, pos }: YAMLError): Error {
+  if (code === 'DUPLICATE_KEY') return new Error(`Map keys must be unique at ${placeOf(text, pos[0])}`)
+  const kind = code === 'TAB_AS_INDENT' ? 'tabs as indent' : code.toLowerCase().replaceAll('_', ' ')
+  return new Error(`no valid YAML (${kind}) at ${placeOf(text, pos[0])}: ${HINTS[code] ?? QUOTES}`)
+}
+
+function placeOf(text: string, offset: number): string {
+  const lines = text.slice(0, offset).split('\n')
+  return `line ${lines.length}, column ${lines.at(-1)!.length + 1}`
+}
+
+function checkValues(text: string, document: Document.Parsed): void {
+  const { visit, isPair, isScalar } = require('yaml') as typeof import('yaml')
+  const aliases = new Set<string>()
+  visit(document, {
+    Alias: (_, alias) => {
+      if (!alias.resolve(document))
+        throw new Error(`at ${placeOf(text, alias.range![0])}, a value that begins with * names no anchor: ${QUOTES}`)
+      aliases.add(alias.source)
+    }
+  })
+  visit(document, {
+    Pair: (_, pair, parents) => {
+      const { key } = pair
+      if (!isScalar(key)) return
+      const path = [...parents.filter(isPair), pair].map((one) => String(one.key)).join('.')
+      const sign = isSecretKey(path) && misreadSign(text.slice(key.range![1]), pair, aliases)
+      if (sign)
+        throw new Error(
+          `at ${placeOf(text, key.range![0])}, YAML takes the beginning of the secret for ${sign}: put it in single quotes`
+        )
+    }
+  })
+}
+
+/**
+ * What YAML makes of a secret without quotes, if that is not its text: it would be empty or shorter, and nobody would notice.
+ * @param rest the file after the key
+ */
+function misreadSign(rest: string, { value }: Pair, aliases: ReadonlySet<string>): string | null {
+  const { isAlias, isNode, isScalar } = require('yaml') as typeof import('yaml')
+  if (!isNode(value) || isAlias(value)) return null
+  const [, written = ''] = /^[ \t]*:[ \t]*(.*)/.exec(rest) ?? []
+  if (!isScalar(value)) return /^[[{]/.test(written) ? 'a list or a block' : null
+  if (value.tag !== undefined && value.tag !== 'tag:yaml.org,2002:str') return 'a tag'
+  if (value.anchor !== undefined && !aliases.has(value.anchor)) return 'an anchor'
+  return written.startsWith('#') && looksLikeSecret(written.slice(1)) ? 'a comment' : null
+}

@@ -1,0 +1,33 @@
+// Some options of a node count only when its cluster is created. Later nodes that want something else say so in the log.
+import type { Logger } from '../../tc-core/base/logger.ts'
+import type { ClusterStatus } from '../../tc-core/cluster/admin/cluster-status.ts'
+import { AUTOMATION_PROTOCOL } from '../../tc-core/link/protocol.ts'
+
+/** @param given the options that were given to this process */
+export function warnOfIgnored(
+  given: Readonly<Record<string, unknown>>,
+  { settings, created, protocol }: Pick<ClusterStatus, 'settings' | 'created' | 'protocol'>,
+  logger: Logger
+): void {
+  const isShared = protocol >= AUTOMATION_PROTOCOL
+  // Until the upgrade is confirmed, each node has its own limit.
+  const { replicas, maxTransactions } = settings
+  const changeable = differences(given, { replicas, ...(isShared && { maxTransactions }) })
+  const fixed = differences(given, { ...created })
+  const all = [...changeable, ...fixed]
+  if (all.length === 0) return
+  const kept = all.map(({ name, has }) => `${name}=${has}`).join(', ')
+  const wanted = changeable.map(({ name, wants }) => `${name}=${wants}`).join(' ')
+  const first = isShared ? '' : 'fastify-seata confirm-upgrade, and then '
+  const command = wanted === '' ? '' : `. To change it on all nodes: ${first}fastify-seata cluster set ${wanted}`
+  logger.warn(
+    { wanted: Object.fromEntries(all.map(({ name, wants }) => [name, wants])) },
+    `this node was started with other values, but the cluster keeps ${kept}${command}`
+  )
+}
+
+function differences(given: Readonly<Record<string, unknown>>, cluster: Readonly<Record<string, number>>) {
+  return Object.entries(cluster).flatMap(([name, has]) =>
+    given[name] === undefined || given[name] === has ? [] : [{ name, has, wants: given[name] }]
+  )
+}

@@ -1,0 +1,55 @@
+// Separates our own options from settings of Seata's server in the documents of a file.
+
+import { invalid } from '../../system/invalid.ts'
+import { nearest } from '../config.ts'
+import type { Entry } from '../files/config-file.ts'
+import { OPTIONS } from '../options/options.ts'
+import { sameName } from '../options/values.ts'
+import { isKnown } from './patterns.ts'
+import { flatten } from './settings.ts'
+
+export function isSeatas(document: readonly Entry[]): boolean {
+  return flatten(document).some(
+    ([key, text]) => text !== '' && (/^seata\./i.test(key) || (key.includes('.') && isKnown(key)))
+  )
+}
+
+/** Our options may be on the top level, or below `seata`. */
+export function ownOf([key, value]: Entry): Entry[] {
+  if (isBlock(value)) return key.toLowerCase() === 'seata' ? Object.entries(value).flatMap(ownOf) : []
+  const name = key.replace(/^seata\./i, '')
+  return OPTIONS.some((option) => sameName(option.key, name)) ? [[name, value]] : []
+}
+
+export function othersOf(entry: Entry): Entry[] {
+  const [key, value] = entry
+  if (isBlock(value) && key.toLowerCase() === 'seata') {
+    return [[key, Object.fromEntries(Object.entries(value).flatMap(othersOf))]]
+  }
+  return ownOf(entry).length > 0 ? [] : [entry]
+}
+
+export function isBlock(value: unknown): value is object {
+  return typeof value === 'object' && value !== null && !Array.isArray(value)
+}
+
+/** The keys of options instead of the written ones, however their words are joined. */
+export function byOptionKey(entries: readonly Entry[], file: string): Map<string, unknown> {
+  const given = new Map<string, unknown>()
+  for (const [written, value] of entries) {
+    const key = OPTIONS.find((option) => sameName(option.key, written))?.key ?? written
+    // A secret with a comma or a line break continues as such a key.
+    if (/^=*$/.test(String(value ?? '')) && !nearest(written))
+      throw invalid(
+        `the file ${file} has an unknown key without a value: put a value with special characters in quotes, and on one line`
+      )
+    if (given.has(key)) throw invalid(`${key} is in the file ${file} twice`)
+    if (`${key}${value}`.includes(UNKNOWN))
+      throw invalid(`${key} in ${file} is not UTF-8: save the file in that encoding`)
+    given.set(key, value)
+  }
+  return given
+}
+
+/** What a decoder writes for bytes that are not text. */
+const UNKNOWN = '\ufffd'

@@ -1,0 +1,97 @@
+// Reads the settings that Seata's server keeps in Nacos (`config.type: nacos`), once at the start.
+import { openNacosConfig } from '../../../gateway/discovery/registry/nacos-config.ts'
+import { withoutSecrets } from '../../../gateway/discovery/registry/registry.ts'
+import { parseRegistryUrl } from '../../../gateway/discovery/registry/url.ts'
+import { invalid } from '../../system/invalid.ts'
+import { type Entry, parseConfigText } from '../files/config-file.ts'
+import { PATTERNS } from './patterns.ts'
+import { urlsOf } from './registries.ts'
+import type { Note } from './row.ts'
+import { flatten, type Layer, nameOf, type Settings } from './settings.ts'
+
+/** How long the start waits for Nacos (ms). */
+const TIMEOUT_MS = 10_000
+const PARALLEL_REQUESTS = 8
+/** Seata's server needs these before it can ask Nacos, and never takes them from there. */
+const LOCAL =
+  /^(registry|config|spring|logging|console|seata(ip|env|configname)|server\.(port|serviceport|address|ssl))(\.|$)/
+
+/** What is not in the text may have a data ID of its own, as Seata's script `nacos-config.sh` stores it. */
+const SINGLE_KEYS = PATTERNS.filter(({ row, key }) => row.options && /^[a-z]+\.[\w.]+$/.test(key))
+  .map(({ key }) => key)
+  .filter((key) => !LOCAL.test(nameOf(key)))
+
+export interface FromNacos {
+  readonly layers: readonly Layer[]
+  readonly notes: readonly Note[]
+}
+
+/**
+ * If Nacos fails, the start goes on with a warning, as that of Seata's server does. Throws SEATA_OPTION_INVALID if the text cannot be parsed.
+ */
+export async function readNacos(settings: Settings, timeoutMs = TIMEOUT_MS): Promise<FromNacos> {
+  const dataId = settings.textOrWritten('config.nacos.dataId') ?? 'seata.properties'
+  const file = `Nacos (${dataId})`
+  const { texts, place, trouble } = await download(settings, dataId, timeoutMs)
+  const singles = [...texts].filter(([id]) => id !== dataId)
+  const all = flatten([...singles, ...parsed(texts.get(dataId) ?? '', dataId, file)])
+  const local = all.filter(([key, text]) => text !== '' && LOCAL.test(nameOf(key))).map(([key]) => key)
+  const entries = all.filter(([key, text]) => text !== '' && !local.includes(key))
+  const notes: Note[] = []
+  const warn = (text: string) => notes.push({ level: 'warn', text })
+  const way = 'save them as a file, and name both files: --config FILE,FILE'
+  if (trouble !== undefined)
+    warn(
+      `config.type is nacos, but not all settings could be read there (${trouble}): restart when it answers, or ${way}`
+    )
+  else if (texts.size === 0) warn(`config.type is nacos, but there is no ${dataId} in ${place}: check config.nacos.*`)
+  if (entries.length > 0) notes.push({ level: 'info', text: `read ${entries.length} settings from ${file}, ${place}` })
+  if (local.length > 0)
+    warn(`${local.join(', ')} in ${file} is ignored, as by Seata's server: set it in a file or variable`)
+  // Above the file that names Nacos, but below later files and all variables.
+  const rank = Math.min(settings.find('config.type')!.rank, Number.MAX_SAFE_INTEGER)
+  return { layers: [{ entries, file, origin: 'nacos', rank }], notes }
+}
+
+function parsed(text: string, dataId: string, file: string): Entry[] {
+  try {
+    return parseConfigText(text, /\.(ya?ml|json|conf)$/i.test(dataId) ? dataId : '.properties').flat()
+  } catch (error) {
+    throw invalid(`the settings in ${file} cannot be read: ${(error as Error).message.split('\n')[0]}`)
+  }
+}
+
+interface Download {
+  /** By data ID. */
+  readonly texts: Map<string, string>
+  place: string
+  trouble?: string
+}
+
+async function download(settings: Settings, dataId: string, timeoutMs: number): Promise<Download> {
+  const result: Download = { texts: new Map(), place: '' }
+  let timer: NodeJS.Timeout | undefined
+  // The timer also keeps the process alive, which requests to registries do not.
+  const late = new Promise<never>((_, reject) => {
+    timer = setTimeout(() => reject(new Error(`no end within ${timeoutMs} ms`)), timeoutMs)
+  })
+  try {
+    if (settings.text('config.nacos.serverAddr') === undefined) throw new Error('config.nacos.serverAddr is missing')
+    const url = parseRegistryUrl(urlsOf('nacos', settings, 'config')[0]!)[0]!
+    result.place = `the group ${url.options.group} of the namespace ${url.options.namespace || 'public'}`
+    // Unlike a registration, this is not tried again, so each server gets its share of the whole time.
+    const get = openNacosConfig(url, Math.ceil(timeoutMs / url.servers.length))
+    const fetch = async (id: string) => {
+      const text = await get(id).catch((error) => Promise.reject(new Error(withoutSecrets(error.message, url))))
+      if (text?.trim()) result.texts.set(id, text)
+    }
+    await Promise.race([fetch(dataId), late])
+    for (let at = 0; at < SINGLE_KEYS.length; at += PARALLEL_REQUESTS)
+      await Promise.race([Promise.all(SINGLE_KEYS.slice(at, at + PARALLEL_REQUESTS).map(fetch)), late])
+  } catch (error) {
+    result.trouble = (error as Error).message
+  } finally {
+    clearTimeout(timer)
+  }
+  return result
+}

@@ -1,0 +1,147 @@
+// Seata's settings of one or several Raft groups. Here the store replicates the log, so a group is a fragment, and its servers are the nodes.
+import { hostname, networkInterfaces } from 'node:os'
+import { invalid } from '../../system/invalid.ts'
+import { type Reader, type Row, same, type Values, type Warning } from './row.ts'
+import type { Settings } from './settings.ts'
+import { modeOf } from './store.ts'
+
+/** The second one is its name in Seata 2.0. */
+const SERVERS = ['server.raft.serverAddr', 'server.raft.cluster']
+const GROUPS = 'server.raft.groups'
+const COUNT = 'server.raft.sharding.groupCount'
+
+function isOff(settings: Settings): boolean {
+  return settings.text('server.raft.multiRaftEnabled')?.toLowerCase() === 'false'
+}
+
+function groupsOf(settings: Settings): string[] {
+  return isOff(settings) ? [] : [...new Set(settings.below(GROUPS).map((key) => key.split('.')[0]!))]
+}
+
+function fragments(settings: Settings): Values {
+  if (isOff(settings)) return {}
+  const groups = groupsOf(settings)
+  const count = settings.text(COUNT) ?? (groups.length > 0 ? String(groups.length) : undefined)
+  if (groups.length > 0 && Number(count) !== groups.length) {
+    const { key, file } = settings.find(COUNT)!
+    throw invalid(`${key} in ${file} is ${count}, but ${groups.length} groups are listed: ${groups.join(', ')}`)
+  }
+  return { fragments: count }
+}
+
+/** The addresses of the servers. A node has one address for all fragments, so the first one of each host counts. */
+function servers(settings: Settings): string[] {
+  const groups = groupsOf(settings)
+  const isRaft = modeOf(settings) === 'raft' || groups.length > 0
+  if (!isRaft) return []
+  if (modeOf(settings) === 'raft') settings.markRead('store.mode')
+  const keys = [...SERVERS, ...groups.map((group) => `${GROUPS}.${group}.serverAddr`)]
+  const found: string[] = []
+  for (const key of keys) {
+    const hosts = found.map(hostOf)
+    const list = (settings.text(key) ?? '').split(/[\s,;]+/).filter((server) => server !== '')
+    found.push(...list.map((server) => server.replace(/\/learner$/i, '')).filter((one) => !hosts.includes(hostOf(one))))
+  }
+  return found
+}
+
+function hostOf(server: string): string {
+  return server.replace(/:\d+$/, '')
+}
+
+/** A server of Seata finds itself in the list by `SEATA_IP`, or by the addresses of its machine. */
+function ownOf(list: readonly string[], settings: Settings): string | undefined {
+  const named = list.filter((server) => hostOf(server) === settings.peek('SEATA_IP'))
+  if (named.length === 1) return settings.text('SEATA_IP') && named[0]
+  const addresses = Object.values(networkInterfaces()).flatMap((some) => some?.map(({ address }) => address) ?? [])
+  const isOwn = (host: string) => addresses.includes(host) || host === hostname() || host.startsWith(`${hostname()}.`)
+  const own = list.filter((server) => isOwn(hostOf(server)))
+  return own.length === 1 ? own[0] : undefined
+}
+
+function addresses(settings: Settings, { command }: Reader): Values {
+  return { gateway: { nodes: servers(settings).join(',') || undefined }, node: { link: linkOf(settings) }, start: {} }[
+    command
+  ]
+}
+
+/** A node must have the same address when Nacos fails. */
+function linkOf(settings: Settings): string | undefined {
+  return ownOf(servers(settings.local), settings)
+}
+
+function problemOf(settings: Settings, { command, has }: Reader): string | undefined {
+  const list = servers(settings)
+  if (command === 'start' && list.length > 1) {
+    return `lists ${list.length} servers, but this command runs a coordinator that shares nothing with others: for a cluster, run nodes and gateways`
+  }
+  if (command !== 'node' || list.length === 0) return undefined
+  if (!has('link') && ownOf(list, settings) !== linkOf(settings))
+    return 'depends on Nacos, but a node must have the same address when Nacos fails: set the option link'
+  if (!has('link') && ownOf(list, settings) === undefined)
+    return 'does not tell which address is that of this node: set the option link'
+  return has('kv')
+    ? undefined
+    : 'lists servers that store their log themselves: nodes need the option kv with one store'
+}
+
+function warning(settings: Settings, reader: Reader): Warning {
+  const text = problemOf(settings, reader)
+  return text === undefined ? undefined : [SERVERS.find((key) => settings.find(key)) ?? GROUPS, text]
+}
+
+export const RAFT_ROWS: readonly Row[] = [
+  same('server.raft.snapshotInterval', 'snapshotInterval'),
+  {
+    keys: [...SERVERS, `${GROUPS}.*.serverAddr`],
+    options: ['nodes', 'link'],
+    doc: 'with `store.mode` raft: for `gateway`, the nodes; for `node`, the link address that belongs to its machine. A node has one port for all groups, so only the first port of a host counts. `start` runs a coordinator alone, with a warning',
+    values: addresses,
+    unused: 'store.mode is not raft',
+    warning
+  },
+  {
+    keys: ['server.raft.multiRaftEnabled', COUNT],
+    options: ['fragments'],
+    doc: 'a group is a fragment. Without the number, the groups are counted; if both are there, they must agree',
+    values: fragments,
+    unused: 'server.raft.multiRaftEnabled is false'
+  },
+  same(
+    'server.raft.sharding.strategy',
+    'shardingStrategy',
+    (text) => (text.toLowerCase() === 'default' ? 'consistent-hash' : text),
+    'only checked: transactions are spread evenly in any case'
+  ),
+  {
+    keys: [`${GROUPS}.*.dataDir`],
+    doc: 'the option `kv` names the store of all groups'
+  },
+  {
+    keys: ['server.raft.group', 'server.raft.autoJoin'],
+    doc: 'clients may ask for any group, and nodes join their cluster by themselves'
+  },
+  {
+    keys: [
+      'server.raft.applyBatch',
+      'server.raft.maxAppendBufferSize',
+      'server.raft.maxReplicatorInflightMsgs',
+      'server.raft.disruptorBufferSize',
+      'server.raft.serialization',
+      'server.raft.compressor'
+    ],
+    doc: 'the log has a format of its own. A record has all requests that arrived while the previous one was written'
+  },
+  {
+    keys: ['server.raft.electionTimeoutMs'],
+    doc: 'a node that ends is replaced at once, and a silent one after about half a second'
+  },
+  {
+    keys: ['server.raft.reporterEnabled', 'server.raft.reporterInitialDelay'],
+    doc: '`/metrics` always reports the state of every fragment'
+  },
+  {
+    keys: ['server.raft.sync'],
+    doc: 'every record is flushed to disk before its requests are answered'
+  }
+]

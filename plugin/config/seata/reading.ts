@@ -1,0 +1,204 @@
+// Reads files in the order in which Spring Boot ranks them: each document, then what it imports, and last the files of the active profiles.
+import { existsSync } from 'node:fs'
+import { dirname, extname, resolve } from 'node:path'
+import { invalid } from '../../system/invalid.ts'
+import { type Entry, readConfigFile } from '../files/config-file.ts'
+import { byOptionKey, isSeatas, othersOf, ownOf } from './documents.ts'
+import { EXTENSIONS, isFolder, locationOf, readTree, variantOf } from './locations.ts'
+import { choosesProfiles, conditionsOf, matches, platformOf } from './profiles.ts'
+import type { Note } from './row.ts'
+import { flatten, type Layer, nameOf, Settings } from './settings.ts'
+
+const IMPORT = 'spring.config.import'
+const OF_PROFILE = { origin: 'found', isReferred: true, isOfProfile: true } as const
+
+/** A document of a file. */
+export interface FileLayer extends Layer {
+  /** Our own options as they are in the document, by key. Unknown keys are among them. */
+  readonly own: ReadonlyMap<string, unknown>
+  /** Whether the file has settings of Seata's server. */
+  readonly isSeatas: boolean
+}
+
+export interface Context {
+  /** Without any file. */
+  readonly variables: Settings
+  /** Files of `--config`, which are read at their own rank only. */
+  readonly named: readonly string[]
+  readonly classpath: string
+  readonly names: readonly string[]
+  /** Files are parsed once, because a pipe can be read only once. */
+  readonly parsed: Map<string, readonly (readonly Entry[])[]>
+}
+
+/** How a file was reached. */
+export interface Way {
+  readonly rank: number
+  readonly origin: 'named' | 'found'
+  /** Whether it is one of Seata's files in any case, because such a file leads to it. */
+  readonly isReferred?: boolean
+  /** Whether Spring's settings lead to it. It may be shared with other programs, so a `port` or `host` in it is not ours. */
+  readonly isImported?: boolean
+  readonly isOfProfile?: boolean
+  readonly hint?: string
+}
+
+/** Files whose profile variants are read together. */
+type Group = readonly { readonly path: string; readonly way: Way }[]
+
+export class Reading {
+  readonly layers: FileLayer[] = []
+  readonly notes: Note[] = []
+  readonly #context: Context
+  readonly #profiles: readonly string[] | null
+  readonly #seen: Set<string>
+
+  /** @param profiles null while they are not known: then whatever depends on one is left out */
+  constructor(context: Context, profiles: readonly string[] | null) {
+    this.#context = context
+    this.#profiles = profiles
+    this.#seen = new Set(context.named.map((path) => resolve(path)))
+  }
+
+  get settings(): Settings {
+    return this.#context.variables.with(this.layers)
+  }
+
+  /** Reads a file that has to exist, even if it was read before. */
+  named(path: string, way: Way): void {
+    const groups = this.#file(path, way)
+    if (!this.layers.some((layer) => layer.file === path && layer.isSeatas)) return
+    // Seata's server names no file, so it finds those of a profile with any extension.
+    const stem = path.slice(0, path.length - extname(path).length)
+    const others = EXTENSIONS.includes(extname(path)) ? EXTENSIONS.map((extension) => stem + extension) : [path]
+    const own: Group = others.map((one) => ({ path: one, way }))
+    this.#variants([own, ...groups])
+  }
+
+  /** Reads those of the files that exist, and were not read before. */
+  files(paths: readonly string[], way: Way): void {
+    this.#withVariants([paths.map((path) => ({ path, way }))])
+  }
+
+  /** Reads the locations in a setting. */
+  locations(key: string, way: Way): void {
+    this.#withVariants(this.#locations(this.settings, key, way))
+  }
+
+  #locations(settings: Settings, key: string, way: Way): Group[] {
+    const setting = settings.find(key)
+    if (!setting) return []
+    settings.markRead(key)
+    const surroundings = { ...this.#context, folder: setting.origin === 'variable' ? '' : dirname(setting.file) }
+    // A comma in the password of a URL would make further locations of it, which warnings quote.
+    const list = this.#resolved(setting.text, setting.key, setting.file).replace(/:\/\/[^/]*@/g, '://')
+    return list.split(',').map((group) => {
+      const texts = group.split(';').map((text) => text.trim())
+      const locations = texts.filter((text) => text !== '').map((text) => locationOf(text, surroundings))
+      for (const { text, kind, paths, isOptional } of locations) {
+        const refers = `${setting.key} in ${setting.file} refers to`
+        // The rest of a URL may contain a password.
+        const source = /^(optional:)?[^:]+:/.exec(text)?.[0]
+        if (kind === 'other') this.#warn(`${refers} ${source}…, which cannot be read: name a file with those settings`)
+        else if (!isOptional && !paths.some(existsSync)) this.#warn(`${refers} ${text}, which does not exist`)
+      }
+      return locations.flatMap(({ paths, hint }) =>
+        paths.map((path) => ({ path, way: { ...way, hint, isImported: true } }))
+      )
+    })
+  }
+
+  /** Before the profiles are known, a placeholder may lack a value that one of them has. */
+  #resolved(text: string, key: string, file: string): string {
+    if (this.#profiles) return this.settings.resolvedOrWritten(text, key, file)
+    try {
+      return this.settings.resolved(text, key, file)
+    } catch {
+      return ''
+    }
+  }
+
+  #withVariants(groups: readonly Group[]): void {
+    this.#variants([...groups, ...this.#groups(groups)])
+  }
+
+  #groups(groups: readonly Group[]): Group[] {
+    return groups.flat().flatMap(({ path, way }) => this.#once(path, way))
+  }
+
+  #once(path: string, way: Way): Group[] {
+    if (this.#seen.has(resolve(path)) || !existsSync(path)) return []
+    if (!isFolder(path)) return this.#file(path, way)
+    this.#tree(path, way)
+    return []
+  }
+
+  #variants(groups: readonly Group[]): void {
+    for (const group of groups)
+      for (const profile of this.#profiles ?? [])
+        for (const { path, way } of group.filter(({ path }) => !isFolder(path)))
+          this.#variants(this.#once(variantOf(path, profile), { ...way, ...OF_PROFILE }))
+  }
+
+  /** Returns what the file imports. Spring ranks the profile variants of those one level further out, so the caller reads them. */
+  #file(file: string, way: Way): Group[] {
+    const { parsed } = this.#context
+    this.#seen.add(resolve(file))
+    if (!parsed.has(file)) parsed.set(file, readConfigFile(file, way.hint))
+    const documents = parsed.get(file)!.filter((document) => this.#isActive(document, file))
+    if (documents.flat().length === 0) this.#warn(`${file} contains no settings`)
+    const isOfSeata = way.isReferred === true || documents.some(isSeatas)
+    return documents.flatMap((document) => {
+      const here = conditionsOf(document).profile === undefined ? way : { ...way, isOfProfile: true }
+      const layer = this.#add(document, file, here, isOfSeata)
+      const imports = new Settings({}, undefined, [layer])
+      const groups = this.#locations(imports, IMPORT, { ...here, origin: 'found', isReferred: true })
+      this.#variants(this.#groups(groups))
+      return groups
+    })
+  }
+
+  #tree(folder: string, way: Way): void {
+    this.#seen.add(resolve(folder))
+    try {
+      this.#add(readTree(folder), folder, way, true)
+    } catch (error) {
+      throw invalid(`the folder ${folder} cannot be read: ${(error as Error).message}`)
+    }
+  }
+
+  #add(document: readonly Entry[], file: string, way: Way, isOfSeata: boolean): FileLayer {
+    const { rank, origin, isImported, isOfProfile } = way
+    const mayBeOurs = ([key]: Entry) => !isImported || /^seata(\.|$)/i.test(key)
+    const entries = isOfSeata ? document.flatMap((entry) => (mayBeOurs(entry) ? othersOf(entry) : [entry])) : []
+    const own = byOptionKey(isOfSeata ? document.filter(mayBeOurs).flatMap(ownOf) : document, file)
+    const texts = new Map<string, string>()
+    for (const [key, text] of flatten(entries).filter(([, text]) => text !== '')) {
+      if (!/\[\d+\]$/.test(key) && (texts.get(nameOf(key)) ?? text) !== text)
+        this.#warn(`${key} is in ${file} twice, and the last value counts`)
+      texts.set(nameOf(key), text)
+      if (isOfProfile && choosesProfiles(key))
+        this.#warn(`${key} in ${file} is ignored, because it depends on a profile itself: move it to the main file`)
+    }
+    const layer = { entries, file, rank, origin, own, isSeatas: isOfSeata }
+    this.layers.push(layer)
+    return layer
+  }
+
+  #isActive(document: readonly Entry[], file: string): boolean {
+    const { profile, platform } = conditionsOf(document)
+    if (profile === undefined && platform === undefined) return true
+    const { settings } = this
+    const ours = settings.textOrWritten('spring.main.cloudPlatform')?.toLowerCase() ?? platformOf(settings.env)
+    const isForProfile = (text: string) =>
+      this.#profiles !== null && matches(settings.resolvedOrWritten(text, 'on-profile', file), this.#profiles, file)
+    if ((platform ?? ours) === ours && (profile === undefined || isForProfile(profile))) return true
+    const condition = profile === undefined ? `platform ${platform}` : `profile ${profile}`
+    this.notes.push({ level: 'info', text: `the part of ${file} for the ${condition} is left out` })
+    return false
+  }
+
+  #warn(text: string): void {
+    this.notes.push({ level: 'warn', text })
+  }
+}

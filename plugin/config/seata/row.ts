@@ -1,0 +1,55 @@
+// What a row of the table says about settings of Seata's server, and how values are converted.
+import type { Command } from '../options/option.ts'
+import type { Settings } from './settings.ts'
+
+/** A line for the log. */
+export interface Note {
+  readonly level: 'info' | 'warn'
+  readonly text: string
+  /** The settings that it is about, as written. */
+  readonly keys?: readonly string[]
+}
+
+/** A setting, and the rest of a sentence that begins with its name. */
+export type Warning = readonly [key: string, text: string] | undefined
+
+/** Values for our options. Undefined: not set. */
+export type Values = Readonly<Record<string, string | undefined>>
+
+/** For whom the settings are read. */
+export interface Reader {
+  readonly command: Command
+  /** Whether one of our options is given in another way, which takes precedence. */
+  readonly has: (option: string) => boolean
+}
+
+export interface Row {
+  /** Seata's keys, without `seata.`. A star stands for anything: `client.*`. */
+  readonly keys: readonly string[]
+  /** The options that they set. None: the keys have no effect. */
+  readonly options?: readonly string[]
+  /** How they are used, or why they have no effect. In the docs, and in the log if they have none. */
+  readonly doc: string
+  readonly values?: (settings: Settings, reader: Reader) => Values
+  /** Why some of the keys may have no effect, although others have. */
+  readonly unused?: string
+  /** What the operator has to know or do because of these values. */
+  readonly warning?: (settings: Settings, reader: Reader) => Warning
+}
+
+export const OF_CLIENTS = 'clients read these settings, the server does not'
+
+type Convert = (text: string) => string | undefined
+
+/** One key that is one option. */
+export function same(key: string, option: string, convert: Convert = (text) => text, doc = ''): Row {
+  const values = (settings: Settings) => {
+    const text = settings.text(key)
+    return { [option]: text === undefined ? undefined : convert(text) }
+  }
+  return { keys: [key], options: [option], doc, values }
+}
+
+export function isOn(text: string | undefined): boolean {
+  return text?.toLowerCase() === 'true'
+}

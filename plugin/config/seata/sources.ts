@@ -1,0 +1,95 @@
+// Puts the sources of Seata's settings together: files, Nacos and the environment.
+import { existsSync } from 'node:fs'
+import { folderOf, holdsStore } from '../options/values.ts'
+import { isBlock } from './documents.ts'
+import { earlierFolder } from './earlier-store.ts'
+import { readFiles } from './files.ts'
+import { importSettings } from './import.ts'
+import type { FileLayer } from './reading.ts'
+import type { Note, Reader } from './row.ts'
+import { Settings } from './settings.ts'
+import { DEFAULT_FOLDER } from './store.ts'
+import { ignoredNotes, isOfService, readVariables } from './variables.ts'
+
+export interface Sources {
+  /** Null if nothing is a setting of Seata's server. */
+  readonly settings: Settings | null
+  readonly files: readonly FileLayer[]
+  /** Where version 0.2 had its store with the same files and variables. */
+  readonly earlierFolder?: string
+  readonly notes: readonly Note[]
+}
+
+export interface Options {
+  /** The values of our options, and where each of them comes from. Unknown keys of our own files are among them. */
+  readonly values: ReadonlyMap<string, { readonly value: unknown; readonly from: string }>
+  /** The variables that are settings, or that placeholders refer to. */
+  readonly variables: readonly string[]
+  readonly notes: readonly Note[]
+}
+
+/**
+ * Reads the files and the environment. Throws SEATA_OPTION_INVALID.
+ * @param list the value of --config; may be empty
+ */
+export function readSources(list: string, env: NodeJS.ProcessEnv): Sources {
+  const named = list === '' ? [] : existsSync(list) ? [list] : list.split(',').map((file) => file.trim())
+  const variables = readVariables(env)
+  const settings = new Settings(variables.env, (name) => isOfService(name, env), variables.layers)
+  const parsed = new Map()
+  if (!variables.areSeatas && variables.layers.length > 0) {
+    // Variables with common names count only beside a file of Seata's server.
+    const chooseFiles = settings.only(({ entries }) => /^spring\.(profiles|config\.name)/.test(entries[0]![0]))
+    const { layers, notes } = readFiles(named, chooseFiles, parsed)
+    if (!layers.some(({ isSeatas }) => isSeatas))
+      return { settings: null, files: layers, notes: [...notes, ...ignoredNotes(variables)] }
+  }
+  const { layers, notes } = readFiles(named, settings, parsed)
+  if (!variables.areSeatas && !layers.some(({ isSeatas }) => isSeatas)) return { settings: null, files: layers, notes }
+  return {
+    settings: settings.with(layers),
+    files: layers,
+    earlierFolder: earlierFolder(named, env, parsed),
+    notes: [...notes, ...variables.notes]
+  }
+}
+
+/** Adds the settings from Nacos, if others say that they are there. */
+export async function withConfigCenter(sources: Sources): Promise<Sources> {
+  const { settings } = sources
+  if (settings?.peek('config.type')?.toLowerCase() !== 'nacos') return sources
+  const { readNacos } = await import('./nacos.ts')
+  const { layers, notes } = await readNacos(settings)
+  return { ...sources, settings: settings.with(layers), notes: [...sources.notes, ...notes] }
+}
+
+/** Our own options in files take precedence over settings of Seata's server. Throws SEATA_OPTION_INVALID. */
+export function optionsOf(sources: Sources, { command, has }: Reader): Options {
+  const { settings, files, notes } = sources
+  const written = new Map(files.flatMap(({ own, file }) => [...own].map(([key, value]) => [key, { value, file }])))
+  // Files with nothing but our own options have no placeholders: there a password may contain `${`.
+  const placeholders = files.some(({ isSeatas }) => isSeatas) ? settings : null
+  const own = [...written].map(([key, { value, file }]) => {
+    const isText = value !== null && !isBlock(value)
+    const resolved = placeholders && isText ? placeholders.resolved(String(value), key, file) : value
+    return [key, { value: resolved, from: `${key} in ${file}` }] as const
+  })
+  if (!settings) return { values: new Map(own), variables: [], notes }
+  const reader = { command, has: (option: string) => has(option) || written.has(option) }
+  const imported = importSettings(settings, reader)
+  const values = new Map<string, { value: unknown; from: string }>([...imported.values, ...own])
+  const warnings = [...settings.unresolved]
+  const { earlierFolder: earlier } = sources
+  const kv = imported.values.get('kv')
+  const wanted = folderOf(kv?.value ?? '') ?? DEFAULT_FOLDER
+  // An upgrade must not put an empty store in the place of one that has transactions.
+  if (command === 'start' && !reader.has('kv') && earlier !== undefined && holdsStore(earlier) && !holdsStore(wanted)) {
+    values.set('kv', { value: `sqlite:${earlier}`, from: 'the folder of version 0.2' })
+    const cause = kv ? `${kv.from} leads` : 'the settings lead'
+    warnings.push(
+      `${cause} to a folder without a store, so the one in ${earlier} is opened: set the option kv to choose`
+    )
+  }
+  const all = [...notes, ...warnings.map((text): Note => ({ level: 'warn', text })), ...imported.notes]
+  return { values, variables: settings.variables, notes: all }
+}

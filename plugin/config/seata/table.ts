@@ -1,0 +1,274 @@
+// The table of Seata's settings: what each of them is here, or why it has no effect. The log and docs/seata-settings.md follow from it.
+
+import { isIPv6 } from 'node:net'
+import { MAX_BRANCH_BYTES } from '../../../tc-core/base/limits.ts'
+import { MAX_ADVERTISE_LENGTH } from '../options/options.ts'
+import { amountOf } from '../options/units.ts'
+import { PROTECTION_ROWS } from './protection.ts'
+import { RAFT_ROWS } from './raft.ts'
+import { REGISTRY_ROWS } from './registries.ts'
+import { isOn, OF_CLIENTS, type Reader, type Row, same, type Values, type Warning } from './row.ts'
+import type { Settings } from './settings.ts'
+import { STORE_ROWS } from './store.ts'
+
+/** Seata's standard port for clients, and how far below it the HTTP port is in versions that have both. */
+const CLIENTS = '8091'
+const HTTP_BELOW = 1_000
+
+const RECOVERY = [
+  ...['committing', 'asyncCommitting', 'asynCommitting', 'rollbacking'].map((task) => `${task}RetryPeriod`),
+  'handleAllSessionPeriod'
+].map((key) => `server.recovery.${key}`)
+const LEVELS = ['org.apache.seata', 'io.seata', 'root'].map((logger) => `logging.level.${logger}`)
+
+function ports(settings: Settings, { command }: Reader): Values {
+  // One file may serve a node and a gateway on the same machine.
+  if (command === 'node') return {}
+  const server = settings.text('server.port')
+  const isForClients = server === CLIENTS || settings.text('spring.main.webApplicationType')?.toLowerCase() === 'none'
+  const port = settings.text('server.servicePort') ?? (isForClients || server === '0' ? server : undefined)
+  if (server !== undefined && !isForClients) return { httpPort: server, port }
+  const below = Number(port) - HTTP_BELOW
+  return { port, httpPort: port === '0' ? port : below > 0 ? String(below) : undefined }
+}
+
+function retryPeriod(settings: Settings): Values {
+  const periods = RECOVERY.flatMap((key) => settings.text(key) ?? [])
+  const ms = (text: string) => amountOf(text, 'ms') ?? Number(text)
+  return { retryPeriod: periods.sort((a, b) => ms(a) - ms(b))[0] }
+}
+
+function applicationData(settings: Settings): Values {
+  const isChecked = isOn(settings.text('server.applicationDataLimitCheck'))
+  return {
+    maxApplicationDataBytes: isChecked ? settings.text('server.applicationDataLimit') : String(MAX_BRANCH_BYTES)
+  }
+}
+
+/** What Seata uses for numbers that are not given: then it refuses nothing. */
+const SEATA_TOKENS = String(2 ** 31 - 1)
+
+function rateLimit(settings: Settings): Values {
+  if (!isOn(settings.peek('server.ratelimit.enable'))) return {}
+  for (const key of ['enable', 'bucketTokenInitialNum']) settings.text(`server.ratelimit.${key}`)
+  const beginBurst = settings.text('server.ratelimit.bucketTokenMaxNum') ?? SEATA_TOKENS
+  return { beginRate: settings.text('server.ratelimit.bucketTokenNumPerSecond'), beginBurst }
+}
+
+function configWarning(settings: Settings): Warning {
+  const type = settings.text('config.type') ?? 'file'
+  // A second file has the settings from there.
+  if (/^(file|nacos)$/i.test(type) || settings.files.size > 1) return undefined
+  const way = 'save the settings that are there as a file, and name both files: --config FILE,FILE'
+  return ['config.type', `is ${type}, from which nothing is read: ${way}`]
+}
+
+/** Seata's server takes an address of its machine instead of these. */
+const NOT_FOR_OTHERS = /^(localhost|127\.0\.0\.1|0\.0\.0\.0|[0:]+(:0*1)?)$/i
+
+/** With the port 0, which stands for the one that the gateway listens on. */
+function advertised(settings: Settings, { command }: Reader): Values {
+  const host = settings.peek('SEATA_IP')?.replace(/^\[(.*)\]$/, '$1') ?? ''
+  const isHost = /^[\w.-]+$/.test(host) || isIPv6(host)
+  const isUsable = isHost && !NOT_FOR_OTHERS.test(host) && `${host}:${CLIENTS}`.length <= MAX_ADVERTISE_LENGTH
+  if (command === 'node' || !isUsable) return {}
+  settings.markRead('SEATA_IP')
+  return { advertise: `${host}:0` }
+}
+
+function logLevel(settings: Settings): Values {
+  const level = LEVELS.flatMap((key) => settings.text(key) ?? [])[0]?.toLowerCase()
+  return { logLevel: level === 'off' ? 'silent' : level }
+}
+
+export const ROWS: readonly Row[] = [
+  {
+    keys: ['server.port', 'server.servicePort', 'spring.main.webApplicationType'],
+    options: ['port', 'httpPort'],
+    doc: `\`servicePort\` is the port for clients. Up to Seata 2.4 \`server.port\` is the HTTP port, and clients use the one 1,000 above it. From 2.5 on \`server.port\` is the port for clients; then HTTP also has a port of its own, 1,000 below. Such a file is recognized by the port ${CLIENTS} or the application type \`none\``,
+    values: ports
+  },
+  same('server.address', 'host', undefined, 'Seata listens on all addresses without it, fastify-seata on 127.0.0.1'),
+  same('server.maxCommitRetryTimeout', 'maxCommitRetryTimeout'),
+  same('server.maxRollbackRetryTimeout', 'maxRollbackRetryTimeout'),
+  same('server.rollbackFailedUnlockEnable', 'rollbackFailedUnlockEnable'),
+  {
+    keys: ['server.rollbackRetryTimeoutUnlockEnable'],
+    doc: 'rows stay locked when a rollback is given up. `rollbackFailedUnlockEnable` frees them, but also those of a rollback that cannot succeed'
+  },
+  { keys: RECOVERY, options: ['retryPeriod'], doc: 'the shortest of them', values: retryPeriod },
+  same(
+    'server.undo.logSaveDays',
+    'undoLogSaveDays',
+    (text) => (Number(text) <= 0 ? undefined : text),
+    '0 or less is the default, as in Seata'
+  ),
+  same('server.undo.logDeletePeriod', 'undoLogDeletePeriod'),
+  same('server.xaerNotaRetryTimeout', 'xaerNotaRetryTimeout'),
+  same('transport.rpcTcRequestTimeout', 'rpcTcRequestTimeout'),
+  {
+    keys: ['server.applicationDataLimit', 'server.applicationDataLimitCheck'],
+    options: ['maxApplicationDataBytes'],
+    doc: `without the check, ${MAX_BRANCH_BYTES / 1024} KiB, which nothing can exceed`,
+    values: applicationData,
+    unused: 'server.applicationDataLimitCheck is not true'
+  },
+  ...STORE_ROWS,
+  ...RAFT_ROWS,
+  ...REGISTRY_ROWS,
+  {
+    keys: ['SEATA_IP'],
+    options: ['advertise'],
+    doc: 'the host in XIDs and registries, unless it is `127.0.0.1` or `0.0.0.0`, as in Seata. A node finds its own address in `server.raft.serverAddr` by it',
+    values: advertised,
+    unused: `set the option advertise to an address that others can reach, of at most ${MAX_ADVERTISE_LENGTH} characters with its port`
+  },
+  { keys: ['SERVER_NODE'], doc: 'transaction ids are unique without a number for each server' },
+  {
+    keys: ['config.type'],
+    options: ['config'],
+    doc: '[Nacos](#settings-in-nacos) is read at the start. With any other configuration center, save what it has as a file, and name both files: `--config application.yml,seataServer.properties`',
+    warning: configWarning
+  },
+  {
+    keys: ['serverAddr', 'contextPath', 'namespace', 'group', 'dataId', 'username', 'password'].map(
+      (key) => `config.nacos.${key}`
+    ),
+    options: ['config'],
+    doc: 'where the settings are in Nacos',
+    unused: 'config.type is not nacos'
+  },
+  {
+    keys: ['config.file.name', 'SEATA_CONFIG_NAME'],
+    options: ['config'],
+    doc: '`file.conf` and `registry.conf` are read as well'
+  },
+  {
+    keys: ['SEATA_ENV'],
+    options: ['config'],
+    doc: 'is appended to `SEATA_CONFIG_NAME`: `registry-prod.conf`',
+    unused: 'name the file of this environment with --config'
+  },
+  {
+    keys: ['spring.config.import', 'spring.config.activate.*', 'spring.main.cloudPlatform', 'spring.profiles'],
+    options: ['config'],
+    doc: 'see [order](#order)'
+  },
+  {
+    keys: ['active', 'include', 'default', 'group.*'].map((key) => `spring.profiles.${key}`),
+    options: ['config'],
+    doc: 'see [order](#order)'
+  },
+  {
+    keys: ['name', 'location', 'additionalLocation'].map((key) => `spring.config.${key}`),
+    options: ['config'],
+    doc: 'further files, see [order](#order)',
+    unused: 'as in Spring, these count only in the environment'
+  },
+  { keys: ['config.*'], doc: 'settings are read from files, variables and Nacos only' },
+  { keys: LEVELS, options: ['logLevel'], doc: 'the first of them that is given', values: logLevel },
+  {
+    keys: ['logging.*', 'log.*'],
+    doc: 'log lines are JSON and go to the standard error output'
+  },
+  {
+    keys: ['metrics.*'],
+    doc: '`/metrics` of the HTTP port always has the metrics for Prometheus; there is no other port for them'
+  },
+  ...PROTECTION_ROWS,
+  {
+    keys: ['enable', 'bucketTokenNumPerSecond', 'bucketTokenMaxNum', 'bucketTokenInitialNum'].map(
+      (key) => `server.ratelimit.${key}`
+    ),
+    options: ['beginRate', 'beginBurst'],
+    doc: '`bucketTokenNumPerSecond` and `bucketTokenMaxNum`, if the limit is enabled. In the beginning as many transactions may begin as after a pause, whatever `bucketTokenInitialNum` says, as in Seata. Without `bucketTokenMaxNum` it refuses nothing',
+    values: rateLimit,
+    unused: 'server.ratelimit.enable is not true'
+  },
+  {
+    keys: [
+      'server.recovery.timeoutRetryPeriod',
+      'server.recovery.endstatusRetryPeriod',
+      'server.retryDeadThreshold',
+      'server.endStateRetryDeadThreshold',
+      'server.maxEndStatusRetryTimeout',
+      'server.distributedLockExpireTime',
+      'server.session.enableBranchAsyncRemove',
+      'server.session.branchAsyncQueueSize',
+      'server.enableParallelRequestHandle',
+      'server.enableParallelHandleBranch',
+      'server.rocketmqMsgTimeout'
+    ],
+    doc: 'timeouts take effect when they are due, phase two continues at once after a restart, and requests always run in parallel'
+  },
+  {
+    keys: ['transport.heartbeat', 'transport.serverChannelMaxIdleTimeSeconds'],
+    doc: 'a connection without a heartbeat is closed after 15 seconds'
+  },
+  {
+    keys: ['transport.protocol'],
+    doc: 'clients have to use the protocol `seata`, not `grpc`'
+  },
+  {
+    keys: ['transport.serialization', 'transport.compressor', 'transport.enableTcServerBatchSendResponse'],
+    doc: 'answers have the form that the client uses'
+  },
+  {
+    keys: [
+      'transport.type',
+      'transport.server',
+      'transport.threadFactory.*',
+      'transport.shutdown.*',
+      ...['min', 'max'].flatMap((end) =>
+        ['Server', 'Http', 'BranchResult'].map((pool) => `transport.${end}${pool}PoolSize`)
+      ),
+      'transport.maxTaskQueueSize',
+      'transport.maxHttpTaskQueueSize',
+      'transport.keepAliveTime',
+      'transport.httpPoolKeepAliveTime',
+      'transport.serverSocketSendBufSize',
+      'transport.serverSocketResvBufSize',
+      'transport.writeBufferHighWaterMark',
+      'transport.writeBufferLowWaterMark',
+      'transport.soBackLogSize'
+    ],
+    doc: 'there are no thread pools, and buffers adapt themselves'
+  },
+  {
+    keys: [
+      'client.*',
+      'service.*',
+      'tcc.*',
+      'saga.*',
+      'json.*',
+      'transport.rpcRmRequestTimeout',
+      'transport.rpcTmRequestTimeout',
+      'transport.enable*Client*',
+      'enabled',
+      'applicationId',
+      'txServiceGroup',
+      'accessKey',
+      'secretKey',
+      'dataSourceProxyMode',
+      'enableAutoDataSourceProxy',
+      'useJdkProxy',
+      'scanPackages',
+      'excludesForScanning',
+      'excludesForAutoProxying'
+    ],
+    doc: OF_CLIENTS
+  },
+  {
+    keys: [
+      'spring.*',
+      'management.*',
+      'eureka.*',
+      'server.tomcat.*',
+      'server.servlet.*',
+      'server.compression.*',
+      'server.http.*',
+      'server.shutdown'
+    ],
+    doc: 'these are settings of Spring and its web server, which are not used'
+  }
+]

@@ -1,0 +1,21 @@
+// How the guards name a request. They rely on what the router has matched, never on the raw URL, which can be written in many ways.
+import type { FastifyRequest } from 'fastify'
+import { pathAtNode } from '../../gateway/http/caller.ts'
+
+/**
+ * The path as the route is defined; for a request that is forwarded to a node, the path there.
+ * @param prefix of our routes, as it was registered
+ */
+export function routeOf(request: FastifyRequest, prefix: string): string {
+  return pathAtNode(request) ?? belowPrefix(request.routeOptions.url ?? '', prefix)
+}
+
+/** If the prefix ends with a slash, Fastify does not repeat it for the route. */
+export function belowPrefix(url: string, prefix: string): string {
+  return url.slice(prefix.replace(/\/$/, '').length)
+}
+
+/** For the audit log. */
+export function actionOf(request: FastifyRequest, prefix: string): string {
+  return `${request.method} ${routeOf(request, prefix)}`
+}

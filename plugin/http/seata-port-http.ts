@@ -1,0 +1,82 @@
+// HTTP on the Seata port, where Seata has it since version 2.5: gives such connections to the app's HTTP server, and ends them when the app closes.
+import { Server, type ServerResponse } from 'node:http'
+import type { Socket } from 'node:net'
+import type { FastifyInstance } from 'fastify'
+import type { ByteStream } from '../../tc-core/base/runtime.ts'
+import { withTimeout } from '../system/in-time.ts'
+
+/** How long requests in flight may take when the app closes (ms). */
+const CLOSE_MS = 1_000
+const TEXT = 'the HTTP server of this process does not listen on this address\n'
+const UNAVAILABLE = `HTTP/1.1 503 Service Unavailable\r\nconnection: close\r\ncontent-length: ${TEXT.length}\r\n\r\n${TEXT}`
+
+/** Null if the app's server speaks HTTPS or HTTP/2: plain HTTP on the Seata port would bypass the encryption that the app asks for. */
+export function httpOnSeataPort(app: FastifyInstance): SeataPortHttp | null {
+  return app.server instanceof Server ? new SeataPortHttp(app) : null
+}
+
+export class SeataPortHttp {
+  readonly #app: FastifyInstance
+  /** The connections, each with its last answer. */
+  readonly #connections = new Map<Socket, ServerResponse | null>()
+  /** Connections of the HTTP server over both ports. */
+  #open = 0
+  #closing = false
+
+  constructor(app: FastifyInstance) {
+    this.#app = app
+    app.server.on('connection', (socket: Socket) => this.#count(socket))
+    app.server.on('request', ({ socket }, response) => {
+      if (this.#connections.has(socket)) this.#connections.set(socket, response)
+    })
+  }
+
+  /** Node.js itself counts only the connections that it accepted on the HTTP port. */
+  #count(socket: Socket): void {
+    const { server } = this.#app
+    this.#open++
+    socket.once('close', () => this.#open--)
+    if (this.#open <= (server.maxConnections ?? Number.POSITIVE_INFINITY)) return
+    socket.destroy()
+    server.emit('drop')
+  }
+
+  /** Takes over a connection of the gateway, with the bytes that were read from it. */
+  readonly accept = (stream: ByteStream, first: Buffer): void => {
+    const socket = stream as Socket
+    if (this.#closing || !this.#listensOn(socket.localAddress)) {
+      socket.write(UNAVAILABLE)
+      return void socket.destroy()
+    }
+    // Those of the gateway are the last ones; an encrypted connection needs its own.
+    for (const event of ['data', 'drain', 'error', 'close'])
+      socket.off(event, socket.listeners(event).at(-1) as () => void)
+    this.#connections.set(socket, null)
+    socket.once('close', () => this.#connections.delete(socket))
+    // Paused, because the bytes must wait until the HTTP server reads.
+    socket.pause()
+    socket.unshift(first)
+    this.#app.server.emit('connection', socket)
+    if (!socket.destroyed) socket.resume()
+  }
+
+  /**
+   * The Seata port must not open the app to anybody who cannot reach its HTTP port. Before the HTTP server listens, it also has no routes and no time
+   * limits yet.
+   */
+  #listensOn(address = ''): boolean {
+    const same = ['0.0.0.0', '::', address, address.replace(/^::ffff:/, '')]
+    return this.#app.addresses().some((own) => typeof own === 'object' && same.includes(own.address))
+  }
+
+  /** Ends the connections, those with a request in flight after their answer. */
+  async close(): Promise<void> {
+    this.#closing = true
+    const ended = [...this.#connections].map(async ([socket, answer]) => {
+      if (answer && !answer.closed) await new Promise((resolve) => answer.once('close', resolve))
+      socket.destroy()
+    })
+    await withTimeout(CLOSE_MS, 'answering HTTP requests on the Seata port', Promise.all(ended), this.#app.log)
+    for (const socket of this.#connections.keys()) socket.destroy()
+  }
+}

@@ -1,0 +1,218 @@
+// How a member without data begins. Exactly one node may create the cluster of etcd, and only if none of the others has data: a node that has lost its
+// disk must never vote as if it had none, or confirmed writes could be lost. All others are added to the cluster, one at a time.
+import { randomUUID } from 'node:crypto'
+import { createServer, type Server } from 'node:http'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { parseAddress } from '../../tc-core/base/address.ts'
+import { SeataError } from '../../tc-core/base/errors.ts'
+import type { Logger } from '../../tc-core/base/logger.ts'
+import {
+  type Answer,
+  clientsOf,
+  type EtcdMember,
+  type EtcdMembers,
+  type MemberClient,
+  WAITING_PATH
+} from './members.ts'
+import type { Place } from './topology.ts'
+
+export interface Beginning {
+  readonly state: 'new' | 'existing'
+  /** NAME=URL of every member. */
+  readonly cluster: string
+  /** etcd derives the id of a new cluster from this text. It is never used twice, so members that have lost each other's cluster do not mix. */
+  readonly token: string
+  /** The ids of the cluster and of this member, if it was added to one. */
+  readonly member?: { readonly cluster: string; readonly id: string }
+}
+
+export interface FoundOptions {
+  readonly name: string
+  readonly place: Place
+  readonly peerUrl: string
+  readonly etcd: MemberClient
+  /** The client ports of the members that this node knew before, if it has been in a cluster. */
+  readonly former: readonly string[]
+  readonly logger: Logger
+  readonly signal: AbortSignal
+  /** Encrypts the port of a server, if the node has a certificate. Returns a function that ends this. */
+  protect(server: Server): () => void
+  /** Whether the cluster has replaced a node, because it was silent for too long. */
+  isReplaced(node: string): boolean
+  /** Is told what the node waits for. `isLeftOut`: it gets no member until another one is gone or back, so it should begin without one. */
+  waits(reason: string, isLeftOut?: boolean): void
+}
+
+const POLL_MS = 500
+/** More members make etcd slower and not safer. */
+export const MAX_MEMBERS = 7
+/** A new member that has not begun after this time keeps others from joining, because etcd accepts one at a time (ms). */
+const STALE_LEARNER_MS = 60_000
+
+/** Resolves when this member may start. Rejects when `signal` aborts, or if the port is taken. */
+export async function begin(options: FoundOptions): Promise<Beginning> {
+  const { name, place, peerUrl, former, signal, etcd } = options
+  const closePort = await openPort(options)
+  const blocked = { ID: '', since: 0 }
+  try {
+    for (;;) {
+      const answers = await Promise.all(place.others.map(({ client }) => etcd.look(client)))
+      signal.throwIfAborted()
+      const clusters = [...answers, ...(await Promise.all(former.map((client) => etcd.look(client))))].filter(
+        (answer) => answer !== null && 'list' in answer
+      )
+      if (clusters.length > 0) {
+        const joined = await joinCluster(options, clusters, blocked)
+        if (joined) return joined
+      } else if (mayFound(options, answers)) return { state: 'new', cluster: `${name}=${peerUrl}`, token: randomUUID() }
+      await sleep(POLL_MS, undefined, { signal })
+    }
+  } finally {
+    closePort()
+  }
+}
+
+/** Answers others on the port that etcd will have that this node waits and has no data. */
+async function openPort({ place, former, protect }: FoundOptions): Promise<() => void> {
+  const { port } = parseAddress(place.own.client)!
+  const server = createServer((request, response) => {
+    request.resume()
+    response.setHeader('connection', 'close')
+    // It can do nothing else that a member does.
+    response.statusCode = request.url === WAITING_PATH ? 200 : 503
+    response.end(JSON.stringify({ waits: place.founders, returns: former.length > 0 }))
+  })
+  await new Promise<void>((resolve, reject) => {
+    server.once('error', reject).listen(port, place.ip, resolve)
+  }).catch((error: Error) => {
+    throw new SeataError('SEATA_STORE_OPEN_FAILED', [`etcd on ${place.own.client}`, error.message], error)
+  })
+  const unprotect = protect(server)
+  return () => {
+    server.close()
+    unprotect()
+    server.closeAllConnections()
+  }
+}
+
+/**
+ * The first node in the common list creates the cluster, when all others have said that they have no data. A node that has been in a cluster never does:
+ * the list may be older than the members.
+ */
+function mayFound({ place, former, waits }: FoundOptions, answers: readonly Answer[]): boolean {
+  const { founders, own, others } = place
+  if (former.length > 0) {
+    waits(
+      `no member of its former cluster answers at ${former.join(', ')}: with an empty folder this node could begin anew`
+    )
+    return false
+  }
+  if (founders.length === 0) {
+    waits(`none of ${others.map(({ link }) => link).join(', ')} has an etcd cluster that can be joined`)
+    return false
+  }
+  const returning = others.filter((_, i) => {
+    const answer = answers[i]
+    return answer && 'waits' in answer && answer.returns
+  })
+  const silent = others.filter((_, i) => answers[i] === null).map(({ link }) => link)
+  const different = others.filter((_, i) => {
+    const answer = answers[i]
+    return answer && 'waits' in answer && answer.waits.join() !== founders.join()
+  })
+  if (silent.length > 0)
+    waits(`${silent.join(', ')} do not answer: a new cluster begins when all nodes in --join have been started`)
+  else if (different.length > 0)
+    waits(`${different.map(({ link }) => link).join(', ')} have another list in --join: give all nodes the same`)
+  else if (returning.length > 0)
+    waits(`${returning.map(({ link }) => link).join(', ')} have been in a cluster before, and look for its members`)
+  else if (founders[0] === own.link) return true
+  else waits(`${founders[0]} creates the etcd cluster`)
+  return false
+}
+
+type Blocked = { ID: string; since: number }
+
+/** Null: not now. */
+async function joinCluster(
+  options: FoundOptions,
+  clusters: readonly EtcdMembers[],
+  blocked: Blocked
+): Promise<Beginning | null> {
+  const { name, peerUrl, waits, logger, etcd } = options
+  if (new Set(clusters.map(({ cluster }) => cluster)).size > 1) {
+    const found = clusters.map(({ cluster, list }) => `${cluster} of ${list.map((member) => member.name).join(', ')}`)
+    waits(`the nodes belong to different etcd clusters, and only people know the right one: ${found.join('; ')}`)
+    return null
+  }
+  const voters = clusters.flatMap(({ list }) => list).filter(({ isLearner }) => !isLearner)
+  const addresses = [...new Set(clientsOf(voters))]
+  const members = await etcd.readMembers(addresses)
+  if (!members) {
+    waits('the etcd cluster has no leader, so it cannot take in this member')
+    return null
+  }
+  let { list } = members
+  try {
+    const replaced = await withoutAnswer(
+      etcd,
+      list.filter((member) => options.isReplaced(member.name ?? ''))
+    )
+    // While a member is gone, etcd accepts no other one.
+    for (const lost of new Set([...(await formerSelves(options, list)), ...replaced])) {
+      logger.warn({ member: lost.name, id: lost.ID }, 'a new etcd member takes the place of one that is lost')
+      await etcd.removeMember(addresses, lost.ID)
+      list = list.filter((member) => member !== lost)
+    }
+    if (list.length >= MAX_MEMBERS) {
+      waits(`the etcd cluster has ${list.length} members, which is enough: this node uses them`, true)
+      return null
+    }
+    await removeStaleLearner(etcd, addresses, list, blocked)
+    const { member, members: all } = await etcd.addLearner(addresses, peerUrl)
+    // Members may share a name, and then etcd would take them for one. Here only the own name counts.
+    const named = all.map(({ ID, peerURLs }) => peerURLs.map((url) => `${ID === member.ID ? name : ID}=${url}`))
+    const ids = { cluster: members.cluster, id: member.ID }
+    return { state: 'existing', cluster: named.flat().join(','), token: randomUUID(), member: ids }
+  } catch (error) {
+    // A member without an address has only just joined.
+    const others = list.filter((member) => member.name !== name && !member.isLearner && member.clientURLs?.length)
+    const [silent] = await withoutAnswer(etcd, others)
+    const when = silent ? `while ${silent.name} does not answer` : 'yet'
+    waits(`the etcd cluster does not take in this member ${when}: ${(error as Error).message}`, silent !== undefined)
+    return null
+  }
+}
+
+/** The members that this node was before it lost its data: at the same address, or of the same name at another one where nobody answers. */
+async function formerSelves({ name, peerUrl, etcd }: FoundOptions, list: readonly EtcdMember[]): Promise<EtcdMember[]> {
+  const host = new URL(peerUrl).hostname
+  const here = list.filter(({ peerURLs }) => peerURLs.includes(peerUrl))
+  // Another port on this host belongs to another node.
+  const elsewhere = list.filter(
+    (member) => member.name === name && member.peerURLs.every((url) => new URL(url).hostname !== host)
+  )
+  return [...here, ...(await withoutAnswer(etcd, elsewhere))]
+}
+
+async function withoutAnswer(etcd: MemberClient, list: readonly EtcdMember[]): Promise<EtcdMember[]> {
+  const found = await Promise.all(list.map(async (member) => ((await answers(etcd, member)) ? [] : [member])))
+  return found.flat()
+}
+
+async function answers(etcd: MemberClient, member: EtcdMember): Promise<boolean> {
+  const asked = clientsOf([member]).flatMap((client) => [etcd.look(client), etcd.isRunning(client)])
+  return (await Promise.all(asked)).some(Boolean)
+}
+
+async function removeStaleLearner(
+  etcd: MemberClient,
+  addresses: readonly string[],
+  list: readonly EtcdMember[],
+  blocked: Blocked
+) {
+  const learner = list.find(({ isLearner }) => isLearner)
+  if (learner?.ID !== blocked.ID) Object.assign(blocked, { ID: learner?.ID ?? '', since: performance.now() })
+  if (!learner || performance.now() - blocked.since < STALE_LEARNER_MS || (await answers(etcd, learner))) return
+  await etcd.removeMember(addresses, learner.ID)
+}

@@ -1,0 +1,95 @@
+// Where a node and its etcd member listen, and where the others are: derived from the options `join`, `link` and `etcdPort`.
+import { lookup } from 'node:dns/promises'
+import { isIP } from 'node:net'
+import { hostname, networkInterfaces } from 'node:os'
+import { formatAddress, reachable } from '../../tc-core/base/address.ts'
+import type { Config } from '../config/config.ts'
+import { CLIENT_ABOVE_LINK, PEER_ABOVE_LINK } from '../config/options/managed-etcd.ts'
+
+/** The addresses of one etcd member, as `host:port`. */
+export interface EtcdPorts {
+  /** The link address of its node. */
+  readonly link: string
+  readonly client: string
+  readonly peer: string
+}
+
+export interface Place {
+  /** The address on which this machine listens. */
+  readonly ip: string
+  /** What others connect to. */
+  readonly own: EtcdPorts
+  /** The other nodes in `join`. */
+  readonly others: readonly EtcdPorts[]
+  /** Others in `join` are on this host too, so its name alone does not tell which node this is. */
+  readonly isShared: boolean
+  /** The links of all nodes in `join`, sorted, so that they are the same on every node. Empty if this node is not among them. */
+  readonly founders: readonly string[]
+}
+
+type Ports = Pick<Config, 'etcdPort'>
+
+/** Finds the own address among those in `join`: one that belongs to this machine and has the port of the own link. */
+export async function findPlace(config: Pick<Config, 'join' | 'link'> & Ports): Promise<Place> {
+  const own = splitAddress(config.link, 0)
+  const listed = config.join === '' ? [] : config.join.split(',').map((text) => splitAddress(text, own.port))
+  const known = await Promise.all(listed.map(async (entry) => ({ ...entry, ips: await addressesOf(entry.host) })))
+  const here = known.filter(({ host, port, ips }) => port === own.port && (host === hostname() || ips.some(isLocal)))
+  const self = here.find(({ host, ips }) => host === own.host || ips.includes(own.host)) ?? here[0]
+  const isOneMachine = known.every(({ ips }) => ips.length > 0 && ips.every(isLoopback))
+  const asked = own.host === '' || isIP(own.host) ? own.host : ((await addressesOf(own.host))[0] ?? own.host)
+  // The hosts file of a machine may give its own name a loopback address.
+  const outside = self?.ips.find((ip) => isLocal(ip) && !isLoopback(ip)) ?? reachable('0.0.0.0')
+  const ip = asked || (isOneMachine ? (self?.ips[0] ?? '127.0.0.1') : outside)
+  const link = { host: self?.host ?? reachable(ip), port: own.port }
+  const others = known.filter((entry) => entry !== self)
+  return {
+    ip,
+    own: portsOf(link, config),
+    others: others.map((entry) => portsOf(entry, config)),
+    isShared: others.some(({ ips }) => ips.some(isLocal)),
+    founders: listed.length === 0 ? [textOf(link)] : self ? listed.map(textOf).sort() : []
+  }
+}
+
+/** The configuration of a node that listens there, unless it says where. */
+export function settledAt({ ip }: Place, config: Config): Config {
+  const { host, port } = splitAddress(config.link, 0)
+  return { ...config, link: host === '' ? formatAddress({ address: ip, port }) : config.link, host: config.host || ip }
+}
+
+interface HostPort {
+  readonly host: string
+  readonly port: number
+}
+
+/** The port may be missing. */
+function splitAddress(text: string, port: number): HostPort {
+  const [, host = '', given] = /^(\[.*\]|[^:]*)(?::(\d+))?$/.exec(text) ?? []
+  return { host: host.replace(/^\[|\]$/g, ''), port: given === undefined ? port : Number(given) }
+}
+
+const textOf = ({ host, port }: HostPort) => formatAddress({ address: host, port })
+
+function portsOf({ host, port }: HostPort, { etcdPort }: Ports): EtcdPorts {
+  const at = (port: number) => textOf({ host, port })
+  return {
+    link: at(port),
+    client: at(etcdPort || port + CLIENT_ABOVE_LINK),
+    peer: at(etcdPort ? etcdPort + 1 : port + PEER_ABOVE_LINK)
+  }
+}
+
+/** Empty while the name cannot be resolved. */
+async function addressesOf(host: string): Promise<string[]> {
+  if (isIP(host)) return [host]
+  const found = await lookup(host, { all: true }).catch(() => [])
+  return found.map(({ address }) => address)
+}
+
+const isLoopback = (ip: string) => ip.startsWith('127.') || ip === '::1'
+
+function isLocal(ip: string): boolean {
+  const own = Object.values(networkInterfaces()).flatMap((list) => list ?? [])
+  return isLoopback(ip) || own.some(({ address }) => address === ip)
+}

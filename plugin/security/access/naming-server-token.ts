@@ -1,0 +1,28 @@
+// Who calls. Seata's naming server passes on the token that it gave its user: a JWT, signed with its `seata.security.secretKey`.
+import type { FastifyRequest } from 'fastify'
+import { actorOf } from '../../../gateway/http/caller.ts'
+import { claimsIn, readJwt } from './jwt.ts'
+
+/** HS256 needs this much, and Java's library refuses less (bytes). */
+const MIN_SECRET = 32
+const MAX_NAME = 200
+
+/** Who has logged in; otherwise the user in the token, whoever signed it; otherwise the address. */
+export function callerOf(request: FastifyRequest): string {
+  return actorOf(request, nameIn(claimsIn(tokenOf(request)).sub))
+}
+
+/** The user in a token that is signed with the cluster's key, which the naming server then has as its secret. Null if it is not. */
+export function namingServerUser(key: string, request: FastifyRequest): string | null {
+  const secret = /^[A-Za-z0-9+/]+=*$/.test(key) ? Buffer.from(key, 'base64') : Buffer.alloc(0)
+  const claims = secret.length < MIN_SECRET ? null : readJwt(secret, tokenOf(request))
+  return claims && nameIn(claims.sub)
+}
+
+function tokenOf({ headers: { authorization = '' } }: FastifyRequest): string {
+  return authorization.replace(/^Bearer /, '')
+}
+
+function nameIn(sub: unknown): string {
+  return typeof sub === 'string' ? sub.trim().slice(0, MAX_NAME) : ''
+}

@@ -1,0 +1,147 @@
+// Encryption (TLS) of all ports of a process, and of its connections to other processes. It wraps the sockets, so that nobody else has to know of it.
+import type { Server } from 'node:http'
+import type { Socket } from 'node:net'
+import { connectPeersWith } from '../../../gateway/http/peer-fetch.ts'
+import type { Audit } from '../../../tc-core/base/audit.ts'
+import { type Logger, RateLimited } from '../../../tc-core/base/logger.ts'
+import { type ByteStream, type Runtime, systemRuntime } from '../../../tc-core/base/runtime.ts'
+import type { Config } from '../../config/config.ts'
+import { invalid } from '../../system/invalid.ts'
+import { limitUnfinished } from '../../system/open-files.ts'
+import { WatchedFiles } from '../../system/watched-files.ts'
+import { Acceptor, type AcceptorOptions } from './acceptor.ts'
+import { DialledStream } from './dialled-stream.ts'
+import { Dialler } from './dialler.ts'
+import { type Expiry, ExpiryWatch } from './expiry.ts'
+import { type Identity, readIdentity } from './identity.ts'
+
+/** For `/health/detail`. */
+export interface TlsHealth extends Expiry {
+  readonly mode: string
+}
+
+type TlsConfig = Pick<Config, 'tls' | 'tlsCert' | 'tlsKey' | 'tlsCa'> & Partial<Pick<Config, 'tlsClients'>>
+
+const NEEDS_HTTPS = JSON.stringify({ error: 'this port accepts only encrypted requests: use https' })
+const HTTP_ANSWER = [
+  'HTTP/1.1 400 Bad Request',
+  'connection: close',
+  'content-type: application/json',
+  `content-length: ${NEEDS_HTTPS.length}`,
+  '',
+  NEEDS_HTTPS
+].join('\r\n')
+
+export class Tls {
+  readonly #mode: string
+  readonly #identity: WatchedFiles<Identity>
+  readonly #expiry: ExpiryWatch
+  readonly #acceptors: Acceptor[] = []
+  readonly #logger: Logger
+  readonly #audit: Audit
+  readonly #refusedLog = new RateLimited()
+  readonly #dialler: Dialler
+  readonly #disconnectPeers: () => void
+  /** Its servers accept Seata clients. */
+  readonly clients: Runtime
+  /** Its connections and servers are those between gateways and nodes. */
+  readonly links: Runtime
+
+  constructor({ tls, tlsClients, tlsCert, tlsKey, tlsCa }: TlsConfig, logger: Logger, audit: Audit) {
+    this.#mode = tls
+    this.#logger = logger
+    this.#audit = audit
+    this.#identity = identityIn(tlsCert, tlsKey, tlsCa, logger)
+    this.#expiry = new ExpiryWatch(() => this.#identity.content, logger)
+    this.#identity.onChange((identity) => {
+      for (const acceptor of this.#acceptors) acceptor.use(identity)
+    })
+    const plain = tls === 'optional'
+    this.#dialler = new Dialler({ identity: () => this.#identity.content, plain, logger })
+    this.#disconnectPeers = connectPeersWith(this.#dialler.connect)
+    const forClients = tlsClients || tls
+    this.clients = this.#runtime('clients', {
+      plain: forClients === 'optional',
+      certificate: forClients === 'verified' ? 'required' : 'welcome'
+    })
+    this.links = this.#runtime('links', { plain, certificate: 'required' })
+  }
+
+  #runtime(port: string, options: Pick<AcceptorOptions, 'plain' | 'certificate'>): Runtime {
+    return {
+      ...systemRuntime,
+      connect: (address) => new DialledStream(this.#dialler, address),
+      server: (accept, max) => {
+        const acceptor = this.#acceptor(port, options, accept)
+        const server = systemRuntime.server((stream) => acceptor.offer(stream as Socket), max)
+        const close = () => {
+          server.close()
+          acceptor.close()
+        }
+        return { listen: server.listen, close }
+      }
+    }
+  }
+
+  #acceptor(
+    port: string,
+    options: Omit<AcceptorOptions, 'logger' | 'refused' | 'places' | 'placesInRush'>,
+    accept: (stream: ByteStream & Socket) => void
+  ): Acceptor {
+    const refused = (from: string, reason: string) => {
+      this.#audit.record({ result: 'refused', action: 'connect', subject: port, who: '', from, reason })
+      this.#refusedLog.pass(performance.now(), (held) =>
+        this.#logger.warn({ port, from, reason, held }, 'a connection was refused')
+      )
+    }
+    const all = { ...options, ...limitUnfinished(), logger: this.#logger, refused }
+    const acceptor = new Acceptor(this.#identity.content, all, accept)
+    this.#acceptors.push(acceptor)
+    return acceptor
+  }
+
+  /** Call this when all others have added their listeners to the server, and the result when it stops. */
+  protect(server: Server): () => void {
+    const listeners = server.listeners('connection')
+    const accept = (socket: Socket) => {
+      for (const listener of listeners) listener.call(server, socket)
+    }
+    // Browsers would ask their users to choose a certificate.
+    const certificate = this.#mode === 'verified' ? 'required' : 'ignored'
+    const options = { plain: this.#mode === 'optional', certificate, plainAnswer: HTTP_ANSWER } as const
+    const acceptor = this.#acceptor('http', options, accept)
+    server.removeAllListeners('connection')
+    server.on('connection', acceptor.offer)
+    return () => acceptor.close()
+  }
+
+  get health(): TlsHealth {
+    return { mode: this.#mode, ...this.#expiry.state }
+  }
+
+  close(): void {
+    this.#disconnectPeers()
+    this.#identity.close()
+    this.#expiry.close()
+  }
+}
+
+/** Null if no certificate is configured. Throws SEATA_OPTION_INVALID. */
+export function openTls(config: TlsConfig, logger: Logger, audit: Audit): Tls | null {
+  const { tls, tlsClients = '', tlsCert, tlsKey, tlsCa } = config
+  if (tlsCert !== '') {
+    if ([tls, tlsClients].includes('verified') && tlsCa === '') throw invalid('verified connections need tlsCa')
+    return new Tls(config, logger, audit)
+  }
+  const useless = Object.entries({ tlsKey, tlsCa }).find(([, path]) => path !== '')
+  if (useless) throw invalid(`${useless[0]} needs tlsCert`)
+  const strict = Object.entries({ tls, tlsClients }).find(([, mode]) => mode !== 'optional' && mode !== '')
+  if (strict) throw invalid(`${strict[0]} is ${strict[1]}, which needs tlsCert`)
+  return null
+}
+
+/** The key may be in the file of the certificate. */
+function identityIn(cert: string, key: string, ca: string, logger: Logger): WatchedFiles<Identity> {
+  const paths = [cert, key || cert, ...(ca === '' ? [] : [ca])]
+  return new WatchedFiles(paths, ([cert, key, ca]) => readIdentity(cert!, key!, ca ?? null), logger)
+}

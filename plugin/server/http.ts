@@ -1,0 +1,87 @@
+// The HTTP server of the commands. It limits how long it waits for clients, both for a request and when it stops.
+import type { Server } from 'node:http'
+import type { Socket } from 'node:net'
+import { hostname } from 'node:os'
+import Fastify, { type FastifyInstance, LogController } from 'fastify'
+import { formatAddress } from '../../tc-core/base/address.ts'
+import { limitHttp } from '../system/open-files.ts'
+
+/** How long a client may take to send a request (ms), and how often that is checked. */
+const REQUEST_MS = 10_000
+const CHECK_MS = 1_000
+/** How long requests in flight may take when the app closes (ms). */
+const CLOSE_MS = 1_000
+
+export const HTTP_TIMEOUTS = {
+  requestTimeout: REQUEST_MS,
+  headersTimeout: REQUEST_MS,
+  connectionsCheckingInterval: CHECK_MS
+} as const
+
+/** Encrypts the connections of an HTTP server. */
+export interface ServerTls {
+  /** Call this when all others have added their listeners to the server, and the result when it stops. */
+  protect(server: Server): () => void
+}
+
+/** @param fields for each line of the log, beside the usual ones */
+export function createApp(logLevel: string, stream: { write(line: string): void }, fields?: object): FastifyInstance {
+  const base = fields && { pid: process.pid, hostname: hostname(), ...fields }
+  const app = Fastify({
+    logger: { level: logLevel, stream, ...(base && { base }) },
+    logController: new LogController({ disableRequestLogging: true }),
+    // The time of a start depends on the store and the log.
+    pluginTimeout: 0,
+    requestTimeout: REQUEST_MS,
+    http: HTTP_TIMEOUTS
+  })
+  // Otherwise Fastify reads and parses the body of a request to an unknown path.
+  app.removeAllContentTypeParsers()
+  return app
+}
+
+/** Probes and bookmarks of Seata's console ask for `/`. Only commands have this route: in an app, the path belongs to the app. */
+export function leadToConsole(app: FastifyInstance): void {
+  // Relative, because a proxy may serve this under another path.
+  app.get('/', (_request, reply) => reply.redirect('ui/'))
+}
+
+/**
+ * Call this last before the app is ready, so that everything else has ended when the connections are closed.
+ * @param isShared the workers of a command listen together, and each connection goes to one of them
+ */
+export async function listen(
+  app: FastifyInstance,
+  host: string,
+  port: number,
+  tls: ServerTls | null,
+  isShared = true
+): Promise<void> {
+  // On close, Node.js ends connections that had an answer, but waits forever for those that have sent nothing yet.
+  const idle = new Set<Socket>()
+  const addIdle = (socket: Socket) => {
+    if (!socket.destroyed) idle.add(socket)
+  }
+  app.server.on('connection', (socket: Socket) => {
+    addIdle(socket)
+    socket.once('close', () => idle.delete(socket))
+  })
+  app.server.on('request', ({ socket }, response) => {
+    idle.delete(socket)
+    response.once('close', () => addIdle(socket))
+  })
+  limitHttp(app)
+  const endUnfinished = tls?.protect(app.server)
+  app.addHook('preClose', async () => {
+    endUnfinished?.()
+    for (const socket of idle) socket.destroy()
+    setTimeout(() => app.server.closeAllConnections(), CLOSE_MS).unref()
+  })
+  await app.listen({ host, port, exclusive: !isShared, listenTextResolver: (at) => `HTTP listens on ${at}` })
+}
+
+/** The address on which the app listens, as `host:port`. */
+export function addressOf(app: FastifyInstance): string {
+  const address = app.server.address()
+  return typeof address === 'object' && address ? formatAddress(address) : String(address)
+}

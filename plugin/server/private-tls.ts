@@ -1,0 +1,52 @@
+// Protects the HTTP ports at which the workers of `start` reach each other. They listen on 127.0.0.1, which every user of the machine can reach, so
+// connections use TLS with a pre-shared key that only the workers know. That needs no certificate.
+import { createHash } from 'node:crypto'
+import type { Server } from 'node:http'
+import type { Socket } from 'node:net'
+import { connect, createServer } from 'node:tls'
+import type { Connect } from '../../gateway/http/peer-fetch.ts'
+
+/** No shorter than the time that any request between workers may take (ms). A handshake needs several turns of both processes, which may be busy. */
+const HANDSHAKE_MS = 4_000
+const PROTOCOL = { ciphers: 'ECDHE-PSK-AES128-CBC-SHA256', maxVersion: 'TLSv1.2' } as const
+
+export class PrivateTls {
+  readonly #key: Buffer
+
+  constructor(secret: string) {
+    this.#key = createHash('sha256').update(`HTTP between workers ${secret}`).digest()
+  }
+
+  /** Call this when all others have added their listeners to the server, and the result when it stops. */
+  protect(server: Server): () => void {
+    const listeners = server.listeners('connection')
+    const options = { ...PROTOCOL, pskCallback: () => this.#key, handshakeTimeout: HANDSHAKE_MS }
+    const secure = createServer(options, (socket) => {
+      for (const listener of listeners) listener.call(server, socket)
+    })
+    secure.on('tlsClientError', (_error, socket) => socket.destroy())
+    server.removeAllListeners('connection')
+    server.on('connection', (socket: Socket) => secure.emit('connection', socket))
+    // Handshakes end by themselves, but one that is completed during the stop must not keep the server open.
+    return () => void secure.removeAllListeners('secureConnection').on('secureConnection', (socket) => socket.destroy())
+  }
+
+  readonly connect: Connect = ({ hostname: host, port }, then) => {
+    const socket = connect({
+      ...PROTOCOL,
+      host,
+      port: Number(port),
+      timeout: HANDSHAKE_MS,
+      pskCallback: () => ({ psk: this.#key, identity: 'worker' }),
+      // There is no certificate: the key proves who answers.
+      checkServerIdentity: () => undefined
+    })
+    const fail = (error: Error) => then(error, null)
+    const giveUp = () => socket.destroy(new Error(`no connection within ${HANDSHAKE_MS} ms`))
+    socket.once('error', fail).once('timeout', giveUp)
+    socket.once('secureConnect', () => {
+      socket.off('error', fail).off('timeout', giveUp).setTimeout(0).setNoDelay(true)
+      then(null, socket)
+    })
+  }
+}

@@ -1,0 +1,149 @@
+// The place of this process among the workers of one command: what it has of its own, and what it knows of the others.
+
+import { connectingInProcess } from '../../tc-core/base/in-process.ts'
+import { type Runtime, systemRuntime } from '../../tc-core/base/runtime.ts'
+import { workerName } from '../../tc-core/cluster/metadata/local-workers.ts'
+import type { GatewayAddress } from '../../tc-core/link/contract.ts'
+import { NodeBeside } from '../../tc-core/node/node-beside.ts'
+import type { AuditHealth } from '../security/audit/audit-log.ts'
+import type { ClientAdmission } from '../security/clients/client-admission.ts'
+import { PrivateTls } from './private-tls.ts'
+import type { Assignment, ClientsHealth, WorkerState } from './worker-messages.ts'
+
+const NO_CLIENTS: ClientsHealth = { connections: 0, parked: 0, registries: [] }
+
+export class Place {
+  readonly number: number
+  readonly kv: string
+  readonly linkKey: string
+  /** For the links of a gateway and a node that are in the same process; null: there is only one of them. */
+  readonly together: { readonly ownNode: NodeBeside; readonly runtime: Runtime } | null
+  /** For the HTTP ports that only the workers use; null if other machines use them too. */
+  readonly privateTls: PrivateTls | null
+  /** The name of its gateway, or of its node. */
+  readonly name: string
+  /** The state of the other workers. */
+  others: readonly WorkerState[] = []
+  /** During a stop: no gateway waits for an answer any more. */
+  areAllIdle = false
+  /** Called when that holds for the gateway of this worker. */
+  onIdle = () => {}
+  #isIdle = false
+  #admission: ClientAdmission | null = null
+  readonly #urls: string[] = []
+  readonly #auditLogs: { readonly health: AuditHealth }[] = []
+  #troubles: () => readonly string[] = () => []
+  #clients: () => ClientsHealth = () => NO_CLIENTS
+  /** `host:port` of the HTTP server with which this worker answers other gateways, and of the one that all workers share. */
+  #control = { own: '', shared: '' }
+
+  constructor({ name, number, kv, linkKey }: Omit<Assignment, 'command' | 'config' | 'workers'>) {
+    this.name = `${name}-${number}`
+    this.number = number
+    this.kv = kv
+    this.linkKey = linkKey
+    this.privateTls = this.isWhole ? new PrivateTls(linkKey) : null
+    this.together = this.isWhole
+      ? { ownNode: new NodeBeside(workerName(number)), runtime: connectingInProcess(systemRuntime) }
+      : null
+  }
+
+  /** All nodes and gateways of the cluster are workers of this command. */
+  get isWhole(): boolean {
+    return this.linkKey !== ''
+  }
+
+  /** The gateway here has completed its requests. Those of others may still need its resource managers. */
+  mayLeave(): boolean {
+    if (!this.#isIdle) this.onIdle()
+    this.#isIdle = true
+    return this.areAllIdle
+  }
+
+  /** @param url of an HTTP server that only this worker has */
+  answersAt(url: string): void {
+    this.#urls.push(url)
+  }
+
+  hasNode(troubles: () => readonly string[]): void {
+    this.#troubles = troubles
+  }
+
+  hasClients(clients: () => ClientsHealth): void {
+    this.#clients = clients
+  }
+
+  hasAuditLog(log: { readonly health: AuditHealth }): void {
+    this.#auditLogs.push(log)
+  }
+
+  /** The RM of a client is admitted with the key of its TM, which may be at another worker. */
+  hasAdmission(admission: ClientAdmission | null): void {
+    this.#admission = admission
+    this.hears(this.others)
+  }
+
+  hears(others: readonly WorkerState[]): void {
+    this.others = others
+    this.#admission?.useKeysOfOthers(others.flatMap(({ keys }) => keys))
+  }
+
+  controlledAt(own: string, shared: string): void {
+    this.#control = { own, shared }
+  }
+
+  get control(): string {
+    return this.#control.own
+  }
+
+  /** What clients are told that ask where the gateways are: those of this command are reached at the addresses that they share. */
+  shown(gateways: readonly GatewayAddress[]): readonly GatewayAddress[] {
+    const { own, shared } = this.#control
+    if (this.isWhole) return gateways.slice(0, 1).map((gateway) => ({ ...gateway, control: shared }))
+    const transaction = gateways.find(({ control }) => control === own)?.transaction
+    return gateways.map((gateway) => (gateway.transaction === transaction ? { ...gateway, control: shared } : gateway))
+  }
+
+  get state(): WorkerState {
+    const keys = this.#admission?.sharedKeys ?? []
+    const auditLogs = this.#auditLogs.map(({ health }) => health)
+    return { urls: this.#urls, troubles: this.#troubles(), clients: this.#clients(), keys, auditLogs }
+  }
+
+  get #all(): WorkerState[] {
+    return [this.state, ...this.others]
+  }
+
+  /** The HTTP servers of all workers. */
+  get urls(): string[] {
+    return this.#all.flatMap(({ urls }) => urls)
+  }
+
+  /** What is wrong with the nodes of all workers. */
+  get troubles(): string[] {
+    return [...new Set(this.#all.flatMap(({ troubles }) => troubles))]
+  }
+
+  /** The audit logs of all workers. A log notices trouble only when it has something to write. */
+  get audit(): AuditHealth {
+    const all = this.#all.flatMap(({ auditLogs }) => auditLogs)
+    const sum = (of: 'waiting' | 'lost') => all.reduce((total, log) => total + log[of], 0)
+    const troubles = new Set(all.flatMap(({ trouble }) => trouble ?? []))
+    return {
+      trouble: troubles.size === 0 ? null : [...troubles].join('; '),
+      waiting: sum('waiting'),
+      lost: sum('lost')
+    }
+  }
+
+  /** The clients of all workers. */
+  get clients(): ClientsHealth {
+    const all = this.#all.map(({ clients }) => clients)
+    const sum = (of: 'connections' | 'parked') => all.reduce((total, clients) => total + clients[of], 0)
+    return {
+      connections: sum('connections'),
+      parked: sum('parked'),
+      registries: all.flatMap(({ registries }) => registries)
+    }
+  }
+}

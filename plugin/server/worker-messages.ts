@@ -1,0 +1,70 @@
+// What the primary of several workers and the workers tell each other, over the channel that Node.js opens between them.
+import type { RegistrationHealth } from '../../gateway/discovery/registry/registration.ts'
+import type { Config } from '../config/config.ts'
+import type { Command } from '../config/options/option.ts'
+import type { AuditHealth } from '../security/audit/audit-log.ts'
+import type { SharedKey } from '../security/clients/shown-keys.ts'
+
+/** What a worker has to do. */
+export interface Assignment {
+  readonly command: Command
+  readonly config: Config
+  /** Of the whole command. Each worker adds its number. */
+  readonly name: string
+  /** From 1. A worker that replaces a dead one has its number. */
+  readonly number: number
+  /** How many workers there are. */
+  readonly workers: number
+  /** Where the primary serves the store; empty: there is none. */
+  readonly kv: string
+  /** With it, the workers of `start` prove that they belong together; empty: they belong to a cluster with other machines, and use its key. */
+  readonly linkKey: string
+}
+
+/** The part of a worker in what any of them tells people about all. */
+export interface WorkerState {
+  /** Its HTTP servers, which only it has. */
+  readonly urls: readonly string[]
+  /** What is wrong with its node, in words. */
+  readonly troubles: readonly string[]
+  readonly clients: ClientsHealth
+  /** The access keys that its TMs have shown. */
+  readonly keys: readonly SharedKey[]
+  /** Its gateway and its node each write to the audit log, if there is one. */
+  readonly auditLogs: readonly AuditHealth[]
+}
+
+export interface ClientsHealth {
+  readonly connections: number
+  /** Requests that wait for a leader. */
+  readonly parked: number
+  /** The service registries of the option `registry`. */
+  readonly registries: readonly RegistrationHealth[]
+}
+
+export type ToWorker =
+  | { readonly start: Assignment }
+  /** The state of the other workers. */
+  | { readonly others: readonly WorkerState[] }
+  /** The primary has opened the store. */
+  | { readonly store: true }
+  /** All workers stop: each gateway completes the requests that it has. */
+  | { readonly stop: true }
+  /** All gateways have done so, and may leave their clients. */
+  | { readonly leave: true }
+  /** No gateway needs the nodes any more. */
+  | { readonly end: true }
+
+export type FromWorker =
+  /** It hears messages. Node.js drops those that reach a worker while its code is loaded. */
+  | { readonly hears: true }
+  /** All ports are open, so the store may be opened. */
+  | { readonly listening: true }
+  | { readonly state: WorkerState }
+  /** It serves. The text tells people where. */
+  | { readonly ready: string }
+  /** Its gateway has completed its requests. */
+  | { readonly idle: true }
+  /** Its gateway has stopped. */
+  | { readonly quiet: true }
+  | { readonly failed: { readonly code: string; readonly message: string } }

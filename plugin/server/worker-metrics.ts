@@ -1,0 +1,41 @@
+// Completes the page of metrics of one worker with those of all others, so that Prometheus finds everything at one address.
+
+import type { FastifyRequest } from 'fastify'
+import { peerFetch } from '../../gateway/http/peer-fetch.ts'
+import { refusalLog } from '../../gateway/http/refusal-log.ts'
+import { signedHeaders } from '../../gateway/http/signed-post.ts'
+import type { Logger } from '../../tc-core/base/logger.ts'
+import type { Config } from '../config/config.ts'
+import { mergePages } from '../telemetry/merge-pages.ts'
+import type { OtherWorkers } from '../telemetry/metrics.ts'
+import type { Place } from './worker-context.ts'
+
+/** How long another worker may take to answer (ms). Otherwise its metrics are missing this time. Scrapers usually wait 5 or 10 s. */
+const ANSWER_MS = 4_000
+/** With this header, a worker answers only for itself. */
+const ALONE = 'x-seata-one-worker'
+
+export function pagesOf(place: Place, { clusterKey }: Pick<Config, 'clusterKey'>, logger: Logger): OtherWorkers {
+  const logRefusal = refusalLog(logger)
+  const pageAt = async (url: string, accept: string): Promise<string[]> => {
+    const headers = { ...signedHeaders(clusterKey, url, 'GET'), accept, [ALONE]: '1' }
+    try {
+      const response = await peerFetch(url, { headers, signal: AbortSignal.timeout(ANSWER_MS) })
+      if (response.ok) return [await response.text()]
+      await logRefusal(response)
+      return []
+    } catch {
+      return []
+    }
+  }
+  return {
+    label: String(place.number),
+    complete: async (page: string, { headers }: FastifyRequest) => {
+      if (headers[ALONE] !== undefined) return page
+      const { accept = '' } = headers
+      // This process has more than one HTTP server, and what two of them have in common is taken once.
+      const others = await Promise.all(place.urls.map((url) => pageAt(`${url}/metrics`, accept)))
+      return mergePages([page, ...others.flat()])
+    }
+  }
+}

@@ -1,0 +1,49 @@
+// Divides the files that this process may open, because each connection takes one. If none are left, the system drops new connections silently. With
+// limits of our own, refused connections are logged.
+import { readFileSync } from 'node:fs'
+import type { FastifyInstance } from 'fastify'
+import { type Logger, RateLimited } from '../../tc-core/base/logger.ts'
+
+/** The share for Seata clients. The rest is for HTTP, where waiting clients hold connections too, and for everything else. */
+const CLIENT_SHARE = 3 / 4
+const HTTP_SHARE = 1 / 8
+/** A process has two such ports. */
+const UNFINISHED_SHARE = 1 / 16
+const MAX_UNFINISHED = 1_000
+const MAX_UNFINISHED_IN_RUSH = 10_000
+
+/** Infinity if the limit is unknown. */
+function openFiles(): number {
+  try {
+    const [, limit] = /^Max open files\s+(\d+)/m.exec(readFileSync('/proc/self/limits', 'utf8')) ?? []
+    return Number(limit ?? Number.POSITIVE_INFINITY)
+  } catch {
+    return Number.POSITIVE_INFINITY
+  }
+}
+
+/** Returns the wanted number of clients, or as many as there are files for. */
+export function limitClients(wanted: number, logger: Logger, files = openFiles()): number {
+  const clients = Math.max(1, Math.floor(files * CLIENT_SHARE))
+  if (clients >= wanted) return wanted
+  const text = `this process may open ${files} files, so it accepts ${clients} clients instead of ${wanted} (maxClients): raise the limit with ulimit -n`
+  logger.warn({ files, clients }, text)
+  return clients
+}
+
+/** Connections of one port that cannot be used yet: see security/tls/acceptor.ts. They are few, so they come out of what is left for everything else. */
+export function limitUnfinished(files = openFiles()): { readonly places: number; readonly placesInRush: number } {
+  const atMost = (max: number) => Math.max(1, Math.min(max, Math.floor(files * UNFINISHED_SHARE)))
+  return { places: atMost(MAX_UNFINISHED), placesInRush: atMost(MAX_UNFINISHED_IN_RUSH) }
+}
+
+export function limitHttp(app: FastifyInstance, files = openFiles()): void {
+  if (files === Number.POSITIVE_INFINITY) return
+  const max = (app.server.maxConnections = Math.max(1, Math.floor(files * HTTP_SHARE)))
+  const logLimit = new RateLimited()
+  app.server.on('drop', () =>
+    logLimit.pass(performance.now(), (held) =>
+      app.log.warn({ max, held }, 'too many HTTP connections: a new one was closed')
+    )
+  )
+}

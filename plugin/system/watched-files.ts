@@ -1,0 +1,99 @@
+// Files that are read again when they change, such as certificates. What cannot be read later leaves everything as it was.
+import { readFileSync } from 'node:fs'
+import { isDeepStrictEqual } from 'node:util'
+import type { Logger } from '../../tc-core/base/logger.ts'
+import { invalid } from './invalid.ts'
+
+/** How often the files are read (ms). File events would miss the symbolic links that Kubernetes and certbot change. */
+const CHECK_MS = 2_000
+/** How long a change has to stay before it is used (ms). The first half of a file often has no mistake, but lacks rules. */
+const SETTLE_MS = 500
+
+export class WatchedFiles<Content> {
+  readonly #paths: readonly string[]
+  readonly #parse: (bytes: readonly Buffer[]) => Content
+  readonly #logger: Logger
+  readonly #timer: NodeJS.Timeout
+  #settling: NodeJS.Timeout | undefined
+  #bytes: readonly Buffer[]
+  #content: Content
+  #trouble = ''
+  readonly #listeners: ((content: Content) => void)[] = []
+  /** What the files contain that the content names; null if a file cannot be read. */
+  #named: ReadonlyMap<string, string | null> = new Map()
+
+  /** @param parse throws an error that says what is wrong. Throws SEATA_OPTION_INVALID if the files cannot be used now. */
+  constructor(paths: readonly string[], parse: (bytes: readonly Buffer[]) => Content, logger: Logger) {
+    this.#paths = paths
+    this.#parse = parse
+    this.#logger = logger
+    try {
+      this.#bytes = this.#read()
+      this.#content = parse(this.#bytes)
+    } catch (error) {
+      throw invalid(`${paths.join(', ')}: ${(error as Error).message}`)
+    }
+    this.#timer = setInterval(() => this.#check(), CHECK_MS).unref()
+  }
+
+  get content(): Content {
+    return this.#content
+  }
+
+  onChange(then: (content: Content) => void): void {
+    this.#listeners.push(then)
+  }
+
+  /** From now on, the content also counts as changed when one of these files changes, or can be read again. */
+  alsoWatch(paths: readonly string[]): void {
+    this.#named = new Map(paths.map((path) => [path, readIfPossible(path)]))
+  }
+
+  #read(): Buffer[] {
+    return this.#paths.map((path) => readFileSync(path))
+  }
+
+  /** @param seen what all files contained a moment ago, when a change was found */
+  #check(seen?: unknown): void {
+    try {
+      const bytes = this.#read()
+      const found = [bytes, [...this.#named.keys()].map(readIfPossible)]
+      if (isDeepStrictEqual(found, [this.#bytes, [...this.#named.values()]])) return this.#tell('')
+      if (!isDeepStrictEqual(found, seen)) {
+        clearTimeout(this.#settling)
+        this.#settling = setTimeout(() => this.#check(found), SETTLE_MS).unref()
+        return
+      }
+      // A certificate is replaced before its key, or the other way round: then both are read again at the next check.
+      const content = this.#parse(bytes)
+      this.#bytes = bytes
+      this.#content = content
+      this.#tell('')
+      this.#logger.info({ files: this.#paths }, 'files have changed and are used from now on')
+      for (const then of this.#listeners) then(content)
+    } catch (error) {
+      this.#tell((error as Error).message)
+    }
+  }
+
+  /** Says once what is wrong. */
+  #tell(trouble: string): void {
+    if (trouble === this.#trouble) return
+    this.#trouble = trouble
+    if (trouble !== '')
+      this.#logger.error({ files: this.#paths, trouble }, 'files cannot be used, and what was read before stays in use')
+  }
+
+  close(): void {
+    clearInterval(this.#timer)
+    clearTimeout(this.#settling)
+  }
+}
+
+function readIfPossible(path: string): string | null {
+  try {
+    return readFileSync(path, 'latin1')
+  } catch {
+    return null
+  }
+}

@@ -1,0 +1,100 @@
+// Sets up tracing: starts an SDK if OpenTelemetry's variables ask for it, or joins the SDK that the process already has.
+import { DiagLogLevel, diag, isSpanContextValid, ROOT_CONTEXT, trace } from '@opentelemetry/api'
+import { type Logger, RateLimited } from '../../tc-core/base/logger.ts'
+import { KEEPS, type Keep, NO_TRACING, Tracing } from '../../tc-core/telemetry/tracing.ts'
+import type { Config } from '../config/config.ts'
+import type { Command } from '../config/options/options.ts'
+import { withTimeout } from '../system/in-time.ts'
+import { type Env, OtelEnv } from './otel-env.ts'
+import { exporterOf } from './trace-exporter.ts'
+import { transactionIds } from './trace-ids.ts'
+
+/**
+ * Limits for spans that wait for their export: their number, the size of a batch, and the times (ms). OpenTelemetry's defaults are a queue of 2048
+ * spans and a delay of 5000 ms.
+ */
+const QUEUE = 16_384
+const BATCH = 1_024
+const DELAY_MS = 1_000
+const EXPORT_MS = 30_000
+const DIAG_MS = 10_000
+/** A message of the SDK may quote a whole answer of the collector. */
+const MAX_DIAG = 4_000
+/** How long a stop waits for the collector to accept the last spans (ms). */
+const SHUTDOWN_MS = 2_000
+
+/**
+ * Starts the SDK of a command if the variables ask for one, and loads its packages only then. Resolves with a function that sends the last spans and
+ * stops the SDK.
+ */
+export async function startSdk(
+  env: Env,
+  command: Command,
+  name: string,
+  version: string,
+  logger: Logger
+): Promise<() => Promise<void>> {
+  const otel = new OtelEnv(env)
+  const { wanted, protocol, sampling } = otel
+  if (!wanted || !sampling) return async () => {}
+  const logLimit = new RateLimited(DIAG_MS)
+  // The collector's reason for refusing a part of the spans is in the second argument.
+  const warn = (...parts: unknown[]) =>
+    logLimit.pass(performance.now(), (held) =>
+      logger.warn({ held }, `OpenTelemetry: ${parts.join(' ').slice(0, MAX_DIAG)}`)
+    )
+  const ignore = () => {}
+  diag.setLogger({ error: warn, warn: warn, info: ignore, debug: ignore, verbose: ignore }, DiagLogLevel.WARN)
+  const { AlwaysOnSampler, BatchSpanProcessor, TracerProvider } = await import('@opentelemetry/sdk-trace')
+  const { defaultResource, detectResources, envDetector, hostDetector, processDetector, resourceFromAttributes } =
+    await import('@opentelemetry/resources')
+  const exporter = await exporterOf(protocol, env, warn)
+  const detected = detectResources({ detectors: [hostDetector, processDetector, envDetector] })
+  const service = command === 'start' ? 'fastify-seata' : `fastify-seata-${command}`
+  const own = { 'service.name': service, 'service.version': version, 'service.instance.id': name }
+  const provider = new TracerProvider({
+    resource: defaultResource().merge(resourceFromAttributes(own)).merge(detected),
+    // Whether a transaction is traced is decided before its first span: see joinTracing.
+    sampler: new AlwaysOnSampler(),
+    idGenerator: transactionIds,
+    spanProcessors: [
+      new BatchSpanProcessor({
+        exporter,
+        maxQueueSize: otel.number('OTEL_BSP_MAX_QUEUE_SIZE', QUEUE),
+        maxExportBatchSize: otel.number('OTEL_BSP_MAX_EXPORT_BATCH_SIZE', BATCH),
+        scheduledDelayMillis: otel.number('OTEL_BSP_SCHEDULE_DELAY', DELAY_MS),
+        exportTimeoutMillis: otel.number('OTEL_BSP_EXPORT_TIMEOUT', EXPORT_MS)
+      })
+    ]
+  })
+  trace.setGlobalTracerProvider(provider)
+  for (const warning of otel.warnings) logger.warn({}, warning)
+  logger.info({ protocol, ratio: sampling.ratio }, 'transactions are traced')
+  const end = async () => {
+    // The process may start again, under another name.
+    trace.disable()
+    await provider.shutdown().catch((error: Error) => warn(error.message))
+  }
+  return () => withTimeout(SHUTDOWN_MS, 'sending the last spans', end(), logger)
+}
+
+/** Returns the tracing by the SDK of this process, which is the command's or the host app's. Without an SDK, nothing is traced. */
+export function joinTracing(config: Pick<Config, 'traceKeep' | 'traceSlow' | 'traceLimit'>, env: Env): Tracing {
+  const { sampling } = new OtelEnv(env)
+  if (!sampling) return NO_TRACING
+  // This span is only a test whether the SDK uses our ids. It is never ended, so it is never exported.
+  const chosen = { traceId: '1'.repeat(32), spanId: '1'.repeat(16) }
+  transactionIds.next = chosen
+  const probe = trace.getTracer('fastify-seata').startSpan('probe', { root: true }, ROOT_CONTEXT).spanContext()
+  transactionIds.next = null
+  if (!isSpanContextValid(probe)) return NO_TRACING
+  const keep = config.traceKeep.split(',').filter((what): what is Keep => KEEPS.includes(what as Keep))
+  return new Tracing({
+    provider: trace.getTracerProvider(),
+    ...sampling,
+    perSecond: config.traceLimit,
+    keep,
+    slowMs: config.traceSlow,
+    ids: probe.spanId === chosen.spanId ? transactionIds : null
+  })
+}

@@ -1,0 +1,50 @@
+// Creates the exporter of traces. It reads most variables itself: endpoint, headers, timeout, compression, certificates.
+import { readFileSync } from 'node:fs'
+import type { SpanExporter } from '@opentelemetry/sdk-trace'
+import { isInNoProxy, proxyFor, throughProxy } from '../../tc-core/base/proxy.ts'
+import type { Env, Protocol } from './otel-env.ts'
+
+/** Loads only the package of this protocol. The exporters do not notice by themselves that Node.js was told to use a proxy. */
+export async function exporterOf(protocol: Protocol, env: Env, warn: (text: string) => void): Promise<SpanExporter> {
+  const endpoint = variable(env, 'ENDPOINT') || `http://localhost:${protocol === 'grpc' ? 4317 : 4318}`
+  const url = URL.parse(endpoint.includes('://') ? endpoint : `https://${endpoint}`)
+  if (protocol === 'grpc') {
+    if (url) tellGrpc(url)
+    const { OTLPTraceExporter } = await import('@opentelemetry/exporter-trace-otlp-grpc')
+    return new OTLPTraceExporter()
+  }
+  const { OTLPTraceExporter } = await (protocol === 'http/json'
+    ? import('@opentelemetry/exporter-trace-otlp-http')
+    : import('@opentelemetry/exporter-trace-otlp-proto'))
+  const proxy = url && proxyFor(url)
+  return new OTLPTraceExporter(
+    proxy ? { httpAgentOptions: { keepAlive: true, ...throughProxy(proxy), ...certificates(env, warn) } } : {}
+  )
+}
+
+/** gRPC takes its proxy only from variables, and not from those in capitals. Its own variables win. */
+function tellGrpc(url: URL): void {
+  const { env } = process
+  // Like gRPC itself, this prefers the proxy for HTTPS, whatever the scheme is.
+  const proxy = proxyFor(new URL(`https://${url.host}`)) || proxyFor(url)
+  // Its exceptions are endings of host names, and an empty one matches every host.
+  if (isInNoProxy(url)) env.no_grpc_proxy ||= ','
+  else if (proxy) env.grpc_proxy ||= proxy
+}
+
+function variable(env: Env, name: string): string | undefined {
+  return env[`OTEL_EXPORTER_OTLP_TRACES_${name}`]?.trim() || env[`OTEL_EXPORTER_OTLP_${name}`]?.trim()
+}
+
+/** An exporter that gets options for its agent no longer reads these variables. */
+function certificates(env: Env, warn: (text: string) => void) {
+  const read = (name: string) => {
+    const path = variable(env, name)
+    try {
+      return path ? readFileSync(path) : undefined
+    } catch (error) {
+      return void warn((error as Error).message)
+    }
+  }
+  return { ca: read('CERTIFICATE'), cert: read('CLIENT_CERTIFICATE'), key: read('CLIENT_KEY') }
+}

@@ -1,0 +1,27 @@
+// A change of the cluster log with a time limit. If the store fails, it must not be written later, when whoever asked for it may have given up.
+import type { Clock } from '../../base/runtime.ts'
+import { notNow, type Refused } from './refused.ts'
+
+/** Shorter than the time limit of the operator's command (ms). */
+const LIMIT_MS = 3_000
+
+/**
+ * @param change must not write anything once `expired` returns true
+ * @param what was asked for, for people
+ */
+export function limited<Answer>(
+  clock: Clock,
+  what: string,
+  change: (expired: () => boolean) => Promise<Answer>
+): Promise<Answer | Refused> {
+  let hasExpired = false
+  return new Promise((resolve, reject) => {
+    const stopTimer = clock.timer(LIMIT_MS, () => {
+      hasExpired = true
+      resolve(notNow(`the store does not answer, so it is unknown whether ${what}: repeat the command`))
+    })
+    change(() => hasExpired)
+      .then(resolve, reject)
+      .finally(stopTimer)
+  })
+}

@@ -1,0 +1,83 @@
+// Changes settings of the cluster while it runs: all that were given, or none.
+import type { Clock } from '../../base/runtime.ts'
+import { AUTOMATION_PROTOCOL } from '../../link/protocol.ts'
+import type { ClusterFollower } from '../metadata/cluster-follower.ts'
+import { type ClusterSettings, refuseSetting, type SettingName } from '../metadata/cluster-settings.ts'
+import { type ClusterEffect, type ClusterState, SettingChanged } from '../metadata/cluster-state.ts'
+import { effectiveSettings, type PlacementRules, placementChanges } from '../metadata/placement.ts'
+import { noted } from '../metadata/with-event.ts'
+import type { Peers } from '../peers/peers.ts'
+import { limited } from './change-in-time.ts'
+import { NOT_A_MEMBER, notNow, type Refused } from './refused.ts'
+
+export interface ChangeSettingsOptions {
+  /** Name of the node that carries out the command. */
+  readonly name: string
+  readonly rules: PlacementRules
+  readonly clock: Clock
+  readonly cluster: ClusterFollower
+  readonly peers: Peers
+}
+
+export interface SettingChange {
+  readonly name: SettingName
+  readonly before: number
+  readonly after: number
+}
+
+/** What has changed, or why nothing was changed. */
+export type SettingsAnswer = { readonly changed: readonly SettingChange[] } | Refused
+
+/** @param by who wants it, for the events */
+export async function changeSettings(
+  options: ChangeSettingsOptions,
+  wanted: Readonly<Record<string, number>>,
+  by: string
+): Promise<SettingsAnswer> {
+  const { cluster, rules, clock } = options
+  const mistakes = Object.entries(wanted).flatMap(([name, value]) => refuseSetting(name, value) ?? [])
+  if (mistakes.length > 0) return { refused: 'invalid', reason: mistakes.join('; ') }
+  if (!cluster.isMember) return NOT_A_MEMBER
+  return limited(clock, 'the settings have changed', async (expired) => {
+    let answer: SettingsAnswer = { changed: [] }
+    await cluster.log.change((state) => {
+      const changed = changesIn(state, wanted, rules)
+      const refused = refusalOf(state, changed, options)
+      answer = refused ?? { changed }
+      if (refused) return []
+      const text = changed.map(({ name, before, after }) => `${name}: ${before} to ${after}`).join(', ')
+      const effects = effectsOf(state, changed, rules)
+      return noted(effects, state.protocol, clock, { event: 'settings', by, subject: '', text })
+    }, expired)
+    return answer
+  })
+}
+
+function changesIn(state: ClusterState, wanted: Readonly<Record<string, number>>, rules: PlacementRules) {
+  const current = effectiveSettings(state, rules)
+  const all = Object.entries(wanted as Partial<ClusterSettings>) as [SettingName, number][]
+  return all.flatMap(([name, after]) => (current[name] === after ? [] : [{ name, before: current[name], after }]))
+}
+
+function effectsOf(state: ClusterState, changed: readonly SettingChange[], rules: PlacementRules): ClusterEffect[] {
+  const settings = changed.map(({ name, after }) => ({ type: SettingChanged.code, name, value: after }) as const)
+  const replicas = changed.find(({ name }) => name === 'replicas')?.after
+  if (replicas === undefined) return settings
+  return [...settings, ...placementChanges(state, state.named('member'), rules, state.total, replicas)]
+}
+
+function refusalOf(
+  state: ClusterState,
+  changed: readonly SettingChange[],
+  { name: me, peers }: ChangeSettingsOptions
+): Refused | null {
+  if (state.protocol < AUTOMATION_PROTOCOL)
+    return notNow('settings can be changed once the upgrade of the cluster is confirmed: fastify-seata confirm-upgrade')
+  // The replicas that stay could all be on nodes that are dead.
+  const isReduced = changed.some(({ name, before, after }) => name === 'replicas' && after < before)
+  const silent = isReduced ? state.named('member').filter((name) => name !== me && !peers.get(name)?.alive) : []
+  if (silent.length === 0) return null
+  return notNow(
+    `a fragment could lose its last living replica, because ${silent.join(', ')} cannot be reached: start it again, or remove it with leave`
+  )
+}

@@ -1,0 +1,83 @@
+// Lets a cluster use the newest protocol, once all its processes support it. Until an operator confirms this, every process can go back to the version
+// before: see link/protocol.ts.
+import type { Clock } from '../../base/runtime.ts'
+import { AUTOMATION_PROTOCOL, type Protocol } from '../../link/protocol.ts'
+import type { ClusterFollower } from '../metadata/cluster-follower.ts'
+import { type ClusterState, ProtocolConfirmed } from '../metadata/cluster-state.ts'
+import { type PlacementRules, placementChanges, recordSettings } from '../metadata/placement.ts'
+import { noted } from '../metadata/with-event.ts'
+import type { GatewayLink } from '../peers/gateway-link.ts'
+import type { Peers } from '../peers/peers.ts'
+import { limited } from './change-in-time.ts'
+import { NOT_A_MEMBER, notNow, type Refused } from './refused.ts'
+
+export interface UpgradeOptions {
+  /** Name of the node that carries out the command. */
+  readonly name: string
+  readonly protocol: Protocol
+  readonly clock: Clock
+  readonly cluster: ClusterFollower
+  readonly peers: Peers
+  readonly gateways: Iterable<GatewayLink>
+  readonly rules: PlacementRules
+  /** Who wants it, for the events. */
+  readonly by: string
+}
+
+/** The protocol that the cluster uses from now on, and whether this command changed it; or why it was refused. */
+export type UpgradeAnswer = { readonly protocol: number; readonly changed: boolean } | Refused
+
+export async function confirmUpgrade(options: UpgradeOptions): Promise<UpgradeAnswer> {
+  if (!options.cluster.isMember) return NOT_A_MEMBER
+  // The operator may go back to the earlier version after a failure.
+  return limited(options.clock, 'the upgrade is confirmed', (expired) => confirm(options, expired))
+}
+
+async function confirm(options: UpgradeOptions, expired: () => boolean): Promise<UpgradeAnswer> {
+  const { log } = options.cluster
+  let obstacles: string[] = []
+  let newest = 0
+  let changed = false
+  // Decided on the newest state, so a node that joins at the same moment either counts here, or reads the confirmation before it joins.
+  await log.change((state) => {
+    newest = newestFor(state, options)
+    obstacles = state.protocol < newest ? obstaclesTo(newest, state, options) : []
+    changed = state.protocol < newest && obstacles.length === 0
+    return changed ? changesFor(newest, state, options) : []
+  }, expired)
+  if (obstacles.length > 0) return notNow(`the cluster cannot use protocol ${newest} yet: ${obstacles.join('; ')}`)
+  return { protocol: log.state.protocol, changed }
+}
+
+/** Earlier versions stop reading at the first effect. The settings have applied to each node by itself until now. */
+function changesFor(protocol: number, state: ClusterState, { rules, clock, by }: UpgradeOptions) {
+  const confirmed = { type: ProtocolConfirmed.code, protocol } as const
+  const isFirst = state.protocol < AUTOMATION_PROTOCOL && protocol >= AUTOMATION_PROTOCOL
+  const settings = isFirst ? recordSettings(state, rules) : []
+  const placed = isFirst ? placementChanges(state, state.named('member'), rules) : []
+  // This node's own values hold for all from now on. Another node may have had others.
+  const recorded = settings.flatMap((one) => ('value' in one ? `${one.name}: ${one.value}` : []))
+  const text = [`protocol ${protocol}`, ...recorded].join(', ')
+  return noted([confirmed, ...settings, ...placed], protocol, clock, { event: 'upgrade', by, subject: '', text })
+}
+
+/** The protocol to confirm. If this node has nothing to confirm, but another one has, this node is the one to be upgraded. */
+function newestFor({ protocol: inUse, members }: ClusterState, { protocol, peers }: UpgradeOptions): number {
+  if (inUse < protocol.newest) return protocol.newest
+  return Math.max(protocol.newest, ...[...members.keys()].map((member) => peers.get(member)?.supports ?? 0))
+}
+
+/** The processes that do not support a protocol, or cannot be asked. */
+function obstaclesTo(newest: number, { members }: ClusterState, options: UpgradeOptions): string[] {
+  const { name, protocol, peers, gateways } = options
+  // A set, because a gateway may have several links.
+  const obstacles = new Set<string>()
+  for (const member of members.keys()) {
+    const supports = member === name ? protocol.newest : (peers.get(member)?.supports ?? 0)
+    if (supports === 0) obstacles.add(`node ${member} cannot be reached: start it, or remove it with leave`)
+    else if (supports < newest) obstacles.add(`node ${member} supports only protocol ${supports}: upgrade it`)
+  }
+  for (const { name, supports } of gateways)
+    if (supports < newest) obstacles.add(`gateway ${name} supports only protocol ${supports}: upgrade it`)
+  return [...obstacles]
+}

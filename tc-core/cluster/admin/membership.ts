@@ -1,0 +1,154 @@
+// Operator commands for members of the cluster: drain, remove and promote. Any node can carry them out.
+
+import type { Clock } from '../../base/runtime.ts'
+import type { ClusterFollower } from '../metadata/cluster-follower.ts'
+import type { ClusterEffect, ClusterState, Role } from '../metadata/cluster-state.ts'
+import { become, leave, type PlacementRules } from '../metadata/placement.ts'
+import { type HumanEvent, noted } from '../metadata/with-event.ts'
+import type { Peers } from '../peers/peers.ts'
+import type { StoreHeartbeat } from '../peers/store-heartbeat.ts'
+import { NOT_A_MEMBER, notNow, type Refused } from './refused.ts'
+
+export interface MembershipOptions {
+  /** Name of the node that carries out the command. */
+  readonly name: string
+  readonly rules: PlacementRules
+  readonly cluster: ClusterFollower
+  readonly peers: Peers
+  readonly heartbeats: StoreHeartbeat
+  readonly clock: Clock
+  /** The number of replicas on this node, and the fragments that it leads. */
+  holds(): { readonly replicas: number; readonly leads: readonly number[] }
+}
+
+/** The member's new state, or why the command was refused. */
+export type MemberAnswer = { readonly node: string; readonly role: Role | 'gone'; readonly replicas: number } | Refused
+
+interface MemberEvent {
+  readonly event: HumanEvent
+  readonly by: string
+}
+
+/** How long to watch a silent node's counter in the store before deciding whether it is alive (ms). */
+const LOOK_MS = 1_500
+const LOOK_POLL_MS = 50
+
+export class Membership {
+  readonly #options: MembershipOptions
+
+  constructor(options: MembershipOptions) {
+    this.#options = options
+  }
+
+  /**
+   * Moves everything from a node to the others. Repeat the command until the answer reports no replicas: then it is complete.
+   * @param by who wants it, for the events
+   */
+  drain(name: string, by = ''): Promise<MemberAnswer> {
+    return this.#become(name, 'draining', { event: 'drain', by }, (state) => {
+      if (state.members.get(name)!.role === 'learner')
+        return notNow(`${name} is a learner and need not be drained: remove it with leave`)
+      return state.named('member').every((other) => other === name) ? onlyOne(name) : null
+    })
+  }
+
+  /** Lets a learner lead, or gives a drained node its share again. */
+  promote(name: string, by = ''): Promise<MemberAnswer> {
+    return this.#become(name, 'member', { event: 'promote', by }, () => null)
+  }
+
+  /** Removes a node for good: one that is dead, that was drained, or a learner. */
+  async leave(name: string, by = ''): Promise<MemberAnswer> {
+    const { cluster, peers, rules } = this.#options
+    if (!cluster.isMember) return NOT_A_MEMBER
+    // The member may have joined a moment ago, and this node can tell only of members that it knows whether they are alive.
+    await cluster.log.readOn()
+    const { members } = cluster.log.state
+    const link = members.get(name)?.link
+    const lived = members.has(name) && (await this.#lives(name))
+    const refused = await this.#change(
+      name,
+      { event: 'leave', by },
+      (state) => {
+        const member = state.members.get(name)!
+        const others = state.named('member').filter((other) => other !== name)
+        if (member.role === 'member' && others.length === 0) return onlyOne(name)
+        // It may have come back while it was being watched.
+        const lives = lived || member.link !== link || peers.get(name)?.alive === true
+        if (!lives || member.role === 'learner') return null
+        const replicas = this.#replicasOf(name)
+        const placed = [...state.placement.values()].some((nodes) => nodes.includes(name))
+        if (!placed && replicas === 0) return null
+        return notNow(`${name} is running and holds ${replicas} replicas: drain it first, or stop it`)
+      },
+      (state) => leave(state, name, rules)
+    )
+    return refused ?? { node: name, role: 'gone', replicas: 0 }
+  }
+
+  async #become(
+    name: string,
+    role: Role,
+    event: MemberEvent,
+    check: (state: ClusterState) => Refused | null
+  ): Promise<MemberAnswer> {
+    const refused = await this.#change(name, event, check, (state) => become(state, name, role, this.#options.rules))
+    return refused ?? { node: name, role, replicas: this.#replicasOf(name) }
+  }
+
+  /** Decides on the newest state, again whenever another node was faster. Resolves with the refusal, or null. */
+  async #change(
+    name: string,
+    event: MemberEvent,
+    check: (state: ClusterState) => Refused | null,
+    effects: (state: ClusterState) => ClusterEffect[]
+  ): Promise<Refused | null> {
+    const { cluster, clock } = this.#options
+    if (!cluster.isMember) return NOT_A_MEMBER
+    let refused: Refused | null = null
+    await cluster.log.change((state) => {
+      refused = state.members.has(name) ? check(state) : unknown(name)
+      return refused ? [] : noted(effects(state), state.protocol, clock, { ...event, subject: name, text: '' })
+    })
+    return refused
+  }
+
+  /** The replicas that a node reports, or the fragments that it has just released and no other node leads yet, whichever is more. */
+  #replicasOf(name: string): number {
+    const { name: me, cluster, peers, holds } = this.#options
+    const local = holds()
+    const peer = peers.get(name)
+    const reported = name === me ? local.replicas : peer ? peer.follows.size : 0
+    let leaderless = 0
+    for (let fragment = 0; fragment < cluster.log.state.total; fragment++) {
+      const elsewhere = name !== me && local.leads.includes(fragment)
+      const leader = peers.leaderOf(fragment)
+      if (!elsewhere && (leader === undefined || leader.peer.name === name)) leaderless++
+    }
+    return Math.max(reported, leaderless)
+  }
+
+  /**
+   * Whether a member is alive, as far as this node can tell. A refused connection proves less here than in an election: it may come from a firewall
+   * between the two nodes, and then the other node still moves its counter in the store.
+   */
+  async #lives(name: string): Promise<boolean> {
+    const { name: me, peers, heartbeats, clock } = this.#options
+    if (name === me) return true
+    for (const until = clock.steady() + LOOK_MS; clock.steady() < until; await clock.sleep(LOOK_POLL_MS)) {
+      if (peers.get(name)?.alive) return true
+      // A counter that stands still proves nothing before the end: a node moves it only after it has noticed that it does not hear this one.
+      heartbeats.watch(name)
+    }
+    const heartbeat = heartbeats.state(name)
+    return heartbeat === 'moving' || (heartbeat === 'unknown' && peers.get(name)?.dead !== true)
+  }
+}
+
+function unknown(name: string): Refused {
+  return { refused: 'unknown', reason: `there is no node ${name} in the cluster` }
+}
+
+function onlyOne(name: string): Refused {
+  return notNow(`${name} is the only node that can lead: no other node can take over its fragments`)
+}

@@ -1,0 +1,84 @@
+// What a node remembers of one of its replicas between two decisions.
+import type { Replica } from '../../replica/replica.ts'
+
+/** A leader that cannot serve for this long does not count as a leader (ms). */
+export const TROUBLE_MS = 200
+/** If a node has had no answer of the store for this long (ms), its idle leaders cannot serve either. A shorter hiccup disturbs nobody. */
+const OUTAGE_MS = 2_000
+/** How long a fragment is reserved for the node that it was transferred to, or that has just claimed it (ms). */
+export const RESERVATION_MS = 500
+
+export class ReplicaStatus {
+  readonly replica: Replica
+  /** Since when no living node leads (ms); 0: a living node leads, or this has to be checked again. */
+  leaderlessSince: number
+  /** Until when the lead is reserved for another node (ms). */
+  reservedUntil = 0
+  reservedFor = ''
+  /** Until when this node should take the lead that was transferred to it (ms). */
+  acceptUntil = 0
+  /** The term in which this node led at the last check; 0: it did not lead. */
+  ledIn = 0
+  /** The term that this node knew as a follower at the last check; 0: it has not followed yet. */
+  followedIn = 0
+  /** Since when this node leads but cannot serve (ms); 0: it serves, or does not lead. */
+  troubledSince = 0
+  /** The end of the log at the last check, and when it moved last (ms). */
+  #index = 0
+  #movedAt = 0
+  /** When the log was read, or a record arrived (ms). */
+  readAt: number
+  /** Since when the preferred leader could take the fragment back (ms); 0: it cannot. */
+  returnableSince = 0
+  /** Since when this replica, which is placed elsewhere now, is no longer needed (ms); 0: it is needed. */
+  freeSince = 0
+  /** Another node knows records that this replica cannot find in the store, and since when (ms). */
+  behind: { readonly since: number; readonly text: string } | null = null
+  moving = false
+  /** When this node began to claim the lead (ms). */
+  claimingSince = 0
+
+  constructor(replica: Replica, now: number) {
+    this.replica = replica
+    this.leaderlessSince = now
+    this.readAt = now
+  }
+
+  /**
+   * Records whether this replica leads without being able to serve.
+   * @param storeSilence how long the store has not answered this node (ms). An idle leader would notice that only at the next request
+   */
+  observeService(now: number, storeSilence: number): void {
+    const { role, index, leading } = this.replica
+    if (index !== this.#index) this.#movedAt = now
+    this.#index = index
+    const isCutOff = storeSilence >= OUTAGE_MS && now - this.#movedAt >= OUTAGE_MS
+    if (role !== 'leader' || (leading && !isCutOff)) this.troubledSince = 0
+    else this.troubledSince ||= now
+  }
+
+  /** Reserves the lead for a node that has it or is about to take it. */
+  reserve(to: string, now: number): void {
+    this.reservedFor = to
+    this.reservedUntil = now + RESERVATION_MS
+  }
+
+  /** Records what a follower sees: the newest leader in the log, and whether a living node says that it leads. */
+  observeLeader(isLed: boolean, now: number): void {
+    const { term, lastLeader } = this.replica
+    // A new leader's record may arrive before its announcement. Until then it looks like a leader that has given up.
+    const isNews = this.followedIn > 0 && term > Math.max(this.followedIn, this.ledIn)
+    if (isNews && lastLeader !== '') this.reserve(lastLeader, now)
+    this.followedIn = term
+    this.ledIn = 0
+    this.returnableSince = 0
+    if (isLed) this.behind = null
+    if (isLed) this.leaderlessSince = this.reservedUntil = 0
+    else this.leaderlessSince ||= now
+  }
+
+  /** This replica has led without being able to serve for longer than a moment. */
+  isFailing(now: number): boolean {
+    return this.troubledSince > 0 && now - this.troubledSince >= TROUBLE_MS
+  }
+}

@@ -1,0 +1,442 @@
+// The replicas of one node: decides which fragments it follows, when it claims a lead, and when it transfers one.
+
+import { errorText } from '../../base/errors.ts'
+import type { Clock } from '../../base/runtime.ts'
+import type { LinkRequest } from '../../link/contract.ts'
+import * as f from '../../link/link-frames.ts'
+import type { FragmentHealth } from '../../replica/common/fragment-health.ts'
+import { lacks } from '../../replica/follower/log-end.ts'
+import type { Replica } from '../../replica/replica.ts'
+import { memory } from '../../telemetry/memory.ts'
+import type { ClusterState } from '../metadata/cluster-state.ts'
+import { missingReplicas } from '../metadata/missing-replicas.ts'
+import { type PlacementRules, replicasIn } from '../metadata/placement.ts'
+import type { Peer, Peers } from '../peers/peers.ts'
+import type { Reachability } from '../peers/reachability.ts'
+import type { StoreHeartbeat } from '../peers/store-heartbeat.ts'
+import { type ElectionView, inDoubt, shouldLead } from './election.ts'
+import { RESERVATION_MS, ReplicaStatus, TROUBLE_MS } from './replica-status.ts'
+
+export interface ReplicasOptions {
+  readonly name: string
+  readonly clock: Clock
+  readonly cluster: ClusterState
+  readonly rules: PlacementRules
+  readonly peers: Peers
+  readonly heartbeats: StoreHeartbeat
+  readonly reachability: Reachability
+  /** How long the store has not answered this node (ms). */
+  storeSilence(): number
+  create(fragment: number): Replica
+}
+
+/** How often a follower without news reads the log, and a leader checks whether it still leads (ms). */
+const POLL_MS = 1_000
+const TRANSFER_MS = 1_000
+/** How long a node that has started waits to hear how far the others have read, before it claims a lead (ms). */
+const MEET_MS = 1_000
+/** A claim that takes longer than this is considered stuck (ms). */
+const CLAIM_MS = 1_000
+/** A replica with at most this lag has caught up (records). Under load, thousands are written between two announcements of a position. */
+const MAX_LAG_RECORDS = 512
+/** The preferred leader must be connected and caught up for this long before it gets a fragment back (ms), so that a flapping node moves nothing. */
+const SETTLED_MS = 500
+/** Time between two fragments that a node gets back (ms): a new process is slow at first, and this way only one fragment's clients wait for it. */
+const RETURN_GAP_MS = 150
+
+export class Replicas {
+  readonly #options: ReplicasOptions
+  readonly #replicas = new Map<number, ReplicaStatus>()
+  #reading: Promise<unknown> = Promise.resolve()
+  #stopping = false
+  #startedAt: number | null = null
+
+  constructor(options: ReplicasOptions) {
+    this.#options = options
+  }
+
+  /** Follows the fragments that were newly placed on this node. `decide` removes those that are no longer placed here. */
+  placementChanged(): void {
+    const { cluster, name, clock, create } = this.#options
+    for (let fragment = 0; fragment < cluster.total && !this.#stopping; fragment++) {
+      if (!cluster.nodesOf(fragment).includes(name) || this.#replicas.has(fragment)) continue
+      const replica = create(fragment)
+      this.#replicas.set(fragment, new ReplicaStatus(replica, clock.steady()))
+      this.#reading = Promise.all([this.#reading, replica.follow()])
+    }
+  }
+
+  /** Resolves when every current replica has read its log. */
+  get read(): Promise<unknown> {
+    return this.#reading
+  }
+
+  /** Gives up a replica that is placed elsewhere now, but not before the others have caught up. */
+  async #leave(fragment: number, status: ReplicaStatus): Promise<void> {
+    const { cluster } = this.#options
+    const isRemoved = fragment >= cluster.total
+    const { role } = status.replica
+    if (role === 'leader' && !isRemoved) {
+      status.ledIn = status.replica.term
+      if (this.#isOutdated(fragment, status)) return
+      // Keep the lead until another node has caught up.
+      const target = cluster.candidatesOf(fragment).find((node) => this.#hasCaughtUp(node, fragment, status))
+      if (target !== undefined) await this.#transferLead(fragment, status, target)
+      return
+    }
+    if (!isRemoved && !this.#isFree(fragment, status)) {
+      if (role === 'follower') this.#decideFollower(fragment, status)
+      return
+    }
+    this.#replicas.delete(fragment)
+    await status.replica.stop(0)
+  }
+
+  /** Whether the nodes of a fragment have caught up for a while, except those that have died. */
+  #isFree(fragment: number, status: ReplicaStatus): boolean {
+    const now = this.#options.clock.steady()
+    if (!this.#isHeldElsewhere(fragment)) status.freeSince = 0
+    else status.freeSince ||= now
+    // A node that was paused may say what it had before, and then have to read the log again.
+    return status.freeSince > 0 && now - status.freeSince >= SETTLED_MS
+  }
+
+  #isHeldElsewhere(fragment: number): boolean {
+    const { cluster, peers, heartbeats } = this.#options
+    const nodes = cluster.candidatesOf(fragment)
+    const holders = this.holders(fragment)
+    const isLost = (node: string) => peers.get(node)?.dead !== false || heartbeats.state(node) === 'still'
+    return nodes.some((node) => holders.includes(node)) && nodes.every((node) => holders.includes(node) || isLost(node))
+  }
+
+  /** The living nodes whose replica of a fragment has caught up. */
+  holders(fragment: number): string[] {
+    const { name, peers } = this.#options
+    const marks = new Map<string, number>()
+    const own = this.#replicas.get(fragment)?.replica
+    if (own?.role === 'follower' || own?.role === 'leader') marks.set(name, own.index)
+    for (const peer of peers.all) {
+      const mark = peer.alive ? peer.follows.get(fragment) : undefined
+      if (mark !== undefined) marks.set(peer.name, mark)
+    }
+    const end = Math.max(...marks.values())
+    return [...marks].flatMap(([node, mark]) => (end - mark <= MAX_LAG_RECORDS ? node : []))
+  }
+
+  /** The fragments of the whole cluster that have fewer replicas than they should, as this node sees it. */
+  get missing(): f.MissingReplicas[] {
+    const { cluster, rules } = this.#options
+    return missingReplicas(cluster, replicasIn(cluster, rules), (fragment) => this.holders(fragment))
+  }
+
+  request(request: LinkRequest): void {
+    const replica = this.#replicas.get(request.fragment)?.replica
+    if (replica) replica.request(request)
+    else request.refuse('unavailable')
+  }
+
+  resources(resourceIds: readonly string[]): void {
+    for (const { replica } of this.#replicas.values()) replica.resources(resourceIds)
+  }
+
+  get(fragment: number): Replica | undefined {
+    return this.#replicas.get(fragment)?.replica
+  }
+
+  /**
+   * The fragments that this node leads and serves. `withDraining` adds those that it is transferring: other nodes must not claim them, but requests
+   * have to wait for the next leader.
+   */
+  ledFragments(withDraining = false): f.FragmentMark[] {
+    const now = this.#options.clock.steady()
+    const list: f.FragmentMark[] = []
+    for (const [fragment, status] of this.#replicas) {
+      const { replica } = status
+      if (replica.role !== 'leader' || (replica.draining && !withDraining) || status.isFailing(now)) continue
+      list.push({ fragment, mark: replica.term })
+    }
+    return list
+  }
+
+  /**
+   * Whether the store answers this node, and it has not stepped aside. If not, the node would soon lose any lead that it takes. A node that is stopping stays ready, so that
+   * others wait for its transfer.
+   */
+  get #ready(): boolean {
+    const troubled = [...this.#replicas.values()].some(
+      ({ troubledSince, replica }) =>
+        troubledSince > 0 || (replica.role === 'follower' && lacks(replica, replica.reached))
+    )
+    return !troubled && !this.#options.reachability.isUnreachable && this.#options.storeSilence() < TROUBLE_MS
+  }
+
+  /** How far this node has read the fragments that it follows, and written those that it leads. */
+  followsFrame(): f.LinkFrame {
+    const ready = this.#ready
+    const list: f.FragmentMark[] = []
+    const terms: f.FragmentMark[] = []
+    for (const [fragment, { replica }] of this.#replicas) {
+      // Nothing is transferred to a node that is stopping.
+      if (this.#stopping) break
+      // The store may have lost records, and a node that starts must hear of them.
+      const hadMore = !ready && lacks(replica, replica.reached)
+      if (!hadMore && (replica.role === 'starting' || replica.role === 'stopped')) continue
+      const { index, term } = hadMore ? replica.reached : replica
+      list.push({ fragment, mark: index })
+      terms.push({ fragment, mark: term })
+    }
+    return { type: f.Follows.code, ready, list, terms, fullMemory: memory.full }
+  }
+
+  /** A record from a leader has arrived. */
+  appended(fragment: number, bytes: Buffer): void {
+    const status = this.#replicas.get(fragment)
+    if (!status) return
+    // If it does not fit, earlier records are missing. They are read at the next decision.
+    status.readAt = status.replica.appended(bytes) ? this.#options.clock.steady() : 0
+  }
+
+  /** The leader has stopped and transferred the lead to the node `to`. */
+  leadTransferred(fragment: number, index: number, to: string): void {
+    const status = this.#replicas.get(fragment)
+    if (!status) return
+    const now = this.#options.clock.steady()
+    if (to !== this.#options.name) return status.reserve(to, now)
+    status.acceptUntil = now + RESERVATION_MS
+    void this.#acceptLead(fragment, status, index)
+  }
+
+  /** Checks every replica: should it lead, has it missed records, should its lead go back? To be called whenever something may have changed. */
+  decide(): void {
+    const { clock, cluster, name, reachability } = this.#options
+    this.#watchQuietPeers()
+    reachability.look()
+    const now = clock.steady()
+    if (this.#replicas.size > 0) this.#startedAt ??= now
+    for (const status of this.#replicas.values()) status.observeService(now, this.#options.storeSilence())
+    if (this.#stopping) return
+    for (const [fragment, status] of this.#replicas) {
+      const { role } = status.replica
+      if (role === 'leader' && reachability.isUnreachable) {
+        void this.#transferLead(fragment, status, undefined)
+        continue
+      }
+      if (!cluster.nodesOf(fragment).includes(name)) {
+        if (!status.moving) void this.#leave(fragment, status)
+        continue
+      }
+      status.freeSince = 0
+      if (role === 'follower') this.#decideFollower(fragment, status)
+      else if (role === 'leader') this.#decideLeader(fragment, status)
+      else if (role === 'candidate') this.#decideCandidate(fragment, status)
+    }
+  }
+
+  /** When two nodes do not hear each other well, both use heartbeats in the store, so that a dead node is noticed in time. */
+  #watchQuietPeers(): void {
+    const { peers, heartbeats } = this.#options
+    for (const peer of peers.all) {
+      if (!peer.quiet) continue
+      heartbeats.beat()
+      heartbeats.watch(peer.name)
+    }
+  }
+
+  /** A follower claims the lead when it is its turn, and reads the log when it may have missed records. */
+  #decideFollower(fragment: number, status: ReplicaStatus): void {
+    const { clock, peers } = this.#options
+    const now = clock.steady()
+    const leader = peers.leaderOf(fragment)
+    const isLed = leader?.peer.alive === true && leader.term >= status.replica.term
+    this.#noticeSuccessor(status)
+    status.observeLeader(isLed, now)
+    const recorded = leader?.peer.loads.find((load) => load.fragment === fragment)?.recorded
+    status.replica.history?.recordedElsewhere(recorded ?? 0)
+    const view = this.#view(fragment, status, isLed, now)
+    if (inDoubt(view)) status.leaderlessSince = now
+    const isTarget = now < status.acceptUntil && !isLed
+    if (isTarget || (shouldLead(view) && this.#mayClaim(view))) void this.#claim(fragment, status)
+    else if (now - status.readAt >= POLL_MS) {
+      status.readAt = now
+      // The leader announces the end of the log. Read it only when records are missing, or no leader says so.
+      const end = isLed ? leader.peer.follows.get(fragment) : undefined
+      if (end === undefined || end > status.replica.index) void status.replica.readOn()
+    }
+  }
+
+  #mayClaim({ now, me, placement, known }: ElectionView): boolean {
+    const hasMet = now - this.#startedAt! >= MEET_MS || placement.every((node) => node === me || known(node))
+    return hasMet && this.#options.reachability.mayLead
+  }
+
+  /** A node that has just taken the lead from this one is alive, even if it refuses connections. Otherwise the two would keep deposing each other. */
+  #noticeSuccessor({ ledIn, replica }: ReplicaStatus): void {
+    if (ledIn > 0 && replica.term > ledIn) this.#options.peers.get(replica.lastLeader)?.markAlive()
+  }
+
+  /** What this node knows about the fragment, as the input of the election. */
+  #view(fragment: number, status: ReplicaStatus, isLed: boolean, now: number): ElectionView {
+    const { cluster, name, peers, heartbeats } = this.#options
+    return {
+      now,
+      me: name,
+      placement: cluster.candidatesOf(fragment),
+      led: isLed,
+      lastLeader: status.replica.lastLeader,
+      leaderlessSince: status.leaderlessSince,
+      // Do not wait for a node that has died meanwhile.
+      reservedUntil: peers.get(status.reservedFor)?.dead ? 0 : status.reservedUntil,
+      alive: (peer) => peers.get(peer)?.alive ?? false,
+      ready: (peer) => peers.get(peer)?.ready ?? false,
+      known: (peer) => peers.get(peer)?.introduced !== false || peers.get(peer)?.dead === true,
+      gone: (peer) => peers.get(peer)?.dead !== false || heartbeats.state(peer) === 'still'
+    }
+  }
+
+  async #acceptLead(fragment: number, status: ReplicaStatus, index: number): Promise<void> {
+    if (await status.replica.acceptLead(index)) status.acceptUntil = 0
+    else if (status.replica.role === 'follower') this.#decideFollower(fragment, status)
+  }
+
+  async #claim(fragment: number, status: ReplicaStatus): Promise<void> {
+    if (status.moving) return
+    status.moving = true
+    status.claimingSince = this.#options.clock.steady()
+    try {
+      if (this.#nodeAhead(fragment, status)) await status.replica.readOn()
+      if (!this.#isBehind(fragment, status) && (await status.replica.lead())) status.acceptUntil = 0
+    } finally {
+      status.moving = false
+      status.leaderlessSince = 0
+    }
+  }
+
+  #nodeAhead(fragment: number, { replica }: ReplicaStatus): Peer | undefined {
+    return [...this.#options.peers.all].find((peer) => lacks(replica, peer.reached(fragment)))
+  }
+
+  /** Nodes announce only confirmed records. If the store no longer has them, a node that has just started would not notice by itself. */
+  #isBehind(fragment: number, status: ReplicaStatus): boolean {
+    const ahead = this.#nodeAhead(fragment, status)
+    const evidence = ahead && `it ends at record ${status.replica.index}, and node ${ahead.name} has more, or others`
+    const since = status.behind?.since ?? this.#options.clock.steady()
+    status.behind = evidence ? { since, text: errorText('SEATA_STORE_LOST_DATA', evidence) } : null
+    return ahead !== undefined
+  }
+
+  /** Cancels a claim that is stuck in the store while another node leads: it would depose that node when the store comes back. */
+  #decideCandidate(fragment: number, status: ReplicaStatus): void {
+    const { clock, peers } = this.#options
+    if (clock.steady() - status.claimingSince < CLAIM_MS) return
+    const leader = peers.leaderOf(fragment)
+    if (leader?.peer.alive && leader.term > status.replica.term) void status.replica.follow()
+  }
+
+  /** A leader that is not the preferred one transfers the fragment back. */
+  #decideLeader(fragment: number, status: ReplicaStatus): void {
+    status.ledIn = status.replica.term
+    status.behind = null
+    if (status.moving || this.#isOutdated(fragment, status)) return
+    const { clock, cluster, peers } = this.#options
+    const now = clock.steady()
+    const [first = ''] = cluster.candidatesOf(fragment)
+    if (!this.#hasCaughtUp(first, fragment, status) || peers.get(first)!.lives.isCrashLoop(now, cluster.settings)) {
+      status.returnableSince = 0
+      return
+    }
+    status.returnableSince ||= now
+    const settled = now - status.returnableSince - SETTLED_MS
+    if (settled < 0 || settled < this.#turnOf(fragment, first) * RETURN_GAP_MS) return
+    void this.#transferLead(fragment, status, first)
+  }
+
+  /** An idle leader appends nothing and would never meet another leader's records. So look for them. True: another node says that it leads. */
+  #isOutdated(fragment: number, status: ReplicaStatus): boolean {
+    const { clock, cluster, name, peers } = this.#options
+    const { replica } = status
+    if ((peers.leaderOf(fragment)?.term ?? 0) > replica.term) {
+      replica.verify(true)
+      return true
+    }
+    const now = clock.steady()
+    if (now - status.readAt < POLL_MS) return false
+    status.readAt = now
+    // Also check when no node claims to lead: another leader may be unable to reach this node.
+    if (cluster.nodesOf(fragment).every((node) => node === name || peers.get(node)?.alive)) replica.checkLog()
+    else replica.verify()
+    return false
+  }
+
+  /** The fragment's position among those that `node` should lead. All current leaders get the same result, so they take turns without messages. */
+  #turnOf(fragment: number, node: string): number {
+    let turn = 0
+    for (let other = 0; other < fragment; other++) if (this.#options.cluster.candidatesOf(other)[0] === node) turn++
+    return turn
+  }
+
+  /** Whether another node follows the fragment and has caught up with this one. */
+  #hasCaughtUp(node: string, fragment: number, status: ReplicaStatus): boolean {
+    const peer = this.#options.peers.get(node)
+    const mark = peer?.ready ? peer.follows.get(fragment) : undefined
+    return mark !== undefined && status.replica.index - mark <= MAX_LAG_RECORDS
+  }
+
+  /** The next node in order that is ready and follows the fragment; otherwise the next one that is ready. */
+  #transferTarget(fragment: number): string | undefined {
+    const { cluster, name, peers } = this.#options
+    const follows = (node: string) => peers.get(node)?.follows.get(fragment)
+    const living = cluster.candidatesOf(fragment).filter((node) => node !== name && peers.get(node)?.ready)
+    return living.find((node) => follows(node) !== undefined) ?? living[0]
+  }
+
+  async #transferLead(fragment: number, status: ReplicaStatus, to: string | undefined): Promise<void> {
+    if (status.moving) return
+    status.moving = true
+    status.returnableSince = 0
+    try {
+      const peer = to === undefined ? undefined : this.#options.peers.get(to)
+      const target = peer ? { node: peer.name, writer: peer.writer } : null
+      const index = await status.replica.transferLead(TRANSFER_MS, target, !this.#stopping)
+      // The new lead record is this node's own: no other node has taken the lead.
+      if (index > 0) status.ledIn = 0
+      status.reserve(to ?? '', this.#options.clock.steady())
+      if (to !== undefined) this.#options.peers.sendAll({ type: f.LeadTransferred.code, fragment, index, to })
+    } finally {
+      status.moving = false
+    }
+  }
+
+  /** Transfers all leads and closes the replicas. */
+  async stop(ms: number): Promise<void> {
+    this.#stopping = true
+    const leaving = [...this.#replicas].map(async ([fragment, status]) => {
+      const target = status.replica.role === 'leader' ? this.#transferTarget(fragment) : undefined
+      if (target !== undefined) await this.#transferLead(fragment, status, target)
+      await status.replica.stop(ms)
+    })
+    await Promise.all(leaving)
+  }
+
+  /** Closes the replicas at once, without a transfer. */
+  abort(): void {
+    this.#stopping = true
+    for (const { replica } of this.#replicas.values()) void replica.stop(0)
+  }
+
+  /** Number of replicas. */
+  get size(): number {
+    return this.#replicas.size
+  }
+
+  /** Every fragment with its replica here. */
+  all(): (readonly [fragment: number, replica: Replica])[] {
+    return [...this.#replicas].map(([fragment, { replica }]) => [fragment, replica])
+  }
+
+  get health(): FragmentHealth[] {
+    const now = this.#options.clock.steady()
+    return [...this.#replicas.values()].map(({ replica: { health }, behind }) =>
+      behind && now - behind.since >= POLL_MS ? { ...health, trouble: health.trouble ?? behind.text } : health
+    )
+  }
+}

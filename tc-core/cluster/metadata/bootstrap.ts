@@ -1,0 +1,93 @@
+// Prepares a store for a coordinator on one machine. Reads or writes the initial layout: the number of fragments, and the number of parts of each table.
+// It is written once and never changes, because the homes of row locks depend on it.
+
+import { SeataError } from '../../base/errors.ts'
+import { systemRuntime } from '../../base/runtime.ts'
+import type { InitialLayout } from '../../link/lock-homes.ts'
+import { NEWEST_PROTOCOL, Protocol, UNMARKED_PROTOCOL } from '../../link/protocol.ts'
+import { Abandoned } from '../../replication/slot.ts'
+import type { Storage } from '../../storage/common/port.ts'
+import { lockFolder } from '../../storage/shared/folder-lock.ts'
+import { ClusterLog } from './cluster-log.ts'
+import { type ClusterState, ProtocolConfirmed } from './cluster-state.ts'
+import { adaptToWorkers, hasWorkers, type LocalWorkers, othersIn } from './local-workers.ts'
+import { initialLayout } from './placement.ts'
+
+export type Grown = Readonly<Pick<ClusterState, 'total' | 'closed' | 'decisions'>>
+
+export interface StoredLayout extends InitialLayout {
+  readonly storeId: string
+  /** If the store belonged to a cluster that has grown: see ClusterState. */
+  readonly grown?: Grown
+}
+
+class UsedByCluster extends Error {
+  constructor(nodes: readonly string[]) {
+    super(
+      `it belongs to a cluster with the nodes ${nodes.join(', ')}: start a node instead, or a coordinator without workers`
+    )
+  }
+}
+
+/** How long to wait for a store that does not answer before giving up (ms). */
+const PATIENCE_MS = 5_000
+
+/**
+ * Resolves with the layout of the store; `wanted` is written to a new one. Rejects with SEATA_STORE_OPEN_FAILED or SEATA_STORE_WRONG.
+ * @param newest the newest protocol that this process supports
+ * @param protocol learns which one may be used: the newest, unless a cluster uses the same store
+ * @param workers the processes that will share the work; null: a single one does it
+ */
+export async function bootstrap(
+  storage: Storage,
+  cluster: string,
+  node: string,
+  wanted: InitialLayout & { readonly storeId?: string | undefined },
+  newest = NEWEST_PROTOCOL,
+  protocol = new Protocol(newest),
+  workers: LocalWorkers | null = null
+): Promise<StoredLayout> {
+  const until = systemRuntime.steady() + PATIENCE_MS
+  let trouble = ''
+  const log = new ClusterLog({
+    lane: storage.lane('meta'),
+    cluster,
+    storeId: wanted.storeId,
+    node,
+    writer: systemRuntime.id(),
+    protocol,
+    now: systemRuntime.steady,
+    sleep: systemRuntime.sleep,
+    onTrouble: (error) => {
+      trouble = error?.message ?? ''
+    },
+    abandoned: () => systemRuntime.steady() > until
+  })
+  try {
+    await log.change((state) => {
+      if (state.fragments === 0) return initialLayout(wanted, newest)
+      const others = othersIn(state)
+      if (workers && others.length > 0) throw new UsedByCluster(others)
+      // They may be running.
+      if (!workers && hasWorkers(state)) lockFolder(storage.url)()
+      // There are no other processes that an upgrade has to wait for, unless a cluster uses the same store.
+      const upgrade = others.length === 0 && state.protocol < newest && newest > UNMARKED_PROTOCOL
+      return [
+        ...(upgrade ? [{ type: ProtocolConfirmed.code, protocol: newest } as const] : []),
+        ...adaptToWorkers(state, workers)
+      ]
+    })
+  } catch (error) {
+    if (error instanceof UsedByCluster) throw new SeataError('SEATA_STORE_OPEN_FAILED', [storage.url, error.message])
+    if (!(error instanceof Abandoned)) throw error
+    throw new SeataError('SEATA_STORE_OPEN_FAILED', [storage.url, trouble], error)
+  }
+  const { fragments, total, closed, decisions, lockParts, members } = log.state
+  if (members.size === 0) protocol.inUse = newest
+  return {
+    storeId: log.storeId,
+    fragments,
+    lockParts,
+    ...(total > fragments && { grown: { total, closed, decisions } })
+  }
+}

@@ -1,0 +1,131 @@
+// Connects a node to the cluster log: joins the cluster, makes the node act on every change, and reports when it is no longer a member.
+
+import type { Logger } from '../../base/logger.ts'
+import { UnsupportedProtocol } from '../../link/protocol.ts'
+import { ClusterLog, type ClusterLogOptions } from './cluster-log.ts'
+import type { Member } from './cluster-state.ts'
+import { checkDefaultName } from './default-name.ts'
+import { join, type PlacementRules } from './placement.ts'
+
+export interface ClusterFollowerOptions extends Omit<ClusterLogOptions, 'onTrouble' | 'changed'> {
+  readonly logger: Logger
+  /** Adapts the node to the current state of the cluster. If it throws, it is called again after the next look at the log. */
+  apply(): void
+  /** The node is no longer a member. Called once; `apply` is not called again. */
+  expelled(): void
+}
+
+type Phase =
+  /** What the log says of this node does not matter yet: it may be from an earlier process of the same name. */
+  | { readonly kind: 'joining' }
+  | { readonly kind: 'member'; readonly link: string }
+  | { readonly kind: 'expelled'; readonly reason: string }
+
+export class ClusterFollower {
+  readonly log: ClusterLog
+  readonly #options: ClusterFollowerOptions
+  #phase: Phase = { kind: 'joining' }
+  /** The version of the log that the node has acted on. */
+  #applied = 0
+  #storeTrouble: string | null = null
+  /** The log can be read but not understood, or the node cannot act on it. */
+  #failure: string | null = null
+
+  constructor(options: ClusterFollowerOptions) {
+    this.#options = options
+    this.log = new ClusterLog({
+      ...options,
+      onTrouble: (error) => this.#onTrouble(error ? `the store: ${error.message}` : null),
+      changed: () => this.#apply()
+    })
+  }
+
+  get isMember(): boolean {
+    return this.#phase.kind === 'member'
+  }
+
+  /** Why the node as a whole does not work; null when it does. */
+  get trouble(): string | null {
+    if (this.#phase.kind === 'expelled')
+      return `${this.#phase.reason}: this process no longer takes part in the cluster`
+    const joining = this.#phase.kind === 'joining' ? 'the node has not joined the cluster yet' : null
+    return this.#storeTrouble ?? this.#failure ?? joining
+  }
+
+  /**
+   * Resolves when the log names this node and the node has acted on it.
+   * @param hasDefaultName the name must not take the place of another node on this host: then it rejects with NameTaken
+   */
+  async join(
+    member: Omit<Member, 'role'>,
+    rules: PlacementRules,
+    learner?: boolean,
+    hasDefaultName = false
+  ): Promise<void> {
+    await this.log.change((state) => {
+      if (hasDefaultName) checkDefaultName(state.members, member)
+      return join(state, member, rules, learner, this.#options.protocol?.newest)
+    })
+    this.#phase = { kind: 'member', link: member.link }
+    this.#apply()
+  }
+
+  /** Reads new records, and retries what failed. To be called regularly. `toEnd`: see ClusterLog.readToEnd. */
+  async look(toEnd = false): Promise<void> {
+    try {
+      await (toEnd ? this.log.readToEnd() : this.log.readOn())
+      this.#apply()
+    } catch (error) {
+      if (this.#options.abandoned()) return
+      // It went back to an earlier version while the upgrade was being confirmed. It cannot follow the cluster any longer.
+      if (error instanceof UnsupportedProtocol) this.#expel(error.message)
+      else this.#failed('the cluster log cannot be read', error)
+    }
+  }
+
+  /**
+   * The only place where the log acts on the node. The log is read for many reasons (a regular look, a requested change, even a refused one), and
+   * each reading may bring a change. So this compares versions and does not depend on the reader.
+   */
+  #apply(): void {
+    const { version } = this.log
+    if (this.#phase.kind !== 'member' || this.#options.abandoned()) return
+    const reason = this.#lostPlace(this.#phase.link)
+    if (reason !== null) return this.#expel(reason)
+    try {
+      if (version !== this.#applied) this.#options.apply()
+      this.#applied = version
+      this.#failure = null
+    } catch (error) {
+      this.#failed('a change of the cluster cannot be applied', error)
+    }
+  }
+
+  /** Why this node lost its place; null when it has it. Two nodes of one name would depose each other forever, so the earlier one leaves. */
+  #lostPlace(link: string): string | null {
+    const { node } = this.#options
+    const member = this.log.state.members.get(node)
+    if (!member) return `the node ${node} was removed from the cluster`
+    return member.link === link ? null : `another node has joined under the name ${node}`
+  }
+
+  #expel(reason: string): void {
+    this.#phase = { kind: 'expelled', reason }
+    this.#options.logger.error({ name: this.#options.node }, this.trouble!)
+    this.#options.expelled()
+  }
+
+  #failed(what: string, error: unknown): void {
+    const failure = `${what}: ${(error as Error).message}`
+    if (failure !== this.#failure) this.#options.logger.error({ err: error }, what)
+    this.#failure = failure
+  }
+
+  #onTrouble(trouble: string | null): void {
+    const previous = this.#storeTrouble
+    this.#storeTrouble = trouble
+    if ((trouble === null) === (previous === null)) return
+    if (trouble === null) this.#options.logger.info({}, 'the store is back')
+    else this.#options.logger.warn({ trouble }, 'the store fails')
+  }
+}

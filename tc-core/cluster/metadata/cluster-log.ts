@@ -1,0 +1,212 @@
+// The cluster's own log: members, fragments, placement. Every node reads it, and any node may write the next record. A record is decided on the state
+// just before it and written only if its index is free, so the log needs no leader: a node that is too late reads on and decides again. There is one
+// record for each change of the cluster, and records are never trimmed.
+
+import { Writer } from '../../base/bytes.ts'
+import { SeataError } from '../../base/errors.ts'
+import { Protocol, UnsupportedProtocol } from '../../link/protocol.ts'
+import { storeIdOf } from '../../link/store-id.ts'
+import { type Anchor, explainMissing, recordAnchor, writeAnchored } from '../../replication/anchor.ts'
+import type { LogAccess } from '../../replication/context.ts'
+import { Keys } from '../../replication/keys.ts'
+import { confirmRecords } from '../../replication/late-writes.ts'
+import { decodeRecord, encodeRecord, RecordKind } from '../../replication/record.ts'
+import { Abandoned, retry } from '../../replication/slot.ts'
+import { isExpected } from '../../storage/common/port.ts'
+import {
+  type ClusterEffect,
+  ClusterState,
+  ProtocolConfirmed,
+  readClusterEffects,
+  writeClusterEffects
+} from './cluster-state.ts'
+
+/** Records in one read. With the anchor, this is the number of keys that etcd reads at once. */
+const BATCH = 31
+/** How long reads may lag behind before a write finds the end of the log, and the pause between them (ms). */
+const LAG_MS = 200
+const LAG_PAUSE_MS = 20
+/** The least time between two such writes (ms): they stay in the log, and any client can cause them. */
+const END_WRITE_MS = 10_000
+
+export interface ClusterLogOptions extends Omit<LogAccess, 'keys' | 'position'> {
+  /** A clock for durations (ms). */
+  now(): number
+  readonly cluster: string
+  readonly node: string
+  readonly writer: bigint
+  /** If not empty, a store with another id is not changed. */
+  readonly storeId?: string | undefined
+  /** Is told which protocol the cluster uses. */
+  readonly protocol?: Protocol
+  /** Called whenever records were read, whatever the reason for the reading and even if it fails later. Must not throw. */
+  changed?(): void
+}
+
+export class ClusterLog {
+  readonly state = new ClusterState()
+  readonly #options: ClusterLogOptions & LogAccess
+  readonly #keys: Keys
+  readonly #protocol: Protocol
+  #index = 0
+  /** The newest record that was read. */
+  #anchor: Anchor | undefined
+  #clusterId = ''
+  #probes = 0
+  #endWrittenAt = Number.NEGATIVE_INFINITY
+  #reading: Promise<void> | null = null
+  /** Begins when the current reading has ended. */
+  #nextReading: Promise<void> | null = null
+  #readingSince = 0
+
+  constructor(options: ClusterLogOptions) {
+    this.#keys = new Keys(options.cluster, 'meta')
+    this.#options = { ...options, keys: this.#keys }
+    this.#protocol = options.protocol ?? new Protocol()
+  }
+
+  /** Index of the newest record that was read. */
+  get version(): number {
+    return this.#index
+  }
+
+  /** Distinguishes this cluster from a new one on a store that was emptied; empty before the first record is read. */
+  get clusterId(): string {
+    return this.#clusterId
+  }
+
+  /** The same for people. */
+  get storeId(): string {
+    return storeIdOf(this.#clusterId)
+  }
+
+  /** Reads every record that was written before this call, unless reads are stale. The current reading may have missed some of them, so another one follows it. */
+  readOn(): Promise<void> {
+    if (!this.#reading) {
+      this.#readingSince = this.#options.now()
+      this.#reading = this.#read().finally(() => {
+        this.#reading = null
+      })
+      return this.#reading
+    }
+    const next = () => {
+      this.#nextReading = null
+      return this.readOn()
+    }
+    this.#nextReading ??= this.#reading.then(next, next)
+    return this.#nextReading
+  }
+
+  /** How long the current reading has waited for an answer (ms). */
+  get silence(): number {
+    return this.#reading ? this.#options.now() - this.#readingSince : 0
+  }
+
+  async #read(): Promise<void> {
+    const options = this.#options
+    for (let more = true; more; ) {
+      const first = this.#index + 1
+      const anchor = this.#anchor
+      const names = Array.from({ length: BATCH }, (_, i) => this.#keys.entry(first + i))
+      const values = await retry(options, () => options.lane.getMany(anchor ? [...names, anchor.key] : names))
+      if (anchor && !isExpected(anchor, values.pop())) {
+        if (!options.storage?.linearizableReads) return
+        await explainMissing(options, anchor)
+        continue
+      }
+      const end = values.indexOf(null)
+      this.#takeAll(first, (end < 0 ? values : values.slice(0, end)) as Buffer[])
+      more = end < 0
+    }
+  }
+
+  /** Like `readOn`, but it also proves on a store with stale reads that no record is missing. */
+  async readToEnd(): Promise<void> {
+    await this.readOn()
+    const { storage, lane, node, writer, now, sleep, abandoned } = this.#options
+    if (storage?.linearizableReads) return
+    // A read that shows a value written just now also shows everything that was written before.
+    const key = this.#keys.probe(node)
+    const probe = ++this.#probes
+    await retry(this.#options, () => lane.set(key, Buffer.from(`${writer}:${probe}`)))
+    for (const since = now(); !abandoned(); ) {
+      const index = this.#index + 1
+      const [seen, next] = await retry(this.#options, () => lane.getMany([key, this.#keys.entry(index)]))
+      const [seenWriter, seenProbe] = String(seen).split(':')
+      const isCurrent = seenWriter === String(writer) && Number(seenProbe) >= probe
+      if (next) this.#takeAll(index, [next])
+      else if (isCurrent) return
+      else if (now() - since < LAG_MS || now() - this.#endWrittenAt < END_WRITE_MS) await sleep(LAG_PAUSE_MS)
+      else if (await this.#append([])) {
+        this.#endWrittenAt = now()
+        return
+      }
+    }
+    throw new Abandoned()
+  }
+
+  /** @param first the index of the first record. Those that were taken meanwhile are skipped */
+  #takeAll(first: number, records: readonly Buffer[]): void {
+    const before = this.#index
+    try {
+      for (const bytes of records.slice(before + 1 - first)) this.#take(bytes)
+    } finally {
+      if (this.#index > before) this.#options.changed?.()
+    }
+  }
+
+  #take(bytes: Buffer): void {
+    const index = this.#index + 1
+    const record = decodeRecord(bytes, index, this.#keys.entry(index))
+    // All or nothing: a record with an effect that this version does not know is read again and again.
+    const effects: ClusterEffect[] = []
+    readClusterEffects(record.payload, (effect) => {
+      const refusal = effect.type === ProtocolConfirmed.code ? this.#protocol.refusal(effect.protocol) : null
+      if (refusal !== null) throw new UnsupportedProtocol(refusal)
+      effects.push(effect)
+    })
+    for (const effect of effects) this.state.apply(effect)
+    this.#protocol.inUse = this.state.protocol
+    if (index === 1) this.#clusterId = record.writer.toString(16)
+    this.#anchor = recordAnchor(this.#keys, record)
+    this.#index = index
+  }
+
+  /**
+   * Writes the effects that `decide` returns for the newest state. Writes nothing if there are none.
+   * @param expired the change must not be written any more: rejects with Abandoned, and it is unknown whether an earlier attempt has written it
+   */
+  async change(decide: (state: ClusterState) => readonly ClusterEffect[], expired = () => false): Promise<void> {
+    for (;;) {
+      await this.readOn()
+      if (expired()) throw new Abandoned()
+      this.#checkStoreId()
+      const effects = decide(this.state)
+      if (effects.length === 0 || (await this.#append(effects, expired))) return
+    }
+  }
+
+  #checkStoreId(): void {
+    const { storeId: wanted } = this.#options
+    if (!wanted || wanted === this.storeId) return
+    const found = this.storeId === '' ? 'it is empty' : `it has the id ${this.storeId}`
+    throw new SeataError('SEATA_STORE_WRONG', [wanted, this.#options.cluster, found])
+  }
+
+  /** Writes the next record. False: another node was faster. */
+  async #append(effects: readonly ClusterEffect[], expired = () => false): Promise<boolean> {
+    const options = { ...this.#options, abandoned: () => expired() || this.#options.abandoned() }
+    const w = new Writer(256)
+    writeClusterEffects(w, effects)
+    const { writer, node } = options
+    const index = this.#index + 1
+    const bytes = encodeRecord({ kind: RecordKind.Data, index, term: 0, writer, node, payload: w.written })
+    const anchor = this.#anchor
+    // A record without effects is written because reads lag behind, so it cannot wait for them.
+    if (effects.length > 0) await confirmRecords(options, index - 1)
+    if (expired()) throw new Abandoned()
+    const outcome = await writeAnchored(options, this.#keys.entry(index), bytes, anchor)
+    if (outcome.kind !== 'gone') this.#takeAll(index, [outcome.kind === 'written' ? bytes : outcome.bytes])
+    return outcome.kind === 'written'
+  }
+}

@@ -1,0 +1,199 @@
+// The cluster's data as a state machine: its members, its fragments, and the placement of each fragment.
+import { Reader, type Writer } from '../../base/bytes.ts'
+import { bool8, type Dialect, str16, u8, u16, u53 } from '../../base/fields.ts'
+import { type MessageOf, Registry, readFields, schema, writeFields } from '../../base/schema.ts'
+import { OLDEST_PROTOCOL } from '../../link/protocol.ts'
+import { type ClusterSettings, refuseSetting, type SettingName } from './cluster-settings.ts'
+
+/** A node joins, or returns with other addresses. */
+export const NodeJoined = schema(1, 'nodeJoined', { name: str16, link: str16, http: str16 })
+export const NodeLeft = schema(2, 'nodeLeft', { name: str16 })
+/** The fragments of a new cluster: 0 to count - 1. */
+export const FragmentsCreated = schema(3, 'fragmentsCreated', { count: u16 })
+/** The nodes with replicas of a fragment, separated by commas. The first is the preferred leader, the others take over in this order. */
+export const Placed = schema(4, 'placed', { fragment: u16, nodes: str16 })
+/** A member's new role, as its index in ROLES. */
+export const NodeRole = schema(5, 'nodeRole', { name: str16, role: u8 })
+/**
+ * The number of parts into which the rows of a table are divided: see link/lock-homes.ts. Clusters that are older than this feature have no such
+ * record.
+ */
+export const TablesParted = schema(6, 'tablesParted', { parts: u16 })
+/**
+ * From here on, the processes of the cluster use this protocol: see link/protocol.ts. A process that does not support it stops reading here, so it
+ * never meets a record that it does not know.
+ */
+export const ProtocolConfirmed = schema(7, 'protocolConfirmed', { protocol: u8 })
+
+// The following effects are written only if the cluster uses AUTOMATION_PROTOCOL.
+
+/** See cluster-settings.ts. */
+export const SettingChanged = schema(8, 'settingChanged', { name: str16, value: u53 })
+/**
+ * A fragment beyond those that the cluster was created with. It guards no rows: their homes never change. Its number is the next one, and it may have
+ * existed before: then it continues its log.
+ */
+export const FragmentAdded = schema(9, 'fragmentAdded', { fragment: u16 })
+/** An added fragment takes no new transactions, or takes them again. */
+export const FragmentClosed = schema(10, 'fragmentClosed', { fragment: u16, closed: bool8 })
+/** The added fragment with the highest number has no replicas any more. Its log stays in the store. */
+export const FragmentRemoved = schema(11, 'fragmentRemoved', { fragment: u16 })
+/** What was changed by the record that contains this effect, for people. `at`: Unix ms. `by`: a person, or the node that acted by itself. */
+export const EventNoted = schema(12, 'eventNoted', { at: u53, by: str16, event: str16, subject: str16, text: str16 })
+
+/**
+ * `member`: holds replicas and leads. `learner`: follows every fragment and never leads. `draining`: its replicas move to other nodes, and it gets
+ * no new ones. `replaced`: it was silent for too long, so its replicas have moved; it becomes a member when it is back. The log stores the index, so
+ * the order must not change.
+ */
+export const ROLES = ['member', 'learner', 'draining', 'replaced'] as const
+export type Role = (typeof ROLES)[number]
+
+/** Older events are forgotten. */
+const MAX_EVENTS = 1_000
+
+const effects = new Registry([
+  NodeJoined,
+  NodeLeft,
+  FragmentsCreated,
+  Placed,
+  NodeRole,
+  TablesParted,
+  ProtocolConfirmed,
+  SettingChanged,
+  FragmentAdded,
+  FragmentClosed,
+  FragmentRemoved,
+  EventNoted
+])
+export type ClusterEffect = MessageOf<(typeof effects.schemas)[number]>
+
+const DIALECT: Dialect = { version: 1, shortMsg: false }
+
+export interface Member {
+  readonly name: string
+  /** `host:port` for gateways and other nodes. */
+  readonly link: string
+  /** `host:port` of its HTTP server. */
+  readonly http: string
+  readonly role: Role
+}
+
+export type ClusterEvent = Omit<MessageOf<typeof EventNoted>, 'type'>
+
+export class ClusterState {
+  /** In the order in which they joined. */
+  readonly members = new Map<string, Member>()
+  /** The number of fragments that the cluster was created with. They guard all rows. */
+  fragments = 0
+  /** The number of all fragments: they are numbered from 0. */
+  total = 0
+  /** Added fragments that take no new transactions. */
+  readonly closed = new Set<number>()
+  /** The number of the newest decision about each added fragment: that it is added, closed or opened. No number is used twice. */
+  readonly decisions = new Map<number, number>()
+  #lastDecision = 0
+  /** The settings that are in the log. */
+  readonly settings: { -readonly [name in SettingName]?: ClusterSettings[name] } = {}
+  /** What was done and why, the newest last. */
+  readonly events: ClusterEvent[] = []
+  lockParts = 0
+  protocol = OLDEST_PROTOCOL
+  /** Names of the nodes for each fragment, the preferred leader first. */
+  readonly placement = new Map<number, readonly string[]>()
+  /** The number of replicas with which fragments were placed. If every member has one, there may be too few members, so a higher number stays. */
+  replicas = 0
+
+  apply(effect: ClusterEffect): void {
+    switch (effect.type) {
+      case NodeJoined.code: {
+        const { name, link, http } = effect
+        this.members.set(name, { name, link, http, role: this.members.get(name)?.role ?? 'member' })
+        return
+      }
+      case NodeRole.code: {
+        const member = this.members.get(effect.name)
+        if (member) this.members.set(effect.name, { ...member, role: ROLES[effect.role] ?? 'member' })
+        return
+      }
+      case NodeLeft.code:
+        this.members.delete(effect.name)
+        return
+      case FragmentsCreated.code:
+        this.fragments = this.total = effect.count
+        return
+      case TablesParted.code:
+        this.lockParts = effect.parts
+        return
+      case ProtocolConfirmed.code:
+        this.protocol = effect.protocol
+        return
+      case Placed.code: {
+        const nodes = effect.nodes === '' ? [] : effect.nodes.split(',')
+        this.placement.set(effect.fragment, nodes)
+        const isLimited = nodes.length >= this.named('member').length
+        this.replicas = isLimited ? Math.max(this.replicas, nodes.length) : nodes.length
+        return
+      }
+      case SettingChanged.code:
+        // A later version may have more settings.
+        if (refuseSetting(effect.name, effect.value) === null) this.settings[effect.name as SettingName] = effect.value
+        return
+      case FragmentAdded.code:
+        this.total = effect.fragment + 1
+        this.closed.delete(effect.fragment)
+        this.decisions.set(effect.fragment, ++this.#lastDecision)
+        return
+      case FragmentClosed.code:
+        if (effect.closed) this.closed.add(effect.fragment)
+        else this.closed.delete(effect.fragment)
+        this.decisions.set(effect.fragment, ++this.#lastDecision)
+        return
+      case FragmentRemoved.code:
+        this.total = effect.fragment
+        this.closed.delete(effect.fragment)
+        this.decisions.delete(effect.fragment)
+        this.placement.delete(effect.fragment)
+        return
+      case EventNoted.code: {
+        const { at, by, event, subject, text } = effect
+        this.events.push({ at, by, event, subject, text })
+        if (this.events.length > MAX_EVENTS) this.events.shift()
+      }
+    }
+  }
+
+  /** The nodes that may lead a fragment, the preferred leader first. */
+  candidatesOf(fragment: number): readonly string[] {
+    return this.placement.get(fragment) ?? []
+  }
+
+  /** All nodes that follow a fragment: those that may lead it, and every learner. */
+  nodesOf(fragment: number): readonly string[] {
+    if (fragment >= this.total) return []
+    return [...this.candidatesOf(fragment), ...this.named('learner')]
+  }
+
+  /** The names of all nodes with this role. */
+  named(role: Role): string[] {
+    return [...this.members.values()].filter((member) => member.role === role).map(({ name }) => name)
+  }
+}
+
+export function writeClusterEffects(w: Writer, list: readonly ClusterEffect[]): void {
+  for (const effect of list) {
+    w.u8(effect.type)
+    writeFields(effects.find(effect.type)!, w, effect, DIALECT)
+  }
+}
+
+/** Throws when a newer version wrote an effect that this version does not know. */
+export function readClusterEffects(payload: Buffer, take: (effect: ClusterEffect) => void): void {
+  const r = new Reader(payload)
+  while (r.left > 0) {
+    const code = r.u8()
+    const t = effects.find(code)
+    if (!t) throw new Error(`meta effect ${code} is not known to this version`)
+    take(readFields(t, r, DIALECT) as ClusterEffect)
+  }
+}

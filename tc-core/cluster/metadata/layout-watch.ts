@@ -1,0 +1,87 @@
+// Follows the cluster log for a single process. Workers or nodes that use the same store for a while may add fragments, and their transactions are this
+// process's when it leads again. The log also tells whether the store is still the same.
+import type { Logger } from '../../base/logger.ts'
+import { type Clock, every } from '../../base/runtime.ts'
+import { reportLoss } from '../../replication/anchor.ts'
+import { Abandoned } from '../../replication/slot.ts'
+import type { Storage, StorageError } from '../../storage/common/port.ts'
+import type { Grown } from './bootstrap.ts'
+import { ClusterLog } from './cluster-log.ts'
+
+const LOOK_MS = 1_000
+
+export interface LayoutWatchOptions {
+  readonly storage: Storage
+  /** The id that the store had at the start; empty if it was not read. */
+  readonly storeId: string
+  readonly cluster: string
+  readonly node: string
+  readonly writer: bigint
+  readonly clock: Clock
+  readonly logger: Logger
+  onLoss(error: StorageError): void
+  /** The log has changed. False: the process cannot act on it now, and is asked again. */
+  adopt(layout: Grown): boolean
+}
+
+export class LayoutWatch {
+  readonly #options: LayoutWatchOptions
+  readonly #log: ClusterLog
+  /** The version of the log that the process has acted on. */
+  #adopted = 0
+  #failure = ''
+  #isStopped = false
+  #cancel = () => {}
+
+  constructor(options: LayoutWatchOptions) {
+    const { storage, cluster, node, writer, clock, onLoss } = options
+    this.#options = options
+    this.#log = new ClusterLog({
+      lane: storage.lane('meta'),
+      storage,
+      onLoss,
+      cluster,
+      node,
+      writer,
+      now: () => clock.steady(),
+      sleep: (ms) => clock.sleep(ms),
+      // The fragments report a failing store.
+      onTrouble: () => {},
+      abandoned: () => this.#isStopped
+    })
+  }
+
+  start(): void {
+    this.#cancel = every(this.#options.clock, LOOK_MS, () => void this.#look(this.#log.readOn()))
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#cancel()
+  }
+
+  /** The number of fragments, as of a moment after this call; null if the log cannot be read. */
+  async countFragments(): Promise<number | null> {
+    return (await this.#look(this.#log.readToEnd())) ? this.#log.state.total : null
+  }
+
+  async #look(reading: Promise<void>): Promise<boolean> {
+    const { storeId, storage, adopt, logger } = this.#options
+    const log = this.#log
+    try {
+      await reading
+      const isOther = storeId !== '' && log.storeId !== storeId
+      if (isOther && (log.version > 0 || storage.linearizableReads))
+        reportLoss(this.#options, `it no longer has the id ${storeId}`)
+      if (isOther) return false
+      if (log.version > this.#adopted && adopt(log.state)) this.#adopted = log.version
+      return true
+    } catch (error) {
+      const { message } = error as Error
+      if (!(error instanceof Abandoned) && message !== this.#failure)
+        logger.error({ err: error }, 'the cluster log cannot be read')
+      this.#failure = message
+      return false
+    }
+  }
+}

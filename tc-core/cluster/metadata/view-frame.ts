@@ -1,0 +1,13 @@
+// What a node tells gateways and other nodes of the cluster log.
+import * as f from '../../link/link-frames.ts'
+import type { ClusterLog } from './cluster-log.ts'
+import { settingsOf } from './cluster-settings.ts'
+
+export function viewFrame(log: ClusterLog): f.LinkFrame {
+  const { state, version, clusterId: born } = log
+  const { fragments, total, lockParts, protocol } = state
+  const members = [...state.members.values()]
+  const { growAbove } = settingsOf(state.settings)
+  const view = { born, version, fragments, total, closed: [...state.closed], growAbove, lockParts, protocol, members }
+  return { type: f.View.code, json: JSON.stringify(view) }
+}

@@ -1,0 +1,305 @@
+// The other nodes as this one sees them: a link to each, the fragments that each leads, and whether it is alive.
+
+import type { Logger } from '../../base/logger.ts'
+import type { Runtime } from '../../base/runtime.ts'
+import type { LinkIdentity } from '../../link/link-attempt.ts'
+import { type DialHandler, DialledLink } from '../../link/link-dial.ts'
+import * as f from '../../link/link-frames.ts'
+import { isKeyRefusal } from '../../link/link-key.ts'
+import { furthest, type LogEnd, NO_RECORDS } from '../../replica/follower/log-end.ts'
+import type { MemoryUse } from '../../telemetry/memory.ts'
+import type { Member } from '../metadata/cluster-state.ts'
+import { Lives } from '../metadata/crashes.ts'
+
+/** A node that sent nothing for this long may be frozen or disconnected (ms). */
+export const SILENT_MS = 450
+/** After this time without a frame (ms), watch the node's heartbeat in the store, because that takes a while to give a result. */
+const QUIET_MS = 200
+
+export interface PeersOptions {
+  readonly identity: LinkIdentity
+  readonly logger: Logger
+  readonly runtime: Runtime
+  /** Something about a peer has changed, and a fragment may need a new leader. */
+  changed(): void
+  /** The link to a peer is up, and the peer knows nothing yet. */
+  up(peer: Peer): void
+}
+
+/** What a node has announced about itself. This may arrive before this node has read that there is a new member. */
+interface PeerState {
+  /** The link that the peer dialled last; null if it is down. */
+  link: unknown
+  readonly lives: Lives
+  /** The peer has announced what it leads since its link came up. Before that, nothing is known about it. */
+  introduced: boolean
+  ready: boolean
+  leads: ReadonlyMap<number, number>
+  follows: ReadonlyMap<number, number>
+  /** The last record of each fragment that this process of the peer has ever announced. */
+  reached: { readonly writer: bigint; readonly ends: Map<number, LogEnd> }
+  loads: readonly f.FragmentLoad[]
+  fullMemory?: MemoryUse | null
+}
+
+export class Peer {
+  readonly name: string
+  readonly #link: DialledLink
+  readonly #state: PeerState
+  /** Identifies the peer's process, from its hello; see TransferTarget. */
+  writer = 0n
+  /** The process has ended: its link broke, and its port refuses connections. */
+  dead = false
+  /** The peer was wrongly considered dead. Until there is a link again, refused connections prove nothing. */
+  #isRefusalUnreliable = false
+
+  constructor(name: string, address: string, state: PeerState, options: PeersOptions) {
+    this.name = name
+    this.#state = state
+    const { logger } = options
+    const handler: DialHandler = {
+      up: (hello) => {
+        this.dead = this.#isRefusalUnreliable = false
+        this.writer = hello.writer
+        logger.info({ peer: name, address }, 'the link to a node is up')
+        options.up(this)
+        options.changed()
+      },
+      frame: () => {},
+      down: (reason) => {
+        state.introduced = false
+        logger.warn({ peer: name, address, reason }, 'the link to a node is down')
+        options.changed()
+      },
+      refused: () => {
+        if (this.dead || this.#isRefusalUnreliable) return
+        this.dead = true
+        state.leads = new Map()
+        state.follows = new Map()
+        state.reached.ends.clear()
+        options.changed()
+      },
+      foreign: (reason) =>
+        logger.error({ peer: name, address, reason }, 'cannot link to the process at the address of a node')
+    }
+    this.#link = new DialledLink(address, options.identity, options.runtime, handler, name)
+  }
+
+  /** The peer has done something since it was considered dead. */
+  markAlive(): void {
+    if (!this.dead) return
+    this.dead = false
+    this.#isRefusalUnreliable = true
+  }
+
+  get address(): string {
+    return this.#link.address
+  }
+
+  get isUp(): boolean {
+    return this.#link.isUp
+  }
+
+  /** The peer's own link to this node is up. */
+  get hasDialled(): boolean {
+    return this.#state.link !== null
+  }
+
+  get refusesKey(): boolean {
+    return isKeyRefusal(this.#link.refusal)
+  }
+
+  get lives(): Lives {
+    return this.#state.lives
+  }
+
+  get introduced(): boolean {
+    return this.#state.introduced
+  }
+
+  /** The newest protocol that it supports; 0 while the link is down. */
+  get supports(): number {
+    return this.#link.supports
+  }
+
+  /** The fragments that it leads and serves, with their terms. */
+  get leads(): ReadonlyMap<number, number> {
+    return this.#state.leads
+  }
+
+  /** The fragments that it holds, with the index up to which it has read or written. */
+  get follows(): ReadonlyMap<number, number> {
+    return this.#state.follows
+  }
+
+  /** The last record of the fragment that it has announced. That stays known while its link is down, and while it reads the log again. */
+  reached(fragment: number): LogEnd {
+    return this.#state.reached.ends.get(fragment) ?? NO_RECORDS
+  }
+
+  /** The load of the fragments that it leads, at its last sample. */
+  get loads(): readonly f.FragmentLoad[] {
+    return this.#state.loads
+  }
+
+  /** A frame arrived recently, and it is known what the peer leads. */
+  get alive(): boolean {
+    return this.introduced && this.#link.silence < SILENT_MS
+  }
+
+  /** The peer is alive, and its store answers. */
+  get ready(): boolean {
+    return this.alive && this.#state.ready
+  }
+
+  /** Silent for longer than a healthy node usually is. That includes a dead one: it may return at any time, and be unable to link. */
+  get quiet(): boolean {
+    return !this.introduced || this.#link.silence > QUIET_MS
+  }
+
+  /** @param canWait the frame is not urgent */
+  send(frame: f.LinkFrame, canWait = false): void {
+    this.#link.send(frame, canWait)
+  }
+
+  close(): void {
+    this.#link.close()
+  }
+}
+
+export class Peers {
+  readonly #options: PeersOptions
+  readonly #peers = new Map<string, Peer>()
+  readonly #states = new Map<string, PeerState>()
+
+  constructor(options: PeersOptions) {
+    this.#options = options
+  }
+
+  get all(): Iterable<Peer> {
+    return this.#peers.values()
+  }
+
+  get(name: string): Peer | undefined {
+    return this.#peers.get(name)
+  }
+
+  /** Sets the members of the cluster: connects to new or moved ones, and drops those that have left. This node is skipped. */
+  set(members: Iterable<Pick<Member, 'name' | 'link' | 'role'>>): void {
+    const names = new Set<string>()
+    for (const { name, link, role } of members) {
+      if (name === this.#options.identity.name) continue
+      names.add(name)
+      // Its probation takes over.
+      if (role === 'replaced') this.#stateOf(name).lives.forget()
+      const peer = this.#peers.get(name)
+      if (peer?.address === link) continue
+      peer?.close()
+      this.#peers.set(name, new Peer(name, link, this.#stateOf(name), this.#options))
+    }
+    for (const [name, peer] of this.#peers) {
+      if (names.has(name)) continue
+      peer.close()
+      this.#peers.delete(name)
+      this.#states.delete(name)
+    }
+  }
+
+  sendAll(frame: f.LinkFrame): void {
+    for (const peer of this.#peers.values()) peer.send(frame)
+  }
+
+  /**
+   * Sends a frame to the nodes of a fragment, without urgency: to `names`, and to those that keep their replica for a while after it was placed
+   * elsewhere.
+   */
+  sendHolders(fragment: number, names: readonly string[], frame: f.LinkFrame): void {
+    for (const peer of this.#peers.values())
+      if (names.includes(peer.name) || peer.follows.has(fragment)) peer.send(frame, true)
+  }
+
+  /** A peer has dialled this node. Returns the function to call when that link is down. */
+  onLink(name: string, writer: bigint): () => void {
+    const { runtime } = this.#options
+    const state = this.#stateOf(name)
+    const link = {}
+    state.link = link
+    if (state.reached.writer !== writer) state.reached = { writer, ends: new Map() }
+    state.lives.connected(writer, runtime.steady())
+    return () => {
+      if (state.link !== link) return
+      state.link = null
+      state.lives.disconnected(runtime.steady())
+      state.introduced = false
+      this.#options.changed()
+    }
+  }
+
+  /** Handles what a peer announces about itself, on the link that it dialled. */
+  onFrame(name: string, frame: f.LinkFrame): void {
+    const state = this.#stateOf(name)
+    const marks = (list: readonly f.FragmentMark[]) => new Map(list.map(({ fragment, mark }) => [fragment, mark]))
+    if (frame.type === f.Follows.code) {
+      state.ready = frame.ready
+      state.follows = marks(frame.list)
+      const { ends } = state.reached
+      const terms = marks(frame.terms)
+      for (const [fragment, index] of state.follows)
+        ends.set(fragment, furthest(ends.get(fragment) ?? NO_RECORDS, { index, term: terms.get(fragment) ?? 0 }))
+      state.fullMemory = frame.fullMemory
+      state.lives.isActive = frame.list.length > 0
+    }
+    if (frame.type === f.Loads.code) state.loads = JSON.parse(frame.json) as f.FragmentLoad[]
+    if (frame.type !== f.Leads.code) return
+    state.leads = marks(frame.list)
+    state.introduced = true
+    this.#options.changed()
+  }
+
+  /** A peer transfers the lead of a fragment. This frame arrives before its next announcement of what it leads. */
+  stoppedLeading(name: string, fragment: number): void {
+    const state = this.#stateOf(name)
+    state.leads = new Map([...state.leads].filter(([led]) => led !== fragment))
+  }
+
+  #stateOf(name: string): PeerState {
+    let state = this.#states.get(name)
+    if (state) return state
+    state = {
+      link: null,
+      lives: new Lives(),
+      introduced: false,
+      ready: false,
+      leads: new Map(),
+      follows: new Map(),
+      reached: { writer: 0n, ends: new Map() },
+      loads: []
+    }
+    this.#states.set(name, state)
+    return state
+  }
+
+  /** The memory of the fullest living peer that holds the fragment; null if all have room. */
+  fullestHolder(fragment: number): MemoryUse | null {
+    let fullest: MemoryUse | null = null
+    for (const [name, { fullMemory, follows }] of this.#states) {
+      if (!fullMemory || !follows.has(fragment) || !this.#peers.get(name)?.alive) continue
+      if (fullMemory.level > (fullest?.level ?? 0)) fullest = fullMemory
+    }
+    return fullest
+  }
+
+  /** The peer that says it leads a fragment. If there are several, the one with the highest term. */
+  leaderOf(fragment: number): { peer: Peer; term: number } | undefined {
+    let best: { peer: Peer; term: number } | undefined
+    for (const peer of this.#peers.values()) {
+      const term = peer.leads.get(fragment)
+      if (term !== undefined && peer.isUp && (best === undefined || term > best.term)) best = { peer, term }
+    }
+    return best
+  }
+
+  close(): void {
+    for (const peer of this.#peers.values()) peer.close()
+  }
+}

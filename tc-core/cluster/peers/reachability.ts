@@ -1,0 +1,130 @@
+// Whether other processes can link to this node. A node with a wrong key, certificate or address, or behind a firewall, still reaches the store, and so
+// could take fragments that nobody can use. Nodes that cannot link to each other compare their ranks through the store, and the lower one steps aside: it
+// leads nothing and stops its heartbeat, so the others treat it as dead. The node with the highest rank never does.
+import type { Logger } from '../../base/logger.ts'
+import type { Clock } from '../../base/runtime.ts'
+import type { ClusterState } from '../metadata/cluster-state.ts'
+import type { Peer, Peers } from './peers.ts'
+import type { StoreHeartbeat } from './store-heartbeat.ts'
+
+/** Time for two living nodes to link to each other (ms). They read the cluster log every second, and dial twice a second. */
+const DIAL_MS = 2_000
+/** A node that has stepped aside takes over when the others have been silent for this long (ms), if a gateway reaches it. */
+const SILENT_MS = 3_000
+/** Time for the nodes of a cluster to answer one that wants to join (ms). */
+const ANSWER_MS = 1_500
+const POLL_MS = 10
+
+const UNREACHABLE =
+  'other nodes are running, and this one cannot link to them: it leads nothing until it can. Check clusterKey, advertise, the certificates and firewalls'
+
+/** Compared in this order: linked gateways, linked nodes, and the start of the process (Unix ms, negated), so that the newer process yields. */
+type Rank = readonly number[]
+/** Nodes before version 0.3 publish none. Such a node counts as the older process, unless this one has seen it restart. */
+const unknownRank = (hasRestarted: boolean): Rank => [1, 0, hasRestarted ? Number.NEGATIVE_INFINITY : 0]
+
+export interface ReachabilityOptions {
+  readonly name: string
+  readonly cluster: ClusterState
+  readonly peers: Peers
+  readonly heartbeats: StoreHeartbeat
+  readonly clock: Clock
+  readonly logger: Logger
+  /** The number of gateways that have a link to this node. */
+  gateways(): number
+}
+
+export class Reachability {
+  /** This node has stepped aside. */
+  isUnreachable = false
+  /** Whether this node may claim a lead now. */
+  mayLead = false
+  readonly #options: ReachabilityOptions
+  readonly #startedAt: number
+  /** The process of each node that this one has had lasting links with, in both directions. */
+  readonly #linked = new Map<string, bigint>()
+  /** Since when the current links are up (ms). At first a node may still be dialled at its previous address. */
+  #linkedSince = new Map<Peer, number>()
+  /** The nodes that outrank this one, and when that was seen first and last (ms). */
+  readonly #superiors = new Map<string, { readonly first: number; readonly last: number }>()
+  #refusal: string | null = null
+
+  constructor(options: ReachabilityOptions) {
+    this.#options = options
+    this.#startedAt = options.clock.now()
+  }
+
+  get trouble(): string | null {
+    return this.#refusal ?? (this.isUnreachable ? UNREACHABLE : null)
+  }
+
+  /** For a new node, before it joins: false if the running nodes refuse its key. Several nodes with the same wrong key would link to each other. */
+  async isWelcome(): Promise<boolean> {
+    const { peers, clock, logger } = this.#options
+    const all = [...peers.all]
+    const isUp = () => all.some((peer) => peer.isUp)
+    const until = clock.steady() + ANSWER_MS
+    while (!isUp() && all.some((peer) => !peer.dead && !peer.refusesKey) && clock.steady() < until)
+      await clock.sleep(POLL_MS)
+    const refusing = isUp() ? undefined : all.find((peer) => peer.refusesKey)
+    const refusal = refusing ? `node ${refusing.name} has another cluster key, so this node does not join` : null
+    if (refusal !== null && this.#refusal === null) logger.error({ peer: refusing!.name }, refusal)
+    this.#refusal = refusal
+    return refusal === null
+  }
+
+  /** To be called before every decision about leads. */
+  look(): void {
+    const { peers, heartbeats, clock } = this.#options
+    const now = clock.steady()
+    const gateways = this.#options.gateways()
+    const linked = [...peers.all].filter((peer) => peer.isUp && peer.hasDialled)
+    this.#linkedSince = new Map(linked.map((peer) => [peer, this.#linkedSince.get(peer) ?? now]))
+    for (const [{ name, writer }, since] of this.#linkedSince)
+      if (now - since >= DIAL_MS) this.#linked.set(name, writer)
+    const rank = (heartbeats.rank = [gateways, linked.length, -this.#startedAt])
+    const isIsolated = gateways + linked.length === 0
+    const rivals = [...peers.all].filter((peer) => !linked.includes(peer) && this.#isRival(peer, isIsolated))
+    for (const name of this.#superiors.keys())
+      if (!rivals.some((peer) => peer.name === name)) this.#superiors.delete(name)
+    for (const { name } of rivals) this.#compare(name, rank, now)
+    const times = [...this.#superiors.values()]
+    this.#set(times.some(({ first, last }) => last - first >= DIAL_MS))
+    const isUndecided = isIsolated && rivals.some(({ name }) => heartbeats.state(name) === 'unknown')
+    this.mayLead = times.length === 0 && !isUndecided
+  }
+
+  /** Processes that were linked before are set up correctly. While the network is split they all go on, unless nobody at all reaches them. */
+  #isRival({ name }: Peer, isIsolated: boolean): boolean {
+    const { cluster, heartbeats } = this.#options
+    if (cluster.members.get(name)?.role !== 'member') return false
+    const linked = this.#linked.get(name)
+    return isIsolated || linked === undefined || linked !== (heartbeats.writerOf(name) ?? linked)
+  }
+
+  #compare(name: string, rank: Rank, now: number): void {
+    const { heartbeats } = this.#options
+    const known = this.#superiors.get(name)
+    if (heartbeats.state(name) === 'moving') {
+      const theirs = heartbeats.rankOf(name) ?? unknownRank(this.#linked.has(name))
+      const differs = rank.findIndex((own, i) => own !== theirs[i])
+      const isLower = differs < 0 ? name < this.#options.name : rank[differs]! < theirs[differs]!
+      if (isLower) this.#superiors.set(name, { first: known?.first ?? now, last: now })
+      else this.#superiors.delete(name)
+      return
+    }
+    // The other one may only be paused. Without a gateway, this node could not serve in its place anyway.
+    const isOver = this.isUnreachable
+      ? rank[0]! > 0 && now - (known?.last ?? 0) >= SILENT_MS
+      : heartbeats.state(name) === 'still'
+    if (isOver) this.#superiors.delete(name)
+  }
+
+  #set(isUnreachable: boolean): void {
+    if (isUnreachable === this.isUnreachable) return
+    const { heartbeats, logger } = this.#options
+    this.isUnreachable = heartbeats.isMuted = isUnreachable
+    if (isUnreachable) logger.error({ reason: UNREACHABLE }, 'this node cannot link to the others, and steps aside')
+    else logger.info({}, 'this node can be reached again')
+  }
+}

@@ -1,0 +1,171 @@
+// Heartbeats through the store, for nodes whose links are silent. A node that does not hear another one increments a counter in the store, because
+// the other may not hear it either. Other nodes judge by their own clock whether the counter moves. This only influences which node tries to lead and
+// when: the log keeps two leaders safe.
+
+import type { Clock } from '../../base/runtime.ts'
+import type { Lane } from '../../storage/common/port.ts'
+
+/** How often the counter is incremented (ms). */
+const BEAT_MS = 100
+/** After this time without a change, the node counts as silent (ms). */
+const STILL_MS = 300
+const LOOK_MS = 60
+/** How long the counter is incremented after the last reason for it (ms). */
+const KEEP_MS = 5_000
+
+/** `unknown`: the counter was not watched for long enough, or the store does not answer. */
+export type HeartbeatState = 'moving' | 'still' | 'unknown'
+
+interface WatchedCounter {
+  /** Null: not read yet. */
+  value: string | null
+  /** The counter was seen to change. The first value alone proves nothing, because it may be old. */
+  moved: boolean
+  /** When the last change was seen, on this node's clock. */
+  movedAt: number
+  /** When the store last confirmed the current value. */
+  stillAt: number
+  lookedAt: number
+}
+
+/** A value that the store has returned again and again. */
+interface Standing {
+  readonly value: string
+  at: number
+  ms: number
+  /** The highest value of this node's own counter that was read together with it. */
+  own: number
+}
+
+export class StoreHeartbeat {
+  /** The counter stands still, so that the others take over from this node. */
+  isMuted = false
+  /** Is published with the counter: see reachability.ts. */
+  rank: readonly number[] = []
+  readonly #lane: Lane
+  readonly #clock: Clock
+  readonly #cluster: string
+  readonly #name: string
+  readonly #writer: bigint
+  readonly #watched = new Map<string, WatchedCounter>()
+  readonly #standing = new Map<string, Standing>()
+  #beats = 0
+  #busy = false
+  #until = 0
+  #timer: (() => void) | null = null
+
+  constructor(options: { lane: Lane; clock: Clock; cluster: string; name: string; writer: bigint }) {
+    this.#lane = options.lane
+    this.#clock = options.clock
+    this.#cluster = options.cluster
+    this.#name = options.name
+    this.#writer = options.writer
+  }
+
+  #key(name: string): string {
+    return `{${this.#cluster}:live}:${name}`
+  }
+
+  /** Increments the counter from now on, for a while. */
+  beat(): void {
+    this.#until = this.#clock.steady() + KEEP_MS
+    if (!this.#timer) this.#beat()
+  }
+
+  #beat(): void {
+    this.#timer = this.#clock.steady() < this.#until ? this.#clock.timer(BEAT_MS, () => this.#beat()) : null
+    if (this.#busy || this.isMuted) return
+    this.#busy = true
+    const done = () => {
+      this.#busy = false
+    }
+    this.#lane
+      .set(this.#key(this.#name), Buffer.from([this.#writer, ++this.#beats, ...this.rank].join(':')))
+      .then(done, done)
+  }
+
+  stop(): void {
+    this.#timer?.()
+  }
+
+  /** Reads the node's counter if it is time to. Call this several times in {@link STILL_MS} for as long as the result matters. */
+  watch(name: string): void {
+    const now = this.#clock.steady()
+    let counter = this.#watched.get(name)
+    // A counter that was not watched for a while may have stopped and moved again since.
+    if (!counter || now - counter.lookedAt > STILL_MS) {
+      counter = { value: null, moved: false, movedAt: now, stillAt: now, lookedAt: 0 }
+      this.#watched.set(name, counter)
+    }
+    if (now - counter.lookedAt >= LOOK_MS) void this.#look(name, counter, now)
+  }
+
+  /** The state of a watched counter. */
+  state(name: string): HeartbeatState {
+    const counter = this.#watched.get(name)
+    // A node without access to the store sees no counter move: only answers of the store count.
+    if (!counter || this.#clock.steady() - counter.stillAt >= STILL_MS) return 'unknown'
+    if (counter.stillAt - counter.movedAt >= STILL_MS) return 'still'
+    return counter.moved ? 'moving' : 'unknown'
+  }
+
+  /**
+   * For how long a watched counter has certainly stood still (ms). Unlike `state`, this also grows while the store or this node is slow, but more slowly:
+   * much of the time between two answers proves nothing. It needs {@link beat}: a read counts only if it shows that this node's own counter has moved.
+   * Otherwise the read is stale, or the store takes no increments from anybody.
+   */
+  stillFor(name: string): number {
+    return this.#standing.get(name)?.ms ?? 0
+  }
+
+  /** The process that wrote a watched counter last. */
+  writerOf(name: string): bigint | undefined {
+    const [writer = ''] = this.#fieldsOf(name)
+    return /^-?\d+$/.test(writer) ? BigInt(writer) : undefined
+  }
+
+  rankOf(name: string): readonly number[] | undefined {
+    const [, , ...rank] = this.#fieldsOf(name)
+    return rank.length > 0 ? rank.map(Number) : undefined
+  }
+
+  #fieldsOf(name: string): string[] {
+    return this.#watched.get(name)?.value?.split(':') ?? []
+  }
+
+  /** The node gave another sign of life. */
+  heard(name: string): void {
+    this.#standing.delete(name)
+  }
+
+  #measure(name: string, value: string, own: number): void {
+    const at = this.#clock.steady()
+    const standing = this.#standing.get(name)
+    if (standing?.value !== value) this.#standing.set(name, { value, at, ms: 0, own })
+    else if (own > standing.own) {
+      standing.ms += Math.min(at - standing.at, STILL_MS)
+      standing.at = at
+      standing.own = own
+    }
+  }
+
+  async #look(name: string, counter: WatchedCounter, now: number): Promise<void> {
+    counter.lookedAt = now
+    try {
+      const [own, theirs] = await this.#lane.getMany([this.#key(this.#name), this.#key(name)])
+      const value = String(theirs)
+      const [writer, beats] = String(own).split(':')
+      this.#measure(name, value, writer === String(this.#writer) ? Number(beats) : 0)
+      const before = counter.stillAt
+      counter.stillAt = this.#clock.steady()
+      // While the store was down, no counter could move.
+      if (value === counter.value && counter.stillAt - before < STILL_MS) return
+      counter.moved = counter.value !== null && value !== counter.value
+      counter.value = value
+      counter.movedAt = counter.stillAt
+    } catch {
+      // A failure of the store says nothing about the node.
+      counter.movedAt = counter.stillAt = this.#clock.steady()
+    }
+  }
+}

@@ -1,0 +1,35 @@
+// What can be looked at: the state of a fragment with the notes of its leader, and in which portions.
+
+import type { State } from '../state/state.ts'
+import type { Conflicts } from '../step/conflicts.ts'
+import type { Settings } from '../step/settings.ts'
+
+export interface Led {
+  readonly state: State
+  readonly settings: Pick<Settings, 'rpcTcRequestTimeout' | 'protocol'>
+  readonly conflicts: Conflicts
+  /** Since when this node leads (Unix ms), and the number of transactions that had begun by then. It knows no earlier times. */
+  readonly since: number
+  readonly inherited: number
+}
+
+/** Yields after each slice of work, so that others get their turn, and returns the answer. */
+export type Sliced<T> = Generator<undefined, T>
+
+/** Units of work in a slice: it takes about half a millisecond. To look at one transaction, branch or row is a unit. */
+const SLICE = 3_000
+/** Characters of a lock key that are searched in the time of one unit. */
+const CHARACTERS = 200
+
+/** Counts the work of one answer. */
+export class Effort {
+  #done = 0
+
+  /** Returns true when the slice is over. */
+  spend(units: number, characters = 0): boolean {
+    this.#done += units + characters / CHARACTERS
+    if (this.#done < SLICE) return false
+    this.#done = 0
+    return true
+  }
+}

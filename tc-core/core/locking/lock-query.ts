@@ -1,0 +1,65 @@
+// GlobalLockQuery: whether rows could be locked. Every fragment that guards some of them is asked.
+
+import type { MessageOf } from '../../base/schema.ts'
+import type { GlobalLockQuery } from '../../wire/messages/index.ts'
+import type { Request } from '../model/inputs.ts'
+import { type Row, readLockKey, writeLockKey } from '../model/lock-key.ts'
+import { LockQuery, type LockQueryResult } from '../model/lock-messages.ts'
+import { locksRows } from '../model/modes.ts'
+import { failure, success } from '../step/answers.ts'
+import type { Context } from '../step/context.ts'
+import { checkConflict } from './lock-sweep.ts'
+import { byHome, tooMany } from './remote-locks.ts'
+import { Round } from './round.ts'
+
+type Query = MessageOf<typeof GlobalLockQuery>
+
+/** Rows are lockable if each one is free or belongs to this transaction. An empty xid (`@GlobalLock`) owns nothing. */
+export function lockQuery(f: Context, request: Request, message: Query): void {
+  const { xid, resourceId } = message
+  if (!locksRows(message.branchType)) return f.reply(request, success(message, { lockable: true }), 'confirmed')
+  const read = readLockKey(xid, message.lockKey, f.settings.limits.maxLockKeys)
+  if (Array.isArray(read)) {
+    const [code, ...details] = read
+    return f.reply(request, failure(message, request.client, code, details), 'now')
+  }
+  const { here, away } = byHome(f, resourceId, read.rows)
+  const lockable = checkConflict(f, xid, resourceId, here) === null
+  if (!lockable || away.size === 0) return f.reply(request, success(message, { lockable }), 'confirmed')
+  if (f.rounds.full) return tooMany(f, request)
+  new QueryRound(f, request, message, away)
+}
+
+class QueryRound extends Round<MessageOf<typeof LockQueryResult>> {
+  readonly #message: Query
+
+  constructor(f: Context, request: Request, message: Query, away: ReadonlyMap<number, readonly Row[]>) {
+    super(f, request)
+    this.#message = message
+    const { xid, resourceId } = message
+    for (const [home, rows] of away) {
+      const lockKey = writeLockKey(rows)
+      this.ask(home, (term, round) => ({ type: LockQuery.code, term, round, xid, resourceId, lockKey }))
+    }
+  }
+
+  protected agrees(result: MessageOf<typeof LockQueryResult>): boolean {
+    return result.lockable
+  }
+
+  protected refused(): void {
+    this.#answer(false)
+  }
+
+  protected completed(): void {
+    this.#answer(true)
+  }
+
+  protected silent(home: number): void {
+    this.fail('SEATA_LOCK_HOME_SILENT', this.#message.xid, home)
+  }
+
+  #answer(lockable: boolean): void {
+    for (const request of this.requests) this.f.reply(request, success(this.#message, { lockable }), 'confirmed')
+  }
+}

@@ -1,0 +1,73 @@
+// Locks and frees rows for transactions of other fragments. This is the side of the home, the fragment that guards the rows.
+// Answers describe what the log has, so they stay true under the next leader. Repeated requests change nothing.
+
+import type { MessageOf } from '../../base/schema.ts'
+import { RowsLocked, RowsUnlocked } from '../model/effects.ts'
+import { holdingBytes } from '../model/footprint.ts'
+import { parseLockKey, rowName } from '../model/lock-key.ts'
+import {
+  type BranchNeededResult,
+  type LockQuery,
+  LockQueryResult,
+  LockResult,
+  type LockRows,
+  type Rollbacking,
+  RowsFreed,
+  type UnlockRows
+} from '../model/lock-messages.ts'
+import type { Context } from '../step/context.ts'
+import { keeps } from '../step/rules.ts'
+import { checkConflict, type Sweep } from './lock-sweep.ts'
+
+/** Locks all rows or none. If a branch has any rows here, it has all that it asked for. */
+export function lockRows(f: Context, sweep: Sweep, owner: number, message: MessageOf<typeof LockRows>): void {
+  const { term, round, xid, branchId, resourceId, lockKey } = message
+  const { code: type } = LockResult
+  const granted = { type, term, round, locked: true, row: '', holder: '', holderBranchId: 0n, rollbacking: false }
+  if (!f.state.locks.holds(xid, branchId)) {
+    const rows = parseLockKey(lockKey)
+    const conflict = checkConflict(f, xid, resourceId, rows)
+    if (conflict) {
+      const { xid: holder, rollbacking } = conflict.owner
+      const named = { row: rowName(conflict.row), holder, holderBranchId: conflict.branchId, rollbacking }
+      return f.send(owner, { ...granted, ...named, locked: false }, 'confirmed')
+    }
+    // The only refusal is a conflict. Without an answer, the owner asks again and gives up in the end, as if the message were lost.
+    if (!f.memory.hasRoomFor(holdingBytes({ resourceId, rows }))) return
+    f.emit({ type: RowsLocked.code, xid, branchId, fragment: owner, resourceId, lockKey })
+    sweep.locked(xid)
+  }
+  f.send(owner, granted, keeps(f, 'wait-for-log') ? 'confirmed' : 'now')
+}
+
+export function unlockRows(f: Context, owner: number, message: MessageOf<typeof UnlockRows>): void {
+  const { xid, branchIds } = message
+  for (const branchId of branchIds) unlock(f, xid, branchId)
+  f.send(owner, { type: RowsFreed.code, xid, branchIds }, 'eventually')
+}
+
+/** Frees the rows of a branch. It may have none: it never asked, or the message is a repetition. */
+export function unlock(f: Context, xid: string, branchId: bigint): void {
+  if (!f.state.locks.holds(xid, branchId)) return
+  f.emit({ type: RowsUnlocked.code, xid, branchId: keeps(f, 'unlock-owner') ? branchId : 0n })
+}
+
+/** Only the leader notes this. The next leader learns it from the sweep. */
+export function rollbacking(f: Context, fragment: number, { xid }: MessageOf<typeof Rollbacking>): void {
+  const owner = f.state.locks.owners.get(xid)
+  if (owner?.fragment === fragment) owner.rollbacking = true
+}
+
+export function answerLockQuery(f: Context, asker: number, message: MessageOf<typeof LockQuery>): void {
+  const { term, round, xid, resourceId, lockKey } = message
+  const lockable = checkConflict(f, xid, resourceId, parseLockKey(lockKey)) === null
+  f.send(asker, { type: LockQueryResult.code, term, round, lockable }, 'confirmed')
+}
+
+export function branchNeededResult(f: Context, fragment: number, message: MessageOf<typeof BranchNeededResult>): void {
+  const { xid, branchId, needed, rollbacking } = message
+  const owner = f.state.locks.owners.get(xid)
+  if (owner?.fragment !== fragment) return
+  if (rollbacking) owner.rollbacking = true
+  if (!needed) unlock(f, xid, branchId)
+}

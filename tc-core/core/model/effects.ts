@@ -1,0 +1,190 @@
+// Effects are what the log holds. A fragment's state is its effects applied in order, and nothing else changes it.
+// Each effect has a schema, as messages have. Codes never change. The first field is always the XID.
+import { Reader, type Writer } from '../../base/bytes.ts'
+import { bool8, type Dialect, i32, i64, str32, text16, u8, u16, u53 } from '../../base/fields.ts'
+import {
+  type MessageOf,
+  Registry,
+  readFields,
+  type Schema,
+  schema,
+  skipFields,
+  writeFields
+} from '../../base/schema.ts'
+import { list, share } from './lock-messages.ts'
+
+/** A global transaction begins. `beginTime` is Unix ms, and `timeout` is in ms after it. `idempotencyKey` is 0 if the request has none. */
+export const SessionBegun = schema(1, 'sessionBegun', {
+  xid: text16,
+  applicationId: text16,
+  transactionServiceGroup: text16,
+  transactionName: text16,
+  timeout: i32,
+  beginTime: u53,
+  idempotencyKey: i64
+})
+
+/**
+ * A branch is registered. `rowsLocked`: the rows of its lock key that this fragment guards are locked with it. The last rows of the lock key are
+ * guarded by other fragments: `homes` lists these and how many rows each has, in the same order.
+ */
+export const BranchAdded = schema(2, 'branchAdded', {
+  xid: text16,
+  branchId: i64,
+  branchType: u8,
+  resourceId: text16,
+  clientId: text16,
+  lockKey: str32,
+  applicationData: str32,
+  rowsLocked: bool8,
+  homes: list(share),
+  idempotencyKey: i64
+})
+
+/** The RM has reported a status. */
+export const BranchChanged = schema(3, 'branchChanged', {
+  xid: text16,
+  branchId: i64,
+  status: u8,
+  applicationData: str32
+})
+
+/** A branch is removed. Its rows are free already. */
+export const BranchRemoved = schema(4, 'branchRemoved', { xid: text16, branchId: i64 })
+
+export const StatusChanged = schema(5, 'statusChanged', { xid: text16, status: u8 })
+
+/**
+ * The rows of one branch are freed, or all rows of the transaction if branchId is 0. In the transaction's own fragment this frees the rows that it
+ * guards. The other homes become debts.
+ */
+export const RowsUnlocked = schema(6, 'rowsUnlocked', { xid: text16, branchId: i64 })
+
+/** The transaction has ended: its session is removed, rows that it still held are freed, and its outcome is remembered. */
+export const SessionEnded = schema(7, 'sessionEnded', { xid: text16, status: u8 })
+
+/** A branch of another fragment's transaction has locked rows that this fragment guards. */
+export const RowsLocked = schema(8, 'rowsLocked', {
+  xid: text16,
+  branchId: i64,
+  fragment: u16,
+  resourceId: text16,
+  lockKey: str32
+})
+
+/** A home has confirmed that these branches have no rows there any more. */
+export const HomeFreed = schema(9, 'homeFreed', { xid: text16, home: u16, branchIds: list(i64) })
+
+/** The client's trace at the begin, as a W3C traceparent. Later spans of the transaction belong to it. */
+export const SessionTraced = schema(10, 'sessionTraced', { xid: text16, origin: text16 })
+
+/**
+ * An operator has freed one row that this fragment guards, whichever branches of the transaction hold it. Earlier versions do not know this effect, see
+ * RELEASE_PROTOCOL.
+ */
+export const RowReleased = schema(11, 'rowReleased', { xid: text16, resourceId: text16, table: text16, pk: str32 })
+
+/**
+ * Something that people want to know of the transaction later, whoever leads by then: logged-notes.ts says what the fields contain. Earlier versions do
+ * not know this effect, see NOTES_PROTOCOL.
+ */
+export const SessionNoted = schema(12, 'sessionNoted', {
+  xid: text16,
+  kind: u8,
+  at: u53,
+  attempts: i32,
+  times: i32,
+  branchId: i64,
+  status: u8,
+  who: text16,
+  text: text16,
+  reason: text16
+})
+
+/**
+ * The fragment takes no new transactions from now on, or takes them again. The number of the decision is that of the cluster log (see
+ * cluster-state.ts): an earlier decision never replaces a later one. There is no `xid`. Only fragments that were added to a cluster have this effect, see
+ * AUTOMATION_PROTOCOL.
+ */
+export const BeginsClosed = schema(13, 'beginsClosed', { xid: text16, decision: u53, closed: bool8 })
+
+export type LoggedNote = MessageOf<typeof SessionNoted>
+
+export const effects = new Registry([
+  SessionBegun,
+  BranchAdded,
+  BranchChanged,
+  BranchRemoved,
+  StatusChanged,
+  RowsUnlocked,
+  SessionEnded,
+  RowsLocked,
+  HomeFreed,
+  SessionTraced,
+  RowReleased,
+  SessionNoted,
+  BeginsClosed
+])
+
+export type Effect = MessageOf<(typeof effects.schemas)[number]>
+
+/**
+ * Pairs of effects of one transaction that have to be in one log record if they follow one another in a step. A new leader that finds only the first
+ * one would continue wrongly, or with less than was decided.
+ */
+const TOGETHER: ReadonlySet<number> = new Set([
+  // The transaction belongs to this trace.
+  pair(SessionBegun.code, SessionTraced.code),
+  // A commit frees the rows with the decision.
+  pair(StatusChanged.code, RowsUnlocked.code),
+  // A branch without its rows would count as one that needs none, and a retry of its registration would be acknowledged.
+  pair(RowsUnlocked.code, BranchRemoved.code),
+  // Rows are freed because of the status that follows.
+  pair(RowsUnlocked.code, StatusChanged.code),
+  pair(RowsUnlocked.code, SessionEnded.code),
+  // Without branches, a transaction may count as a saga by its name, and its engine would be asked again.
+  pair(BranchRemoved.code, SessionEnded.code),
+  pair(BranchRemoved.code, StatusChanged.code)
+])
+
+function pair(first: number, second: number): number {
+  return first * 256 + second
+}
+
+/**
+ * Whether a log record may end between two effects of one step. If the leader is lost, so is the rest of the step. The next leader continues phase
+ * two with the remaining branches. No client was answered, because replies wait for the last record of their step.
+ */
+export function canSplitBetween(first: Effect, second: Effect): boolean {
+  if (first.xid !== second.xid) return true
+  // The note tells of an action or a decision: neither of them is in the log without the other.
+  return first.type !== SessionNoted.code && !TOGETHER.has(pair(first.type, second.type))
+}
+
+const DIALECT: Dialect = { version: 1, shortMsg: false }
+
+export function writeEffect(w: Writer, effect: Effect): void {
+  w.u8(effect.type)
+  writeFields(effects.find(effect.type)!, w, effect, DIALECT)
+}
+
+/** Throws on an unknown effect, which a newer version wrote: skipping it would let the replicas diverge. */
+function readSchema(r: Reader): Schema {
+  const code = r.u8()
+  const t = effects.find(code)
+  if (!t) throw new Error(`effect ${code} is not known to this version`)
+  return t
+}
+
+export function readEffect(r: Reader): Effect {
+  return readFields(readSchema(r), r, DIALECT) as Effect
+}
+
+export function skipEffect(r: Reader): void {
+  skipFields(readSchema(r), r)
+}
+
+/** Reads the effects of a record in order. */
+export function readEffects(payload: Buffer, take: (effect: Effect) => void): void {
+  for (const r = new Reader(payload); r.left > 0; ) take(readEffect(r))
+}

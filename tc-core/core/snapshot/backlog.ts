@@ -1,0 +1,152 @@
+// Records of the log that wait to be applied: on a replica that starts, and on a follower. Most of their transactions begin and end within them, and leave
+// nothing in the state but their outcome and their branch ids. So their effects are skipped without being read, which takes a fraction of the time.
+import { Reader } from '../../base/bytes.ts'
+import { SlotMap } from '../../base/collections.ts'
+import {
+  BranchAdded,
+  BranchChanged,
+  BranchRemoved,
+  type Effect,
+  HomeFreed,
+  RowsUnlocked,
+  readEffect,
+  SessionBegun,
+  SessionEnded,
+  SessionTraced,
+  StatusChanged,
+  skipEffect
+} from '../model/effects.ts'
+import type { State } from '../state/state.ts'
+
+/** Effects of which nothing is left when the transaction has ended. One with any other effect is applied as usual. */
+const FLEETING: ReadonlySet<number> = new Set(
+  [BranchAdded, BranchChanged, BranchRemoved, StatusChanged, RowsUnlocked, HomeFreed, SessionTraced].map((t) => t.code)
+)
+/** Where the XID is in an effect: behind the code and its length. */
+const XID = 3
+
+/** An effect that has not been read. */
+interface Place {
+  readonly bytes: Buffer
+  readonly start: number
+}
+
+/** One that begins in these records, at this place. */
+interface Transaction extends Place {
+  /** Where the effect of its begin ends. */
+  readonly end: number
+  readonly hash: number
+  isSkipped: boolean
+  /** Its later effects that have been skipped so far. */
+  skipped: Place[] | null
+}
+
+/** The effects of a record. It may wait for a second, so there is no object for each effect that the garbage collector would have to copy. */
+export interface Scanned {
+  readonly bytes: Buffer
+  readonly starts: readonly number[]
+  readonly transactions: readonly (Transaction | null)[]
+}
+
+export class Backlog {
+  readonly #r = new Reader(Buffer.alloc(0))
+  /** Those that may still be skipped, by a hash of the XID. */
+  readonly #open = new SlotMap<number, Transaction>()
+
+  /** @param bytes the effects of the next record. Throws on an unknown one. */
+  scan(bytes: Buffer): Scanned {
+    const starts: number[] = []
+    const transactions: (Transaction | null)[] = []
+    for (const r = this.#r.reset(bytes, 0, bytes.length); r.left > 0; ) {
+      const start = r.pos
+      skipEffect(r)
+      starts.push(start)
+      transactions.push(this.#transactionOf(bytes, start, r.pos))
+    }
+    return { bytes, starts, transactions }
+  }
+
+  #transactionOf(bytes: Buffer, start: number, end: number): Transaction | null {
+    const code = bytes[start]!
+    const hash = hashOf(bytes, start)
+    if (code === SessionBegun.code) {
+      const begun = { bytes, start, end, hash, isSkipped: false, skipped: null }
+      // If another one has the same hash, that one is no longer followed.
+      this.#open.set(hash, begun)
+      return begun
+    }
+    const known = this.#open.get(hash)
+    if (!known || !hasXidOf(known, bytes, start)) return null
+    known.isSkipped = code === SessionEnded.code
+    if (!FLEETING.has(code)) this.#open.delete(hash)
+    return known
+  }
+
+  /** Call this for all scanned records in order. The state is that of the log only when none is left. */
+  apply({ bytes, starts, transactions }: Scanned, state: State): void {
+    for (let i = 0; i < starts.length; i++) {
+      const start = starts[i]!
+      const transaction = transactions[i]
+      if (transaction?.isSkipped) this.#skip(transaction, { bytes, start }, state)
+      else {
+        // Its end comes too late.
+        if (transaction && this.#open.get(transaction.hash) === transaction) this.#open.delete(transaction.hash)
+        state.apply(this.#read({ bytes, start }))
+      }
+    }
+  }
+
+  #skip(transaction: Transaction, place: Place, state: State): void {
+    const { bytes, start } = place
+    const code = bytes[start]
+    if (code === SessionBegun.code) return
+    if (code === SessionEnded.code) return this.#end(transaction, place, state)
+    if (code === BranchAdded.code) state.useBranchId(this.#r.reset(bytes, endOfXid(bytes, start), bytes.length).i64())
+    if (transaction.skipped) transaction.skipped.push(place)
+    else transaction.skipped = [place]
+  }
+
+  #end(transaction: Transaction, ended: Place, state: State): void {
+    const { bytes, start } = ended
+    const rest = endOfXid(bytes, start)
+    const status = bytes[rest]!
+    const { skipped } = transaction
+    // The transaction may be in the old generation by now, and would keep the list alive.
+    transaction.skipped = null
+    if (!state.wantsEnded?.(this.#beginTimeOf(transaction), status))
+      return state.outcomes.add(bytes.toString('utf8', start + XID, rest), status)
+    // It is applied late, for the history. Others may have its rows by now.
+    for (const place of [transaction, ...(skipped ?? []), ended]) {
+      const effect = this.#read(place)
+      state.apply(effect.type === BranchAdded.code ? { ...effect, rowsLocked: false } : effect)
+    }
+  }
+
+  #read({ bytes, start }: Place): Effect {
+    return readEffect(this.#r.reset(bytes, start, bytes.length))
+  }
+
+  /** Only the idempotency key follows it. */
+  #beginTimeOf({ bytes, end }: Transaction): number {
+    return this.#r.reset(bytes, end - 15, end).u53()
+  }
+}
+
+function endOfXid(bytes: Buffer, start: number): number {
+  return start + XID + ((bytes[start + 1]! << 8) | bytes[start + 2]!)
+}
+
+/** Of the last digits, in which XIDs differ. */
+function hashOf(bytes: Buffer, start: number): number {
+  const end = endOfXid(bytes, start)
+  let hash = 0
+  for (let i = Math.max(start + XID, end - 9); i < end; i++) hash = (hash * 10 + bytes[i]!) & 0x3fff_ffff
+  return hash
+}
+
+/** Compares the lengths too, because they precede the texts. */
+function hasXidOf(one: Place, bytes: Buffer, start: number): boolean {
+  const length = endOfXid(bytes, start) - start
+  for (let i = 1; i < length; i++) if (one.bytes[one.start + i] !== bytes[start + i]) return false
+  return true
+}

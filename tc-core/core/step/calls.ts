@@ -1,0 +1,227 @@
+// Phase-two calls to RMs: how many are in flight, how long each may take, and which transactions wait for an RM to register.
+// phase-two.ts decides what is called, call-results.ts what an answer leads to.
+import { SlotMap } from '../../base/collections.ts'
+import { MAX_CALLS_IN_LINE } from '../../base/limits.ts'
+import type { BranchCall, CallFailure } from '../../link/contract.ts'
+import { parseClientId } from '../../wire/client-id.ts'
+import { type CallQueue, dequeue, isOverloaded, newCallQueue, recordAnswer, waitingCalls } from '../model/call-queue.ts'
+import { type Branch, Call, type Direction, type Pass, type Session } from '../model/global-session.ts'
+import type { MemoryBudget } from '../model/memory-budget.ts'
+import type { Release } from '../model/release.ts'
+import type { Timers } from '../model/timers.ts'
+import type { Outputs } from './outputs.ts'
+import type { Settings } from './settings.ts'
+
+/** After a timeout the RM may still be at work on the call. It is called again after this many times the timeout. */
+const RETRY_FACTOR = 4
+/** That delay doubles with each retry, at most this many times. */
+const MAX_DOUBLINGS = 3
+
+/** What calls need of the fragment. */
+interface Caller {
+  readonly now: number
+  readonly out: Outputs
+  readonly memory: MemoryBudget
+  readonly settings: Pick<Settings, 'rpcTcRequestTimeout'>
+  readonly timers: Pick<Timers<Call>, 'set' | 'remove'>
+}
+
+/** What is called: a branch, or a saga as a whole. */
+type Called = Branch | Session
+
+export class Calls {
+  readonly #f: Caller
+  /** All calls that an RM may still answer, by id. */
+  readonly #calls = new SlotMap<number, Call>()
+  readonly #queues = new SlotMap<string, CallQueue<Call>>()
+  /** Queues with many waiting calls. */
+  readonly #long = new Set<CallQueue<Call>>()
+  /** Sessions whose last pass found no connected RM, by resource. */
+  readonly #blocked = new Map<string, Set<Session>>()
+  #lastId = 0
+  /** Calls that wait in a queue or are in flight. */
+  size = 0
+
+  constructor(f: Caller) {
+    this.#f = f
+  }
+
+  /** Backpressure: whether RMs that do answer have so many calls waiting that no new transaction should begin. The queues would grow without end. */
+  hasBacklog(now: number): boolean {
+    for (const queue of this.#long) if (isOverloaded(queue, now)) return true
+    return false
+  }
+
+  /** Until when a branch must not be called, because an RM may still be at work on it (Unix ms); 0: it may be called now. */
+  restsUntil(called: Called, kind: Direction, now: number): number {
+    const { call } = called
+    const mayBeAtWork = call && !call.queue && call.open > 0 && call.request.kind === kind
+    return mayBeAtWork && call.restsUntil > now ? call.restsUntil : 0
+  }
+
+  /**
+   * Until when the RM may answer a call in time (Unix ms); 0 if it is not being called. Calls in a queue count, unless their pass has ended: these
+   * never leave.
+   */
+  busyUntil({ call }: Called): number {
+    if (!call?.queue) return 0
+    if (!call.isWaiting) return call.at
+    const { now, settings } = this.#f
+    return call.pass !== null && call.session.pass === call.pass ? now + settings.rpcTcRequestTimeout : 0
+  }
+
+  /** Calls the RM of a branch, or queues the call behind others to the same RMs. */
+  start(
+    session: Session,
+    pass: Pass,
+    branch: Branch | null,
+    target: Omit<BranchCall, 'id' | 'timeout'>,
+    release: Release
+  ): void {
+    const called = branch ?? session
+    if (called.call && called.call.request.kind !== target.kind) this.drop(called)
+    let { call } = called
+    const id = call?.id ?? ++this.#lastId
+    const request = { ...target, id, timeout: this.#f.settings.rpcTcRequestTimeout }
+    if (call) {
+      call.pass = pass
+      call.request = request
+      call.release = release
+      // It is queued or in flight already: the pass that started it ended early.
+      if (call.queue) return
+    } else {
+      call = called.call = new Call(session, pass, branch, request, release)
+      this.#calls.set(id, call)
+    }
+    this.#enqueue(call)
+  }
+
+  #enqueue(call: Call): void {
+    const { resourceId, clientId } = call.request
+    const key = `${resourceId}\n${parseClientId(clientId).applicationId}`
+    let queue = this.#queues.get(key)
+    if (!queue) this.#queues.set(key, (queue = newCallQueue(key, this.#f.now)))
+    call.queue = queue
+    this.size++
+    if (queue.inFlight < queue.window) return this.#send(call, queue)
+    call.isWaiting = true
+    queue.waiting.push(call)
+    if (waitingCalls(queue) >= MAX_CALLS_IN_LINE) this.#long.add(queue)
+  }
+
+  #send(call: Call, queue: CallQueue<Call>): void {
+    const f = this.#f
+    const { rpcTcRequestTimeout } = f.settings
+    queue.inFlight++
+    call.open++
+    call.restsUntil = f.now + rpcTcRequestTimeout * RETRY_FACTOR * 2 ** Math.min(call.sent++, MAX_DOUBLINGS)
+    f.timers.set(call, f.now + rpcTcRequestTimeout)
+    f.out.calls.push({ call: call.request, release: call.release })
+  }
+
+  /** The call with this id, unless it was answered or dropped. */
+  find(id: number): Call | undefined {
+    return this.#calls.get(id)
+  }
+
+  /** The RM has answered: the call is over, however late that is. Returns whether a pass waits for the answer. */
+  finish(call: Call): boolean {
+    this.#remove(call)
+    return this.#leave(call, true)
+  }
+
+  /** The call could not be delivered, or its connection broke. Returns whether a pass waits for the answer. */
+  fail(call: Call, reason: CallFailure): boolean {
+    call.open--
+    const isAwaited = this.#leave(call, false)
+    if (reason === 'not-connected') {
+      this.#remove(call)
+      // Without this, the session is not retried at once when its RM registers, but at its usual time.
+      if (!this.#f.memory.isShort) this.#block(call)
+    }
+    return isAwaited
+  }
+
+  /** No answer came in time. A late one still counts, because the RM may be at work. Returns whether a pass waits for the answer. */
+  expire(call: Call): boolean {
+    return this.#leave(call, false)
+  }
+
+  #remove(call: Call): void {
+    this.#calls.delete(call.id)
+    const called = call.branch ?? call.session
+    if (called.call === call) called.call = null
+  }
+
+  /** Makes room for the next call of the queue. Returns whether a pass waits for this one. */
+  #leave(call: Call, isAnswered: boolean): boolean {
+    const { queue, pass } = call
+    call.pass = null
+    // A waiting call stays in the queue, and #sendNext skips it.
+    if (queue && !call.isWaiting) {
+      this.#f.timers.remove(call)
+      call.queue = null
+      this.size--
+      queue.inFlight--
+      if (isAnswered) recordAnswer(queue, this.#f.now)
+      this.#sendNext(queue)
+      if (queue.inFlight === 0) this.#queues.delete(queue.key)
+    }
+    return pass !== null && call.session.pass === pass
+  }
+
+  #sendNext(queue: CallQueue<Call>): void {
+    while (queue.inFlight < queue.window && waitingCalls(queue) > 0) {
+      const next = dequeue(queue)
+      next.isWaiting = false
+      if (next.pass !== null && next.session.pass === next.pass) this.#send(next, queue)
+      else {
+        next.queue = null
+        this.size--
+      }
+    }
+    if (waitingCalls(queue) < MAX_CALLS_IN_LINE) this.#long.delete(queue)
+  }
+
+  #block({ session, request }: Call): void {
+    const { resourceId } = request
+    let sessions = this.#blocked.get(resourceId)
+    if (!sessions) this.#blocked.set(resourceId, (sessions = new Set()))
+    sessions.add(session)
+    session.blockedBy ??= new Set()
+    session.blockedBy.add(resourceId)
+  }
+
+  /** RMs have registered these resources. Returns the sessions that waited for one of them and have no pass in progress. */
+  unblock(resourceIds: readonly string[]): Session[] {
+    const free = new Set<Session>()
+    for (const resourceId of resourceIds) {
+      for (const session of this.#blocked.get(resourceId) ?? []) {
+        free.add(session)
+        session.blockedBy!.delete(resourceId)
+      }
+      this.#blocked.delete(resourceId)
+    }
+    return [...free].filter((session) => session.pass === null && session.heapIndex >= 0)
+  }
+
+  /** The branch is done: a later answer to its call is ignored. */
+  drop(called: Called): void {
+    const { call } = called
+    if (!call) return
+    this.#remove(call)
+    this.#leave(call, false)
+  }
+
+  /** Drops everything about a session that has ended, or that needs manual action. */
+  forget(session: Session): void {
+    this.drop(session)
+    for (const branch of session.branches) this.drop(branch)
+    for (const resourceId of session.blockedBy ?? []) {
+      const sessions = this.#blocked.get(resourceId)!
+      sessions.delete(session)
+      if (sessions.size === 0) this.#blocked.delete(resourceId)
+    }
+    session.blockedBy = null
+  }
+}

@@ -1,0 +1,147 @@
+// Notes for people that are in the log: who acted on a transaction and why, why an unusual decision was made, and why phase two was given up. So each
+// later leader knows it, and the history too. Ordinary transactions have none, and cost nothing.
+import type { ActionName, Actor, Cause } from '../../link/operator.ts'
+import { NOTES_PROTOCOL } from '../../link/protocol.ts'
+import { type LoggedNote, SessionNoted } from '../model/effects.ts'
+import type { Session } from '../model/global-session.ts'
+import { type Note, Notes, note, noteDecision } from '../model/notes.ts'
+import type { Due } from '../model/timers.ts'
+import { failureOf } from './branches.ts'
+import { causeOf } from './causes.ts'
+import type { Context } from './context.ts'
+import type { Settings } from './settings.ts'
+import { cut } from './texts.ts'
+
+/**
+ * The kinds of notes. Their places in the list are their codes, which never change.
+ * - `action` of an operator: `who`, `text` says what, `reason`. A rollback is the decision as well.
+ * - `answer`, `no-answer`: why phase two was given up or paused. `text` is the RM's message, `times` how often that happened.
+ * - `failed`: phase two was given up.
+ * - All others are the cause of the decision, see Cause. The holder of the row is `who`, the row `text`.
+ *
+ * `attempts` counts how often phase two was tried without success until then.
+ */
+const KINDS = [
+  ...['action', 'answer', 'no-answer', 'failed'],
+  ...['unknown', 'timeout', 'refused-commit', 'branch-failed', 'lock-conflict']
+] as const satisfies readonly (Note['kind'] | Cause['kind'])[]
+const ROLLBACK: ActionName = 'rollback'
+type Kind = (typeof KINDS)[number]
+type Details = Partial<Omit<LoggedNote, 'type' | 'xid' | 'kind'>>
+
+/** Characters of a name, and of any other text. */
+const MAX_WHO = 200
+const MAX_TEXT = 1_000
+/** How often a leader looks whether the cluster has confirmed its upgrade (ms), and how many transactions it then looks at in one go. */
+const UPGRADE_MS = 1_000
+const UPGRADE_SLICE = 1_000
+
+/** Whether the log may contain notes: not before a cluster has confirmed its upgrade. */
+export function logsNotes({ protocol }: Pick<Settings, 'protocol'>): boolean {
+  return protocol.inUse >= NOTES_PROTOCOL
+}
+
+/**
+ * Waits until the cluster has confirmed its upgrade, and then logs the unusual causes from before: later leaders take each cause for the usual one if the
+ * log does not say otherwise.
+ */
+export function awaitUpgrade(f: Context, now: number): void {
+  if (logsNotes(f.settings)) return
+  let earlier: Iterator<Session> | null = null
+  const timer: Due = { at: 0, heapIndex: -1, due }
+  function due(): void {
+    if (!logsNotes(f.settings)) return f.timers.set(timer, f.now + UPGRADE_MS)
+    earlier ??= f.state.sessions.awake()
+    for (let n = 0; n < UPGRADE_SLICE; n++) {
+      const { done, value } = earlier.next()
+      if (done) return
+      logCause(f, value, causeOf(value, 0, false))
+    }
+    f.timers.set(timer, f.now + 1)
+  }
+  f.timers.set(timer, now + UPGRADE_MS)
+}
+
+/** @param what the action, with what it is about */
+export function describeAction(what: string, { by, reason }: Actor): string {
+  return `${cut(what, MAX_TEXT)} by ${cut(by, MAX_WHO)}: ${cut(reason, MAX_TEXT)}`
+}
+
+/** Notes what an operator is about to do. In the log, it is in the same record as the action. */
+export function noteAction(f: Context, session: Session, what: string, actor: Actor, branchId = 0n): void {
+  log(f, session, 'action', { branchId, who: actor.by, text: what, reason: actor.reason })
+  note(f, session, 'action', { branchId, text: describeAction(what, actor) })
+}
+
+/** Logs that phase two is given up, and why. */
+export function logFailure(f: Context, session: Session, status: number): void {
+  logLastAnswer(f, session)
+  log(f, session, 'failed', { status })
+}
+
+/** Logs what went wrong last, because no RM is called again soon. */
+export function logLastAnswer(f: Context, session: Session): void {
+  const last = failureOf(session)
+  if (last) log(f, session, last.kind as 'answer' | 'no-answer', last)
+}
+
+/** Logs why the transaction was decided, unless its status tells: a timeout that was paused and resumed looks like a usual rollback. */
+export function logCause(f: Context, session: Session, cause = causeOf(session, 0, logsNotes(f.settings))): void {
+  const told = causeOf({ status: session.status, previousStatus: 0, notes: null, logged: [] }, 0, true)
+  if (cause?.kind !== told?.kind) addCause(f, session, cause)
+}
+
+/** The cause is always the first note. */
+function addCause(f: Context, session: Session, cause: Cause | null): void {
+  if (cause === null || session.logged.length > 0) return
+  const { kind, branch, row = '', holder = '', by = '', reason = '' } = cause
+  const at = session.notes?.decidedAt ?? 0
+  if (kind === 'requested' || kind === 'engine') return
+  if (kind === 'operator') add(f, session, 'action', { at, who: by, text: ROLLBACK, reason })
+  else add(f, session, kind, { at, branchId: BigInt(branch ?? 0), who: holder, text: row })
+}
+
+function log(f: Context, session: Session, kind: Kind, details: Details): void {
+  // What follows may change the status, which has told the cause so far.
+  addCause(f, session, causeOf(session, 0, logsNotes(f.settings)))
+  add(f, session, kind, details)
+}
+
+function add(f: Context, { xid, notes }: Session, kind: Kind, details: Details): void {
+  if (!logsNotes(f.settings)) return
+  const { at = f.now, times = 1, branchId = 0n, status = 0, who = '', text = '', reason = '' } = details
+  const texts = { who: cut(who, MAX_WHO), text: cut(text, MAX_TEXT), reason: cut(reason, MAX_TEXT) }
+  const attempts = notes?.attempts ?? 0
+  const code = KINDS.indexOf(kind) + 1
+  f.emit({ type: SessionNoted.code, xid, kind: code, at, attempts, times, branchId, status, ...texts })
+}
+
+/** Makes what the log says known to a new leader, or to the history of a follower. */
+export function recall(session: Session): void {
+  if (session.logged.length === 0) return
+  const notes = (session.notes ??= new Notes())
+  notes.list = []
+  for (const logged of session.logged) {
+    const { at, attempts, times, branchId, status, who, text, reason } = logged
+    const noted = { at, times, branchId, status, text, row: '' }
+    const decided = (cause: Cause) => noteDecision({ now: at }, session, cause)
+    const kind = KINDS[logged.kind - 1]!
+    notes.attempts = attempts
+    switch (kind) {
+      case 'action':
+        if (text === ROLLBACK) decided({ kind: 'operator', by: who, reason })
+        notes.list.push({ ...noted, kind, text: describeAction(text, { by: who, reason }) })
+        break
+      case 'failed':
+      case 'answer':
+      case 'no-answer':
+        notes.list.push({ ...noted, kind })
+        break
+      case 'lock-conflict':
+        decided({ kind, row: text, holder: who })
+        break
+      default:
+        decided({ kind, ...(branchId === 0n ? {} : { branch: String(branchId) }) })
+    }
+  }
+}

@@ -1,0 +1,41 @@
+// The settings of a fragment.
+import type { Limits } from '../../base/limits.ts'
+import { ALL_HERE, type LockHomes } from '../../link/lock-homes.ts'
+import { NEWEST_PROTOCOL } from '../../link/protocol.ts'
+import type { Rule } from './rules.ts'
+
+/** Settings of the operator, by Seata's names. */
+export interface Settings {
+  readonly limits: Limits
+  /** Delay between two passes of phase two if not all RMs agreed (ms). */
+  readonly retryPeriod: number
+  /** How long after the begin a commit is retried (ms); negative: for ever. */
+  readonly maxCommitRetryTimeout: number
+  readonly maxRollbackRetryTimeout: number
+  /** Whether rows are freed when a rollback is given up. Their data may be dirty then. */
+  readonly rollbackFailedUnlockEnable: boolean
+  /** Whether an application may end only transactions that it began, and report only on its own branches. */
+  readonly separateApplications: boolean
+  /** How long after the transaction's timeout an XA branch that is unknown to its database counts as done (ms). */
+  readonly xaerNotaRetryTimeout: number
+  /** How long an RM may take to answer a phase-two call (ms). */
+  readonly rpcTcRequestTimeout: number
+  /** Tells which fragment guards a row. It must be the same for ever and on every node. */
+  readonly homes: LockHomes
+  /** The protocol that the cluster uses now; see link/protocol.ts. */
+  readonly protocol: { readonly inUse: number }
+  /** For tests only: a rule to break. */
+  readonly without?: Rule
+}
+
+export const DEFAULT_SETTINGS: Omit<Settings, 'limits'> = {
+  retryPeriod: 1000,
+  maxCommitRetryTimeout: -1,
+  maxRollbackRetryTimeout: -1,
+  rollbackFailedUnlockEnable: false,
+  separateApplications: false,
+  xaerNotaRetryTimeout: 60_000,
+  rpcTcRequestTimeout: 15_000,
+  homes: ALL_HERE,
+  protocol: { inUse: NEWEST_PROTOCOL }
+}

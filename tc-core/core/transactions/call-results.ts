@@ -1,0 +1,58 @@
+// What comes back from phase-two calls: answers, failures and timeouts. Each goes to phase two, or to the rules of sagas.
+import type { CallFailure } from '../../link/contract.ts'
+import type { Branch, Call, Direction } from '../model/global-session.ts'
+import { note } from '../model/notes.ts'
+import type { Context } from '../step/context.ts'
+import { DONE } from '../step/direction.ts'
+import { logCause } from '../step/logged-notes.ts'
+import { answered, answeredLate, failed, retrySoon } from './phase-two.ts'
+import { sagaAnswered, sagaAnsweredLate } from './saga-engine.ts'
+
+/** The RM has answered a call. An answer counts once, however late it comes. */
+export function callAnswered(f: Context, id: number, branchStatus: number, text = ''): void {
+  const call = f.calls.find(id)
+  if (call) finish(f, call, branchStatus, text)
+}
+
+/** The RM has reported the result instead of answering the call. Returns false if the branch was not called for this. */
+export function callReported(f: Context, { call }: Branch, kind: Direction, branchStatus: number): boolean {
+  if (!call || call.sent === 0 || call.request.kind !== kind) return false
+  finish(f, call, branchStatus, '')
+  return true
+}
+
+function finish(f: Context, call: Call, branchStatus: number, text: string): void {
+  const { session, branch, request } = call
+  if (branchStatus !== DONE[request.kind]) noteFailure(f, call, 'answer', branchStatus, text)
+  else if (branch) branch.until = f.now - session.beginTime
+  const isAwaited = f.calls.finish(call)
+  if (branch) {
+    if (isAwaited) answered(f, session, branch, branchStatus)
+    else answeredLate(f, session, branch, request.kind, branchStatus)
+  } else if (isAwaited) sagaAnswered(f, session, branchStatus)
+  else sagaAnsweredLate(f, session, request.kind, branchStatus)
+}
+
+export function callFailed(f: Context, id: number, reason: CallFailure): void {
+  const call = f.calls.find(id)
+  if (!call) return
+  const { session, branch, request } = call
+  noteFailure(f, call, 'no-answer', 0, reason)
+  if (f.calls.fail(call, reason)) failed(f, session, branch, request, reason)
+  // No RM is at work on it any more.
+  else if (call.open === 0) retrySoon(f, session)
+}
+
+/** The RM did not answer in time. It may still be at work on the call. */
+export function callTimedOut(f: Context, call: Call): void {
+  const { session, branch, request } = call
+  noteFailure(f, call, 'no-answer', 0, 'no-answer')
+  if (f.calls.expire(call)) failed(f, session, branch, request, 'no-answer')
+}
+
+function noteFailure(f: Context, call: Call, kind: 'answer' | 'no-answer', status: number, text: string): void {
+  const { session, branch } = call
+  note(f, session, kind, { branchId: branch?.branchId ?? 0n, status, text })
+  // Most rollbacks end with the first attempt, before anybody asks for the reason.
+  if (session.notes!.attempts++ === 0) logCause(f, session)
+}

@@ -1,0 +1,49 @@
+// Keeps applications apart, if that is configured: none ends a transaction that another one began, or reports on its branches.
+import { RateLimited } from '../../base/logger.ts'
+import type { MessageOf } from '../../base/schema.ts'
+import { parseClientId } from '../../wire/client-id.ts'
+import { BranchReport, GlobalCommit, GlobalReport, GlobalRollback } from '../../wire/messages/index.ts'
+import type { Request } from '../model/inputs.ts'
+import { failure } from '../step/answers.ts'
+import type { Context } from '../step/context.ts'
+
+const ENDS: readonly number[] = [GlobalCommit.code, GlobalRollback.code, GlobalReport.code]
+/** What the audit log calls the requests that can be refused. */
+const ACTIONS: Readonly<Record<number, string>> = {
+  [GlobalCommit.code]: 'global-commit',
+  [GlobalRollback.code]: 'global-rollback',
+  [GlobalReport.code]: 'global-report',
+  [BranchReport.code]: 'branch-report'
+}
+
+export class Ownership {
+  readonly #log = new RateLimited()
+
+  /** Refuses the request if it is about something of another application. Returns false if it may go on. */
+  refuses(f: Context, request: Request): boolean {
+    const { message, client } = request
+    const owner = ownerOf(f, message as MessageOf<typeof BranchReport>)
+    if (owner === undefined || owner === client.applicationId) return false
+    const { type, xid, branchId } = message as MessageOf<typeof BranchReport>
+    f.reply(request, failure(message, client, 'SEATA_OTHER_APPLICATION', [xid]), 'confirmed')
+    // Each one, because the audit log counts repeated refusals itself.
+    f.audit({
+      result: 'refused',
+      action: ACTIONS[type]!,
+      subject: type === BranchReport.code ? `${xid}, branch ${branchId}` : xid,
+      who: client.applicationId,
+      from: client.clientId.slice(client.applicationId.length + 1),
+      reason: `it belongs to the application ${owner}`
+    })
+    const text = `${client.clientId} tried to end or change what belongs to the application ${owner}, and was refused`
+    this.#log.pass(f.now, (held) => f.note('warn', xid, held > 0 ? `${text}; so were ${held} requests before` : text))
+    return true
+  }
+}
+
+/** The application to which what the message changes belongs; undefined if it changes nothing that exists. */
+function ownerOf(f: Context, { type, xid, branchId }: MessageOf<typeof BranchReport>): string | undefined {
+  if (ENDS.includes(type)) return f.state.live(xid)?.applicationId
+  const branch = type === BranchReport.code ? f.state.live(xid)?.branch(branchId) : undefined
+  return branch && parseClientId(branch.clientId).applicationId
+}

@@ -1,0 +1,309 @@
+// Phase two: passes over the branches of a decided transaction, and what each answer of an RM leads to. The order is that of Seata's server:
+// commits in the order of registration (AT's branches all at once, and later); rollbacks in reverse order, stopping at the first failure.
+
+import type { BranchCall, CallFailure } from '../../link/contract.ts'
+import { shownResource } from '../../link/shown-resource.ts'
+import { BranchStatus, BranchType, GlobalStatus } from '../../wire/messages/codes.ts'
+import { dropBranch, freeRows } from '../locking/unlock.ts'
+import { BranchChanged, BranchRemoved } from '../model/effects.ts'
+import { type Branch, canCommitAsync, type Direction, type Pass, type Session } from '../model/global-session.ts'
+import type { Request } from '../model/inputs.ts'
+import { mustNotCommit, needsNoCommit, needsNoRollback, servedByAnyApplication } from '../model/modes.ts'
+import type { Release } from '../model/release.ts'
+import { failure } from '../step/answers.ts'
+import type { Context } from '../step/context.ts'
+import {
+  DONE,
+  decisionOf,
+  directionOf,
+  effectiveStatus,
+  endStatus,
+  isPaused,
+  isStopped,
+  isTimeout,
+  retryDeadline,
+  rollbackRetryStatus,
+  UNRETRYABLE
+} from '../step/direction.ts'
+import { keeps } from '../step/rules.ts'
+import {
+  changeStatus,
+  end,
+  giveUp,
+  newPass,
+  type PassOptions,
+  replyToWaiting,
+  retryLater,
+  retryStatus,
+  skipIfBusy
+} from './pass.ts'
+import { isSaga, startSaga } from './saga.ts'
+
+/** Begins a pass. `release` is `confirmed` when the decision was made in this step. */
+export function startPass(f: Context, session: Session, start: PassOptions, release: Release): void {
+  f.timers.remove(session)
+  session.pass = null
+  // A person has stopped it, and nobody waits for the end of the pass.
+  if (isPaused(session)) return
+  const pass = newPass(start)
+  session.pass = pass
+  if (isSaga(session)) return startSaga(f, session, pass, release)
+  if (pass.kind === 'rollback') {
+    pass.cursor = session.branches.length - 1
+    nextRollback(f, session, pass, release)
+  } else if (session.status === GlobalStatus.AsyncCommitting) commitAll(f, session, pass, release)
+  else nextCommit(f, session, pass, release)
+}
+
+/**
+ * Begins another pass over a transaction that is decided but not done. Does nothing if it needs manual action. The decision may not be in the log
+ * yet: with a slow store, a first pass can end before its calls have left.
+ */
+export function resume(f: Context, session: Session): void {
+  const kind = directionOf(session)
+  if (!kind) return
+  if (f.now > retryDeadline(f, session)) {
+    if (kind === 'commit') return giveUp(f, session, GlobalStatus.CommitRetryTimeout)
+    if (f.settings.rollbackFailedUnlockEnable) freeRows(f, session, 0n)
+    return giveUp(f, session, GlobalStatus.RollbackRetryTimeout)
+  }
+  startPass(f, session, { kind, retrying: true, waiting: [] }, 'confirmed')
+}
+
+/**
+ * Handles a retried commit or rollback. The first reply was lost with its leader or its connection, so the request waits for the end of the current
+ * pass, or of a new one. Returns false if there is nothing to wait for.
+ */
+export function joinPass(f: Context, session: Session, request: Request): boolean {
+  const { status, pass } = session
+  if (!request.isRetry || (status !== GlobalStatus.Committing && status !== GlobalStatus.Rollbacking)) return false
+  if (pass) pass.waiting.push(request)
+  else startPass(f, session, { kind: directionOf(session)!, retrying: true, waiting: [request] }, 'confirmed')
+  return true
+}
+
+function call(f: Context, session: Session, pass: Pass, branch: Branch, release: Release): void {
+  pass.outstanding++
+  pass.called = true
+  session.isTried = true
+  const { branchId, branchType, resourceId, clientId, applicationData } = branch
+  const anyApplication = servedByAnyApplication(branchType)
+  const target = {
+    xid: session.xid,
+    kind: pass.kind,
+    branchId,
+    branchType,
+    resourceId,
+    clientId,
+    applicationData,
+    anyApplication
+  }
+  f.calls.start(session, pass, branch, target, release)
+}
+
+/** Commits branch by branch, until one has to be waited for or all are done. */
+function nextCommit(f: Context, session: Session, pass: Pass, release: Release): void {
+  while (pass.cursor < session.branches.length) {
+    const branch = session.branches[pass.cursor]!
+    if (!pass.retrying && canCommitAsync(branch)) pass.cursor++
+    else if (needsNoCommit(branch)) pass.cursor += remove(f, session, branch) ? 0 : 1
+    else if (skipIfBusy(f, pass, branch)) pass.cursor++
+    else return call(f, session, pass, branch, release)
+  }
+  const { branches } = session
+  if (branches.every(needsNoCommit)) return end(f, session, GlobalStatus.Committed, release)
+  if (pass.retrying || !branches.every(canCommitAsync)) return retryLater(f, session)
+  // Only AT branches are left: for everybody outside, the transaction is committed.
+  changeStatus(f, session, GlobalStatus.AsyncCommitting)
+  replyToWaiting(f, pass, GlobalStatus.Committed, release)
+  startPass(f, session, { kind: 'commit', retrying: true, waiting: [] }, release)
+}
+
+/** Commits all branches at once: AT's phase two only deletes undo logs. */
+function commitAll(f: Context, session: Session, pass: Pass, release: Release): void {
+  pass.parallel = true
+  for (const branch of [...session.branches]) {
+    if (needsNoCommit(branch)) remove(f, session, branch)
+    else if (!skipIfBusy(f, pass, branch)) call(f, session, pass, branch, release)
+  }
+  parallelDone(f, session, pass)
+}
+
+function nextRollback(f: Context, session: Session, pass: Pass, release: Release): void {
+  for (; pass.cursor >= 0; pass.cursor--) {
+    const branch = session.branches[pass.cursor]!
+    if (needsNoRollback(branch)) dropBranch(f, session, branch)
+    else if (skipIfBusy(f, pass, branch)) return retryLater(f, session)
+    else return call(f, session, pass, branch, release)
+  }
+  end(f, session, endStatus(session), release)
+}
+
+/** Handles the answer that the current pass waits for. The call left after the decision was in the log, so replies need not wait. */
+export function answered(f: Context, session: Session, branch: Branch, branchStatus: number): void {
+  const pass = session.pass!
+  pass.outstanding--
+  const effective = effectiveStatus(f, session, branch, branchStatus)
+  if (pass.kind === 'commit') commitAnswered(f, session, pass, branch, effective, 'now')
+  else rollbackAnswered(f, session, pass, branch, effective, 'now')
+}
+
+/** Handles an answer that no pass waits for, because the RM was slow or reported instead. Its work counts all the same. */
+export function answeredLate(
+  f: Context,
+  session: Session,
+  branch: Branch,
+  kind: Direction,
+  branchStatus: number
+): void {
+  if (decisionOf(session) !== kind && keeps(f, 'one-direction')) return
+  const effective = effectiveStatus(f, session, branch, branchStatus)
+  if (effective === UNRETRYABLE[kind]) {
+    return isStopped(session) ? recordRefusal(f, session, branch, kind) : failForGood(f, session, branch, kind)
+  }
+  if (effective !== DONE[kind]) return retrySoon(f, session)
+  finishBranch(f, session, branch, kind)
+  if (session.pass) return
+  // Also if nobody would begin another pass, because a person has to act.
+  if (session.branches.every(kind === 'commit' ? needsNoCommit : needsNoRollback)) {
+    return end(f, session, endStatus(session), 'confirmed')
+  }
+  // The remaining branches may have waited for this one.
+  if (session.status !== GlobalStatus.AsyncCommitting && !isStopped(session)) {
+    startPass(f, session, { kind, retrying: true, waiting: [] }, 'confirmed')
+  }
+}
+
+/** Removes a branch that is done, though no pass has waited for that. */
+export function finishBranch(f: Context, session: Session, branch: Branch, kind: Direction): void {
+  const { pass, branches } = session
+  const place = branches.indexOf(branch)
+  const before = branches.length
+  if (kind === 'commit') remove(f, session, branch)
+  else dropBranch(f, session, branch)
+  if (pass && place < pass.cursor) pass.cursor -= before - branches.length
+}
+
+/** Brings the next pass forward: no RM is at work on this branch any more, so it need not be skipped. */
+export function retrySoon(f: Context, session: Session): void {
+  const at = f.now + f.settings.retryPeriod
+  if (!session.pass && session.heapIndex >= 0 && session.at > at) f.timers.set(session, at)
+}
+
+function commitAnswered(
+  f: Context,
+  session: Session,
+  pass: Pass,
+  branch: Branch,
+  branchStatus: number,
+  release: Release
+): void {
+  switch (branchStatus) {
+    case BranchStatus.PhaseTwo_Committed:
+      if (session.branches.length === 1) return end(f, session, GlobalStatus.Committed, release)
+      remove(f, session, branch)
+      return pass.parallel ? parallelDone(f, session, pass) : nextCommit(f, session, pass, release)
+    case BranchStatus.PhaseTwo_CommitFailed_Unretryable:
+      return failForGood(f, session, branch, 'commit')
+    default:
+      if (pass.parallel) return parallelDone(f, session, pass)
+      if (!pass.retrying) return retryStatus(f, session, pass, GlobalStatus.CommitRetrying)
+      if (!session.branches.every(canCommitAsync)) return retryLater(f, session)
+      pass.cursor++
+      nextCommit(f, session, pass, release)
+  }
+}
+
+function rollbackAnswered(
+  f: Context,
+  session: Session,
+  pass: Pass,
+  branch: Branch,
+  branchStatus: number,
+  release: Release
+): void {
+  switch (branchStatus) {
+    case BranchStatus.PhaseTwo_Rollbacked:
+      dropBranch(f, session, branch)
+      pass.cursor--
+      return nextRollback(f, session, pass, release)
+    case BranchStatus.PhaseTwo_RollbackFailed_Unretryable:
+      return failForGood(f, session, branch, 'rollback')
+    default:
+      if (pass.retrying) return retryLater(f, session)
+      retryStatus(f, session, pass, rollbackRetryStatus(session))
+  }
+}
+
+/** The RM says that retries are useless. */
+function failForGood(f: Context, session: Session, branch: Branch, kind: Direction): void {
+  recordRefusal(f, session, branch, kind)
+  if (kind === 'commit') return giveUp(f, session, GlobalStatus.CommitFailed)
+  if (f.settings.rollbackFailedUnlockEnable) freeRows(f, session, 0n)
+  giveUp(f, session, isTimeout(session.status) ? GlobalStatus.TimeoutRollbackFailed : GlobalStatus.RollbackFailed)
+}
+
+/** Records which branch it is that needs a person. What its RM has said before against a commit tells that as well, and still has to be known. */
+function recordRefusal(f: Context, { xid }: Session, branch: Branch, kind: Direction): void {
+  const { branchId } = branch
+  const status = UNRETRYABLE[kind]
+  if (branch.status === status || (kind === 'commit' && mustNotCommit(branch))) return
+  f.emit({ type: BranchChanged.code, xid, branchId, status, applicationData: '' })
+}
+
+/** Handles a call without an answer. A first pass ends with it, and the TM is told why. Later passes go on with the next branch of a commit. */
+export function failed(
+  f: Context,
+  session: Session,
+  branch: Branch | null,
+  request: BranchCall,
+  reason: CallFailure
+): void {
+  const pass = session.pass!
+  pass.outstanding--
+  if (pass.parallel) return parallelDone(f, session, pass)
+  if (pass.retrying) {
+    if (pass.kind === 'rollback' || !branch) return retryLater(f, session)
+    pass.cursor++
+    // The call may have failed before it left, so the decision may not be in the log yet.
+    return nextCommit(f, session, pass, 'confirmed')
+  }
+  const retrying = pass.kind === 'commit' ? GlobalStatus.CommitRetrying : rollbackRetryStatus(session)
+  changeStatus(f, session, retrying)
+  for (const waiting of pass.waiting.splice(0)) {
+    const { message, client } = waiting
+    const { xid, branchId, resourceId, clientId } = request
+    const answered =
+      reason === 'not-connected'
+        ? failure(message, client, 'SEATA_RM_NOT_CONNECTED', [shownResource(resourceId), clientId], retrying)
+        : pass.kind === 'commit'
+          ? failure(message, client, 'SEATA_SEND_COMMIT_FAILED', [xid, branchId], retrying)
+          : failure(message, client, 'SEATA_SEND_ROLLBACK_FAILED', [xid, branchId], retrying)
+    f.reply(waiting, answered, 'confirmed')
+  }
+  retryLater(f, session)
+}
+
+/** Ends a parallel pass when all its calls are answered or have failed. */
+function parallelDone(f: Context, session: Session, pass: Pass): void {
+  if (pass.outstanding > 0) return
+  if (session.branches.every(needsNoCommit)) end(f, session, GlobalStatus.Committed, 'confirmed')
+  else retryLater(f, session)
+}
+
+/**
+ * Removes a branch that is committed, or need not be. The first branch stays while a saga's step comes next: without it the transaction would count
+ * as a saga, and the step would be left to an engine that does not know it. Returns whether the branch was removed.
+ */
+function remove(f: Context, session: Session, branch: Branch): boolean {
+  f.calls.drop(branch)
+  const { xid } = session
+  const { branchId } = branch
+  const [first, second] = session.branches
+  const isGone = branch !== first || second?.branchType !== BranchType.SAGA
+  if (isGone) f.emit({ type: BranchRemoved.code, xid, branchId })
+  else if (!needsNoCommit(branch)) {
+    f.emit({ type: BranchChanged.code, xid, branchId, status: BranchStatus.PhaseTwo_Committed, applicationData: '' })
+  }
+  return isGone
+}

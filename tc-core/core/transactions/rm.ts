@@ -1,0 +1,209 @@
+// Requests of RMs: register a branch, report its status. Lock queries are in lock-query.ts.
+
+import type { AnswerCode } from '../../base/errors.ts'
+import { MAX_BRANCH_BYTES, MAX_TEXT_BYTES } from '../../base/limits.ts'
+import type { MessageOf } from '../../base/schema.ts'
+import { BranchStatus, BranchType, GlobalStatus, statusName } from '../../wire/messages/codes.ts'
+import type { BranchRegister, BranchReport } from '../../wire/messages/index.ts'
+import { checkConflict } from '../locking/lock-sweep.ts'
+import { byHome, LockRound, registerAgain, tooMany } from '../locking/remote-locks.ts'
+import { BranchAdded, BranchChanged } from '../model/effects.ts'
+import { branchBytes, holdingBytes, phaseTwoBytes, textBytes } from '../model/footprint.ts'
+import type { Branch, Session } from '../model/global-session.ts'
+import type { Request } from '../model/inputs.ts'
+import { type Row, readLockKey, rowName, writeLockKey } from '../model/lock-key.ts'
+import type { Share } from '../model/lock-messages.ts'
+import { joinsAnyTime, locksRows, phaseTwoOf } from '../model/modes.ts'
+import { note } from '../model/notes.ts'
+import { conflictCode, failure, success } from '../step/answers.ts'
+import type { Context } from '../step/context.ts'
+import { keeps } from '../step/rules.ts'
+import { callReported } from './call-results.ts'
+import { isSaga } from './saga.ts'
+
+type Register = MessageOf<typeof BranchRegister>
+/** Why a request is refused: the error code and its details. */
+type Refusal = [AnswerCode, ...unknown[]]
+
+/** A branch that can be added, and the rows to lock for it. */
+interface Plan {
+  readonly branchId: bigint
+  readonly lockKey: string
+  /** The rows that this fragment guards. */
+  readonly here: readonly Row[]
+  /** The rows that other fragments guard, by fragment. */
+  readonly away: ReadonlyMap<number, readonly Row[]>
+}
+
+/** Registers a branch and locks its rows, or does neither. */
+export function register(f: Context, request: Request, message: Register): void {
+  const session = f.state.live(message.xid)
+  const known = session && registeredBefore(f, session, request)
+  const refusal = check(f, request, message, session, known)
+  if (refusal) return refuse(f, request, refusal)
+  if (known) return registerAgain(f, request, message, session!, known)
+  const plan = planBranch(f, message, session!, f.newBranchId())
+  if (Array.isArray(plan)) return refuse(f, request, plan)
+  if (plan.away.size > 0 && f.rounds.full) return tooMany(f, request)
+  if (!mayGrow(f, session!, bytesOf(request, message, plan)))
+    return refuse(f, request, ['SEATA_BRANCH_MEMORY_FULL', message.xid])
+  add(f, request, message, session!, plan)
+}
+
+/**
+ * A saga registers its compensations after the decision, and cannot end without them. If they had to fit beside all reservations, no saga would ever
+ * free its memory. So a decided transaction is refused only while the heap is really full.
+ */
+function mayGrow({ memory }: Context, session: Session, bytes: number): boolean {
+  return memory.hasRoomFor(bytes) || (session.status !== GlobalStatus.Begin && !memory.isShort)
+}
+
+/** What the branch can need in the memory of this fragment. */
+function bytesOf({ client }: Request, { resourceId, applicationData }: Register, { lockKey, here }: Plan): number {
+  const branch = branchBytes({ resourceId, clientId: client.clientId, lockKey, applicationData })
+  return branch + phaseTwoBytes(0, 1) + holdingBytes({ resourceId, rows: here })
+}
+
+function refuse(f: Context, request: Request, [code, ...details]: Refusal): void {
+  f.reply(request, failure(request.message, request.client, code, details), 'confirmed')
+}
+
+/** The branch that an earlier sending of the same request registered. */
+function registeredBefore(f: Context, session: Session, { idempotencyKey = 0n }: Request): Branch | undefined {
+  return idempotencyKey === 0n || !keeps(f, 'same-branch') ? undefined : session.registeredBy(idempotencyKey)
+}
+
+/** Whether the transaction may get another branch. The checks have the order of Seata's server, because the first failure is the answer. */
+function check(
+  f: Context,
+  request: Request,
+  message: Register,
+  session: Session | undefined,
+  known: Branch | undefined
+): Refusal | null {
+  const { xid, branchType } = message
+  if (branchType > BranchType.SAGA_ANNOTATION) return ['SEATA_BRANCH_TYPE_UNKNOWN', branchType]
+  if (!session) return ['SEATA_GLOBAL_NOT_EXIST', xid]
+  const tooLarge = known ? null : sizeError(f, session, request.client.clientId, message)
+  if (tooLarge) return tooLarge
+  if (session.status === GlobalStatus.Begin || (joinsAnyTime(branchType) && isSaga(session))) return null
+  return ['SEATA_GLOBAL_NOT_ACTIVE', xid, statusName(session.status)]
+}
+
+/** Reads the lock key and looks for conflicts in this fragment. The homes of the other rows are asked when the branch has been added. */
+function planBranch(f: Context, message: Register, session: Session, branchId: bigint): Plan | Refusal {
+  const { xid, resourceId, applicationData } = message
+  const key = locksRows(message.branchType)
+    ? readLockKey(xid, message.lockKey, f.settings.limits.maxLockKeys)
+    : { rows: [], text: message.lockKey }
+  if (Array.isArray(key)) return key
+  const { here, away } = byHome(f, resourceId, key.rows)
+  const conflict = checkConflict(f, xid, resourceId, here)
+  if (conflict) {
+    const { owner, row } = conflict
+    const code = conflictCode(owner.rollbacking, applicationData)
+    const name = rowName(row)
+    note(f, session, 'refused', { text: owner.xid, row: name })
+    return [code, xid, branchId, name, owner.xid, conflict.branchId]
+  }
+  // The log expects the rows of other fragments last. If one fragment guards them all, any order will do.
+  const isDivided = away.size > (here.length > 0 ? 0 : 1)
+  const lockKey = isDivided ? [here, ...away.values()].map(writeLockKey).filter(Boolean).join(';') : key.text
+  const tooLarge = lockKey === message.lockKey ? null : bytesError(xid, lockKey, applicationData)
+  return tooLarge ?? { branchId, lockKey, here, away }
+}
+
+/** Adds the branch. Its RM gets the answer when the log has the branch and all other homes have locked their rows. */
+function add(f: Context, request: Request, message: Register, session: Session, plan: Plan): void {
+  const { branchId, lockKey, here, away } = plan
+  const isAway = away.size > 0
+  notePlace(f, session, plan)
+  f.emit({
+    type: BranchAdded.code,
+    xid: message.xid,
+    branchId,
+    branchType: message.branchType,
+    resourceId: message.resourceId,
+    clientId: request.client.clientId,
+    lockKey,
+    applicationData: message.applicationData,
+    rowsLocked: here.length > 0,
+    homes: isAway ? [...away].map(([home, { length }]) => ({ home, rows: length })) : NOWHERE,
+    idempotencyKey: request.idempotencyKey ?? 0n
+  })
+  session.branches.at(-1)!.since = f.now - session.beginTime
+  if (isAway) new LockRound(f, request, session, session.branch(branchId)!, false)
+  else f.reply(request, success(message, { branchId }), 'confirmed')
+}
+
+/** Only the first rows of a transaction count, because it can begin in one fragment only. */
+function notePlace({ state }: Context, session: Session, { here, away }: Plan): void {
+  if (here.length + away.size === 0 || session.branches.some(({ lockKey }) => lockKey !== '')) return
+  if (here.length > 0) state.misplaced.addWellPlaced(session)
+  else state.misplaced.add(session, away.keys().next().value!)
+}
+
+const NOWHERE: readonly Share[] = []
+
+/** Checks the limits of a registration. A character has at most three bytes, so most texts need not be measured. */
+function sizeError(f: Context, session: Session, clientId: string, message: Register): Refusal | null {
+  const { maxBranches } = f.settings.limits
+  const maxDataBytes = dataLimit(f)
+  const { branches, debts } = session
+  const { xid, resourceId, lockKey, applicationData } = message
+  if (resourceId === '') return ['SEATA_RESOURCE_ID_MISSING', xid]
+  // Debts count too: while homes do not confirm that rows are free, nothing else limits them.
+  if (branches.length + debts.length >= maxBranches) return ['SEATA_TOO_MANY_BRANCHES', xid, maxBranches]
+  if ((resourceId.length + clientId.length) * 3 > MAX_TEXT_BYTES) {
+    for (const [what, text] of Object.entries({ resourceId, clientId })) {
+      const bytes = Buffer.byteLength(text)
+      if (bytes > MAX_TEXT_BYTES) return ['SEATA_BRANCH_NAME_TOO_LONG', xid, what, bytes, MAX_TEXT_BYTES]
+    }
+  }
+  if ((lockKey.length + applicationData.length) * 3 <= maxDataBytes) return null
+  const dataBytes = Buffer.byteLength(applicationData)
+  if (dataBytes > maxDataBytes) return ['SEATA_APPLICATION_DATA_TOO_LONG', xid, dataBytes, maxDataBytes]
+  return bytesError(xid, lockKey, applicationData)
+}
+
+/** Maximum bytes of application data. Whatever the option says, it has to fit into a log record. */
+function dataLimit(f: Context): number {
+  return Math.min(f.settings.limits.maxApplicationDataBytes, MAX_BRANCH_BYTES)
+}
+
+function bytesError(xid: string, lockKey: string, applicationData: string): Refusal | null {
+  const bytes = Buffer.byteLength(lockKey) + Buffer.byteLength(applicationData)
+  return bytes > MAX_BRANCH_BYTES ? ['SEATA_BRANCH_TOO_LARGE', xid, bytes, MAX_BRANCH_BYTES] : null
+}
+
+/** Records what the RM says of its branch, whatever the transaction's status. `branchType` is ignored: Java clients always say AT. */
+export function report(f: Context, request: Request, message: MessageOf<typeof BranchReport>): void {
+  const { xid, branchId, branchStatus, applicationData } = message
+  const session = f.state.live(xid)
+  if (!session) return refuse(f, request, ['SEATA_GLOBAL_NOT_EXIST', xid])
+  const branch = session.branch(branchId)
+  if (!branch) return refuse(f, request, ['SEATA_BRANCH_NOT_EXIST', xid, branchId])
+  const bytes = Buffer.byteLength(applicationData)
+  if (bytes > dataLimit(f)) return refuse(f, request, ['SEATA_APPLICATION_DATA_TOO_LONG', xid, bytes, dataLimit(f)])
+  if (!useAsAnswer(f, session, branch, branchStatus)) {
+    const growth = textBytes(applicationData) - textBytes(branch.applicationData)
+    const fits = growth <= 0 || mayGrow(f, session, growth)
+    const status = branchStatus > BranchStatus.PhaseOne_PrepareFailed ? BranchStatus.Unknown : branchStatus
+    if (status !== BranchStatus.PhaseOne_Done) note(f, session, 'report', { branchId, status })
+    // The status counts even if the data is refused: a branch that has failed must not be committed.
+    f.emit({ type: BranchChanged.code, xid, branchId, status, applicationData: fits ? applicationData : '' })
+    if (!fits) return refuse(f, request, ['SEATA_BRANCH_MEMORY_FULL', xid])
+  }
+  f.reply(request, success(message, {}), 'confirmed')
+}
+
+/**
+ * Uses the report as the answer to a phase-two call, if it is one. Java's RM answers over any connection that it has, and an answer that reaches
+ * a gateway that did not send the call arrives here as a report.
+ */
+function useAsAnswer(f: Context, session: Session, branch: Branch, status: number): boolean {
+  const kind = phaseTwoOf(status)
+  // A saga's engine reports such statuses of its steps by itself.
+  if (!kind || branch.branchType === BranchType.SAGA || isSaga(session)) return false
+  return callReported(f, branch, kind, status)
+}

@@ -1,0 +1,217 @@
+// Requests of TMs: begin, commit, rollback, status, report. Also the timeout, which decides if no TM does.
+
+import { MAX_TEXT_BYTES } from '../../base/limits.ts'
+import type { MessageOf } from '../../base/schema.ts'
+import type { Client } from '../../link/contract.ts'
+import type { Cause } from '../../link/operator.ts'
+import { shownResource } from '../../link/shown-resource.ts'
+import { answerToCommit, BranchStatus, GlobalStatus } from '../../wire/messages/codes.ts'
+import type {
+  GlobalBegin,
+  GlobalCommit,
+  GlobalReport,
+  GlobalRollback,
+  GlobalStatus as GlobalStatusRequest
+} from '../../wire/messages/index.ts'
+import { failWaiting } from '../locking/remote-locks.ts'
+import { freeRows, tellRollbacking } from '../locking/unlock.ts'
+import { SessionBegun, SessionTraced, StatusChanged } from '../model/effects.ts'
+import { type Branch, canCommitAsync, type Session } from '../model/global-session.ts'
+import type { Request } from '../model/inputs.ts'
+import { mustNotCommit } from '../model/modes.ts'
+import { noteDecision } from '../model/notes.ts'
+import { begun, failure, status as statusOf } from '../step/answers.ts'
+import type { Context } from '../step/context.ts'
+import { directionOf } from '../step/direction.ts'
+import { logCause } from '../step/logged-notes.ts'
+import { keeps } from '../step/rules.ts'
+import { end } from './pass.ts'
+import { joinPass, startPass } from './phase-two.ts'
+import { isSaga } from './saga.ts'
+import { reportSaga } from './saga-engine.ts'
+
+export function begin(f: Context, request: Request, message: MessageOf<typeof GlobalBegin>): void {
+  const { client } = request
+  const { limits } = f.settings
+  const xid = request.proposed!
+  const refuse = (code: Parameters<typeof failure>[2], ...details: unknown[]) =>
+    f.reply(request, failure(message, client, code, details), 'confirmed')
+
+  const maxNameBytes = Math.min(limits.maxNameBytes, MAX_NAME_BYTES)
+  const long = longName(client, maxNameBytes)
+  if (long) return refuse('SEATA_NAME_TOO_LONG', ...long, maxNameBytes)
+  const taken = f.state.sessions.get(xid)
+  if (taken && isSame(taken, request) && keeps(f, 'same-begin')) return f.reply(request, begun(xid), 'confirmed')
+  if (taken || f.state.outcomes.get(xid) !== 0) return f.reply(request, XID_TAKEN, 'now')
+  if (f.state.closure.closed) return f.reply(request, CLOSED, 'now')
+  if (f.state.sessions.size >= limits.maxTransactions) {
+    return refuse('SEATA_TOO_MANY_TRANSACTIONS', limits.maxTransactions)
+  }
+  // Reply at once: a refusal promises nothing, and the gateway should learn early that this fragment is overloaded.
+  if (f.calls.hasBacklog(f.now)) return f.reply(request, failure(message, client, 'SEATA_RM_BEHIND', []), 'now')
+  f.emit({
+    type: SessionBegun.code,
+    xid,
+    applicationId: client.applicationId,
+    transactionServiceGroup: client.transactionServiceGroup,
+    transactionName: shortened(message.transactionName, maxNameBytes),
+    timeout: message.timeout,
+    beginTime: f.now,
+    idempotencyKey: request.idempotencyKey ?? 0n
+  })
+  if (request.origin) f.emit({ type: SessionTraced.code, xid, origin: request.origin })
+  const session = f.state.sessions.get(xid)!
+  f.timers.set(session, session.deadline + 1)
+  f.reply(request, begun(xid), 'confirmed')
+}
+
+/** Whether the session was begun by the same request. A session that has timed out since does not count: its client could not use it. */
+function isSame(session: Session, { idempotencyKey = 0n }: Request): boolean {
+  return idempotencyKey !== 0n && session.idempotencyKey === idempotencyKey && session.status === GlobalStatus.Begin
+}
+
+/** A saga is called at the resource `application#group`, which has to fit into one text. */
+const MAX_NAME_BYTES = (MAX_TEXT_BYTES - 1) / 2
+
+/** The first of the names by which RMs are found that has more than `max` bytes, and its length. */
+function longName({ applicationId, transactionServiceGroup }: Client, max: number): [string, number] | null {
+  // A character has at most three bytes, so most names need not be measured.
+  if ((applicationId.length + transactionServiceGroup.length) * 3 <= max) return null
+  for (const [what, text] of Object.entries({ applicationId, transactionServiceGroup })) {
+    const bytes = Buffer.byteLength(text)
+    if (bytes > max) return [what, bytes]
+  }
+  return null
+}
+
+/** Cuts a transaction's name to `max` bytes. It is only for people, and long ones are methods with all their parameters. */
+function shortened(name: string, max: number): string {
+  if (name.length * 3 <= max) return name
+  const bytes = Buffer.from(name)
+  if (bytes.length <= max) return name
+  let end = max
+  // Do not cut within a character.
+  while ((bytes[end]! & 0xc0) === 0x80) end--
+  return bytes.toString('utf8', 0, end)
+}
+
+/** Not a message. Tells the gateway that the proposed XID is in use, and that it should propose another. */
+export const XID_TAKEN = Object.freeze({ type: 0 })
+/** Not a message. Tells the gateway that the fragment takes no new transactions. */
+export const CLOSED = Object.freeze({ type: 0 })
+
+export function commit(f: Context, request: Request, message: MessageOf<typeof GlobalCommit>): void {
+  const { client } = request
+  const session = f.state.live(message.xid)
+  // Another client may have rolled it back.
+  const tell = (status: number) => f.reply(request, statusOf(message, client, answerToCommit(status)), 'confirmed')
+  if (!session) return tell(f.state.outcome(message.xid) || GlobalStatus.Finished)
+  if (session.status !== GlobalStatus.Begin) {
+    if (directionOf(session) === 'commit' && joinPass(f, session, request)) return
+    return tell(session.status === GlobalStatus.AsyncCommitting ? GlobalStatus.Committed : session.status)
+  }
+  if (f.now > session.deadline) {
+    timedOut(f, session)
+    return f.reply(request, statusOf(message, client, GlobalStatus.TimeoutRollbacking), 'confirmed')
+  }
+  const doubtful = isSaga(session) ? undefined : session.branches.find(mustNotCommit)
+  if (doubtful && keeps(f, 'sure-commit')) {
+    const { branchId, resourceId } = doubtful
+    const why = `the RM of branch ${branchId} on ${shownResource(resourceId)} reported that it cannot be committed`
+    f.note('warn', session.xid, `Global transaction[${session.xid}] is rolled back instead of committed: ${why}`)
+    rollBackUnasked(f, session, { kind: 'refused-commit', branch: String(branchId) })
+    // The only status of a rollback that every TM takes for a failed commit.
+    return f.reply(request, statusOf(message, client, GlobalStatus.TimeoutRollbacking), 'confirmed')
+  }
+  f.timers.remove(session)
+  failWaiting(f, session, GlobalStatus.Committing)
+  if (session.branches.every(canCommitAsync) && !isSaga(session)) {
+    f.reply(request, statusOf(message, client, GlobalStatus.Committed), 'confirmed')
+    if (session.branches.length === 0) return end(f, session, GlobalStatus.Committed)
+    decide(f, session, GlobalStatus.AsyncCommitting, REQUESTED)
+    return startPass(f, session, { kind: 'commit', retrying: true, waiting: [] }, 'confirmed')
+  }
+  decide(f, session, GlobalStatus.Committing, REQUESTED)
+  startPass(f, session, { kind: 'commit', retrying: false, waiting: [request] }, 'confirmed')
+}
+
+export function rollback(f: Context, request: Request, message: MessageOf<typeof GlobalRollback>): void {
+  const { client } = request
+  const session = f.state.live(message.xid)
+  if (!session) {
+    const ended = f.state.outcome(message.xid) || GlobalStatus.Finished
+    return f.reply(request, statusOf(message, client, ended), 'confirmed')
+  }
+  if (session.status !== GlobalStatus.Begin) {
+    if (joinPass(f, session, request)) return
+    return f.reply(request, statusOf(message, client, session.status), 'confirmed')
+  }
+  f.timers.remove(session)
+  failWaiting(f, session, GlobalStatus.Rollbacking)
+  if (session.branches.length === 0 && !isSaga(session)) {
+    if (session.notes) noteDecision(f, session, causeOfRollback(session))
+    f.reply(request, statusOf(message, client, GlobalStatus.Rollbacked), 'confirmed')
+    return end(f, session, GlobalStatus.Rollbacked)
+  }
+  decide(f, session, GlobalStatus.Rollbacking, causeOfRollback(session))
+  startPass(f, session, { kind: 'rollback', retrying: false, waiting: [request] }, 'confirmed')
+}
+
+/** The deadline has passed without a decision, so the transaction is rolled back. */
+export function timedOut(f: Context, session: Session): void {
+  f.note('warn', session.xid, `Global transaction[${session.xid}] is timeout and will be rollback`)
+  rollBackUnasked(f, session, { kind: 'timeout' })
+}
+
+/** Rolls back by decision of the coordinator or of an operator. No TM waits for the result. */
+export function rollBackUnasked(f: Context, session: Session, cause: Cause): void {
+  f.timers.remove(session)
+  failWaiting(f, session, GlobalStatus.TimeoutRollbacking)
+  if (session.branches.length === 0 && !isSaga(session)) {
+    noteDecision(f, session, cause)
+    return end(f, session, GlobalStatus.TimeoutRollbacked)
+  }
+  decide(f, session, GlobalStatus.TimeoutRollbacking, cause)
+  startPass(f, session, { kind: 'rollback', retrying: true, waiting: [] }, 'confirmed')
+}
+
+const REQUESTED: Cause = { kind: 'requested' }
+
+/** Why a TM rolls back, as far as the coordinator saw it: most often a branch did not get a row, or failed. */
+function causeOfRollback({ notes, branches, beginTime }: Session): Cause {
+  const failed = branches.find(({ status }: Branch) => status === BranchStatus.PhaseOne_Failed)
+  if (failed) return { kind: 'branch-failed', branch: String(failed.branchId) }
+  const refused = notes?.list.findLast(({ kind }) => kind === 'refused')
+  // A later branch means that the row was free in the end.
+  if (!refused || beginTime + (branches.at(-1)?.since ?? 0) > refused.at) return REQUESTED
+  return { kind: 'lock-conflict', row: refused.row, holder: refused.text }
+}
+
+/** Records the decision. A commit frees all rows with it, because the data of phase one is final from here on. */
+function decide(f: Context, session: Session, status: number, cause: Cause): void {
+  noteDecision(f, session, cause)
+  // By its status, it would be taken for a timeout.
+  if (cause.kind === 'refused-commit') logCause(f, session)
+  f.emit({ type: StatusChanged.code, xid: session.xid, status })
+  if (status === GlobalStatus.AsyncCommitting || status === GlobalStatus.Committing) freeRows(f, session, 0n)
+  else tellRollbacking(f, session)
+}
+
+export function status(f: Context, request: Request, message: MessageOf<typeof GlobalStatusRequest>): void {
+  const { client } = request
+  if (message.xid === '') return f.reply(request, failure(message, client, 'SEATA_XID_INVALID', ['']), 'now')
+  // Like Seata's server, which forgets transactions when they end: its clients ask until they get Finished. Repeated commits and rollbacks get the
+  // real outcome.
+  const known = f.state.live(message.xid)?.status ?? GlobalStatus.Finished
+  f.reply(request, statusOf(message, client, known), 'confirmed')
+}
+
+export function globalReport(f: Context, request: Request, message: MessageOf<typeof GlobalReport>): void {
+  const { client } = request
+  const session = f.state.live(message.xid)
+  const asked = message.globalStatus < 0 ? GlobalStatus.UnKnown : message.globalStatus
+  if (!session) return f.reply(request, statusOf(message, client, asked), 'confirmed')
+  if (!isSaga(session)) return f.reply(request, statusOf(message, client, session.status), 'confirmed')
+  const result = reportSaga(f, session, asked)
+  f.reply(request, statusOf(message, client, result), 'confirmed')
+}

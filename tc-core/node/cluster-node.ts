@@ -1,0 +1,479 @@
+// A node of a cluster: joins it, holds its replicas, and talks to gateways and other nodes over links.
+import type { AddressInfo } from 'node:net'
+import { formatAddress, reachable } from '../base/address.ts'
+import { Writer } from '../base/bytes.ts'
+import { DEFAULT_LIMITS } from '../base/limits.ts'
+import { type Runtime, systemRuntime } from '../base/runtime.ts'
+import { changeSettings, type SettingsAnswer } from '../cluster/admin/change-settings.ts'
+import { type ClusterStatus, statusOf } from '../cluster/admin/cluster-status.ts'
+import { confirmUpgrade, type UpgradeAnswer } from '../cluster/admin/confirm-upgrade.ts'
+import { Membership } from '../cluster/admin/membership.ts'
+import { Automation } from '../cluster/automation/automation.ts'
+import { countersOf } from '../cluster/automation/counters.ts'
+import { Replicas } from '../cluster/leadership/replicas.ts'
+import { ClusterFollower } from '../cluster/metadata/cluster-follower.ts'
+import { sharedLimits } from '../cluster/metadata/cluster-settings.ts'
+import type { ClusterEvent, ClusterState } from '../cluster/metadata/cluster-state.ts'
+import { viewFrame } from '../cluster/metadata/view-frame.ts'
+import { Announcement } from '../cluster/peers/announcement.ts'
+import { GatewayLink } from '../cluster/peers/gateway-link.ts'
+import { Notices } from '../cluster/peers/notices.ts'
+import { Peers } from '../cluster/peers/peers.ts'
+import { Reachability } from '../cluster/peers/reachability.ts'
+import { RmDirectory } from '../cluster/peers/rm-directory.ts'
+import { StoreHeartbeat } from '../cluster/peers/store-heartbeat.ts'
+import { type HomeMessage, RowsFreed, readHomeMessage, writeHomeMessage } from '../core/model/lock-messages.ts'
+import { DEFAULT_SETTINGS } from '../core/step/settings.ts'
+import * as f from '../link/link-frames.ts'
+import { type LinkEnd, LinkServer } from '../link/link-server.ts'
+import type { LockHomes } from '../link/lock-homes.ts'
+import { lockHomes, onlyHome } from '../link/lock-homes.ts'
+import { Protocol } from '../link/protocol.ts'
+import { Replica } from '../replica/replica.ts'
+import { keeps } from '../replication/rules.ts'
+import type { Storage, StorageError } from '../storage/common/port.ts'
+import { FencedStorage } from '../storage/fenced.ts'
+import type { ClusterNodeHealth, ClusterNodeOptions } from './cluster-node-options.ts'
+import { deferredCalls } from './deferred-calls.ts'
+import { GroupKeeper } from './group-keeper.ts'
+import { DEFAULT_SNAPSHOTS, INFLIGHT, READ_RATE, WINDOW } from './single-node.ts'
+import { StrayRequests } from './stray-requests.ts'
+
+export type { ClusterNodeHealth, ClusterNodeOptions } from './cluster-node-options.ts'
+
+/** How often timeouts are checked, because no event announces them. */
+const TICK_MS = 50
+/** How often the cluster log is read, and announcements are repeated (ms). */
+const CLUSTER_LOG_POLL_MS = 1_000
+
+export class ClusterNode {
+  readonly membership: Membership
+  readonly groups: GroupKeeper
+  readonly automation: Automation
+  readonly notices: Notices
+  readonly #options: ClusterNodeOptions
+  readonly #runtime: Runtime
+  readonly #storage: Storage
+  readonly #onLoss: (error: StorageError) => void
+  readonly #reachability: Reachability
+  readonly #writer: bigint
+  readonly #protocol: Protocol
+  readonly #directory: RmDirectory
+  readonly #server: LinkServer
+  readonly #peers: Peers
+  readonly #gateways = new Set<GatewayLink>()
+  readonly #cluster: ClusterFollower
+  readonly #heartbeats: StoreHeartbeat
+  readonly #replicas: Replicas
+  readonly #strays: StrayRequests
+  readonly #later: (then: () => void) => void
+  readonly #scratch = new Writer(1024)
+  #homes: LockHomes | null = null
+  #address: AddressInfo | null = null
+  /** What this node announces: `serves` tells gateways, and `leads` other nodes, what it leads; `follows` tells other nodes how far it has read. */
+  readonly #announcements = {
+    leads: new Announcement((frame) => this.#peers.sendAll(frame)),
+    serves: new Announcement((frame) => {
+      for (const gateway of this.#gateways) gateway.send(frame)
+    }),
+    follows: new Announcement((frame) => this.#peers.sendAll(frame))
+  }
+  #clusterReadAt = 0
+  #ticking: (() => void) | null = null
+  #deciding = false
+  #closed = false
+
+  constructor(options: ClusterNodeOptions) {
+    const { cluster, name, storeId, rules, key = '', acceptedKey = '', logger, runtime = systemRuntime } = options
+    this.#options = options
+    this.#runtime = runtime
+    const fenced = new FencedStorage(options.storage, logger)
+    const storage = (this.#storage = options.metrics?.measured(fenced) ?? fenced)
+    const onLoss = (this.#onLoss = fenced.fence)
+    this.#later = deferredCalls(runtime)
+    const writer = (this.#writer = runtime.id())
+    const protocol = (this.#protocol = new Protocol(options.newestProtocol))
+    this.#directory = new RmDirectory(() => runtime.steady())
+    this.#cluster = new ClusterFollower({
+      lane: storage.lane('meta'),
+      storage,
+      storeId,
+      onLoss,
+      cluster,
+      node: name,
+      writer,
+      protocol,
+      logger,
+      now: () => runtime.steady(),
+      sleep: (ms) => runtime.sleep(ms),
+      abandoned: () => this.#closed,
+      apply: () => this.#clusterChanged(),
+      expelled: () => void this.stop(0)
+    })
+    this.#heartbeats = new StoreHeartbeat({ lane: storage.lane('pulse'), clock: runtime, cluster, name, writer })
+    this.#peers = new Peers({
+      identity: { role: f.LinkRole.Node, cluster, name, writer, key, acceptedKey, protocol },
+      logger,
+      runtime,
+      changed: () => this.#decideSoon(),
+      up: (peer) => this.#introduce(peer)
+    })
+    this.notices = new Notices({ clock: runtime, protocol, peers: this.#peers })
+    const { state } = this.#cluster.log
+    this.#reachability = new Reachability({
+      name,
+      cluster: state,
+      peers: this.#peers,
+      heartbeats: this.#heartbeats,
+      clock: runtime,
+      logger,
+      gateways: () => this.#gateways.size
+    })
+    this.#replicas = new Replicas({
+      ...{ name, rules },
+      clock: runtime,
+      cluster: state,
+      peers: this.#peers,
+      heartbeats: this.#heartbeats,
+      reachability: this.#reachability,
+      storeSilence: () => this.#cluster.log.silence,
+      create: (fragment) => this.#create(fragment, state)
+    })
+    const countFragments = () =>
+      this.#cluster.look(true).then(() => (this.#cluster.trouble === null ? state.total : null))
+    this.#strays = new StrayRequests(
+      keeps(options, 'proven-finished') ? countFragments : async () => 0,
+      this.#replicas,
+      runtime
+    )
+    this.groups = new GroupKeeper({
+      storage,
+      onLoss,
+      cluster,
+      node: name,
+      writer,
+      runtime,
+      replicas: () => this.#replicas.all(),
+      closed: () => this.#closed
+    })
+    this.membership = new Membership({
+      ...{ name, rules, clock: runtime, cluster: this.#cluster, peers: this.#peers, heartbeats: this.#heartbeats },
+      holds: () => ({
+        replicas: this.#replicas.size,
+        leads: this.#replicas.ledFragments().map(({ fragment }) => fragment)
+      })
+    })
+    this.automation = new Automation({
+      ...{ name, rules, runtime, logger, cluster: this.#cluster, peers: this.#peers, heartbeats: this.#heartbeats },
+      led: () => this.#replicas.all().flatMap(([, one]) => (one.role === 'leader' ? countersOf(one) : [])),
+      busy: options.busy ?? (() => 0),
+      missing: () => this.#replicas.missing,
+      isUnreachable: () => this.#reachability.isUnreachable,
+      announce: (frame) => {
+        this.#peers.sendAll(frame)
+        for (const gateway of this.#gateways) gateway.send(frame)
+      },
+      ...(options.automationRules && { automationRules: options.automationRules })
+    })
+    this.#server = new LinkServer({
+      ...{ cluster, name, writer, key, acceptedKey, protocol, logger, audit: options.audit, runtime },
+      isMember: (link) => [...state.members.values()].some((member) => member.link === link),
+      gateway: (connection, hello) => this.#addGateway(new GatewayLink(hello, connection, this.#gatewayOwner())),
+      node: (_connection, hello) => this.#addNode(hello.name, hello.writer)
+    })
+  }
+
+  #create(fragment: number, state: ClusterState): Replica {
+    const { cluster, name, settings, snapshots, logger, inflight } = this.#options
+    const { audit, tracing, metrics, without, historySettings } = this.#options
+    // They never change, and all fragments share them: it takes milliseconds to build them.
+    const homes = state.fragments > 1 ? (this.#homes ??= lockHomes(state)) : onlyHome(fragment)
+    return new Replica({
+      cluster,
+      fragment,
+      node: name,
+      writer: this.#writer,
+      window: WINDOW,
+      inflight: inflight ?? INFLIGHT,
+      storage: this.#storage,
+      onLoss: this.#onLoss,
+      settings: {
+        ...DEFAULT_SETTINGS,
+        ...{ homes, protocol: this.#protocol },
+        ...settings,
+        limits: sharedLimits(settings?.limits ?? DEFAULT_LIMITS, state.settings)
+      },
+      snapshots: { ...DEFAULT_SNAPSHOTS, readRate: READ_RATE, ...snapshots },
+      clock: this.#runtime,
+      logger,
+      ...{ audit, tracing, metrics, without, historySettings },
+      downstream: () => this.#directory,
+      between: (from, to, term, message, trace) => this.#between(from, to, term, message, trace),
+      fullFollower: () => this.#peers.fullestHolder(fragment),
+      changed: () => this.#decideSoon(),
+      // Sent without urgency: a new leader reads the log to its end anyway.
+      confirmed: (record) =>
+        this.#peers.sendHolders(fragment, state.nodesOf(fragment), { type: f.Appended.code, fragment, record })
+    })
+  }
+
+  /** Sends a message to the leader of another fragment, here or on another node. It is lost if no leader is known. */
+  #between(from: number, to: number, term: number, message: HomeMessage, trace: string): void {
+    const local = this.#replicas.get(to)
+    // Deferred, because the other fragment may be in the middle of a step.
+    if (local?.role === 'leader') return this.#later(() => local.between(from, term, message, trace))
+    const leader = this.#peers.leaderOf(to)
+    if (!leader) return
+    this.#scratch.pos = 0
+    writeHomeMessage(this.#scratch, message)
+    const frame = { type: f.Between.code, from, to, term, trace, body: this.#scratch.written }
+    leader.peer.send(frame, message.type === RowsFreed.code)
+  }
+
+  #gatewayOwner() {
+    return {
+      directory: this.#directory,
+      request: this.#strays.request.bind(this.#strays),
+      resources: (resourceIds: readonly string[]) => this.#replicas.resources(resourceIds),
+      placeChanged: () => this.#sendGateways(),
+      used: (gateway: GatewayLink) => {
+        for (const other of this.#gateways) if (other !== gateway && other.writer === gateway.writer) other.replaced()
+      }
+    }
+  }
+
+  #addGateway(gateway: GatewayLink): LinkEnd {
+    this.#gateways.add(gateway)
+    this.#options.logger.info({ gateway: gateway.name }, 'a gateway connected')
+    this.#introduce(gateway)
+    return {
+      frame: (frame) => gateway.frame(frame),
+      closed: () => {
+        this.#gateways.delete(gateway)
+        gateway.closed()
+        this.#sendGateways()
+        this.#options.logger.info({ gateway: gateway.name }, 'a gateway disconnected')
+      }
+    }
+  }
+
+  /** Another node has dialled this one. If its store has another id, its records and marks are those of other logs. */
+  #addNode(name: string, writer: bigint): LinkEnd {
+    const { log } = this.#cluster
+    if (!log.state.members.has(name)) this.#clusterReadAt = 0
+    let born = ''
+    return {
+      frame: (frame) => {
+        if (frame.type === f.View.code) born = this.#onView(name, frame.json)
+        else if (born === '' || log.clusterId === '' || born === log.clusterId) this.#onFrame(name, frame)
+      },
+      closed: this.#peers.onLink(name, writer)
+    }
+  }
+
+  /** Returns the id of the other node's store. */
+  #onView(name: string, json: string): string {
+    const { born, version } = JSON.parse(json) as { born: string; version: number }
+    const { log } = this.#cluster
+    if (version <= log.version) return born
+    // A node that has just joined steps aside if nobody dials it, so this cannot wait for stale reads to catch up.
+    if (log.state.members.has(name)) this.#clusterReadAt = 0
+    else void this.#cluster.look(true)
+    return born
+  }
+
+  /** Sends a new peer or gateway everything that it has to know. */
+  #introduce(other: { send(frame: f.LinkFrame): void }): void {
+    other.send(viewFrame(this.#cluster.log))
+    other.send({ type: f.Leads.code, list: this.#replicas.ledFragments() })
+    other.send(this.#replicas.followsFrame())
+  }
+
+  /** Gateways do not know each other: the nodes tell each of them about the others. */
+  #sendGateways(): void {
+    const places = [...this.#gateways].flatMap(({ place }) => place ?? [])
+    for (const gateway of this.#gateways) gateway.send({ type: f.Gateways.code, json: JSON.stringify(places) })
+  }
+
+  /** Handles a frame from another node, on the link that the other node dialled. */
+  #onFrame(name: string, frame: f.LinkFrame): void {
+    switch (frame.type) {
+      case f.Appended.code:
+        return this.#replicas.appended(frame.fragment, frame.record)
+      case f.Between.code: {
+        const message = readHomeMessage(frame.body)
+        if (message) this.#replicas.get(frame.to)?.between(frame.from, frame.term, message, frame.trace)
+        return
+      }
+      case f.Notice.code:
+        return this.notices.received(name, frame.json)
+      case f.LeadTransferred.code:
+        this.#peers.stoppedLeading(name, frame.fragment)
+        return this.#replicas.leadTransferred(frame.fragment, frame.index, frame.to)
+      default:
+        this.#peers.onFrame(name, frame)
+    }
+  }
+
+  /** Lets the cluster use the newest protocol, if all its processes support it. `by` wants it. */
+  confirmUpgrade(by = ''): Promise<UpgradeAnswer> {
+    return confirmUpgrade({ ...this.#parts, protocol: this.#protocol, gateways: this.#gateways, by })
+  }
+
+  changeSettings(wanted: Readonly<Record<string, number>>, by = ''): Promise<SettingsAnswer> {
+    return changeSettings(this.#parts, wanted, by)
+  }
+
+  get #parts() {
+    const { name, rules } = this.#options
+    return { name, rules, clock: this.#runtime, cluster: this.#cluster, peers: this.#peers }
+  }
+
+  /** What was changed in the cluster, by whom and why, the newest last. */
+  get events(): readonly ClusterEvent[] {
+    return this.#cluster.log.state.events
+  }
+
+  get status(): ClusterStatus {
+    const { cluster, name, rules } = this.#options
+    return statusOf({
+      ...{ cluster, name, rules, state: this.#cluster.log.state, peers: this.#peers },
+      holds: new Set(this.#replicas.all().flatMap(([fragment, { role }]) => (role === 'starting' ? [] : fragment))),
+      leads: new Set(this.#replicas.ledFragments().map(({ fragment }) => fragment)),
+      silence: (member) => this.automation.silence(member),
+      loads: this.automation.newest?.loads ?? new Map()
+    })
+  }
+
+  /** Starts to accept links. Resolves with the address. */
+  async listen(): Promise<AddressInfo> {
+    this.#address = await this.#server.listen(this.#options.host, this.#options.port)
+    return this.#address
+  }
+
+  /**
+   * Joins the cluster. Resolves when every replica here has read its log, or cannot, or the cluster refuses this node's key: see `health`.
+   * @param http `host:port` of this node's HTTP server
+   */
+  async start(http: string): Promise<void> {
+    this.#heartbeats.beat()
+    if (await this.#isWelcome()) return this.#join(http)
+    this.#joinLater(http).catch((err) => this.#closed || this.#options.logger.error({ err }, 'the node cannot join'))
+  }
+
+  async #isWelcome(): Promise<boolean> {
+    const { log } = this.#cluster
+    await log.readOn()
+    const { members } = log.state
+    if (members.has(this.#options.name) || this.#closed) return true
+    this.#peers.set(members.values())
+    return this.#reachability.isWelcome()
+  }
+
+  /** The cluster may be about to change to this node's key. */
+  async #joinLater(http: string): Promise<void> {
+    do await this.#runtime.sleep(CLUSTER_LOG_POLL_MS)
+    while (!this.#closed && !(await this.#isWelcome()))
+    if (!this.#closed) await this.#join(http)
+  }
+
+  async #join(http: string): Promise<void> {
+    const { name, rules, learner, advertise, hasDefaultName } = this.#options
+    const { address, port } = this.#address!
+    const link = advertise ?? formatAddress({ address: reachable(address), port })
+    await this.#cluster.join({ name, link, http }, rules, learner, hasDefaultName)
+    this.#tick()
+    await this.#replicas.read
+  }
+
+  /** Adapts this node to the cluster log; see ClusterFollower. */
+  #clusterChanged(): void {
+    const { state, version } = this.#cluster.log
+    const members = [...state.members.values()]
+    const list = members.map(({ name, role }) => (role === 'member' ? name : `${name} (${role})`))
+    this.#options.logger.info({ members: list, version }, 'the cluster has changed')
+    this.#peers.set(members)
+    const view = viewFrame(this.#cluster.log)
+    for (const gateway of this.#gateways) gateway.send(view)
+    this.#peers.sendAll(view)
+    this.#options.historySettings?.share(state.total)
+    this.#replicas.placementChanged()
+    for (const [fragment, decision] of state.decisions)
+      this.#replicas.get(fragment)?.decideClosure(decision, state.closed.has(fragment))
+  }
+
+  #tick(): void {
+    if (this.#closed) return
+    this.#ticking = this.#runtime.timer(TICK_MS, () => this.#tick())
+    this.#directory.sweep()
+    this.automation.tick()
+    const now = this.#runtime.steady()
+    if (now - this.#clusterReadAt >= CLUSTER_LOG_POLL_MS) {
+      this.#clusterReadAt = now
+      for (const announcement of Object.values(this.#announcements)) announcement.expire()
+      void this.#cluster.look()
+    }
+    this.#decide()
+  }
+
+  /** Decides at the end of this turn of the event loop, because several things may change in one turn. */
+  #decideSoon(): void {
+    if (this.#deciding) return
+    this.#deciding = true
+    this.#runtime.defer(() => {
+      this.#deciding = false
+      if (!this.#closed) this.#decide()
+    })
+  }
+
+  #decide(): void {
+    this.#replicas.decide()
+    // First, so that no node waits for one that is not ready.
+    this.#announcements.follows.update(this.#replicas.followsFrame())
+    this.#announcements.leads.update({ type: f.Leads.code, list: this.#replicas.ledFragments(true) })
+    this.#announcements.serves.update({ type: f.Leads.code, list: this.#replicas.ledFragments() })
+  }
+
+  /** Transfers its leads within `ms`, and closes its links. The store stays open: whoever opened it closes it. */
+  async stop(ms: number): Promise<void> {
+    await this.#replicas.stop(ms)
+    this.#decide()
+    // Give the others time to read the last frames: closing a connection with unread data may discard them.
+    await this.#runtime.sleep(20)
+    this.abort()
+  }
+
+  /** Ends at once without notifying anybody, like a killed process. */
+  abort(): void {
+    this.#closed = this.notices.isClosed = true
+    this.#ticking?.()
+    this.#heartbeats.stop()
+    this.#server.close()
+    this.#peers.close()
+    this.#replicas.abort()
+  }
+
+  /** The replica of a fragment, if this node has one. */
+  fragment(fragment: number): Replica | undefined {
+    return this.#replicas.get(fragment)
+  }
+
+  get health(): ClusterNodeHealth {
+    const { name, storage } = this.#options
+    const members = [...this.#cluster.log.state.members.values()].map((member) => ({
+      ...member,
+      up: member.name === name || (this.#peers.get(member.name)?.isUp ?? false)
+    }))
+    return {
+      name,
+      store: storage.url,
+      storeId: this.#cluster.log.storeId,
+      trouble: this.#reachability.trouble ?? this.#cluster.trouble,
+      protocol: { inUse: this.#protocol.inUse, newest: this.#protocol.newest },
+      members,
+      gateways: [...this.#gateways].map((gateway) => gateway.name),
+      fragments: this.#replicas.health,
+      missingReplicas: this.#replicas.missing
+    }
+  }
+}

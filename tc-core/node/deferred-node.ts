@@ -1,0 +1,114 @@
+// The node of this process, as the gateway sees it. Until the store is open it has no fragments, and requests are parked.
+import { withoutLogin } from '../base/secrets.ts'
+import type { Client, Downstream, LinkRequest, Upstream } from '../link/contract.ts'
+import type { GroupRecord } from '../link/group-state.ts'
+import type { LockHomes } from '../link/lock-homes.ts'
+import { type NodeHealth, SingleNode, type SingleNodeOptions } from './single-node.ts'
+
+const NONE: readonly number[] = []
+
+export class DeferredNode implements Upstream {
+  downstream: Downstream | null = null
+  readonly #options: SingleNodeOptions & { readonly kv: string }
+  #node: SingleNode | null = null
+  #opening: Promise<void> | null = null
+  #trouble = 'the store is being opened'
+  readonly #stopping = new AbortController()
+
+  /** Waits for the store. */
+  readonly groups: GroupRecord = {
+    change: async (change) => (await this.#opened()).groups.change(change),
+    openTransactions: async (groups) => (await this.#opened()).groups.openTransactions(groups)
+  }
+
+  constructor(options: SingleNodeOptions & { readonly kv: string }) {
+    this.#options = options
+  }
+
+  /** Opens the store; rejects with SEATA_STORE_OPEN_FAILED. Waits for a store that does not answer. */
+  open(): Promise<void> {
+    return (this.#opening ??= this.#open())
+  }
+
+  async #open(): Promise<void> {
+    const { signal } = this.#stopping
+    let node: SingleNode
+    try {
+      const onRetry = ({ message }: Error) => {
+        this.#trouble = message
+      }
+      node = await SingleNode.open({ ...this.#options, signal, onRetry })
+    } catch (error) {
+      if (signal.aborted) return
+      this.#trouble = (error as Error).message
+      throw error
+    }
+    if (signal.aborted) return node.stop(0)
+    node.downstream = this.downstream
+    this.#node = node
+    this.downstream?.fragmentsChanged()
+  }
+
+  async #opened(): Promise<SingleNode> {
+    await this.open()
+    if (!this.#node) throw new Error(this.#trouble)
+    return this.#node
+  }
+
+  /** Resolves when every fragment serves, or is found to be unable to: see `health`. The time depends on the length of the log. */
+  async start(): Promise<void> {
+    await this.open()
+    await this.#node?.start()
+  }
+
+  async stop(ms: number): Promise<void> {
+    this.#stopping.abort()
+    await this.#node?.stop(ms)
+  }
+
+  get health(): NodeHealth {
+    return this.#node?.health ?? { ok: false, store: this.store, storeId: '', fsyncs: null, fragments: [] }
+  }
+
+  /** What is wrong, in words. */
+  get troubles(): string[] {
+    if (!this.#node) return [this.#trouble]
+    return this.#node.health.fragments.flatMap(({ fragment, trouble }) =>
+      trouble === null ? [] : [`fragment ${fragment}: ${trouble}`]
+    )
+  }
+
+  /** The URL of the store, without secrets. */
+  get store(): string {
+    return this.#node?.store ?? withoutLogin(this.#options.kv)
+  }
+
+  request(request: LinkRequest): void {
+    if (this.#node) this.#node.request(request)
+    else request.refuse('unavailable')
+  }
+
+  rmServes(client: Client, resourceIds: readonly string[]): void {
+    this.#node?.rmServes(client, resourceIds)
+  }
+
+  rmDrops(): void {}
+
+  clientGone(_client: Client): void {}
+
+  openFragments(client: Client, all = false): readonly number[] {
+    return this.#node?.openFragments(client, all) ?? NONE
+  }
+
+  serves(fragment: number): boolean {
+    return this.#node?.serves(fragment) ?? false
+  }
+
+  exists(fragment: number): boolean {
+    return this.#node?.exists(fragment) ?? false
+  }
+
+  get tableHomes(): LockHomes | null {
+    return this.#node?.tableHomes ?? null
+  }
+}

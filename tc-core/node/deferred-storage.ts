@@ -1,0 +1,71 @@
+// A store that can be passed around before it is opened, so that a start can check everything else first. Until then its calls fail.
+
+import type { Logger } from '../base/logger.ts'
+import { withoutLogin } from '../base/secrets.ts'
+import { type Lane, type Storage, StorageError } from '../storage/common/port.ts'
+import { openStorage } from '../storage/open.ts'
+import { whenStoreAnswers } from './open-store.ts'
+
+export class DeferredStorage implements Storage {
+  #address: string
+  readonly #closing = new AbortController()
+  #storage: Storage | null = null
+
+  constructor(address: string) {
+    this.#address = address
+  }
+
+  /**
+   * Opens the store. Waits for one that does not answer until `close` is called. Rejects with SEATA_STORE_OPEN_FAILED.
+   * @param address if it was not known before
+   */
+  async open(logger: Logger, address = this.#address): Promise<void> {
+    this.#address = address
+    const { signal } = this.#closing
+    const storage = await whenStoreAnswers(() => openStorage(this.#address, signal), { logger, signal })
+    if (signal.aborted) await storage.close()
+    else this.#storage = storage
+  }
+
+  get url(): string {
+    return this.#storage?.url ?? withoutLogin(this.#address)
+  }
+
+  get linearizableReads(): boolean {
+    return this.#storage?.linearizableReads ?? false
+  }
+
+  get maxValueBytes(): number {
+    return this.#storage?.maxValueBytes ?? 0
+  }
+
+  get embedded(): boolean {
+    return this.#storage?.embedded ?? false
+  }
+
+  get flushes(): number {
+    return this.#storage?.flushes as number
+  }
+
+  lane(name: string): Lane {
+    if (this.#storage) return this.#storage.lane(name)
+    let opened: Lane | undefined
+    const lane = () => {
+      opened ??= this.#storage?.lane(name)
+      if (!opened) throw new StorageError('the store is being opened')
+      return opened
+    }
+    return {
+      setIfAbsent: async (key, value, after) => lane().setIfAbsent(key, value, after),
+      get: async (key) => lane().get(key),
+      getMany: async (keys) => lane().getMany(keys),
+      set: async (key, value) => lane().set(key, value),
+      delete: async (keys) => lane().delete(keys)
+    }
+  }
+
+  async close(): Promise<void> {
+    this.#closing.abort()
+    await this.#storage?.close()
+  }
+}

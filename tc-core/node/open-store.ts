@@ -1,0 +1,38 @@
+// Lets a start wait for a store that does not answer, so that the processes of a site can be started in any order.
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Logger } from '../base/logger.ts'
+import { Abandoned } from '../replication/slot.ts'
+import { StoreUnavailable } from '../storage/common/port.ts'
+
+export interface StoreWaitOptions {
+  readonly logger: Logger
+  /** Ends the wait: the last failure is thrown. */
+  readonly signal?: AbortSignal | undefined
+  /** Receives the reason before each retry. */
+  readonly onRetry?: ((why: Error) => void) | undefined
+}
+
+const PAUSE_MS = 500
+
+/** Retries `open`, which gives up after some seconds, until the store answers. Errors that waiting cannot solve are thrown at once. */
+export async function whenStoreAnswers<T>(
+  open: () => Promise<T>,
+  { logger, signal, onRetry }: StoreWaitOptions
+): Promise<T> {
+  for (;;) {
+    try {
+      return await open()
+    } catch (error) {
+      if (signal?.aborted || !isTemporary(error)) throw error
+      logger.warn({ err: error }, 'the store does not answer: retrying')
+      onRetry?.(error as Error)
+      await sleep(PAUSE_MS, undefined, { ref: true, ...(signal && { signal }) }).catch(() => {})
+      if (signal?.aborted) throw error
+    }
+  }
+}
+
+/** The store did not answer, or stopped answering after it was opened. */
+function isTemporary(error: unknown): boolean {
+  return error instanceof Error && (error.cause instanceof StoreUnavailable || error.cause instanceof Abandoned)
+}

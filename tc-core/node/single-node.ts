@@ -1,0 +1,282 @@
+// The node of a coordinator without a cluster: it holds all fragments and serves the gateway of the same process.
+
+import type { Audit } from '../base/audit.ts'
+import { DEFAULT_LIMITS } from '../base/limits.ts'
+import type { Logger } from '../base/logger.ts'
+import { type Runtime, systemRuntime } from '../base/runtime.ts'
+import { bootstrap, type Grown } from '../cluster/metadata/bootstrap.ts'
+import { LayoutWatch } from '../cluster/metadata/layout-watch.ts'
+import { DEFAULT_SETTINGS, type Settings } from '../core/step/settings.ts'
+import { DEFAULT_HISTORY, type HistoryOptions, HistorySettings } from '../history/settings.ts'
+import type { Client, Downstream, LinkRequest, Upstream } from '../link/contract.ts'
+import { type LockHomes, lockHomes, onlyHome, tablesHaveHomes } from '../link/lock-homes.ts'
+import { Protocol } from '../link/protocol.ts'
+import { withRoom } from '../link/room.ts'
+import type { FragmentHealth } from '../replica/common/fragment-health.ts'
+import type { NodeMetrics } from '../replica/common/metrics.ts'
+import type { SnapshotPolicy } from '../replica/common/replica-options.ts'
+import type { Storage } from '../storage/common/port.ts'
+import { FencedStorage } from '../storage/fenced.ts'
+import { openStorage } from '../storage/open.ts'
+import type { Tracing } from '../telemetry/tracing.ts'
+import { deferredCalls } from './deferred-calls.ts'
+import { GroupKeeper } from './group-keeper.ts'
+import { type StoreWaitOptions, whenStoreAnswers } from './open-store.ts'
+import { Standalone } from './standalone.ts'
+import { StrayRequests } from './stray-requests.ts'
+
+export { DEFAULT_SETTINGS } from '../core/step/settings.ts'
+export { openStorage, STORAGE_URLS } from '../storage/open.ts'
+
+export interface SingleNodeOptions {
+  readonly cluster: string
+  /** Name of this node in logs and health reports. */
+  readonly name: string
+  readonly fragments: number
+  /** For a new store, default 1: see link/lock-homes.ts. */
+  readonly lockParts?: number
+  /** If the store belonged to a cluster that has grown. */
+  readonly grown?: Grown
+  /** For `open`: if not empty, a store with another id is refused. */
+  readonly storeId?: string
+  readonly settings?: Partial<Settings>
+  /** Default: the newest one. A cluster on the same store may use an earlier one. */
+  readonly protocol?: Protocol
+  readonly snapshots?: Partial<SnapshotPolicy>
+  readonly logger: Logger
+  /** Is told of requests that an application may not make. */
+  readonly audit?: Audit | undefined
+  readonly runtime?: Runtime
+  /** Default: tracing is off. */
+  readonly tracing?: Tracing | undefined
+  readonly metrics?: NodeMetrics | undefined
+  /** Of ended transactions. Default: none; for `open`, DEFAULT_HISTORY. */
+  readonly history?: Omit<HistoryOptions, 'fragments'> | undefined
+}
+
+export interface NodeHealth {
+  readonly ok: boolean
+  readonly store: string
+  /** Empty until the store has been read. */
+  readonly storeId: string
+  /** Flushes to disk since the start; null when the store does not report them. */
+  readonly fsyncs: number | null
+  readonly fragments: readonly FragmentHealth[]
+}
+
+/** Appends that any leader may have in flight. No record contains this number, so it must stay the same in every version. */
+export const WINDOW = 2
+/** Appends in flight to the store. A second one would only make records smaller. */
+export const INFLIGHT = 1
+
+export const DEFAULT_SNAPSHOTS: SnapshotPolicy = { records: 200_000, bytes: 64 * 1024 * 1024, ms: 600_000 }
+/** For clusters, see SnapshotPolicy. A node reads ten times as much, but for several fragments at once, and then their logs. */
+export const READ_RATE = 10_000
+
+/** Begins between two checks for room, as a share of `maxTransactions`: far less than the room that a nearly full fragment has left. */
+const UNCHECKED_SHARE = 0.001
+
+export class SingleNode implements Upstream {
+  downstream: Downstream | null = null
+  readonly #storage: Storage
+  readonly #ownsStorage: boolean
+  readonly #storeId: string
+  readonly #fragments: Standalone[] = []
+  readonly #create: (fragment: number) => Standalone
+  readonly #historySettings: HistorySettings | undefined
+  readonly #layout: LayoutWatch
+  readonly #strays: StrayRequests
+  #open: readonly number[] = []
+  /** While all fragments have room, `openFragments` skips the check this many times. */
+  readonly #maxUnchecked: number
+  #unchecked = 0
+  readonly tableHomes: LockHomes | null
+  readonly groups: GroupKeeper
+  #isClosed = false
+
+  /** Opens the store, and waits for one that does not answer until `signal` ends the start. Rejects with SEATA_STORE_OPEN_FAILED. */
+  static async open(options: SingleNodeOptions & StoreWaitOptions & { readonly kv: string }): Promise<SingleNode> {
+    const { kv, cluster, name, fragments: wanted, lockParts = 1, storeId, logger } = options
+    const storage = await whenStoreAnswers(() => openStorage(kv, options.signal), options)
+    try {
+      const protocol = new Protocol()
+      const readLayout = () =>
+        bootstrap(storage, cluster, name, { fragments: wanted, lockParts, storeId }, protocol.newest, protocol)
+      const layout = await whenStoreAnswers(readLayout, options)
+      if (layout.fragments !== wanted)
+        logger.warn(
+          { fragments: layout.fragments, wanted },
+          'the store was created with another number of fragments, and keeps it'
+        )
+      const { history = DEFAULT_HISTORY } = options
+      return new SingleNode({ ...options, ...layout, protocol, storage, history }, true)
+    } catch (error) {
+      await storage.close()
+      throw error
+    }
+  }
+
+  constructor(options: SingleNodeOptions & { readonly storage: Storage }, ownsStorage = false) {
+    this.#ownsStorage = ownsStorage
+    this.#storeId = options.storeId ?? ''
+    const { cluster, name: node, logger } = options
+    const fenced = new FencedStorage(options.storage, logger)
+    const storage = (this.#storage = options.metrics?.measured(fenced) ?? fenced)
+    const onLoss = fenced.fence
+    const clock = options.runtime ?? systemRuntime
+    const writer = clock.id()
+    const later = deferredCalls(clock)
+    this.groups = new GroupKeeper({
+      storage,
+      onLoss,
+      cluster,
+      node,
+      writer,
+      runtime: clock,
+      replicas: () => this.#fragments.map(({ replica }, fragment) => [fragment, replica] as const),
+      closed: () => this.#isClosed
+    })
+    const layout = { fragments: options.fragments, lockParts: options.lockParts ?? 1 }
+    const homes = layout.fragments > 1 ? lockHomes(layout) : null
+    this.tableHomes = tablesHaveHomes(layout) ? homes : null
+    const { history, grown = { total: options.fragments, closed: new Set(), decisions: new Map() } } = options
+    const historySettings = (this.#historySettings =
+      history && HistorySettings.of({ ...history, fragments: grown.total }))
+    const { maxTransactions } = options.settings?.limits ?? DEFAULT_LIMITS
+    this.#maxUnchecked = Math.floor(maxTransactions * UNCHECKED_SHARE)
+    this.#create = (fragment) =>
+      new Standalone(
+        {
+          cluster,
+          fragment,
+          node,
+          writer,
+          window: WINDOW,
+          inflight: INFLIGHT,
+          storage,
+          onLoss,
+          settings: {
+            ...DEFAULT_SETTINGS,
+            ...{
+              limits: DEFAULT_LIMITS,
+              homes: homes ?? onlyHome(fragment),
+              ...(options.protocol && { protocol: options.protocol })
+            },
+            ...options.settings
+          },
+          snapshots: { ...DEFAULT_SNAPSHOTS, ...options.snapshots },
+          clock,
+          logger,
+          audit: options.audit,
+          tracing: options.tracing,
+          metrics: options.metrics,
+          historySettings,
+          downstream: () => this.downstream,
+          // Deferred, because the other fragment may be in the middle of a step.
+          between: (from, to, term, message, trace) =>
+            later(() => this.#fragments[to]?.replica.between(from, term, message, trace)),
+          changed: () => this.downstream?.servingChanged(fragment)
+        },
+        // One process leads all fragments. Otherwise their clients would have to know two processes.
+        () => (fragment > 0 ? this.#fragments[0]!.successor : null)
+      )
+    this.#adopt(grown)
+    this.#layout = new LayoutWatch({
+      storage,
+      onLoss,
+      cluster,
+      node,
+      writer,
+      clock,
+      logger,
+      storeId: this.#storeId,
+      adopt: (grown) => {
+        // While another process leads, it may add more.
+        if (this.#fragments[0]!.replica.role !== 'leader' || this.#isClosed) return false
+        for (const added of this.#adopt(grown)) void added.start()
+        this.#historySettings?.share(this.#fragments.length)
+        this.downstream?.fragmentsChanged()
+        return true
+      }
+    })
+    const replicas = { request: (request: LinkRequest) => this.#request(request) }
+    this.#strays = new StrayRequests(() => this.#layout.countFragments(), replicas, clock)
+  }
+
+  /** Takes over the fragments of a cluster that has used this store. Returns those that are new to this process. */
+  #adopt({ total, closed, decisions }: Grown): Standalone[] {
+    const known = this.#fragments.length
+    for (let fragment = known; fragment < total; fragment++) this.#fragments.push(this.#create(fragment))
+    this.#open = Array.from({ length: total }, (_, fragment) => fragment).filter((fragment) => !closed.has(fragment))
+    // The cluster may have ended before a fragment heard that it was opened again.
+    for (const [fragment, decision] of decisions)
+      this.#fragments[fragment]!.replica.decideClosure(decision, closed.has(fragment))
+    return this.#fragments.slice(known)
+  }
+
+  /** Resolves when every fragment serves, or cannot: see `health`. */
+  async start(): Promise<void> {
+    this.#layout.start()
+    await Promise.all(this.#fragments.map((fragment) => fragment.start()))
+  }
+
+  /** Waits for appends in flight, at most `ms`, and closes the store. */
+  async stop(ms: number): Promise<void> {
+    this.#isClosed = true
+    this.#layout.stop()
+    await Promise.all(this.#fragments.map((fragment) => fragment.stop(ms)))
+    if (this.#ownsStorage) await this.#storage.close()
+  }
+
+  get store(): string {
+    return this.#storage.url
+  }
+
+  request(request: LinkRequest): void {
+    this.#strays.request(request)
+  }
+
+  #request(request: LinkRequest): void {
+    const replica = this.#fragments[request.fragment]?.replica
+    if (!replica) return request.refuse('unavailable')
+    // If it is refused, it goes to another fragment.
+    if (request.proposed !== '' && replica.nearlyFull) request.keep()
+    replica.request(request)
+  }
+
+  rmServes(_client: Client, resourceIds: readonly string[]): void {
+    for (const { replica } of this.#fragments) replica.resources(resourceIds)
+  }
+
+  // The gateway of the same process knows the RMs and answers when it is called.
+  rmDrops(): void {}
+  clientGone(): void {}
+
+  openFragments(_client?: Client, all = false): readonly number[] {
+    if (all || this.#unchecked-- > 0) return this.#open
+    const open = withRoom(this.#open, (fragment) => this.#fragments[fragment]!.replica.nearlyFull)
+    const isRoomy = open === this.#open && !this.#fragments[open[0] ?? 0]!.replica.nearlyFull
+    this.#unchecked = isRoomy ? this.#maxUnchecked : 0
+    return open
+  }
+
+  serves(fragment: number): boolean {
+    return this.#fragments[fragment]?.replica.serving ?? false
+  }
+
+  exists(fragment: number): boolean {
+    return this.#fragments[fragment] !== undefined
+  }
+
+  get health(): NodeHealth {
+    const fragments = this.#fragments.map(({ health }) => health)
+    const { url, flushes } = this.#storage
+    return {
+      ok: this.#fragments.every(({ replica }) => replica.serving),
+      store: url,
+      storeId: this.#storeId,
+      fsyncs: flushes ?? null,
+      fragments
+    }
+  }
+}

@@ -1,0 +1,363 @@
+// A node's metrics: transactions as in Seata's own meters, fragments, their logs, and the store.
+import { SessionBegun, StatusChanged } from '../../core/model/effects.ts'
+import type { Session } from '../../core/model/global-session.ts'
+import type { State } from '../../core/state/state.ts'
+import type { Outputs } from '../../core/step/outputs.ts'
+import { type Lane, type Storage, ValueMissing, ValueTooLarge } from '../../storage/common/port.ts'
+import {
+  Counters,
+  counter,
+  type Family,
+  gauge,
+  Histogram,
+  Histograms,
+  histogram,
+  OTHER,
+  type Sample,
+  SECONDS,
+  SIZES
+} from '../../telemetry/metrics.ts'
+import { GlobalStatus } from '../../wire/messages/codes.ts'
+import { OperateResult } from '../../wire/messages/operate.ts'
+import type { FragmentHealth } from './fragment-health.ts'
+import { StoreAnswers } from './store-answers.ts'
+
+/** Maximum number of applications and groups with their own counters. Further ones are counted together. */
+const MAX_APPLICATIONS = 500
+/** Length of the interval of Seata's summaries and timers (ms). They show the last complete interval, however often they are read. */
+const INTERVAL_MS = 10_000
+
+/** Outcomes of transactions, in Seata's terms. */
+type Outcome = 'committed' | 'rollbacked' | 'failed' | '2phaseTimeout' | 'AfterCommitted' | 'AfterRollbacked'
+
+type Names = Pick<Session, 'applicationId' | 'transactionServiceGroup'>
+
+interface Interval {
+  count: number
+  ms: number
+  max: number
+}
+
+/** The counters of one application and transaction group. */
+class Application {
+  readonly names: Names
+  active = 0
+  readonly total = new Map<Outcome, number>()
+  readonly now = new Map<Outcome, Interval>()
+  last = new Map<Outcome, Interval>()
+
+  constructor(names: Names) {
+    this.names = names
+  }
+
+  add(what: Outcome, ms: number): void {
+    this.total.set(what, (this.total.get(what) ?? 0) + 1)
+    let interval = this.now.get(what)
+    if (!interval) this.now.set(what, (interval = { count: 0, ms: 0, max: 0 }))
+    interval.count++
+    interval.ms += ms
+    interval.max = Math.max(interval.max, ms)
+  }
+}
+
+const FAILED: ReadonlySet<number> = new Set([
+  GlobalStatus.CommitFailed,
+  GlobalStatus.RollbackFailed,
+  GlobalStatus.TimeoutRollbackFailed,
+  GlobalStatus.CommitRetryTimeout,
+  GlobalStatus.RollbackRetryTimeout
+])
+/**
+ * A transaction in one of these statuses was counted when its TM was answered, or when its commit was given up. `Committed` was set by an earlier leader.
+ */
+const COUNTED_BEFORE: ReadonlySet<number> = new Set([
+  GlobalStatus.AsyncCommitting,
+  GlobalStatus.CommitRetrying,
+  GlobalStatus.Committed,
+  GlobalStatus.StopCommitOrCommitRetry,
+  GlobalStatus.CommitFailed,
+  GlobalStatus.CommitRetryTimeout
+])
+const TIMED_OUT: ReadonlySet<number> = new Set([
+  GlobalStatus.TimeoutRollbackFailed,
+  GlobalStatus.CommitRetryTimeout,
+  GlobalStatus.RollbackRetryTimeout
+])
+
+/** Names may contain any separator. */
+function keyOf({ applicationId, transactionServiceGroup }: Names): string {
+  return `${applicationId.length} ${applicationId}${transactionServiceGroup}`
+}
+
+export class NodeMetrics {
+  readonly #append = new Histograms('fragment', SECONDS)
+  readonly #batch = new Histogram(SIZES)
+  readonly #applications = new Map<string, Application>()
+  /** The application that was counted last. The next transaction mostly belongs to the same one. */
+  #last: { readonly names: Names; readonly application: Application } | null = null
+  #rotatedAt = 0
+  readonly #store = new Histograms('operation', SECONDS)
+  readonly storeAnswers = new StoreAnswers()
+  readonly #storeErrors = new Counters()
+  #outages = 0
+  #leftOut = 0
+
+  #application(names: Names): Application {
+    const { applicationId, transactionServiceGroup } = names
+    const last = this.#last
+    if (last?.names.applicationId === applicationId && last.names.transactionServiceGroup === transactionServiceGroup)
+      return last.application
+    const own = { applicationId, transactionServiceGroup }
+    const isOne = this.#applications.has(keyOf(own)) || this.#applications.size < MAX_APPLICATIONS
+    const counted = isOne ? own : { applicationId: OTHER, transactionServiceGroup: OTHER }
+    const key = keyOf(counted)
+    let application = this.#applications.get(key)
+    if (!application) this.#applications.set(key, (application = new Application(counted)))
+    this.#last = { names: own, application }
+    return application
+  }
+
+  /** This node has begun (1) or ceased (-1) to lead the fragment, and counts its live transactions accordingly. */
+  leadChanged(state: State, sign: 1 | -1): void {
+    for (const session of state.sessions.awake()) this.#application(session).active += sign
+    for (const { count, ...names } of state.sessions.applications) this.#application(names).active += sign * count
+  }
+
+  /** Counts the results of a step. */
+  stepped(out: Outputs, state: State, now: number): void {
+    this.#rotate(now)
+    for (const effect of out.effects) {
+      if (effect.type === SessionBegun.code) this.#application(effect).active++
+      if (effect.type !== StatusChanged.code) continue
+      const session = state.sessions.get(effect.xid) ?? out.ended.find((e) => e.session.xid === effect.xid)?.session
+      if (!session) continue
+      const application = this.#application(session)
+      if (effect.status === GlobalStatus.AsyncCommitting) {
+        // An operator continues a commit that was counted before.
+        if (!isOfOperator(out)) application.add('committed', now - session.beginTime)
+      } else if (FAILED.has(effect.status)) application.add('failed', now - session.beginTime)
+      if (TIMED_OUT.has(effect.status)) application.add('2phaseTimeout', 0)
+    }
+    for (const { session, status, before } of out.ended) {
+      const application = this.#application(session)
+      application.active--
+      const what = outcomeOf(before, status)
+      if (what) application.add(what, now - session.beginTime)
+    }
+  }
+
+  /** A record was confirmed after `ms`, and released this many replies and calls. */
+  appended(fragment: number, outputs: number, ms: number, traceId?: string): void {
+    this.#append.add(String(fragment), ms / 1000, traceId)
+    this.#batch.add(outputs)
+  }
+
+  /** Counts an outage of the store. */
+  outage(): void {
+    this.#outages++
+  }
+
+  /** Counts an ended transaction that is not recorded, because too many end. */
+  historyLeftOut(): void {
+    this.#leftOut++
+  }
+
+  #rotate(now: number): void {
+    if (now - this.#rotatedAt < INTERVAL_MS) return
+    const isNext = now - this.#rotatedAt < 2 * INTERVAL_MS
+    this.#rotatedAt = now
+    for (const application of this.#applications.values()) {
+      application.last = isNext ? new Map(application.now) : new Map()
+      application.now.clear()
+    }
+  }
+
+  /** Wraps the store and measures its calls. */
+  measured(storage: Storage): Storage {
+    const time = async <T>(operation: string, call: () => Promise<T>): Promise<T> => {
+      const start = performance.now()
+      this.storeAnswers.called(start)
+      try {
+        const result = await call()
+        this.storeAnswers.answered(performance.now())
+        return result
+      } catch (error) {
+        // Usually the earlier record was trimmed: that is an answer, and no error.
+        if (error instanceof ValueMissing) {
+          this.storeAnswers.answered(performance.now())
+          throw error
+        }
+        if (error instanceof ValueTooLarge) this.storeAnswers.answered(performance.now())
+        else this.storeAnswers.failed((error as Error).message)
+        this.#storeErrors.add(`${operation} ${kindOf(error)}`)
+        throw error
+      } finally {
+        this.#store.add(operation, (performance.now() - start) / 1000)
+      }
+    }
+    const lane = (name: string): Lane => {
+      const inner = storage.lane(name)
+      return {
+        setIfAbsent: (key, value, after) => time('setIfAbsent', () => inner.setIfAbsent(key, value, after)),
+        get: (key) => time('get', () => inner.get(key)),
+        getMany: (keys) => time('getMany', () => inner.getMany(keys)),
+        set: (key, value) => time('set', () => inner.set(key, value)),
+        delete: (keys) => time('delete', () => inner.delete(keys))
+      }
+    }
+    return {
+      get url() {
+        return storage.url
+      },
+      get linearizableReads() {
+        return storage.linearizableReads
+      },
+      get maxValueBytes() {
+        return storage.maxValueBytes
+      },
+      get embedded() {
+        return storage.embedded ?? false
+      },
+      get flushes() {
+        return storage.flushes as number
+      },
+      lane,
+      close: () => storage.close()
+    }
+  }
+
+  families(node: string, fragments: () => readonly FragmentHealth[]): Family[] {
+    const each = (value: (f: FragmentHealth) => number) => () =>
+      fragments().map((f) => ({ labels: { node, fragment: f.fragment }, value: value(f) }))
+    const leads = (value: (f: FragmentHealth) => number) => () =>
+      fragments()
+        .filter((f) => f.role === 'leader')
+        .map((f) => ({ labels: { node, fragment: f.fragment }, value: value(f) }))
+    return [
+      gauge('seata_transaction', "Transactions, as in Seata's own metrics.", () => this.#seata()),
+      gauge('seata_fragment_role', '1, with the role of the replica as a label.', () =>
+        fragments().map((f) => ({ labels: { node, fragment: f.fragment, role: f.role }, value: 1 }))
+      ),
+      gauge(
+        'seata_fragment_up',
+        '0 if the replica fails.',
+        each((f) => (f.trouble === null ? 1 : 0))
+      ),
+      gauge(
+        'seata_fragment_term',
+        'Term: grows with each change of leader.',
+        each((f) => f.term)
+      ),
+      gauge(
+        'seata_fragment_index',
+        'Last record that the replica has read.',
+        each((f) => f.index)
+      ),
+      gauge(
+        'seata_fragment_snapshot_index',
+        'Record of the last snapshot.',
+        each((f) => f.snapshotIndex)
+      ),
+      gauge(
+        'seata_fragment_transactions',
+        'Live transactions, at the leader.',
+        leads((f) => f.transactions)
+      ),
+      gauge(
+        'seata_fragment_saturation',
+        'Live transactions as a share of maxTransactions, 0 to 1.',
+        leads((f) => f.transactions / f.maxTransactions)
+      ),
+      gauge(
+        'seata_fragment_locks',
+        'Locked rows, at the leader.',
+        leads((f) => f.locks)
+      ),
+      counter(
+        'seata_fragment_requests_total',
+        'Requests since this node leads.',
+        leads((f) => f.requests)
+      ),
+      counter(
+        'seata_log_appends_total',
+        'Records appended since this node leads.',
+        leads((f) => f.appends)
+      ),
+      gauge(
+        'seata_log_inflight',
+        'Records that are not confirmed yet.',
+        leads((f) => f.inflight)
+      ),
+      histogram('seata_log_append_duration_seconds', 'Time from an append to its confirmation.', () =>
+        this.#append.samples({ node })
+      ),
+      histogram('seata_log_batch_replies', 'Replies and calls that waited for the same record.', () =>
+        this.#batch.samples({ node })
+      ),
+      histogram('seata_kv_operation_duration_seconds', 'Duration of store operations.', () =>
+        this.#store.samples({ node })
+      ),
+      counter('seata_kv_errors_total', 'Failed store operations.', () =>
+        this.#storeErrors.entries.map(([name, value]) => {
+          const [operation = '', kind = ''] = name.split(' ')
+          return { labels: { node, operation, kind }, value }
+        })
+      ),
+      counter('seata_kv_outages_total', 'Outages of the store, such as failovers.', () => [
+        { labels: { node }, value: this.#outages }
+      ]),
+      counter(
+        'seata_history_left_out_total',
+        'Ended transactions that the history left out, because too many ended at the same time.',
+        () => [{ labels: { node }, value: this.#leftOut }]
+      )
+    ]
+  }
+
+  #seata(): Sample[] {
+    this.#rotate(Date.now())
+    const samples: Sample[] = []
+    for (const { names, active, total, last } of this.#applications.values()) {
+      const { applicationId, transactionServiceGroup: group } = names
+      const add = (meter: string, status: string, value: number, statistic?: string) => {
+        const labels = { role: 'tc', meter, status, applicationId, group, ...(statistic && { statistic }) }
+        samples.push({ labels, value })
+      }
+      add('counter', 'active', active)
+      for (const [what, value] of total) {
+        add('counter', what, value)
+        const { count, ms, max } = last.get(what) ?? { count: 0, ms: 0, max: 0 }
+        add('summary', what, count, 'count')
+        add('summary', what, count, 'total')
+        add('summary', what, (count * 1000) / INTERVAL_MS, 'tps')
+        add('timer', what, count, 'count')
+        add('timer', what, ms, 'total')
+        add('timer', what, max, 'max')
+        add('timer', what, count === 0 ? 0 : ms / count, 'average')
+      }
+    }
+    return samples
+  }
+}
+
+/** Whether the step was an action of an operator. */
+function isOfOperator({ replies }: Outputs): boolean {
+  return replies.some(({ message }) => message.type === OperateResult.code)
+}
+
+/** The outcome to count when a transaction ends, by its previous status; null: it was counted before. */
+function outcomeOf(before: number, status: number): Outcome | null {
+  if (status === GlobalStatus.Committed) {
+    return COUNTED_BEFORE.has(before) ? 'AfterCommitted' : 'committed'
+  }
+  if (status !== GlobalStatus.Rollbacked) return null
+  return before === GlobalStatus.RollbackRetrying ? 'AfterRollbacked' : 'rollbacked'
+}
+
+/** The kind of an error as one of a few label values. */
+function kindOf(error: unknown): string {
+  const code = (error as { cause?: { code?: unknown } }).cause?.code
+  if (typeof code === 'string') return /^[A-Z_]{1,30}$/.test(code) ? code : OTHER
+  if (typeof code === 'number') return `status-${code}`
+  return /time|within/.test((error as Error).message) ? 'timeout' : OTHER
+}

@@ -1,0 +1,68 @@
+// The options of a replica.
+
+import type { Audit } from '../../base/audit.ts'
+import type { Logger } from '../../base/logger.ts'
+import type { Clock } from '../../base/runtime.ts'
+import type { HomeMessage } from '../../core/model/lock-messages.ts'
+import type { Settings } from '../../core/step/settings.ts'
+import type { HistorySettings } from '../../history/settings.ts'
+import type { Callee } from '../../link/contract.ts'
+import type { Rule } from '../../replication/rules.ts'
+import type { Storage, StorageError } from '../../storage/common/port.ts'
+import type { MemoryUse } from '../../telemetry/memory.ts'
+import type { Tracing } from '../../telemetry/tracing.ts'
+import type { NodeMetrics } from './metrics.ts'
+
+export interface SnapshotPolicy {
+  /** A snapshot is due after this many records, bytes of effects, or ms, whichever comes first. */
+  readonly records: number
+  readonly bytes: number
+  readonly ms: number
+  /**
+   * What another replica is assumed to read (bytes per ms); missing if there are none. One that starts has to begin again if the next snapshot is saved
+   * before it has finished. A full snapshot takes longer to write than to read, but a delta does not, so it waits until its base can have been read.
+   */
+  readonly readRate?: number
+}
+
+/** Sends a message from one fragment to the leader of another; it may be lost. `term` is the sender's, `trace` has the form of a request's. */
+export type Between = (from: number, to: number, term: number, message: HomeMessage, trace: string) => void
+
+export interface ReplicaOptions {
+  readonly cluster: string
+  readonly fragment: number
+  readonly node: string
+  readonly writer: bigint
+  readonly window: number
+  readonly inflight: number
+  readonly storage: Storage
+  /** The store has lost data that it had confirmed. */
+  readonly onLoss?: ((error: StorageError) => void) | undefined
+  readonly settings: Settings
+  readonly snapshots: SnapshotPolicy
+  readonly clock: Clock
+  readonly logger: Logger
+  /** Is told of requests that an application may not make. */
+  readonly audit?: Audit | undefined
+  readonly tracing?: Tracing | undefined
+  readonly metrics?: NodeMetrics | undefined
+  /** Default: ended transactions are forgotten. */
+  readonly historySettings?: HistorySettings | undefined
+  readonly downstream: () => Callee | null
+  readonly between: Between
+  /** The memory of the fullest follower; null if all have room. */
+  readonly fullFollower?: () => MemoryUse | null
+  /** Called when the replica begins or ceases to serve, to lead or to follow. */
+  readonly changed: () => void
+  /** Receives every record that this node wrote as the leader. */
+  readonly confirmed?: (bytes: Buffer) => void
+  /** Only for tests: a rule of the log to break. */
+  readonly without?: Rule | undefined
+}
+
+/** The process that shall lead next. */
+export interface TransferTarget {
+  readonly node: string
+  /** Random for every start of the process. */
+  readonly writer: bigint
+}

@@ -1,0 +1,94 @@
+// Answers what operators ask a leader: from its state, without a log record, or from the history. Actions go to the fragment like any request.
+import type { Clock } from '../../base/runtime.ts'
+import type { Fragment } from '../../core/fragment.ts'
+import type { Led, Sliced } from '../../core/inspect/leader-view.ts'
+import { answerQuestion, BadQuestion, type Live, readQuestion } from '../../core/inspect/question.ts'
+import type { FragmentAnswers, FragmentRequest } from '../../link/operator.ts'
+import { Turns } from './slice-scheduler.ts'
+
+/** The ended transactions of a fragment. */
+export interface History {
+  list(question: Extract<FragmentRequest, { ask: 'history' }>): Promise<FragmentAnswers['history']>
+  /** Null if the transaction is not known. */
+  transaction(xid: string): Promise<FragmentAnswers['transaction']['transaction']>
+}
+
+export interface QuestionsOptions {
+  readonly fragment: Fragment
+  readonly clock: Clock
+  readonly history?: History | undefined
+  /** This leader has ended. */
+  readonly isOver: () => boolean
+}
+
+export class Questions {
+  readonly #options: QuestionsOptions
+  readonly #led: Led
+
+  /** Create it when the leader begins. */
+  constructor(options: QuestionsOptions) {
+    this.#options = options
+    const { fragment, clock } = options
+    const { state, settings, conflicts } = fragment
+    this.#led = { state, settings, conflicts, since: clock.now(), inherited: state.lastSequence }
+  }
+
+  /** Calls `answer` with JSON, once, unless the leader ends before. Returns false if it is no question but an action. */
+  ask(json: string, answer: (json: string) => void): boolean {
+    const tell = (value: object) => answer(JSON.stringify(value))
+    const fail = (error: unknown) => tell({ error: error instanceof Error ? error.message : String(error) })
+    let question: FragmentRequest
+    try {
+      question = readQuestion(json)
+    } catch (error) {
+      if (!(error instanceof BadQuestion)) throw error
+      fail(error)
+      return true
+    }
+    const { history } = this.#options
+    switch (question.ask) {
+      case 'plan':
+      case 'act':
+        return false
+      case 'history':
+        if (history) history.list(question).then(tell).catch(fail)
+        else tell({ items: [], more: false } satisfies FragmentAnswers['history'])
+        return true
+      case 'transaction': {
+        if (!history) break
+        const { xid } = question
+        const fromHistory = () =>
+          void history
+            .transaction(xid)
+            .then((transaction) => tell({ transaction }))
+            .catch(fail)
+        // It may end while the question waits for its turn.
+        const found = (value: object) => ('transaction' in value && value.transaction ? tell(value) : fromHistory())
+        if (this.#led.state.sessions.has(xid)) this.#fromState(question, found, fail)
+        else fromHistory()
+        return true
+      }
+    }
+    this.#fromState(question, tell, fail)
+    return true
+  }
+
+  #fromState(question: Live, tell: (value: object) => void, fail: (error: unknown) => void): void {
+    const slices = answerQuestion(this.#led, question, this.#options.clock.now())
+    if (!Turns.of(this.#options.clock).add(() => this.#go(slices, tell, fail)))
+      fail('too many questions at the same time: try again')
+  }
+
+  #go(slices: Sliced<object>, tell: (value: object) => void, fail: (error: unknown) => void): boolean {
+    if (this.#options.isOver()) return true
+    try {
+      const { done, value } = slices.next()
+      if (value) tell(value)
+      return done ?? false
+    } catch (error) {
+      // A defect in a view must not end the leader.
+      fail(error)
+      return true
+    }
+  }
+}

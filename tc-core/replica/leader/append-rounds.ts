@@ -1,0 +1,111 @@
+// Lets the leaders of a process append in common rounds, so that an embedded store writes and flushes their records together.
+import type { Clock } from '../../base/runtime.ts'
+import type { Storage } from '../../storage/common/port.ts'
+import { Alarm } from '../common/alarm.ts'
+import { BatchDelay } from './batch-delay.ts'
+
+/** After this time (ms) the others no longer wait for a round: an append may have failed, and is repeated until it succeeds. */
+const MAX_ROUND_MS = 50
+
+/**
+ * A leader's part of a round: appends what it has if `isOpen`. Must not throw.
+ * @returns whether it has records that wait for the next round
+ */
+export type Flush = (isOpen: boolean) => boolean
+
+/** The records that were sent to the store together. */
+export interface Round {
+  unconfirmed: number
+  /** Callers that were answered. */
+  callers: number
+  /** ms, steady clock. */
+  readonly since: number
+}
+
+/**
+ * An embedded store flushes whatever has arrived. If each leader appended on its own, half of the records would arrive during a flush and wait for
+ * another one, and so would the next requests of their clients: twice the flushes and twice the latency. So the next round begins when the previous one
+ * is confirmed. With a remote store each leader has rounds of its own, because its appends do not wait for those of other fragments.
+ */
+export class AppendRounds {
+  static readonly #common = new WeakMap<object, AppendRounds>()
+  readonly #clock: Clock
+  readonly #isCommon: boolean
+  readonly #delay: BatchDelay
+  readonly #alarm: Alarm
+  #due = new Set<Flush>()
+  #isScheduled = false
+  /** The newest round. */
+  #round: Round | null = null
+  #next: Promise<void> | null = null
+
+  private constructor(clock: Clock, isCommon: boolean) {
+    this.#clock = clock
+    this.#isCommon = isCommon
+    this.#delay = new BatchDelay(isCommon)
+    this.#alarm = new Alarm(clock, () => this.#run())
+  }
+
+  /** The one of all leaders that use this storage, or a new one if it is remote. */
+  static of(storage: Pick<Storage, 'embedded'>, clock: Clock): AppendRounds {
+    if (!storage.embedded) return new AppendRounds(clock, false)
+    let common = AppendRounds.#common.get(storage)
+    if (!common) AppendRounds.#common.set(storage, (common = new AppendRounds(clock, true)))
+    return common
+  }
+
+  /** A request or an RM's answer has arrived. */
+  requestArrived(): void {
+    this.#delay.requestArrived()
+  }
+
+  /** Calls `flush` at the end of this turn of the event loop, so that all requests of the turn share one record. */
+  schedule(flush: Flush): void {
+    this.#due.add(flush)
+    if (this.#isScheduled) return
+    this.#isScheduled = true
+    this.#clock.defer(() => {
+      this.#isScheduled = false
+      this.#run()
+    })
+  }
+
+  #run(): void {
+    const now = this.#clock.steady()
+    const busyUntil = this.#isCommon && this.#round?.unconfirmed ? this.#round.since + MAX_ROUND_MS : 0
+    const isDelayed = this.#delay.update(now)
+    const isOpen = !isDelayed && now >= busyUntil
+    if (isOpen) this.#round = null
+    const due = this.#due
+    // Clearing it would leave a table in the old generation each time: see base/collections.ts.
+    this.#due = new Set()
+    for (const flush of due) if (flush(isOpen)) this.#due.add(flush)
+    if (this.#due.size > 0) this.#alarm.set(isDelayed ? this.#delay.until : busyUntil)
+  }
+
+  /** Called for every record that is sent to the store. */
+  begin(): Round {
+    this.#round ??= { unconfirmed: 0, callers: 0, since: this.#clock.steady() }
+    this.#round.unconfirmed++
+    return this.#round
+  }
+
+  /**
+   * A record of the round is confirmed, or was given up. Resolves when the next records are sent: the store is idle until then, so release replies
+   * after that.
+   * @param callers that will be answered
+   */
+  end(round: Round, callers: number, flush: Flush): Promise<void> {
+    const now = this.#clock.steady()
+    round.callers += callers
+    round.unconfirmed--
+    if (round.unconfirmed === 0) this.#delay.recordConfirmed(round.callers, now - round.since, now)
+    this.#due.add(flush)
+    // The other records of the round are confirmed before this microtask runs, because the store answers them together.
+    this.#next ??= Promise.resolve().then(() => {
+      this.#next = null
+      this.#run()
+    })
+    return this.#next
+  }
+}

@@ -1,0 +1,408 @@
+// Leads a fragment: turns requests into steps and effects into records, and holds back all output until its record is confirmed.
+import { performance } from 'node:perf_hooks'
+import { Reader, Writer } from '../../base/bytes.ts'
+import { clearList } from '../../base/collections.ts'
+import { MAX_UNCONFIRMED_BYTES } from '../../base/limits.ts'
+import type { AnyMessage, MessageOf } from '../../base/schema.ts'
+import type { Fragment } from '../../core/fragment.ts'
+import type { Input } from '../../core/model/inputs.ts'
+import { failure } from '../../core/step/answers.ts'
+import { Outputs, type Reply, type Send } from '../../core/step/outputs.ts'
+import { CLOSED, XID_TAKEN } from '../../core/transactions/tm.ts'
+import type { BranchCall, CallOutcome, LinkRequest, Refusal } from '../../link/contract.ts'
+import { isNextTaken } from '../../replication/anchor.ts'
+import { Appender } from '../../replication/append.ts'
+import { RecordKind } from '../../replication/record.ts'
+import { Abandoned } from '../../replication/slot.ts'
+import { traceTime } from '../../telemetry/tracing.ts'
+import { GlobalBegin, isBadBody, Operate, OperateResult, readBody, writeBody } from '../../wire/messages/index.ts'
+import { Alarm } from '../common/alarm.ts'
+import { Questions } from './admin-queries.ts'
+import { AppendRounds } from './append-rounds.ts'
+import type { LeaderOptions } from './leader-options.ts'
+import { type OpenRequest, OpenRequests } from './open-requests.ts'
+import { type Batch, Outbox, type Parcel } from './outbox.ts'
+import { Snapshotter } from './snapshotter.ts'
+import { type LeaderTracing, logFields } from './tracing.ts'
+
+/** How long effects that nobody waits for may wait for a record that is written anyway (ms). */
+const MAX_IDLE_MS = 20
+const NO_EFFECTS = Buffer.alloc(0)
+
+export class Leader {
+  readonly #options: LeaderOptions
+  readonly #fragment: Fragment
+  readonly #appender: Appender
+  readonly #snapshots: Snapshotter
+  readonly #outbox: Outbox
+  readonly #rounds: AppendRounds
+  readonly #out = new Outputs()
+  /** The input of the current step, and the inputs that arrived during it. */
+  readonly #inputs: Input[] = []
+  readonly #scratch = new Writer(4096)
+  readonly #reader = new Reader(NO_EFFECTS)
+  /** Appended and not confirmed, oldest first. */
+  #unconfirmed: Parcel[] = []
+  #unconfirmedBytes = 0
+  readonly #open = new OpenRequests()
+  readonly #questions: Questions
+  #proving = false
+  #verifying = false
+  readonly #alarm: Alarm
+  #stopped = false
+  #draining = false
+  /** Calls that were not sent because this leader is being drained. */
+  #skippedCalls = 0
+  readonly #tracing: LeaderTracing | null
+  /** Requests since this node became the leader. */
+  requests = 0
+
+  constructor(options: LeaderOptions) {
+    this.#options = options
+    this.#tracing = options.tracing
+    this.#fragment = options.fragment
+    this.#outbox = new Outbox(options.log)
+    this.#alarm = new Alarm(options.clock, () => this.#wake())
+    this.#rounds = AppendRounds.of(options.storage, options.clock)
+    this.#appender = new Appender(options.log, () => this.#deposed())
+    this.#questions = new Questions({ ...options, isOver: () => this.#stopped })
+    this.#snapshots = new Snapshotter({
+      ...options,
+      policy: options.snapshots,
+      protocol: options.fragment.settings.protocol,
+      onFailure: (error) => this.#failed(error)
+    })
+    options.metrics?.leadChanged(options.fragment.state, 1)
+    this.#fragment.lead(options.clock.now(), options.log.position.term)
+    this.#rounds.schedule(this.#onTurn)
+    void this.#snapshots.tidy(() => this.#stopped)
+  }
+
+  get log(): Pick<Appender, 'appends' | 'inflight'> {
+    return this.#appender
+  }
+
+  /** Backpressure: too many bytes wait for the log to accept more requests. */
+  get full(): boolean {
+    return this.#unconfirmedBytes + this.#outbox.bytes > MAX_UNCONFIRMED_BYTES
+  }
+
+  /** Arrival of the oldest request or effect that waits for the log (Unix ms); Infinity when nothing waits. */
+  get waitingSince(): number {
+    const { clock } = this.#options
+    return this.#unconfirmedSince + clock.now() - clock.steady()
+  }
+
+  /** The same on the steady clock, which is never set back or forward. */
+  get #unconfirmedSince(): number {
+    return this.#unconfirmed[0]?.since ?? Number.POSITIVE_INFINITY
+  }
+
+  request(link: LinkRequest): void {
+    this.requests++
+    // Check this before the body is decoded, because a refusal must cost almost nothing. Retries pass: their transaction may exist already.
+    const isBegin = !link.isRetry && link.bytes.readUInt16BE(link.start) === GlobalBegin.code
+    const full = isBegin && this.#options.admission.refuseBegin()
+    if (full) {
+      const details = [full.usedMiB, full.limitMiB]
+      return this.#writeAnswer(link, failure({ type: GlobalBegin.code }, link.client, 'SEATA_MEMORY_FULL', details))
+    }
+    let message: AnyMessage
+    try {
+      message = readBody(this.#reader.reset(link.bytes, link.start, link.end), link.dialect)
+    } catch (error) {
+      if (!isBadBody(error)) throw error
+      const type = link.bytes.readUInt16BE(link.start)
+      return this.#writeAnswer(link, failure({ type }, link.client, 'SEATA_BODY_UNREADABLE', [error.message]))
+    }
+    const request = this.#open.add(link, message, this.#options.clock.steady())
+    if (message.type === Operate.code && this.#ask(request, message as MessageOf<typeof Operate>)) return
+    this.input({ kind: 'request', request })
+  }
+
+  /** Returns false for an action. */
+  #ask(request: OpenRequest, { json }: MessageOf<typeof Operate>): boolean {
+    return this.#questions.ask(json, (json) => this.#answer(request, { type: OperateResult.code, json } as AnyMessage))
+  }
+
+  /** The output of a step may cause the next input at once. That input waits until the step is over. */
+  input(input: Input, now = this.#options.clock.now()): void {
+    if (this.#stopped) return this.#refuse(input)
+    // Inputs dropped here are not in the log, and the next leader takes care of them. RM answers are accepted, or the RMs would be called again.
+    if (this.#draining && input.kind !== 'answered' && input.kind !== 'failed') return this.#refuse(input)
+    this.#inputs.push(input)
+    if (this.#inputs.length > 1) return
+    for (let n = 0; n < this.#inputs.length; n++) {
+      if (this.#stopped) this.#refuse(this.#inputs[n]!)
+      else this.#step(this.#inputs[n]!, now)
+    }
+    clearList(this.#inputs)
+  }
+
+  #step(input: Input, now: number): void {
+    const out = this.#out
+    const tracing = this.#tracing
+    if (input.kind !== 'tick') this.#rounds.requestArrived()
+    const start = tracing ? traceTime() : 0
+    try {
+      this.#fragment.step(now, input, out)
+      this.#outbox.take(out, this.#options.clock.steady(), this, tracing?.stepped(input, out, start, now))
+    } catch (error) {
+      // A step that throws may have applied only a part of its changes, so this state can no longer be trusted.
+      this.#refuse(input)
+      return this.#options.onFailure(error)
+    }
+    this.#options.metrics?.stepped(out, this.#fragment.state, now)
+    for (const note of out.notes)
+      if ('result' in note) this.#options.audit?.record(note)
+      else this.#options.logger[note.level](logFields(this.#fragment.state, note.xid, tracing !== null), note.text)
+    out.clear()
+    this.#options.changedState()
+    this.#rounds.schedule(this.#onTurn)
+  }
+
+  #refuse(input: Input): void {
+    if (input.kind === 'request') this.#refuseRequest(input.request as OpenRequest, 'lost')
+  }
+
+  /** Called by Outbox.take for replies that need not wait. */
+  reply(reply: Reply): void {
+    const request = reply.request as OpenRequest
+    if (reply.message === XID_TAKEN) this.#refuseRequest(request, 'xid-taken')
+    else if (reply.message === CLOSED) this.#refuseRequest(request, 'unavailable')
+    else this.#answer(request, reply.message)
+  }
+
+  /** Called by Outbox.take for calls that need not wait. */
+  call(call: BranchCall): void {
+    if (this.#draining) return void this.#skippedCalls++
+    const downstream = this.#options.downstream()
+    const { id } = call
+    if (!downstream) return this.#options.clock.defer(() => this.#called(id, 'not-connected'))
+    const trace = this.#tracing?.startRmCall(call, this.#options.clock.now())
+    downstream.call(trace ? { ...call, trace } : call, (outcome, text) => this.#called(id, outcome, text))
+  }
+
+  /** Called by Outbox.take for messages that need not wait. */
+  send({ to, message }: Send): void {
+    const { between, log } = this.#options
+    const trace = this.#tracing?.traceOf(message) ?? ''
+    between(this.#fragment.state.fragment, to, log.position.term, message, trace)
+  }
+
+  /** False: this leader has ended, and the answer has to go to the next one. */
+  #called(call: number, outcome: CallOutcome, text = ''): boolean {
+    if (this.#stopped) return false
+    if (typeof outcome === 'number') this.input({ kind: 'answered', call, branchStatus: outcome, text })
+    else this.input({ kind: 'failed', call, reason: outcome })
+    return true
+  }
+
+  #refuseRequest(request: OpenRequest, reason: Refusal): void {
+    if (!this.#open.delete(request)) return
+    this.#tracing?.answered(request.link)
+    request.link.refuse(reason)
+  }
+
+  #answer(request: OpenRequest, message: AnyMessage): void {
+    if (this.#open.delete(request)) this.#writeAnswer(request.link, message)
+  }
+
+  #writeAnswer(link: LinkRequest, message: AnyMessage): void {
+    this.#tracing?.answered(link)
+    // The answer to an operator may be large, and a buffer keeps its size.
+    const w = message.type === OperateResult.code ? new Writer(1024) : this.#scratch
+    w.pos = 0
+    writeBody(w, message, link.dialect)
+    link.answer(w.written)
+  }
+
+  /** A fault stops this fragment, not those that share its rounds. */
+  readonly #onTurn = (isOpen: boolean): boolean => {
+    try {
+      return !this.#stopped && this.#flush(isOpen)
+    } catch (error) {
+      this.#failed(error)
+      return false
+    }
+  }
+
+  /** Returns whether effects wait for the next round. */
+  #flush(isOpen: boolean): boolean {
+    const mayAppend = isOpen || this.#draining
+    const all = this.#draining || this.#options.clock.steady() >= this.#outbox.idleSince + MAX_IDLE_MS
+    while (mayAppend && !this.#appender.full && (all || this.#outbox.isAwaited)) {
+      const batch = this.#outbox.next()
+      if (!batch) break
+      this.#append(batch)
+    }
+    if (this.#outbox.hasReads && !this.#outbox.hasEffects && this.#appender.inflight === 0) void this.#prove()
+    const waits = !mayAppend && this.#outbox.hasEffects
+    this.#arm(waits)
+    return waits
+  }
+
+  #append(batch: Batch): void {
+    const { payload } = batch
+    const barrier = this.#snapshots.isDue && !this.#outbox.hasEffects
+    this.#unconfirmed.push(batch)
+    this.#unconfirmedBytes += payload.length
+    const { next: index } = this.#appender
+    this.#options.recorder?.appended(index, !this.#outbox.hasEffects)
+    const storeCall = this.#tracing?.startStoreCall(batch.steps, index, payload.length, false)
+    const start = performance.now()
+    const round = this.#rounds.begin()
+    const confirmed = this.#appender.append(barrier ? RecordKind.Barrier : RecordKind.Data, payload)
+    if (barrier) void this.#snapshots.take(this.#fragment.state, index, confirmed)
+    const released = confirmed.then(
+      async () => {
+        this.#unconfirmedBytes -= payload.length
+        this.#outbox.confirmed(batch)
+        if (storeCall) this.#tracing!.endStoreCall(storeCall)
+        const outputs = batch.replies.length + batch.calls.length
+        this.#options.metrics?.appended(
+          this.#fragment.state.fragment,
+          outputs,
+          performance.now() - start,
+          batch.steps[0]?.parent.traceId
+        )
+        await this.#rounds.end(round, batch.replies.length + batch.calls.length, this.#onTurn)
+        this.#release(batch)
+      },
+      (error) => {
+        void this.#rounds.end(round, 0, this.#onTurn)
+        this.#failed(error)
+      }
+    )
+    // A fault in the lines above stops the fragment, not the process.
+    released.catch((error) => this.#failed(error))
+  }
+
+  #release(parcel: Parcel): void {
+    this.#unconfirmed = this.#unconfirmed.filter((one) => one !== parcel)
+    if (this.#stopped) return
+    for (const reply of parcel.replies) this.reply(reply)
+    for (const call of parcel.calls) this.call(call)
+    for (const send of parcel.sends) this.send(send)
+    if (parcel.steps.length > 0) this.#tracing!.endTransactions(parcel.steps)
+  }
+
+  /** Proves the leadership for reads when no append does: if the next index is free, no other node has taken the lead. */
+  async #prove(): Promise<void> {
+    if (this.#proving) return
+    if (!this.#options.storage.linearizableReads)
+      return this.#append({ ...this.#outbox.takeReads()!, payload: NO_EFFECTS })
+    this.#proving = true
+    const reads = this.#outbox.takeReads()!
+    this.#unconfirmed.push(reads)
+    const index = this.#appender.next
+    const storeCall = this.#tracing?.startStoreCall(reads.steps, index, 0, true)
+    try {
+      const appendsBefore = this.#appender.appends
+      const taken = await isNextTaken(this.#options.log)
+      // Our own append may have reached that index meanwhile. Then that append is the proof.
+      const overtaken = this.#appender.appends !== appendsBefore
+      if (storeCall) this.#tracing!.endStoreCall(storeCall, overtaken ? 'overtaken' : undefined)
+      if (taken && !overtaken) return this.#deposed()
+      this.#unconfirmed = this.#unconfirmed.filter((one) => one !== reads)
+      if (overtaken) this.#outbox.returnReads(reads)
+      else this.#release(reads)
+    } catch (error) {
+      this.#failed(error)
+    } finally {
+      this.#proving = false
+    }
+    this.#rounds.schedule(this.#onTurn)
+  }
+
+  /**
+   * Checks whether another node leads, or the store has lost records. Appends in flight find out by themselves; without any, the next index is read.
+   * @param isRoutine a failing store is no trouble: an idle leader need not step down for a hiccup
+   */
+  verify(isRoutine = false): void {
+    if (this.#verifying || this.#appender.inflight > 0) return
+    this.#verifying = true
+    const index = this.#appender.next
+    const { log } = this.#options
+    isNextTaken(isRoutine ? { ...log, onTrouble: () => {} } : log)
+      .then(
+        (taken) => {
+          if (taken && index === this.#appender.next) this.#deposed()
+        },
+        (error) => this.#failed(error)
+      )
+      .finally(() => {
+        this.#verifying = false
+      })
+  }
+
+  /** Sets the alarm for the next deadline: of the state, a waiting request or idle effects. */
+  #arm(waits: boolean): void {
+    const { clock } = this.#options
+    const now = clock.steady()
+    // While the log accepts no more appends, only a confirmation helps.
+    const idleUntil = waits || this.#appender.full ? Number.POSITIVE_INFINITY : this.#outbox.idleSince + MAX_IDLE_MS
+    // The state's deadlines are Unix times: convert them to the steady clock.
+    const due = now + this.#fragment.timers.next - clock.now()
+    this.#alarm.set(Math.min(due, this.#open.nextTimeoutAt, idleUntil))
+  }
+
+  #wake(): void {
+    const { clock } = this.#options
+    if (this.#open.nextTimeoutAt <= clock.steady()) this.#expire(clock.steady())
+    if (this.#fragment.timers.next <= clock.now()) this.input({ kind: 'tick' })
+    else this.#rounds.schedule(this.#onTurn)
+  }
+
+  /** The log is stalled: answer clients before their own timeout. Whether their requests were executed is unknown. */
+  #expire(now: number): void {
+    for (const request of this.#open.collectTimedOut(now, this.#unconfirmedSince)) {
+      const { message, client } = request
+      this.#answer(request, failure(message, client, 'SEATA_STORE_UNAVAILABLE', ['a write was not confirmed in time']))
+    }
+  }
+
+  #failed(error: unknown): void {
+    if (this.#stopped || error instanceof Abandoned) return
+    this.#options.onFailure(error)
+  }
+
+  #deposed(): void {
+    if (this.#stopped) return
+    this.stop()
+    this.#options.onDeposed()
+  }
+
+  /** Ends at once. Open requests are refused as lost: whether they were executed is unknown. */
+  stop(): void {
+    if (this.#stopped) return
+    this.#stopped = true
+    this.#alarm.stop()
+    for (const request of this.#open.all()) this.#refuseRequest(request, 'lost')
+    this.#tracing?.stop()
+    this.#options.metrics?.leadChanged(this.#fragment.state, -1)
+    this.#unconfirmed = []
+  }
+
+  /** Reports a failure of the store to traces and metrics. */
+  storeFailed(message: string): void {
+    this.#tracing?.storeFailed(message)
+    this.#options.metrics?.outage()
+  }
+
+  /** Calls that were sent and not answered. */
+  get pendingCalls(): number {
+    return this.#fragment.calls.size - this.#skippedCalls
+  }
+
+  /** Accepts no more requests and calls no more RMs, so that soon nothing waits for the log. */
+  drain(): void {
+    this.#draining = true
+    this.#rounds.schedule(this.#onTurn)
+  }
+
+  /** True when nothing waits for the log. */
+  get idle(): boolean {
+    return this.#unconfirmed.length === 0 && !this.#outbox.hasEffects && !this.#outbox.hasReads
+  }
+}

@@ -1,0 +1,147 @@
+// A leader's snapshots: decides when one is due, writes it while the fragment keeps working, and deletes what it replaces.
+
+import { CHUNK_BYTES } from '../../base/limits.ts'
+import type { Logger } from '../../base/logger.ts'
+import type { Clock } from '../../base/runtime.ts'
+import { Delta, NewBase } from '../../core/snapshot/reuse.ts'
+import { Snapshot } from '../../core/snapshot/snapshot.ts'
+import type { State } from '../../core/state/state.ts'
+import type { Recorder } from '../../history/recorder.ts'
+import { DELTA_PROTOCOL, type Protocol } from '../../link/protocol.ts'
+import { findLeads, type SnapshotSource, saveSnapshot, trim } from '../../replication/barrier.ts'
+import { searchLeftovers } from '../../replication/chunk-sweep.ts'
+import type { LogContext } from '../../replication/context.ts'
+import { Abandoned } from '../../replication/slot.ts'
+import type { SnapshotPolicy } from '../common/replica-options.ts'
+import { SnapshotBase } from './snapshot-base.ts'
+import { SLICE_BYTES, SnapshotPace } from './snapshot-pace.ts'
+
+/** How long a new leader waits before it cleans up after its predecessor (ms): waiting clients come first. */
+const TIDY_MS = 2_000
+/** A delta is little work, so it ends long before the next snapshot is due. */
+const DELTA_HASTE = 8
+
+export interface SnapshotterOptions {
+  readonly log: LogContext
+  readonly clock: Clock
+  readonly logger: Logger
+  readonly policy: SnapshotPolicy
+  readonly protocol: Pick<Protocol, 'inUse'>
+  readonly recorder?: Pick<Recorder, 'saved'> | undefined
+  onFailure(error: unknown): void
+}
+
+export class Snapshotter {
+  readonly #options: SnapshotterOptions
+  readonly #pace: SnapshotPace
+  #busy = false
+  #tidied = false
+  /** When the last snapshot was taken, or this node became the leader (ms). */
+  #at: number
+  #base: SnapshotBase | null = null
+  /** No snapshot is taken before this time (ms). */
+  #notBefore = 0
+
+  constructor(options: SnapshotterOptions) {
+    this.#options = options
+    this.#pace = new SnapshotPace(options.clock, options.log.sleep)
+    this.#at = options.clock.steady()
+  }
+
+  get isDue(): boolean {
+    const { clock, policy } = this.#options
+    const now = clock.steady()
+    return !this.#busy && now >= this.#notBefore && (this.#growth >= 1 || now - this.#at >= policy.ms)
+  }
+
+  /** The log since the last barrier, as a share of the length at which a snapshot is due. */
+  get #growth(): number {
+    const { policy, log } = this.#options
+    const { records, bytes } = log.position
+    return Math.max(records / policy.records, bytes / policy.bytes)
+  }
+
+  /** To be called when the state is exactly that after record `index`. */
+  async take(state: State, index: number, confirmed: Promise<void>): Promise<void> {
+    const { log, clock, logger, recorder, policy, protocol, onFailure } = this.#options
+    this.#busy = true
+    this.#at = clock.steady()
+    // Keep the current term: a transfer record may raise it before the snapshot is saved.
+    const { term } = log.position
+    let snapshot: Snapshot | null = null
+    try {
+      const base = protocol.inUse >= DELTA_PROTOCOL && this.#base?.takesDelta(state.records) ? this.#base : null
+      this.#base = base
+      const delta = base && new Delta()
+      snapshot = new Snapshot(state, CHUNK_BYTES, delta ?? new NewBase(state.records))
+      await confirmed
+      // Whoever starts from the snapshot does not see what ended before it.
+      if (recorder && !(await recorder.saved(index)) && log.abandoned()) return
+      const source = {
+        ...this.#sliced(snapshot, delta ? DELTA_HASTE : 1),
+        ...(delta && { delta: { base: base.chunks, ranges: delta.ranges } })
+      }
+      const manifest = await saveSnapshot(log, index, term, source)
+      if (!manifest) return
+      const bytes = snapshot.size
+      this.#base ??= new SnapshotBase(manifest, bytes)
+      const reused = state.records.reduce((sum, { inBase }) => sum + inBase, 0)
+      this.#notBefore = clock.steady() + Math.floor(reused / (policy.readRate ?? Number.POSITIVE_INFINITY))
+      await this.#trim()
+      logger.info({ fragment: state.fragment, index, bytes, base: base?.chunks.index }, 'snapshot saved, log trimmed')
+    } catch (error) {
+      onFailure(error)
+    } finally {
+      snapshot?.stop()
+      this.#busy = false
+    }
+  }
+
+  /**
+   * Requests get their turn between the slices of a chunk. The snapshot keeps pace with the log, so that it ends about when the next one is due: a
+   * restart has to read all that was logged meanwhile.
+   * @param haste how many times faster it is
+   */
+  #sliced(snapshot: Snapshot, haste: number): SnapshotSource {
+    const { log } = this.#options
+    const next = async () => {
+      for (let isComplete = false; !isComplete; ) {
+        await this.#pace.turn(this.#growth * haste)
+        if (log.abandoned()) throw new Abandoned()
+        isComplete = snapshot.prepare(SLICE_BYTES, this.#growth * haste)
+      }
+      return snapshot.next()
+    }
+    return { next }
+  }
+
+  /** Finishes a trim that an earlier process did not complete, and looks for chunks that earlier versions left behind. */
+  async tidy(stopped: () => boolean): Promise<void> {
+    const { log, onFailure } = this.#options
+    try {
+      await log.sleep(TIDY_MS)
+      if (stopped()) return
+      if (!this.#busy && !this.#tidied) await this.#trimAlone()
+      await searchLeftovers(log)
+    } catch (error) {
+      onFailure(error)
+    }
+  }
+
+  async #trimAlone(): Promise<void> {
+    this.#busy = true
+    try {
+      await this.#trim()
+    } finally {
+      this.#busy = false
+    }
+  }
+
+  /** The first time, also looks for what earlier leaders left behind. */
+  async #trim(): Promise<void> {
+    const { log } = this.#options
+    if (!this.#tidied) await findLeads(log)
+    this.#tidied = true
+    await trim(log)
+  }
+}

@@ -1,0 +1,400 @@
+// The spans of a fragment's leader: steps, log appends and store calls, RM calls, requests to lock homes, and the transaction itself. The core does
+// not know about tracing: the spans are made from its inputs and outputs.
+
+import { type Attributes, type Span, type SpanContext, SpanKind } from '@opentelemetry/api'
+import { SessionEnded, StatusChanged } from '../../core/model/effects.ts'
+import type { Session } from '../../core/model/global-session.ts'
+import type { Input } from '../../core/model/inputs.ts'
+import { type HomeMessage, homeMessages, LockRows } from '../../core/model/lock-messages.ts'
+import type { State } from '../../core/state/state.ts'
+import type { Ended, Outputs } from '../../core/step/outputs.ts'
+import { XID_TAKEN } from '../../core/transactions/tm.ts'
+import type { BranchCall, LinkRequest } from '../../link/contract.ts'
+import { shownResource } from '../../link/shown-resource.ts'
+import { formatTraceparent, parseTraceparent, traceIdOf } from '../../telemetry/trace-context.ts'
+import {
+  Attribute,
+  EventName,
+  markFailed,
+  NOT_COMMITTED,
+  SpanName,
+  type Tracing,
+  traceTime
+} from '../../telemetry/tracing.ts'
+import { GlobalStatus, statusName } from '../../wire/messages/codes.ts'
+import { isTraced, timeOf } from '../../wire/xid.ts'
+
+/** Maximum number of links between one span and others. Further requests of a batch are only counted. */
+const MAX_LINKS = 128
+const NO_STEPS: readonly StepTrace[] = []
+
+interface Cause {
+  readonly xid: string
+  readonly parent: SpanContext
+}
+
+/** What a step did for one transaction, followed through the log. */
+export interface StepTrace {
+  readonly parent: SpanContext
+  readonly xid: string
+  readonly since: number
+  /** Open while the record, or the read that proves the leadership, is with the store. */
+  span: Span | null
+  /** The transactions that ended in this step. */
+  readonly ended: Ended[]
+}
+
+/** An append or a read that is with the store. */
+export interface StoreCall {
+  readonly steps: readonly StepTrace[]
+  readonly store: Span
+}
+
+interface OpenCall {
+  readonly span: Span
+  readonly context: SpanContext
+  readonly xid: string
+  /** When the core gives the call up, on the core's clock. */
+  readonly until: number
+}
+
+/** The fields of the replica's options that describe the fragment, the node and the store. */
+interface TracedReplica {
+  readonly tracing?: Tracing | undefined
+  readonly node: string
+  readonly cluster: string
+  readonly storage: { readonly url: string }
+}
+
+interface Options {
+  readonly tracing: Tracing
+  readonly state: State
+  readonly term: number
+  readonly node: string
+  /** The store's engine, and the namespace of its keys. */
+  readonly engine: string
+  readonly namespace: string
+}
+
+export class LeaderTracing {
+  readonly #o: Options
+  readonly #since = traceTime()
+  readonly #rmCalls = new Map<number, OpenCall>()
+  readonly #homes = new Map<LinkRequest, Span>()
+  readonly #storeCalls = new Set<StoreCall>()
+  /** For each live traced transaction (by XID): the events for its own span, and the number of calls of each branch. */
+  readonly #notes = new Map<string, { events: [string, Attributes, number][]; calls: Map<bigint, number> }>()
+
+  /** Null: tracing is off. */
+  static of({ tracing, node, cluster, storage }: TracedReplica, state: State, term: number): LeaderTracing | null {
+    if (!tracing?.enabled) return null
+    // The engine is the same with and without TLS.
+    const engine = storage.url.slice(0, storage.url.indexOf(':')).replace(/^(etcd|redis)s$/, '$1')
+    return new LeaderTracing({ tracing, state, term, node, engine, namespace: cluster })
+  }
+
+  constructor(options: Options) {
+    this.#o = options
+  }
+
+  /** The context of the transaction's own span; null when the transaction is not traced. */
+  #contextOf(session: Session, status: number, now: number): SpanContext | null {
+    const { xid, origin } = session
+    const kept = !isTraced(xid) && this.#isWanted(status) && this.#sample(session, now)
+    return this.#o.tracing.contextOf(xid, origin, kept)
+  }
+
+  #isWanted(status: number): boolean {
+    const { tracing } = this.#o
+    return (tracing.keeps('rollback') && ROLLBACKS.has(status)) || (tracing.keeps('timeout') && TIMEOUTS.has(status))
+  }
+
+  /**
+   * Whether to trace a transaction that was not sampled at its begin. One that was traced before, here or by the previous leader, stays traced.
+   * Another one uses up a share of the rate limit.
+   */
+  #sample({ xid, beginTime }: Session, now: number): boolean {
+    return this.#notes.has(xid) || beginTime < this.#since || this.#o.tracing.admitKept(now)
+  }
+
+  /** The traceparent for a message to another fragment; empty when its transaction is not traced. */
+  traceOf(message: HomeMessage): string {
+    const session = 'xid' in message ? this.#o.state.sessions.get(message.xid) : undefined
+    const isTracedSession = session && (isTraced(session.xid) || this.#notes.has(session.xid))
+    const context = isTracedSession && this.#o.tracing.contextOf(session.xid, session.origin, true)
+    return context ? formatTraceparent(context) : ''
+  }
+
+  /** Records the spans of a step. Returns what has to be followed through the log. */
+  stepped(input: Input, out: Outputs, start: number, now: number): readonly StepTrace[] {
+    if (this.#rmCalls.size > 0) this.#expireRmCalls(now)
+    if (out.replies[0]?.message === XID_TAKEN) return NO_STEPS
+    let steps = NO_STEPS
+    const cause = this.#causeOf(input)
+    if (cause) steps = [this.#step(cause, input, out, start)]
+    for (const effect of out.effects) {
+      if (effect.type !== StatusChanged.code && effect.type !== SessionEnded.code) continue
+      const { xid, status } = effect
+      if (!isTraced(xid) && !this.#isWanted(status)) continue
+      const session = this.#o.state.sessions.get(xid) ?? out.ended.find((e) => e.session.xid === xid)?.session
+      const context = session && this.#contextOf(session, status, now)
+      if (!context) continue
+      this.#note(session, EventName.Status, { [Attribute.Status]: statusName(status) })
+      if (steps.some((step) => step.xid === xid)) continue
+      steps = [...steps, this.#step({ xid, parent: context }, input, out, start)]
+    }
+    for (const ended of out.ended) steps = this.#addEnded(ended, steps, now)
+    return steps
+  }
+
+  /** The traced transaction that the input belongs to; null when there is none. */
+  #causeOf(input: Input): Cause | null {
+    if (input.kind === 'request') {
+      const { link, message, proposed } = input.request as typeof input.request & { link: LinkRequest }
+      const parent = parseTraceparent(link.trace)
+      if (!parent) return null
+      return { xid: (message as { xid?: string }).xid ?? proposed ?? '', parent }
+    }
+    if (input.kind === 'answered' || input.kind === 'failed') {
+      const call = this.#rmCalls.get(input.call)
+      if (!call) return null
+      this.#rmCalls.delete(input.call)
+      const outcome = input.kind === 'answered' ? input.branchStatus : input.reason
+      if (typeof outcome === 'number')
+        call.span.addEvent(EventName.RmAnswer, { [Attribute.BranchStatus]: outcome }, traceTime())
+      else markFailed(call.span, outcome)
+      call.span.end(traceTime())
+      return { xid: call.xid, parent: call.context }
+    }
+    if (input.kind === 'between') {
+      const parent = parseTraceparent(input.trace)
+      const { message } = input
+      if (!parent || !('xid' in message)) return null
+      return { xid: message.xid, parent }
+    }
+    return null
+  }
+
+  #step({ xid, parent }: Cause, input: Input, out: Outputs, start: number): StepTrace {
+    const { tracing, state, term } = this.#o
+    const home = input.kind === 'between'
+    const span = tracing
+      .startSpan(home ? SpanName.Home : SpanName.Step, SpanKind.INTERNAL, parent, start)
+      .setAttribute(Attribute.Fragment, state.fragment)
+      .setAttribute(Attribute.Term, term)
+      .setAttribute(Attribute.Trigger, home ? homeMessages.find(input.message.type)!.name : input.kind)
+    if (home) span.setAttribute(Attribute.Xid, xid)
+    const since = traceTime()
+    // An RM's answer never decides the outcome, even when it moves a commit to the background (AsyncCommitting).
+    const decides = input.kind !== 'answered' && input.kind !== 'failed'
+    let effects = 0
+    for (const effect of out.effects) {
+      if (effect.xid !== xid) continue
+      effects++
+      if (effect.type !== StatusChanged.code && effect.type !== SessionEnded.code) continue
+      span.addEvent(
+        decides && DECISIONS.has(effect.status) ? EventName.Decision : EventName.Status,
+        { [Attribute.Status]: statusName(effect.status) },
+        since
+      )
+    }
+    span.setAttribute(Attribute.Effects, effects)
+    span.end(since)
+    if (input.kind === 'request') this.#startHomes(input.request as never, xid, parent, out, since)
+    return { parent, xid, since, span: null, ended: [] }
+  }
+
+  /** Begins the span of a request that waits for the homes of its rows. */
+  #startHomes({ link }: { link: LinkRequest }, xid: string, parent: SpanContext, out: Outputs, now: number): void {
+    const homes = out.sends.flatMap(({ to, message }) =>
+      message.type === LockRows.code && message.xid === xid ? to : []
+    )
+    if (homes.length === 0) return
+    const span = this.#o.tracing.startSpan(SpanName.Homes, SpanKind.INTERNAL, parent, now)
+    this.#homes.set(link, span.setAttribute(Attribute.Home, homes))
+  }
+
+  /** The request was answered, or will not be answered by this leader. */
+  answered(link: LinkRequest): void {
+    if (this.#homes.size === 0) return
+    this.#homes.get(link)?.end(traceTime())
+    this.#homes.delete(link)
+  }
+
+  #note(session: Session, event: string, attributes: Attributes) {
+    const { xid, beginTime } = session
+    let notes = this.#notes.get(xid)
+    if (!notes) {
+      this.#notes.set(xid, (notes = { events: [], calls: new Map() }))
+      const { node, term } = this.#o
+      const changed = { [Attribute.Node]: node, [Attribute.Term]: term }
+      if (beginTime < this.#since) notes.events.push([EventName.LeaderChanged, changed, this.#since])
+    }
+    if (event !== '') notes.events.push([event, attributes, traceTime()])
+    return notes
+  }
+
+  /** The transaction has ended: its own span is written when the record is confirmed. */
+  #addEnded(ended: Ended, steps: readonly StepTrace[], now: number): readonly StepTrace[] {
+    const { tracing } = this.#o
+    const { session, status } = ended
+    const { xid, beginTime, origin } = session
+    const slow = now - beginTime > tracing.slowMs
+    const isKept = slow && (isTraced(xid) || this.#sample(session, now))
+    const context = this.#contextOf(session, status, now) ?? (isKept ? tracing.contextOf(xid, origin, true) : null)
+    if (!context) return steps
+    const step = steps.find((s) => s.xid === xid)
+    if (!step) return [...steps, { parent: context, xid, since: traceTime(), span: null, ended: [ended] }]
+    step.ended.push(ended)
+    return steps
+  }
+
+  /** A record with these steps, or a read that proves the leadership for them, goes to the store. */
+  startStoreCall(steps: readonly StepTrace[], index: number, bytes: number, isRead: boolean): StoreCall | null {
+    if (steps.length === 0) return null
+    const { tracing, state, engine, namespace } = this.#o
+    const name = isRead ? SpanName.Read : SpanName.Append
+    for (const step of steps) {
+      step.span = tracing
+        .startSpan(name, SpanKind.INTERNAL, step.parent, step.since)
+        .setAttribute(Attribute.Index, index)
+    }
+    const links = steps.slice(0, MAX_LINKS).map(({ span }) => ({ context: span!.spanContext() }))
+    const operation = isRead ? 'get' : 'setIfAbsent'
+    const store = tracing
+      .startSpan(`${operation} ${namespace}`, SpanKind.CLIENT, links[0]!.context, traceTime(), links)
+      .setAttribute('db.system.name', engine)
+      .setAttribute('db.namespace', namespace)
+      .setAttribute('db.operation.name', operation)
+      .setAttribute(Attribute.Fragment, state.fragment)
+      .setAttribute(Attribute.Index, index)
+      .setAttribute(Attribute.Requests, steps.length)
+      .setAttribute(Attribute.Bytes, bytes)
+    const storeCall = { steps, store }
+    this.#storeCalls.add(storeCall)
+    return storeCall
+  }
+
+  /** The store has confirmed it. Outer spans end first, so that no span is exported before its parent. */
+  endStoreCall(storeCall: StoreCall, failure?: string): void {
+    if (!this.#storeCalls.delete(storeCall)) return
+    const now = traceTime()
+    for (const { span } of storeCall.steps) {
+      if (failure) markFailed(span!, failure)
+      span!.end(now)
+    }
+    if (failure) markFailed(storeCall.store, failure)
+    storeCall.store.end(now)
+  }
+
+  /** Writes the spans of the transactions that ended in these steps. Their end is in the log now. */
+  endTransactions(steps: readonly StepTrace[]): void {
+    const now = traceTime()
+    for (const { ended } of steps) for (const { session, status } of ended) this.#root(session, status, now)
+  }
+
+  #root(session: Session, status: number, now: number): void {
+    const { xid, origin, beginTime, transactionName, applicationId, transactionServiceGroup, branches } = session
+    const notes = this.#notes.get(xid)
+    this.#notes.delete(xid)
+    const span = this.#o.tracing.transactionSpan(xid, origin, Math.min(beginTime, timeOf(xid) || beginTime))
+    if (!span) return
+    span
+      .setAttribute(Attribute.Xid, xid)
+      .setAttribute(Attribute.Name, transactionName)
+      .setAttribute(Attribute.Application, applicationId)
+      .setAttribute(Attribute.Group, transactionServiceGroup)
+      .setAttribute(Attribute.Status, statusName(status))
+      .setAttribute(Attribute.Branches, Math.max(branches.length, notes?.calls.size ?? 0))
+    for (const [name, attributes, at] of notes?.events ?? []) span.addEvent(name, attributes, at)
+    const reason = NOT_COMMITTED[status]
+    if (reason) markFailed(span, reason)
+    span.end(now)
+  }
+
+  /** Begins the span of a phase-two call. Returns the traceparent for the RM; empty when not traced. `now` is on the core's clock. */
+  startRmCall(call: BranchCall, now: number): string {
+    const { tracing, state } = this.#o
+    if (call.kind === 'commit' && !isTraced(call.xid)) return ''
+    const session = state.sessions.get(call.xid)
+    const context = session && this.#contextOf(session, session.status, now)
+    if (!context) return ''
+    const { calls } = this.#note(session, '', {})
+    const attempt = (calls.get(call.branchId) ?? 0) + 1
+    calls.set(call.branchId, attempt)
+    const method = `seata.RM/${call.kind === 'commit' ? 'BranchCommit' : 'BranchRollback'}`
+    const span = tracing
+      .startSpan(method, SpanKind.CLIENT, context, traceTime())
+      .setAttribute('rpc.system.name', 'seata')
+      .setAttribute('rpc.method', method)
+      .setAttribute(Attribute.Xid, call.xid)
+      .setAttribute(Attribute.BranchId, String(call.branchId))
+      .setAttribute(Attribute.BranchType, call.branchType)
+      .setAttribute(Attribute.Resource, shownResource(call.resourceId))
+      .setAttribute(Attribute.Client, call.clientId)
+      .setAttribute(Attribute.Attempt, attempt)
+    this.#rmCalls.set(call.id, { span, context, xid: call.xid, until: now + call.timeout })
+    return formatTraceparent(span.spanContext())
+  }
+
+  /** Ends the spans of calls that the core no longer waits for. All calls have the same timeout, so the oldest come first. */
+  #expireRmCalls(now: number): void {
+    for (const [id, { span, until }] of this.#rmCalls) {
+      if (until > now) return
+      this.#rmCalls.delete(id)
+      markFailed(span, 'timeout')
+      span.end(traceTime())
+    }
+  }
+
+  /** The store fails, and open calls are being retried. */
+  storeFailed(message: string): void {
+    const now = traceTime()
+    for (const { store } of this.#storeCalls)
+      store.addEvent(EventName.StoreTrouble, { [Attribute.Reason]: message }, now)
+  }
+
+  /** This node no longer leads: what is open continues at the next leader, or is lost. */
+  stop(): void {
+    for (const storeCall of [...this.#storeCalls]) this.endStoreCall(storeCall, 'leader-lost')
+    const now = traceTime()
+    for (const span of [...this.#homes.values(), ...[...this.#rmCalls.values()].map((call) => call.span)]) {
+      markFailed(span, 'leader-lost')
+      span.end(now)
+    }
+    this.#homes.clear()
+    this.#rmCalls.clear()
+    this.#notes.clear()
+  }
+}
+
+/** The fields of a log line about a transaction. */
+export function logFields({ fragment, sessions }: State, xid: string, traced: boolean): object {
+  const origin = sessions.get(xid)?.origin ?? ''
+  return { xid, fragment, ...(traced && { trace_id: origin === '' ? traceIdOf(xid) : origin.slice(3, 35) }) }
+}
+
+/** The first of these statuses is the decision. */
+const DECISIONS: ReadonlySet<number> = new Set([
+  GlobalStatus.Committing,
+  GlobalStatus.AsyncCommitting,
+  GlobalStatus.Rollbacking,
+  GlobalStatus.TimeoutRollbacking
+])
+
+const TIMEOUTS: ReadonlySet<number> = new Set([
+  GlobalStatus.TimeoutRollbacking,
+  GlobalStatus.TimeoutRollbackRetrying,
+  GlobalStatus.TimeoutRollbackFailed,
+  GlobalStatus.TimeoutRollbacked
+])
+
+/** The transaction is rolling back, was rolled back, or cannot be rolled back. */
+const ROLLBACKS: ReadonlySet<number> = new Set([
+  ...TIMEOUTS,
+  GlobalStatus.Rollbacking,
+  GlobalStatus.RollbackRetrying,
+  GlobalStatus.RollbackRetryTimeout,
+  GlobalStatus.RollbackFailed,
+  GlobalStatus.Rollbacked
+])

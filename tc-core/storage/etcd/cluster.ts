@@ -1,0 +1,174 @@
+// Chooses the member of an etcd cluster that is asked, and changes it when it fails. The leader is preferred: other members forward every write to it
+// and learn later that it is done.
+import { Metadata } from '@grpc/grpc-js'
+import { StorageError, StoreUnavailable, ValueTooLarge } from '../common/port.ts'
+import type { EtcdAddress } from './address.ts'
+import { EtcdFailure, EtcdMember } from './member.ts'
+import { authenticateRequest, type Method, RPC, tokenIn } from './messages.ts'
+
+/** Time limit for an answer (ms). After that another member is used, because this one may be frozen. */
+const ANSWER_MS = 1000
+/** Time limit for a member to accept a connection and to report its status (ms). */
+const CONNECT_MS = 500
+/** How long to wait for the leader's status after another member has answered (ms). */
+const LEADER_MS = 100
+/** Pause after no member has answered (ms). */
+const PAUSE_MS = 50
+/**
+ * After this time, a leader that we cannot reach is accepted again (ms). etcd elects a new one within two seconds, so the old one is probably alive
+ * and unreachable only for us.
+ */
+const LOST_LEADER_MS = 5000
+/** Maximum attempts for a read, if there is time. */
+const MAX_ATTEMPTS = 3
+
+export class EtcdCluster {
+  readonly #address: EtcdAddress
+  #metadata = new Metadata()
+  #member: EtcdMember | null = null
+  #connecting: Promise<EtcdMember> | null = null
+  /** Address of the member that failed last. Others are tried before it. */
+  #failedAddress: string | null = null
+  /** Member ids by address, for members that have reported theirs. */
+  readonly #ids = new Map<string, string>()
+  /** A leader that does not answer although other members name it, and since when. */
+  #lostLeader = { id: '', since: 0 }
+  #closed = false
+
+  constructor(address: EtcdAddress) {
+    this.#address = address
+  }
+
+  /**
+   * Calls a member until `end` (a time of performance.now()). Rejects with StorageError. A request that was sent is repeated only if it is
+   * `repeatable`, if a learner refused it, or if its token was refused. Before it is sent, members are tried as long as there is time.
+   */
+  async call(method: Method, request: Buffer, repeatable: boolean, end: number): Promise<Buffer> {
+    let isTokenRenewed = false
+    for (let attempt = 1; ; attempt++) {
+      const member = this.#member ?? (await this.#connect(end))
+      const ms = Math.min(ANSWER_MS, end - performance.now())
+      if (ms <= 0) throw new StorageError(`etcd ${member.address}: no time was left for the request`)
+      try {
+        return await member.call(method, request, this.#metadata, ms)
+      } catch (error) {
+        const failure = error as EtcdFailure
+        if (failure.isMemberFault) this.#drop(member)
+        const mayRepeat = failure.isMemberFault && (repeatable || failure.isFromLearner) && attempt < MAX_ATTEMPTS
+        if (failure.isTokenRefused && this.#address.login && !isTokenRenewed) {
+          this.#drop(member)
+          isTokenRenewed = true
+        } else if (!mayRepeat) throw storageError(failure)
+      }
+    }
+  }
+
+  /** Resolves when a member answers that knows a leader and accepts our login. */
+  async connect(end: number): Promise<void> {
+    await this.#connect(end)
+  }
+
+  /** Calls in flight continue; the next call looks for another member. */
+  #drop(member: EtcdMember): void {
+    if (this.#member !== member) return
+    this.#member = null
+    this.#failedAddress = member.address
+    member.close()
+  }
+
+  /** All callers share one search, each with its own deadline. */
+  #connect(end: number): Promise<EtcdMember> {
+    if (this.#closed) return Promise.reject(new StorageError('the store is closed'))
+    this.#connecting ??= this.#findMember()
+    return withTimeout(this.#connecting, end - performance.now())
+  }
+
+  async #findMember(hasToken = false): Promise<EtcdMember> {
+    const all = this.#address.members
+    const others = all.filter((address) => address !== this.#failedAddress)
+    const candidates = (others.length > 0 ? others : all).map((address) => new EtcdMember(address, this.#address))
+    let chosen: EtcdMember | null = null
+    try {
+      const ready = candidates.map((member) => this.#askStatus(member, CONNECT_MS))
+      const first = await Promise.any(ready)
+      const best = first.isLeader ? first : await preferLeader(ready, first)
+      // An AggregateError, as if no member had answered, so that opening the store is retried.
+      if (await this.#checkForLostLeader(best))
+        throw new AggregateError([new Error(`${best.address}: its leader is gone, and no new one is elected yet`)])
+      await this.#logIn(best)
+      // Since etcd 3.6, a member reports its leader only to clients with a token.
+      if (best.id === '' && !hasToken) return await this.#findMember(true)
+      if (this.#closed) throw new StorageError('the store is closed')
+      this.#connecting = null
+      if (best.isLeader) this.#lostLeader.id = ''
+      this.#member = chosen = best
+      return best
+    } catch (error) {
+      this.#failedAddress = null
+      setTimeout(() => (this.#connecting = null), PAUSE_MS).unref()
+      throw storageError(error)
+    } finally {
+      for (const member of candidates) if (member !== chosen) member.close()
+    }
+  }
+
+  #askStatus(member: EtcdMember, ms: number): Promise<EtcdMember> {
+    return member.ready(this.#metadata, ms).finally(() => {
+      if (member.id !== '') this.#ids.set(member.address, member.id)
+    })
+  }
+
+  /** Until a new leader is elected, other members forward writes to the lost one, and those writes are never answered. */
+  async #checkForLostLeader({ id, leader }: EtcdMember): Promise<boolean> {
+    const named = leader === id ? undefined : [...this.#ids].find(([, known]) => known === leader)
+    if (!named) return false
+    const member = new EtcdMember(named[0], this.#address)
+    await this.#askStatus(member, LEADER_MS).catch(() => {})
+    member.close()
+    if (!member.isSurelyNotLeader) return false
+    const now = performance.now()
+    if (this.#lostLeader.id !== leader) this.#lostLeader = { id: leader, since: now }
+    return now - this.#lostLeader.since < LOST_LEADER_MS
+  }
+
+  async #logIn(member: EtcdMember): Promise<void> {
+    const { login } = this.#address
+    if (!login) return
+    const request = authenticateRequest(login.name, login.password)
+    const metadata = new Metadata()
+    metadata.set('token', tokenIn(await member.call(RPC.authenticate, request, new Metadata(), ANSWER_MS)))
+    this.#metadata = metadata
+  }
+
+  close(): void {
+    this.#closed = true
+    this.#member?.close()
+    this.#member = null
+  }
+}
+
+/** Converts any error to a StorageError with a readable message. */
+export function storageError(error: unknown): StorageError {
+  if (error instanceof StorageError) return error
+  const errors: Error[] = error instanceof AggregateError ? error.errors : [error as Error]
+  const text = errors.map(({ message }) => message).join('; ')
+  const Kind = error instanceof EtcdFailure && error.isTooLarge ? ValueTooLarge : StorageError
+  return new Kind(`etcd ${text}`, { cause: error })
+}
+
+/** The leader among these members if it answers soon; otherwise `other`. */
+function preferLeader(ready: readonly Promise<EtcdMember>[], other: EtcdMember): Promise<EtcdMember> {
+  const leading = ready.map(async (member) => {
+    if (!(await member).isLeader) throw new StorageError('it does not lead')
+    return member
+  })
+  return withTimeout(Promise.any(leading), LEADER_MS).catch(() => other)
+}
+
+function withTimeout<T>(promise: Promise<T>, ms: number): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const onTimeout = () => reject(new StoreUnavailable('etcd: no member answered in time'))
+    const timer = setTimeout(onTimeout, Math.max(0, ms))
+    promise.then(resolve, reject).finally(() => clearTimeout(timer))
+  })
+}

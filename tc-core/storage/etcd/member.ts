@@ -1,0 +1,212 @@
+// One member of an etcd cluster over one gRPC connection, and the meaning of its errors.
+import { connect } from 'node:http2'
+import { createSecureContext, type SecureContext } from 'node:tls'
+import { Channel, type ChannelOptions, credentials, type Metadata, status } from '@grpc/grpc-js'
+import { readTlsFiles, type TlsFiles } from '../common/tls-files.ts'
+import type { EtcdAddress } from './address.ts'
+import { type Method, RPC, statusIn, statusRequest } from './messages.ts'
+
+/** A failed call with its gRPC status. */
+export class EtcdFailure extends Error {
+  readonly code: number
+  readonly #details: string
+
+  /** @param details the member's own message; `text` is the readable one */
+  constructor(code: number, details: string, text: string) {
+    super(text)
+    this.code = code
+    this.#details = details
+  }
+
+  /** Another member may succeed. Whether a write took effect is unknown. */
+  get isMemberFault(): boolean {
+    return MEMBER_FAULTS.has(this.code) || this.isFromLearner
+  }
+
+  /** The member is a learner. It forwards nothing, so the request had no effect. */
+  get isFromLearner(): boolean {
+    return /not supported for learner/.test(this.#details)
+  }
+
+  /** The token was refused, so the request had no effect. */
+  get isTokenRefused(): boolean {
+    return this.code === status.UNAUTHENTICATED || /auth store is old/.test(this.#details)
+  }
+
+  /** The request is too large for this cluster. It had no effect, and repeating it is useless. */
+  get isTooLarge(): boolean {
+    return TOO_LARGE.test(this.#details)
+  }
+}
+
+/** The error of etcd above --max-request-bytes, and that of its gRPC server for far larger requests. */
+const TOO_LARGE = /request is too large|larger than max/
+
+const MEMBER_FAULTS: ReadonlySet<number> = new Set([
+  status.CANCELLED,
+  status.UNKNOWN,
+  status.DEADLINE_EXCEEDED,
+  status.INTERNAL,
+  status.UNAVAILABLE,
+  status.DATA_LOSS
+])
+
+/** Explanations for errors that an operator has to resolve. */
+const EXPLANATIONS: readonly (readonly [RegExp, string])[] = [
+  [
+    /database space exceeded/,
+    'its database is full: compact and defragment it, raise --quota-backend-bytes, disarm the alarm'
+  ],
+  [TOO_LARGE, 'the value is above its --max-request-bytes'],
+  [/invalid user ID or password/, 'wrong user or password'],
+  [/authentication is not enabled/, 'its authentication is off: leave user and password out of the URL'],
+  [
+    /alert.* certificate|alert unknown ca/,
+    'it refuses our certificate: give one that it knows with ?cert=FILE&key=FILE'
+  ],
+  [/user name is empty/, 'it requires a user and a password in the URL'],
+  [/permission denied/, 'the user may not read and write here: it needs a role for every key that begins with {']
+]
+
+// No gRPC keepalive: etcd closes connections that ping too often, and every call has its own deadline.
+const OPTIONS: ChannelOptions = {
+  // gRPC must never repeat a call that was sent.
+  'grpc.enable_retries': 0,
+  // Do not reuse a closed connection, and do not share one with another channel.
+  'grpc.use_local_subchannel_pool': 1,
+  'grpc.service_config_disable_resolution': 1,
+  'grpc.enable_channelz': 0,
+  'grpc.enable_http_proxy': 0,
+  'grpc.max_receive_message_length': -1,
+  'grpc-node.flow_control_window': 1024 * 1024
+}
+
+export class EtcdMember {
+  readonly address: string
+  /** The member's id and the id of its leader, as reported to `ready`. Empty: unknown. */
+  id = ''
+  leader = ''
+  /** The connection was refused. */
+  #refusedConnection = false
+  readonly #tls: TlsFiles | null
+  readonly #cluster: string
+  #channel: Channel | null = null
+  #closed = false
+
+  constructor(address: string, { tls, cluster }: EtcdAddress) {
+    this.address = address
+    this.#tls = tls
+    this.#cluster = cluster
+  }
+
+  /** Resolves when the member answers and knows a leader. Must be called before any other call. */
+  async ready(metadata: Metadata, ms: number): Promise<this> {
+    const end = performance.now() + ms
+    const context = this.#tls && this.#secureContext(this.#tls, ms)
+    await probeHttp2(this.address, context, ms).catch((error: NodeJS.ErrnoException) => {
+      this.#refusedConnection = error.code === 'ECONNREFUSED'
+      // Permanent: an untrusted certificate stays untrusted.
+      const code = /CERT|SIGNATURE/.test(error.code ?? '') ? status.FAILED_PRECONDITION : status.UNAVAILABLE
+      throw this.#failure(code, error.message || error.code || 'no connection', ms)
+    })
+    if (this.#closed) throw this.#failure(status.CANCELLED, 'it was not needed', ms)
+    const trust = context ? credentials.createFromSecureContext(context) : credentials.createInsecure()
+    this.#channel = new Channel(this.address, trust, OPTIONS)
+    const left = Math.max(1, end - performance.now())
+    const answer = await this.call(RPC.status, statusRequest, metadata, left).catch((error: EtcdFailure) => error)
+    if (answer instanceof EtcdFailure && answer.isMemberFault) throw answer
+    if (answer instanceof EtcdFailure) return this
+    const { cluster, member, leader, isLearner } = statusIn(answer)
+    // Decoded ids are rounded to 53 bits.
+    if (this.#cluster !== '' && Number(cluster) !== Number(this.#cluster))
+      throw this.#failure(status.UNAVAILABLE, 'it belongs to another etcd cluster', ms)
+    this.id = member
+    this.leader = leader
+    if (isLearner) throw this.#failure(status.UNAVAILABLE, 'it is a learner', ms)
+    if (leader === '') throw this.#failure(status.UNAVAILABLE, 'it has no leader', ms)
+    return this
+  }
+
+  /**
+   * Without `ca`, uses Node's root certificates and NODE_EXTRA_CA_CERTS, like everything else in Node. gRPC's own default can be replaced by another
+   * environment variable.
+   */
+  #secureContext(files: TlsFiles, ms: number): SecureContext {
+    try {
+      return createSecureContext(readTlsFiles(files))
+    } catch (error) {
+      // The files may be about to change.
+      throw this.#failure(status.UNAVAILABLE, (error as Error).message, ms)
+    }
+  }
+
+  get isLeader(): boolean {
+    return this.id !== '' && this.leader === this.id
+  }
+
+  /**
+   * True if the member certainly did not lead when it was asked: it said so, or it refused the connection. For a silent member, both this and `leads`
+   * are false.
+   */
+  get isSurelyNotLeader(): boolean {
+    return this.#refusedConnection || this.leader !== this.id
+  }
+
+  /** Rejects with EtcdFailure after `ms` at the latest. Using the channel directly costs a third less CPU than a gRPC client. */
+  call(method: Method, request: Buffer, metadata: Metadata, ms: number): Promise<Buffer> {
+    return new Promise((resolve, reject) => {
+      let answer: Buffer | null = null
+      const call = this.#channel!.createCall(method, Date.now() + ms, null, null, null)
+      call.start(metadata, {
+        onReceiveMetadata() {},
+        onReceiveMessage(bytes: Buffer) {
+          answer = bytes
+        },
+        onReceiveStatus: ({ code, details }) => {
+          if (code === status.OK && answer) resolve(answer)
+          else reject(this.#failure(code || status.INTERNAL, details, ms))
+        }
+      })
+      call.sendMessageWithContext({}, request)
+      call.halfClose()
+      call.startRead()
+    })
+  }
+
+  #failure(code: number, details: string, ms: number): EtcdFailure {
+    const explanation = EXPLANATIONS.find(([pattern]) => pattern.test(details))?.[1]
+    const silent = code === status.DEADLINE_EXCEEDED ? `no answer within ${Math.round(ms)} ms` : undefined
+    return new EtcdFailure(
+      code,
+      details,
+      `${this.address}: ${explanation ?? silent ?? (details || `gRPC status ${code}`)}`
+    )
+  }
+
+  close(): void {
+    this.#closed = true
+    this.#channel?.close()
+  }
+}
+
+/**
+ * Resolves when the server at this address speaks HTTP/2. A frozen process accepts connections and then says nothing; a gRPC channel to it would stay
+ * in the connecting state forever, and closing the channel would not release the socket.
+ */
+function probeHttp2(address: string, secureContext: SecureContext | null, ms: number): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const session = secureContext ? connect(`https://${address}`, { secureContext }) : connect(`http://${address}`)
+    const end = (error?: Error) => {
+      clearTimeout(timer)
+      session.destroy()
+      if (error) reject(error)
+      else resolve()
+    }
+    const timer = setTimeout(() => end(new Error(`no connection within ${ms} ms`)), ms)
+    session.once('remoteSettings', () => end())
+    session.on('error', end)
+    // With TLS 1.3, a server refuses the certificate of a client when the connection is up. The session does not tell that.
+    session.socket.on('error', end)
+    session.once('close', () => end(new Error('the connection was closed')))
+  })
+}

@@ -1,0 +1,219 @@
+// The LMDB engine, embedded: one LMDB environment per directory. Several processes of one machine may share it.
+import { statfsSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import { open, type RootDatabase } from 'lmdb'
+import { SeataError } from '../../base/errors.ts'
+import { flushDirectories, flushPath, makePrivateDirectory, OpenFiles, PRIVATE_FILE } from '../common/directory.ts'
+import {
+  checkExpected,
+  checkSize,
+  type Expected,
+  type Lane,
+  MAX_VALUE_BYTES,
+  type Storage,
+  StorageError
+} from '../common/port.ts'
+
+type Database = RootDatabase<Buffer, Buffer>
+
+/** Opens or creates the environment in `directory`. Throws SEATA_STORE_OPEN_FAILED. */
+export function openLmdb(directory: string): Storage {
+  const url = `lmdb:${directory}`
+  let lane: LmdbLane
+  try {
+    makePrivateDirectory(directory, ['data.mdb', 'lock.mdb'])
+    // An absolute path, because the directory may be opened again after the program has changed its working directory.
+    lane = new LmdbLane(resolve(directory))
+    flushDirectories(directory)
+  } catch (error) {
+    throw new SeataError('SEATA_STORE_OPEN_FAILED', [url, (error as Error).message], error)
+  }
+  return {
+    url,
+    linearizableReads: true,
+    maxValueBytes: MAX_VALUE_BYTES,
+    embedded: true,
+    lane: () => lane,
+    close: () => lane.close()
+  }
+}
+
+function openDatabase(directory: string): Database {
+  // After a failed commit, LMDB restores the previous pages. They must be on disk before anything else is written.
+  flushPath(join(directory, 'data.mdb'))
+  // overlappingSync off: a write resolves after its fsync and is not visible before. eventTurnBatching off: a commit starts at once instead of at the
+  // end of the event turn, because we batch ourselves (0.42 ms instead of 0.60 ms, p50 of single writes).
+  const db = open<Buffer, Buffer>({
+    path: directory,
+    // By default, lmdb takes a path with a dot for a file.
+    noSubdir: false,
+    encoding: 'binary',
+    keyEncoding: 'binary',
+    overlappingSync: false,
+    eventTurnBatching: false,
+    pageSize: 16384,
+    // The option is missing in the types of lmdb.
+    ...{ permissionsMode: PRIVATE_FILE }
+  })
+  return db
+}
+
+/** Free disk space needed in addition to the written values: LMDB also writes new copies of the pages above them. */
+const ROOM_BYTES = 16 * 1024 * 1024
+
+/** On a full disk, LMDB overwrites other memory of the process. So check for free space before every write. */
+function checkRoom(directory: string, bytes: number): void {
+  const { bsize, bfree, bavail } = statfsSync(directory)
+  // Part of the free space may be reserved for root.
+  const free = bsize * (process.getuid?.() === 0 ? bfree : bavail)
+  if (free < ROOM_BYTES + bytes) throw new Error('the disk is full: LMDB needs 16 MiB of free space')
+}
+
+interface Call {
+  readonly isWrite: boolean
+  /** Total size of the values that it writes. */
+  readonly bytes: number
+  /** Runs the call. For a write, the result is a promise that settles when its transaction has ended. */
+  readonly run: (db: Database) => unknown
+  resolve(value: unknown): void
+  reject(error: StorageError): void
+}
+
+/**
+ * One lane object for all lanes: every call sees the effects of all earlier ones. Writes called together form one transaction, and only one
+ * transaction runs at a time: after a failed commit, lmdb never settles the promises of queued or later writes.
+ */
+class LmdbLane implements Lane {
+  readonly #directory: string
+  readonly #files: OpenFiles
+  /** Null after a failure; the next call opens it again. */
+  #db: Database | null
+  #calls: Call[] = []
+  #serving: Promise<void> | null = null
+  #closed = false
+
+  constructor(directory: string) {
+    this.#directory = directory
+    this.#db = openDatabase(directory)
+    this.#files = new OpenFiles(join(directory, 'data.mdb'), join(directory, 'lock.mdb'))
+  }
+
+  async setIfAbsent(key: string, value: Uint8Array, after?: Expected): Promise<boolean> {
+    checkSize(value, MAX_VALUE_BYTES)
+    const k = Buffer.from(key)
+    const put = (db: Database) => db.ifNoExists(k, () => void db.put(k, asBuffer(value)).catch(ignore))
+    const isNew = await this.#call<boolean>(true, value.length, put)
+    // Only now: a read between the writes of several fragments would split their transaction.
+    if (after) checkExpected(after, await this.get(after.key))
+    return isNew
+  }
+
+  async set(key: string, value: Uint8Array): Promise<void> {
+    checkSize(value, MAX_VALUE_BYTES)
+    await this.#call(true, value.length, (db) => db.put(Buffer.from(key), asBuffer(value)))
+  }
+
+  async delete(keys: readonly string[]): Promise<void> {
+    await this.#call(true, 0, (db) => Promise.all(keys.map((key) => db.remove(Buffer.from(key)))))
+  }
+
+  get(key: string): Promise<Buffer | null> {
+    return this.#call(false, 0, (db) => db.get(Buffer.from(key)) ?? null)
+  }
+
+  getMany(keys: readonly string[]): Promise<(Buffer | null)[]> {
+    return this.#call(false, 0, (db) => keys.map((key) => db.get(Buffer.from(key)) ?? null))
+  }
+
+  #call<T>(isWrite: boolean, bytes: number, run: (db: Database) => unknown): Promise<T> {
+    return new Promise((resolve, reject) => {
+      if (this.#closed) return reject(new StorageError('the store is closed'))
+      this.#calls.push({ isWrite, bytes, run, resolve: resolve as (value: unknown) => void, reject })
+      this.#serving ??= this.#serve()
+    })
+  }
+
+  async #serve(): Promise<void> {
+    // Wait for other calls of the same microtask turn.
+    await undefined
+    while (this.#calls.length > 0) {
+      const { isWrite } = this.#calls[0]!
+      const other = this.#calls.findIndex((call) => call.isWrite !== isWrite)
+      const turn = this.#calls.splice(0, other < 0 ? this.#calls.length : other)
+      try {
+        this.#files.check()
+        this.#db ??= reopen(this.#directory)
+        if (isWrite) await this.#write(this.#db, turn)
+        else this.#read(this.#db, turn)
+      } catch (error) {
+        for (const { reject } of turn) reject(storageError(error))
+      }
+    }
+    this.#serving = null
+  }
+
+  /** Uses a new read transaction. lmdb reuses one until the end of the event turn, and another process may have written since. */
+  #read(db: Database, turn: readonly Call[]): void {
+    db.resetReadTxn()
+    for (const { run, resolve } of turn) resolve(run(db))
+  }
+
+  async #write(db: Database, turn: readonly Call[]): Promise<void> {
+    this.#checkRoom(turn.reduce((sum, { bytes }) => sum + bytes, 0))
+    const outcomes: unknown[] = []
+    const committed = db.batch(() => {
+      for (const { run } of turn) outcomes.push(run(db))
+    })
+    try {
+      const [, ...values] = await Promise.all([committed, ...outcomes])
+      turn.forEach(({ resolve }, i) => void resolve(values[i]))
+    } catch (error) {
+      this.#db = null
+      await db.close()
+      throw await causeOf(error as Error)
+    }
+  }
+
+  #checkRoom(bytes: number): void {
+    try {
+      checkRoom(this.#directory, bytes)
+    } catch (error) {
+      // If the directory is gone, say that.
+      this.#files.checkNow()
+      throw error
+    }
+  }
+
+  async close(): Promise<void> {
+    this.#closed = true
+    await this.#serving
+    await this.#db?.close()
+  }
+}
+
+/** Throws while another user in this process holds the failed environment open, because LMDB would return that same environment. */
+function reopen(directory: string): Database {
+  const db = openDatabase(directory)
+  try {
+    db.transactionSync(() => {})
+    return db
+  } catch (error) {
+    void db.close()
+    throw error
+  }
+}
+
+function asBuffer(value: Uint8Array): Buffer {
+  return Buffer.isBuffer(value) ? value : Buffer.from(value.buffer, value.byteOffset, value.byteLength)
+}
+
+function ignore(): void {}
+
+/** The cause of a failed commit is in a second promise, whose rejection must be handled as well. */
+async function causeOf(error: Error & { commitError?: Promise<never> }): Promise<Error> {
+  return error.commitError ? error.commitError.catch((cause: Error) => cause) : error
+}
+
+function storageError(error: unknown): StorageError {
+  return new StorageError((error as Error).message, { cause: error })
+}

@@ -1,0 +1,172 @@
+// A queue of calls to the leader over one connection at a time. Several lanes share a channel, and it keeps their order across redirects.
+//
+// Calls are pipelined. When the node refuses one, the channel sends nothing more until all calls in flight are answered. If no later call was
+// executed, all refused calls go to the next node in their original order. If a later call was executed, it has overtaken the refused ones, and these
+// reject: the caller repeats them, and order is not guaranteed for a rejected call.
+import { StorageError, ValueTooLarge } from '../common/port.ts'
+import { type Connection, NodeError, type Reply } from './connection.ts'
+import type { Leader } from './leader.ts'
+import { interpretError } from './replies.ts'
+import type { RedisTuning } from './tuning.ts'
+
+/** The part of a connection that a channel uses. */
+export type Wire = Pick<Connection, 'node' | 'up' | 'send' | 'drop'>
+
+interface Call {
+  readonly args: readonly (string | Buffer)[]
+  /** A read can be repeated, whatever its outcome was. */
+  readonly read: boolean
+  readonly end: (error: StorageError | null, reply?: Reply) => void
+  /** The caller no longer waits for it. */
+  ended: boolean
+}
+
+export class Channel {
+  readonly #leader: Leader
+  readonly #connect: (node: string) => Promise<Wire>
+  readonly #tuning: RedisTuning
+  #connection: Wire | null = null
+  /** In call order: refused and to be repeated, in flight, not sent yet. */
+  #refused: Call[] = []
+  readonly #inFlight: Call[] = []
+  #queue: Call[] = []
+  /** Calls that have not ended. */
+  #unfinished = 0
+  #onIdle = () => {}
+  #bytes = 0
+  #failuresInRow = 0
+  /** The channel is connecting, or pausing before it connects. */
+  #suspended = false
+  #connecting: Promise<void> | null = null
+  #closing: Promise<void> | null = null
+
+  constructor(leader: Leader, connect: (node: string) => Promise<Wire>, tuning: RedisTuning) {
+    this.#leader = leader
+    this.#connect = connect
+    this.#tuning = tuning
+  }
+
+  /** Sends one command. Ends within `operationMs`; rejects with StorageError. */
+  call(read: boolean, args: readonly (string | Buffer)[]): Promise<Reply> {
+    const { operationMs, maxCalls: maxWaiting, maxCallBytes: maxWaitingBytes } = this.#tuning
+    const bytes = args.reduce((sum, arg) => sum + arg.length, 0)
+    const waiting = this.#unfinished
+    if (this.#closing) return refuse('the store is closed')
+    if (waiting >= maxWaiting) return refuse(`${waiting} requests wait for ${this.#leader.node}, and that is the limit`)
+    if (waiting > 0 && this.#bytes + bytes > maxWaitingBytes) {
+      return refuse(`${this.#bytes} bytes wait for ${this.#leader.node}, ${bytes} more are above the limit`)
+    }
+    this.#bytes += bytes
+    const ended = new Promise<Reply>((resolve, reject) => {
+      const timer = setTimeout(() => this.#timeOut(call), operationMs)
+      const end = (error: StorageError | null, reply?: Reply) => {
+        if (call.ended) return
+        call.ended = true
+        clearTimeout(timer)
+        this.#bytes -= bytes
+        if (error) reject(error)
+        else resolve(reply)
+        if (--this.#unfinished === 0) this.#onIdle()
+      }
+      const call: Call = { args, read, end, ended: false }
+      this.#queue.push(call)
+    })
+    this.#unfinished++
+    this.#pump()
+    return ended
+  }
+
+  #pump(): void {
+    if (this.#suspended || this.#refused.length > 0 || this.#queue.length === 0) return
+    const connection = this.#connection
+    if (!connection?.up || connection.node !== this.#leader.node) {
+      if (this.#inFlight.length === 0) this.#connecting = this.#connectToLeader()
+      return
+    }
+    while (this.#queue.length > 0 && this.#inFlight.length < this.#tuning.inFlight) {
+      const call = this.#queue.shift()!
+      this.#inFlight.push(call)
+      connection.send(call.args).then(
+        (reply) => this.#succeeded(call, reply),
+        (error: Error) => this.#failed(call, connection.node, error)
+      )
+    }
+  }
+
+  #succeeded(call: Call, reply: Reply): void {
+    this.#inFlight.shift()
+    this.#failuresInRow = 0
+    this.#leader.clearFailure()
+    for (const { end } of this.#refused.splice(0)) {
+      end(new StorageError(`${this.#connection?.node} refused the request and then accepted a later one`))
+    }
+    call.end(null, reply)
+    this.#pump()
+  }
+
+  #failed(call: Call, node: string, error: Error): void {
+    this.#inFlight.shift()
+    const verdict = error instanceof NodeError ? interpretError(error.message, node) : null
+    if (verdict?.done === 'no' && verdict.leader) this.#leader.redirect(node, verdict.leader, error.message)
+    else this.#leader.tryNext(node, error.message)
+    if (call.read || verdict?.done === 'no') this.#refused.push(call)
+    else {
+      const Kind = verdict?.done === 'never' ? ValueTooLarge : StorageError
+      call.end(new Kind(`${node}: ${error.message}`, { cause: error }))
+    }
+    if (this.#inFlight.length > 0) return
+    this.#queue = [...this.#refused.splice(0).filter(({ ended }) => !ended), ...this.#queue]
+    this.#pause()
+  }
+
+  /** Connects to the current leader. */
+  async #connectToLeader(): Promise<void> {
+    this.#suspended = true
+    const { node } = this.#leader
+    this.#connection?.drop('another node leads')
+    this.#connection = null
+    try {
+      this.#connection = await this.#connect(node)
+    } catch (error) {
+      this.#leader.tryNext(node, (error as Error).message)
+      return this.#pause()
+    }
+    this.#suspended = false
+    this.#pump()
+  }
+
+  /** Waits before the next attempt. The first retry is immediate, because usually a node has just named the leader. */
+  #pause(): void {
+    const { pauseMinMs, pauseMaxMs } = this.#tuning
+    this.#suspended = true
+    const ms = this.#failuresInRow === 0 ? 0 : Math.min(pauseMaxMs, pauseMinMs * 2 ** (this.#failuresInRow - 1))
+    this.#failuresInRow++
+    setTimeout(() => {
+      this.#suspended = false
+      this.#pump()
+    }, ms)
+  }
+
+  /** The call timed out. If it is in flight it stays in the list, because its answer matters for the order of the others. */
+  #timeOut(call: Call): void {
+    this.#queue = this.#queue.filter((other) => other !== call)
+    const last = this.#leader.lastFailure || `${this.#leader.node} has not answered yet`
+    call.end(new StorageError(`not done within ${this.#tuning.operationMs} ms; ${last}`))
+  }
+
+  /** Accepts no more calls, and resolves when the remaining ones have ended, which takes a limited time. */
+  close(): Promise<void> {
+    this.#closing ??= this.#close()
+    return this.#closing
+  }
+
+  async #close(): Promise<void> {
+    if (this.#unfinished > 0) await new Promise<void>((resolve) => (this.#onIdle = resolve))
+    await this.#connecting
+    this.#connection?.drop('closed')
+  }
+}
+
+function refuse(why: string): Promise<never> {
+  return Promise.reject(new StorageError(why))
+}

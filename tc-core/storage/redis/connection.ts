@@ -1,0 +1,143 @@
+// A connection to one node through node-redis. Its own reconnecting, offline queue, RESP 3 and automatic commands (except AUTH) are off, because they
+// are unsafe here or done better by the channel. A connection is closed at its first fault.
+import { createClient, ErrorReply, RESP_TYPES } from 'redis'
+import { readTlsFiles } from '../common/tls-files.ts'
+import type { RedisTuning } from './tuning.ts'
+import { type RedisAddress, splitNode } from './url.ts'
+
+/** The node answered with an error. The message is the node's own text. */
+export class NodeError extends Error {}
+
+/** The node refuses our user and password, or requires some. */
+export class CredentialsRefused extends NodeError {}
+
+/** Errors about credentials. Other errors at connect time, such as too many clients or a node that is still loading, are temporary. */
+const CREDENTIALS_ERROR = /^(?:WRONGPASS|NOAUTH|NOPERM)|password|\bAUTH\b/i
+
+/** A reply of a node: a number, text, bytes, null, or a list of these. */
+export type Reply = unknown
+
+/**
+ * Created once. Each client with its own options would define a new class with hundreds of commands, which costs 2 ms per connection; duplicates
+ * share the class.
+ */
+const template = createClient({
+  RESP: 2,
+  disableOfflineQueue: true,
+  disableClientInfo: true,
+  maintNotifications: 'disabled',
+  // node-redis's timeout covers only the time until a command is written, and costs an AbortSignal per command. Our deadline covers the answer.
+  commandOptions: { timeout: undefined, typeMapping: { [RESP_TYPES.BLOB_STRING]: Buffer } }
+})
+
+/** What a connection needs to know. */
+type Login = Pick<RedisAddress, 'username' | 'password' | 'tls'>
+type Limits = Pick<RedisTuning, 'connectMs' | 'commandMs'>
+
+function clientTo(node: string, address: Login, tuning: Limits) {
+  const { host, port } = splitNode(node)
+  const { username, password, tls } = address
+  const socket = { host, port, connectTimeout: tuning.connectMs, reconnectStrategy: false as const }
+  return template.duplicate({
+    ...(password === undefined ? {} : { username, password }),
+    socket: tls ? { ...socket, ...readTlsFiles(tls), tls: true, ...serverName(host) } : socket
+  })
+}
+
+/** Server name for TLS. It must be a name, not an IP address. */
+function serverName(host: string): { servername?: string } {
+  return /^[\d.]+$|:/.test(host) ? {} : { servername: host }
+}
+
+export class Connection {
+  readonly node: string
+  readonly #client: ReturnType<typeof clientTo>
+  readonly #commandMs: number
+  /** Send times of the commands in flight, oldest first. */
+  readonly #sentTimes: number[] = []
+  #deadline: NodeJS.Timeout | null = null
+  #fault: string | null = null
+
+  private constructor(node: string, client: ReturnType<typeof clientTo>, commandMs: number) {
+    this.node = node
+    this.#client = client
+    this.#commandMs = commandMs
+    client.on('error', (error: Error) => this.drop(messageOf(error)))
+  }
+
+  /** Rejects with CredentialsRefused, or with another error if the node cannot be reached. */
+  static async open(node: string, address: Login, tuning: Limits): Promise<Connection> {
+    const client = clientTo(node, address, tuning)
+    client.on('error', ignore)
+    let timer: NodeJS.Timeout | undefined
+    let timedOut = false
+    const timeout = new Promise<never>((_, reject) => {
+      timer = setTimeout(() => {
+        timedOut = true
+        reject(new Error(`no connection within ${tuning.connectMs} ms`))
+      }, tuning.connectMs)
+    })
+    const connecting = client.connect()
+    try {
+      await Promise.race([connecting, timeout])
+    } catch (error) {
+      client.destroy()
+      // A client that is destroyed while it connects still finishes connecting, so destroy it again afterwards.
+      if (timedOut) connecting.then(() => client.destroy(), ignore)
+      if (error instanceof ErrorReply && CREDENTIALS_ERROR.test(error.message))
+        throw new CredentialsRefused(error.message)
+      throw new Error(messageOf(error as Error))
+    } finally {
+      clearTimeout(timer)
+    }
+    return new Connection(node, client, tuning.commandMs)
+  }
+
+  get up(): boolean {
+    return this.#fault === null && this.#client.isReady
+  }
+
+  /** Rejects with NodeError if the node answers with an error, and with another error if there is no answer. Answers arrive in call order. */
+  async send(args: readonly (string | Buffer)[]): Promise<Reply> {
+    this.#sentTimes.push(performance.now())
+    this.#deadline ??= setTimeout(() => this.#checkDeadline(), this.#commandMs)
+    try {
+      return await this.#client.sendCommand(args)
+    } catch (error) {
+      throw error instanceof ErrorReply
+        ? new NodeError(error.message)
+        : new Error(this.#fault ?? messageOf(error as Error))
+    } finally {
+      this.#sentTimes.shift()
+    }
+  }
+
+  #checkDeadline(): void {
+    this.#deadline = null
+    const oldest = this.#sentTimes[0]
+    if (oldest === undefined || this.#fault !== null) return
+    const left = oldest + this.#commandMs - performance.now()
+    if (left > 0) this.#deadline = setTimeout(() => this.#checkDeadline(), Math.ceil(left))
+    else this.#deadline = setTimeout(() => this.#dropIfSilent(oldest), 0)
+  }
+
+  /** Checked one turn later: a process that was suspended has then read the answers that arrived meanwhile. */
+  #dropIfSilent(oldest: number): void {
+    if (this.#sentTimes[0] === oldest) this.drop(`no answer within ${this.#commandMs} ms`)
+    else this.#checkDeadline()
+  }
+
+  /** Closes the connection. Commands in flight reject with `why`. */
+  drop(why: string): void {
+    if (this.#fault !== null) return
+    this.#fault = why
+    if (this.#deadline) clearTimeout(this.#deadline)
+    this.#client.destroy()
+  }
+}
+
+function messageOf(error: Error & { code?: string }): string {
+  return error.message || error.code || error.name // if several addresses of one host failed, there is only a code
+}
+
+function ignore(): void {}

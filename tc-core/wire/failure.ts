@@ -1,0 +1,29 @@
+// Reads from a result why a request failed.
+import { Reader } from '../base/bytes.ts'
+import { type AnswerCode, type ExceptionName, errorMessage } from '../base/errors.ts'
+import { type Dialect, type Field, str16 } from '../base/fields.ts'
+import { exceptionName, ResultCode } from './messages/codes.ts'
+import { messages } from './messages/index.ts'
+
+export interface Failure {
+  readonly exception: ExceptionName
+  readonly message: string
+  /** Our error code, if it is one that the gateway acts on. */
+  readonly code: AnswerCode | undefined
+}
+
+/** Seata's results have no field for our codes, and several errors share an exception: only the text tells them apart. Without its number, here. */
+const CODE_OF_MESSAGE: ReadonlyMap<string, AnswerCode> = new Map(
+  (['SEATA_RM_BEHIND', 'SEATA_TOO_MANY_TRANSACTIONS'] as const).map((code) => [errorMessage(code), code])
+)
+
+/** Returns null if the request succeeded. */
+export function failureIn(result: Buffer, dialect: Dialect, version: number): Failure | null {
+  if (result.length < 4 || result[2] !== ResultCode.Failed) return null
+  const r = new Reader(result, 3, result.length)
+  // In some results, seata-go writes the message in a form of its own.
+  const { msg = str16 } = (messages.find(result.readUInt16BE(0))?.fields ?? {}) as { msg?: Field<string> }
+  const message = msg.read(r, dialect)
+  const exception = exceptionName(r.left > 0 ? r.u8() : 0, version)
+  return { exception, message, code: CODE_OF_MESSAGE.get(message.replace(/\d+/, '')) }
+}

@@ -1,0 +1,38 @@
+// Converts bodies between a client's serializer and Seata's own, which is the only one behind the gateway.
+import { Reader, Writer } from '../../base/bytes.ts'
+import type { Dialect } from '../../base/fields.ts'
+import { Codec } from '../messages/codes.ts'
+import { readBody, writeBody } from '../messages/index.ts'
+import type { Context } from './protobuf.ts'
+import { PACKAGES, readProtobuf, writeProtobuf } from './protobuf-messages.ts'
+
+/** In version 2, the result of a failed registration has a message, as it has in protobuf. */
+const PROTOBUF_DIALECT: Dialect = { version: 2, shortMsg: false }
+
+export function isKnownCodec(codec: number): boolean {
+  return codec === Codec.Seata || codec === Codec.Protobuf
+}
+
+/** The dialect of a body after its conversion to Seata's serializer. */
+export function dialectOf(codec: number, version: 0 | 1 | 2, shortMsg: boolean): Dialect {
+  return codec === Codec.Protobuf ? PROTOBUF_DIALECT : { version, shortMsg }
+}
+
+/** What is assumed of a client until its first protobuf message. */
+export function newContext(): Context {
+  return { package: PACKAGES[0] }
+}
+
+/** Converts a client's body to Seata's serializer. Throws what isBadBody recognises. */
+export function toSeata(codec: number, body: Buffer, context: Context): Buffer {
+  if (codec !== Codec.Protobuf) return body
+  const w = new Writer(body.length)
+  writeBody(w, readProtobuf(body, context), PROTOBUF_DIALECT)
+  return w.written
+}
+
+/** Converts a body from Seata's serializer to the client's. */
+export function fromSeata(codec: number, body: Buffer, context: Context): Buffer {
+  if (codec !== Codec.Protobuf || body.length === 0) return body
+  return writeProtobuf(readBody(new Reader(body), PROTOBUF_DIALECT), context)
+}

@@ -1,0 +1,148 @@
+// Where transactions begin: near the rows that they will lock, or in a batch with others.
+import test from 'ava'
+import type { Pending } from '../../../gateway/clients/pending.ts'
+import { type BeginContext, Begins } from '../../../gateway/routing/begins.ts'
+import { shardingStrategy } from '../../../gateway/routing/ring.ts'
+import { Reader, Writer } from '../../../tc-core/base/bytes.ts'
+import { BranchType } from '../../../tc-core/wire/messages/codes.ts'
+import { isBadBody, writeBody } from '../../../tc-core/wire/messages/index.ts'
+
+const ALL = [0, 1, 2, 3, 4, 5, 6, 7]
+const DIALECT = { version: 1, shortMsg: false } as const
+/** The fragment that guards each table. */
+const HOMES = { of: (_resourceId: string, name: string) => Number(name.slice(1)) }
+const GROUND: BeginContext = {
+  open: ALL,
+  upstream: {},
+  ring: shardingStrategy('consistent-hash', ALL),
+  homes: HOMES,
+  waiting: 0
+}
+
+/** The begins of one gateway, on a clock that advances by 20 ms with each. */
+class Script {
+  readonly begins = new Begins()
+  now = 1000
+  #xids = 0
+
+  begin(transactionName: string, more: Partial<BeginContext> = {}, applicationId = 'app') {
+    const w = new Writer()
+    const message: { type: number; [field: string]: unknown } = { type: 1, timeout: 60_000, transactionName }
+    writeBody(w, message, DIALECT)
+    const bytes = Buffer.from(w.written)
+    this.now += 20
+    const pending = { client: { applicationId }, bytes, start: 0, end: bytes.length, arrivedAt: this.now } as Pending
+    const ground = { ...GROUND, ...more }
+    const fragment = this.begins.pickFragment(pending, ground)
+    pending.proposed = `10.0.0.1:8091:${++this.#xids}`
+    if (ground.homes) this.begins.follow(pending)
+    return { fragment, xid: pending.proposed }
+  }
+
+  registers(xid: string, lockKey: string, cut = 0): void {
+    const w = new Writer()
+    const fields = { branchType: BranchType.AT, resourceId: 'db', lockKey, applicationData: '' }
+    const message: { type: number; [field: string]: unknown } = { type: 11, xid, ...fields }
+    writeBody(w, message, DIALECT)
+    const r = new Reader(Buffer.from(w.written), 2 + 2 + xid.length, w.pos - cut)
+    this.begins.learnHome(xid, r, DIALECT, HOMES)
+  }
+
+  /** The fragments of the next few hundred begins, without duplicates. */
+  places(name: string, more: Partial<BeginContext> = {}, applicationId = 'app'): number[] {
+    const places = Array.from({ length: 300 }, () => this.begin(name, more, applicationId).fragment)
+    return [...new Set(places)].sort()
+  }
+}
+
+function learned(table = 't5'): Script {
+  const s = new Script()
+  s.registers(s.begin('buy()').xid, `${table}:1,2;t7:3`)
+  return s
+}
+
+test('a transaction begins where the rows are guarded that an earlier one of the same name and application locked first', (t) => {
+  const s = learned()
+  t.deepEqual(s.places('buy()'), [5])
+  t.deepEqual(s.places('sell()'), ALL)
+  t.deepEqual(s.places('buy()', {}, 'another'), ALL)
+  t.deepEqual(s.places('buy()'), [5])
+})
+
+test('the fragment changes when transactions of that name lock other rows', (t) => {
+  const s = learned()
+  s.registers(s.begin('buy()').xid, 't2:1')
+  t.deepEqual(s.places('buy()'), [2])
+})
+
+test('a branch without rows is ignored, and the next branch counts', (t) => {
+  const s = new Script()
+  const { xid } = s.begin('buy()')
+  s.registers(xid, '')
+  s.registers(xid, 't3:1')
+  t.deepEqual(s.places('buy()'), [3])
+})
+
+test('begins are spread if that fragment is not open, or if the rows of a table have several homes', (t) => {
+  const s = learned()
+  t.deepEqual(s.places('buy()', { open: [0, 1, 2] }), [0, 1, 2])
+  t.deepEqual(s.places('buy()', { homes: null }), ALL)
+})
+
+test('a busy leader still gets the transactions that lock its rows, unless an open fragment is to help it', (t) => {
+  const s = learned()
+  t.deepEqual(s.places('buy()', { upstream: { takes: () => false } }), [5])
+  t.deepEqual(s.places('buy()', { upstream: { fragmentFor: (home) => home + 1 } }), [6])
+  t.deepEqual(s.places('buy()', { upstream: { fragmentFor: () => 6 }, open: [4, 5] }), [5])
+})
+
+test('other transactions begin in this process, unless it is too busy or has no open fragment', (t) => {
+  const s = learned()
+  t.deepEqual(s.places('sell()', { upstream: { closest: [2, 6] } }), [2, 6])
+  t.deepEqual(s.places('buy()', { upstream: { closest: [2, 6] } }), [5])
+  t.deepEqual(s.places('sell()', { upstream: { closest: [2, 6], takes: () => false } }), ALL)
+  t.deepEqual(s.places('sell()', { open: [0, 1], upstream: { closest: [2, 6] } }), [0, 1])
+})
+
+test('one begin per 10 ms is followed, and the others are not examined', (t) => {
+  const s = learned()
+  s.begin('buy()')
+  s.now -= 20
+  const { xid } = s.begin('buy()')
+  s.registers(xid, 't1:1')
+  t.deepEqual(s.places('buy()'), [5])
+})
+
+test('all kinds are learned, also those that are never the first of the begins that arrive together', (t) => {
+  const s = new Script()
+  const homes = Array.from({ length: 64 }, (_, kind) => kind % 8)
+  const together = () => {
+    s.now += 20
+    return homes.map((home, kind) => {
+      s.now -= 20
+      const { xid, fragment } = s.begin(`kind ${kind}`)
+      s.registers(xid, `t${home}:1`)
+      return fragment
+    })
+  }
+  for (let round = 0; round < 200; round++) together()
+  t.deepEqual(together(), homes)
+})
+
+test('an unreadable branch registration of a followed transaction is reported', (t) => {
+  const s = new Script()
+  const { xid } = s.begin('buy()')
+  t.true(isBadBody(t.throws(() => s.registers(xid, 't1:1', 8), { any: true })))
+})
+
+test('limit: remembered kinds and followed transactions; the oldest is forgotten', (t) => {
+  const s = new Script()
+  const first = s.begin('kind 0')
+  for (let i = 1; i <= 1_024; i++) s.begin(`kind ${i}`)
+  s.registers(first.xid, 't1:1')
+  t.deepEqual(s.places('kind 0'), ALL)
+  for (let i = 0; i < 257; i++) s.registers(s.begin(`kind ${i}`).xid, 't1:1')
+  t.deepEqual(s.places('kind 256'), [1])
+  t.deepEqual(s.places('kind 1'), [1])
+  t.deepEqual(s.places('kind 0'), ALL)
+})

@@ -1,0 +1,144 @@
+// The log of events: what is noticed, what is kept, and how the lists of several gateways become one.
+import test from 'ava'
+import type { ClusterAnswer, MemberView } from '../../../../plugin/admin/api/cluster.ts'
+import { EventLog, MAX_EVENTS, merged } from '../../../../plugin/admin/events/event-log.ts'
+import { Events, LOOK_MS } from '../../../../plugin/admin/events/events.ts'
+import { TestClock } from '../../../support/clock.ts'
+import { at, startApi } from '../api/app.ts'
+
+const member = (name: string, more: Partial<MemberView> = {}): MemberView => ({
+  name,
+  address: `${name}:9091`,
+  role: 'member',
+  up: true,
+  version: '1',
+  trouble: null,
+  replicas: [],
+  ...more
+})
+
+const cluster = (members: readonly MemberView[], ...leaders: (string | null)[]): ClusterAnswer => ({
+  ok: true,
+  troubles: [],
+  store: 'memory:',
+  members,
+  fragments: leaders.map((leader, fragment) => ({ fragment, leader })),
+  gateways: []
+})
+
+/** Returns what is noticed when the cluster is first like `first`, and then like each of the others. */
+async function noticed(first: ClusterAnswer, ...others: ClusterAnswer[]): Promise<string[]> {
+  const clock = new TestClock()
+  let now = first
+  let more = { protocol: 4, groups: new Map<string, string>() }
+  const events = new Events({ name: 'g1', clock, cluster: async () => now, more: () => more, others: () => [] })
+  for (const next of [first, ...others]) {
+    now = next
+    if (next === others.at(-1)) more = { protocol: 5, groups: new Map([['shop', 'nodes']]) }
+    clock.pass(LOOK_MS)
+    await new Promise(setImmediate)
+  }
+  events.close()
+  if (clock.timers > 0) throw new Error(`${clock.timers} timers are left`)
+  return events.own.map(({ kind, event, subject, text }) => [kind, event, subject, text].join(' ').trim()).reverse()
+}
+
+test('lost nodes, their successors, troubles, moves and upgrades are noticed', async (t) => {
+  const [n1, n2] = [member('n1'), member('n2')]
+  const silent = member('n1', { up: false, version: null, replicas: null })
+  const seen = await noticed(
+    cluster([n1, n2], 'n1', 'n2', 'n1'),
+    cluster([silent, n2], null, 'n2', null),
+    cluster([silent, n2], 'n2', 'n2', 'n2'),
+    cluster([n1, member('n2', { trouble: 'the store does not answer' })], 'n2', 'n2', 'n2'),
+    cluster([member('n1', { role: 'draining' }), n2, member('n3')], 'n2', 'n2', 'n2'),
+    cluster([n2, member('n3')], 'n2', 'n2', 'n2')
+  )
+  t.deepEqual(seen, [
+    'node lost n1',
+    'leader no-leader  0, 2',
+    'leader leads n2 0, 2',
+    'node back n1',
+    'trouble began n2 the store does not answer',
+    'node draining n1',
+    'node joined n3',
+    'trouble ended n2 the store does not answer',
+    'node left n1',
+    'group moved shop nodes',
+    'upgrade confirmed  5'
+  ])
+})
+
+test('what a starting gateway learns is no news, and neither is silence of all nodes', async (t) => {
+  const seen = await noticed(
+    cluster([]),
+    cluster([member('n1'), member('n2', { up: false, version: null })], 'n1', null),
+    cluster([member('n1', { role: 'learner' }), member('n2')], 'n2', 'n2'),
+    cluster([member('n1', { version: null }), member('n2', { version: null })], 'n2', 'n2')
+  )
+  t.deepEqual(seen, ['group moved shop nodes', 'upgrade confirmed  5'])
+})
+
+test(`MAX_EVENTS are kept, and a thousand actions do not push out the rest`, (t) => {
+  const log = new EventLog('g1', { now: () => 1 })
+  log.add({ kind: 'node', event: 'lost', subject: 'n1', text: '' })
+  for (let i = 0; i <= MAX_EVENTS; i++) log.add({ kind: 'action', event: 'retry', subject: `${i}`, text: '' }, 'Kim')
+  t.is(log.items.length, MAX_EVENTS)
+  t.deepEqual([log.items[0]!.subject, log.items.at(-1)!.subject], [`${MAX_EVENTS}`, 'n1'])
+})
+
+test('a change that two gateways notice is one event, and two changes are two', (t) => {
+  const lost = { kind: 'node', event: 'lost', subject: 'n1', text: '', by: '' } as const
+  const acted = { ...lost, kind: 'action', event: 'retry', by: 'Kim' } as const
+  const list = merged([
+    [
+      { ...lost, at: 90_000, gateway: 'a' },
+      { ...lost, at: 88_000, gateway: 'a' },
+      { ...acted, at: 20_000, gateway: 'a' },
+      { ...lost, at: 10_000, gateway: 'a' }
+    ],
+    [
+      { ...acted, at: 21_000, gateway: 'b' },
+      { ...lost, at: 13_000, gateway: 'b' }
+    ]
+  ])
+  t.deepEqual(
+    list.map(({ at, kind }) => `${kind} ${at / 1_000}`),
+    ['node 90', 'node 88', 'action 21', 'action 20', 'node 13']
+  )
+})
+
+test('a change is listed once with the person who made it, unless two have made it', (t) => {
+  const drained = { kind: 'node', event: 'draining', subject: 'n3', text: '', by: '' } as const
+  const list = merged([
+    [
+      { ...drained, at: 93_000, gateway: 'a' },
+      { ...drained, at: 40_000, gateway: 'a', by: 'Kim' },
+      { ...drained, at: 39_000, gateway: 'a' }
+    ],
+    [{ ...drained, at: 94_000, gateway: 'b' }],
+    [
+      { ...drained, at: 90_000, gateway: 'n1', by: 'Kim' },
+      { ...drained, at: 89_000, gateway: 'n1', by: 'Lee' }
+    ]
+  ])
+  t.deepEqual(
+    list.map(({ at, by }) => `${by} ${at / 1_000}`),
+    ['Kim 94', 'Lee 89', 'Kim 40']
+  )
+})
+
+test('an action is listed with who and why; a refused one is not', async (t) => {
+  const { get, post, stuck } = await startApi(t)
+  const xid = await stuck()
+  const reason = '<b>row</b> is back'
+  t.is((await post(`${at(xid)}/act`, { action: 'retry', reason, by: 'Kim' })).status, 200)
+  t.is((await post(`${at(xid)}/act`, { action: 'rollback', reason, by: 'Kim' })).status, 409)
+  const { body } = await get('/events')
+  t.deepEqual(body.unavailable, [])
+  const [{ at: when, gateway, ...event }, ...others] = body.items
+  t.deepEqual(others, [])
+  t.true(Math.abs(when - Date.now()) < 60_000 && gateway === 'local')
+  t.deepEqual(event, { kind: 'action', event: 'retry', subject: xid, text: reason, by: 'Kim' })
+  t.deepEqual((await get('/events?local=true')).body, body)
+})

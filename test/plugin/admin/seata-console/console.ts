@@ -1,0 +1,37 @@
+// An app with the endpoints of Seata's console.
+import type { ExecutionContext } from 'ava'
+import Fastify from 'fastify'
+import { seataConsoleRoutes } from '../../../../plugin/admin/seata-console/routes.ts'
+import { FakeOperations } from './fake-operations.ts'
+
+type Method = 'GET' | 'PUT' | 'DELETE' | 'POST'
+export interface Answer {
+  readonly status: number
+  readonly code: string
+  readonly message: string
+  readonly success: boolean
+  readonly total: number
+  readonly data: any
+  readonly [field: string]: unknown
+}
+
+export function openConsole(t: ExecutionContext, key = '') {
+  const app = Fastify()
+  t.teardown(() => app.close())
+  const operations = new FakeOperations()
+  seataConsoleRoutes(app, operations, { key })
+  const ask = async (
+    method: Method,
+    path: string,
+    query: Record<string, string | number> | string = {},
+    headers: Record<string, string> = {}
+  ): Promise<Answer> => {
+    const text =
+      typeof query === 'string'
+        ? query
+        : new URLSearchParams(Object.entries(query).map(([k, v]): [string, string] => [k, `${v}`]))
+    const response = await app.inject({ method, url: `${path}?${text}`, headers })
+    return { status: response.statusCode, ...response.json() }
+  }
+  return { app, operations, ask }
+}

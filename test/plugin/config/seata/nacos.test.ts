@@ -1,0 +1,95 @@
+// Settings that Seata's server keeps in Nacos.
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import test from 'ava'
+import { loadArguments } from '../../../../plugin/commands/arguments.ts'
+import { readNacos } from '../../../../plugin/config/seata/nacos.ts'
+import { readSources } from '../../../../plugin/config/seata/sources.ts'
+import { FakeNacos } from '../../../gateway/discovery/registry/fake-nacos.ts'
+import { HttpRegistry } from '../../../gateway/discovery/registry/http-registry.ts'
+import type { TestContext } from '../../../support/context.ts'
+import { temporaryDirectory } from '../../../support/directory.ts'
+import { silentServer } from '../../../support/ports.ts'
+import { summaryOf } from './read.ts'
+
+/** Each text is a file. The first one also says that the settings are in Nacos. */
+async function load(t: TestContext, nacos: string, [first = '', ...others]: string[] = [], env = {}) {
+  const texts = [`seata.config: { type: nacos, nacos: { ${nacos} } }\n${first}`, ...others]
+  const files = texts.map((_, i) => join(temporaryDirectory(t), `${i}.yml`))
+  for (const [i, file] of files.entries()) writeFileSync(file, texts[i]!)
+  return summaryOf(await loadArguments('start', ['--config', `${files}`, '--host', '::'], env))
+}
+
+for (const version of ['2.5.1', '3.2.1'] as const) {
+  test(`Nacos ${version}: reads the text and single keys, with a login and below any path`, async (t) => {
+    const nacos = await FakeNacos.start(t, { version, password: 'pw', path: '' })
+    nacos.configs.set('live/G/seata.yaml', 'server:\n  undo.logSaveDays: 9 # 天\n')
+    nacos.configs.set('live/G/server.undo.logSaveDays', '3')
+    nacos.configs.set('live/G/server.maxCommitRetryTimeout', '90s')
+    const place = 'context-path: /, namespace: live, group: G, data-id: seata.yaml'
+    const { config, warnings } = await load(t, `server-addr: "${nacos.hosts}", ${place}, username: nacos, password: pw`)
+    t.like(config, { undoLogSaveDays: 9, maxCommitRetryTimeout: 90_000 })
+    t.deepEqual(warnings, [])
+  })
+}
+
+test('Nacos counts more than the file that names it, and less than later files and variables', async (t) => {
+  const nacos = await FakeNacos.start(t)
+  const keys = ['maxCommitRetryTimeout', 'maxRollbackRetryTimeout', 'xaerNotaRetryTimeout']
+  const all = (value: number, from = 0) =>
+    keys
+      .slice(from)
+      .map((key) => `server.${key}: ${value}\n`)
+      .join('')
+  nacos.configs.set('/SEATA_GROUP/seata.properties', all(2))
+  const env = { SERVER_XAERNOTARETRYTIMEOUT: '4' }
+  const { config } = await load(t, `server-addr: "${nacos.hosts}", username: u, password: p`, [all(1), all(3, 1)], env)
+  t.deepEqual(
+    keys.map((key) => config[key]),
+    [2, 3, 4]
+  )
+})
+
+test('the store, the ports and the registry do not depend on Nacos, and the log says so', async (t) => {
+  const nacos = await FakeNacos.start(t)
+  const start = (text: string) => {
+    nacos.configs.set('/SEATA_GROUP/seata.properties', text)
+    return load(t, `server-addr: "${nacos.hosts}"`, ['seata.store.file.dir: /var/lib/here'])
+  }
+  const { config, warnings } = await start('store.file.dir=there\nregistry.type=redis\nserver.servicePort=1')
+  t.like(config, { kv: 'sqlite:/var/lib/here', registry: '', port: 8091 })
+  t.regex(warnings[0]!, /^registry\.type, server\.servicePort in Nacos \(seata\.properties\) is ignored/)
+  t.regex(warnings[1]!, /^store\.file\.dir is not taken from Nacos, .* set the option kv$/)
+  const db = await start('store.mode=db')
+  t.is(db.config.kv, 'sqlite:/var/lib/here')
+  t.regex(db.warnings.join(), /^store\.mode is db/)
+  const message = /^server\.undo\.logSaveDays in Nacos \(seata\.properties\) is "x"/
+  await t.throwsAsync(() => start('server.undo.logSaveDays=x'), { code: 'SEATA_OPTION_INVALID', message })
+})
+
+test('the start goes on with a warning if Nacos fails, refuses, or has nothing', async (t) => {
+  const nacos = await FakeNacos.start(t, { password: 'pw' })
+  const at = `server-addr: "${nacos.hosts}", username: nacos`
+  const cases = [
+    [
+      `server-addr: "${await silentServer(t)}"`,
+      /not all settings could be read there \(127\.0\.0\.1:\d+: .*--config FILE,FILE$/
+    ],
+    [`${at}, password: secret`, /\(the login is refused\): unknown user!/],
+    [`${at}, password: pw`, /there is no seata\.properties in the group SEATA_GROUP of the namespace public/],
+    ['', /config\.nacos\.serverAddr is missing/]
+  ] as const
+  for (const [settings, message] of cases) {
+    const { config, warnings } = await load(t, settings, ['server.undo.logSaveDays: 3'])
+    t.is(config.undoLogSaveDays, 3)
+    t.regex(warnings.join('\n'), message)
+    t.notRegex(warnings.join(), /secret/)
+  }
+})
+
+test('limit: the time that the start waits for Nacos', async (t) => {
+  const { port } = await HttpRegistry.start(t, () => new Promise(() => {}))
+  const env = { SEATA_CONFIG_TYPE: 'nacos', SEATA_CONFIG_NACOS_SERVER_ADDR: `127.0.0.1:${port}` }
+  const { notes } = await readNacos(readSources('', env).settings!, 1)
+  t.regex(notes[0]!.text, /no (end|answer) within 1 ms/)
+})

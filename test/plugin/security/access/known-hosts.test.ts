@@ -1,0 +1,78 @@
+// Which values of Origin and Host count as names of this server.
+import test, { type ExecutionContext } from 'ava'
+import type { SeataOptions } from '../../../../plugin/index.ts'
+import { startApp } from '../../../support/app.ts'
+import { accessFile, bearer, TOKENS } from '../access-files.ts'
+import { portOf, send } from '../http.ts'
+
+async function start(t: ExecutionContext, options: SeataOptions = {}) {
+  const { app } = await startApp(t, options)
+  await app.listen({ host: '127.0.0.1', port: 0 })
+  const port = portOf(app)
+  return { port, ask: (headers: Record<string, string>) => send(port, 'GET', '/api/v1/overview', { headers }) }
+}
+
+test('without logins, only our own pages and listed ones may ask', async (t) => {
+  const allowedHosts = 'https://Seata.example.com/, tools.example:8443'
+  const { port, ask } = await start(t, { allowedHosts, consoleUrl: 'https://console.example/ui/' })
+  const cases: readonly [status: number, origin: string, host?: string, site?: string][] = [
+    [200, `http://127.0.0.1:${port}`],
+    [200, `http://localhost:${port}`],
+    [200, 'http://10.1.2.3:30000', '10.1.2.3:30000'],
+    [200, 'http://[fd00::1]', '[fd00::1]'],
+    [200, 'http://localhost:1', 'localhost:1'],
+    [200, 'http://localhost:1', `127.0.0.1:${port}`, 'same-origin'],
+    [200, 'https://seata.example.com'],
+    [200, 'https://tools.example:8443'],
+    [200, 'https://console.example'],
+    [403, 'https://console.example:444'],
+    [403, 'https://tools.example'],
+    [403, 'https://seata.example.com.shop.example'],
+    [403, 'http://localhost:1'],
+    [403, 'http://127.0.0.1:1'],
+    [403, `http://10.1.2.3:${port}`],
+    [403, `http://shop.example:${port}`, `shop.example:${port}`, 'same-origin'],
+    [403, 'null'],
+    [403, '']
+  ]
+  for (const [status, origin, host, site] of cases) {
+    const headers = { origin, ...(host && { host }), ...(site && { 'sec-fetch-site': site }) }
+    t.is((await ask(headers)).status, status, JSON.stringify(headers))
+  }
+  t.regex((await ask({ origin: 'http://shop.example' })).body, /origin http:\/\/shop\.example .* option allowedHosts/)
+  t.is((await ask({ host: 'any.example' })).status, 200, 'programs may use any name')
+})
+
+test('with logins, the origin does not matter', async (t) => {
+  const { ask } = await start(t, { access: accessFile(t) })
+  t.is((await ask({ ...bearer(TOKENS.viewer), origin: 'https://any.example' })).status, 200)
+})
+
+test('checkHost refuses unknown names of programs too, with and without logins', async (t) => {
+  for (const more of [{}, { access: accessFile(t) }]) {
+    const { ask } = await start(t, { ...more, checkHost: true, allowedHosts: 'seata.example', advertise: 'tc:8091' })
+    const at = (host: string) => ask({ ...bearer(TOKENS.viewer), host, 'x-forwarded-host': 'localhost' })
+    for (const host of ['localhost:1', '10.1.2.3', '[::1]:7091', 'SEATA.example:7091', 'tc:7091'])
+      t.is((await at(host)).status, 200, host)
+    for (const host of ['shop.example', 'localhost.shop.example', 'shop.example@localhost'])
+      t.is((await at(host)).status, 403, host)
+    t.regex((await at('shop.example')).body, /host shop\.example .* option allowedHosts/)
+  }
+})
+
+test('a name that is no host is refused at the start', async (t) => {
+  await t.throwsAsync(startApp(t, { allowedHosts: '*.example.com' }), { message: /allowedHosts .* NAME,NAME:PORT/ })
+})
+
+test('the pages load under any name, so that they can show why an action is refused', async (t) => {
+  const { port } = await start(t)
+  const headers = { host: 'seata.example', origin: 'http://seata.example' }
+  t.is((await send(port, 'GET', '/ui/any/main.js', { headers })).status, 200)
+})
+
+test('a refusal names the value that the option needs', async (t) => {
+  const request = { url: '/health', headers: { origin: 'https://seata.example.com:8443' } }
+  const { error } = (await (await startApp(t, {})).app.inject(request)).json()
+  const [, allowedHosts = ''] = /add (\S+) to the option allowedHosts/.exec(error) ?? []
+  t.is((await (await startApp(t, { allowedHosts })).app.inject(request)).statusCode, 200)
+})

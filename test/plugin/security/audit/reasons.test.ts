@@ -1,0 +1,100 @@
+// The reason that somebody gives for a change of the cluster reaches the audit log, whether the change works or not.
+import test, { type ExecutionContext } from 'ava'
+import Fastify from 'fastify'
+import { nodeRoutes } from '../../../../gateway/http/node-routes.ts'
+import { type GroupRoutesOptions, groupRoutes } from '../../../../gateway/migration/group-routes.ts'
+import type { Operations } from '../../../../gateway/operations/operations.ts'
+import { changeMembersOf } from '../../../../plugin/admin/cluster/change-members.ts'
+import { operatorRoutes } from '../../../../plugin/admin/cluster/member-routes.ts'
+import { seataConsoleRoutes } from '../../../../plugin/admin/seata-console/routes.ts'
+import { clusterCommand } from '../../../../plugin/commands/operate/cluster-command.ts'
+import { operatorCommand } from '../../../../plugin/commands/operate/member-command.ts'
+import { moveCommand } from '../../../../plugin/commands/operate/move-command.ts'
+import type { AuditRecord } from '../../../../tc-core/base/audit.ts'
+import type { ClusterNode } from '../../../../tc-core/node/cluster-node.ts'
+
+const KEY = 'the key of the cluster'
+const ENV = { SEATA_CLUSTER_KEY: KEY }
+const REASON = 'ticket 7 & 8: größere Platte'
+const LONGEST = 'ü'.repeat(1_000)
+
+/** A node with a key, behind a gateway. Only what is about n2, and three replicas, work. */
+async function start(t: ExecutionContext) {
+  const records: AuditRecord[] = []
+  const audit = { record: (what: AuditRecord) => void records.push(what) }
+  const change = async (node: string) =>
+    node === 'n2' ? { node, role: 'member', replicas: 0 } : { refused: 'unknown', reason: 'no such node' }
+  const clusterNode = {
+    health: { members: [] },
+    status: { node: 'n1', members: [] },
+    membership: { drain: change, leave: change, promote: change },
+    confirmUpgrade: async () => ({ protocol: 5, changed: true }),
+    changeSettings: async ({ replicas }: { replicas: number }) =>
+      replicas === 3
+        ? { changed: [{ name: 'replicas', before: 2, after: 3 }] }
+        : { refused: 'invalid', reason: 'too many' }
+  } as unknown as ClusterNode
+  const mover = {
+    // biome-ignore lint/correctness/useYield: it fails before the first progress
+    async *move() {
+      throw new Error('not now')
+    }
+  }
+  const [node, gateway] = [Fastify(), Fastify()]
+  t.teardown(() => Promise.all([gateway.close(), node.close()]))
+  operatorRoutes(node, clusterNode, KEY, () => {}, audit)
+  const http = new URL(await node.listen({ host: '127.0.0.1', port: 0 })).host
+  const backend = { httpOf: () => http, health: () => ({ nodes: [{ node: 'n1', up: true }] }) }
+  gateway.get('/health/detail', async () => backend.health())
+  gateway.register(async (scope) => nodeRoutes(scope, backend.httpOf, KEY))
+  groupRoutes(gateway, { key: KEY, audit, mover } as unknown as GroupRoutesOptions)
+  seataConsoleRoutes(gateway, {} as Operations, { key: '', changeMembers: changeMembersOf(backend as never, KEY) })
+  const at = new URL(await gateway.listen({ host: '127.0.0.1', port: 0 })).host
+  const why = (reason: string) => ['--at', at, '--reason', reason]
+  const announce = async (reason: string) => {
+    const query = { raftClusterStr: '127.0.0.1:1', reason }
+    return (await gateway.inject({ method: 'POST', url: '/metadata/v1/changeCluster', query })).json()
+  }
+  return { records, why, announce }
+}
+
+test('the reason of a command is recorded by the node behind a gateway', async (t) => {
+  const { records, why } = await start(t)
+  for (const action of ['drain', 'leave', 'promote'] as const)
+    await operatorCommand(action, ['n2', ...why(REASON)], ENV)
+  await operatorCommand('confirm-upgrade', why(REASON), ENV)
+  await clusterCommand(['set', 'replicas=3', ...why(REASON)], ENV)
+  t.deepEqual(
+    records.map(({ action, result, reason }) => [action, result, reason]),
+    ['drain', 'leave', 'promote', 'confirm-upgrade', 'settings'].map((action) => [action, 'done', REASON])
+  )
+})
+
+test('a change that fails is recorded with why it failed, and with why it was tried', async (t) => {
+  const { records, why, announce } = await start(t)
+  await t.throwsAsync(operatorCommand('drain', ['n9', ...why(REASON)], ENV))
+  await t.throwsAsync(clusterCommand(['set', 'replicas=99', ...why(REASON)], ENV))
+  await t.throwsAsync(moveCommand(['a', '--to', 'nodes', ...why(REASON)], ENV, () => {}))
+  const { message } = await announce(REASON)
+  const failures = Object.entries({ drain: 'no such node', settings: 'too many', move: 'not now', members: message })
+  t.deepEqual(
+    records.map(({ action, result, reason, callerReason }) => [action, result, reason, callerReason]),
+    failures.map(([action, reason]) => [action, 'failed', reason, REASON])
+  )
+})
+
+test('a reason has at most 1,000 characters; with more, nothing is tried', async (t) => {
+  const { records, why, announce } = await start(t)
+  const ways = [
+    (reason: string) => operatorCommand('drain', ['n9', ...why(reason)], ENV),
+    (reason: string) => clusterCommand(['set', 'replicas=99', ...why(reason)], ENV),
+    (reason: string) => moveCommand(['a', '--to', 'nodes', ...why(reason)], ENV, () => {}),
+    async (reason: string) => Promise.reject(new Error((await announce(reason)).message))
+  ]
+  for (const way of ways) {
+    await t.throwsAsync(way(`${LONGEST}x`), { message: /reason .* 1000 characters/ })
+    t.deepEqual(records, [])
+    await t.throwsAsync(way(LONGEST))
+    t.is(records.pop()?.callerReason, LONGEST)
+  }
+})

@@ -1,0 +1,42 @@
+// The order of a start: first the ports, then the store.
+import { once } from 'node:events'
+import { type AddressInfo, createServer } from 'node:net'
+import test from 'ava'
+import Fastify from 'fastify'
+import { configure } from '../../../plugin/config/config.ts'
+import { mount } from '../../../plugin/server/coordinator.ts'
+import { GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
+import { connect } from '../../support/app.ts'
+import { eventually } from '../../support/eventually.ts'
+
+test('a request that arrives before the store is open is answered when it is', async (t) => {
+  const app = Fastify({ forceCloseConnections: true })
+  t.teardown(() => app.close())
+  const coordinator = await mount(app, configure({ port: 0, kv: 'memory:' }, 'plugin'))
+  await app.ready()
+  t.like((await app.inject('/health')).json(), { status: 'not_ok', reasons: ['the store is being opened'] })
+  t.like(app.seata.health(), { ok: false, store: 'memory:', fragments: [] })
+  const client = await connect(t, { port: app.seata.address!.port })
+  await client.registerTM()
+  const begun = client.begin()
+  await eventually(() => app.seata.health().parked === 1)
+  await coordinator.open()
+  await coordinator.start()
+  t.is((await client.commit((await begun).xid)).globalStatus, GlobalStatus.Committed)
+  t.is((await app.inject('/health')).body, '"ok"')
+})
+
+test('the health of a coordinator that waits for its store says why', async (t) => {
+  const down = createServer((socket) => void socket.destroy()).listen(0, '127.0.0.1')
+  await once(down, 'listening')
+  t.teardown(() => down.close())
+  const { port } = down.address() as AddressInfo
+  const app = Fastify()
+  t.teardown(() => app.close())
+  const coordinator = await mount(app, configure({ port: 0, kv: `etcd://me:secret@127.0.0.1:${port}` }, 'plugin'))
+  void coordinator.open()
+  const health = async () => (await app.inject('/health')).body
+  const reason = new RegExp(`cannot open the store etcd://127.0.0.1:${port}: `)
+  await eventually(async () => reason.test(await health()), 'the reason')
+  t.notRegex(await health(), /secret/)
+})

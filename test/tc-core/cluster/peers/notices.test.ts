@@ -1,0 +1,73 @@
+// Nodes tell each other what only one of them can see, and read nothing into silence.
+import test from 'ava'
+import { NodeSource } from '../../../../plugin/alerts/node-source.ts'
+import type { TroubledTransactions } from '../../../../plugin/alerts/transactions.ts'
+import { AUTOMATION_PROTOCOL } from '../../../../tc-core/link/protocol.ts'
+import type { ClusterNode } from '../../../../tc-core/node/cluster-node.ts'
+import { StoreAnswers } from '../../../../tc-core/replica/common/store-answers.ts'
+import { eventually } from '../../../support/eventually.ts'
+import { TestCluster } from '../cluster.ts'
+
+const NAMES = ['n1', 'n2', 'n3']
+
+function sourceOf(node: ClusterNode): NodeSource {
+  const store = { answers: new StoreAnswers(), since: performance.now(), starting: () => null }
+  const transactions = { findings: [] } as unknown as TroubledTransactions
+  return new NodeSource({ node, store, transactions, sends: true, patience: 0 })
+}
+
+test('every node hears the newest notice of all others, and none of dead ones', async (t) => {
+  const cluster = new TestCluster(t, { fragments: 1, lockParts: 1, replicas: 3 })
+  const [n1, n2, n3] = [await cluster.node('n1'), await cluster.node('n2'), await cluster.node('n3')]
+  const heard = () => [...n1.notices.heard].sort().join(' ')
+  await eventually(() => {
+    n2.notices.send('"b"')
+    n3.notices.send('"c"')
+    return heard() === 'n2,"b" n3,"c"'
+  }, 'the notices of two nodes')
+  cluster.kill('n3')
+  await eventually(() => {
+    n2.notices.send('"d"')
+    return heard() === 'n2,"d"'
+  }, 'the silence of a dead node')
+  t.pass()
+})
+
+test('in a cluster of version 0.1 nothing is sent, and the first node reports the cluster', async (t) => {
+  const cluster = new TestCluster(t, { fragments: 2, lockParts: 1, replicas: 1 })
+  const newestProtocol = AUTOMATION_PROTOCOL - 1
+  for (const name of NAMES) await cluster.node(name, { newestProtocol })
+  await cluster.settled()
+  // A node that has just joined does not hear all others yet, and would take itself for the first.
+  const hearsAll = ({ status }: ClusterNode) => status.members.filter(({ up }) => up).length === NAMES.length
+  await eventually(() => [...cluster.nodes.values()].every(hearsAll), 'all nodes hearing each other')
+  const sources = [...cluster.nodes].map(([name, node]) => ({ name, source: sourceOf(node) }))
+  const found = () =>
+    sources.flatMap(({ name, source }) => {
+      source.share([])
+      return cluster.nodes.has(name) && source.look().findings.length > 0 ? name : []
+    })
+  await eventually(() => found().length === 0, 'a cluster without problems')
+  t.deepEqual([...cluster.nodes.get('n2')!.notices.heard], [])
+  const victim = cluster.leaders[0]!
+  cluster.kill(victim)
+  await eventually(() => found().length > 0, 'the loss of a leader being found')
+  t.deepEqual(found(), [NAMES.find((name) => name !== victim)!])
+})
+
+test('a node that was removed while it runs reports nothing: it hears nobody, and knows no leader', async (t) => {
+  const cluster = new TestCluster(t, { fragments: 1, lockParts: 1, replicas: 1 })
+  const [n1, n2] = [await cluster.node('n1'), await cluster.node('n2')]
+  await cluster.settled()
+  const alerts = sourceOf(n2)
+  t.false(alerts.isOver)
+  await n1.membership.drain('n2', 'test')
+  const left = () =>
+    n1.membership.leave('n2', 'test').then(
+      () => true,
+      () => false
+    )
+  await eventually(left, 'the removal')
+  await eventually(() => alerts.isOver, 'the end of its reports')
+  t.pass()
+})

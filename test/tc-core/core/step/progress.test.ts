@@ -1,0 +1,66 @@
+// A home that is behind is not asked again, but one that has lost a message or is silent is.
+import test from 'ava'
+import { Progress } from '../../../../tc-core/core/step/progress.ts'
+import { holds, locked, lose, named, open, scripted } from '../script.ts'
+import type { Packet, World } from '../world-of-fragments.ts'
+
+/** Three transactions of fragment 0 send a message to home 1, a millisecond apart. Returns these messages, which have not arrived. */
+function sendThree(w: World, name: 'lockRows' | 'unlockRows'): Packet[] {
+  const all = ['1', '4', '7'].map((row) => ({ row, transaction: open(w, 0) }))
+  if (name === 'unlockRows') for (const { row, transaction } of all) holds(w, transaction, [row])
+  for (const { row, transaction } of all) {
+    w.elapse(1)
+    if (name === 'lockRows') transaction.register([row])
+    else transaction.end('commit')
+    w.settle((packet) => !named(name)(packet))
+  }
+  const sent = w.net.filter(named(name))
+  lose(w, named(name))
+  return sent
+}
+
+for (const [name, repeatMs] of [
+  ['lockRows', 100],
+  ['unlockRows', 200]
+] as const) {
+  /** How many of three messages are repeated if the home answers one of them after `ms`. */
+  const repeated = (answered: number, ms: number) => {
+    const w = scripted()
+    const sent = sendThree(w, name)
+    w.elapse(ms)
+    w.net.push(sent[answered]!)
+    w.settle()
+    w.elapse(repeatMs - ms)
+    w.settle((packet) => !named(name)(packet))
+    return w.net.filter(named(name)).length
+  }
+
+  test(`${name} is not repeated while the home answers earlier ones`, (t) => {
+    t.is(repeated(0, repeatMs - 10), 0)
+  })
+
+  test(`${name} is repeated if the home has answered a later one`, (t) => {
+    t.is(repeated(1, repeatMs - 10), 1)
+    t.is(repeated(2, repeatMs - 10), 2)
+  })
+
+  test(`${name}: after an outage, the answer to the first repetition does not hold back the others`, (t) => {
+    const w = scripted()
+    sendThree(w, name)
+    for (let ms = 0; ms <= repeatMs; ms++) {
+      w.elapse(1)
+      w.settle()
+    }
+    t.is(locked(w, 1), name === 'lockRows' ? 3 : 0)
+  })
+
+  test(`${name} is repeated if the home has fallen silent`, (t) => {
+    t.is(repeated(0, 10), 2)
+  })
+}
+
+test('limit: a home counts as behind for two seconds', (t) => {
+  const progress = new Progress()
+  progress.answered(1, 0, 2_000)
+  t.deepEqual([progress.isBehind(1, 1, 100, 2_001), progress.isBehind(1, 1, 100, 2_002)], [true, false])
+})

@@ -1,0 +1,170 @@
+// A snapshot takes a small share of the time, and ends under any load.
+import { setImmediate as turn } from 'node:timers/promises'
+import test from 'ava'
+import { NEWEST_PROTOCOL, OLDEST_PROTOCOL } from '../../../../tc-core/link/protocol.ts'
+import { SnapshotPace } from '../../../../tc-core/replica/leader/snapshot-pace.ts'
+import { Snapshotter } from '../../../../tc-core/replica/leader/snapshotter.ts'
+import { type LogContext, startPosition } from '../../../../tc-core/replication/context.ts'
+import { Keys } from '../../../../tc-core/replication/keys.ts'
+import { MemoryData, openMemory } from '../../../../tc-core/storage/memory.ts'
+import { BranchType } from '../../../../tc-core/wire/messages/codes.ts'
+import { TestClock } from '../../../support/clock.ts'
+import { recordingLog } from '../../../support/log.ts'
+import { Harness, packAll } from '../../core/harness.ts'
+
+const RECORDS = 1_000
+
+/** Adds transactions of 1 KB each. */
+function open(core: Harness, count: number): void {
+  for (let i = 0; i < count; i++) core.register(core.begin(), BranchType.TCC, { applicationData: 'x'.repeat(1_000) })
+}
+
+/** A leader's snapshots. */
+function leader(transactions: number) {
+  const core = new Harness()
+  open(core, transactions)
+  const clock = new TestClock()
+  const data = new MemoryData()
+  const life = { over: false }
+  const position = { ...startPosition(), index: 1 }
+  const log = {
+    ...{ lane: openMemory(data).lane('0'), keys: new Keys('test', 0), position },
+    sleep: (ms: number) => (life.over ? Promise.resolve() : clock.sleep(ms)),
+    onTrouble: () => {},
+    abandoned: () => life.over
+  } as unknown as LogContext
+  const policy = { records: RECORDS, bytes: Number.POSITIVE_INFINITY, ms: Number.POSITIVE_INFINITY, readRate: 10_000 }
+  const failures: unknown[] = []
+  const protocol = { inUse: NEWEST_PROTOCOL }
+  const onFailure = (error: unknown) => failures.push(error)
+  const options = { log, clock, policy, protocol, logger: recordingLog(), onFailure }
+  const { state } = core
+  const snapshotter = new Snapshotter(options)
+  const take = () => snapshotter.take(state, position.index, Promise.resolve())
+  /** Takes the next snapshot as fast as possible, and tells its kind. */
+  const next = async () => {
+    position.index++
+    position.records = 2 * RECORDS
+    await turnsUntil(take(), clock)
+    return position.base === 0 ? 'full' : 'delta'
+  }
+  const chunks = () => [...data.values.keys()].filter((key) => key.includes(':c:')).length
+  return { core, clock, position, protocol, state, life, snapshotter, take, next, chunks, failures }
+}
+
+/** Lets time pass, one turn of the event loop after the other, until the promise is settled. Resolves with the number of turns. */
+async function turnsUntil(ended: Promise<unknown>, clock: TestClock, each: () => void = () => {}): Promise<number> {
+  let isOver = false
+  void ended.finally(() => {
+    isOver = true
+  })
+  for (let turns = 0; ; turns++) {
+    await turn()
+    if (isOver) return turns
+    each()
+    clock.pass(1)
+  }
+}
+
+test('all snapshots of a process together get one slice in 2 ms, each its part of them', async (t) => {
+  const clock = new TestClock()
+  const slices = [0, 0]
+  for (const i of slices.keys()) {
+    const pace = new SnapshotPace(clock, clock.sleep)
+    const run = async () => {
+      for (;;) {
+        await pace.turn(0)
+        slices[i]!++
+      }
+    }
+    void run()
+  }
+  for (let ms = 0; ms < 400; ms++) {
+    await turn()
+    clock.pass(1)
+  }
+  t.true(slices[0]! + slices[1]! <= 202, `${slices}`)
+  for (const count of slices) t.true(count >= 95, `${slices}`)
+})
+
+test('a snapshot pauses for the requests, and is complete', async (t) => {
+  const { clock, take, chunks, position, failures } = leader(1_000)
+  const turns = await turnsUntil(take(), clock)
+  t.true(turns > 250, `1 MB in ${turns} ms`)
+  t.is(chunks(), 5)
+  t.is(position.snapshot, 1)
+  t.deepEqual(failures, [])
+})
+
+test('limit: a snapshot keeps pace with a log that grows fast, and ends about when the next one is due', async (t) => {
+  const { clock, take, position } = leader(5_000)
+  await turnsUntil(take(), clock, () => {
+    if (position.snapshot === 0) position.records += RECORDS / 100
+  })
+  t.is(position.snapshot, 1)
+  t.true(position.records < 1.1 * RECORDS, `${position.records} records since it began`)
+})
+
+test('a snapshot of a leader that has ended is given up at once', async (t) => {
+  const { clock, take, chunks, life, state, position } = leader(1_000)
+  const ended = take()
+  while (chunks() === 0) {
+    await turn()
+    clock.pass(1)
+  }
+  t.not(state.watch, null)
+  life.over = true
+  await turnsUntil(ended, clock)
+  t.is(state.watch, null)
+  t.is(chunks(), 1)
+  t.is(position.snapshot, 0)
+})
+
+test('idle transactions are written once, and later snapshots are deltas', async (t) => {
+  const { state, next, position, failures } = leader(5_000)
+  packAll(state)
+  t.deepEqual([await next(), await next(), await next()], ['full', 'delta', 'delta'])
+  t.is(position.chunks, 2)
+  t.deepEqual(failures, [])
+})
+
+test('there are no deltas before the upgrade is confirmed, and none for a few transactions', async (t) => {
+  const [old, few] = [leader(5_000), leader(3_000)]
+  old.protocol.inUse = OLDEST_PROTOCOL
+  for (const { state, next } of [old, few]) {
+    packAll(state)
+    t.deepEqual([await next(), await next()], ['full', 'full'])
+  }
+})
+
+test('a full snapshot replaces a base of which more than half is outdated', async (t) => {
+  const { state, next } = leader(10_000)
+  const xids = [...state.sessions.values()].map(({ xid }) => xid)
+  packAll(state)
+  await next()
+  for (const xid of xids.slice(0, 4_900)) state.sessions.get(xid)
+  t.is(await next(), 'delta')
+  for (const xid of xids.slice(0, 5_100)) state.sessions.get(xid)
+  t.is(await next(), 'full')
+})
+
+test('a full snapshot replaces a base when the deltas have repeated as much as it holds', async (t) => {
+  const { core, state, next } = leader(5_000)
+  packAll(state)
+  await next()
+  open(core, 2_000)
+  packAll(state)
+  t.deepEqual([await next(), await next(), await next(), await next()], ['delta', 'delta', 'full', 'delta'])
+})
+
+test('limit: before a delta, a replica that starts has the time to read its base', async (t) => {
+  const { clock, state, next, snapshotter } = leader(10_000)
+  packAll(state)
+  for (const kind of ['full', 'delta']) {
+    t.is(await next(), kind)
+    clock.pass(900)
+    t.false(snapshotter.isDue)
+    clock.pass(300)
+    t.true(snapshotter.isDue)
+  }
+})
