@@ -57,6 +57,7 @@ const PACKAGES: Readonly<Record<string, readonly string[]>> = {
     '@opentelemetry/resources',
     '@opentelemetry/sdk-trace',
     'ajv',
+    'commander',
     'dot-properties',
     'fastify',
     'fastify-plugin',
