@@ -1,7 +1,9 @@
 // HTTP requests to other processes of the cluster. They are encrypted if this process has a certificate, also if the URL says `http`: other processes
 // only know the address, and whether a port takes encrypted connections may change while the cluster runs.
 // A proxy is for services outside the cluster, so its processes never use one to reach each other.
+
 import type { buildConnector } from 'undici'
+import { type HttpAnswer, type HttpRequest, httpRequest } from '../../tc-core/base/http-client.ts'
 import { isInNoProxy, proxyVariables } from '../../tc-core/base/proxy.ts'
 import { type Fetch, fetchOver } from './outside-fetch.ts'
 
@@ -33,6 +35,11 @@ export function connectPeersWith(own: Connect): () => void {
   }
 }
 
+export function requestPeer(url: string, request: HttpRequest): Promise<HttpAnswer> {
+  return httpRequest(url, request, peerFetch)
+}
+
+/** For answers that are read as a stream. It has no limits: all others use {@link requestPeer}. */
 export const peerFetch: Fetch = async (url, init) => {
   const connect = connects.at(-1)
   const mayUseProxy = isCommand && !THIS_MACHINE.test(url) && !isInNoProxy(new URL(url))

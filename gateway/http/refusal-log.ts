@@ -1,4 +1,5 @@
 // Logs why another process of the cluster refuses a request whose answer is otherwise just left out, as in the list of clients.
+import type { HttpAnswer } from '../../tc-core/base/http-client.ts'
 import { type Logger, RateLimited } from '../../tc-core/base/logger.ts'
 import { excerpt } from '../../tc-core/base/one-line.ts'
 import { refusalOf } from './signed-post.ts'
@@ -7,16 +8,16 @@ import { refusalOf } from './signed-post.ts'
 const EVERY_MS = 60_000
 const MAX_REASON = 300
 
-/** Takes any answer that is not ok, and reads its body. */
-export type RefusalLog = (response: Response) => Promise<void>
+/** Takes any answer that is not ok. */
+export type RefusalLog = (answer: HttpAnswer) => void
 
 export function refusalLog(logger: Logger): RefusalLog {
   const limit = new RateLimited(EVERY_MS)
-  return async (response) => {
-    const { url, status } = response
-    const reason = excerpt(String(await refusalOf(response).catch(() => '')), MAX_REASON)
+  return (answer) => {
+    const { url, status } = answer
     // An earlier version may not have the route.
     if (status === 404) return
+    const reason = excerpt(refusalOf(answer), MAX_REASON)
     limit.pass(performance.now(), (held) =>
       logger.warn({ url, status, reason, held }, 'another process of the cluster refuses a request')
     )

@@ -1,15 +1,15 @@
 // Requests to the HTTP interface of the console of Java servers: finds its port, logs in, and reads one page of a list.
 
 import { formatAddress } from '../../tc-core/base/address.ts'
+import { fieldsOf, type HttpAnswer, type HttpRequest, httpRequest } from '../../tc-core/base/http-client.ts'
 import { excerpt } from '../../tc-core/base/one-line.ts'
 import { V1_5_0, V2_5_0 } from '../../tc-core/wire/messages/version.ts'
-import { reasonOf } from '../http/fetch-failure.ts'
 import { outsideFetch } from '../http/outside-fetch.ts'
 import type { JavaUpstream } from './java-upstream.ts'
 
 /** By default the HTTP port is this far below the Seata port; since Seata 2.5 it is the same port. */
 const HTTP_BELOW = 1_000
-const ANSWER_MS = 8_000
+const REQUEST_TIMEOUT_MS = 8_000
 /** How much of a refusal is shown. */
 const MAX_REASON = 300
 
@@ -85,12 +85,12 @@ export class ConsoleClient {
     let Failure = Error as new (message: string) => Error
     for (const base of this.#bases()) {
       try {
-        const page = await pageOf<Item>(await this.#fetch(base, `/api/v1/console/${list}/query?${query.join('&')}`))
+        const page = pageOf<Item>(await this.#get(base, `/api/v1/console/${list}/query?${query.join('&')}`))
         this.#base = base
         return page
       } catch (error) {
         if (error instanceof ConsoleFailure) Failure = ConsoleFailure
-        troubles.push(`${base}: ${reasonOf(error)}`)
+        troubles.push(`${base}: ${(error as Error).message}`)
       }
     }
     throw new Failure(
@@ -99,25 +99,15 @@ export class ConsoleClient {
   }
 
   /** Logs in only if the server asks for it: from Seata 2.4 on, it has no login. */
-  async #fetch(base: string, path: string): Promise<Response> {
-    const ask = () =>
-      outsideFetch(`${base}${path}`, {
-        headers: { authorization: this.#token },
-        signal: AbortSignal.timeout(ANSWER_MS)
-      })
+  async #get(base: string, path: string): Promise<HttpAnswer> {
+    const ask = () => send(`${base}${path}`, { headers: { authorization: this.#token } })
     const response = await ask()
     if (response.status !== 401 && response.status !== 403) return response
-    await response.body?.cancel()
     const { mode, user: username, password } = this.#upstream.url
     if (username === '')
       throw new Error(`the console wants a login: add it to the upstream, as in java:${mode}://USER:PASSWORD@HOST:PORT`)
-    const login = await outsideFetch(`${base}/api/v1/auth/login`, {
-      method: 'POST',
-      headers: { 'content-type': 'application/json' },
-      body: JSON.stringify({ username, password }),
-      signal: AbortSignal.timeout(ANSWER_MS)
-    })
-    const { data, message } = (await login.json().catch(() => ({}))) as { data?: string; message?: string }
+    const login = await send(`${base}/api/v1/auth/login`, { method: 'POST', json: { username, password } })
+    const { data, message } = fieldsOf<{ data: string; message: string }>(login.text)
     if (!data) throw new Error(`the console refuses the login of ${username}: ${message ?? `HTTP ${login.status}`}`)
     this.#token = data
     return ask()
@@ -137,12 +127,16 @@ export class ConsoleClient {
   }
 }
 
+/** With `fetch`, which keeps its connections: a long list takes many requests. */
+function send(url: string, request: Omit<HttpRequest, 'timeoutMs'>): Promise<HttpAnswer> {
+  return httpRequest(url, { ...request, timeoutMs: REQUEST_TIMEOUT_MS }, outsideFetch)
+}
+
 /** Seata 2.4 reports a failure with HTTP 200 and a code, all other versions with HTTP 500. What is not a page must never pass for an empty one. */
-async function pageOf<Item>(response: Response): Promise<Page<Item>> {
-  const text = await response.text()
-  if (!response.ok) {
+function pageOf<Item>({ ok, status, text }: HttpAnswer): Page<Item> {
+  if (!ok) {
     const reason = excerpt(text, MAX_REASON)
-    throw new (response.status === 500 ? ConsoleFailure : Error)(`HTTP ${response.status}${reason && `: ${reason}`}`)
+    throw new (status === 500 ? ConsoleFailure : Error)(`HTTP ${status}${reason && `: ${reason}`}`)
   }
   const { code, message, total, data } = (JSON.parse(text) ?? {}) as Record<string, unknown>
   if (code !== undefined && code !== '200') throw new ConsoleFailure(`the console answers ${code}: ${message}`)

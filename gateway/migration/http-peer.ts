@@ -66,7 +66,7 @@ function partsOf({ uses, foreign }: News): News[] {
 
 /** Nobody listens there, or another process does. */
 function isElsewhere(error: unknown): boolean {
-  if (error instanceof PostFailed) return error.status === NOT_ME
-  const refused = (error as { cause?: { cause?: NodeJS.ErrnoException } }).cause?.cause
-  return refused?.code === 'ECONNREFUSED'
+  return error instanceof PostFailed
+    ? error.status === NOT_ME
+    : (error as NodeJS.ErrnoException).code === 'ECONNREFUSED'
 }

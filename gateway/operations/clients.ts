@@ -85,7 +85,7 @@ export async function askGateways<Item>(
 
 async function itemsAt<Item>(url: string, key = '', logRefusal?: RefusalLog): Promise<readonly Item[]> {
   const response = await signedGet(url, key, ANSWER_MS)
-  if (response.ok) return ((await response.json()) as { items: Item[] }).items
-  await logRefusal?.(response)
+  if (response.ok) return (JSON.parse(response.text) as { items: Item[] }).items
+  logRefusal?.(response)
   throw new Error(`HTTP ${response.status}`)
 }

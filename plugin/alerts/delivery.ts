@@ -1,16 +1,14 @@
 // One attempt to deliver an alert, and what the answer of the receiver means.
-import type { IncomingMessage } from 'node:http'
 import { unescape as decoded } from 'node:querystring'
+import { fieldsOf, httpRequest } from '../../tc-core/base/http-client.ts'
 import { excerpt } from '../../tc-core/base/one-line.ts'
-import { requestOutside } from '../../tc-core/base/outside-request.ts'
 import { proxyFor } from '../../tc-core/base/proxy.ts'
 import { bareSecret, redacted } from '../../tc-core/base/secrets.ts'
 import type { Alert } from './alert.ts'
 import { type FormatChoice, formatOf } from './formats.ts'
 
-/** How long the receiver may take (ms). */
-const ANSWER_MS = 5_000
-/** How many characters of an answer are read, and how many are shown. */
+const REQUEST_TIMEOUT_MS = 5_000
+/** How many bytes of an answer are read, and how many characters are shown. */
 const MAX_READ = 65_536
 const MAX_SHOWN = 500
 /** A larger difference between the receiver's clock and ours is mentioned (ms), because signatures contain the time. */
@@ -54,48 +52,34 @@ export async function deliver(to: Destination, alert: Alert, now: number, closin
 }
 
 async function attempt(url: URL, to: Destination, alert: Alert, now: number, closing?: AbortSignal): Promise<Outcome> {
-  const late = AbortSignal.timeout(ANSWER_MS)
   const shown = (text: string) => excerpt(redacted(text, secretsOf(url, to.secret)), MAX_SHOWN)
   try {
     const { body, headers } = formatOf(to).posting(alert, { url, secret: to.secret, now })
-    const response = await requestOutside(url.href, {
+    const response = await httpRequest(url.href, {
       method: 'POST',
-      headers: { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body), ...headers },
+      headers: { 'content-type': 'application/json', 'content-length': String(Buffer.byteLength(body)), ...headers },
       body,
-      signal: closing ? AbortSignal.any([closing, late]) : late
+      timeoutMs: REQUEST_TIMEOUT_MS,
+      maxBytes: MAX_READ,
+      // The status is enough for most formats.
+      allowPartial: true,
+      signal: closing
     })
-    const answer = await beginningOf(response)
-    const {
-      statusCode: status = 0,
-      headers: { location, date = '' }
-    } = response
+    const { status, text: answer } = response
+    const location = response.headers.get('location')
     const { isAccepted, summary, advice } = judge(to, status, answer)
     const words = shown(status >= 300 && location ? `it redirects to ${location}` : answer)
-    const skew = Math.abs(Date.parse(date) - now)
+    const skew = Math.abs(Date.parse(response.headers.get('date') ?? '') - now)
     const clock = !isAccepted && skew > SKEW_MS && `its clock differs from ours by ${Math.round(skew / 1_000)} s`
     const text = [words ? `${summary}: ${words}` : summary, advice, clock].filter(Boolean).join('; ')
     return { isAccepted, summary, text }
   } catch (error) {
-    // If a host has several addresses, there is only a code.
-    const { message, code = 'the connection failed' } = error as NodeJS.ErrnoException
-    return failure(late.aborted ? `no answer within ${ANSWER_MS} ms` : shown(message || code))
+    return failure(shown((error as Error).message))
   }
 }
 
 function failure(text: string): Outcome {
   return { isAccepted: false, summary: text, text }
-}
-
-/** An answer that breaks off or never ends still has its status, which is enough for most formats. */
-async function beginningOf(response: IncomingMessage): Promise<string> {
-  let text = ''
-  try {
-    for await (const chunk of response.setEncoding('utf8')) {
-      text += chunk
-      if (text.length >= MAX_READ) break
-    }
-  } catch {}
-  return text
 }
 
 function judge(to: Destination, status: number, answer: string) {
@@ -124,14 +108,6 @@ function robotRefusalIn({ errcode, code }: Readonly<Record<string, unknown>>): n
   if (typeof errcode === 'number' && (errcode === -1 || errcode > 20_000)) return errcode
   const isOfFeishu = typeof code === 'number' && (code === 9_499 || code === 11_232 || (code > 19_000 && code < 20_000))
   return isOfFeishu ? code : undefined
-}
-
-function fieldsOf(answer: string): Readonly<Record<string, unknown>> {
-  try {
-    return Object(JSON.parse(answer))
-  } catch {
-    return {}
-  }
 }
 
 /** Receivers and proxies may quote the request. A token may be in the login, the path or the query. */

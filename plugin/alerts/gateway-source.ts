@@ -67,11 +67,8 @@ export class GatewaySource implements AlertSource {
 
   async #ask(now: number): Promise<void> {
     this.#askedAt = now
-    const isTroubled = async ({ url, key }: OtherGateway) => {
-      const answer = await signedGet(`${url}/health`, key, ASK_MS)
-      await answer.body?.cancel()
-      return answer.status === 503
-    }
+    const isTroubled = async ({ url, key }: OtherGateway) =>
+      (await signedGet(`${url}/health`, key, ASK_MS)).status === 503
     const results = await Promise.allSettled(this.#others.map(isTroubled))
     this.#isCovered = results.some((result) => result.status === 'fulfilled' && result.value)
   }

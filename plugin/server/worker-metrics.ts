@@ -1,9 +1,8 @@
 // Completes the page of metrics of one worker with those of all others, so that Prometheus finds everything at one address.
 
 import type { FastifyRequest } from 'fastify'
-import { peerFetch } from '../../gateway/http/peer-fetch.ts'
 import { refusalLog } from '../../gateway/http/refusal-log.ts'
-import { signedHeaders } from '../../gateway/http/signed-post.ts'
+import { signedGet } from '../../gateway/http/signed-post.ts'
 import type { Logger } from '../../tc-core/base/logger.ts'
 import type { Config } from '../config/config.ts'
 import { mergePages } from '../telemetry/merge-pages.ts'
@@ -18,11 +17,10 @@ const ALONE = 'x-seata-one-worker'
 export function pagesOf(place: Place, { clusterKey }: Pick<Config, 'clusterKey'>, logger: Logger): OtherWorkers {
   const logRefusal = refusalLog(logger)
   const pageAt = async (url: string, accept: string): Promise<string[]> => {
-    const headers = { ...signedHeaders(clusterKey, url, 'GET'), accept, [ALONE]: '1' }
     try {
-      const response = await peerFetch(url, { headers, signal: AbortSignal.timeout(ANSWER_MS) })
-      if (response.ok) return [await response.text()]
-      await logRefusal(response)
+      const response = await signedGet(url, clusterKey, ANSWER_MS, { accept, [ALONE]: '1' })
+      if (response.ok) return [response.text]
+      logRefusal(response)
       return []
     } catch {
       return []

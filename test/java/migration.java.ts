@@ -24,7 +24,7 @@ const TIMEOUT_MS = 60_000
 /** With the default of one second, a busy machine makes a Raft group change its leader, which rolls back all open transactions. */
 const STEADY_LEADER = '-Dseata.server.raft.election-timeout-ms=10000'
 /** A move has limits on real time. If it runs into one, it changes nothing and is given again. */
-const TOO_SLOW = /Nothing has changed|no transaction can begin at \S+ now|aborted due to timeout/
+const TOO_SLOW = /Nothing has changed|no transaction can begin at \S+ now|no answer within \d+ ms/
 /** Only ends a test that would otherwise hang (ms). Java servers leave some work for 130 s. */
 const MOVE_MS = 300_000
 

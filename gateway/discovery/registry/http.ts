@@ -1,8 +1,8 @@
 // HTTP requests to the servers of a registry. The one that answered last is asked first.
 
 import { formatAddress } from '../../../tc-core/base/address.ts'
+import { fieldsOf, httpRequest } from '../../../tc-core/base/http-client.ts'
 import { excerpt } from '../../../tc-core/base/one-line.ts'
-import { requestOutside } from '../../../tc-core/base/outside-request.ts'
 import { ANSWER_MS, type RegistryUrl, withoutSecrets } from './registry.ts'
 
 /** How much of an answer is kept for error messages. */
@@ -64,8 +64,7 @@ export class HttpServers {
         this.#bases.sort((a, b) => Number(b === base) - Number(a === base))
         return answer
       } catch (error) {
-        const { message, code } = error as NodeJS.ErrnoException
-        reasons.push(`${new URL(base).host}: ${message || code}`) // several addresses of one host: only a code
+        reasons.push(`${new URL(base).host}: ${(error as Error).message}`)
       }
     }
     throw new Error(reasons.join('; '))
@@ -104,33 +103,21 @@ export class HttpServers {
     }
   }
 
-  /** An error may quote the request, and is shortened later. */
   async #exchange(base: string, request: Request, login: Headers): Promise<Answer> {
-    const { status, text } = await exchange(base, request, login, this.#answerMs)
-    return { status, text: status < 300 ? text : withoutSecrets(text, this.#url) }
-  }
-}
-
-async function exchange(base: string, request: Request, login: Headers, answerMs: number): Promise<Answer> {
-  const { method, path, query = {}, json, form } = request
-  const search = new URLSearchParams(
-    Object.entries(query).map(([name, value]): [string, string] => [name, String(value)])
-  )
-  const type = json !== undefined ? 'application/json' : form && 'application/x-www-form-urlencoded'
-  const signal = AbortSignal.timeout(answerMs)
-  const options = { method, signal, headers: { ...login, ...(type && { 'content-type': type }) } }
-  const body = json !== undefined ? JSON.stringify(json) : form && new URLSearchParams(form).toString()
-  try {
-    const response = await requestOutside(`${base}${path}${search.size > 0 ? `?${search}` : ''}`, { ...options, body })
-    const { statusCode: status = 0, headers } = response
-    let text = ''
-    for await (const chunk of response.setEncoding('utf8')) {
-      text += chunk
-      if (text.length > MAX_ANSWER) throw new Error('the answer is too long')
-    }
-    return { status, text: status >= 300 && headers.location ? `it redirects to ${headers.location}` : text }
-  } catch (error) {
-    throw signal.aborted ? new Error(`no answer within ${answerMs} ms`) : error
+    const { method, path, query = {}, json, form } = request
+    const search = new URLSearchParams(query as Record<string, string>)
+    const { status, headers, text } = await httpRequest(`${base}${path}${search.size > 0 ? `?${search}` : ''}`, {
+      method,
+      headers: { ...login, ...(form && { 'content-type': 'application/x-www-form-urlencoded' }) },
+      json,
+      body: form && new URLSearchParams(form).toString(),
+      timeoutMs: this.#answerMs,
+      maxBytes: MAX_ANSWER
+    })
+    if (status < 300) return { status, text }
+    // An error may quote the request. Secrets are removed before the text is shortened, which could cut one in two.
+    const location = headers.get('location')
+    return { status, text: withoutSecrets(location ? `it redirects to ${location}` : text, this.#url) }
   }
 }
 
@@ -150,17 +137,9 @@ export function jsonOf({ text }: Answer): Readonly<Record<string, unknown>> {
 }
 
 function describe({ status, text }: Answer): string {
-  const reason = excerpt(messageIn(text), MAX_REASON)
+  // Of JSON only the message, because what is around it may differ each time.
+  const { message } = fieldsOf(text)
+  const reason = excerpt(typeof message === 'string' ? message : text, MAX_REASON)
   const refused = status === 401 || status === 403 ? ' (the login is refused)' : ''
   return `HTTP ${status}${refused}${reason && `: ${reason}`}`
-}
-
-/** The `message` of an answer in JSON. What is around it may differ each time. */
-function messageIn(text: string): string {
-  try {
-    const { message } = JSON.parse(text)
-    return typeof message === 'string' ? message : text
-  } catch {
-    return text
-  }
 }

@@ -70,10 +70,10 @@ async function askNode(
   try {
     const response = await signedGet(`http://${http}/health/detail`, key, ANSWER_MS)
     if (!response.ok && response.status !== 503) {
-      await logRefusal?.(response)
+      logRefusal?.(response)
       return null
     }
-    const answer = (await response.json()) as (ClusterNodeHealth & { version: string }) | null
+    const answer = JSON.parse(response.text) as (ClusterNodeHealth & { version: string }) | null
     // Another program may have its port now.
     return Array.isArray(answer?.members) ? answer : null
   } catch {

@@ -1,6 +1,7 @@
 // Asks the HTTP API of a gateway, for the commands.
-import { reasonOf } from '../../../gateway/http/fetch-failure.ts'
+
 import { peerFetch } from '../../../gateway/http/peer-fetch.ts'
+import { reasonOf } from '../../../tc-core/base/http-client.ts'
 import { type Credentials, headersOf, unauthorized } from './credentials.ts'
 import { urlAt } from './url-at.ts'
 

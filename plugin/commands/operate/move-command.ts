@@ -1,7 +1,6 @@
 // `fastify-seata move GROUP --to UPSTREAM`: moves transaction groups between our own nodes and Java servers. A gateway carries it out; this command shows
 // its progress.
 import { parseArgs } from 'node:util'
-import { reasonOf } from '../../../gateway/http/fetch-failure.ts'
 import { peerFetch } from '../../../gateway/http/peer-fetch.ts'
 import { refusalOf } from '../../../gateway/http/signed-post.ts'
 import { nameOf, parseJavaUrl } from '../../../gateway/java/java-url.ts'
@@ -9,6 +8,7 @@ import { MAX_PATIENCE_MS, MOVE_PATH, type MoveLine } from '../../../gateway/migr
 import { isUpstream } from '../../../gateway/migration/move-plan.ts'
 import type { MoveRequest } from '../../../gateway/migration/mover.ts'
 import { SeataError } from '../../../tc-core/base/errors.ts'
+import { reasonOf } from '../../../tc-core/base/http-client.ts'
 import { NODES, QUIET_MS } from '../../../tc-core/link/group-state.ts'
 import {
   CREDENTIAL_HELP,
@@ -61,7 +61,7 @@ export async function moveCommand(
   })
   if (response.status === 404) throw new Error(`${at} is not a gateway with nodes and Java servers behind it`)
   if (response.status === 401) throw new Error(await unauthorized(response))
-  if (!response.ok) throw new Error(await refusalOf(response))
+  if (!response.ok) throw new Error(refusalOf({ status: response.status, text: await response.text() }))
   for await (const line of linesOf(response.body!, at, request.patience)) {
     const content = JSON.parse(line) as MoveLine
     if ('refused' in content) throw new Error(content.refused)
