@@ -1,7 +1,5 @@
 // HTTP requests between the processes of a cluster, signed with the cluster's key if there is one.
-import type { FastifyReply, FastifyRequest } from 'fastify'
 import { fieldsOf, type HttpAnswer } from '../../tc-core/base/http-client.ts'
-import { callerOf, setCaller, signedCaller } from './caller.ts'
 import { requestPeer } from './peer-fetch.ts'
 import { authorization } from './signature.ts'
 
@@ -35,15 +33,4 @@ function signedHeaders(key: string, url: string, method: string): Record<string,
 export function refusalOf({ status, text }: Pick<HttpAnswer, 'status' | 'text'>): string {
   const { message, error } = fieldsOf(text)
   return String(message ?? error ?? `HTTP ${status}`)
-}
-
-/** Refuses requests that are not signed with the key, unless the caller has logged in. */
-export function requireKey(key: string) {
-  return async (request: FastifyRequest, reply: FastifyReply) => {
-    reply.header('cache-control', 'no-store')
-    if (key === '' || callerOf(request)) return undefined
-    const caller = signedCaller(key, request)
-    if (!caller) return reply.code(401).send({ error: 'the cluster has a key: sign the request with it' })
-    return setCaller(request, caller)
-  }
 }

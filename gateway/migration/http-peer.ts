@@ -4,6 +4,14 @@ import { PostFailed, signedPost } from '../http/signed-post.ts'
 import { GatewayGone, type GatewayPeer, type Survey } from './mover.ts'
 import type { News } from './shared-resources.ts'
 
+export const MOVE_PATH = '/groups/move'
+
+/** How long new transactions may wait for a move (ms). Gateways hold them for a few seconds longer, and clients wait 30 s. */
+export const MAX_PATIENCE_MS = 15_000
+
+/** A line of the answer to a move: progress, or why the move was not made. */
+export type MoveLine = { readonly progress: string } | { readonly refused: string }
+
 export const ADOPT_PATH = '/groups/adopt'
 export const SURVEY_PATH = '/groups/survey'
 export const NEWS_PATH = '/groups/news'

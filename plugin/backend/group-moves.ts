@@ -4,7 +4,6 @@ import { readFileSync, readlinkSync } from 'node:fs'
 import type { FastifyInstance } from 'fastify'
 import { JavaConsole } from '../../gateway/java/java-console.ts'
 import { type AskOpen, openAtNodes } from '../../gateway/java/open-transactions.ts'
-import { groupRoutes } from '../../gateway/migration/group-routes.ts'
 import { HttpPeer } from '../../gateway/migration/http-peer.ts'
 import { type GatewayPeer, Mover, type Survey } from '../../gateway/migration/mover.ts'
 import type { Upstreams } from '../../gateway/migration/upstreams.ts'
@@ -14,6 +13,7 @@ import type { Upstream } from '../../tc-core/link/contract.ts'
 import { type GroupRecord, type MovingGateway, NODES } from '../../tc-core/link/group-state.ts'
 import type { HttpAddress } from '../http/http-address.ts'
 import type { NoteChange } from './change.ts'
+import { groupRoutes } from './group-routes.ts'
 
 export interface GroupMovesOptions {
   readonly upstreams: Upstreams

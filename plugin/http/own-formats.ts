@@ -1,8 +1,8 @@
 // Makes our routes read requests and write JSON in the same way everywhere, whatever an app has configured for its own routes.
 import { parse } from 'node:querystring'
 import type { FastifyInstance } from 'fastify'
-import { JSON_TYPE, useBodyParsers } from '../../gateway/http/body.ts'
 import { safeJson } from '../../tc-core/base/one-line.ts'
+import { JSON_TYPE, useBodyParsers } from './body.ts'
 import { checkLeniently } from './validation.ts'
 
 /** Call this before the routes of the scope are added. */

@@ -1,6 +1,6 @@
 // How the guards name a request. They rely on what the router has matched, never on the raw URL, which can be written in many ways.
 import type { FastifyRequest } from 'fastify'
-import { pathAtNode } from '../../gateway/http/caller.ts'
+import { pathAtNode } from './caller.ts'
 
 /**
  * The path as the route is defined; for a request that is forwarded to a node, the path there.

@@ -1,6 +1,6 @@
 // Serves the web pages for operators at `/ui/`.
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
-import { callerOf, pathOf } from '../../gateway/http/caller.ts'
+import { callerOf, pathOf } from '../http/caller.ts'
 import { type Asset, type Assets, loadAssets, packed } from './assets.ts'
 
 export interface UiOptions {

@@ -47,8 +47,9 @@ const PACKAGES: Readonly<Record<string, readonly string[]>> = {
   'tc-core/link': ['hashring'],
   'tc-core/storage': ['@grpc/grpc-js', 'lmdb', 'protobufjs', 'redis'],
   'tc-core/replica': ['@opentelemetry/api'],
-  gateway: ['@fastify/http-proxy', '@opentelemetry/api', 'fastify', 'hashring', 'undici'],
+  gateway: ['@opentelemetry/api', 'hashring', 'undici'],
   plugin: [
+    '@fastify/http-proxy',
     '@fastify/swagger',
     '@opentelemetry/api',
     '@opentelemetry/exporter-trace-otlp-grpc',

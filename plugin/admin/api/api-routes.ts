@@ -1,10 +1,9 @@
 // The HTTP API for operators, below /api/v1: shows the transactions, locks and clients of the whole cluster, and acts on transactions.
 import type { FastifyInstance, FastifyReply } from 'fastify'
-import { actorOf, addressOf } from '../../../gateway/http/caller.ts'
-import { requireKey } from '../../../gateway/http/signed-post.ts'
 import { CLIENTS_PATH } from '../../../gateway/operations/clients.ts'
 import type { ClientView, Operations } from '../../../gateway/operations/operations.ts'
 import type { Action, ActionPlan, LockFilter, TransactionFilter } from '../../../tc-core/link/operator.ts'
+import { actorOf, addressOf, requireKey } from '../../http/caller.ts'
 import { about } from '../../http/schema.ts'
 import { Refused, useValidation } from '../../http/validation.ts'
 import { manyRoute } from './bulk-action.ts'

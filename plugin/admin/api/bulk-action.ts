@@ -2,10 +2,10 @@
 
 import { Readable } from 'node:stream'
 import type { FastifyInstance } from 'fastify'
-import { actorOf, addressOf } from '../../../gateway/http/caller.ts'
 import type { Operations } from '../../../gateway/operations/operations.ts'
 import { safeJson } from '../../../tc-core/base/one-line.ts'
 import type { Action, ActionPlan, Actor, Cursor, TransactionFilter } from '../../../tc-core/link/operator.ts'
+import { actorOf, addressOf } from '../../http/caller.ts'
 import { list, object, orNull, text, whole } from '../../http/schema.ts'
 import { Refused } from '../../http/validation.ts'
 import { actionOptions, MANY_BODY } from './inputs.ts'

@@ -1,7 +1,8 @@
 // What the HTTP API is asked, as JSON schemas.
-import { withBody } from '../../../gateway/http/body.ts'
+
 import { MAX_REASON } from '../../../tc-core/base/audit.ts'
 import { ACTIONS, STAGES } from '../../../tc-core/link/operator.ts'
+import { withBody } from '../../http/body.ts'
 import { flag, object, oneOf, text, time, whole } from '../../http/schema.ts'
 
 export const MAX_LIMIT = 1_000

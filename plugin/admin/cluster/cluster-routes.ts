@@ -1,14 +1,13 @@
 // Routes of every node for the cluster as a whole: its state and events, and changes of its settings and members.
 
 import type { FastifyInstance, FastifyRequest } from 'fastify'
-import { withBody } from '../../../gateway/http/body.ts'
-import { addressOf } from '../../../gateway/http/caller.ts'
-import { requireKey } from '../../../gateway/http/signed-post.ts'
 import { type Audit, failed } from '../../../tc-core/base/audit.ts'
 import { systemRuntime } from '../../../tc-core/base/runtime.ts'
 import { type Adapted, adaptMembers } from '../../../tc-core/cluster/admin/adapt-members.ts'
 import type { ClusterNode } from '../../../tc-core/node/cluster-node.ts'
 import type { NoteChange } from '../../backend/change.ts'
+import { withBody } from '../../http/body.ts'
+import { addressOf, requireKey } from '../../http/caller.ts'
 import { CHANGE_CLUSTER, CLUSTER, CLUSTER_EVENTS, CLUSTER_SETTINGS } from './cluster-paths.ts'
 import { readMembers } from './member-list.ts'
 import { refusal, single } from './results.ts'

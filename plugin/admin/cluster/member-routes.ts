@@ -2,9 +2,6 @@
 // `POST /cluster/confirm-upgrade`. admin/cluster/cluster-routes.ts has those for its settings.
 
 import type { FastifyInstance } from 'fastify'
-import { withBody } from '../../../gateway/http/body.ts'
-import { addressOf } from '../../../gateway/http/caller.ts'
-import { requireKey } from '../../../gateway/http/signed-post.ts'
 import { CHANGE_PATH, OPEN_PATH } from '../../../gateway/migration/node-record.ts'
 import { type AuditRecord, failed, NO_AUDIT } from '../../../tc-core/base/audit.ts'
 import type { UpgradeAnswer } from '../../../tc-core/cluster/admin/confirm-upgrade.ts'
@@ -12,6 +9,8 @@ import type { MemberAnswer } from '../../../tc-core/cluster/admin/membership.ts'
 import { GROUP_CHANGES, type GroupChange } from '../../../tc-core/link/group-state.ts'
 import type { ClusterNode } from '../../../tc-core/node/cluster-node.ts'
 import type { Change, NoteChange } from '../../backend/change.ts'
+import { withBody } from '../../http/body.ts'
+import { addressOf, requireKey } from '../../http/caller.ts'
 import { clusterRoutes } from './cluster-routes.ts'
 import { ACTOR_BODY, whoActs, whyActs } from './who-acts.ts'
 

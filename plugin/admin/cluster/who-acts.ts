@@ -1,9 +1,9 @@
 // Who changes the cluster and why, for people who read it later.
 
 import type { FastifyRequest } from 'fastify'
-import { withBody } from '../../../gateway/http/body.ts'
-import { actorOf } from '../../../gateway/http/caller.ts'
 import { MAX_REASON } from '../../../tc-core/base/audit.ts'
+import { withBody } from '../../http/body.ts'
+import { actorOf } from '../../http/caller.ts'
 
 /** Longer names of callers are cut off. */
 const MAX_NAME = 100

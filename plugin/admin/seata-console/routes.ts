@@ -1,12 +1,12 @@
 // The HTTP endpoints of Seata's own console, in its format, for its naming server, its MCP tools and seata-k8s. docs/seata-console.md has a table.
 
 import type { FastifyError, FastifyInstance, FastifyRequest } from 'fastify'
-import { ignoreBodies, WITHOUT_BODY } from '../../../gateway/http/body.ts'
-import { addressOf, callerOf as provenCaller } from '../../../gateway/http/caller.ts'
 import { NotAnswered } from '../../../gateway/operations/not-answered.ts'
 import type { Operations } from '../../../gateway/operations/operations.ts'
 import { type Audit, NO_AUDIT } from '../../../tc-core/base/audit.ts'
 import { type Action, STAGES } from '../../../tc-core/link/operator.ts'
+import { ignoreBodies, WITHOUT_BODY } from '../../http/body.ts'
+import { addressOf, callerOf as provenCaller } from '../../http/caller.ts'
 import { checkOfTexts } from '../../http/validation.ts'
 import { callerOf, namingServerUser } from '../../security/access/naming-server-token.ts'
 import type { ChangeMembers } from '../cluster/change-members.ts'

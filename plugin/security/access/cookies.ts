@@ -1,6 +1,6 @@
 // The cookies of a login. Browsers send a cookie to every port of a host, so its name contains the port, and its path is that of our routes.
 import type { FastifyReply, FastifyRequest } from 'fastify'
-import { pathOf } from '../../../gateway/http/caller.ts'
+import { pathOf } from '../../http/caller.ts'
 
 export const SESSION_COOKIE = 'seata_session'
 /** Keeps the state of a login while the user is at the provider. */

@@ -1,8 +1,8 @@
 // Asks for a login on all HTTP routes of this process, and refuses what the role of the caller does not allow.
 
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
-import { addressOf, type Caller, ROLES, setCaller } from '../../../gateway/http/caller.ts'
 import type { Audit } from '../../../tc-core/base/audit.ts'
+import { addressOf, type Caller, ROLES, setCaller } from '../../http/caller.ts'
 import { routeOf } from '../../http/route-name.ts'
 import type { Access } from './access.ts'
 import { Identities, type Identity } from './identity.ts'

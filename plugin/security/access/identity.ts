@@ -1,8 +1,8 @@
 // Finds out who sends a request: by the cluster's key, a token, or a login.
 
 import type { FastifyRequest } from 'fastify'
-import { type Caller, signedCaller } from '../../../gateway/http/caller.ts'
 import { RateLimited } from '../../../tc-core/base/logger.ts'
+import { type Caller, signedCaller } from '../../http/caller.ts'
 import { cookiesOf, SESSION_COOKIE } from './cookies.ts'
 import { algorithmOf, type Claims } from './jwt.ts'
 import { namingServerUser } from './naming-server-token.ts'

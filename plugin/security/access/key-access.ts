@@ -1,8 +1,8 @@
 // Without logins, the cluster key alone protects what changes something over HTTP. This recognises requests that are signed with it, and records refusals.
 
 import type { FastifyInstance, FastifyRequest } from 'fastify'
-import { addressOf, setCaller, signedCaller } from '../../../gateway/http/caller.ts'
 import type { Audit } from '../../../tc-core/base/audit.ts'
+import { addressOf, setCaller, signedCaller } from '../../http/caller.ts'
 import { actionOf } from '../../http/route-name.ts'
 import type { Access } from './access.ts'
 

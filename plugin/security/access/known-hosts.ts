@@ -4,10 +4,10 @@
 import { isIP } from 'node:net'
 import { hostname } from 'node:os'
 import type { FastifyInstance, FastifyRequest } from 'fastify'
-import { addressOf } from '../../../gateway/http/caller.ts'
 import { parseAddress } from '../../../tc-core/base/address.ts'
 import type { Audit } from '../../../tc-core/base/audit.ts'
 import type { Config } from '../../config/config.ts'
+import { addressOf } from '../../http/caller.ts'
 import { actionOf } from '../../http/route-name.ts'
 import { PAGE_HEADER } from './http-access.ts'
 

@@ -1,10 +1,10 @@
 // The routes with which people and Seata clients log in, and out.
 
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
-import { FORM_TYPE, JSON_TYPE, WITHOUT_BODY, withBody } from '../../../gateway/http/body.ts'
-import { addressOf } from '../../../gateway/http/caller.ts'
 import type { Audit, AuditRecord } from '../../../tc-core/base/audit.ts'
 import { RateLimited } from '../../../tc-core/base/logger.ts'
+import { FORM_TYPE, JSON_TYPE, WITHOUT_BODY, withBody } from '../../http/body.ts'
+import { addressOf } from '../../http/caller.ts'
 import { useValidation } from '../../http/validation.ts'
 import { basePathOf, cookieName, cookiesOf, PENDING_COOKIE, SESSION_COOKIE, setCookie } from './cookies.ts'
 import type { Identities } from './identity.ts'

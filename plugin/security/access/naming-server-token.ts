@@ -1,6 +1,6 @@
 // Who calls. Seata's naming server passes on the token that it gave its user: a JWT, signed with its `seata.security.secretKey`.
 import type { FastifyRequest } from 'fastify'
-import { actorOf } from '../../../gateway/http/caller.ts'
+import { actorOf } from '../../http/caller.ts'
 import { claimsIn, readJwt } from './jwt.ts'
 
 /** HS256 needs this much, and Java's library refuses less (bytes). */

@@ -1,5 +1,5 @@
 // The table of all routes: which role each of them needs.
-import type { Role } from '../../../gateway/http/caller.ts'
+import type { Role } from '../../http/caller.ts'
 import type { Openable } from './schema.ts'
 
 /** What the access file can open needs a viewer otherwise. */

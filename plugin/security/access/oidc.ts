@@ -2,9 +2,9 @@
 
 import type { JWTVerifyGetKey, JWTVerifyResult } from 'jose'
 import type { Configuration, CustomFetch } from 'openid-client'
-import type { Role } from '../../../gateway/http/caller.ts'
-import { ROLES } from '../../../gateway/http/caller.ts'
 import { outsideFetch } from '../../../gateway/http/outside-fetch.ts'
+import type { Role } from '../../http/caller.ts'
+import { ROLES } from '../../http/caller.ts'
 import { ClientSecret } from './client-secret.ts'
 import { explain } from './oidc-reasons.ts'
 import type { Oidc } from './schema.ts'

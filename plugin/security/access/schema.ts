@@ -1,5 +1,5 @@
 // The parts of the access file that are about HTTP. docs/access.md explains them.
-import { ROLES, type Role } from '../../../gateway/http/caller.ts'
+import { ROLES, type Role } from '../../http/caller.ts'
 import { isPasswordHash } from './password-hash.ts'
 import { isTokenHash } from './tokens.ts'
 

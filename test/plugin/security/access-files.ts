@@ -3,7 +3,7 @@
 import { scryptSync } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Role } from '../../../gateway/http/caller.ts'
+import type { Role } from '../../../plugin/http/caller.ts'
 import type { HttpRules, User } from '../../../plugin/security/access/schema.ts'
 import { createToken, hashToken } from '../../../plugin/security/access/tokens.ts'
 import type { TestContext } from '../../support/context.ts'

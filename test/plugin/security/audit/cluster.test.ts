@@ -2,8 +2,8 @@
 
 import test from 'ava'
 import Fastify, { type FastifyInstance } from 'fastify'
-import { type GroupRoutesOptions, groupRoutes } from '../../../../gateway/migration/group-routes.ts'
 import { operatorRoutes } from '../../../../plugin/admin/cluster/member-routes.ts'
+import { type GroupRoutesOptions, groupRoutes } from '../../../../plugin/backend/group-routes.ts'
 import type { AuditRecord } from '../../../../tc-core/base/audit.ts'
 import type { ClusterNode } from '../../../../tc-core/node/cluster-node.ts'
 import type { TestContext } from '../../../support/context.ts'

@@ -1,7 +1,7 @@
 // The routes to the nodes, at a real gateway.
 import test from 'ava'
-import { Cluster } from '../../e2e/cluster.ts'
-import { eventually } from '../../support/eventually.ts'
+import { Cluster } from '../../../e2e/cluster.ts'
+import { eventually } from '../../../support/eventually.ts'
 
 test('a real gateway: the details of each node, of a frozen one and of a killed one', async (t) => {
   const cluster = new Cluster(t)

@@ -2,11 +2,10 @@
 import { Readable } from 'node:stream'
 import httpProxy from '@fastify/http-proxy'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
-import { SMALL_BODY_BYTES } from './body.ts'
-import { callerOf, decoded, pathAtNode, USER_HEADER } from './caller.ts'
-import { peerConnector } from './peer-fetch.ts'
-import { authorization } from './signature.ts'
-import { requireKey } from './signed-post.ts'
+import { peerConnector } from '../../../gateway/http/peer-fetch.ts'
+import { authorization } from '../../../gateway/http/signature.ts'
+import { SMALL_BODY_BYTES } from '../../http/body.ts'
+import { callerOf, decoded, pathAtNode, requireKey, USER_HEADER } from '../../http/caller.ts'
 
 /** How long a node may take to accept a connection (ms). */
 const CONNECT_MS = 2_000

@@ -5,9 +5,9 @@ import { createServer, type RequestListener, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import test from 'ava'
 import Fastify from 'fastify'
-import { nodeRoutes } from '../../../gateway/http/node-routes.ts'
-import type { TestContext } from '../../support/context.ts'
-import { stopwatch } from '../../support/measuring.ts'
+import { nodeRoutes } from '../../../../plugin/admin/cluster/node-proxy.ts'
+import type { TestContext } from '../../../support/context.ts'
+import { stopwatch } from '../../../support/measuring.ts'
 
 /** How long people would wait for a node that does not answer (ms). */
 const QUICK_MS = 8_000

@@ -2,20 +2,24 @@
 
 import { Readable } from 'node:stream'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
+import type { GroupPlaces } from '../../gateway/migration/group-places.ts'
+import {
+  ADOPT_PATH,
+  BODY_BYTES,
+  MAX_PATIENCE_MS,
+  MOVE_PATH,
+  type MoveLine,
+  NEWS_PATH,
+  NOT_ME,
+  SURVEY_PATH
+} from '../../gateway/migration/http-peer.ts'
+import type { GatewayPeer, MoveRequest, Mover } from '../../gateway/migration/mover.ts'
+import type { News, SharedResources } from '../../gateway/migration/shared-resources.ts'
 import { type Audit, failed, MAX_REASON } from '../../tc-core/base/audit.ts'
 import { safeJson } from '../../tc-core/base/one-line.ts'
 import type { GroupState } from '../../tc-core/link/group-state.ts'
 import { withBody } from '../http/body.ts'
-import { actorOf, addressOf } from '../http/caller.ts'
-import { requireKey } from '../http/signed-post.ts'
-import type { GroupPlaces } from './group-places.ts'
-import { ADOPT_PATH, BODY_BYTES, NEWS_PATH, NOT_ME, SURVEY_PATH } from './http-peer.ts'
-import type { GatewayPeer, MoveRequest, Mover } from './mover.ts'
-import type { News, SharedResources } from './shared-resources.ts'
-
-export const MOVE_PATH = '/groups/move'
-/** How long new transactions may wait for a move (ms). Gateways hold them for a few seconds longer, and clients wait 30 s. */
-export const MAX_PATIENCE_MS = 15_000
+import { actorOf, addressOf, requireKey } from '../http/caller.ts'
 
 const TEXTS = { type: 'array', items: { type: 'string' } } as const
 const MOVE = {
@@ -59,9 +63,6 @@ export interface GroupRoutesOptions {
   /** This gateway. */
   readonly peer: GatewayPeer
 }
-
-/** A line of the answer to a move: progress, or why the move was not made. */
-export type MoveLine = { readonly progress: string } | { readonly refused: string }
 
 export function groupRoutes(app: FastifyInstance, options: GroupRoutesOptions): void {
   const { key, audit, id, places, resources, mover, peer } = options

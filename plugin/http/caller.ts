@@ -1,7 +1,7 @@
 // Who sends an HTTP request, as far as that is proven: a user who has logged in, a tool with a token, or a process that knows the cluster's key.
-import type { FastifyRequest } from 'fastify'
+import type { FastifyReply, FastifyRequest } from 'fastify'
+import { isAuthorized } from '../../gateway/http/signature.ts'
 import { formatAddress } from '../../tc-core/base/address.ts'
-import { isAuthorized } from './signature.ts'
 
 /** Each role may do what the ones before it may. */
 export const ROLES = ['viewer', 'operator', 'admin'] as const
@@ -82,5 +82,16 @@ export function decoded(text: string): string {
     return decodeURIComponent(text)
   } catch {
     return text
+  }
+}
+
+/** Refuses requests that are not signed with the key, unless the caller has logged in. */
+export function requireKey(key: string) {
+  return async (request: FastifyRequest, reply: FastifyReply) => {
+    reply.header('cache-control', 'no-store')
+    if (key === '' || callerOf(request)) return undefined
+    const caller = signedCaller(key, request)
+    if (!caller) return reply.code(401).send({ error: 'the cluster has a key: sign the request with it' })
+    return setCaller(request, caller)
   }
 }
