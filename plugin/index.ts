@@ -1,10 +1,11 @@
 // The Fastify plugin: a Seata coordinator in an app, or with `nodes` a gateway of a cluster.
 import './system/node-version.ts'
 
-import type { FastifyInstance } from 'fastify'
+import type { FastifyInstance, RegisterOptions } from 'fastify'
 import fp from 'fastify-plugin'
 import type { Logger } from '../tc-core/base/logger.ts'
-import { type Config, configure } from './config/config.ts'
+import { configure } from './config/config.ts'
+import type { PluginOptions } from './config/plugin-options.ts'
 import { mount } from './server/coordinator.ts'
 import { VERSION } from './system/version.ts'
 
@@ -12,9 +13,13 @@ export type { CoordinatorHealth, GatewayHealth, Seata, SeataHealth } from './ser
 export { transactionIds } from './telemetry/trace-ids.ts'
 
 /** All options are optional. See docs/configuration.md. */
-export type SeataOptions = Partial<Omit<Config, 'httpPort' | 'logLevel' | 'link' | 'replicas' | 'learner'>> & {
+export type SeataOptions = PluginOptions & {
   /** Prefix of the plugin's HTTP routes. */
   prefix?: string
+  /** Minimum level of the plugin's log lines, including those of its routes. Default: that of the app. */
+  logLevel?: RegisterOptions['logLevel']
+  /** Serializers for the plugin's log lines, in addition to those of the app. */
+  logSerializers?: RegisterOptions['logSerializers']
 }
 
 /** The share of Fastify's `pluginTimeout` that the plugin may use. With all of it, the app would fail to start. */
@@ -28,14 +33,18 @@ async function seata(app: FastifyInstance, options: SeataOptions): Promise<void>
   const { pluginTimeout = 0 } = app.initialConfig
   const maxWait = pluginTimeout === 0 ? Number.POSITIVE_INFINITY : pluginTimeout * MAX_WAIT_SHARE
   const begin = performance.now()
-  const { prefix = '', ...given } = options
-  app.log.info({ version: VERSION }, 'fastify-seata starts')
-  // Other gateways append their paths to it.
-  const coordinator = await mount(app, configure(given, 'plugin'), prefix.replace(/\/+$/, ''))
+  const { prefix = '', logLevel, logSerializers, ...given } = options
+  // Fastify itself applies these only to encapsulated plugins.
+  const logging = { level: logLevel, serializers: logSerializers ?? {} }
+  const log = logLevel || logSerializers ? app.log.child({}, logging) : app.log
+  log.info({ version: VERSION }, 'fastify-seata starts')
+  // Other gateways append their paths to the prefix.
+  const routes = { prefix: prefix.replace(/\/+$/, ''), logLevel, logSerializers }
+  const coordinator = await mount(app, configure(given, 'plugin'), { ...routes, log })
   const left = () => maxWait - (performance.now() - begin)
-  await within(left(), coordinator.open(), app.log)
+  await within(left(), coordinator.open(), log)
   const rest = left()
-  app.addHook('onReady', () => within(rest, coordinator.start(), app.log))
+  app.addHook('onReady', () => within(rest, coordinator.start(), log))
 }
 
 /** Waits for `work`, but at most `ms`. */

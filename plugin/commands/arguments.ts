@@ -3,16 +3,16 @@
 import { parseArgs } from 'node:util'
 import { parseRegistryUrl } from '../../gateway/discovery/registry/url.ts'
 import { withoutLogin } from '../../tc-core/base/secrets.ts'
-import { type Config, configure, nearest } from '../config/config.ts'
-import { isSecret } from '../config/options/option.ts'
+import { type Config, configure } from '../config/config.ts'
 import {
   allowedOf,
   type Command,
   defaultOf,
   flagOf,
-  hasOption,
+  isSecret,
   OPTIONS,
   type Option,
+  optionsFor,
   variableOf
 } from '../config/options/options.ts'
 import { warningOf } from '../config/options/secret-warnings.ts'
@@ -20,6 +20,7 @@ import { folderOf, parseValue, sameName, urlsOf } from '../config/options/values
 import type { Note } from '../config/seata/row.ts'
 import { optionsOf, readSources, type Sources, withConfigCenter } from '../config/seata/sources.ts'
 import { isOfKubernetes, OWN_VARIABLES } from '../config/seata/variables.ts'
+import { nearest } from '../config/spelling.ts'
 import { invalid } from '../system/invalid.ts'
 
 export interface Arguments {
@@ -61,7 +62,7 @@ function combine(
   env: NodeJS.ProcessEnv,
   sources: Sources
 ): Arguments {
-  const options = OPTIONS.filter((option) => hasOption(command, option))
+  const options = optionsFor(command)
   const given: Record<string, unknown> = Object.create(null)
   const names = new Map<string, string>()
   for (const option of options) {
@@ -109,7 +110,7 @@ function secretNotes(
 }
 
 function describeGiven(config: Config, names: ReadonlyMap<string, string>): Record<string, unknown> {
-  const values = config as unknown as Record<string, unknown>
+  const values: Readonly<Record<string, unknown>> = config
   const shown = (key: string) => {
     const value = values[key]
     if (typeof value !== 'string' || value === '') return value
@@ -126,7 +127,7 @@ function describeGiven(config: Config, names: ReadonlyMap<string, string>): Reco
 }
 
 function readFlags(args: readonly string[], command: Command): Map<string, string> {
-  const options = OPTIONS.filter((option) => hasOption(command, option))
+  const options = optionsFor(command)
   const booleans = new Map(
     options.filter(({ type }) => type === 'boolean').map((option) => [flagOf(option).slice(2), option])
   )
@@ -144,10 +145,12 @@ function readFlags(args: readonly string[], command: Command): Map<string, strin
     if (token.kind !== 'option' && secrets.includes(last)) throw afterSecret(last)
     if (token.kind !== 'option') last = ''
     if (isValue) continue
-    if (token.kind !== 'option') throw notAnOption(args[token.index]!)
+    if (token.kind !== 'option') throw notAnOption(args[token.index]!, options)
     const { name, value } = token
     if (!known.includes(name))
-      throw secrets.includes(last) && !nearest(name) ? afterSecret(last) : notAnOption(args[token.index]!)
+      throw secrets.includes(last) && !nearest(name, OPTIONS)
+        ? afterSecret(last)
+        : notAnOption(args[token.index]!, options)
     // `--cluster-key $KEY --learner` with an empty variable
     if (secrets.includes(name) && known.some((flag) => value?.split('=')[0] === `--${flag}`))
       throw invalid(`--${name} needs a value`)
@@ -173,11 +176,11 @@ function afterSecret(flag: string): Error {
 }
 
 /** The second URL of a list without quotes is such an argument, and may have a login. The value of a misspelled flag may be a secret. */
-function notAnOption(arg: string): Error {
-  const meant = nearest(nameIn(arg))
+function notAnOption(arg: string, options: readonly Option[]): Error {
+  const meant = nearest(nameIn(arg), OPTIONS)
   const isHarmless = arg.includes('://') ? !/^[^:]*=/.test(arg) : meant !== undefined && !isSecret(meant)
   const shown = isHarmless ? withoutLogin(arg) : withoutLogin(arg.replace(/=.*$/s, '=…'))
-  return invalid(`${shown} is not an option${suggestFlag(arg)}`)
+  return invalid(`${shown} is not an option${suggestFlag(arg, options)}`)
 }
 
 function nameIn(written: string): string {
@@ -185,11 +188,11 @@ function nameIn(written: string): string {
 }
 
 /** Suggests a flag for one that does not exist. Its dashes may be missing, or be those of a word processor. */
-function suggestFlag(written: string): string {
-  const option = nearest(nameIn(written))
-  if (!option) return ''
-  const flag = flagOf(option)
-  return written.replace(/=.*$/s, '') === flag ? ' of this command' : `, did you mean ${flag}?`
+function suggestFlag(written: string, options: readonly Option[]): string {
+  const name = nameIn(written)
+  if (OPTIONS.some((option) => sameName(option.key, name) && !options.includes(option))) return ' of this command'
+  const option = nearest(name, options)
+  return option ? `, did you mean ${flagOf(option)}?` : ''
 }
 
 function optionTypes(known: readonly string[]) {
@@ -207,13 +210,15 @@ const DESCRIPTIONS: Readonly<Record<Command, string>> = {
 }
 
 export function helpText(command: Command): string {
-  const lines = OPTIONS.filter((option) => hasOption(command, option) && !option.isObsolete).map((option) => {
-    const value = option.type === 'boolean' ? '' : ` ${option.type === 'integer' ? 'N' : 'TEXT'}`
-    const head = `  ${flagOf(option)}${value}`
-    const byDefault = defaultOf(command, option)
-    const standard = byDefault === '' ? '' : ` (default ${byDefault})`
-    return `${head.padEnd(36)}${option.doc}${standard}\n${' '.repeat(36)}${variableOf(option)}; ${allowedOf(option)}`
-  })
+  const lines = optionsFor(command)
+    .filter(({ isObsolete }) => !isObsolete)
+    .map((option) => {
+      const value = option.type === 'boolean' ? '' : ` ${option.type === 'integer' ? 'N' : 'TEXT'}`
+      const head = `  ${flagOf(option)}${value}`
+      const byDefault = defaultOf(command, option)
+      const standard = byDefault === '' ? '' : ` (default ${byDefault})`
+      return `${head.padEnd(36)}${option.doc}${standard}\n${' '.repeat(36)}${variableOf(option)}; ${allowedOf(option)}`
+    })
   return `fastify-seata ${command} [options]: ${DESCRIPTIONS[command]}
 
   --config FILE                     file with options as keys: host, port, httpPort, …, or a file of Seata's server (SEATA_CONFIG)

@@ -2,7 +2,7 @@
 // keeps its store.
 
 import type { AddressInfo } from 'node:net'
-import type { FastifyInstance } from 'fastify'
+import type { FastifyBaseLogger, FastifyInstance, RegisterOptions } from 'fastify'
 import { DiscoveryGroups, transactionGroupsOf } from '../../gateway/discovery/groups.ts'
 import { Metadata } from '../../gateway/discovery/metadata.ts'
 import { Registries } from '../../gateway/discovery/registry/registries.ts'
@@ -98,23 +98,28 @@ const CLOSE_MS = 1_000
  * is in use.
  * @param place if this process is one of several workers
  */
-export async function mount(app: FastifyInstance, config: Config, prefix = '', place?: Place): Promise<Coordinator> {
+export async function mount(
+  app: FastifyInstance,
+  config: Config,
+  { prefix = '', log = app.log, ...logging }: RegisterOptions & { log?: FastifyBaseLogger } = {},
+  place?: Place
+): Promise<Coordinator> {
   const metadata = new Metadata()
   const served = config.discoveryGroups.split(',').filter(Boolean)
   const groups = new DiscoveryGroups({
-    ...{ served, logger: app.log, clock: systemRuntime },
+    ...{ served, logger: log, clock: systemRuntime },
     transactionGroups: () => transactionGroupsOf(gateway.sessions)
   })
   const tracing = joinTracing(config, process.env)
-  const security = openSecurity(config, app.log, place)
+  const security = openSecurity(config, log, place)
   if (place?.privateTls) connectPeersWith(place.privateTls.connect)
   // Before the log is read: it may contain more than fits.
-  memory.watch(app.log)
-  const backend = backendOf(config, app.log, metadata, tracing, security, place)
+  memory.watch(log)
+  const backend = backendOf(config, log, metadata, tracing, security, place)
   const http = httpOnSeataPort(app)
-  const gateway = gatewayOf(config, backend.upstream, app.log, tracing, http, security, place)
+  const gateway = gatewayOf(config, backend.upstream, log, tracing, http, security, place)
   // Several workers have one address.
-  const registries = new Registries(place && place.number > 1 ? [] : urlsOf(config.registry), app.log)
+  const registries = new Registries(place && place.number > 1 ? [] : urlsOf(config.registry), log)
   const ownClients = () => ({
     connections: gateway.connections,
     parked: gateway.parked,
@@ -134,7 +139,7 @@ export async function mount(app: FastifyInstance, config: Config, prefix = '', p
     health
   })
   const urlAt = (address: string) => `${httpSchemeOf(app)}://${address}${routesPathOf(app, prefix)}`
-  const logRefusal = refusalLog(app.log)
+  const logRefusal = refusalLog(log)
   const { clients, others, ...plain } = operationsOf(gateway, backend, config.clusterKey, urlAt, logRefusal)
   const listening = await gateway.listen()
   const recent = new Recent({
@@ -151,9 +156,9 @@ export async function mount(app: FastifyInstance, config: Config, prefix = '', p
     fragments: () => ownFragments(backend.health()),
     request: (request) => backend.upstream.request(request)
   }
-  const stopStuckLog = logStuck({ ...led, logger: app.log })
+  const stopStuckLog = logStuck({ ...led, logger: log })
   const alerts = alertsOfCoordinator({
-    ...{ config, backend, led, others, logger: app.log },
+    ...{ config, backend, led, others, logger: log },
     console: () => consoleOf(app, gateway, prefix)
   })
   app.register(
@@ -167,11 +172,7 @@ export async function mount(app: FastifyInstance, config: Config, prefix = '', p
         detail: () => ({ version: VERSION, ...health(), ...security.health() })
       })
       const families = [...gateway.families, ...registries.families, ...backend.families]
-      metricsRoutes(
-        scope,
-        [...families, ...memory.families, ...alerts.families],
-        place && pagesOf(place, config, app.log)
-      )
+      metricsRoutes(scope, [...families, ...memory.families, ...alerts.families], place && pagesOf(place, config, log))
       metadataRoutes(scope, metadata, groups, listening.port)
       if (backend.httpOf) nodeRoutes(scope, backend.httpOf, config.clusterKey)
       backend.routes?.(scope, (change, by) => recent.events.note(change, by), security.audit)
@@ -183,7 +184,7 @@ export async function mount(app: FastifyInstance, config: Config, prefix = '', p
       recentRoutes(scope, recent)
       uiRoutes(scope, { traceUrl })
     },
-    { prefix }
+    { prefix, ...logging }
   )
   app.addHook('onReady', async () => {
     address = listening
@@ -199,7 +200,7 @@ export async function mount(app: FastifyInstance, config: Config, prefix = '', p
     await Promise.all([gateway.stop(STOP_MS), http?.close()])
   })
   app.addHook('onClose', async () => {
-    await withTimeout(STOP_MS + CLOSE_MS, 'closing the store', backend.stop(STOP_MS), app.log)
+    await withTimeout(STOP_MS + CLOSE_MS, 'closing the store', backend.stop(STOP_MS), log)
     await security.close()
   })
   return { tls: security.tls, ...coordinatorOf(app, backend, gateway, registries, prefix, place) }

@@ -6,7 +6,7 @@ import type { Logger } from '../../tc-core/base/logger.ts'
 import { nameWithPort } from '../../tc-core/cluster/metadata/default-name.ts'
 import { LOCAL_REPLICAS, workerName } from '../../tc-core/cluster/metadata/local-workers.ts'
 import { type Config, configure } from '../config/config.ts'
-import { type Command, hasOption, OPTIONS } from '../config/options/options.ts'
+import { type Command, hasOption, optionsFor } from '../config/options/options.ts'
 import { asksForLogin } from '../security/access/schema.ts'
 import { openAccessFile } from '../security/access-file.ts'
 import type { Place } from '../server/worker-context.ts'
@@ -38,7 +38,7 @@ export function commonKey({ access, clusterKey }: Config, own: string, logger: L
 
 /** The node in a worker of `start`. Only the other workers reach it. */
 export function localNode(config: Config, { number, kv }: Place): Config {
-  const shared = OPTIONS.filter((option) => hasOption('start', option) && hasOption('node', option))
+  const shared = optionsFor('start').filter((option) => hasOption('node', option))
   const values = shared.map(({ key }) => [key, config[key as keyof Config]])
   return {
     ...configure({}, 'node'),
@@ -61,7 +61,7 @@ function consoleOf({ consoleUrl, advertise, host, httpPort }: Config): string {
  * @param nodes `host:port` of some nodes
  */
 export function gatewayIn(config: Config, { name }: Place, nodes: string): Config {
-  const options = OPTIONS.filter((option) => hasOption('plugin', option)).map(({ key }) => key)
+  const options = optionsFor('plugin').map(({ key }) => key)
   const given = Object.fromEntries(Object.entries(config).filter(([key]) => options.includes(key)))
   return { ...configure({ ...given, nodes }, 'plugin'), name }
 }

@@ -131,7 +131,7 @@ class Worker {
     const place = this.#place
     const { config: given, number } = this.#assignment
     const { host, httpPort } = given
-    const gateway = await mount(this.#app, config, '', place)
+    const gateway = await mount(this.#app, config, {}, place)
     leadToConsole(this.#app)
     await listen(this.#app, host, httpPort, gateway.tls)
     const own = place.isWhole

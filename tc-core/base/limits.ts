@@ -39,6 +39,8 @@ export const DEFAULT_LIMITS: Readonly<Limits> = {
 
 /** Bytes of effects that wait for the log. Above this, the fragment accepts no more requests. */
 export const MAX_UNCONFIRMED_BYTES = 32 * 1024 * 1024
+/** Parts of a table for row locks. With this many, rows spread evenly over the largest possible number of fragments. */
+export const MAX_LOCK_PARTS = 1024
 /** Branch ids that a leader may assign ahead of its confirmed log. A new leader skips this many ids. */
 export const BRANCH_ID_GAP = 2 ** 24
 /**

@@ -38,9 +38,6 @@ export function onlyHome(fragment: number): LockHomes {
   return fragment === 0 ? ALL_HERE : ALL_AT_FIRST
 }
 
-/** With this many parts, rows spread evenly over the largest possible number of fragments. */
-export const MAX_LOCK_PARTS = 1024
-
 const VIRTUAL_NODES = 256
 /** Limits of the cache of homes: number of entries, and length of their keys in characters. Finding a home on the ring costs an MD5 hash. */
 const MAX_REMEMBERED = 4096

@@ -1,6 +1,7 @@
 // The node of a coordinator without a cluster: it holds all fragments and serves the gateway of the same process.
 
 import type { Audit } from '../base/audit.ts'
+import { DEFAULT_SNAPSHOTS } from '../base/defaults.ts'
 import { DEFAULT_LIMITS } from '../base/limits.ts'
 import type { Logger } from '../base/logger.ts'
 import { type Runtime, systemRuntime } from '../base/runtime.ts'
@@ -26,7 +27,7 @@ import { Standalone } from './standalone.ts'
 import { StrayRequests } from './stray-requests.ts'
 
 export { DEFAULT_SETTINGS } from '../core/step/settings.ts'
-export { openStorage, STORAGE_URLS } from '../storage/open.ts'
+export { openStorage } from '../storage/open.ts'
 
 export interface SingleNodeOptions {
   readonly cluster: string
@@ -69,7 +70,6 @@ export const WINDOW = 2
 /** Appends in flight to the store. A second one would only make records smaller. */
 export const INFLIGHT = 1
 
-export const DEFAULT_SNAPSHOTS: SnapshotPolicy = { records: 200_000, bytes: 64 * 1024 * 1024, ms: 600_000 }
 /** For clusters, see SnapshotPolicy. A node reads ten times as much, but for several fragments at once, and then their logs. */
 export const READ_RATE = 10_000
 

@@ -2,19 +2,9 @@
 
 import { SeataError } from '../base/errors.ts'
 import { withoutLogin } from '../base/secrets.ts'
-import type { Storage } from './common/port.ts'
+import { STORAGE_URLS, type Storage } from './common/port.ts'
 import { openMemory } from './memory.ts'
 import { openSqlite } from './sqlite/sqlite.ts'
-
-/** The URL formats of `--kv`, for messages and help. */
-export const STORAGE_URLS = [
-  'sqlite:DIR',
-  'lmdb:DIR',
-  'memory:',
-  'etcd:DIR',
-  'etcd[s]://[USER:PASSWORD@]HOST:PORT[,HOST:PORT…]',
-  'redis[s]://[USER:PASSWORD@]HOST:PORT[,HOST:PORT…][?reads=linearizable]'
-] as const
 
 /**
  * Rejects with SEATA_STORE_OPEN_FAILED. Creates the directory if it does not exist. Opening etcd or Redis is retried for 5 s; `signal` stops the

@@ -6,6 +6,7 @@ import { OPTIONS } from '../../plugin/config/options/options.ts'
 import { ERRORS } from '../../tc-core/base/errors.ts'
 import { openStorage } from '../../tc-core/storage/open.ts'
 import { clientsPage, clusterPage, configurationPage, errorsPage } from './generate.ts'
+import { pluginOptionsFile } from './plugin-options.ts'
 import { seataSettingsPage } from './seata-settings.ts'
 
 const root = join(import.meta.dirname, '../..')
@@ -25,6 +26,10 @@ test('configuration.md, seata-settings.md, errors.md, the matrix of clients and 
   t.regex(read('docs/clients.md'), /\| Java 2\.6\.0 \|/)
   for (const { key, isObsolete } of OPTIONS) t.is(configurationPage().includes(`\`${key}\``), !isObsolete, key)
   for (const code of Object.keys(ERRORS)) t.true(errorsPage().includes(code), code)
+})
+
+test("the types of the plugin's options are what the option table says; npm run docs writes them", (t) => {
+  t.is(read('plugin/config/plugin-options.ts'), pluginOptionsFile())
 })
 
 test('every link leads to a page that is there', (t) => {

@@ -21,6 +21,7 @@ import { type Cell, savedResults } from '../interop/matrix.ts'
 import { SCENARIOS, SETTINGS } from '../interop/rounds.ts'
 import { readmePage } from './gains.ts'
 import { growthPicture, performancePage, ratiosPicture } from './performance.ts'
+import { pluginOptionsFile } from './plugin-options.ts'
 import { seataSettingsPage } from './seata-settings.ts'
 import { tableOf } from './table.ts'
 
@@ -58,7 +59,7 @@ Each option can be set in four ways. If it is set more than once, the first in t
 3. a key of a YAML or JSON file: \`--config FILE\` or \`SEATA_CONFIG\`. The files and variables of Seata's own server work as well: see
    [Seata's settings](seata-settings.md)
 
-In a Fastify app the keys are the options of \`app.register(seata, { … })\`.
+In a Fastify app the keys are the options of \`app.register(seata, { … })\`, beside Fastify's own \`prefix\`, \`logLevel\` and \`logSerializers\`.
 
     # seata.yml
     host: 0.0.0.0
@@ -231,6 +232,7 @@ if (process.argv[1] === import.meta.filename) {
   const docs = join(import.meta.dirname, '../../docs')
   writeFileSync(join(docs, 'configuration.md'), configurationPage())
   writeFileSync(join(docs, 'seata-settings.md'), seataSettingsPage())
+  writeFileSync(join(docs, '../plugin/config/plugin-options.ts'), pluginOptionsFile())
   writeFileSync(join(docs, 'errors.md'), errorsPage())
   const clients = join(docs, 'clients.md')
   writeFileSync(clients, clientsPage(readFileSync(clients, 'utf8')))

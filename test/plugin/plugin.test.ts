@@ -1,10 +1,10 @@
 // The plugin in an app: its options, its decorator, its routes, and how it starts and stops with the app.
-import { Ajv } from 'ajv'
 import test from 'ava'
 import Fastify from 'fastify'
 import { readArguments } from '../../plugin/commands/arguments.ts'
-import { configure, suggestion } from '../../plugin/config/config.ts'
-import { flagOf, OPTIONS, schemaOf, variableOf } from '../../plugin/config/options/options.ts'
+import { configure } from '../../plugin/config/config.ts'
+import { flagOf, OPTIONS, variableOf } from '../../plugin/config/options/options.ts'
+import { suggestion } from '../../plugin/config/spelling.ts'
 import seata, { type SeataOptions } from '../../plugin/index.ts'
 import { SeataError } from '../../tc-core/base/errors.ts'
 import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
@@ -103,11 +103,6 @@ test('every option has one flag, one variable, a valid default and a description
   for (const option of OPTIONS) t.regex(option.doc, /^[A-Z].*\.$/, option.key)
 })
 
-test('the schemas generated from the option table are valid', (t) => {
-  for (const kind of ['plugin', 'start', 'node', 'gateway'] as const)
-    t.notThrows(() => new Ajv({ strict: true, validateSchema: true }).compile(schemaOf(kind)), kind)
-})
-
 test('every option is read from its flag and from its variable', (t) => {
   for (const option of OPTIONS) {
     const command = option.of?.[0] ?? 'start'
@@ -169,7 +164,42 @@ test('the upstreams are checked together', (t) => {
 })
 
 test('for a misspelt option the closest one is suggested, and for others none', (t) => {
-  t.is(suggestion('prot'), ', did you mean port?')
-  t.is(suggestion('httport'), ', did you mean httpPort?')
-  t.is(suggestion('somethingElse'), '')
+  t.is(suggestion('prot', 'start'), ', did you mean port?')
+  t.is(suggestion('httport', 'start'), ', did you mean httpPort?')
+  t.is(suggestion('somethingElse', 'start'), '')
+})
+
+test('only an option that the command or the plugin has is suggested', (t) => {
+  const refuses = (given: Record<string, unknown>, message: string) =>
+    t.throws(() => configure(given, 'plugin'), { message })
+  refuses({ httpPort: 1 }, 'httpPort is not an option of the plugin')
+  refuses({ httport: 1 }, 'httport is not an option')
+  refuses({ loglevel: 'warn' }, 'loglevel is not an option, did you mean logLevel?')
+  t.throws(() => readArguments('start', ['--linc', 'a:1'], {}), { message: '--linc is not an option' })
+  t.throws(() => readArguments('node', ['--linc', 'a:1'], {}), { message: /did you mean --link\?$/ })
+})
+
+test("Fastify's logLevel and logSerializers apply to the plugin and its routes, and not to the app", async (t) => {
+  const linesWith = async (level: string, options: SeataOptions) => {
+    const lines: { msg: string; version?: string; req?: unknown }[] = []
+    const app = Fastify({ logger: { level, stream: { write: (line: string) => void lines.push(JSON.parse(line)) } } })
+    app.get('/own', async () => 'own')
+    await app.register(seata, { port: 0, kv: 'memory:', ...options })
+    for (const url of ['/health', '/own']) await app.inject(url)
+    await app.close()
+    return lines
+  }
+  const quiet = await linesWith('info', { logLevel: 'silent' })
+  t.deepEqual(
+    quiet.map(({ msg }) => msg),
+    ['incoming request', 'request completed']
+  )
+  t.like(quiet[0], { req: { url: '/own' } })
+  const logSerializers = { version: () => 'hidden', req: ({ url }: { url: string }) => url }
+  const loud = await linesWith('error', { logLevel: 'info', logSerializers })
+  t.like(loud[0], { msg: 'fastify-seata starts', version: 'hidden' })
+  t.deepEqual(
+    loud.flatMap(({ req }) => req ?? []),
+    ['/health']
+  )
 })

@@ -4,6 +4,7 @@ import { copyFileSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import test from 'ava'
+import { optionsFor } from '../../plugin/config/options/options.ts'
 import { compile, packageOf } from './packages.ts'
 import { checkout, TESTED } from './released.ts'
 
@@ -38,6 +39,11 @@ function run(made: string, options: object): unknown {
 
 const ours = packageOf(root)
 
+test('every option of the plugin has a hint in the built types', (t) => {
+  const types = readFileSync(join(ours, 'dist/plugin/config/plugin-options.d.ts'), 'utf8')
+  for (const { key } of optionsFor('plugin')) t.regex(types, new RegExp(`/\\*\\* .+ \\*/\\s+${key}\\?:`), key)
+})
+
 for (const commit of TESTED) {
   const released = checkout(commit)
   const theirs = packageOf(released)
@@ -52,8 +58,9 @@ for (const commit of TESTED) {
   })
 
   test(`its types fit programs written against ${commit}`, (t) => {
-    const names = typesOf(theirs)
-    t.true(names.length > 4, names.join())
+    // Options are what a program gives; see below.
+    const names = typesOf(theirs).filter((name) => name !== 'SeataOptions')
+    t.true(names.length > 3, names.join())
     const lines = names.map((name) => `export const of${name} = (ours: now.${name}): before.${name} => ours`)
     const [before, now] = [theirs, ours].map((made) => JSON.stringify(join(made, 'dist/plugin/index.js')))
     const text = `import type * as before from ${before}
@@ -66,7 +73,9 @@ type Values<M> = { [K in Exclude<keyof M, 'default'>]: Open<M[K]> }
 export const values = (ours: Values<typeof now>): Values<typeof before> => ours
 // What it gives.
 type OptionsOf<F> = F extends (app: never, options: infer O, ...rest: never[]) => unknown ? O : never
-export const options = (theirs: OptionsOf<typeof before.default>): OptionsOf<typeof now.default> => theirs
+// These took any string, and now only their words. The next test compiles their released values.
+type Narrowed = 'tls' | 'tlsClients' | 'beginAffinity' | 'traceKeep'
+export const options = (theirs: Omit<OptionsOf<typeof before.default>, Narrowed>): OptionsOf<typeof now.default> => theirs
 `
     const file = join(ours, 'user/types.ts')
     writeFileSync(file, text)

@@ -6,7 +6,7 @@ export type FormatName = (typeof FORMAT_NAMES)[number]
 
 const URL_PATTERN = '^(https?://.+)?$'
 
-export const ALERT_OPTIONS: readonly Option[] = [
+export const ALERT_OPTIONS = [
   {
     key: 'alertUrl',
     type: 'string',
@@ -39,4 +39,4 @@ export const ALERT_OPTIONS: readonly Option[] = [
     form: 'http://… or https://…',
     doc: 'Address at which people open the web console, such as `https://seata.example.com/ui/`. Alerts link to it. Default: that of this process, if it has one.'
   }
-]
+] as const satisfies readonly Option[]

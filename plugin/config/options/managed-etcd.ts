@@ -10,7 +10,7 @@ export const ANY_NAME = '*'
 
 const HOST = '[^\\s,/|]+'
 
-export const ETCD_OPTIONS: readonly Option[] = [
+export const ETCD_OPTIONS = [
   {
     key: 'join',
     type: 'string',
@@ -40,4 +40,4 @@ export const ETCD_OPTIONS: readonly Option[] = [
     commandOnly: true,
     of: ['node']
   }
-]
+] as const satisfies readonly Option[]

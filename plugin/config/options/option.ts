@@ -93,6 +93,15 @@ export function hasOption(kind: Command | 'plugin', option: Option): boolean {
   return of === undefined || of.includes(kind)
 }
 
+/** Whether a parsed value has the type of its option, and is within its limits. */
+export function isAllowed(option: Option, value: unknown): boolean {
+  if (option.type === 'boolean') return typeof value === 'boolean'
+  if (option.type === 'integer')
+    return typeof value === 'number' && Number.isInteger(value) && value >= option.minimum && value <= option.maximum
+  const { pattern = '', values } = option
+  return typeof value === 'string' && new RegExp(pattern, 'u').test(value) && (!values || values.includes(value))
+}
+
 export function defaultOf(kind: Command | 'plugin', option: Option): number | string | boolean {
   return option.defaults?.[kind === 'plugin' ? 'start' : kind] ?? option.default
 }

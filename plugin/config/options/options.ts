@@ -1,14 +1,14 @@
-// The option table: flag, environment variable, YAML and plugin key, default, limits and description of every option. --help, the plugin's schema and
-// docs/configuration.md are generated from it.
+// The option table: flag, environment variable, YAML and plugin key, default, limits and description of every option. `Config`, the checks and --help
+// are derived from it. `npm run docs` writes docs/configuration.md and ../plugin-options.ts from it.
 
-import { DEFAULT_LIMITS } from '../../../tc-core/base/limits.ts'
+import { DEFAULT_POLICY, DEFAULT_SNAPSHOTS } from '../../../tc-core/base/defaults.ts'
+import { DEFAULT_LIMITS, MAX_LOCK_PARTS } from '../../../tc-core/base/limits.ts'
 import { DEFAULT_HISTORY } from '../../../tc-core/history/settings.ts'
-import { MAX_LOCK_PARTS } from '../../../tc-core/link/lock-homes.ts'
-import { DEFAULT_SETTINGS, DEFAULT_SNAPSHOTS, STORAGE_URLS } from '../../../tc-core/node/single-node.ts'
+import { STORAGE_URLS } from '../../../tc-core/storage/common/port.ts'
 import { MAX_XID_BYTES } from '../../../tc-core/wire/xid.ts'
 import { ALERT_OPTIONS } from './alerts.ts'
 import { ETCD_OPTIONS } from './managed-etcd.ts'
-import { type Command, defaultOf, hasOption, type Option } from './option.ts'
+import { type Command, hasOption, type Option } from './option.ts'
 import { SECURITY_OPTIONS } from './security.ts'
 import { TRACE_OPTIONS } from './tracing.ts'
 import type { Unit } from './units.ts'
@@ -29,41 +29,23 @@ const HOST = '[^\\s,/|]+'
 const CORE = ['start', 'node'] as const
 const FRONT = ['start', 'gateway'] as const
 
-/** The options that are sizes or durations. */
-const UNITS: Readonly<Record<string, Unit>> = {
-  retryPeriod: 'ms',
-  maxCommitRetryTimeout: 'ms',
-  maxRollbackRetryTimeout: 'ms',
-  xaerNotaRetryTimeout: 'ms',
-  rpcTcRequestTimeout: 'ms',
-  undoLogDeletePeriod: 'ms',
-  undoLogSaveDays: 'days',
-  historyDays: 'days',
-  snapshotInterval: 'seconds',
-  snapshotBytes: 'bytes',
-  historyBytes: 'bytes',
-  maxNameBytes: 'bytes',
-  maxApplicationDataBytes: 'bytes'
-}
-
-function integer(
-  key: string,
+function integer<Key extends string>(
+  key: Key,
   value: number,
   minimum: number,
   maximum: number,
   doc: string,
-  of?: readonly Command[]
-): Option {
-  return { key, type: 'integer', default: value, minimum, maximum, doc, unit: UNITS[key], ...(of && { of }) }
+  of?: readonly Command[],
+  unit?: Unit
+) {
+  return { key, type: 'integer', default: value, minimum, maximum, doc, of, unit } as const
 }
 
-function limit(key: keyof typeof DEFAULT_LIMITS, of: readonly Command[], doc: string): Option {
-  return integer(key, DEFAULT_LIMITS[key], 1, 2 ** 31 - 1, doc, of)
+function limit<Key extends keyof typeof DEFAULT_LIMITS>(key: Key, of: readonly Command[], doc: string, unit?: Unit) {
+  return integer(key, DEFAULT_LIMITS[key], 1, 2 ** 31 - 1, doc, of, unit)
 }
 
-export const LOG_LEVELS = ['fatal', 'error', 'warn', 'info', 'debug', 'trace', 'silent'] as const
-
-export const OPTIONS: readonly Option[] = [
+const TABLE = [
   {
     key: 'host',
     type: 'string',
@@ -194,8 +176,7 @@ export const OPTIONS: readonly Option[] = [
     type: 'string',
     holds: 'secret',
     default: '',
-    doc: 'Secret that operators need to change anything over HTTP, and shared by all nodes and gateways: links without it are refused. If it is empty, everybody is accepted. Prefer the variable, because other users of the machine can see flags.',
-    of: ['start', 'node', 'gateway']
+    doc: 'Secret that operators need to change anything over HTTP, and shared by all nodes and gateways: links without it are refused. If it is empty, everybody is accepted. Prefer the variable, because other users of the machine can see flags.'
   },
   ...WORKERS_OPTIONS,
   ...SECURITY_OPTIONS,
@@ -260,73 +241,79 @@ export const OPTIONS: readonly Option[] = [
     key: 'logLevel',
     type: 'string',
     default: 'info',
-    values: LOG_LEVELS,
+    values: ['fatal', 'error', 'warn', 'info', 'debug', 'trace', 'silent'],
     commandOnly: true,
     doc: 'Minimum level of log lines (JSON on stderr).'
   },
   ...TRACE_OPTIONS,
   integer(
     'retryPeriod',
-    DEFAULT_SETTINGS.retryPeriod,
+    DEFAULT_POLICY.retryPeriod,
     10,
     MAX,
     'Delay in ms before phase two of a transaction is retried.',
-    CORE
+    CORE,
+    'ms'
   ),
   integer(
     'maxCommitRetryTimeout',
-    DEFAULT_SETTINGS.maxCommitRetryTimeout,
+    DEFAULT_POLICY.maxCommitRetryTimeout,
     -1,
     MAX,
     'Time in ms after the begin at which an unfinished commit is given up. -1: never.',
-    CORE
+    CORE,
+    'ms'
   ),
   integer(
     'maxRollbackRetryTimeout',
-    DEFAULT_SETTINGS.maxRollbackRetryTimeout,
+    DEFAULT_POLICY.maxRollbackRetryTimeout,
     -1,
     MAX,
     'Time in ms after the begin at which an unfinished rollback is given up. -1: never.',
-    CORE
+    CORE,
+    'ms'
   ),
   {
     key: 'rollbackFailedUnlockEnable',
     type: 'boolean',
-    default: DEFAULT_SETTINGS.rollbackFailedUnlockEnable,
+    default: DEFAULT_POLICY.rollbackFailedUnlockEnable,
     doc: 'Unlock the rows of a rollback that is given up. Other transactions may then read or change dirty data.',
     of: CORE
   },
   {
     key: 'separateApplications',
     type: 'boolean',
-    default: DEFAULT_SETTINGS.separateApplications,
+    default: DEFAULT_POLICY.separateApplications,
     doc: 'An application may end only transactions that it began, and report only on its own branches. Without it, whoever knows an XID may do so, as with Seata. See [rules for clients](client-rules.md#what-applications-can-do-to-each-other).',
     of: CORE
   },
   integer(
     'xaerNotaRetryTimeout',
-    DEFAULT_SETTINGS.xaerNotaRetryTimeout,
+    DEFAULT_POLICY.xaerNotaRetryTimeout,
     0,
     MAX,
     'Time in ms after the transaction timeout from which an XA branch that its database does not know counts as done.',
-    CORE
+    CORE,
+    'ms'
   ),
   integer(
     'rpcTcRequestTimeout',
-    DEFAULT_SETTINGS.rpcTcRequestTimeout,
+    DEFAULT_POLICY.rpcTcRequestTimeout,
     100,
     MAX,
     'Timeout in ms for a phase-two request to an RM.',
-    CORE
+    CORE,
+    'ms'
   ),
-  integer('undoLogSaveDays', 7, 1, 32767, 'Number of days for which AT resources keep undo logs.', FRONT),
+  integer('undoLogSaveDays', 7, 1, 32767, 'Number of days for which AT resources keep undo logs.', FRONT, 'days'),
   integer(
     'undoLogDeletePeriod',
     86_400_000,
     1000,
     2 ** 31 - 1,
     'Interval in ms of the requests to delete old undo logs.',
-    FRONT
+    FRONT,
+    'ms'
   ),
   integer(
     'snapshotInterval',
@@ -334,7 +321,8 @@ export const OPTIONS: readonly Option[] = [
     1,
     86_400,
     'Maximum number of seconds between two snapshots.',
-    CORE
+    CORE,
+    'seconds'
   ),
   integer(
     'snapshotRecords',
@@ -350,7 +338,8 @@ export const OPTIONS: readonly Option[] = [
     1,
     MAX,
     'Maximum size of the log in bytes between two snapshots.',
-    CORE
+    CORE,
+    'bytes'
   ),
   integer(
     'historyDays',
@@ -358,7 +347,8 @@ export const OPTIONS: readonly Option[] = [
     0,
     MAX_DAYS,
     'How long ended transactions can be looked up, in days. 0: not at all.',
-    CORE
+    CORE,
+    'days'
   ),
   integer(
     'historyBytes',
@@ -366,7 +356,8 @@ export const OPTIONS: readonly Option[] = [
     0,
     MAX,
     'Space for ended transactions in the store, in bytes, for all fragments together. Half of it is for those that failed, were rolled back or were slow. 0: none are kept.',
-    CORE
+    CORE,
+    'bytes'
   ),
   limit(
     'maxTransactions',
@@ -378,9 +369,15 @@ export const OPTIONS: readonly Option[] = [
   limit(
     'maxNameBytes',
     CORE,
-    'Bytes of a transaction name, an application id or a transaction service group. Longer transaction names are cut; begins with a longer id or group are refused.'
+    'Bytes of a transaction name, an application id or a transaction service group. Longer transaction names are cut; begins with a longer id or group are refused.',
+    'bytes'
   ),
-  limit('maxApplicationDataBytes', CORE, 'Bytes of the application data of a branch. A branch with more is refused.'),
+  limit(
+    'maxApplicationDataBytes',
+    CORE,
+    'Bytes of the application data of a branch. A branch with more is refused.',
+    'bytes'
+  ),
   limit('maxOutcomes', CORE, 'Ended transactions of a fragment whose outcome is kept for repeated requests.'),
   limit('maxClients', FRONT, 'Connections of Seata clients. Further ones are closed.'),
   limit(
@@ -410,20 +407,19 @@ export const OPTIONS: readonly Option[] = [
     FRONT
   ),
   limit('maxParked', FRONT, 'Requests that wait while their fragment has no leader. Further ones are refused.')
-]
+] as const satisfies readonly Option[]
 
-/** The JSON schema for the options of a command or the plugin. */
-export function schemaOf(kind: Command | 'plugin'): object {
-  const options = OPTIONS.filter((option) => hasOption(kind, option))
-  const properties = options.map((option) => {
-    const { type, doc: description } = option
-    const bounds =
-      type === 'integer'
-        ? { minimum: option.minimum, maximum: option.maximum }
-        : type === 'string'
-          ? { ...(option.pattern && { pattern: option.pattern }), ...(option.values && { enum: option.values }) }
-          : {}
-    return [option.key, { type, default: defaultOf(kind, option), description, ...bounds }]
-  })
-  return { type: 'object', additionalProperties: false, properties: Object.fromEntries(properties) }
+export const OPTIONS: readonly Option[] = TABLE
+
+type Row = (typeof TABLE)[number]
+type Types = { integer: number; boolean: boolean; string: string }
+
+/** The value of each option, after it has been parsed and checked. */
+export type Config = {
+  [One in Row as One['key']]: One extends { values: readonly (infer Value)[] } ? Value : Types[One['type']]
+}
+
+/** The options that a command or the plugin has. */
+export function optionsFor(kind: Command | 'plugin'): Option[] {
+  return OPTIONS.filter((option) => hasOption(kind, option))
 }

@@ -1,19 +1,15 @@
 // The options that protect a process; see docs/security.md.
 import type { Option } from './option.ts'
 
-export const TLS_MODES = ['optional', 'required', 'verified'] as const
+const TLS_MODES = ['optional', 'required', 'verified'] as const
 
 const HOST = '(\\[[0-9A-Fa-f:.]+\\]|[A-Za-z0-9_.-]+)(:[0-9]{1,5})?'
 
-const file = (key: string, doc: string): Option => ({
-  key,
-  type: 'string',
-  default: '',
-  form: 'the path of a file',
-  doc
-})
+function file<Key extends string>(key: Key, doc: string) {
+  return { key, type: 'string', default: '', form: 'the path of a file', doc } as const
+}
 
-export const SECURITY_OPTIONS: readonly Option[] = [
+export const SECURITY_OPTIONS = [
   {
     key: 'tls',
     type: 'string',
@@ -67,7 +63,6 @@ export const SECURITY_OPTIONS: readonly Option[] = [
     type: 'string',
     holds: 'secret',
     default: '',
-    doc: 'Another cluster key that is accepted too, to change the key while the cluster runs.',
-    of: ['start', 'node', 'gateway']
+    doc: 'Another cluster key that is accepted too, to change the key while the cluster runs.'
   }
-]
+] as const satisfies readonly Option[]

@@ -3,7 +3,7 @@ import type { Option } from './option.ts'
 
 const MAX = Number.MAX_SAFE_INTEGER
 
-export const TRACE_OPTIONS: readonly Option[] = [
+export const TRACE_OPTIONS = [
   {
     key: 'traceKeep',
     type: 'string',
@@ -30,4 +30,4 @@ export const TRACE_OPTIONS: readonly Option[] = [
     maximum: MAX,
     doc: 'Duration in ms from which traceKeep treats a transaction as slow.'
   }
-]
+] as const satisfies readonly Option[]

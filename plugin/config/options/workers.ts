@@ -7,7 +7,7 @@ const FEW_CORES = 2
 /** More would only divide the work into smaller pieces. */
 const MAX_AUTO = 32
 
-export const WORKERS_OPTIONS: readonly Option[] = [
+export const WORKERS_OPTIONS = [
   {
     key: 'workers',
     type: 'string',
@@ -17,7 +17,7 @@ export const WORKERS_OPTIONS: readonly Option[] = [
     commandOnly: true,
     doc: 'Number of processes that share the ports, the store and the work of this one. auto: one less than there are cores, and a single process on one or two cores. See [workers](workers.md).'
   }
-]
+] as const satisfies readonly Option[]
 
 export function workersOf(workers: string, cores = availableParallelism()): number {
   if (workers !== 'auto') return Number(workers)

@@ -1,10 +1,10 @@
 // Separates our own options from settings of Seata's server in the documents of a file.
 
 import { invalid } from '../../system/invalid.ts'
-import { nearest } from '../config.ts'
 import type { Entry } from '../files/config-file.ts'
 import { OPTIONS } from '../options/options.ts'
 import { sameName } from '../options/values.ts'
+import { nearest } from '../spelling.ts'
 import { isKnown } from './patterns.ts'
 import { flatten } from './settings.ts'
 
@@ -39,7 +39,7 @@ export function byOptionKey(entries: readonly Entry[], file: string): Map<string
   for (const [written, value] of entries) {
     const key = OPTIONS.find((option) => sameName(option.key, written))?.key ?? written
     // A secret with a comma or a line break continues as such a key.
-    if (/^=*$/.test(String(value ?? '')) && !nearest(written))
+    if (/^=*$/.test(String(value ?? '')) && !nearest(written, OPTIONS))
       throw invalid(
         `the file ${file} has an unknown key without a value: put a value with special characters in quotes, and on one line`
       )

@@ -1,5 +1,5 @@
 // Turns settings of Seata's server into our options, and says what happened to all others.
-import { distance } from '../config.ts'
+import { distance } from '../spelling.ts'
 import { PATTERNS, patternOf } from './patterns.ts'
 import type { Note, Reader, Row } from './row.ts'
 import { nameOf, type Setting, type Settings } from './settings.ts'

@@ -1,4 +1,5 @@
 // The settings of a fragment.
+import { DEFAULT_POLICY } from '../../base/defaults.ts'
 import type { Limits } from '../../base/limits.ts'
 import { ALL_HERE, type LockHomes } from '../../link/lock-homes.ts'
 import { NEWEST_PROTOCOL } from '../../link/protocol.ts'
@@ -29,13 +30,7 @@ export interface Settings {
 }
 
 export const DEFAULT_SETTINGS: Omit<Settings, 'limits'> = {
-  retryPeriod: 1000,
-  maxCommitRetryTimeout: -1,
-  maxRollbackRetryTimeout: -1,
-  rollbackFailedUnlockEnable: false,
-  separateApplications: false,
-  xaerNotaRetryTimeout: 60_000,
-  rpcTcRequestTimeout: 15_000,
+  ...DEFAULT_POLICY,
   homes: ALL_HERE,
   protocol: { inUse: NEWEST_PROTOCOL }
 }

@@ -78,3 +78,13 @@ export function checkSize(value: Uint8Array, max: number): void {
   if (value.length <= max) return
   throw new ValueTooLarge(`a value of ${value.length} bytes is too large: this store takes at most ${max}`)
 }
+
+/** The URL formats of `--kv`, for messages and help. */
+export const STORAGE_URLS = [
+  'sqlite:DIR',
+  'lmdb:DIR',
+  'memory:',
+  'etcd:DIR',
+  'etcd[s]://[USER:PASSWORD@]HOST:PORT[,HOST:PORT…]',
+  'redis[s]://[USER:PASSWORD@]HOST:PORT[,HOST:PORT…][?reads=linearizable]'
+] as const

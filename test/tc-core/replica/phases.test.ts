@@ -1,10 +1,10 @@
 // The phases of a replica: operations that were begun in one phase, above all timers, have no effect in a later one.
 import test from 'ava'
+import { DEFAULT_SNAPSHOTS } from '../../../tc-core/base/defaults.ts'
 import { DEFAULT_LIMITS } from '../../../tc-core/base/limits.ts'
 import { type Clock, systemRuntime } from '../../../tc-core/base/runtime.ts'
 import { Fragment } from '../../../tc-core/core/fragment.ts'
 import { DEFAULT_SETTINGS } from '../../../tc-core/core/step/settings.ts'
-import { DEFAULT_SNAPSHOTS } from '../../../tc-core/node/single-node.ts'
 import { Replica } from '../../../tc-core/replica/replica.ts'
 import { MemoryData } from '../../../tc-core/storage/memory.ts'
 import { eventually } from '../../support/eventually.ts'

@@ -2,10 +2,10 @@
 
 import test from 'ava'
 import { Writer } from '../../../tc-core/base/bytes.ts'
+import { DEFAULT_SNAPSHOTS } from '../../../tc-core/base/defaults.ts'
 import { DEFAULT_LIMITS } from '../../../tc-core/base/limits.ts'
 import { systemRuntime } from '../../../tc-core/base/runtime.ts'
 import { DEFAULT_SETTINGS } from '../../../tc-core/core/step/settings.ts'
-import { DEFAULT_SNAPSHOTS } from '../../../tc-core/node/single-node.ts'
 import { Replica } from '../../../tc-core/replica/replica.ts'
 import { MemoryData } from '../../../tc-core/storage/memory.ts'
 import { writeBody } from '../../../tc-core/wire/messages/index.ts'

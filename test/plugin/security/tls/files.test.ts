@@ -67,8 +67,8 @@ test('a file that ends within a certificate is refused, because a part of the ch
 })
 
 test('options that do not fit together are refused', (t) => {
-  const none = { tls: 'optional', tlsClients: '', tlsCert: '', tlsKey: '', tlsCa: '' }
-  const open = (options: Partial<typeof none>) => openTls({ ...none, ...options }, silentLog, NO_AUDIT)
+  const none = { tls: 'optional', tlsClients: '', tlsCert: '', tlsKey: '', tlsCa: '' } as const
+  const open = (options: object) => openTls({ ...none, ...options }, silentLog, NO_AUDIT)
   t.is(open({}), null)
   for (const [options, reason] of [
     [{ tls: 'required' }, /needs tlsCert/],

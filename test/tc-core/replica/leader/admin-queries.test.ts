@@ -2,12 +2,12 @@
 
 import test from 'ava'
 import { Reader, Writer } from '../../../../tc-core/base/bytes.ts'
+import { DEFAULT_SNAPSHOTS } from '../../../../tc-core/base/defaults.ts'
 import { DEFAULT_LIMITS } from '../../../../tc-core/base/limits.ts'
 import { systemRuntime } from '../../../../tc-core/base/runtime.ts'
 import type { MessageOf } from '../../../../tc-core/base/schema.ts'
 import { DEFAULT_SETTINGS } from '../../../../tc-core/core/step/settings.ts'
 import type { Callee } from '../../../../tc-core/link/contract.ts'
-import { DEFAULT_SNAPSHOTS } from '../../../../tc-core/node/single-node.ts'
 import type { History } from '../../../../tc-core/replica/leader/admin-queries.ts'
 import { MAX_WORK } from '../../../../tc-core/replica/leader/slice-scheduler.ts'
 import { Replica } from '../../../../tc-core/replica/replica.ts'
