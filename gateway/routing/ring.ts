@@ -1,6 +1,6 @@
 // Maps keys to fragments. The strategy is chosen by name; the default is consistent hashing with 256 virtual nodes.
 import { createHash } from 'node:crypto'
-import HashRing from 'hashring'
+import { hashRing } from '../../tc-core/link/lock-homes.ts'
 
 export interface ShardingStrategy {
   /** The fragment of a key: always the same for the same key and groups. */
@@ -14,7 +14,7 @@ const STRATEGIES: Readonly<Record<string, (groups: readonly number[]) => Shardin
   'consistent-hash': (groups) => {
     if (groups.length <= 1) return { determineGroup: () => groups[0] ?? -1, getAllGroups: () => groups }
     const byName = new Map(groups.map((group) => [`fragment-${group}`, group]))
-    const ring = new HashRing([...byName.keys()], 'md5', { 'vnode count': VIRTUAL_NODES })
+    const ring = new (hashRing())([...byName.keys()], 'md5', { 'vnode count': VIRTUAL_NODES })
     // Not `ring.get`, which also keeps the key in a cache. The cache is a plain object, so the key `__proto__` of a client would change the prototype of
     // all objects.
     return { determineGroup: (key) => byName.get(ring.range(key, 1, false)[0]!)!, getAllGroups: () => groups }

@@ -1,6 +1,6 @@
 // The spans of one request, from its frame to its answer: the request itself, the time it is parked, and each hop over a link.
 
-import { type Span, type SpanContext, SpanKind } from '@opentelemetry/api'
+import type { Span, SpanContext } from '@opentelemetry/api'
 import type { Refusal } from '../../tc-core/link/contract.ts'
 import { shownMessage } from '../../tc-core/link/shown-resource.ts'
 import { formatTraceparent, isSampled } from '../../tc-core/telemetry/trace-context.ts'
@@ -9,6 +9,7 @@ import {
   EventName,
   markFailed,
   NOT_COMMITTED,
+  SpanKind,
   SpanName,
   type Tracing,
   traceTime

@@ -1,11 +1,11 @@
 // Traces what passes through the gateway: the requests of clients, and phase-two calls to RMs.
 
-import { type SpanContext, SpanKind } from '@opentelemetry/api'
+import type { SpanContext } from '@opentelemetry/api'
 import { RecentMap } from '../../tc-core/base/collections.ts'
 import type { BranchCall, CallDone, Upstream } from '../../tc-core/link/contract.ts'
 import { shownResource } from '../../tc-core/link/shown-resource.ts'
 import { isSampled, parseTraceparent, rootSpanIdOf } from '../../tc-core/telemetry/trace-context.ts'
-import { Attribute, EventName, markFailed, type Tracing, traceTime } from '../../tc-core/telemetry/tracing.ts'
+import { Attribute, EventName, markFailed, SpanKind, type Tracing, traceTime } from '../../tc-core/telemetry/tracing.ts'
 import { timeOf } from '../../tc-core/wire/xid.ts'
 import type { Pending } from '../clients/pending.ts'
 import { BeginTrace } from './begin-trace.ts'

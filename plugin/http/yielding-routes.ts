@@ -22,6 +22,7 @@ const STRATEGY = {
     const routes = new Map<unknown, number>()
     return {
       set: (turn: unknown, bits: unknown) => void routes.set(turn, bits as number),
+      // biome-ignore lint/suspicious/noExplicitAny: the router's types expect a handler here, but it stores bitmaps
       get: (wanted: unknown): any => {
         if (wanted !== REQUEST) return routes.get(wanted)
         let bits = 0

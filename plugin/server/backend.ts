@@ -1,4 +1,5 @@
 // What the gateway sends requests to: a node in this process, or links to the nodes of a cluster.
+
 import { randomBytes } from 'node:crypto'
 import { hostname } from 'node:os'
 import { routeFamily } from '../../gateway/clients/metrics.ts'
@@ -10,6 +11,7 @@ import type { Logger } from '../../tc-core/base/logger.ts'
 import type { GatewayAddress } from '../../tc-core/link/contract.ts'
 import { storeIdOf } from '../../tc-core/link/store-id.ts'
 import { DeferredNode } from '../../tc-core/node/deferred-node.ts'
+import { fragmentSettingsOf } from '../../tc-core/node/settings.ts'
 import { NodeMetrics } from '../../tc-core/replica/common/metrics.ts'
 import type { Tracing } from '../../tc-core/telemetry/tracing.ts'
 import type { Backend, NodesBackend } from '../backend/backend-port.ts'
@@ -46,9 +48,8 @@ function oneProcess(config: Config, logger: Logger, metadata: Metadata, tracing:
     name: 'local',
     fragments: config.fragments,
     lockParts: config.lockParts,
-    settings: { ...config, limits: config },
+    ...fragmentSettingsOf(config),
     history: { days: config.historyDays, bytes: config.historyBytes },
-    snapshots: { records: config.snapshotRecords, bytes: config.snapshotBytes, ms: config.snapshotInterval * 1000 },
     logger,
     audit,
     metrics,

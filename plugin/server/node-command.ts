@@ -10,6 +10,7 @@ import { HistorySettings } from '../../tc-core/history/settings.ts'
 import { clusterFamilies } from '../../tc-core/node/cluster-metrics.ts'
 import { ClusterNode, type ClusterNodeHealth } from '../../tc-core/node/cluster-node.ts'
 import { DeferredStorage } from '../../tc-core/node/deferred-storage.ts'
+import { fragmentSettingsOf } from '../../tc-core/node/settings.ts'
 import { warmUp } from '../../tc-core/node/warm-up.ts'
 import { NodeMetrics } from '../../tc-core/replica/common/metrics.ts'
 import { measureBusy } from '../../tc-core/telemetry/busy.ts'
@@ -92,13 +93,12 @@ export async function startNode(given: Config, app: FastifyInstance, worker?: No
       ...{ fragments: config.fragments, lockParts: config.lockParts, replicas: config.replicas },
       settings: { maxTransactions: config.maxTransactions }
     },
-    settings: { ...config, limits: config },
+    ...fragmentSettingsOf(config),
     historySettings: HistorySettings.of({
       days: config.historyDays,
       bytes: config.historyBytes,
       fragments: config.fragments
     }),
-    snapshots: { records: config.snapshotRecords, bytes: config.snapshotBytes, ms: config.snapshotInterval * 1000 },
     logger: app.log,
     audit: security.audit,
     tracing: joinTracing(config, process.env),

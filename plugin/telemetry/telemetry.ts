@@ -1,7 +1,13 @@
 // Sets up tracing: starts an SDK if OpenTelemetry's variables ask for it, or joins the SDK that the process already has.
-import { DiagLogLevel, diag, isSpanContextValid, ROOT_CONTEXT, trace } from '@opentelemetry/api'
 import { type Logger, RateLimited } from '../../tc-core/base/logger.ts'
-import { KEEPS, type Keep, NO_TRACING, Tracing } from '../../tc-core/telemetry/tracing.ts'
+import {
+  hasTracerProvider,
+  KEEPS,
+  type Keep,
+  NO_TRACING,
+  openTelemetry,
+  Tracing
+} from '../../tc-core/telemetry/tracing.ts'
 import type { Config } from '../config/config.ts'
 import type { Command } from '../config/options/options.ts'
 import { withTimeout } from '../system/in-time.ts'
@@ -37,6 +43,7 @@ export async function startSdk(
   const otel = new OtelEnv(env)
   const { wanted, protocol, sampling } = otel
   if (!wanted || !sampling) return async () => {}
+  const { DiagLogLevel, diag, trace } = openTelemetry()
   const logLimit = new RateLimited(DIAG_MS)
   // The collector's reason for refusing a part of the spans is in the second argument.
   const warn = (...parts: unknown[]) =>
@@ -81,7 +88,8 @@ export async function startSdk(
 /** Returns the tracing by the SDK of this process, which is the command's or the host app's. Without an SDK, nothing is traced. */
 export function joinTracing(config: Pick<Config, 'traceKeep' | 'traceSlow' | 'traceLimit'>, env: Env): Tracing {
   const { sampling } = new OtelEnv(env)
-  if (!sampling) return NO_TRACING
+  if (!sampling || !hasTracerProvider()) return NO_TRACING
+  const { isSpanContextValid, ROOT_CONTEXT, trace } = openTelemetry()
   // This span is only a test whether the SDK uses our ids. It is never ended, so it is never exported.
   const chosen = { traceId: '1'.repeat(32), spanId: '1'.repeat(16) }
   transactionIds.next = chosen

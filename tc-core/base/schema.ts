@@ -2,14 +2,14 @@
 import type { Reader, Writer } from './bytes.ts'
 import { BadLength, type Dialect, type Field } from './fields.ts'
 
-export type Fields = Readonly<Record<string, Field<any>>>
+export type Fields = Readonly<Record<string, Field<unknown>>>
 
 export interface Schema<C extends number = number, F extends Fields = Fields> {
   readonly code: C
   /** Seata's name of the message. */
   readonly name: string
   readonly fields: F
-  readonly entries: readonly (readonly [string, Field<any>])[]
+  readonly entries: readonly (readonly [string, Field<unknown>])[]
   /** The fields follow an i32 with their total length, as in Seata's envelopes. */
   readonly sized: boolean
   /** Compiled when the schema is first used. */

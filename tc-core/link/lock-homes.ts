@@ -1,7 +1,11 @@
 // Finds the home of a row: the fragment that guards its lock, by consistent hashing over the initial fragments of the cluster.
 // The result must never change while a cluster exists. Otherwise two transactions could ask two fragments and both get the same row.
 import { crc32 } from 'node:zlib'
-import HashRing from 'hashring'
+import type HashRing from 'hashring'
+import { lazy } from '../base/lazy.ts'
+
+/** Not loaded while there is only one fragment. */
+export const hashRing = lazy<typeof HashRing>(import.meta, 'hashring')
 
 /** Maps a row to the number of its home fragment. */
 export interface LockHomes {
@@ -50,7 +54,7 @@ const MAX_NAME = 512
 export function lockHomes({ fragments, lockParts }: InitialLayout): LockHomes {
   const names = Array.from({ length: fragments }, (_, fragment) => `home-${fragment}`)
   const byName = new Map(names.map((name, fragment) => [name, fragment]))
-  const ring = new HashRing(names, 'md5', { 'vnode count': VIRTUAL_NODES, 'max cache size': 1 })
+  const ring = new (hashRing())(names, 'md5', { 'vnode count': VIRTUAL_NODES, 'max cache size': 1 })
   const find = (key: string) => byName.get(ring.get(key))!
   // There are many rows, and few are looked up twice: a cache would only cost memory.
   if (lockParts === 0) return { of: (resourceId, table, pk) => find(`${resourceId}^^^${table}^^^${pk}`) }

@@ -2,7 +2,7 @@
 
 import type { Automation } from '../cluster/automation/automation.ts'
 import { counter, type Family, gauge } from '../telemetry/metrics.ts'
-import type { ClusterNodeHealth } from './cluster-node-options.ts'
+import type { ClusterNodeHealth } from './cluster-node.ts'
 
 export function clusterFamilies(
   node: string,

@@ -2,19 +2,19 @@
 import type { AddressInfo } from 'node:net'
 import { formatAddress, reachable } from '../base/address.ts'
 import { Writer } from '../base/bytes.ts'
-import { DEFAULT_SNAPSHOTS } from '../base/defaults.ts'
-import { DEFAULT_LIMITS } from '../base/limits.ts'
-import { type Runtime, systemRuntime } from '../base/runtime.ts'
+import type { Runtime } from '../base/runtime.ts'
 import { changeSettings, type SettingsAnswer } from '../cluster/admin/change-settings.ts'
 import { type ClusterStatus, statusOf } from '../cluster/admin/cluster-status.ts'
 import { confirmUpgrade, type UpgradeAnswer } from '../cluster/admin/confirm-upgrade.ts'
 import { Membership } from '../cluster/admin/membership.ts'
 import { Automation } from '../cluster/automation/automation.ts'
 import { countersOf } from '../cluster/automation/counters.ts'
+import type { AutomationRule } from '../cluster/automation/rule.ts'
 import { Replicas } from '../cluster/leadership/replicas.ts'
 import { ClusterFollower } from '../cluster/metadata/cluster-follower.ts'
 import { sharedLimits } from '../cluster/metadata/cluster-settings.ts'
-import type { ClusterEvent, ClusterState } from '../cluster/metadata/cluster-state.ts'
+import type { ClusterEvent, ClusterState, Member } from '../cluster/metadata/cluster-state.ts'
+import type { PlacementRules } from '../cluster/metadata/placement.ts'
 import { viewFrame } from '../cluster/metadata/view-frame.ts'
 import { Announcement } from '../cluster/peers/announcement.ts'
 import { GatewayLink } from '../cluster/peers/gateway-link.ts'
@@ -24,28 +24,66 @@ import { Reachability } from '../cluster/peers/reachability.ts'
 import { RmDirectory } from '../cluster/peers/rm-directory.ts'
 import { StoreHeartbeat } from '../cluster/peers/store-heartbeat.ts'
 import { type HomeMessage, RowsFreed, readHomeMessage, writeHomeMessage } from '../core/model/lock-messages.ts'
-import { DEFAULT_SETTINGS } from '../core/step/settings.ts'
 import * as f from '../link/link-frames.ts'
 import { type LinkEnd, LinkServer } from '../link/link-server.ts'
-import type { LockHomes } from '../link/lock-homes.ts'
-import { lockHomes, onlyHome } from '../link/lock-homes.ts'
+import { type LockHomes, lockHomes } from '../link/lock-homes.ts'
 import { Protocol } from '../link/protocol.ts'
+import type { FragmentHealth } from '../replica/common/fragment-health.ts'
+import type { ReplicaOptions } from '../replica/common/replica-options.ts'
 import { Replica } from '../replica/replica.ts'
 import { keeps } from '../replication/rules.ts'
-import type { Storage, StorageError } from '../storage/common/port.ts'
-import { FencedStorage } from '../storage/fenced.ts'
-import type { ClusterNodeHealth, ClusterNodeOptions } from './cluster-node-options.ts'
+import type { Storage } from '../storage/common/port.ts'
 import { deferredCalls } from './deferred-calls.ts'
 import { GroupKeeper } from './group-keeper.ts'
-import { INFLIGHT, READ_RATE, WINDOW } from './single-node.ts'
+import { type NodeOptions, ReplicaFactory } from './replica-factory.ts'
 import { StrayRequests } from './stray-requests.ts'
 
-export type { ClusterNodeHealth, ClusterNodeOptions } from './cluster-node-options.ts'
+export interface ClusterNodeOptions extends NodeOptions, Pick<ReplicaOptions, 'historySettings'> {
+  /** Nobody has chosen the name: see default-name.ts. */
+  readonly hasDefaultName?: boolean
+  readonly storage: Storage
+  /** The address on which it accepts links from gateways and other nodes. */
+  readonly host: string
+  readonly port: number
+  /** `host:port` that others use to connect. Default: the address on which it listens. */
+  readonly advertise?: string
+  readonly rules: PlacementRules
+  /** A learner follows every fragment and never leads. */
+  readonly learner?: boolean
+  /** The shared secret of the cluster's processes. Without it, links are accepted from anybody. */
+  readonly key?: string
+  /** Another key that is accepted too, while the cluster changes its key. */
+  readonly acceptedKey?: string
+  /** How much of the time since the last call this process was at work (percent). Default: nothing is known about it. */
+  readonly busy?: () => number
+  /** Only for tests: the newest protocol that this node supports. */
+  readonly newestProtocol?: number
+  /** Only for tests: instead of all rules of the automation. */
+  readonly automationRules?: readonly AutomationRule[]
+}
+
+export interface ClusterNodeHealth {
+  readonly name: string
+  readonly store: string
+  /** Empty until the store has been read. */
+  readonly storeId: string
+  /** Why the node as a whole does not work; null when it does. */
+  readonly trouble: string | null
+  /** The protocol that the cluster uses, and the newest one that this node supports. */
+  readonly protocol: { readonly inUse: number; readonly newest: number }
+  readonly members: readonly (Member & { readonly up: boolean })[]
+  readonly gateways: readonly string[]
+  readonly fragments: readonly FragmentHealth[]
+  /** The fragments of the whole cluster that have fewer replicas than they should, as this node sees it. */
+  readonly missingReplicas: readonly f.MissingReplicas[]
+}
 
 /** How often timeouts are checked, because no event announces them. */
 const TICK_MS = 50
 /** How often the cluster log is read, and announcements are repeated (ms). */
 const CLUSTER_LOG_POLL_MS = 1_000
+/** See SnapshotPolicy. A node reads ten times as much, but for several fragments at once, and then their logs. */
+const READ_RATE = 10_000
 
 export class ClusterNode {
   readonly membership: Membership
@@ -54,10 +92,8 @@ export class ClusterNode {
   readonly notices: Notices
   readonly #options: ClusterNodeOptions
   readonly #runtime: Runtime
-  readonly #storage: Storage
-  readonly #onLoss: (error: StorageError) => void
+  readonly #factory: ReplicaFactory
   readonly #reachability: Reachability
-  readonly #writer: bigint
   readonly #protocol: Protocol
   readonly #directory: RmDirectory
   readonly #server: LinkServer
@@ -85,26 +121,20 @@ export class ClusterNode {
   #closed = false
 
   constructor(options: ClusterNodeOptions) {
-    const { cluster, name, storeId, rules, key = '', acceptedKey = '', logger, runtime = systemRuntime } = options
+    const { cluster, name, storeId, rules, key = '', acceptedKey = '', logger } = options
     this.#options = options
+    this.#factory = new ReplicaFactory(options, options.storage)
+    const { shared } = this.#factory
+    const { storage, writer, clock: runtime } = shared
     this.#runtime = runtime
-    const fenced = new FencedStorage(options.storage, logger)
-    const storage = (this.#storage = options.metrics?.measured(fenced) ?? fenced)
-    const onLoss = (this.#onLoss = fenced.fence)
     this.#later = deferredCalls(runtime)
-    const writer = (this.#writer = runtime.id())
     const protocol = (this.#protocol = new Protocol(options.newestProtocol))
     this.#directory = new RmDirectory(() => runtime.steady())
     this.#cluster = new ClusterFollower({
+      ...shared,
       lane: storage.lane('meta'),
-      storage,
       storeId,
-      onLoss,
-      cluster,
-      node: name,
-      writer,
       protocol,
-      logger,
       now: () => runtime.steady(),
       sleep: (ms) => runtime.sleep(ms),
       abandoned: () => this.#closed,
@@ -112,8 +142,9 @@ export class ClusterNode {
       expelled: () => void this.stop(0)
     })
     this.#heartbeats = new StoreHeartbeat({ lane: storage.lane('pulse'), clock: runtime, cluster, name, writer })
+    const identity = { cluster, name, writer, key, acceptedKey, protocol }
     this.#peers = new Peers({
-      identity: { role: f.LinkRole.Node, cluster, name, writer, key, acceptedKey, protocol },
+      identity: { role: f.LinkRole.Node, ...identity },
       logger,
       runtime,
       changed: () => this.#decideSoon(),
@@ -131,7 +162,8 @@ export class ClusterNode {
       gateways: () => this.#gateways.size
     })
     this.#replicas = new Replicas({
-      ...{ name, rules },
+      name,
+      rules,
       clock: runtime,
       cluster: state,
       peers: this.#peers,
@@ -148,24 +180,21 @@ export class ClusterNode {
       runtime
     )
     this.groups = new GroupKeeper({
-      storage,
-      onLoss,
-      cluster,
-      node: name,
-      writer,
-      runtime,
+      ...shared,
       replicas: () => this.#replicas.all(),
       closed: () => this.#closed
     })
     this.membership = new Membership({
-      ...{ name, rules, clock: runtime, cluster: this.#cluster, peers: this.#peers, heartbeats: this.#heartbeats },
+      ...this.#parts,
       holds: () => ({
         replicas: this.#replicas.size,
         leads: this.#replicas.ledFragments().map(({ fragment }) => fragment)
       })
     })
     this.automation = new Automation({
-      ...{ name, rules, runtime, logger, cluster: this.#cluster, peers: this.#peers, heartbeats: this.#heartbeats },
+      ...this.#parts,
+      runtime,
+      logger,
       led: () => this.#replicas.all().flatMap(([, one]) => (one.role === 'leader' ? countersOf(one) : [])),
       busy: options.busy ?? (() => 0),
       missing: () => this.#replicas.missing,
@@ -177,7 +206,10 @@ export class ClusterNode {
       ...(options.automationRules && { automationRules: options.automationRules })
     })
     this.#server = new LinkServer({
-      ...{ cluster, name, writer, key, acceptedKey, protocol, logger, audit: options.audit, runtime },
+      ...identity,
+      logger,
+      audit: options.audit,
+      runtime,
       isMember: (link) => [...state.members.values()].some((member) => member.link === link),
       gateway: (connection, hello) => this.#addGateway(new GatewayLink(hello, connection, this.#gatewayOwner())),
       node: (_connection, hello) => this.#addNode(hello.name, hello.writer)
@@ -185,29 +217,14 @@ export class ClusterNode {
   }
 
   #create(fragment: number, state: ClusterState): Replica {
-    const { cluster, name, settings, snapshots, logger, inflight } = this.#options
-    const { audit, tracing, metrics, without, historySettings } = this.#options
-    // They never change, and all fragments share them: it takes milliseconds to build them.
-    const homes = state.fragments > 1 ? (this.#homes ??= lockHomes(state)) : onlyHome(fragment)
-    return new Replica({
-      cluster,
+    const options = this.#factory.optionsFor({
       fragment,
-      node: name,
-      writer: this.#writer,
-      window: WINDOW,
-      inflight: inflight ?? INFLIGHT,
-      storage: this.#storage,
-      onLoss: this.#onLoss,
-      settings: {
-        ...DEFAULT_SETTINGS,
-        ...{ homes, protocol: this.#protocol },
-        ...settings,
-        limits: sharedLimits(settings?.limits ?? DEFAULT_LIMITS, state.settings)
-      },
-      snapshots: { ...DEFAULT_SNAPSHOTS, readRate: READ_RATE, ...snapshots },
-      clock: this.#runtime,
-      logger,
-      ...{ audit, tracing, metrics, without, historySettings },
+      // They never change, and all fragments share them: it takes milliseconds to build them.
+      homes: state.fragments > 1 ? (this.#homes ??= lockHomes(state)) : null,
+      protocol: this.#protocol,
+      limits: sharedLimits(this.#factory.limits, state.settings),
+      readRate: READ_RATE,
+      historySettings: this.#options.historySettings,
       downstream: () => this.#directory,
       between: (from, to, term, message, trace) => this.#between(from, to, term, message, trace),
       fullFollower: () => this.#peers.fullestHolder(fragment),
@@ -216,6 +233,7 @@ export class ClusterNode {
       confirmed: (record) =>
         this.#peers.sendHolders(fragment, state.nodesOf(fragment), { type: f.Appended.code, fragment, record })
     })
+    return new Replica(options)
   }
 
   /** Sends a message to the leader of another fragment, here or on another node. It is lost if no leader is known. */
@@ -327,7 +345,14 @@ export class ClusterNode {
 
   get #parts() {
     const { name, rules } = this.#options
-    return { name, rules, clock: this.#runtime, cluster: this.#cluster, peers: this.#peers }
+    return {
+      name,
+      rules,
+      clock: this.#runtime,
+      cluster: this.#cluster,
+      peers: this.#peers,
+      heartbeats: this.#heartbeats
+    }
   }
 
   /** What was changed in the cluster, by whom and why, the newest last. */
@@ -338,7 +363,11 @@ export class ClusterNode {
   get status(): ClusterStatus {
     const { cluster, name, rules } = this.#options
     return statusOf({
-      ...{ cluster, name, rules, state: this.#cluster.log.state, peers: this.#peers },
+      cluster,
+      name,
+      rules,
+      state: this.#cluster.log.state,
+      peers: this.#peers,
       holds: new Set(this.#replicas.all().flatMap(([fragment, { role }]) => (role === 'starting' ? [] : fragment))),
       leads: new Set(this.#replicas.ledFragments().map(({ fragment }) => fragment)),
       silence: (member) => this.automation.silence(member),

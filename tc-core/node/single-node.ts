@@ -1,56 +1,30 @@
 // The node of a coordinator without a cluster: it holds all fragments and serves the gateway of the same process.
 
-import type { Audit } from '../base/audit.ts'
-import { DEFAULT_SNAPSHOTS } from '../base/defaults.ts'
-import { DEFAULT_LIMITS } from '../base/limits.ts'
-import type { Logger } from '../base/logger.ts'
-import { type Runtime, systemRuntime } from '../base/runtime.ts'
 import { bootstrap, type Grown } from '../cluster/metadata/bootstrap.ts'
 import { LayoutWatch } from '../cluster/metadata/layout-watch.ts'
-import { DEFAULT_SETTINGS, type Settings } from '../core/step/settings.ts'
 import { DEFAULT_HISTORY, type HistoryOptions, HistorySettings } from '../history/settings.ts'
 import type { Client, Downstream, LinkRequest, Upstream } from '../link/contract.ts'
-import { type LockHomes, lockHomes, onlyHome, tablesHaveHomes } from '../link/lock-homes.ts'
-import { Protocol } from '../link/protocol.ts'
+import { type LockHomes, lockHomes, tablesHaveHomes } from '../link/lock-homes.ts'
+import { NEWEST_PROTOCOL, Protocol } from '../link/protocol.ts'
 import { withRoom } from '../link/room.ts'
 import type { FragmentHealth } from '../replica/common/fragment-health.ts'
-import type { NodeMetrics } from '../replica/common/metrics.ts'
-import type { SnapshotPolicy } from '../replica/common/replica-options.ts'
 import type { Storage } from '../storage/common/port.ts'
-import { FencedStorage } from '../storage/fenced.ts'
 import { openStorage } from '../storage/open.ts'
-import type { Tracing } from '../telemetry/tracing.ts'
 import { deferredCalls } from './deferred-calls.ts'
 import { GroupKeeper } from './group-keeper.ts'
 import { type StoreWaitOptions, whenStoreAnswers } from './open-store.ts'
+import { type NodeOptions, ReplicaFactory } from './replica-factory.ts'
 import { Standalone } from './standalone.ts'
 import { StrayRequests } from './stray-requests.ts'
 
-export { DEFAULT_SETTINGS } from '../core/step/settings.ts'
-export { openStorage } from '../storage/open.ts'
-
-export interface SingleNodeOptions {
-  readonly cluster: string
-  /** Name of this node in logs and health reports. */
-  readonly name: string
+export interface SingleNodeOptions extends NodeOptions {
   readonly fragments: number
   /** For a new store, default 1: see link/lock-homes.ts. */
   readonly lockParts?: number
   /** If the store belonged to a cluster that has grown. */
   readonly grown?: Grown
-  /** For `open`: if not empty, a store with another id is refused. */
-  readonly storeId?: string
-  readonly settings?: Partial<Settings>
   /** Default: the newest one. A cluster on the same store may use an earlier one. */
   readonly protocol?: Protocol
-  readonly snapshots?: Partial<SnapshotPolicy>
-  readonly logger: Logger
-  /** Is told of requests that an application may not make. */
-  readonly audit?: Audit | undefined
-  readonly runtime?: Runtime
-  /** Default: tracing is off. */
-  readonly tracing?: Tracing | undefined
-  readonly metrics?: NodeMetrics | undefined
   /** Of ended transactions. Default: none; for `open`, DEFAULT_HISTORY. */
   readonly history?: Omit<HistoryOptions, 'fragments'> | undefined
 }
@@ -64,14 +38,6 @@ export interface NodeHealth {
   readonly fsyncs: number | null
   readonly fragments: readonly FragmentHealth[]
 }
-
-/** Appends that any leader may have in flight. No record contains this number, so it must stay the same in every version. */
-export const WINDOW = 2
-/** Appends in flight to the store. A second one would only make records smaller. */
-export const INFLIGHT = 1
-
-/** For clusters, see SnapshotPolicy. A node reads ten times as much, but for several fragments at once, and then their logs. */
-export const READ_RATE = 10_000
 
 /** Begins between two checks for room, as a share of `maxTransactions`: far less than the room that a nearly full fragment has left. */
 const UNCHECKED_SHARE = 0.001
@@ -119,20 +85,12 @@ export class SingleNode implements Upstream {
   constructor(options: SingleNodeOptions & { readonly storage: Storage }, ownsStorage = false) {
     this.#ownsStorage = ownsStorage
     this.#storeId = options.storeId ?? ''
-    const { cluster, name: node, logger } = options
-    const fenced = new FencedStorage(options.storage, logger)
-    const storage = (this.#storage = options.metrics?.measured(fenced) ?? fenced)
-    const onLoss = fenced.fence
-    const clock = options.runtime ?? systemRuntime
-    const writer = clock.id()
-    const later = deferredCalls(clock)
+    const factory = new ReplicaFactory(options, options.storage)
+    const { shared } = factory
+    this.#storage = shared.storage
+    const later = deferredCalls(shared.clock)
     this.groups = new GroupKeeper({
-      storage,
-      onLoss,
-      cluster,
-      node,
-      writer,
-      runtime: clock,
+      ...shared,
       replicas: () => this.#fragments.map(({ replica }, fragment) => [fragment, replica] as const),
       closed: () => this.#isClosed
     })
@@ -142,53 +100,26 @@ export class SingleNode implements Upstream {
     const { history, grown = { total: options.fragments, closed: new Set(), decisions: new Map() } } = options
     const historySettings = (this.#historySettings =
       history && HistorySettings.of({ ...history, fragments: grown.total }))
-    const { maxTransactions } = options.settings?.limits ?? DEFAULT_LIMITS
-    this.#maxUnchecked = Math.floor(maxTransactions * UNCHECKED_SHARE)
+    this.#maxUnchecked = Math.floor(factory.limits.maxTransactions * UNCHECKED_SHARE)
     this.#create = (fragment) =>
       new Standalone(
-        {
-          cluster,
+        factory.optionsFor({
           fragment,
-          node,
-          writer,
-          window: WINDOW,
-          inflight: INFLIGHT,
-          storage,
-          onLoss,
-          settings: {
-            ...DEFAULT_SETTINGS,
-            ...{
-              limits: DEFAULT_LIMITS,
-              homes: homes ?? onlyHome(fragment),
-              ...(options.protocol && { protocol: options.protocol })
-            },
-            ...options.settings
-          },
-          snapshots: { ...DEFAULT_SNAPSHOTS, ...options.snapshots },
-          clock,
-          logger,
-          audit: options.audit,
-          tracing: options.tracing,
-          metrics: options.metrics,
+          homes,
+          protocol: options.protocol ?? { inUse: NEWEST_PROTOCOL },
           historySettings,
           downstream: () => this.downstream,
           // Deferred, because the other fragment may be in the middle of a step.
           between: (from, to, term, message, trace) =>
             later(() => this.#fragments[to]?.replica.between(from, term, message, trace)),
           changed: () => this.downstream?.servingChanged(fragment)
-        },
+        }),
         // One process leads all fragments. Otherwise their clients would have to know two processes.
         () => (fragment > 0 ? this.#fragments[0]!.successor : null)
       )
     this.#adopt(grown)
     this.#layout = new LayoutWatch({
-      storage,
-      onLoss,
-      cluster,
-      node,
-      writer,
-      clock,
-      logger,
+      ...shared,
       storeId: this.#storeId,
       adopt: (grown) => {
         // While another process leads, it may add more.
@@ -200,7 +131,7 @@ export class SingleNode implements Upstream {
       }
     })
     const replicas = { request: (request: LinkRequest) => this.#request(request) }
-    this.#strays = new StrayRequests(() => this.#layout.countFragments(), replicas, clock)
+    this.#strays = new StrayRequests(() => this.#layout.countFragments(), replicas, shared.clock)
   }
 
   /** Takes over the fragments of a cluster that has used this store. Returns those that are new to this process. */

@@ -3,8 +3,6 @@
 import { SeataError } from '../base/errors.ts'
 import { withoutLogin } from '../base/secrets.ts'
 import { STORAGE_URLS, type Storage } from './common/port.ts'
-import { openMemory } from './memory.ts'
-import { openSqlite } from './sqlite/sqlite.ts'
 
 /**
  * Rejects with SEATA_STORE_OPEN_FAILED. Creates the directory if it does not exist. Opening etcd or Redis is retried for 5 s; `signal` stops the
@@ -13,9 +11,9 @@ import { openSqlite } from './sqlite/sqlite.ts'
 export async function openStorage(url: string, signal?: AbortSignal): Promise<Storage> {
   const [scheme, ...rest] = url.split(':')
   const address = rest.join(':')
-  if (scheme === 'sqlite' && address !== '') return openSqlite(address)
-  if (scheme === 'memory') return openMemory()
-  // Loaded only when needed: LMDB has a native library, and each client costs 0.2 s and 30 MB.
+  // Only the engine in use is loaded: LMDB has a native library, and each client costs 0.2 s and 30 MB.
+  if (scheme === 'sqlite' && address !== '') return (await import('./sqlite/sqlite.ts')).openSqlite(address)
+  if (scheme === 'memory') return (await import('./memory.ts')).openMemory()
   if (scheme === 'lmdb' && address !== '') return (await import('./lmdb/lmdb.ts')).openLmdb(address)
   if (scheme === 'redis' || scheme === 'rediss')
     return (await import('./redis/redis.ts')).openRedis(url, undefined, signal)

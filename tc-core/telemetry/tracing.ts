@@ -1,22 +1,24 @@
 // Tracing: names of spans and attributes, the choice of traced transactions, and the only function that starts spans.
 // It uses only OpenTelemetry's API; the given provider decides where spans go. See docs/tracing.md.
-import {
-  type Context,
-  type Link,
-  ROOT_CONTEXT,
-  type Span,
-  type SpanContext,
-  SpanKind,
-  SpanStatusCode,
-  type Tracer,
-  type TracerProvider,
-  trace
-} from '@opentelemetry/api'
+import type { Context, Link, Span, SpanContext, Tracer, TracerProvider } from '@opentelemetry/api'
+import { lazy } from '../base/lazy.ts'
 import { unixNow } from '../base/runtime.ts'
 import { GlobalStatus } from '../wire/messages/codes.ts'
 import { isTraced } from '../wire/xid.ts'
 import { SharedLimit } from './shared-limit.ts'
 import { isSampled, parseTraceparent, rankOf, rootSpanIdOf, traceIdOf } from './trace-context.ts'
+
+/** The API has 50 modules, so it is loaded only if there is an SDK. This is its CommonJS build, which prom-client loads as well. */
+export const openTelemetry = lazy<typeof import('@opentelemetry/api')>(import.meta, '@opentelemetry/api')
+
+/** Whether the process has a tracer provider. All copies of the API 1.x share it under this global key. */
+export function hasTracerProvider(): boolean {
+  return Reflect.get(globalThis, Symbol.for('opentelemetry.js.api.1'))?.trace !== undefined
+}
+
+/** The values of the API's enum, available without loading it. */
+export const SpanKind = { INTERNAL: 0, SERVER: 1, CLIENT: 2 } as const
+export type SpanKind = (typeof SpanKind)[keyof typeof SpanKind]
 
 /** Names of spans that are not calls. Calls are named `seata.TC/<request>` and `seata.RM/<request>`, store operations `<operation> <cluster>`. */
 export const SpanName = {
@@ -116,7 +118,7 @@ class SingleValueContext implements Context {
 
   setValue(key: symbol, value: unknown): Context {
     if (this === EMPTY_CONTEXT || key === this.#key) return new SingleValueContext(key, value)
-    return ROOT_CONTEXT.setValue(this.#key, this.#value).setValue(key, value)
+    return openTelemetry().ROOT_CONTEXT.setValue(this.#key, this.#value).setValue(key, value)
   }
 
   deleteValue(key: symbol): Context {
@@ -217,13 +219,14 @@ export class Tracing {
   /** Starts a span. Set its attributes on the returned span: the SDK processes attributes that are passed to startSpan twice. */
   startSpan(name: string, kind: SpanKind, parent: SpanContext, startTime: number, links?: Link[]): Span {
     const options = links ? { kind, startTime, links } : { kind, startTime }
-    return this.#tracer!.startSpan(name, options, trace.setSpanContext(EMPTY_CONTEXT, parent))
+    return this.#tracer!.startSpan(name, options, openTelemetry().trace.setSpanContext(EMPTY_CONTEXT, parent))
   }
 
   /** Creates the transaction's own span when the transaction is over; the caller ends it. Null if ids cannot be chosen. */
   transactionSpan(xid: string, origin: string, startTime: number): Span | null {
     const ids = this.#ids
     if (!ids) return null
+    const { trace, ROOT_CONTEXT } = openTelemetry()
     const client = origin === '' ? null : parseTraceparent(origin)
     const own = { traceId: client?.traceId ?? traceIdOf(xid), spanId: rootSpanIdOf(xid) }
     // A client's span that is not sampled is never exported, so it cannot be a parent.
@@ -247,5 +250,5 @@ export const NOT_COMMITTED: Readonly<Record<number, string | undefined>> = {
 /** Marks a span as failed, according to OpenTelemetry's conventions. */
 export function markFailed(span: Span, type: string, message?: string): void {
   span.setAttribute('error.type', type)
-  span.setStatus({ code: SpanStatusCode.ERROR, ...(message !== undefined && { message }) })
+  span.setStatus({ code: openTelemetry().SpanStatusCode.ERROR, ...(message !== undefined && { message }) })
 }

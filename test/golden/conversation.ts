@@ -3,9 +3,9 @@ import { Reader, Writer } from '../../tc-core/base/bytes.ts'
 import type { Dialect } from '../../tc-core/base/fields.ts'
 import { canCompress, decompress } from '../../tc-core/wire/compression/compress.ts'
 import { type Frame, FrameReader, MAX_FRAME_BYTES, writeFrame } from '../../tc-core/wire/frame.ts'
-import { Codec, MessageType } from '../../tc-core/wire/messages/codes.ts'
+import { Codec, MessageType, PACKAGES } from '../../tc-core/wire/messages/codes.ts'
 import { readBody, writeBody } from '../../tc-core/wire/messages/index.ts'
-import { PACKAGES, readProtobuf, writeProtobuf } from '../../tc-core/wire/serializers/protobuf-messages.ts'
+import { readProtobuf, writeProtobuf } from '../../tc-core/wire/serializers/protobuf-messages.ts'
 
 export type Message = { readonly type: number; readonly [field: string]: any }
 

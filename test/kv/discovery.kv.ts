@@ -45,7 +45,8 @@ const portOf = (address: string) => Number(address.split(':')[1])
 withConsul('Consul: clients find gateways, but not one that has stopped or was killed', async (t) => {
   const consul = await consulServer()
   const env = { SEATA_REGISTRY: `consul://127.0.0.1:${consul.port}?token=${await consul.tokenFor('default')}` }
-  const [[stopped], [killed], [, staying]] = await Promise.all([1, 2, 3].map(() => startGateway(t, env)))
+  const start = () => startGateway(t, env)
+  const [[stopped], [killed], [, staying]] = await Promise.all([start(), start(), start()])
   await eventually(async () => (await consul.find('default')).length === 3, 'three entries')
   await Promise.all([stopped!.kill('SIGTERM'), killed!.kill('SIGKILL')])
   await eventually(async () => (await consul.find('default')).length === 1, 'one entry')

@@ -47,7 +47,7 @@ const PACKAGES: Readonly<Record<string, readonly string[]>> = {
   'tc-core/link': ['hashring'],
   'tc-core/storage': ['@grpc/grpc-js', 'lmdb', 'protobufjs', 'redis'],
   'tc-core/replica': ['@opentelemetry/api'],
-  gateway: ['@opentelemetry/api', 'hashring', 'undici'],
+  gateway: ['@opentelemetry/api', 'undici'],
   plugin: [
     '@fastify/http-proxy',
     '@fastify/swagger',

@@ -9,9 +9,8 @@ import { Abandoned } from '../../replication/slot.ts'
 import type { Storage } from '../../storage/common/port.ts'
 import { lockFolder } from '../../storage/shared/folder-lock.ts'
 import { ClusterLog } from './cluster-log.ts'
-import { type ClusterState, ProtocolConfirmed } from './cluster-state.ts'
+import { type ClusterState, initialLayout, ProtocolConfirmed } from './cluster-state.ts'
 import { adaptToWorkers, hasWorkers, type LocalWorkers, othersIn } from './local-workers.ts'
-import { initialLayout } from './placement.ts'
 
 export type Grown = Readonly<Pick<ClusterState, 'total' | 'closed' | 'decisions'>>
 

@@ -2,7 +2,8 @@
 import { Reader, type Writer } from '../../base/bytes.ts'
 import { bool8, type Dialect, str16, u8, u16, u53 } from '../../base/fields.ts'
 import { type MessageOf, Registry, readFields, schema, writeFields } from '../../base/schema.ts'
-import { OLDEST_PROTOCOL } from '../../link/protocol.ts'
+import type { InitialLayout } from '../../link/lock-homes.ts'
+import { NEWEST_PROTOCOL, OLDEST_PROTOCOL } from '../../link/protocol.ts'
 import { type ClusterSettings, refuseSetting, type SettingName } from './cluster-settings.ts'
 
 /** A node joins, or returns with other addresses. */
@@ -178,6 +179,15 @@ export class ClusterState {
   named(role: Role): string[] {
     return [...this.members.values()].filter((member) => member.role === role).map(({ name }) => name)
   }
+}
+
+/** The effects that create a cluster. A new one has nothing to go back to, so it uses the newest protocol from the start. */
+export function initialLayout({ fragments, lockParts }: InitialLayout, newest = NEWEST_PROTOCOL): ClusterEffect[] {
+  const layout: ClusterEffect[] = [
+    { type: FragmentsCreated.code, count: fragments },
+    { type: TablesParted.code, parts: lockParts }
+  ]
+  return newest === OLDEST_PROTOCOL ? layout : [{ type: ProtocolConfirmed.code, protocol: newest }, ...layout]
 }
 
 export function writeClusterEffects(w: Writer, list: readonly ClusterEffect[]): void {

@@ -1,6 +1,10 @@
 // The workers of a coordinator on one machine are members of its cluster log. This prepares the log for those that a start has.
+
+import { lazy } from '../../base/lazy.ts'
 import { type ClusterEffect, type ClusterState, NodeLeft, NodeRole, ROLES, SettingChanged } from './cluster-state.ts'
-import { placementChanges } from './placement.ts'
+
+/** A single process needs it only on a store that workers have used. */
+const placement = lazy<typeof import('./placement.ts')>(import.meta, './placement.ts')
 
 /** Copies of each fragment: the second one takes over within milliseconds if a worker dies. */
 export const LOCAL_REPLICAS = 2
@@ -44,6 +48,6 @@ export function adaptToWorkers(state: ClusterState, workers: LocalWorkers | null
     ...changed,
     ...gone.map((name) => ({ type: NodeLeft.code, name }) as const),
     ...drained.map((name) => ({ type: NodeRole.code, name, role: ROLES.indexOf('member') }) as const),
-    ...placementChanges(state, staying, rules, undefined, LOCAL_REPLICAS)
+    ...placement().placementChanges(state, staying, rules, undefined, LOCAL_REPLICAS)
   ]
 }

@@ -1,22 +1,20 @@
 // Decides where fragments go: pure functions of the members and the current placement.
 import { parseAddress } from '../../base/address.ts'
 import type { InitialLayout } from '../../link/lock-homes.ts'
-import { AUTOMATION_PROTOCOL, NEWEST_PROTOCOL, OLDEST_PROTOCOL } from '../../link/protocol.ts'
+import { AUTOMATION_PROTOCOL, NEWEST_PROTOCOL } from '../../link/protocol.ts'
 import { type ClusterSettings, type SettingName, settingsOf } from './cluster-settings.ts'
 import {
   type ClusterEffect,
   type ClusterState,
-  FragmentsCreated,
+  initialLayout,
   type Member,
   NodeJoined,
   NodeLeft,
   NodeRole,
   Placed,
-  ProtocolConfirmed,
   ROLES,
   type Role,
-  SettingChanged,
-  TablesParted
+  SettingChanged
 } from './cluster-state.ts'
 import { isOnProbation } from './crashes.ts'
 import { balanceReplicas, type MachineOf } from './replica-balance.ts'
@@ -48,15 +46,6 @@ export function recordSettings(cluster: ClusterState, rules: PlacementRules): Cl
   return Object.entries(wanted).flatMap(([name, value]) =>
     cluster.settings[name as SettingName] === undefined ? [{ type: SettingChanged.code, name, value } as const] : []
   )
-}
-
-/** The effects that create a cluster. A new one has nothing to go back to, so it uses the newest protocol from the start. */
-export function initialLayout({ fragments, lockParts }: InitialLayout, newest = NEWEST_PROTOCOL): ClusterEffect[] {
-  const layout: ClusterEffect[] = [
-    { type: FragmentsCreated.code, count: fragments },
-    { type: TablesParted.code, parts: lockParts }
-  ]
-  return newest === OLDEST_PROTOCOL ? layout : [{ type: ProtocolConfirmed.code, protocol: newest }, ...layout]
 }
 
 /**

@@ -6,8 +6,7 @@ import { NEWEST_PROTOCOL } from '../../link/protocol.ts'
 import type { Rule } from './rules.ts'
 
 /** Settings of the operator, by Seata's names. */
-export interface Settings {
-  readonly limits: Limits
+export interface OperatorSettings {
   /** Delay between two passes of phase two if not all RMs agreed (ms). */
   readonly retryPeriod: number
   /** How long after the begin a commit is retried (ms); negative: for ever. */
@@ -21,6 +20,10 @@ export interface Settings {
   readonly xaerNotaRetryTimeout: number
   /** How long an RM may take to answer a phase-two call (ms). */
   readonly rpcTcRequestTimeout: number
+}
+
+export interface Settings extends OperatorSettings {
+  readonly limits: Limits
   /** Tells which fragment guards a row. It must be the same for ever and on every node. */
   readonly homes: LockHomes
   /** The protocol that the cluster uses now; see link/protocol.ts. */

@@ -22,7 +22,7 @@ export interface SnapshotPolicy {
    * What another replica is assumed to read (bytes per ms); missing if there are none. One that starts has to begin again if the next snapshot is saved
    * before it has finished. A full snapshot takes longer to write than to read, but a delta does not, so it waits until its base can have been read.
    */
-  readonly readRate?: number
+  readonly readRate?: number | undefined
 }
 
 /** Sends a message from one fragment to the leader of another; it may be lost. `term` is the sender's, `trace` has the form of a request's. */

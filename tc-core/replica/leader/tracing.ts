@@ -1,7 +1,7 @@
 // The spans of a fragment's leader: steps, log appends and store calls, RM calls, requests to lock homes, and the transaction itself. The core does
 // not know about tracing: the spans are made from its inputs and outputs.
 
-import { type Attributes, type Span, type SpanContext, SpanKind } from '@opentelemetry/api'
+import type { Attributes, Span, SpanContext } from '@opentelemetry/api'
 import { SessionEnded, StatusChanged } from '../../core/model/effects.ts'
 import type { Session } from '../../core/model/global-session.ts'
 import type { Input } from '../../core/model/inputs.ts'
@@ -17,6 +17,7 @@ import {
   EventName,
   markFailed,
   NOT_COMMITTED,
+  SpanKind,
   SpanName,
   type Tracing,
   traceTime

@@ -11,7 +11,7 @@ const MAX_WAITING_BYTES = 256 * 1024 * 1024
 const CALL_BYTES = 1024
 
 export interface Call {
-  resolve(result: any): void
+  resolve(result: unknown): void
   reject(error: Error): void
   /** Number of values that a read returns. */
   readonly expected: number

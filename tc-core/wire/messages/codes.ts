@@ -144,3 +144,6 @@ const statusNames = new Map<number, string>(Object.entries(GlobalStatus).map(([n
 export function statusName(status: number): string {
   return statusNames.get(status) ?? `Unknown(${status})`
 }
+
+/** The package names of protobuf messages, the newest first. That one is used for peers that have not sent a message yet. */
+export const PACKAGES = ['org.apache.seata.protocol.protobuf.', 'io.seata.protocol.protobuf.'] as const

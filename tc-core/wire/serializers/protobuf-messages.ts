@@ -2,7 +2,7 @@
 // Source: Apache Seata's .proto files, unchanged since 1.0 except for the package.
 
 import type { AnyMessage } from '../../base/schema.ts'
-import { GlobalStatus, statusFor } from '../messages/codes.ts'
+import { GlobalStatus, PACKAGES, statusFor } from '../messages/codes.ts'
 import { schemaOf } from '../messages/index.ts'
 import {
   anys,
@@ -21,9 +21,6 @@ import {
   typeCode,
   writeNamed
 } from './protobuf.ts'
-
-/** The newest first. It is used for peers that have not sent a message yet. */
-export const PACKAGES = ['org.apache.seata.protocol.protobuf.', 'io.seata.protocol.protobuf.'] as const
 
 /**
  * In protobuf, exception codes have no BeginFailed, so all later codes are one lower. There are none above FailedStore (18 in Seata's own

@@ -1,10 +1,12 @@
 // Converts bodies between a client's serializer and Seata's own, which is the only one behind the gateway.
 import { Reader, Writer } from '../../base/bytes.ts'
 import type { Dialect } from '../../base/fields.ts'
-import { Codec } from '../messages/codes.ts'
+import { lazy } from '../../base/lazy.ts'
+import { Codec, PACKAGES } from '../messages/codes.ts'
 import { readBody, writeBody } from '../messages/index.ts'
 import type { Context } from './protobuf.ts'
-import { PACKAGES, readProtobuf, writeProtobuf } from './protobuf-messages.ts'
+
+const protobuf = lazy<typeof import('./protobuf-messages.ts')>(import.meta, './protobuf-messages.ts')
 
 /** In version 2, the result of a failed registration has a message, as it has in protobuf. */
 const PROTOBUF_DIALECT: Dialect = { version: 2, shortMsg: false }
@@ -27,12 +29,12 @@ export function newContext(): Context {
 export function toSeata(codec: number, body: Buffer, context: Context): Buffer {
   if (codec !== Codec.Protobuf) return body
   const w = new Writer(body.length)
-  writeBody(w, readProtobuf(body, context), PROTOBUF_DIALECT)
+  writeBody(w, protobuf().readProtobuf(body, context), PROTOBUF_DIALECT)
   return w.written
 }
 
 /** Converts a body from Seata's serializer to the client's. */
 export function fromSeata(codec: number, body: Buffer, context: Context): Buffer {
   if (codec !== Codec.Protobuf || body.length === 0) return body
-  return writeProtobuf(readBody(new Reader(body), PROTOBUF_DIALECT), context)
+  return protobuf().writeProtobuf(readBody(new Reader(body), PROTOBUF_DIALECT), context)
 }

@@ -58,7 +58,7 @@ test('every route of the app answers, over one connection for many requests', as
     ['/health', '"ok"'],
     ['/mine', 'mine'],
     ['/health', '"ok"']
-  ]) {
+  ] as const) {
     const [response] = (await once(get({ port, path, agent, host: '127.0.0.1' }), 'response')) as [IncomingMessage]
     sockets.add(response.socket)
     t.is(await text(response), body)

@@ -104,6 +104,6 @@ test.serial('a group that etcd refuses is repeated in parts, so that only the fa
   gate.letGo()
   t.true(await first)
   t.true(await writes[0])
-  await t.throwsAsync(writes[1], { ...failure, message: /--max-request-bytes/ })
+  await t.throwsAsync(writes[1]!, { ...failure, message: /--max-request-bytes/ })
   t.true(await writes[2])
 })

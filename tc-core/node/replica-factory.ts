@@ -1,0 +1,82 @@
+// What a single node and a node of a cluster have in common: their options, their access to the store, and how they set up a replica.
+import type { Audit } from '../base/audit.ts'
+import { DEFAULT_SNAPSHOTS } from '../base/defaults.ts'
+import { DEFAULT_LIMITS, type Limits } from '../base/limits.ts'
+import type { Logger } from '../base/logger.ts'
+import { type Runtime, systemRuntime } from '../base/runtime.ts'
+import { DEFAULT_SETTINGS, type Settings } from '../core/step/settings.ts'
+import { type LockHomes, onlyHome } from '../link/lock-homes.ts'
+import type { NodeMetrics } from '../replica/common/metrics.ts'
+import type { ReplicaOptions, SnapshotPolicy } from '../replica/common/replica-options.ts'
+import type { Storage } from '../storage/common/port.ts'
+import { FencedStorage } from '../storage/fenced.ts'
+import type { Tracing } from '../telemetry/tracing.ts'
+
+/** Appends that any leader may have in flight. No record contains this number, so it must stay the same in every version. */
+const WINDOW = 2
+/** Appends in flight to the store. A second one would only make records smaller. */
+const INFLIGHT = 1
+
+export interface NodeOptions extends Pick<ReplicaOptions, 'without'> {
+  readonly cluster: string
+  /** For logs and health reports. In a cluster it is unique, and the same after a restart. */
+  readonly name: string
+  /** If not empty, a store with another id is refused. */
+  readonly storeId?: string
+  readonly settings?: Partial<Settings>
+  readonly snapshots?: Partial<SnapshotPolicy>
+  readonly logger: Logger
+  /** Is told of refused links, and of requests that an application may not make. */
+  readonly audit?: Audit | undefined
+  readonly runtime?: Runtime
+  /** Default: tracing is off. */
+  readonly tracing?: Tracing | undefined
+  readonly metrics?: NodeMetrics | undefined
+  /** Appends that a leader may have in flight, at most WINDOW. */
+  readonly inflight?: number
+}
+
+/** What differs between the replicas of a node, or between the two kinds of node. */
+type ReplicaParts = Pick<
+  ReplicaOptions,
+  'fragment' | 'historySettings' | 'downstream' | 'between' | 'changed' | 'fullFollower' | 'confirmed'
+> & {
+  /** Null if the cluster was created with a single fragment. */
+  readonly homes: LockHomes | null
+  readonly protocol: Settings['protocol']
+  readonly limits?: Limits
+  readonly readRate?: number
+}
+
+export class ReplicaFactory {
+  readonly #options: NodeOptions
+  /** What every part of the node needs that reads or writes a log. */
+  readonly shared
+  /** The limits of this process. */
+  readonly limits: Limits
+
+  constructor(options: NodeOptions, storage: Storage) {
+    const { cluster, name: node, logger, metrics, runtime: clock = systemRuntime } = options
+    const fenced = new FencedStorage(storage, logger)
+    const measured: Storage = metrics?.measured(fenced) ?? fenced
+    this.#options = options
+    this.shared = { cluster, node, writer: clock.id(), storage: measured, onLoss: fenced.fence, clock, logger }
+    this.limits = options.settings?.limits ?? DEFAULT_LIMITS
+  }
+
+  optionsFor({ homes, protocol, limits = this.limits, readRate, ...parts }: ReplicaParts): ReplicaOptions {
+    const { settings, snapshots, audit, tracing, metrics, without, inflight = INFLIGHT } = this.#options
+    return {
+      ...this.shared,
+      ...parts,
+      window: WINDOW,
+      inflight,
+      settings: { ...DEFAULT_SETTINGS, homes: homes ?? onlyHome(parts.fragment), protocol, ...settings, limits },
+      snapshots: { ...DEFAULT_SNAPSHOTS, readRate, ...snapshots },
+      audit,
+      tracing,
+      metrics,
+      without
+    }
+  }
+}
