@@ -1,19 +1,21 @@
 // The gateway: stateless, in front of the nodes. It finds the fragment of each request, sends or parks the request, and carries phase-two calls to
 // RMs.
+
 import type { AddressInfo } from 'node:net'
 import { reachable } from '../tc-core/base/address.ts'
 import { Reader, Writer } from '../tc-core/base/bytes.ts'
 import type { AnswerCode } from '../tc-core/base/errors.ts'
 import { str16 } from '../tc-core/base/fields.ts'
-import { MAX_HELD_BYTES, MAX_TEXT_BYTES, MAX_UNREAD_BYTES } from '../tc-core/base/limits.ts'
-import { every, exactNow, type Runtime, systemRuntime } from '../tc-core/base/runtime.ts'
-import type { BranchCall, CallDone, Client, Downstream, Refusal } from '../tc-core/link/contract.ts'
+import { type Limits, MAX_HELD_BYTES, MAX_TEXT_BYTES, MAX_UNREAD_BYTES } from '../tc-core/base/limits.ts'
+import type { Logger } from '../tc-core/base/logger.ts'
+import { type ByteStream, every, exactNow, type Runtime, systemRuntime } from '../tc-core/base/runtime.ts'
+import type { BranchCall, CallDone, Client, Downstream, Refusal, Upstream } from '../tc-core/link/contract.ts'
 import type { LockHomes } from '../tc-core/link/lock-homes.ts'
 import type { Family } from '../tc-core/telemetry/metrics.ts'
-import { NO_TRACING } from '../tc-core/telemetry/tracing.ts'
+import { NO_TRACING, type Tracing } from '../tc-core/telemetry/tracing.ts'
 import type { Failure } from '../tc-core/wire/failure.ts'
 import { BranchRegister, isBadBody } from '../tc-core/wire/messages/index.ts'
-import { foreignResource } from './clients/admission.ts'
+import { type Admission, foreignResource } from './clients/admission.ts'
 import type { ClientSession } from './clients/client-session.ts'
 import { Drain } from './clients/drain.ts'
 import { failedBody, Intake, type IntakeTarget, type Overload } from './clients/intake.ts'
@@ -23,11 +25,11 @@ import { OverloadGuard } from './clients/overload.ts'
 import type { Pending } from './clients/pending.ts'
 import { RmCalls } from './clients/rm-calls.ts'
 import { forwardStrayAnswer } from './clients/stray-answers.ts'
-import { endsTransaction, treatmentOf } from './clients/treatment.ts'
-import type { GatewayOptions } from './gateway-options.ts'
+import { treatmentOf } from './clients/treatment.ts'
 import { type BeginContext, Begins, NO_FRAGMENT } from './routing/begins.ts'
 import { PARK_MS, Park } from './routing/park.ts'
-import { type ShardingStrategy, shardingStrategy } from './routing/ring.ts'
+import { afterRefusal } from './routing/retry-policy.ts'
+import { Ring } from './routing/ring.ts'
 import { allFragments, fragmentOfXid } from './routing/route.ts'
 import { XidSource } from './routing/xid-source.ts'
 import { GatewayTracing } from './tracing/request-tracing.ts'
@@ -37,10 +39,35 @@ const UNDO_LOG_DELAY_MS = 180_000
 /** Maximum length of a client's address with its port and separators. */
 const ADDRESS_BYTES = 100
 const DRAIN_POLL_MS = 5
-/** A client that ends a transaction does not wait longer for the answer (ms). */
-const END_MS = 60_000
 /** How long phase-two calls are still answered after all connections are closed (ms). */
 const LAST_CALLS_MS = 250
+
+export interface GatewayOptions {
+  readonly host: string
+  readonly port: number
+  /** `host:port` in XIDs. Default: the address that the gateway listens on. */
+  readonly advertise?: string
+  /** Transactions begin in the fragment that guards the rows which earlier transactions of the same name locked. */
+  readonly nearRows: boolean
+  readonly limits: Limits
+  /** How long clients are still served when the gateway stops, if other gateways go on (ms). 0: there are no others. */
+  readonly drain: number
+  /** Asked when no client here waits for an answer any more: whether no other gateway needs the RMs here either. Default: there is none. */
+  readonly mayLeave?: () => boolean
+  readonly upstream: Upstream
+  /** Takes over a connection that speaks HTTP, with the bytes that were read from it. Default: such connections are closed. */
+  readonly http?: ((stream: ByteStream, first: Buffer) => void) | undefined
+  /** Default: every client may register, and begin as many transactions as the gateway can take. */
+  readonly admission?: Admission | null
+  readonly logger: Logger
+  /** Default: no tracing. */
+  readonly tracing?: Tracing | undefined
+  /** Days that RMs keep undo logs (Seata's `server.undo.logSaveDays`). */
+  readonly undoLogSaveDays: number
+  /** Time between two UndoLogDelete messages (ms); Seata's `server.undo.logDeletePeriod`. */
+  readonly undoLogDeletePeriod: number
+  readonly runtime?: Runtime
+}
 
 export class Gateway implements Downstream, IntakeTarget {
   readonly phaseTwo: RmCalls
@@ -56,7 +83,7 @@ export class Gateway implements Downstream, IntakeTarget {
   advertised = ''
   #xids: XidSource | null = null
   /** Covers all fragments, with and without a leader: it takes milliseconds to build, and leaders change more often than the number of fragments. */
-  #ring: ShardingStrategy
+  #ring: Ring
   #timers: (() => void)[] = []
   readonly begins = new Begins()
   readonly #overload: OverloadGuard
@@ -65,7 +92,6 @@ export class Gateway implements Downstream, IntakeTarget {
   #lastNumber = 0
   #draining = false
 
-  /** Throws if there is no such strategy. */
   constructor(options: GatewayOptions) {
     const { limits, logger, upstream, runtime = systemRuntime } = options
     this.#options = options
@@ -88,7 +114,7 @@ export class Gateway implements Downstream, IntakeTarget {
       resume: (parked) => this.#unpark(parked, (pending) => this.#forward(pending)),
       expired: (pending) => this.#failUnserved(pending)
     })
-    this.#ring = shardingStrategy(options.strategy, allFragments(upstream))
+    this.#ring = new Ring(allFragments(upstream))
     const intake = new Intake(this)
     this.#listener = new Listener({
       maxClients: limits.maxClients,
@@ -272,25 +298,10 @@ export class Gateway implements Downstream, IntakeTarget {
     pending.spans?.refused(reason)
     if (pending.session.closed) return this.#abandon(pending)
     if (reason === 'uncertain') return this.#fail(pending, 'SEATA_BRANCH_UNCERTAIN')
-    if (reason === 'moved') {
-      pending.waitingSince = this.now()
-      pending.isRetry = false
-      return this.dispatch(pending)
-    }
-    if (reason === 'xid-taken') {
-      pending.isRetry = false
-      return this.#send(pending, '')
-    }
-    if (reason === 'lost') {
-      if (!pending.kept) return this.#failUnserved(pending)
-      pending.isRetry = true
-    }
-    const now = this.now()
-    // The time that the lost leader spent does not count: it was waiting for RMs, and its successor goes on with that.
-    if (reason === 'lost' && endsTransaction(pending.type) && now - pending.arrivedAt < END_MS)
-      pending.waitingSince += now - pending.sentAt
-    if (now - pending.waitingSince >= PARK_MS) return this.#failUnserved(pending)
-    if (this.#canMoveBegin(pending)) return this.dispatch(pending)
+    const step = afterRefusal(pending, reason, this.now())
+    if (step === 'give-up') return this.#failUnserved(pending)
+    if (step === 'propose') return this.#send(pending, '')
+    if (step === 'route' || this.#canMoveBegin(pending)) return this.dispatch(pending)
     if (pending.waited === 0) this.metrics.parked++
     pending.spans?.parked(pending.fragment)
     if (!this.#park.add(pending)) this.#fail(pending, 'SEATA_OVERLOADED', this.#park.size)
@@ -328,7 +339,7 @@ export class Gateway implements Downstream, IntakeTarget {
 
   fragmentsChanged(): void {
     const all = allFragments(this)
-    if (all.length !== this.#ring.getAllGroups().length) this.#ring = shardingStrategy(this.#options.strategy, all)
+    if (all.length !== this.#ring.fragments.length) this.#ring = new Ring(all)
     this.#park.fragmentsChanged(all.length)
     this.begins.endBatch()
     const movable = this.#park.takeIf((pending) => pending.fragment === NO_FRAGMENT || this.#canMoveBegin(pending))
@@ -359,16 +370,7 @@ export class Gateway implements Downstream, IntakeTarget {
   }
 
   call(call: BranchCall, done: CallDone): void {
-    // The caller has to get the result of `done`, which the tracing between them does not return.
-    let result: unknown
-    const tell: CallDone = (outcome, text) => {
-      result = done(outcome, text)
-    }
-    const traced = this.#tracing.enabled ? this.#tracing.called(call, tell) : tell
-    this.phaseTwo.call(call, (outcome, text) => {
-      traced(outcome, text)
-      return result
-    })
+    this.phaseTwo.call(call, this.#tracing.called(call, done))
   }
 
   #closed(session: ClientSession): void {

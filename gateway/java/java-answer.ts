@@ -32,6 +32,14 @@ export function succeeded(body: Buffer): boolean {
   return body[2] === ResultCode.Success
 }
 
+/** Whether a server refused a request because another one leads. */
+export function isNotLeader(result: AnyResult, serverVersion: number): boolean {
+  return (
+    result.resultCode === ResultCode.Failed &&
+    exceptionName(result.transactionExceptionCode, serverVersion) === 'NotRaftLeader'
+  )
+}
+
 /**
  * Returns the body for the client of the request; valid until the next call.
  * @param body the result as the server sent it

@@ -4,12 +4,12 @@ import { expectedWait } from '../../tc-core/link/group-state.ts'
 import { stageOf } from '../../tc-core/link/operator.ts'
 import { GlobalStatus, statusName } from '../../tc-core/wire/messages/codes.ts'
 import { V2_4_0 } from '../../tc-core/wire/messages/version.ts'
+import { findTransaction, NO_XID } from '../routing/own-requests.ts'
 import { ConsoleClient, ConsoleFailure, type JavaSession, type Page } from './console-client.ts'
 import type { JavaUpstream } from './java-upstream.ts'
 import { keepsInMemory } from './java-url.ts'
 import type { OpenTransactions, Purpose } from './open-transactions.ts'
 import { isWhole, PAGE_SIZE, readList } from './session-list.ts'
-import { findTransaction, NO_XID } from './status-query.ts'
 
 const MAX_NAMED = 5
 /** Sessions that are read for the web console. */

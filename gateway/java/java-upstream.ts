@@ -8,14 +8,13 @@ import { BranchCommit, BranchRegister, GlobalBegin } from '../../tc-core/wire/me
 import { prefixOf } from '../../tc-core/wire/xid.ts'
 import { endsTransaction } from '../clients/treatment.ts'
 import { BranchClients } from './branch-clients.ts'
-import { type AnyResult, answerFor, succeeded } from './java-answer.ts'
+import { type AnyResult, answerFor, isNotLeader, succeeded } from './java-answer.ts'
 import type { JavaCall, JavaConnection } from './java-connection.ts'
 import { JavaServer } from './java-server.ts'
 import { type JavaUrl, nameOf } from './java-url.ts'
 import { Outcomes } from './outcomes.ts'
 import { RaftLeader } from './raft-leader.ts'
 import { typeOf, xidOf } from './requests.ts'
-import { isNotLeader } from './status-query.ts'
 
 /** How long a Java server waits for an RM (ms). */
 const CALL_MS = 30_000

@@ -1,8 +1,8 @@
 // Asks an upstream whether transactions of some groups still hold rows there, or may lock some.
 import type { LinkRequest, Upstream } from '../../tc-core/link/contract.ts'
 import type { GroupRecord, OpenInFragment } from '../../tc-core/link/group-state.ts'
+import { statusQuery } from '../routing/own-requests.ts'
 import { allFragments } from '../routing/route.ts'
-import { statusQuery } from './status-query.ts'
 
 export interface OpenTransactions {
   readonly open: number
@@ -55,6 +55,6 @@ function confirmed(nodes: Upstream, fragment: number): Promise<void> {
   return new Promise((resolve, reject) => {
     const refuse: LinkRequest['refuse'] = (reason) =>
       reject(new Error(`fragment ${fragment} does not answer: ${reason}`))
-    nodes.request({ ...statusQuery('', { answer: () => resolve(), refuse }), fragment })
+    nodes.request(statusQuery('', { fragment, answer: () => resolve(), refuse }))
   })
 }

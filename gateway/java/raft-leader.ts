@@ -2,8 +2,8 @@
 // transaction. This needs neither HTTP nor a login.
 
 import { every, type Runtime } from '../../tc-core/base/runtime.ts'
+import { NO_XID, statusQuery } from '../routing/own-requests.ts'
 import type { JavaServer } from './java-server.ts'
-import { NO_XID, statusQuery } from './status-query.ts'
 
 const TICK_MS = 100
 /** A leader that has answered nothing for this long is asked whether it still leads (ms). */

@@ -8,7 +8,7 @@ import { BranchType, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { type BranchRegister, readBody } from '../../tc-core/wire/messages/index.ts'
 import { readResult, succeeded } from '../java/java-answer.ts'
 import type { JavaUpstream } from '../java/java-upstream.ts'
-import { statusQuery } from '../java/status-query.ts'
+import { statusQuery } from '../routing/own-requests.ts'
 import type { GroupPlaces } from './group-places.ts'
 import { WrappedRequest } from './wrapped-request.ts'
 

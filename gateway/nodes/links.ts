@@ -1,5 +1,6 @@
 // The gateway's view of the cluster: its links to the nodes, the leader of each fragment, and the other gateways.
 
+import type { Logger } from '../../tc-core/base/logger.ts'
 import { every, type Runtime, systemRuntime } from '../../tc-core/base/runtime.ts'
 import type {
   CallDone,
@@ -7,6 +8,7 @@ import type {
   Downstream,
   GatewayAddress,
   LinkRequest,
+  OwnNode,
   Upstream
 } from '../../tc-core/link/contract.ts'
 import type { LinkIdentity } from '../../tc-core/link/link-attempt.ts'
@@ -17,12 +19,31 @@ import { storeIdOf } from '../../tc-core/link/store-id.ts'
 import { ResourceList } from '../../tc-core/wire/resource-list.ts'
 import { type ClusterView, totalOf } from './cluster-view.ts'
 import { HotNode } from './hot-node.ts'
-import type { LinksOptions } from './links-options.ts'
 import { LoadShares } from './load-shares.ts'
 import { NodeLink, type NodeLinkOwner } from './node-link.ts'
 import { AddedFragments, type OpenFragments, openFragments } from './open-fragments.ts'
 import { resourceFrames } from './resource-frames.ts'
 import { firstChoice, wasMistake } from './store-choice.ts'
+
+export interface LinksOptions {
+  /** `host:port` of some nodes. They report the others. */
+  readonly nodes: readonly string[]
+  readonly cluster: string
+  /** If not empty, nodes whose store has another id are not used. */
+  readonly storeId?: string
+  /** The name of this gateway, for people. */
+  readonly name: string
+  readonly logger: Logger
+  /** The key of the cluster; empty or undefined if there is none. */
+  readonly key?: string
+  /** Another key that is accepted too, while the cluster changes its key. */
+  readonly acceptedKey?: string
+  readonly runtime?: Runtime
+  /** The node in the same process; undefined if there is none. */
+  readonly ownNode?: OwnNode
+  /** Only for tests: the newest protocol that this gateway supports. */
+  readonly newestProtocol?: number
+}
 
 /** The state of a link, for people. */
 export interface LinkState {

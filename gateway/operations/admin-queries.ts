@@ -1,30 +1,25 @@
-// Asks the leaders of fragments what operators want to know or do. A question takes the same way as a client's request, but the gateway itself sends it.
-import { Reader, Writer } from '../../tc-core/base/bytes.ts'
+// Sends the queries and actions of operators to the leaders of fragments.
+
+import { Reader } from '../../tc-core/base/bytes.ts'
 import { errorText } from '../../tc-core/base/errors.ts'
 import type { Clock, Runtime } from '../../tc-core/base/runtime.ts'
 import type { MessageOf } from '../../tc-core/base/schema.ts'
+import { withDeadline } from '../../tc-core/base/timing.ts'
 import type { Refusal, Upstream } from '../../tc-core/link/contract.ts'
-import { GATEWAY_CLIENT } from '../../tc-core/link/gateway-client.ts'
 import { LINK_DIALECT } from '../../tc-core/link/link-frames.ts'
 import type { FragmentAnswers, FragmentRequest } from '../../tc-core/link/operator.ts'
-import { Codec } from '../../tc-core/wire/messages/codes.ts'
-import {
-  type GlobalStatusResult,
-  Operate,
-  OperateResult,
-  readBody,
-  writeBody
-} from '../../tc-core/wire/messages/index.ts'
+import { type GlobalStatusResult, Operate, OperateResult, readBody } from '../../tc-core/wire/messages/index.ts'
+import { ownRequest } from '../routing/own-requests.ts'
 import { allFragments } from '../routing/route.ts'
 import { NotAnswered } from './not-answered.ts'
 
 /** How long one fragment may take to answer (ms): a new leader is usually found in this time. */
-export const ONE_MS = 5_000
-/** The same when all are asked. Somebody waits for the answers of the others. */
-export const ALL_MS = 2_000
-/** Pause before a question is repeated (ms). */
+export const QUERY_TIMEOUT_MS = 5_000
+/** Shorter when all fragments are asked, so that one without a leader does not delay the answers of the others for long. */
+const QUERY_ALL_TIMEOUT_MS = 2_000
+/** Pause before a query is repeated (ms). */
 const PAUSE_MS = 50
-/** What nodes say that do not know the question: released versions, and the first ones that can read it. */
+/** The errors of nodes that are too old for operators' queries: they cannot read the message, or do not accept it as a request. */
 const UNKNOWN = [errorText('SEATA_BODY_UNREADABLE', ''), errorText('SEATA_NOT_A_REQUEST', Operate.code)]
 
 const NO_NODE = 'this gateway has not reached any node yet'
@@ -32,27 +27,27 @@ const NO_NODE = 'this gateway has not reached any node yet'
 type Ask = FragmentRequest['ask']
 type RequestOf<A extends Ask> = Extract<FragmentRequest, { ask: A }>
 
-/** `late`: there is no answer yet. */
-type Result = { readonly answer: object } | { readonly refusal: Refusal | 'late' }
+/** The answer, or why there is none. `late`: it may still come. */
+type Result = object | Refusal | 'late'
 
-export interface Everywhere<Answer> {
+export interface AllAnswers<Answer> {
   readonly answers: readonly Answer[]
   /** The fragments that did not answer, and why, each reason once. */
   readonly unavailable: readonly number[]
   readonly reasons?: readonly string[]
 }
 
-export interface QuestionsOptions {
+export interface AdminQueriesOptions {
   readonly upstream: Pick<Upstream, 'request' | 'exists'>
   readonly runtime: Clock & Pick<Runtime, 'id'>
   /** False if there are only Java servers. */
   readonly hasNodes?: boolean
 }
 
-export class Questions {
-  readonly #options: QuestionsOptions
+export class AdminQueries {
+  readonly #options: AdminQueriesOptions
 
-  constructor(options: QuestionsOptions) {
+  constructor(options: AdminQueriesOptions) {
     this.#options = options
   }
 
@@ -64,22 +59,30 @@ export class Questions {
     return all
   }
 
-  /** Rejects with NotAnswered. Repeats the question while the fragment has no leader. */
-  async ask<A extends Ask>(fragment: number, request: RequestOf<A>, ms = ONE_MS): Promise<FragmentAnswers[A]> {
+  /** Rejects with NotAnswered. Repeats the query while the fragment has no leader. */
+  async ask<A extends Ask>(
+    fragment: number,
+    request: RequestOf<A>,
+    ms = QUERY_TIMEOUT_MS
+  ): Promise<FragmentAnswers[A]> {
     const { runtime } = this.#options
     const until = runtime.steady() + ms
     for (;;) {
       const result = await this.#send(fragment, request, { ms: Math.max(0, until - runtime.steady()) })
-      if ('answer' in result) return result.answer as FragmentAnswers[A]
-      if (result.refusal === 'late' || runtime.steady() + PAUSE_MS >= until) throw noAnswer(fragment, result.refusal)
+      if (typeof result === 'object') return result as FragmentAnswers[A]
+      if (result === 'late') throw new NotAnswered('late', `fragment ${fragment} did not answer in time`)
+      if (runtime.steady() + PAUSE_MS >= until)
+        throw new NotAnswered('unavailable', `fragment ${fragment} has no leader`)
       await runtime.sleep(PAUSE_MS)
     }
   }
 
   /** Rejects with the first reason if no fragment answers. */
-  async askAll<A extends Ask>(request: RequestOf<A>): Promise<Everywhere<FragmentAnswers[A]>> {
+  async askAll<A extends Ask>(request: RequestOf<A>): Promise<AllAnswers<FragmentAnswers[A]>> {
     const { fragments } = this
-    const results = await Promise.allSettled(fragments.map((fragment) => this.ask<A>(fragment, request, ALL_MS)))
+    const results = await Promise.allSettled(
+      fragments.map((fragment) => this.ask<A>(fragment, request, QUERY_ALL_TIMEOUT_MS))
+    )
     const answers = results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []))
     const failures = results.flatMap(({ status }, i) => (status === 'rejected' ? [i] : []))
     const errors = failures.map((i) => (results[i] as PromiseRejectedResult).reason as Error)
@@ -97,52 +100,27 @@ export class Questions {
     request: RequestOf<A>,
     repeated: { readonly key: bigint; readonly isRetry: boolean }
   ): Promise<FragmentAnswers[A] | 'lost' | 'late' | 'unavailable'> {
-    const result = await this.#send(fragment, request, { ms: ONE_MS, ...repeated })
-    if ('answer' in result) return result.answer as FragmentAnswers[A]
-    const { refusal } = result
-    return refusal === 'unavailable' || refusal === 'late' ? refusal : 'lost'
+    const result = await this.#send(fragment, request, { ms: QUERY_TIMEOUT_MS, ...repeated })
+    if (typeof result === 'object') return result as FragmentAnswers[A]
+    return result === 'unavailable' || result === 'late' ? result : 'lost'
   }
 
   newKey(): bigint {
     return this.#options.runtime.id()
   }
 
-  #send(
+  async #send(
     fragment: number,
     request: FragmentRequest,
     { ms, key = this.newKey(), isRetry = false }: { ms: number; key?: bigint; isRetry?: boolean }
   ): Promise<Result> {
-    const writer = new Writer(1024)
-    writeBody(writer, { type: Operate.code, json: JSON.stringify(request) } as { type: number }, LINK_DIALECT)
-    return new Promise((resolve, reject) => {
-      const stop = this.#options.runtime.timer(ms, () => resolve({ refusal: 'late' }))
-      this.#options.upstream.request({
-        client: GATEWAY_CLIENT,
-        fragment,
-        dialect: LINK_DIALECT,
-        codec: Codec.Seata,
-        bytes: writer.bytes,
-        start: 0,
-        end: writer.pos,
-        proposed: '',
-        idempotencyKey: key,
-        isRetry,
-        waited: 0,
-        keep() {},
-        answer: (body) => {
-          stop()
-          try {
-            resolve({ answer: answerIn(body, fragment) })
-          } catch (error) {
-            reject(error)
-          }
-        },
-        refuse: (refusal) => {
-          stop()
-          resolve({ refusal })
-        }
-      })
-    })
+    const { runtime, upstream } = this.#options
+    const { promise, resolve } = Promise.withResolvers<Buffer | Refusal>()
+    const message = { type: Operate.code, json: JSON.stringify(request) }
+    const answer = (body: Buffer) => resolve(Buffer.from(body))
+    upstream.request(ownRequest(message, { fragment, idempotencyKey: key, isRetry, answer, refuse: resolve }))
+    const result = await withDeadline(runtime, ms, promise, () => 'late' as const)
+    return typeof result === 'string' ? result : answerIn(result, fragment)
   }
 }
 
@@ -159,9 +137,4 @@ function answerIn(body: Buffer, fragment: number): object {
   if (UNKNOWN.some((text) => msg.includes(text)))
     throw new NotAnswered('too-old', `the node that leads fragment ${fragment} has an earlier version: upgrade it`)
   throw new NotAnswered('unavailable', `fragment ${fragment}: ${msg}`)
-}
-
-function noAnswer(fragment: number, refusal: Refusal | 'late'): NotAnswered {
-  if (refusal === 'late') return new NotAnswered('late', `fragment ${fragment} did not answer in time`)
-  return new NotAnswered('unavailable', `fragment ${fragment} has no leader`)
 }

@@ -13,14 +13,14 @@ import { MAX_ITEMS } from '../../tc-core/link/operator-lists.ts'
 import { shownResource } from '../../tc-core/link/shown-resource.ts'
 import { fragmentOf } from '../../tc-core/wire/xid.ts'
 import type { RefusalLog } from '../http/refusal-log.ts'
-import { findTransaction } from '../java/status-query.ts'
-import { ONE_MS, Questions, type QuestionsOptions } from './admin-queries.ts'
+import { findTransaction } from '../routing/own-requests.ts'
+import { AdminQueries, type AdminQueriesOptions, QUERY_TIMEOUT_MS } from './admin-queries.ts'
 import { askGateways, CLIENTS_PATH, type OtherGateway } from './clients.ts'
 import { overviewOf, page } from './merge.ts'
 import { NotAnswered } from './not-answered.ts'
 import type { ClientView, Incomplete, LockPage, Operations, TransactionPage } from './operations.ts'
 
-export interface ClusterOperationsOptions extends QuestionsOptions {
+export interface ClusterOperationsOptions extends AdminQueriesOptions {
   /** The clients of this gateway. */
   readonly ownClients: () => readonly ClientView[] | Promise<readonly ClientView[]>
   readonly others: () => readonly OtherGateway[]
@@ -34,15 +34,15 @@ const PAUSE_MS = 100
 
 export class ClusterOperations implements Operations {
   readonly #options: ClusterOperationsOptions
-  readonly #questions: Questions
+  readonly #queries: AdminQueries
 
   constructor(options: ClusterOperationsOptions) {
     this.#options = options
-    this.#questions = new Questions(options)
+    this.#queries = new AdminQueries(options)
   }
 
   async overview(): Promise<FragmentOverview & Incomplete> {
-    const { answers, ...rest } = await this.#questions.askAll({ ask: 'overview' })
+    const { answers, ...rest } = await this.#queries.askAll({ ask: 'overview' })
     return { ...overviewOf(answers), ...rest }
   }
 
@@ -53,10 +53,10 @@ export class ClusterOperations implements Operations {
     // One more than fits, which tells whether there is another page.
     const request = { filter, limit: limit + 1, ...(after && { after }) }
     if (ended) {
-      const { answers, ...rest } = await this.#questions.askAll({ ask: 'history', ...request })
+      const { answers, ...rest } = await this.#queries.askAll({ ask: 'history', ...request })
       return { ...page(answers, limit), matches: null, ...rest }
     }
-    const { answers, ...rest } = await this.#questions.askAll({ ask: 'transactions', ...request })
+    const { answers, ...rest } = await this.#queries.askAll({ ask: 'transactions', ...request })
     const parts = answers.map(({ items }) => ({ items, more: items.length >= Math.min(limit + 1, MAX_ITEMS) }))
     return { ...page(parts, limit), matches: answers.reduce((sum, { matches }) => sum + matches, 0), ...rest }
   }
@@ -64,11 +64,11 @@ export class ClusterOperations implements Operations {
   async transaction(xid: string): Promise<TransactionDetail | null> {
     const fragment = await this.#fragmentOf(xid)
     if (fragment === null) return null
-    return (await this.#questions.ask(fragment, { ask: 'transaction', xid })).transaction
+    return (await this.#queries.ask(fragment, { ask: 'transaction', xid })).transaction
   }
 
   async locks(filter: LockFilter, limit: number): Promise<LockPage> {
-    const { answers, ...rest } = await this.#questions.askAll({ ask: 'locks', filter, limit })
+    const { answers, ...rest } = await this.#queries.askAll({ ask: 'locks', filter, limit })
     return {
       items: answers.flatMap(({ items }) => items).slice(0, limit),
       matches: answers.reduce((sum, { matches }) => sum + matches, 0),
@@ -95,12 +95,12 @@ export class ClusterOperations implements Operations {
     const plan = await this.#planAt(fragment, action)
     if (plan.refused) return plan
     const { runtime } = this.#options
-    const key = this.#questions.newKey()
-    const until = runtime.steady() + ONE_MS
+    const key = this.#queries.newKey()
+    const until = runtime.steady() + QUERY_TIMEOUT_MS
     /** What a refusal after a lost attempt means: mostly that the attempt was successful. */
     const refusedLater = (next: ActionPlan) => (wasDone(action, plan, next) ? plan : next)
     for (let isRetry = false; ; ) {
-      const answer = await this.#questions.askOnce(fragment, { ask: 'act', action, actor }, { key, isRetry })
+      const answer = await this.#queries.askOnce(fragment, { ask: 'act', action, actor }, { key, isRetry })
       if (typeof answer === 'object') return answer.refused && isRetry ? refusedLater(answer) : shownPlan(answer)
       if (answer === 'late') throw mayBeDone(fragment)
       if (answer === 'lost') {
@@ -114,18 +114,18 @@ export class ClusterOperations implements Operations {
   }
 
   async #planAt(fragment: number, action: Action): Promise<ActionPlan> {
-    return shownPlan(await this.#questions.ask(fragment, { ask: 'plan', action }))
+    return shownPlan(await this.#queries.ask(fragment, { ask: 'plan', action }))
   }
 
   /** The fragment that an action is for: a row is released where it is guarded. */
   async #placeOf({ action, xid, row }: Action): Promise<number> {
     const own = await this.#fragmentOf(xid)
     if (action !== 'release' || !row) return own ?? 0
-    const { fragments } = this.#questions
+    const { fragments } = this.#queries
     const shown = { ...row, resource: shownResource(row.resource) }
     const filter: LockFilter = { xid, ...shown }
     const found = fragments.map(async (fragment) => {
-      const { items } = await this.#questions.ask(fragment, { ask: 'locks', filter, limit: 1_000 })
+      const { items } = await this.#queries.ask(fragment, { ask: 'locks', filter, limit: 1_000 })
       const isRow = items.some(({ resource, table, key }) => {
         return resource === shown.resource && table === shown.table && key === shown.key
       })
@@ -143,9 +143,9 @@ export class ClusterOperations implements Operations {
   /** Null if no fragment can know the transaction, for example because it belongs to a Java server. */
   async #fragmentOf(xid: string): Promise<number | null> {
     const fragment = fragmentOf(xid)
-    const isKnown = () => this.#questions.fragments.includes(fragment)
+    const isKnown = () => this.#queries.fragments.includes(fragment)
     // It may have been added lately. A node that is asked for the transaction tells the gateway so before it answers.
-    if (!isKnown() && fragment >= 0 && this.#questions.fragments.length > 0)
+    if (!isKnown() && fragment >= 0 && this.#queries.fragments.length > 0)
       await findTransaction(this.#options.upstream, 0, xid)
     return isKnown() ? fragment : null
   }

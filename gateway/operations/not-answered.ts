@@ -1,6 +1,6 @@
-// The error of a question to the cluster that was not answered.
+// The error of a query to the cluster that was not answered.
 
-/** `too-old`: the leader has a version that does not know the question. `late`: what was asked for may still be done. */
+/** `too-old`: the leader has a version that does not know the query. `late`: what was asked for may still be done. */
 export type Unanswered = 'unavailable' | 'late' | 'too-old'
 
 export class NotAnswered extends Error {

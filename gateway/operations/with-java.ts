@@ -9,14 +9,26 @@ import type {
   TransactionSummary
 } from '../../tc-core/link/operator.ts'
 import { compareNewest } from '../../tc-core/link/operator-lists.ts'
-import type { JavaTransactions } from './java-transactions.ts'
+import { JavaConsole } from '../java/java-console.ts'
+import type { Upstreams } from '../migration/upstreams.ts'
+import { ClusterOperations, type ClusterOperationsOptions } from './cluster-operations.ts'
+import { JavaTransactions } from './java-transactions.ts'
 import { overviewOf, page } from './merge.ts'
 import type { Incomplete, Operations } from './operations.ts'
 
 /** Phase two takes long if it is not over after this time (ms). */
 const LONG_MS = 10_000
 
-export function withJava(operations: Operations, java: JavaTransactions, now: () => number): Operations {
+export function operationsWithJava(upstreams: Upstreams, options: ClusterOperationsOptions): Operations {
+  const operations = new ClusterOperations({ ...options, hasNodes: upstreams.hasNodes })
+  const sources = upstreams.java.map((servers) => {
+    const console = new JavaConsole(servers)
+    const sessions = async (xid?: string) =>
+      upstreams.places.isRetired(servers.name) ? { sessions: [], total: 0 } : console.sessions(xid)
+    return { name: servers.name, sessions }
+  })
+  const java = new JavaTransactions(sources, options.runtime)
+  const now = () => options.runtime.now()
   const planOf = async ({ xid }: Action): Promise<ActionPlan | null> => {
     const found = await java.find(xid)
     return found && refusedPlan(found)

@@ -7,7 +7,7 @@ import { type KindHome, kindOf } from '../../tc-core/link/kinds.ts'
 import type { LockHomes } from '../../tc-core/link/lock-homes.ts'
 import { BranchRegister } from '../../tc-core/wire/messages/index.ts'
 import type { Pending } from '../clients/pending.ts'
-import type { ShardingStrategy } from './ring.ts'
+import type { Ring } from './ring.ts'
 
 /** What the choice depends on. */
 export interface BeginContext {
@@ -15,7 +15,7 @@ export interface BeginContext {
   readonly open: readonly number[]
   /** Knows which fragments are close, and which are too busy to get all begins. */
   readonly upstream: Pick<Upstream, 'closest' | 'takes' | 'fragmentFor'>
-  readonly ring: ShardingStrategy
+  readonly ring: Ring
   /** Tells which fragment guards the rows of a table. Null if that is not one fragment, or if begins are to be spread in any case. */
   readonly homes: LockHomes | null
   /** Requests that wait for an answer. */
@@ -86,9 +86,9 @@ export class Begins {
   }
 
   /** Returns the first open fragment that the ring names for a series of new keys. */
-  #draw(now: number, open: readonly number[], ring: ShardingStrategy): number {
+  #draw(now: number, open: readonly number[], ring: Ring): number {
     for (let n = 0; n < DRAWS; n++) {
-      const fragment = ring.determineGroup(`${now}:${this.#drawn++}`)
+      const fragment = ring.fragmentOf(`${now}:${this.#drawn++}`)
       if (open.includes(fragment)) return fragment
     }
     return open[this.#drawn % open.length] ?? NO_FRAGMENT

@@ -1,7 +1,7 @@
 // Finds fragments: all that exist, and the one that an XID names.
 
 import { fragmentOf } from '../../tc-core/wire/xid.ts'
-import type { ShardingStrategy } from './ring.ts'
+import type { Ring } from './ring.ts'
 
 /** They are numbered from 0. */
 export function allFragments(upstream: { exists(fragment: number): boolean }): number[] {
@@ -11,7 +11,7 @@ export function allFragments(upstream: { exists(fragment: number): boolean }): n
 }
 
 /** Returns the fragment that an XID names. If there is no such fragment, another one is chosen, which will answer that the XID is unknown. */
-export function fragmentOfXid(xid: string, exists: (fragment: number) => boolean, ring: ShardingStrategy): number {
+export function fragmentOfXid(xid: string, exists: (fragment: number) => boolean, ring: Ring): number {
   const fragment = fragmentOf(xid)
-  return fragment >= 0 && exists(fragment) ? fragment : ring.determineGroup(xid)
+  return fragment >= 0 && exists(fragment) ? fragment : ring.fragmentOf(xid)
 }

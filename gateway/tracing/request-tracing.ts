@@ -97,8 +97,9 @@ export class GatewayTracing {
       if (typeof outcome === 'number')
         span.addEvent(EventName.RmAnswer, { [Attribute.BranchStatus]: outcome }, traceTime())
       else markFailed(span, outcome)
-      done(outcome, text)
+      const isAwaited = done(outcome, text)
       span.end(traceTime())
+      return isAwaited
     }
   }
 

@@ -5,10 +5,9 @@ import { safeLine } from '../../tc-core/base/one-line.ts'
 import { every, type Runtime, systemRuntime } from '../../tc-core/base/runtime.ts'
 import { type Family, gauge } from '../../tc-core/telemetry/metrics.ts'
 import type { Alert } from './alert.ts'
-import type { Destination } from './delivery.ts'
 import { describe, KIND_NAMES, type Kind } from './kinds.ts'
 import { type Look, type Notice, Problems, type Told } from './problems.ts'
-import { Webhook } from './webhook.ts'
+import type { Webhook } from './webhook.ts'
 
 const PERIOD_MS = 500
 /** What one alert lists at most. */
@@ -22,8 +21,9 @@ export interface AlertSource {
   share?(told: readonly Told[]): void
 }
 
-/** With an empty `url` there are only log lines and metrics. */
-export interface AlertsOptions extends Destination {
+export interface AlertsOptions {
+  /** Null: there are only log lines and metrics. */
+  readonly webhook: Webhook | null
   /** The name of this process. */
   readonly name: string
   readonly cluster: string
@@ -47,17 +47,15 @@ export class Alerts {
   readonly #options: AlertsOptions
   readonly #runtime: Runtime
   #problems: Problems
-  readonly #webhook: Webhook | null
   readonly #stop: () => void
   #repeatedAt = 0
   readonly families: readonly Family[] = [problemFamily(() => this.#problems.open)]
 
   constructor(options: AlertsOptions) {
-    const { name, url, format, secret, logger, runtime = systemRuntime } = options
+    const { name, runtime = systemRuntime } = options
     this.#options = options
     this.#runtime = runtime
     this.#problems = new Problems(name)
-    this.#webhook = url === '' ? null : new Webhook({ url, format, secret, logger, clock: runtime })
     this.#stop = every(runtime, PERIOD_MS, () => this.#look())
   }
 
@@ -75,17 +73,17 @@ export class Alerts {
   }
 
   #tell(notice: Notice): void {
-    const { logger } = this.#options
+    const { logger, webhook } = this.#options
     const message = this.#messageOf(notice)
     const { problem, state, since, subjects, title } = message
     if (state === 'open') logger.warn({ problem, since, subjects }, title)
     else logger.info({ problem, since }, title)
-    this.#webhook?.send(message)
+    webhook?.send(message)
   }
 
   /** Some receivers forget a problem that is not repeated. This includes the problems that this process has taken over from a dead one. */
   #repeat(now: number): void {
-    const webhook = this.#webhook
+    const { webhook } = this.#options
     if (!webhook || now - this.#repeatedAt < webhook.repeatMs) return
     this.#repeatedAt = now
     for (const notice of this.#problems.ongoing(now)) webhook.send(this.#messageOf(notice))
@@ -118,7 +116,7 @@ export class Alerts {
 
   close(): void {
     this.#stop()
-    this.#webhook?.close()
+    this.#options.webhook?.close()
     this.#options.close?.()
   }
 }

@@ -18,7 +18,7 @@ interface Common {
 
 export function alertsOfNode(
   options: Common & { readonly name: string; readonly node: NodeSourceOptions['node']; readonly answers: StoreAnswers }
-): Alerts {
+): Promise<Alerts> {
   const { name, node, answers, config, led } = options
   const transactions = new TroubledTransactions(led)
   const starting = () => (node.health.members.some((member) => member.name === name) ? null : node.health.trouble)
@@ -36,7 +36,7 @@ export function alertsOfCoordinator(
     readonly others: GatewaySourceOptions['others']
     readonly console: () => string
   }
-): Alerts {
+): Promise<Alerts> {
   const { backend, others, console, led, config } = options
   const { name, storeAnswers: answers } = backend
   const transactions = new TroubledTransactions(led)
@@ -55,10 +55,11 @@ export function alertsOfCoordinator(
   })
 }
 
-function alertsOf(
+async function alertsOf(
   { config, logger }: Common,
   own: { name: string; source: AlertSource; console: () => string; close: () => void }
-): Alerts {
+): Promise<Alerts> {
   const { cluster, alertUrl: url, alertFormat: format, alertSecret: secret } = config
-  return new Alerts({ ...own, cluster, url, format, secret, logger })
+  const webhook = url === '' ? null : new (await import('./webhook.ts')).Webhook({ url, format, secret, logger })
+  return new Alerts({ ...own, cluster, webhook, logger })
 }

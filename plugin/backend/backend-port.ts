@@ -1,7 +1,10 @@
 // What a gateway needs of whatever stands behind it.
+
 import type { FastifyInstance } from 'fastify'
 import type { JavaServerState } from '../../gateway/java/java-upstream.ts'
 import type { LinkState } from '../../gateway/nodes/links.ts'
+import type { ClusterOperationsOptions } from '../../gateway/operations/cluster-operations.ts'
+import type { Operations } from '../../gateway/operations/operations.ts'
 import type { Audit } from '../../tc-core/base/audit.ts'
 import type { GatewayAddress, Upstream } from '../../tc-core/link/contract.ts'
 import type { GroupRecord } from '../../tc-core/link/group-state.ts'
@@ -50,6 +53,8 @@ export interface Backend {
   readonly storeAnswers?: StoreAnswers | undefined
   /** Adds HTTP routes of its own. `note` is told what people have changed with them, and `audit` also what they have tried. */
   routes?(app: FastifyInstance, note: NoteChange, audit: Audit): void
+  /** What operators can see and do. Default: ClusterOperations, which knows only our own nodes. */
+  operations?(options: ClusterOperationsOptions): Operations
   /** The gateway listens. Called before `start`, and again when the app listens. */
   join?(http: HttpAddress): void
   /** Opens the store, if there is one. */

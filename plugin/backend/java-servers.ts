@@ -3,6 +3,7 @@
 import type { Metadata } from '../../gateway/discovery/metadata.ts'
 import { type JavaUrl, parseJavaUrl } from '../../gateway/java/java-url.ts'
 import { Upstreams } from '../../gateway/migration/upstreams.ts'
+import { operationsWithJava } from '../../gateway/operations/with-java.ts'
 import type { Logger } from '../../tc-core/base/logger.ts'
 import { systemRuntime } from '../../tc-core/base/runtime.ts'
 import { urlsOf } from '../config/options/values.ts'
@@ -66,6 +67,7 @@ export function withJavaServers(own: NodesBackend | null, options: JavaServersOp
     families: own?.families ?? [],
     storeAnswers: own?.storeAnswers,
     routes: (app, note, audit) => moves?.routes(app, note, audit),
+    operations: (options) => operationsWithJava(upstreams, options),
     join: (http) => moves?.join(http),
     open: async () => own?.open(),
     start: async () => own?.start(),

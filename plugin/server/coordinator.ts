@@ -9,8 +9,8 @@ import { Registries } from '../../gateway/discovery/registry/registries.ts'
 import { Gateway } from '../../gateway/gateway.ts'
 import { connectPeersWith } from '../../gateway/http/peer-fetch.ts'
 import { type RefusalLog, refusalLog } from '../../gateway/http/refusal-log.ts'
-import { operationsWith } from '../../gateway/operations/all-operations.ts'
 import { clientsOf } from '../../gateway/operations/clients.ts'
+import { ClusterOperations } from '../../gateway/operations/cluster-operations.ts'
 import { parseAddress } from '../../tc-core/base/address.ts'
 import type { Logger } from '../../tc-core/base/logger.ts'
 import { systemRuntime } from '../../tc-core/base/runtime.ts'
@@ -157,7 +157,7 @@ export async function mount(
     request: (request) => backend.upstream.request(request)
   }
   const stopStuckLog = logStuck({ ...led, logger: log })
-  const alerts = alertsOfCoordinator({
+  const alerts = await alertsOfCoordinator({
     ...{ config, backend, led, others, logger: log },
     console: () => consoleOf(app, gateway, prefix)
   })
@@ -223,12 +223,8 @@ function operationsOf(
   const clients = () => clientsOf(gateway.sessions, backend.name, systemRuntime)
   const others = () =>
     backend.gateways().flatMap(({ name, control }) => (name === backend.name ? [] : { name, url: urlAt(control), key }))
-  const { upstream } = backend
-  return {
-    clients,
-    others,
-    operations: operationsWith({ upstream, runtime: systemRuntime, ownClients: clients, others, logRefusal })
-  }
+  const options = { upstream: backend.upstream, runtime: systemRuntime, ownClients: clients, others, logRefusal }
+  return { clients, others, operations: backend.operations?.(options) ?? new ClusterOperations(options) }
 }
 
 function gatewayOf(
@@ -243,7 +239,6 @@ function gatewayOf(
   return new Gateway({
     host: config.host,
     port: config.port,
-    strategy: config.shardingStrategy,
     nearRows: config.beginAffinity === 'rows',
     limits: { ...config, maxClients: limitClients(config.maxClients, logger) },
     // Other gateways go on, unless the only node is in this process.

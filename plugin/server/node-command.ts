@@ -132,7 +132,7 @@ export async function startNode(given: Config, app: FastifyInstance, worker?: No
     }
   }
   const stopStuckLog = logStuck({ ...led, logger: app.log })
-  const alerts = alertsOfNode({ config, name, node, answers: metrics.storeAnswers, led, logger: app.log })
+  const alerts = await alertsOfNode({ config, name, node, answers: metrics.storeAnswers, led, logger: app.log })
   app.addHook('preClose', async () => {
     stopStuckLog()
     alerts.close()

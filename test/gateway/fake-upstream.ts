@@ -58,7 +58,6 @@ export async function start(
     drain,
     port: 0,
     advertise: '10.1.1.1:8091',
-    strategy: 'consistent-hash',
     nearRows: true,
     limits: { ...DEFAULT_LIMITS, ...limits },
     upstream,

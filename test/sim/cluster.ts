@@ -193,7 +193,6 @@ export class Cluster {
     const gateway = new Gateway({
       host: machine.host,
       port: SEATA_PORT,
-      strategy: 'consistent-hash',
       nearRows: true,
       limits: DEFAULT_LIMITS,
       upstream: links,

@@ -67,7 +67,6 @@ async function startGateway(t: ExecutionContext, upstream: Upstream, tracing: Tr
     host: '127.0.0.1',
     port: 0,
     drain: 0,
-    strategy: 'consistent-hash',
     nearRows: true,
     limits: DEFAULT_LIMITS,
     upstream,

@@ -131,7 +131,6 @@ export class World {
     const gateway = new Gateway({
       host,
       port: GATEWAY_PORT,
-      strategy: 'consistent-hash',
       nearRows: true,
       limits: DEFAULT_LIMITS,
       drain: 0,

@@ -1,7 +1,7 @@
 // Which groups have to move together, because they lock rows of the same resources.
 import test from 'ava'
-import { statusQuery } from '../../../gateway/java/status-query.ts'
 import { SharedResources, type Use, unitOf } from '../../../gateway/migration/shared-resources.ts'
+import { statusQuery } from '../../../gateway/routing/own-requests.ts'
 import type { LinkRequest } from '../../../tc-core/link/contract.ts'
 import { stopwatch } from '../../support/measuring.ts'
 import { bodyOf } from '../fake-upstream.ts'

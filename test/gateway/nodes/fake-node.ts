@@ -3,8 +3,8 @@
 import { once } from 'node:events'
 import { createServer, type Server, type Socket } from 'node:net'
 import { Gateway } from '../../../gateway/gateway.ts'
+import type { LinksOptions } from '../../../gateway/nodes/links.ts'
 import { Links } from '../../../gateway/nodes/links.ts'
-import type { LinksOptions } from '../../../gateway/nodes/links-options.ts'
 import { Reader, Writer } from '../../../tc-core/base/bytes.ts'
 import { DEFAULT_LIMITS, type Limits } from '../../../tc-core/base/limits.ts'
 import type { MessageOf } from '../../../tc-core/base/schema.ts'
@@ -196,7 +196,6 @@ export async function startGateway(
     runtime,
     drain: 0,
     port: 0,
-    strategy: 'consistent-hash',
     nearRows: true,
     limits: { ...DEFAULT_LIMITS, ...limits },
     upstream: links,

@@ -2,7 +2,7 @@
 import test from 'ava'
 import type { Pending } from '../../../gateway/clients/pending.ts'
 import { type BeginContext, Begins } from '../../../gateway/routing/begins.ts'
-import { shardingStrategy } from '../../../gateway/routing/ring.ts'
+import { Ring } from '../../../gateway/routing/ring.ts'
 import { Reader, Writer } from '../../../tc-core/base/bytes.ts'
 import { BranchType } from '../../../tc-core/wire/messages/codes.ts'
 import { isBadBody, writeBody } from '../../../tc-core/wire/messages/index.ts'
@@ -14,7 +14,7 @@ const HOMES = { of: (_resourceId: string, name: string) => Number(name.slice(1))
 const GROUND: BeginContext = {
   open: ALL,
   upstream: {},
-  ring: shardingStrategy('consistent-hash', ALL),
+  ring: new Ring(ALL),
   homes: HOMES,
   waiting: 0
 }

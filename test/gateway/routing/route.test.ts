@@ -2,7 +2,7 @@
 import test from 'ava'
 import fc from 'fast-check'
 import { treatmentOf } from '../../../gateway/clients/treatment.ts'
-import { shardingStrategy } from '../../../gateway/routing/ring.ts'
+import { Ring } from '../../../gateway/routing/ring.ts'
 import { fragmentOfXid } from '../../../gateway/routing/route.ts'
 import { XidSource } from '../../../gateway/routing/xid-source.ts'
 import { configure } from '../../../plugin/config/config.ts'
@@ -62,7 +62,7 @@ test('an XID names its fragment for ever, whatever the fragment, the time and th
 })
 
 test('an XID of another coordinator, or an invalid one, always goes to the same fragment, which answers that it does not exist', (t) => {
-  const ring = shardingStrategy('consistent-hash', [0, 1, 2])
+  const ring = new Ring([0, 1, 2])
   const exists = (fragment: number) => fragment <= 2
   for (const xid of [
     '10.0.0.1:8091:2612341069705662465',
@@ -73,45 +73,36 @@ test('an XID of another coordinator, or an invalid one, always goes to the same 
     `:${'9'.repeat(40)}`
   ]) {
     const fragment = fragmentOfXid(xid, exists, ring)
-    t.true(ring.getAllGroups().includes(fragment), xid)
+    t.true(ring.fragments.includes(fragment), xid)
     t.is(fragmentOfXid(xid, exists, ring), fragment)
   }
   const own = `h:1:${transactionId(2, Date.now(), 5)}`
   t.is(fragmentOfXid(own, exists, ring), 2)
 })
 
-test('the strategies spread ids evenly: max/mean at most 1.15 for 3 to 16 fragments', async (t) => {
-  for (const name of ['consistent-hash', 'range']) {
-    for (const count of [3, 8, 16]) {
-      const groups = Array.from({ length: count }, (_, i) => i)
-      const strategy = shardingStrategy(name, groups)
-      t.deepEqual(strategy.getAllGroups(), groups)
-      const hits = new Array<number>(count).fill(0)
-      const ids = name === 'consistent-hash' && count === 8 ? runs(100_000, 1_000_000) : runs(20_000, 100_000)
-      await new Promise((resolve) => setImmediate(resolve))
-      for (let i = 0; i < ids; i++) hits[strategy.determineGroup(`${1_800_000_000_000 + i}:${i}`)]!++
-      const worst = Math.max(...hits) / (ids / count)
-      t.true(worst <= 1.15, `${name}, ${count} fragments: ${worst}`)
-    }
+test('the ring spreads ids evenly: max/mean at most 1.15 for 3 to 16 fragments', async (t) => {
+  for (const count of [3, 8, 16]) {
+    const ring = new Ring(Array.from({ length: count }, (_, i) => i))
+    const hits = new Array<number>(count).fill(0)
+    const ids = count === 8 ? runs(100_000, 1_000_000) : runs(20_000, 100_000)
+    await new Promise((resolve) => setImmediate(resolve))
+    for (let i = 0; i < ids; i++) hits[ring.fragmentOf(`${1_800_000_000_000 + i}:${i}`)]!++
+    const worst = Math.max(...hits) / (ids / count)
+    t.true(worst <= 1.15, `${count} fragments: ${worst}`)
   }
 })
 
-test('an XID goes to one existing fragment, whatever the strategy, and whatever fragments are open', (t) => {
-  const strategies = ['consistent-hash', 'range']
-  const group = fc.integer({ min: 0, max: 40 })
-  const groups = fc.uniqueArray(group, { minLength: 1, maxLength: 12 })
+test('an XID goes to one existing fragment, whatever fragments are open', (t) => {
+  const fragments = fc.uniqueArray(fc.integer({ min: 0, max: 40 }), { minLength: 1, maxLength: 12 })
   fc.assert(
-    fc.property(groups, groups, fc.constantFrom(...strategies), fc.string(), (before, after, name, key) => {
-      const strategy = shardingStrategy(name, before)
-      const chosen = strategy.determineGroup(key)
+    fc.property(fragments, fragments, fc.string(), (before, after, key) => {
+      const chosen = new Ring(before).fragmentOf(key)
       t.true(before.includes(chosen))
-      t.is(shardingStrategy(name, before).determineGroup(key), chosen, 'the same after a restart')
+      t.is(new Ring(before).fragmentOf(key), chosen, 'the same after a restart')
       const xid = new XidSource('10.0.0.7:8091', systemRuntime).next(chosen, Date.now())
       const exists = (fragment: number) => before.includes(fragment) || after.includes(fragment)
-      for (const later of strategies) {
-        t.is(fragmentOfXid(xid, exists, shardingStrategy(later, after)), chosen)
-        t.is(fragmentOfXid(xid, exists, shardingStrategy(later, [])), chosen)
-      }
+      t.is(fragmentOfXid(xid, exists, new Ring(after)), chosen)
+      t.is(fragmentOfXid(xid, exists, new Ring([])), chosen)
     }),
     { numRuns: runs(20, 100) }
   )
@@ -127,7 +118,7 @@ test('an XID with the name of a property that every object has goes to a fragmen
   const functions = Object.getOwnPropertyNames(Object)
   for (const name of Object.getOwnPropertyNames(Object.prototype)) {
     for (const open of [groups, groups.slice(0, 2), groups.slice(2)]) {
-      const ring = shardingStrategy('consistent-hash', open)
+      const ring = new Ring(open)
       const chosen = fragmentOfXid(name, () => true, ring)
       t.true(open.includes(chosen), name)
       t.is(
@@ -143,12 +134,12 @@ test('an XID with the name of a property that every object has goes to a fragmen
 
 test('requests after a begin reach its fragment: many begins of as many applications', (t) => {
   const all = Array.from({ length: 16 }, (_, fragment) => fragment)
-  const ring = shardingStrategy('consistent-hash', all)
+  const ring = new Ring(all)
   const source = new XidSource('10.0.0.7:8091', systemRuntime)
   const r = random(3)
   let wrong = 0
   for (let i = 0; i < runs(10_000, 100_000); i++) {
-    const fragment = ring.determineGroup(`application-${r.below(2 ** 31)}`)
+    const fragment = ring.fragmentOf(`application-${r.below(2 ** 31)}`)
     if (fragmentOfXid(source.next(fragment, Date.now()), (f) => f < 16, ring) !== fragment) wrong++
   }
   t.is(wrong, 0)
@@ -178,10 +169,9 @@ test('the XIDs of a gateway are the ids of its sequence, each once, also where t
 })
 
 test('the ring is the same in every process, and an unknown strategy is refused', (t) => {
-  const [a, b] = [shardingStrategy('consistent-hash', [0, 1, 2]), shardingStrategy('consistent-hash', [0, 1, 2])]
-  for (let i = 0; i < 100; i++) t.is(a.determineGroup(`key-${i}`), b.determineGroup(`key-${i}`))
-  t.is(shardingStrategy('consistent-hash', [4]).determineGroup('x'), 4)
-  t.throws(() => shardingStrategy('modulo', [0]), { message: /consistent-hash/ })
+  const [a, b] = [new Ring([0, 1, 2]), new Ring([0, 1, 2])]
+  for (let i = 0; i < 100; i++) t.is(a.fragmentOf(`key-${i}`), b.fragmentOf(`key-${i}`))
+  t.is(new Ring([4]).fragmentOf('x'), 4)
   for (const kind of ['plugin', 'start', 'gateway'] as const) {
     const given = { shardingStrategy: 'modulo', nodes: kind === 'gateway' ? 'n:1' : '' }
     t.throws(() => configure(given, kind), { message: /is "modulo", but must be one of consistent-hash, range/ })

@@ -1,4 +1,5 @@
 // The formats of alerts, and what the answers of their receivers mean. The chat services are stand-ins that answer as their documentation says.
+
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import test from 'ava'
@@ -7,6 +8,7 @@ import { Alerts } from '../../../plugin/alerts/alerts.ts'
 import { deliver, unusedSecret } from '../../../plugin/alerts/delivery.ts'
 import { formatOf } from '../../../plugin/alerts/formats.ts'
 import type { Told } from '../../../plugin/alerts/problems.ts'
+import { Webhook } from '../../../plugin/alerts/webhook.ts'
 import { FORMAT_NAMES, type FormatName } from '../../../plugin/config/options/alerts.ts'
 import { TestClock } from '../../support/clock.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -163,8 +165,13 @@ test('Alertmanager is reminded of a problem every minute, also by the process th
   const others = new Map<string, Told[]>([['n1', [{ kind: 'no-leader', subjects: ['fragment 1'], age: 0 }]]])
   const findings = [{ kind: 'no-leader', subject: 'fragment 1', detail: '' } as const]
   const alerts = new Alerts({
-    ...{ name: 'n2', cluster: 'shop', url: receiver.url, format: 'alertmanager', secret: '', console: () => '' },
-    ...{ logger: silentLog, runtime: clock, source: { look: () => ({ findings, others, speaks: true }) } }
+    name: 'n2',
+    cluster: 'shop',
+    webhook: new Webhook({ url: receiver.url, format: 'alertmanager', secret: '', logger: silentLog, clock }),
+    console: () => '',
+    logger: silentLog,
+    runtime: clock,
+    source: { look: () => ({ findings, others, speaks: true }) }
   })
   t.teardown(() => alerts.close())
   const pass = async (seconds: number, expected: number) => {

@@ -1,6 +1,8 @@
 // Control characters in names from clients are escaped in metrics, alerts and JSON answers.
+
 import test from 'ava'
 import { Alerts } from '../../../plugin/alerts/alerts.ts'
+import { Webhook } from '../../../plugin/alerts/webhook.ts'
 import { systemRuntime } from '../../../tc-core/base/runtime.ts'
 import { startApp } from '../../support/app.ts'
 import { TestClock } from '../../support/clock.ts'
@@ -37,7 +39,11 @@ test('an alert has none, and a name cannot add a line to it', async (t) => {
   const clock = new TestClock()
   const findings = [{ kind: 'transactions', subject: NAME, detail: `${NAME}\nforged` }] as const
   const alerts = new Alerts({
-    ...{ name: 'n1', cluster: 'default', url: receiver.url, secret: '', logger: silentLog, console: () => '' },
+    name: 'n1',
+    cluster: 'default',
+    webhook: new Webhook({ url: receiver.url, secret: '', logger: silentLog, clock }),
+    logger: silentLog,
+    console: () => '',
     runtime: { ...systemRuntime, now: clock.now, steady: clock.steady, timer: clock.timer },
     source: { look: () => ({ findings, speaks: true, others: new Map() }) }
   })

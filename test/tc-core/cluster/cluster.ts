@@ -1,9 +1,9 @@
 // A cluster in this process: nodes on one memory store with real links between them, a gateway in front, and a record of its answers.
 
+import type { GatewayOptions } from '../../../gateway/gateway.ts'
 import { Gateway } from '../../../gateway/gateway.ts'
-import type { GatewayOptions } from '../../../gateway/gateway-options.ts'
+import type { LinksOptions } from '../../../gateway/nodes/links.ts'
 import { Links } from '../../../gateway/nodes/links.ts'
-import type { LinksOptions } from '../../../gateway/nodes/links-options.ts'
 import { DEFAULT_LIMITS } from '../../../tc-core/base/limits.ts'
 import type { PlacementRules } from '../../../tc-core/cluster/metadata/placement.ts'
 import { ClusterNode, type ClusterNodeOptions } from '../../../tc-core/node/cluster-node.ts'
@@ -131,7 +131,6 @@ export class TestCluster {
       runtime: this.clock,
       drain: 0,
       port: 0,
-      strategy: 'consistent-hash',
       nearRows: true,
       limits: DEFAULT_LIMITS,
       upstream: links,

@@ -1,7 +1,7 @@
 // Nodes, a gateway and a client on virtual time, with a store in memory and no faults but those that a test makes.
 import { Gateway } from '../../../gateway/gateway.ts'
+import type { LinksOptions } from '../../../gateway/nodes/links.ts'
 import { Links } from '../../../gateway/nodes/links.ts'
-import type { LinksOptions } from '../../../gateway/nodes/links-options.ts'
 import { DEFAULT_LIMITS } from '../../../tc-core/base/limits.ts'
 import type { PlacementRules } from '../../../tc-core/cluster/metadata/placement.ts'
 import type { Upstream } from '../../../tc-core/link/contract.ts'
@@ -90,7 +90,6 @@ export class VirtualCluster extends World {
       host: runtime.host,
       port: 8091,
       drain: 0,
-      strategy: 'consistent-hash',
       nearRows: true,
       limits: DEFAULT_LIMITS,
       upstream,

@@ -19,7 +19,7 @@ async function singleProcess(t: ExecutionContext, fragments: number, limits = LI
     ...{ cluster: 'test', name: 'n1', fragments, storage: openMemory(), settings: { limits }, logger }
   })
   const gateway = new Gateway({
-    ...{ host: '127.0.0.1', port: 0, drain: 0, strategy: 'consistent-hash', nearRows: true, limits: LIMITS },
+    ...{ host: '127.0.0.1', port: 0, drain: 0, nearRows: true, limits: LIMITS },
     ...{ upstream: node, logger, undoLogSaveDays: 7, undoLogDeletePeriod: 1e9 }
   })
   await node.start()

@@ -1,0 +1,30 @@
+// Decides what happens to a request that its upstream has not answered.
+import type { Refusal } from '../../tc-core/link/contract.ts'
+import type { Pending } from '../clients/pending.ts'
+import { endsTransaction } from '../clients/treatment.ts'
+import { PARK_MS } from './park.ts'
+
+/** A client that ends a transaction does not wait longer for the answer (ms). */
+const END_MS = 60_000
+
+/**
+ * `route`: find its fragment again. `propose`: send the begin again with another XID. `wait`: until the fragment has a leader. `give-up`: it has waited
+ * too long, or cannot be sent again.
+ */
+type NextStep = 'route' | 'propose' | 'wait' | 'give-up'
+
+/** Also notes in the request whether it may have been executed, and since when it waits. */
+export function afterRefusal(pending: Pending, reason: Exclude<Refusal, 'uncertain'>, now: number): NextStep {
+  if (reason === 'moved') pending.waitingSince = now
+  if (reason === 'moved' || reason === 'xid-taken') {
+    pending.isRetry = false
+    return reason === 'moved' ? 'route' : 'propose'
+  }
+  if (reason === 'lost') {
+    if (!pending.kept) return 'give-up'
+    pending.isRetry = true
+    // The time that the lost leader spent does not count: it was waiting for RMs, and its successor goes on with that.
+    if (endsTransaction(pending.type) && now - pending.arrivedAt < END_MS) pending.waitingSince += now - pending.sentAt
+  }
+  return now - pending.waitingSince >= PARK_MS ? 'give-up' : 'wait'
+}
