@@ -64,6 +64,29 @@ const fullMemory: Field<{ readonly level: number; readonly usedMiB: number; read
   skip: (r) => void r.skip(r.left)
 }
 
+/** The last record of a fragment's log. */
+export interface FragmentEnd {
+  readonly fragment: number
+  readonly index: number
+  readonly term: number
+}
+
+/** The frames of nodes before version 0.3 end before this field, and those nodes ignore it. */
+const fragmentEnds: Field<readonly FragmentEnd[]> = {
+  initial: [],
+  read: (r) =>
+    r.left > 0 ? Array.from({ length: r.u16() }, () => ({ fragment: r.u16(), index: r.u53(), term: r.u53() })) : [],
+  write(w, ends) {
+    w.u16(ends.length)
+    for (const { fragment, index, term } of ends) {
+      w.u16(fragment)
+      w.u53(index)
+      w.u53(term)
+    }
+  },
+  skip: (r) => void r.skip(r.left && r.u16() * 16)
+}
+
 /**
  * Both sides introduce themselves with it. `protocol`: the one that the cluster uses, as far as the sender knows: see protocol.ts. `writer` is a random
  * number, new at every start of a process. `challenge`: 16 random bytes, new for every link, if the process has a cluster key; otherwise empty.
@@ -149,12 +172,12 @@ export const LeadTransferred = schema(18, 'handOver', { fragment: u16, index: u5
 /**
  * The last record that each replica has read, or written if it leads. A leader transfers the lead only to a node that has caught up, and a follower
  * need not read the store. `ready`: this node can reach the store, so it could lead. While its memory is full, the leaders of these
- * fragments admit no more. `terms`: the term at each of these records; nodes before version 0.3 send none, and ignore them.
+ * fragments admit no more. `reached`: the last record that each replica has ever known, even if it is not in `list`.
  */
 export const Follows = schema(19, 'follows', {
   ready: bool8,
   list: leadList(),
-  terms: leadList(true),
+  reached: fragmentEnds,
   fullMemory
 })
 
@@ -245,14 +268,10 @@ export interface FragmentMark {
   readonly mark: number
 }
 
-/** @param isOptional the frames of earlier versions end before it */
-function leadList(isOptional = false): Field<readonly FragmentMark[]> {
+function leadList(): Field<readonly FragmentMark[]> {
   return {
     initial: [],
-    read(r) {
-      const count = isOptional && r.left === 0 ? 0 : r.u16()
-      return Array.from({ length: count }, () => ({ fragment: r.u16(), mark: r.u53() }))
-    },
+    read: (r) => Array.from({ length: r.u16() }, () => ({ fragment: r.u16(), mark: r.u53() })),
     write(w, list) {
       w.u16(list.length)
       for (const { fragment, mark } of list) {

@@ -24,6 +24,7 @@ import { Reachability } from '../cluster/peers/reachability.ts'
 import { RmDirectory } from '../cluster/peers/rm-directory.ts'
 import { StoreHeartbeat } from '../cluster/peers/store-heartbeat.ts'
 import { type HomeMessage, RowsFreed, readHomeMessage, writeHomeMessage } from '../core/model/lock-messages.ts'
+import type { LinkConnection } from '../link/link-connection.ts'
 import * as f from '../link/link-frames.ts'
 import { type LinkEnd, LinkServer } from '../link/link-server.ts'
 import { type LockHomes, lockHomes } from '../link/lock-homes.ts'
@@ -212,7 +213,7 @@ export class ClusterNode {
       runtime,
       isMember: (link) => [...state.members.values()].some((member) => member.link === link),
       gateway: (connection, hello) => this.#addGateway(new GatewayLink(hello, connection, this.#gatewayOwner())),
-      node: (_connection, hello) => this.#addNode(hello.name, hello.writer)
+      node: (connection, hello) => this.#addNode(connection, hello.name, hello.writer)
     })
   }
 
@@ -277,14 +278,17 @@ export class ClusterNode {
   }
 
   /** Another node has dialled this one. If its store has another id, its records and marks are those of other logs. */
-  #addNode(name: string, writer: bigint): LinkEnd {
+  #addNode(connection: LinkConnection, name: string, writer: bigint): LinkEnd {
     const { log } = this.#cluster
     if (!log.state.members.has(name)) this.#clusterReadAt = 0
     let born = ''
     return {
       frame: (frame) => {
         if (frame.type === f.View.code) born = this.#onView(name, frame.json)
-        else if (born === '' || log.clusterId === '' || born === log.clusterId) this.#onFrame(name, frame)
+        if (born !== '' && log.clusterId !== '' && born !== log.clusterId) return
+        // After a loss this node reads no new names or addresses. It would never dial a node that has one, and tell it which records there were.
+        if (frame.type === f.View.code) connection.send(this.#replicas.followsFrame())
+        else this.#onFrame(name, frame)
       },
       closed: this.#peers.onLink(name, writer)
     }
@@ -304,8 +308,9 @@ export class ClusterNode {
   /** Sends a new peer or gateway everything that it has to know. */
   #introduce(other: { send(frame: f.LinkFrame): void }): void {
     other.send(viewFrame(this.#cluster.log))
-    other.send({ type: f.Leads.code, list: this.#replicas.ledFragments() })
     other.send(this.#replicas.followsFrame())
+    // Last, because with this frame a node that has just started stops waiting, and may claim a lead.
+    other.send({ type: f.Leads.code, list: this.#replicas.ledFragments() })
   }
 
   /** Gateways do not know each other: the nodes tell each of them about the others. */

@@ -75,9 +75,15 @@ export class Replica {
     return this.#phase.view.position.index
   }
 
-  /** The last record that this replica has known, also before it began to read the log again. */
+  /** The last record that this replica has known, also before it began to read the log again or to load a snapshot. */
   get reached(): LogEnd {
-    return furthest(this.#reached, { index: this.index, term: this.term })
+    const { dropped, index, term } = this.#phase.view.position
+    return furthest(furthest(this.#reached, dropped), { index, term })
+  }
+
+  /** This replica has read the log again, and has not found all records that it had before. */
+  get missesRecords(): boolean {
+    return this.role === 'follower' && lacks(this, this.#reached)
   }
 
   /** Name of the node in the newest lead record that was read; empty when there was none, or a snapshot covers it. */
@@ -147,12 +153,10 @@ export class Replica {
     const { view } = phase
     try {
       await catchUp(view.log)
-      const { index } = view.position
-      if (lacks(view.position, this.#reached) && this.#options.storage.linearizableReads)
-        throw reportLoss(
-          view.log,
-          `fragment ${this.#options.fragment} ends at record ${index}, and had ${this.#reached.index}`
-        )
+      const { fragment, storage } = this.#options
+      const [end, had] = [view.position, this.#reached].map(({ index, term }) => `record ${index} of term ${term}`)
+      if (lacks(view.position, this.#reached) && storage.linearizableReads)
+        throw reportLoss(view.log, `fragment ${fragment} ends at ${end}, and had ${had}`)
       if (this.#phase === phase) this.#enter({ name: 'follower', view, reading: null })
     } catch (error) {
       this.#fail(view, error)
@@ -235,7 +239,7 @@ export class Replica {
       const inTime = this.#options.clock.steady() <= until
       // But a store that is always this slow needs a leader too.
       this.#maxDecisionAge = inTime ? MAX_DECISION_AGE_MS : 2 * this.#maxDecisionAge
-      const isCurrent = this.term === term && !lacks(this, this.#reached)
+      const isCurrent = this.term === term && !lacks(this, this.reached)
       const won = inTime && isCurrent && this.#phase === phase && (await claim(view.log))
       if (this.#phase !== phase) return false
       if (won) this.#lead(view)

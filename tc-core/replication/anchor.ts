@@ -134,7 +134,7 @@ export function snapshotAnchor({ keys, position }: LogContext): Anchor | undefin
 }
 
 /** The check for calls that cannot carry an anchor. Only a store on the network needs it, because no other restarts while this process runs. */
-export async function confirmAnchor(log: LogContext, anchor: Anchor | undefined): Promise<void> {
+export async function confirmAnchor(log: LogAccess, anchor: Anchor | undefined): Promise<void> {
   if (!anchor || (log.storage?.embedded ?? true)) return
   if (!isExpected(anchor, await log.lane.get(anchor.key))) await explainMissing(log, anchor)
 }

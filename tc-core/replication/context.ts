@@ -32,6 +32,8 @@ export interface Position {
   last: Header | null
   /** Highest known term. */
   term: number
+  /** The position before the last snapshot was loaded. If loading fails, only this tells which records the store had. */
+  dropped: { readonly index: number; readonly term: number }
   /** Number of the newest known manifest in the chain. */
   manifest: number
   /** Index of the newest known snapshot. */
@@ -98,6 +100,7 @@ export function startPosition(): Position {
   return {
     ...{ index: 0, last: null, term: 0, manifest: 0, snapshot: 0, records: 0, bytes: 0, trimmed: 0, leads: [] },
     ...{ batch: MAX_BATCH, chunks: 0, base: 0, bases: [], from: 0, barriers: [], deleted: new Map(), swept: null },
+    dropped: { index: 0, term: 0 },
     mayHaveRetried: false
   }
 }

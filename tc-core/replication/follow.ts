@@ -108,6 +108,7 @@ export function noteManifest(log: LogContext, manifest: Manifest): void {
 
 async function loadNewestSnapshot(log: LogContext, newest: Manifest): Promise<boolean> {
   let manifest = newest
+  log.position.dropped = { index: log.position.index, term: log.position.term }
   // The first chunk replaces the previous state, and other nodes read from the position how much this replica has.
   log.position.index = 0
   while (!(await loadSnapshot(log, manifest))) {

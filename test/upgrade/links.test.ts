@@ -79,8 +79,11 @@ const FRAMES: readonly (readonly [frame: f.LinkFrame, hex: string])[] = [
   [{ type: f.Between.code, from: 1, to: 2, term: 3, trace: 't', body: bytes('b') }, '0001000200000000000003017462'],
   [{ type: f.Appended.code, fragment: 1, record: bytes('r') }, '000172'],
   [{ type: f.LeadTransferred.code, fragment: 1, index: 2, to: 'n' }, '00010000000000000200016e'],
-  // The empty list of terms follows the bytes of 0.2.
-  [{ type: f.Follows.code, ready: true, list, terms: [], fullMemory: null }, '0100010001000000000000020000'],
+  // The list `reached` follows the bytes of 0.2.
+  [
+    { type: f.Follows.code, ready: true, list, reached: [{ fragment: 1, index: 3, term: 4 }], fullMemory: null },
+    '010001000100000000000002' + '000100010000000000000300000000000004'
+  ],
   [{ type: f.GatewayAt.code, transaction: 't', control: 'c' }, '000174000163'],
   [{ type: f.Gateways.code, json: '[]' }, '000000025b5d'],
   [{ type: f.Proof.code, mac: bytes('m') }, '6d'],
@@ -102,9 +105,9 @@ test('every frame has the bytes that it had', (t) => {
   }
 })
 
-test('the frame of 0.2 about followed fragments has no terms', (t) => {
+test('the frame of 0.2 about followed fragments ends after their list', (t) => {
   const fields = readFields(f.Follows, new Reader(Buffer.from('010001000100000000000002', 'hex')), f.LINK_DIALECT)
-  t.like(fields, { ready: true, list, terms: [], fullMemory: null })
+  t.like(fields, { ready: true, list, reached: [], fullMemory: null })
 })
 
 test('a node tells gateways of its cluster and of each other in the words that they know', async (t) => {

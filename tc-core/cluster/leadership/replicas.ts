@@ -164,28 +164,23 @@ export class Replicas {
    */
   get #ready(): boolean {
     const troubled = [...this.#replicas.values()].some(
-      ({ troubledSince, replica }) =>
-        troubledSince > 0 || (replica.role === 'follower' && lacks(replica, replica.reached))
+      ({ troubledSince, replica }) => troubledSince > 0 || replica.missesRecords
     )
     return !troubled && !this.#options.reachability.isUnreachable && this.#options.storeSilence() < TROUBLE_MS
   }
 
   /** How far this node has read the fragments that it follows, and written those that it leads. */
   followsFrame(): f.LinkFrame {
-    const ready = this.#ready
     const list: f.FragmentMark[] = []
-    const terms: f.FragmentMark[] = []
+    const reached: f.FragmentEnd[] = []
     for (const [fragment, { replica }] of this.#replicas) {
+      // Whatever the replica is doing: the store may have lost records, and a node that starts must hear of them.
+      reached.push({ fragment, ...replica.reached })
       // Nothing is transferred to a node that is stopping.
-      if (this.#stopping) break
-      // The store may have lost records, and a node that starts must hear of them.
-      const hadMore = !ready && lacks(replica, replica.reached)
-      if (!hadMore && (replica.role === 'starting' || replica.role === 'stopped')) continue
-      const { index, term } = hadMore ? replica.reached : replica
-      list.push({ fragment, mark: index })
-      terms.push({ fragment, mark: term })
+      if (this.#stopping || replica.role === 'starting' || replica.role === 'stopped') continue
+      list.push({ fragment, mark: replica.index })
     }
-    return { type: f.Follows.code, ready, list, terms, fullMemory: memory.full }
+    return { type: f.Follows.code, ready: this.#ready, list, reached, fullMemory: memory.full }
   }
 
   /** A record from a leader has arrived. */
@@ -264,9 +259,11 @@ export class Replicas {
     }
   }
 
-  #mayClaim({ now, me, placement, known }: ElectionView): boolean {
-    const hasMet = now - this.#startedAt! >= MEET_MS || placement.every((node) => node === me || known(node))
-    return hasMet && this.#options.reachability.mayLead
+  #mayClaim({ now, known }: ElectionView): boolean {
+    const { peers, reachability } = this.#options
+    // All nodes count: one that had the fragment may no longer be in its placement.
+    const hasMet = now - this.#startedAt! >= MEET_MS || [...peers.all].every(({ name }) => known(name))
+    return hasMet && reachability.mayLead
   }
 
   /** A node that has just taken the lead from this one is alive, even if it refuses connections. Otherwise the two would keep deposing each other. */

@@ -1,13 +1,13 @@
 // The durable record of which upstream each transaction group belongs to: a log whose every record has the whole state. It has no leader: a change is
 // decided on the newest record and written only if the next index is free.
 import { changed, type GroupAnswer, type GroupChange, type GroupState, NO_MOVES } from '../../link/group-state.ts'
-import { type Anchor, recordAnchor, writeAnchored } from '../../replication/anchor.ts'
+import { type Anchor, confirmAnchor, recordAnchor, writeAnchored } from '../../replication/anchor.ts'
 import type { LogAccess } from '../../replication/context.ts'
 import { Keys } from '../../replication/keys.ts'
 import { findLast } from '../../replication/last-key.ts'
 import { confirmRecords } from '../../replication/late-writes.ts'
 import { decodeRecord, encodeRecord, type Record, RecordKind } from '../../replication/record.ts'
-import { Abandoned, type SlotOptions } from '../../replication/slot.ts'
+import { Abandoned, retry } from '../../replication/slot.ts'
 
 export interface GroupLogOptions extends Omit<LogAccess, 'keys' | 'position'> {
   readonly cluster: string
@@ -27,9 +27,12 @@ export class GroupLog {
     this.#keys = new Keys(options.cluster, 'groups')
   }
 
-  async #read(options: SlotOptions): Promise<void> {
+  async #read(options: LogAccess): Promise<void> {
     const entry = (n: number) => this.#keys.entry(n)
+    const anchor = this.#anchor
     const last = await findLast(options, entry, this.#index)
+    // The store may have lost the known state, and another node may have continued an older copy of the log.
+    await retry(options, () => confirmAnchor(options, anchor))
     // Another call may have read further in the meantime.
     if (!last || last.n <= this.#index) return
     this.#take(decodeRecord(last.bytes, last.n, entry(last.n)))

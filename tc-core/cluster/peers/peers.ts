@@ -2,6 +2,7 @@
 
 import type { Logger } from '../../base/logger.ts'
 import type { Runtime } from '../../base/runtime.ts'
+import type { MessageOf } from '../../base/schema.ts'
 import type { LinkIdentity } from '../../link/link-attempt.ts'
 import { type DialHandler, DialledLink } from '../../link/link-dial.ts'
 import * as f from '../../link/link-frames.ts'
@@ -26,6 +27,23 @@ export interface PeersOptions {
   up(peer: Peer): void
 }
 
+/** The last record of each fragment that one process of a peer has ever announced. */
+class AnnouncedEnds extends Map<number, LogEnd> {
+  #writer = 0n
+
+  /** A restart forgets them: that is how an operator accepts a loss. */
+  setProcess(writer: bigint): void {
+    if (writer !== this.#writer) this.clear()
+    this.#writer = writer
+  }
+
+  add({ list, reached }: MessageOf<typeof f.Follows>): void {
+    // Nodes before version 0.3 announce only their current positions.
+    const ends = reached.length > 0 ? reached : list.map(({ fragment, mark }) => ({ fragment, index: mark, term: 0 }))
+    for (const end of ends) this.set(end.fragment, furthest(this.get(end.fragment) ?? NO_RECORDS, end))
+  }
+}
+
 /** What a node has announced about itself. This may arrive before this node has read that there is a new member. */
 interface PeerState {
   /** The link that the peer dialled last; null if it is down. */
@@ -36,8 +54,7 @@ interface PeerState {
   ready: boolean
   leads: ReadonlyMap<number, number>
   follows: ReadonlyMap<number, number>
-  /** The last record of each fragment that this process of the peer has ever announced. */
-  reached: { readonly writer: bigint; readonly ends: Map<number, LogEnd> }
+  readonly reached: AnnouncedEnds
   loads: readonly f.FragmentLoad[]
   fullMemory?: MemoryUse | null
 }
@@ -61,11 +78,14 @@ export class Peer {
       up: (hello) => {
         this.dead = this.#isRefusalUnreliable = false
         this.writer = hello.writer
+        state.reached.setProcess(hello.writer)
         logger.info({ peer: name, address }, 'the link to a node is up')
         options.up(this)
         options.changed()
       },
-      frame: () => {},
+      frame: (frame) => {
+        if (frame.type === f.Follows.code) state.reached.add(frame)
+      },
       down: (reason) => {
         state.introduced = false
         logger.warn({ peer: name, address, reason }, 'the link to a node is down')
@@ -76,7 +96,7 @@ export class Peer {
         this.dead = true
         state.leads = new Map()
         state.follows = new Map()
-        state.reached.ends.clear()
+        state.reached.clear()
         options.changed()
       },
       foreign: (reason) =>
@@ -134,7 +154,7 @@ export class Peer {
 
   /** The last record of the fragment that it has announced. That stays known while its link is down, and while it reads the log again. */
   reached(fragment: number): LogEnd {
-    return this.#state.reached.ends.get(fragment) ?? NO_RECORDS
+    return this.#state.reached.get(fragment) ?? NO_RECORDS
   }
 
   /** The load of the fragments that it leads, at its last sample. */
@@ -224,7 +244,7 @@ export class Peers {
     const state = this.#stateOf(name)
     const link = {}
     state.link = link
-    if (state.reached.writer !== writer) state.reached = { writer, ends: new Map() }
+    state.reached.setProcess(writer)
     state.lives.connected(writer, runtime.steady())
     return () => {
       if (state.link !== link) return
@@ -242,10 +262,7 @@ export class Peers {
     if (frame.type === f.Follows.code) {
       state.ready = frame.ready
       state.follows = marks(frame.list)
-      const { ends } = state.reached
-      const terms = marks(frame.terms)
-      for (const [fragment, index] of state.follows)
-        ends.set(fragment, furthest(ends.get(fragment) ?? NO_RECORDS, { index, term: terms.get(fragment) ?? 0 }))
+      state.reached.add(frame)
       state.fullMemory = frame.fullMemory
       state.lives.isActive = frame.list.length > 0
     }
@@ -272,7 +289,7 @@ export class Peers {
       ready: false,
       leads: new Map(),
       follows: new Map(),
-      reached: { writer: 0n, ends: new Map() },
+      reached: new AnnouncedEnds(),
       loads: []
     }
     this.#states.set(name, state)

@@ -8,8 +8,9 @@ export interface LogEnd {
 
 export const NO_RECORDS: LogEnd = { index: 0, term: 0 }
 
-export function furthest(a: LogEnd, b: LogEnd): LogEnd {
-  return (a.term - b.term || a.index - b.index) > 0 ? a : b
+/** The end to remember. After a loss, each log may lack the other's last record: then the one that was known first is the evidence. */
+export function furthest(known: LogEnd, next: LogEnd): LogEnd {
+  return lacks(next, known) ? known : next
 }
 
 /** Whether a log that ends at `own` lacks the record `other`. After a loss, a late write may have put another term's record at the same index. */
