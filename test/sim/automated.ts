@@ -49,6 +49,8 @@ export function overlookCounters(bug: string | undefined): () => void {
 }
 
 export class Automated {
+  /** Processes that have stopped using the store, because it has lost data. Their counters stand still, so others may replace them. */
+  readonly fenced = new WeakSet<Machine>()
   readonly #network: Network
   readonly #kv: Pick<Kv, 'conditions'>
   readonly #bug: string | undefined
@@ -71,7 +73,7 @@ export class Automated {
       const { name, host, alive, paused } = machine
       const reaches = this.#network.isGood(host, KV_HOST) && this.#network.isGood(KV_HOST, host)
       // No counter moves in a silent store, so a node that comes back meanwhile cannot show that it lives.
-      const lives = alive && !paused && reaches && !this.#kv.conditions.silent
+      const lives = alive && !paused && reaches && !this.fenced.has(machine) && !this.#kv.conditions.silent
       if (!lives) this.#livesSince.delete(name)
       else if (!this.#livesSince.has(name)) this.#livesSince.set(name, time.now)
     }

@@ -53,3 +53,9 @@ test.serial('seeds that failed once have no breach', async (t) => {
   const failed = firstOrAll(Object.keys(FAILED_SEEDS)).map((seed) => ({ seed: Number(seed) }))
   for (const { seed, breach } of await outcomesOf(failed)) t.is(breach, null, `${seed}: ${FAILED_SEEDS[seed]}`)
 })
+
+// The store is emptied, and a late write makes a node of the old cluster a member of the new one.
+test.serial('a node that has stopped using its store may be replaced', async (t) => {
+  const [outcome] = await outcomesOf([{ seed: 2100045, aim: 'anchored' }])
+  t.is(outcome!.breach, null)
+})

@@ -88,6 +88,7 @@ class World implements Stage {
   readonly #replicas: Replicas
   readonly #repairs: Repairs | null
   readonly #loss: StoreLoss | null
+  readonly #automated: Automated
   readonly #isRecorded: boolean
   /** What the automation has done, by event. */
   readonly #changes = new Map<string, number>()
@@ -134,7 +135,7 @@ class World implements Stage {
       rpcTcRequestTimeout: 1_500,
       ...(core && { without: core })
     }
-    const automated = new Automated(this.network, this.kv, planted, (error) => this.#fail(error))
+    this.#automated = new Automated(this.network, this.kv, planted, (error) => this.#fail(error))
     this.cluster = new Cluster(
       this.network,
       chance(5),
@@ -153,7 +154,7 @@ class World implements Stage {
         ...(this.#situation.growing && { shared: SMALL }),
         settings,
         without: log,
-        automation: (machine) => automated.rulesFor(machine)
+        automation: (machine) => this.#automated.rulesFor(machine)
       },
       (machine) => this.#logger(machine),
       (error) => this.#fail(error)
@@ -201,6 +202,7 @@ class World implements Stage {
     }
     const error = (fields: { err?: unknown }, text: string) => {
       line('error')(fields, text)
+      if (text.startsWith('the store has lost data')) this.#automated.fenced.add(machine)
       if (text.startsWith('the store fails') || isRemoved(text)) return
       if (this.#hasLost || text.endsWith('and steps aside')) return
       if (this.#repairs && text.endsWith('need to be handled it manually.')) return
