@@ -15,10 +15,10 @@ import type { Family } from '../tc-core/telemetry/metrics.ts'
 import { NO_TRACING, type Tracing } from '../tc-core/telemetry/tracing.ts'
 import type { Failure } from '../tc-core/wire/failure.ts'
 import { BranchRegister, isBadBody } from '../tc-core/wire/messages/index.ts'
-import { type Admission, foreignResource } from './clients/admission.ts'
+import { type Admission, foreignResource, type Overload } from './clients/admission.ts'
 import type { ClientSession } from './clients/client-session.ts'
 import { Drain } from './clients/drain.ts'
-import { failedBody, Intake, type IntakeTarget, type Overload } from './clients/intake.ts'
+import { failedBody, Intake, type IntakeTarget } from './clients/intake.ts'
 import { Listener } from './clients/listener.ts'
 import { GatewayMetrics } from './clients/metrics.ts'
 import { OverloadGuard } from './clients/overload.ts'
@@ -351,12 +351,12 @@ export class Gateway implements Downstream, IntakeTarget {
   }
 
   rmServes(session: ClientSession, resourceIds: readonly string[]): void {
-    this.phaseTwo.add(session, resourceIds)
+    this.phaseTwo.rms.add(session, resourceIds)
     if (resourceIds.length > 0) this.#options.upstream.rmServes(session.client!, resourceIds)
   }
 
   rmDrops(session: ClientSession, resourceIds: readonly string[]): void {
-    this.phaseTwo.drop(session, resourceIds)
+    this.phaseTwo.rms.drop(session, resourceIds)
     if (session.client) this.#options.upstream.rmDrops(session.client, resourceIds)
   }
 
@@ -364,7 +364,7 @@ export class Gateway implements Downstream, IntakeTarget {
     const { upstream } = this.#options
     upstream.clientGone(before)
     if (!session.isRm) return
-    this.phaseTwo.renamed(session, before.clientId)
+    this.phaseTwo.rms.clientIdChanged(session, before.clientId)
     for (const list of session.resources.lists()) upstream.rmServes(session.client!, list)
     session.addWork(session.resources.bytes)
   }

@@ -1,13 +1,17 @@
 // Rules for Seata clients, as the gateway sees them: who may register, which resources clients may use, and how many transactions may begin.
+
 import type { Reader } from '../../tc-core/base/bytes.ts'
+import type { AnswerCode } from '../../tc-core/base/errors.ts'
 import type { AnyMessage } from '../../tc-core/base/schema.ts'
 import { shownResource } from '../../tc-core/link/shown-resource.ts'
 import { BranchType } from '../../tc-core/wire/messages/codes.ts'
 import { BranchRegister, GlobalLockQuery } from '../../tc-core/wire/messages/index.ts'
 import type { ClientSession } from './client-session.ts'
-import type { Overload } from './intake.ts'
 import type { Pending } from './pending.ts'
 import type { LATER } from './registration.ts'
+
+/** The error with which a begin is refused. */
+export type Overload = readonly [AnswerCode, ...details: unknown[]]
 
 export interface Admission {
   /** Called before a client is registered. Returns why it is refused, or null. After LATER, `again` is called to register it once more. */

@@ -1,8 +1,9 @@
 // Handles each frame of a client: a ping, a registration, requests to fragments, or the answer to a phase-two call. All else gets a clear error.
+
 import { Reader, Writer } from '../../tc-core/base/bytes.ts'
 import { type AnswerCode, ERRORS } from '../../tc-core/base/errors.ts'
 import type { Dialect } from '../../tc-core/base/fields.ts'
-import { type AnyMessage, envelopeEnd, skipFields } from '../../tc-core/base/schema.ts'
+import type { AnyMessage } from '../../tc-core/base/schema.ts'
 import { formatTraceparent, parseTraceparent } from '../../tc-core/telemetry/trace-context.ts'
 import { GATEWAY_APPLICATION } from '../../tc-core/wire/client-id.ts'
 import { decompress, isKnownCompressor } from '../../tc-core/wire/compression/compress.ts'
@@ -13,26 +14,23 @@ import { Codec, MessageType, serializerName } from '../../tc-core/wire/messages/
 import {
   GlobalBegin,
   isBadBody,
-  plain,
   RegisterRM,
   RegisterTM,
   readBody,
-  UnknownType,
   writeBody
 } from '../../tc-core/wire/messages/index.ts'
 import { dialectOf, isKnownCodec, toSeata } from '../../tc-core/wire/serializers/serializer.ts'
+import type { Admission, Overload } from './admission.ts'
 import type { ClientSession } from './client-session.ts'
-import { envelopeFor, mergeResult, type Part } from './merged.ts'
+import { MergedAnswers, mergeResult, type Part, type Parts, splitMerged } from './merged.ts'
 import type { GatewayMetrics } from './metrics.ts'
-import { type Envelope, Pending, type PendingOwner } from './pending.ts'
+import { type Body, type Envelope, Pending, type PendingOwner } from './pending.ts'
 import { type ClientIdentity, LATER, type RmRegistry, takeRegistration, tooLarge } from './registration.ts'
 import type { RmCalls } from './rm-calls.ts'
 import { treatmentOf } from './treatment.ts'
 
-export type Overload = readonly [AnswerCode, ...details: unknown[]]
-
 /** The gateway, as the intake sees it. */
-export interface IntakeTarget extends RmRegistry, PendingOwner {
+export interface IntakeTarget extends RmRegistry, PendingOwner, Omit<Admission, 'resourcesOf'> {
   readonly phaseTwo: RmCalls
   readonly metrics: Pick<GatewayMetrics, 'rejected'>
   /** Whether the traceparent of clients is used. */
@@ -41,23 +39,12 @@ export interface IntakeTarget extends RmRegistry, PendingOwner {
   readonly maxNameBytes: number
   /** Whether there are Java servers behind this gateway. */
   readonly hasJavaServers: boolean
-  /** Called before a client is registered. Returns why it is refused, or null. After LATER, `again` is called to register it once more. */
-  refuseRegistration(session: ClientSession, message: AnyMessage, again: () => void): string | null | typeof LATER
-  /** Called before each begin. Returns the error with which it is refused, or null if it may begin. */
-  refuseBegin(session: ClientSession): Overload | null
   dispatch(pending: Pending): void
   /** Runs `then` after other connections had their turn. */
   defer(then: () => void): void
 }
 
 const NO_BODY = Buffer.alloc(0)
-
-/** The body of a frame, decompressed, with its type code in front. */
-interface Body {
-  readonly bytes: Buffer
-  readonly start: number
-  readonly end: number
-}
 
 /** The answer to a refused begin. The bytes are the same for clients of every version and dialect. */
 interface RefusedBegin {
@@ -183,7 +170,7 @@ export class Intake {
   }
 
   #register(session: ClientSession, header: Header, dialect: Dialect, message: AnyMessage): void {
-    const limits = { name: this.#target.maxNameBytes, ofAll: this.#target.phaseTwo.resourceBytes }
+    const limits = { name: this.#target.maxNameBytes, ofAll: this.#target.phaseTwo.rms.bytes }
     const refused = tooLarge(session, message, limits)
     if (refused) return this.#error(session, header, dialect, message.type, 'SEATA_REGISTRATION_TOO_LARGE', ...refused)
     // Requests would go round in a circle if the address of a Java server has become that of a gateway.
@@ -212,18 +199,18 @@ export class Intake {
     const { version, codec, compressor, id } = frame
     if (!session.client) return this.#error(session, frame, dialect, 0, 'SEATA_NOT_REGISTERED')
     if (session.overfull) return this.#error(session, frame, dialect, 0, 'SEATA_OVERLOADED', session.inFlight)
-    let parts: Part[]
-    let ids: number[]
+    let split: Parts
     try {
-      ;({ parts, ids } = splitMerged(body))
+      split = splitMerged(body)
     } catch (error) {
       if (!isBadBody(error)) throw error
       return this.#error(session, frame, dialect, 0, 'SEATA_BODY_UNREADABLE', error.message)
     }
     const traceparent = this.#target.traces ? traceparentOf(frame) : ''
     const header = { version, messageType: MessageType.Response, codec, compressor, id, traceparent }
+    const { parts } = split
     if (parts.length === 0) return session.send(header, mergeResult([]))
-    const envelope = envelopeFor(session, header, session.client.version, parts, ids)
+    const envelope = new MergedAnswers(session, header, split)
     session.addRequests(parts.length)
     this.#parts({ session, dialect, header, envelope, parts }, 0, body.bytes, 0)
   }
@@ -305,27 +292,4 @@ function traceparentOf({ bytes, headStart, bodyStart }: Frame): string {
     if (!isBadBody(error)) throw error
     return ''
   }
-}
-
-function isRequest(type: number): boolean {
-  const treatment = treatmentOf(type)
-  return treatment === 'begin' || treatment === 'by-xid'
-}
-
-/** Finds the parts of a MergedWarp and their ids without decoding them. */
-function splitMerged(body: Body): { parts: Part[]; ids: number[] } {
-  const r = new Reader(body.bytes, body.start + 2, body.end)
-  r.end = envelopeEnd(r)
-  const parts: Part[] = []
-  for (let count = r.u16(); count > 0; count--) {
-    const start = r.pos
-    const type = r.u16()
-    const table = isRequest(type) ? plain.find(type) : undefined
-    if (!table) throw new UnknownType(type)
-    skipFields(table, r)
-    parts.push({ type, start, end: r.pos })
-  }
-  const ids: number[] = []
-  while (r.left >= 4) ids.push(r.i32())
-  return { parts, ids }
 }

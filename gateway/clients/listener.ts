@@ -1,8 +1,10 @@
 // The Seata port: accepts client connections, enforces limits on them, and closes them.
+
 import type { AddressInfo } from 'node:net'
 import { errorText } from '../../tc-core/base/errors.ts'
 import { type Logger, RateLimited } from '../../tc-core/base/logger.ts'
 import { type ByteServer, type ByteStream, every, type Runtime } from '../../tc-core/base/runtime.ts'
+import { withDeadline } from '../../tc-core/base/timing.ts'
 import type { Frame, FrameError } from '../../tc-core/wire/frame.ts'
 import { ClientSession, type SessionOwner } from './client-session.ts'
 import type { Traffic } from './metrics.ts'
@@ -125,11 +127,8 @@ export class Listener implements SessionOwner {
 
   heldChanged(bytes: number): void {
     this.#held += bytes
-    if (bytes > 0 && this.#held > this.#options.maxHeld) this.#limitHeld()
-  }
-
-  #limitHeld(): void {
-    this.#closeLargest(this.#options.maxHeld, 'unfinished requests', (session) => session.held)
+    const { maxHeld } = this.#options
+    if (bytes > 0 && this.#held > maxHeld) this.#closeLargest(maxHeld, 'unfinished requests', ({ held }) => held)
   }
 
   closed(session: ClientSession): void {
@@ -199,13 +198,7 @@ export class Listener implements SessionOwner {
       // Not events.once, which rejects if the client is already gone.
       return new Promise<void>((resolve) => session.stream.on('close', resolve))
     })
-    await new Promise<void>((resolve) => {
-      const stop = this.#options.runtime.timer(ms, resolve)
-      void Promise.all(ends).then(() => {
-        stop()
-        resolve()
-      })
-    })
+    await withDeadline(this.#options.runtime, ms, Promise.all(ends))
     for (const session of this.#sessions) session.destroy()
   }
 }

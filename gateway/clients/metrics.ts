@@ -13,11 +13,19 @@ import {
 import type { Failure } from '../../tc-core/wire/failure.ts'
 import { GlobalBegin, messages } from '../../tc-core/wire/messages/index.ts'
 
+/** A family with one sample, without labels. */
+function single(kind: typeof gauge, name: string, help: string, value: () => number): Family {
+  return kind(name, help, () => [{ labels: {}, value: value() }])
+}
+
 /** Only for gateways of a cluster. */
 export function routeFamily(corrected: () => number): Family {
-  return counter('seata_gateway_routes_corrected_total', 'Wrong routes that the periodic check has corrected.', () => [
-    { labels: {}, value: corrected() }
-  ])
+  return single(
+    counter,
+    'seata_gateway_routes_corrected_total',
+    'Wrong routes that the periodic check has corrected.',
+    corrected
+  )
 }
 
 /** Traffic on the connections of clients. */
@@ -94,7 +102,6 @@ export class GatewayMetrics {
     calls: () => number
   }): Family[] {
     const { traffic } = this
-    const one = (value: () => number) => () => [{ labels: {}, value: value() }]
     return [
       gauge(
         'seata_exception',
@@ -124,46 +131,32 @@ export class GatewayMetrics {
           // All reasons are listed from the start: zero retries are not the same as no data.
           REFUSALS.map((reason) => ({ labels: { reason }, value: this.#retries.of(reason) }))
       ),
-      counter(
-        'seata_gateway_parked_total',
-        'Requests that had to wait for a leader.',
-        one(() => this.parked)
-      ),
-      counter(
+      single(counter, 'seata_gateway_parked_total', 'Requests that had to wait for a leader.', () => this.parked),
+      single(
+        counter,
         'seata_gateway_overloaded_total',
         'Begins that were refused because of too many waiting requests.',
-        one(() => this.overloaded)
+        () => this.overloaded
       ),
-      counter(
+      single(
+        counter,
         'seata_gateway_rate_limited_total',
         'Begins that were refused because of a configured rate.',
-        one(() => this.rateLimited)
+        () => this.rateLimited
       ),
-      gauge('seata_gateway_waiting_requests', 'Client requests in progress.', one(current.waiting)),
-      gauge('seata_gateway_parked_requests', 'Requests that are waiting for a leader.', one(current.parked)),
-      gauge('seata_gateway_connections', 'Client connections.', one(current.connections)),
+      single(gauge, 'seata_gateway_waiting_requests', 'Client requests in progress.', current.waiting),
+      single(gauge, 'seata_gateway_parked_requests', 'Requests that are waiting for a leader.', current.parked),
+      single(gauge, 'seata_gateway_connections', 'Client connections.', current.connections),
       counter('seata_gateway_rm_calls_total', 'Phase-two calls to RMs.', () =>
         this.#calls.entries.map(([name, value]) => {
           const [kind = '', outcome = ''] = name.split(' ')
           return { labels: { kind, outcome }, value }
         })
       ),
-      gauge('seata_gateway_rm_calls_inflight', 'Phase-two calls without an answer yet.', one(current.calls)),
-      counter(
-        'seata_gateway_frames_received_total',
-        'Frames received from clients.',
-        one(() => traffic.framesIn)
-      ),
-      counter(
-        'seata_gateway_received_bytes_total',
-        'Bytes received from clients.',
-        one(() => traffic.bytesIn)
-      ),
-      counter(
-        'seata_gateway_sent_bytes_total',
-        'Bytes sent to clients.',
-        one(() => traffic.bytesOut)
-      )
+      single(gauge, 'seata_gateway_rm_calls_inflight', 'Phase-two calls without an answer yet.', current.calls),
+      single(counter, 'seata_gateway_frames_received_total', 'Frames received from clients.', () => traffic.framesIn),
+      single(counter, 'seata_gateway_received_bytes_total', 'Bytes received from clients.', () => traffic.bytesIn),
+      single(counter, 'seata_gateway_sent_bytes_total', 'Bytes sent to clients.', () => traffic.bytesOut)
     ]
   }
 }

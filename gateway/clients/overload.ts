@@ -3,10 +3,9 @@
 import type { Limits } from '../../tc-core/base/limits.ts'
 import { type Logger, RateLimited } from '../../tc-core/base/logger.ts'
 import type { Failure } from '../../tc-core/wire/failure.ts'
-import type { Admission } from './admission.ts'
+import type { Admission, Overload } from './admission.ts'
 import type { ClientSession } from './client-session.ts'
 import { FairShare, SCARCE_MS } from './fair-share.ts'
-import type { Overload } from './intake.ts'
 import type { Listener } from './listener.ts'
 import type { GatewayMetrics } from './metrics.ts'
 

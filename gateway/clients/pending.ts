@@ -24,6 +24,13 @@ export interface RequestSteps {
   end(failure: { type: string; message: string } | null, answer: Buffer | null): void
 }
 
+/** The body of a frame, decompressed, with its type code in front. */
+export interface Body {
+  readonly bytes: Buffer
+  readonly start: number
+  readonly end: number
+}
+
 /** A merged request: it collects the answers of its parts. */
 export interface Envelope {
   answer(part: number, body: Buffer): void
@@ -92,7 +99,7 @@ export class Pending implements LinkRequest {
     dialect: Dialect,
     header: Omit<Header, 'messageType'>,
     type: number,
-    body: { readonly bytes: Buffer; readonly start: number; readonly end: number },
+    body: Body,
     merged: { envelope: Envelope; part: number } | null,
     owner: PendingOwner
   ) {

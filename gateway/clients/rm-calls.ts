@@ -57,8 +57,9 @@ interface RmCallsOwner {
 }
 
 export class RmCalls {
+  /** The connections of RMs, and the resources that they serve. */
+  readonly rms = new RmSearch<ClientSession>()
   readonly #owner: RmCallsOwner
-  readonly #rms = new RmSearch<ClientSession>()
   readonly #waiting = new SlotMap<number, WaitingCall>()
   /** Ids of calls by branch, built when needed. */
   #byBranch = new Map<string, number>()
@@ -77,33 +78,14 @@ export class RmCalls {
     return this.#waiting.size
   }
 
-  /** Approximate size of the resource ids of all connections. */
-  get resourceBytes(): number {
-    return this.#rms.bytes
-  }
-
-  /** From now on, the connection also serves these resources. */
-  add(session: ClientSession, resourceIds: readonly string[]): void {
-    this.#rms.add(session, resourceIds)
-  }
-
-  drop(session: ClientSession, resourceIds: readonly string[]): void {
-    this.#rms.drop(session, resourceIds)
-  }
-
-  /** The connection registered under another client id. */
-  renamed(session: ClientSession, before: string): void {
-    this.#rms.clientIdChanged(session, before)
-  }
-
   /** The connection is closed, so its calls will get no answer. */
   sessionClosed(session: ClientSession): void {
-    this.#rms.remove(session)
+    this.rms.remove(session)
     for (const id of [...session.calls.keys()]) this.#end(id, 'no-answer')
   }
 
   call(call: BranchCall, done: CallDone): void {
-    const session = this.#rms.find(call)
+    const session = this.rms.find(call)
     if (!session) {
       this.#owner.called(call, 'not-connected')
       return void done('not-connected')
@@ -200,7 +182,7 @@ export class RmCalls {
 
   /** Tells one RM of each resource to delete undo logs older than `saveDays` days. Clients before 0.7.1 do not support it. */
   deleteUndoLogs(saveDays: number): void {
-    for (const [resourceId, sessions] of this.#rms.resources()) {
+    for (const [resourceId, sessions] of this.rms.resources()) {
       const session = [...sessions].find((s) => !s.stuck && s.client!.version >= V0_7_1 && s.dialect.version !== 0)
       const message = { type: UndoLogDelete.code, branchType: 0, resourceId, saveDays }
       if (session) this.#send(session, message, MessageType.OneWay, this.#newId())

@@ -20,6 +20,20 @@ export async function signedPost<Answer>(url: string, json: object, key: string,
   throw new PostFailed(answer.status, refusalOf(answer))
 }
 
+/** Like `signedPost`, with an error that names the node. `node` is `host:port` of its HTTP server. */
+export function postToNode<Answer>(
+  node: string,
+  path: string,
+  json: object,
+  key: string,
+  timeoutMs: number
+): Promise<Answer> {
+  return signedPost<Answer>(`http://${node}${path}`, json, key, timeoutMs).catch((error: Error) => {
+    const isOld = error instanceof PostFailed && error.status === 404
+    throw new Error(`the node at ${node} fails: ${isOld ? 'it has an older version, so upgrade it' : error.message}`)
+  })
+}
+
 /** Reads from another process of the cluster, whatever the status of its answer is. */
 export function signedGet(url: string, key: string, timeoutMs: number, headers = {}): Promise<HttpAnswer> {
   return requestPeer(url, { headers: { ...signedHeaders(key, url, 'GET'), ...headers }, timeoutMs })

@@ -122,7 +122,7 @@ export class ConsoleClient {
     const below = version >= V2_5_0 ? 0 : HTTP_BELOW
     return url.servers
       .filter((_, i) => servers[i]!.up && servers[i]!.leads !== false)
-      .map(({ host, port }) => `http://${formatAddress({ address: host, port: url.http || port - below })}`)
+      .map(({ host, port }) => `http://${formatAddress({ host, port: url.http || port - below })}`)
       .sort((a, b) => Number(b === this.#base) - Number(a === this.#base))
   }
 }

@@ -31,8 +31,6 @@ export interface JavaApplicationOwner extends Omit<JavaConnectionOwner, 'ready' 
   failed(application: JavaApplication, reason: string): void
 }
 
-const nothing = () => {}
-
 export class JavaApplication {
   readonly identity: Identity
   readonly #address: Address
@@ -42,7 +40,7 @@ export class JavaApplication {
   readonly #resources = new Map<string, number>()
   readonly #handler: JavaConnectionOwner
   #connection: JavaConnection
-  /** Takes the place of the connection when it is ready. */
+  /** Replaces the connection when it is ready. */
   #next: JavaConnection | null = null
   /** Connections that are no longer needed, and the timers that close them. */
   readonly #retiring = new Map<JavaConnection, () => void>()
@@ -51,7 +49,7 @@ export class JavaApplication {
   /** Those while the server could be reached. */
   #refusals = 0
   #readyAt = 0
-  #stopPause = nothing
+  #stopPause = () => {}
   #stopWithdrawing: (() => void) | null = null
   #isClosed = false
 
@@ -60,10 +58,7 @@ export class JavaApplication {
     this.#address = address
     this.#owner = owner
     this.#handler = {
-      runtime: owner.runtime,
-      nextId: () => owner.nextId(),
-      answered: (id, body) => owner.answered(id, body),
-      called: (connection, id, call) => owner.called(connection, id, call),
+      ...owner,
       ready: (connection) => this.#ready(connection),
       closed: (connection, reason) => this.#closed(connection, reason)
     }

@@ -75,7 +75,7 @@ const nothing = () => {}
 
 export class JavaServer {
   readonly address: string
-  readonly place: Address
+  readonly endpoint: Address
   readonly #owner: JavaServerOwner
   readonly #applications = new Map<string, Entry>()
   readonly #clients = new Map<Client, Entry>()
@@ -96,9 +96,9 @@ export class JavaServer {
   trouble = 'it has not answered yet'
   version = 0
 
-  constructor(place: Address, owner: JavaServerOwner) {
-    this.address = formatAddress({ address: place.host, port: place.port })
-    this.place = place
+  constructor(endpoint: Address, owner: JavaServerOwner) {
+    this.address = formatAddress(endpoint)
+    this.endpoint = endpoint
     this.#owner = owner
     this.#lastId = owner.runtime.below(MAX_ID)
     this.#handler = {
@@ -108,8 +108,7 @@ export class JavaServer {
       called: (connection, id, call) => owner.called(this, connection, id, call)
     }
     // Its connection shows whether the server can be reached.
-    const { applicationId, transactionServiceGroup } = GATEWAY_CLIENT
-    this.#gateway = this.#create({ applicationId, transactionServiceGroup })
+    this.#gateway = this.#create(GATEWAY_CLIENT)
     this.#stopSweeping = every(owner.runtime, SWEEP_MS, () => this.#sweep())
   }
 
@@ -122,8 +121,9 @@ export class JavaServer {
     return this.#requests.size > 0 && this.#owner.runtime.steady() - this.#answeredAt > SILENT_MS
   }
 
-  #create(identity: Identity): JavaApplication {
-    return new JavaApplication(this.place, identity, {
+  #create({ applicationId, transactionServiceGroup }: Identity): JavaApplication {
+    const identity = { applicationId, transactionServiceGroup }
+    return new JavaApplication(this.endpoint, identity, {
       ...this.#handler,
       ready: (application) => this.#ready(application),
       lost: (application, connection, reason) => this.#lost(application, connection, reason),
@@ -137,7 +137,7 @@ export class JavaServer {
     const now = this.#owner.runtime.steady()
     if (more.size + 1 >= MAX_CONNECTIONS || now < entry.moreAt) return
     entry.moreAt = now + CONNECT_MS
-    const connection = new JavaConnection(this.place, application.identity, [], {
+    const connection = new JavaConnection(this.endpoint, application.identity, [], {
       ...this.#handler,
       ready: nothing,
       closed: () => {
@@ -165,8 +165,7 @@ export class JavaServer {
     let entry = this.#applications.get(key)
     if (!entry) {
       if (this.#applications.size >= MAX_APPLICATIONS) return this.#tooMany(client)
-      const { applicationId, transactionServiceGroup } = client
-      const application = this.#create({ applicationId, transactionServiceGroup })
+      const application = this.#create(client)
       this.#applications.set(key, (entry = { application, more: new Set(), moreAt: 0, clients: 0, stopTimer: nothing }))
     }
     if (!this.#gone.has(client)) {

@@ -1,4 +1,6 @@
-// Java servers that share their sessions, as one place where transactions are served: a single server, a Raft group, or servers with one database.
+// Java servers that share their sessions, as one upstream: a single server, a Raft group, or servers with one database.
+
+import { RecentMap } from '../../tc-core/base/collections.ts'
 import { type Logger, RateLimited } from '../../tc-core/base/logger.ts'
 import type { Runtime } from '../../tc-core/base/runtime.ts'
 import type { CallOutcome, Client, Downstream, LinkRequest } from '../../tc-core/link/contract.ts'
@@ -7,7 +9,6 @@ import { BranchStatus, BranchType, ResultCode } from '../../tc-core/wire/message
 import { BranchCommit, BranchRegister, GlobalBegin } from '../../tc-core/wire/messages/index.ts'
 import { prefixOf } from '../../tc-core/wire/xid.ts'
 import { endsTransaction } from '../clients/treatment.ts'
-import { BranchClients } from './branch-clients.ts'
 import { type AnyResult, answerFor, isNotLeader, succeeded } from './java-answer.ts'
 import type { JavaCall, JavaConnection } from './java-connection.ts'
 import { JavaServer } from './java-server.ts'
@@ -18,6 +19,8 @@ import { typeOf, xidOf } from './requests.ts'
 
 /** How long a Java server waits for an RM (ms). */
 const CALL_MS = 30_000
+/** The client of older branches is forgotten. Then any client of the application is called that serves the resource. */
+const MAX_BRANCHES = 100_000
 /** Addresses in XIDs. A server has one, and may have had others before. */
 const MAX_PREFIXES = 1_000
 /** At most one line in this time (ms): a group whose members disagree may lose its leader all the time. */
@@ -25,7 +28,7 @@ const NO_LEADER_LOG_MS = 10_000
 
 export interface JavaUpstreamOptions {
   readonly url: JavaUrl
-  /** The number under which the gateway knows this place. */
+  /** The number under which the gateway knows these servers. */
   readonly fragment: number
   readonly logger: Logger
   readonly runtime: Runtime
@@ -46,7 +49,8 @@ export class JavaUpstream {
   readonly #options: JavaUpstreamOptions
   readonly #servers: readonly JavaServer[]
   readonly #raft: RaftLeader | null
-  readonly #branches = new BranchClients()
+  /** The client that registered each branch. A Java server only knows the gateway, so its phase-two calls do not name the client. */
+  readonly #clientIds = new RecentMap<bigint, string>(MAX_BRANCHES)
   readonly #outcomes = new Outcomes()
   /** The server of each `host:port` that begins the XIDs of these servers. */
   readonly #prefixes = new Map<string, JavaServer | null>()
@@ -64,8 +68,8 @@ export class JavaUpstream {
     this.name = nameOf(url)
     this.#options = options
     this.#servers = url.servers.map(
-      (place) =>
-        new JavaServer(place, {
+      (endpoint) =>
+        new JavaServer(endpoint, {
           runtime,
           changed: (server, trouble) => this.#changed(server, trouble),
           refused: ({ address }, { applicationId, transactionServiceGroup }, reason) =>
@@ -82,7 +86,7 @@ export class JavaUpstream {
     )
     for (const prefix of url.xids) this.#prefixes.set(prefix, null)
     // Java writes IPv6 addresses without brackets.
-    for (const server of this.#servers) this.#prefixes.set(`${server.place.host}:${server.place.port}`, server)
+    for (const server of this.#servers) this.#prefixes.set(`${server.endpoint.host}:${server.endpoint.port}`, server)
     this.#raft =
       url.mode === 'raft'
         ? new RaftLeader(this.#servers, { runtime, leaderChanged: (leader) => this.#leaderChanged(leader) })
@@ -135,10 +139,13 @@ export class JavaUpstream {
   #changed(server: JavaServer, trouble: string): void {
     const { logger, runtime } = this.#options
     const { address } = server
-    if (trouble === '') this.reachedAt = runtime.steady()
-    if (trouble === '') logger.info({ address }, 'a Java server can be reached')
-    else logger.warn({ address, reason: trouble }, 'a Java server cannot be reached')
-    if (trouble !== '') this.#raft?.denied(server)
+    if (trouble === '') {
+      this.reachedAt = runtime.steady()
+      logger.info({ address }, 'a Java server can be reached')
+    } else {
+      logger.warn({ address, reason: trouble }, 'a Java server cannot be reached')
+      this.#raft?.denied(server)
+    }
     this.#update()
   }
 
@@ -192,7 +199,7 @@ export class JavaUpstream {
     this.#raft?.confirmed(server)
     if (succeeded(body)) {
       if (type === GlobalBegin.code) this.#remember(xid, server)
-      if (type === BranchRegister.code) this.#branches.registered(branchId!, request.client.clientId)
+      if (type === BranchRegister.code) this.#clientIds.set(branchId!, request.client.clientId)
       if (endsTransaction(type)) body = this.#outcomes.complete(type, xidOf(request), body)
     }
     request.answer(answerFor(request, result, body, server.version))
@@ -207,12 +214,12 @@ export class JavaUpstream {
     const downstream = this.#options.downstream()
     // A former leader would roll back what the new one has committed.
     if (!downstream || this.#raft?.excludes(server)) return void answer(RETRYABLE[kind])
-    const clientId = this.#branches.clientOf(branchId) ?? anyClientOf(connection.identity.applicationId)
+    const clientId = this.#clientIds.get(branchId) ?? anyClientOf(connection.identity.applicationId)
     const anyApplication = branchType === BranchType.AT
     const branch = { xid, branchId, branchType, resourceId, applicationData }
     const done = (outcome: CallOutcome) => {
       const branchStatus = typeof outcome === 'number' ? outcome : RETRYABLE[kind]
-      if (ENDED.has(branchStatus)) this.#branches.ended(branchId)
+      if (ENDED.has(branchStatus)) this.#clientIds.delete(branchId)
       this.#outcomes.answered(xid, branchStatus)
       return answer(branchStatus)
     }

@@ -4,7 +4,7 @@ import { type Address, formatAddress, parseAddress } from '../../tc-core/base/ad
 import { withoutLogin } from '../../tc-core/base/secrets.ts'
 
 /** How Seata's own servers store their sessions, and so which of them can serve a transaction. */
-export const JAVA_MODES = ['file', 'raft', 'db', 'redis'] as const
+const JAVA_MODES = ['file', 'raft', 'db', 'redis'] as const
 export type JavaMode = (typeof JAVA_MODES)[number]
 
 /** Whether the servers work with sessions in their own memory, and not with those in a shared store. */
@@ -26,7 +26,7 @@ export interface JavaUrl {
   readonly http: number
 }
 
-export const JAVA_URL_FORM = `java:MODE://HOST:PORT,HOST:PORT with MODE ${JAVA_MODES.join(', ')}, and optionally ?groups=NAME,NAME`
+const JAVA_URL_FORM = `java:MODE://HOST:PORT,HOST:PORT with MODE ${JAVA_MODES.join(', ')}, and optionally ?groups=NAME,NAME`
 
 /** Returns a text that says what is wrong if the URL is invalid. */
 export function parseJavaUrl(url: string): JavaUrl | string {
@@ -77,7 +77,7 @@ function decoded(text: string): string {
 
 /** What is wrong with several upstreams together: each transaction group and each server must belong to exactly one. */
 export function overlapsOf(urls: readonly JavaUrl[]): string[] {
-  const servers = urls.flatMap(({ servers }) => servers.map(({ host, port }) => formatAddress({ address: host, port })))
+  const servers = urls.flatMap(({ servers }) => servers.map(formatAddress))
   const groups = urls.flatMap(({ groups }) => (groups.length > 0 ? groups : ['']))
   return [
     ...repeated(servers).map((server) => `names the server ${server} more than once`),
@@ -95,5 +95,5 @@ function repeated(names: readonly string[]): string[] {
 
 /** The URL without its parameters, for people. */
 export function nameOf({ mode, servers }: Pick<JavaUrl, 'mode' | 'servers'>): string {
-  return `java:${mode}://${servers.map(({ host, port }) => formatAddress({ address: host, port })).join(',')}`
+  return `java:${mode}://${servers.map(formatAddress).join(',')}`
 }

@@ -1,7 +1,8 @@
 // Another gateway during a move, over HTTP.
 import type { GroupState, MovingGateway } from '../../tc-core/link/group-state.ts'
 import { PostFailed, signedPost } from '../http/signed-post.ts'
-import { GatewayGone, type GatewayPeer, type Survey } from './mover.ts'
+import type { Survey } from './move-plan.ts'
+import { GatewayGone, type GatewayPeer } from './mover.ts'
 import type { News } from './shared-resources.ts'
 
 export const MOVE_PATH = '/groups/move'

@@ -1,8 +1,21 @@
 // What a move would do, and its description for people.
-import { QUIET_MS } from '../../tc-core/link/group-state.ts'
+import { type GroupState, QUIET_MS } from '../../tc-core/link/group-state.ts'
 import { shownResource } from '../../tc-core/link/shown-resource.ts'
 import type { OpenTransactions } from '../java/open-transactions.ts'
-import type { Member } from './shared-resources.ts'
+import { type Member, type Use, unitOf } from './shared-resources.ts'
+
+/** What a gateway knows that matters for a move. */
+export interface Survey {
+  /** The upstreams that it is configured with, each with its groups. It must be the same at every gateway. */
+  readonly upstreams: readonly (readonly [name: string, groups: readonly string[]])[]
+  readonly uses: readonly Use[]
+  /** The groups whose transactions it has seen. */
+  readonly seen: readonly string[]
+  /** For how long it knows them, from its own transactions and from gateways that are older (ms). */
+  readonly learnedFor: number
+  /** Whether it takes the name of an upstream for all of its groups. Missing up to version 0.2. */
+  readonly movesUpstreams?: boolean
+}
 
 export interface Plan {
   readonly unit: readonly Member[]
@@ -25,6 +38,39 @@ export interface Plan {
 /** Whether a name among the groups of a move is that of Java servers. */
 export function isUpstream(name: string): boolean {
   return /^java:\w+:\/\//i.test(name)
+}
+
+/** @param configured the place of a group that was never moved */
+export function planOf(
+  groups: readonly string[],
+  to: string,
+  state: GroupState,
+  surveys: readonly Survey[],
+  configured: (group: string) => string
+): Omit<Plan, 'dead'> {
+  const moved = new Map(state.places)
+  const placeOf = (group: string): string => {
+    const place = isUpstream(group) ? group : configured(group)
+    return moved.get(group) ?? (isUpstream(place) ? (moved.get(place) ?? place) : place)
+  }
+  const isWhole = (place: string) => isUpstream(place) && groups.includes(place)
+  const uses = surveys.flatMap((survey) => survey.uses)
+  // Groups that lock rows are recorded by name too. So they stay moved for a gateway of version 0.2, and if the URL of their upstream is changed.
+  const known = [...moved.keys(), ...uses.map(([group]) => group)].filter((group) => isWhole(placeOf(group)))
+  const unit = unitOf([...groups, ...known], uses)
+  const moving = unit.map(({ group }) => group).filter((group) => placeOf(group) !== to)
+  const from = [...new Set(moving.map(placeOf))]
+  const keepsGroups = (place: string) => state.places.some(([group, at]) => at === place && !moving.includes(group))
+  const seen = new Set(surveys.flatMap((survey) => survey.seen))
+  return {
+    unit,
+    groups: moving,
+    from,
+    retiring: from.filter((place) => isUpstream(place) && moved.has(place) && !keepsGroups(place)),
+    unseen: groups.filter((group) => !seen.has(group) && !isUpstream(group)),
+    learnedFor: Math.max(0, ...surveys.map((survey) => survey.learnedFor)),
+    after: state.finished
+  }
 }
 
 export function* describe({ unit, groups, from, unseen, learnedFor }: Plan, to: string): Generator<string, void> {

@@ -11,21 +11,16 @@ import {
   NODES
 } from '../../tc-core/link/group-state.ts'
 import { type AskOpen, type OpenTransactions, type Purpose, sum } from '../java/open-transactions.ts'
-import { describe, forecast, isUpstream, type Plan, seconds, transactionsAre } from './move-plan.ts'
-import { type Use, unitOf } from './shared-resources.ts'
-
-/** What a gateway knows that matters for a move. */
-export interface Survey {
-  /** The upstreams that it is configured with, each with its groups. It must be the same at every gateway. */
-  readonly upstreams: readonly (readonly [name: string, groups: readonly string[]])[]
-  readonly uses: readonly Use[]
-  /** The groups whose transactions it has seen. */
-  readonly seen: readonly string[]
-  /** For how long it knows them, from its own transactions and from gateways that are older (ms). */
-  readonly learnedFor: number
-  /** Whether it takes the name of an upstream for all of its groups. Missing up to version 0.2. */
-  readonly movesUpstreams?: boolean
-}
+import {
+  describe,
+  forecast,
+  isUpstream,
+  type Plan,
+  planOf,
+  type Survey,
+  seconds,
+  transactionsAre
+} from './move-plan.ts'
 
 /** Another gateway, or this one. Both reject with a GatewayGone if its process has ended. */
 export interface GatewayPeer {
@@ -166,7 +161,7 @@ export class Mover {
     if (unknown !== undefined) throw new MoveRefused(`there is no upstream ${unknown}, only ${names.join(', ')}`)
     if (whole.length > 0 && to !== NODES) throw new MoveRefused(`all groups of an upstream can only move to ${NODES}`)
     if (!(await serves(to))) throw new MoveRefused(`no transaction can begin at ${to} now`)
-    const { gateways, places, finished } = await this.#read()
+    const state = await this.#read()
     const surveys: Survey[] = []
     const silent: string[] = []
     const dead = new Set<string>()
@@ -179,31 +174,9 @@ export class Mover {
         else silent.push(silence(gateway, error))
       }
     }
-    await Promise.all(gateways.map(ask))
+    await Promise.all(state.gateways.map(ask))
     if (silent.length > 0) throw new MoveRefused(silent.join('\n'))
-    const moved = new Map(places)
-    const placeOf = (group: string): string => {
-      const place = isUpstream(group) ? group : configured(group)
-      return moved.get(group) ?? (isUpstream(place) ? (moved.get(place) ?? place) : place)
-    }
-    const uses = surveys.flatMap((survey) => survey.uses)
-    // Groups that lock rows are recorded by name too. So they stay moved for a gateway of version 0.2, and if the URL of their upstream is changed.
-    const known = [...moved.keys(), ...uses.map(([group]) => group)].filter((group) => whole.includes(placeOf(group)))
-    const unit = unitOf([...groups, ...known], uses)
-    const moving = unit.map(({ group }) => group).filter((group) => placeOf(group) !== to)
-    const from = [...new Set(moving.map(placeOf))]
-    const keepsGroups = (place: string) => places.some(([group, at]) => at === place && !moving.includes(group))
-    const seen = new Set(surveys.flatMap((survey) => survey.seen))
-    return {
-      unit,
-      groups: moving,
-      from,
-      retiring: from.filter((place) => isUpstream(place) && moved.has(place) && !keepsGroups(place)),
-      unseen: groups.filter((group) => !seen.has(group) && !isUpstream(group)),
-      learnedFor: Math.max(0, ...surveys.map((survey) => survey.learnedFor)),
-      after: finished,
-      dead
-    }
+    return { ...planOf(groups, to, state, surveys, configured), dead }
   }
 
   #checked({ name }: MovingGateway, survey: Survey, movesUpstream: boolean): Survey {

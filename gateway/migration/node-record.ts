@@ -1,6 +1,6 @@
 // The record of transaction groups as the nodes of a cluster keep it, for gateways, which have no store.
 import type { GroupAnswer, GroupChange, GroupRecord, OpenInFragment } from '../../tc-core/link/group-state.ts'
-import { PostFailed, signedPost } from '../http/signed-post.ts'
+import { postToNode } from '../http/signed-post.ts'
 
 export const CHANGE_PATH = '/groups/change'
 export const OPEN_PATH = '/groups/open'
@@ -29,7 +29,7 @@ export class NodeRecord implements GroupRecord {
     let last = new Error('no node can be reached')
     for (const { http } of this.#nodes()) {
       try {
-        return await this.#post<GroupAnswer>(http, CHANGE_PATH, change)
+        return await postToNode<GroupAnswer>(http, CHANGE_PATH, change, this.#key, ANSWER_MS)
       } catch (error) {
         last = error as Error
       }
@@ -37,21 +37,11 @@ export class NodeRecord implements GroupRecord {
     throw last
   }
 
-  async #post<Answer>(node: string, path: string, body: object): Promise<Answer> {
-    try {
-      return await signedPost<Answer>(`http://${node}${path}`, body, this.#key, ANSWER_MS)
-    } catch (error) {
-      const isOld = error instanceof PostFailed && error.status === 404
-      const reason = isOld ? 'it has an older version, so upgrade it' : (error as Error).message
-      throw new Error(`the node at ${node} fails: ${reason}`)
-    }
-  }
-
   /** Each node counts what it leads. After a change of leader two may answer, and the one with the higher term is right. */
   async openTransactions(groups: readonly string[]): Promise<readonly OpenInFragment[]> {
     const leaders = this.#nodes().filter(({ leads }) => leads)
     const answers = await Promise.all(
-      leaders.map(({ http }) => this.#post<OpenInFragment[]>(http, OPEN_PATH, { groups }))
+      leaders.map(({ http }) => postToNode<OpenInFragment[]>(http, OPEN_PATH, { groups }, this.#key, ANSWER_MS))
     )
     const newest = new Map<number, OpenInFragment>()
     for (const count of answers.flat())

@@ -1,8 +1,10 @@
 // Several upstreams as one: our own nodes and any number of Java servers. Each transaction group belongs to one of them, and a transaction stays where
 // it began.
+
 import { RecentMap } from '../../tc-core/base/collections.ts'
 import type { Logger } from '../../tc-core/base/logger.ts'
 import type { Runtime } from '../../tc-core/base/runtime.ts'
+import { withDeadline } from '../../tc-core/base/timing.ts'
 import type { Client, Downstream, LinkRequest, Upstream } from '../../tc-core/link/contract.ts'
 import { type GroupRecord, NODES } from '../../tc-core/link/group-state.ts'
 import type { LockHomes } from '../../tc-core/link/lock-homes.ts'
@@ -25,7 +27,7 @@ export const FIRST_JAVA_FRAGMENT = MAX_FRAGMENT + 1
 /** The fragment of transactions whose upstream is not known yet. */
 const NOT_FOUND_YET = 2 * FIRST_JAVA_FRAGMENT
 /** How long an upstream may take to answer before groups move there (ms). */
-const ANSWER_MS = 2_000
+const PROBE_TIMEOUT_MS = 2_000
 /** For how many transactions the place is remembered at least. */
 const REMEMBERED = 10_000
 /** The length of an XID in the tables of Java servers. Longer ones can only be ours. */
@@ -138,6 +140,10 @@ export class Upstreams implements Upstream {
     return this.java.find(({ name }) => name === place)
   }
 
+  #nameAt(fragment: number): string {
+    return this.#at(fragment)?.name ?? NODES
+  }
+
   #fragmentOfJava(servers: JavaUpstream): number {
     return FIRST_JAVA_FRAGMENT + this.java.indexOf(servers)
   }
@@ -226,7 +232,7 @@ export class Upstreams implements Upstream {
     const group = begin.client.transactionServiceGroup
     const place = this.places.placeOf(group)
     if (place === null) return this.places.hold(begin)
-    if ((this.#at(begin.fragment)?.name ?? NODES) !== place) {
+    if (this.#nameAt(begin.fragment) !== place) {
       return begin.refuse(place === NODES || this.#javaAt(place) ? 'moved' : 'unavailable')
     }
     this.places.began(group)
@@ -238,7 +244,7 @@ export class Upstreams implements Upstream {
   }
 
   #tracked(begin: LinkRequest, ended?: (xid: string) => void): TrackedBegin {
-    const place = this.#at(begin.fragment)?.name ?? NODES
+    const place = this.#nameAt(begin.fragment)
     return new TrackedBegin(begin, (xid) => {
       if (xid !== '') this.#found.set(xid, place)
       ended?.(xid)
@@ -252,7 +258,7 @@ export class Upstreams implements Upstream {
   async #find(request: LinkRequest, unknown?: Buffer): Promise<void> {
     request.keep()
     const xid = xidOf(request)
-    const guessed = unknown && (this.#at(request.fragment)?.name ?? NODES)
+    const guessed = unknown && this.#nameAt(request.fragment)
     const places = [...this.javaInUse.map(({ name }) => name), ...(this.hasNodes ? [NODES] : [])]
     const asked = places.flatMap((place) => (place === guessed ? [] : this.#ask(place, xid)))
     // The first that has it ends the search: others may be frozen.
@@ -289,11 +295,8 @@ export class Upstreams implements Upstream {
   async servesAt(place: string): Promise<boolean> {
     const upstream = place === NODES ? this.#options.nodes : this.#javaAt(place)
     if (!upstream) return false
-    const late = Promise.withResolvers<'no answer'>()
-    const stop = this.#options.runtime.timer(ANSWER_MS, () => late.resolve('no answer'))
-    const answer = await Promise.race([findTransaction(upstream, 0, place === NODES ? '' : NO_XID), late.promise])
-    stop()
-    return answer !== 'no answer'
+    const answer = findTransaction(upstream, 0, place === NODES ? '' : NO_XID)
+    return (await withDeadline(this.#options.runtime, PROBE_TIMEOUT_MS, answer, () => 'no answer')) !== 'no answer'
   }
 
   /** Why transactions of some groups cannot begin, in words: for example, they were moved to an upstream which this gateway does not have. */

@@ -16,13 +16,13 @@ import * as f from '../../tc-core/link/link-frames.ts'
 import { type LockHomes, lockHomes, tablesHaveHomes } from '../../tc-core/link/lock-homes.ts'
 import { OLDEST_PROTOCOL, Protocol } from '../../tc-core/link/protocol.ts'
 import { storeIdOf } from '../../tc-core/link/store-id.ts'
-import { ResourceList } from '../../tc-core/wire/resource-list.ts'
 import { type ClusterView, totalOf } from './cluster-view.ts'
 import { HotNode } from './hot-node.ts'
+import { Leaders } from './leaders.ts'
 import { LoadShares } from './load-shares.ts'
 import { NodeLink, type NodeLinkOwner } from './node-link.ts'
 import { AddedFragments, type OpenFragments, openFragments } from './open-fragments.ts'
-import { resourceFrames } from './resource-frames.ts'
+import { ServedResources } from './served-resources.ts'
 import { firstChoice, wasMistake } from './store-choice.ts'
 
 export interface LinksOptions {
@@ -61,28 +61,20 @@ const CHECK_MS = 1_000
 const TIE =
   'the nodes have different stores: correct the option kv of one of them, or name the right store with storeId'
 
-interface Leader {
-  readonly link: NodeLink
-  readonly term: number
-}
-
 export class Links implements Upstream, NodeLinkOwner {
   downstream: Downstream | null = null
   readonly identity: LinkIdentity
   readonly runtime: Runtime
   readonly #options: LinksOptions
   readonly #links = new Map<string, NodeLink>()
-  readonly #leaders = new Map<number, Leader>()
-  /** The fragments that have had a leader. */
-  readonly #wereLed = new Set<number>()
-  /** The resources that each RM connection serves. Every node is told of them. */
-  readonly #rms = new Map<string, ResourceList>()
+  readonly #leaders = new Leaders(this.#links)
+  readonly #rms = new ServedResources()
   #view: ClusterView = { born: '', version: -1, fragments: 0, lockParts: 0, members: [] }
   #open: OpenFragments = { all: [], roomy: [], closest: [] }
   tableHomes: LockHomes | null = null
   readonly #added: AddedFragments
   readonly #shares = new LoadShares()
-  readonly #hot = new HotNode((fragment) => this.#leaders.get(fragment)?.link)
+  readonly #hot = new HotNode((fragment) => this.#leaders.of(fragment))
   #closed = false
   /** When a node first reported its cluster (steady ms). */
   #firstViewAt: number | null = null
@@ -125,13 +117,17 @@ export class Links implements Upstream, NodeLinkOwner {
     for (const link of this.#links.values()) link.close()
   }
 
+  get #all(): NodeLink[] {
+    return [...this.#links.values()]
+  }
+
   get view(): ClusterView {
     return this.#view
   }
 
   /** The state of every link. */
   get state(): LinkState[] {
-    return [...this.#links.values()].map(({ node, address, isUp, relay, terms }) => ({
+    return this.#all.map(({ node, address, isUp, relay, terms }) => ({
       node,
       address,
       up: isUp,
@@ -144,20 +140,20 @@ export class Links implements Upstream, NodeLinkOwner {
   get leaders(): { fragment: number; leader: string | null }[] {
     return Array.from({ length: totalOf(this.#view) }, (_, fragment) => ({
       fragment,
-      leader: this.#leaders.get(fragment)?.link.node ?? null
+      leader: this.#leaders.of(fragment)?.node ?? null
     }))
   }
 
   /** The fragments that have too few replicas, as their leaders reported last. */
   get missingReplicas(): f.MissingReplicas[] {
-    return this.leaders.flatMap(({ fragment }) => this.#leaders.get(fragment)?.link.loads.get(fragment)?.missing ?? [])
+    return this.leaders.flatMap(({ fragment }) => this.#leaders.of(fragment)?.loads.get(fragment)?.missing ?? [])
   }
 
   troubles(): string[] {
     if (this.#isTied) return [TIE]
     if (this.#view.fragments === 0) return ['no node has been reached yet', ...this.#refusals.values()]
     // A fragment that has just been added gets its first leader soon, and nobody needs it before.
-    const isNew = (fragment: number) => fragment >= this.#view.fragments && !this.#wereLed.has(fragment)
+    const isNew = (fragment: number) => fragment >= this.#view.fragments && !this.#leaders.wereLed.has(fragment)
     const leaderless = this.leaders.flatMap(({ fragment, leader }) =>
       leader === null && !isNew(fragment) ? [`fragment ${fragment}: it has no leader`] : []
     )
@@ -188,13 +184,13 @@ export class Links implements Upstream, NodeLinkOwner {
 
   gatewaysChanged(): void {
     const { name } = this.#options
-    const places = new Map<string, GatewayAddress>(this.#ownAddress ? [[name, this.#ownAddress]] : [])
+    const byName = new Map<string, GatewayAddress>(this.#ownAddress ? [[name, this.#ownAddress]] : [])
     for (const { gateways } of this.#links.values()) {
-      for (const place of gateways) if (place.name !== name) places.set(place.name, place)
+      for (const gateway of gateways) if (gateway.name !== name) byName.set(gateway.name, gateway)
     }
-    const [first, ...others] = places.values()
+    const [first, ...others] = byName.values()
     const list = first ? [first, ...others.sort((a, b) => (a.name < b.name ? -1 : 1))] : []
-    const up = new Set([...this.#links.values()].flatMap(({ isUp, address }) => (isUp ? address : [])))
+    const up = new Set(this.#all.flatMap(({ isUp, address }) => (isUp ? address : [])))
     const learners = this.#view.members.filter(({ role, link }) => role === 'learner' && up.has(link)).length
     if (JSON.stringify(list) === JSON.stringify(this.#gateways) && learners === this.learners) return
     this.#gateways = list
@@ -210,14 +206,9 @@ export class Links implements Upstream, NodeLinkOwner {
   up(link: NodeLink): void {
     this.reachedAt = this.runtime.steady()
     this.#refusals.delete(link.address)
-    if (this.#ownAddress) {
-      const { transaction, control } = this.#ownAddress
-      link.send({ type: f.GatewayAt.code, transaction, control })
-    }
+    if (this.#ownAddress) link.send({ type: f.GatewayAt.code, ...this.#ownAddress })
     this.#options.logger.info({ node: link.node, address: link.address }, 'the link to a node is up')
-    for (const [clientId, resources] of this.#rms) {
-      for (const resourceIds of resourceFrames(resources)) link.send({ type: f.RmServes.code, clientId, resourceIds })
-    }
+    for (const frame of this.#rms.frames()) link.send(frame)
     this.#prune()
     this.gatewaysChanged()
   }
@@ -225,7 +216,7 @@ export class Links implements Upstream, NodeLinkOwner {
   /** The nodes take turns as the relay: one of them may not reach the other node either. */
   relayFor(link: NodeLink): string | undefined {
     const canRelay = (l: NodeLink) => l !== link && l.isUp && !l.isQuiet && l.relay === undefined
-    const others = [...this.#links.values()].filter(canRelay)
+    const others = this.#all.filter(canRelay)
     return others[this.#relayTurn++ % others.length]?.address
   }
 
@@ -236,71 +227,49 @@ export class Links implements Upstream, NodeLinkOwner {
 
   down(link: NodeLink, reason: string): void {
     this.#options.logger.warn({ node: link.node, address: link.address, reason }, 'the link to a node is down')
-    this.#updateLeaders(link)
+    this.leadsChanged(link)
     this.gatewaysChanged()
     this.#redialWhenAlone()
   }
 
-  /** All nodes may have moved. The configured addresses may be names that lead to their new places, so they are dialled until a node answers. */
+  /** All nodes may have moved. The configured addresses may be names that lead to their new addresses, so they are dialled until a node answers. */
   #redialWhenAlone(): void {
-    if (!this.#closed && ![...this.#links.values()].some(({ isUp }) => isUp)) this.#redial()
-  }
-
-  leadsChanged(link: NodeLink): void {
-    this.#updateLeaders(link)
+    if (!this.#closed && !this.#all.some(({ isUp }) => isUp)) this.#redial()
   }
 
   /** Updates the routes after a node's report changed. */
-  #updateLeaders(changed: NodeLink): void {
-    const touched = new Set<number>(changed.terms.keys())
-    for (const [fragment, { link }] of this.#leaders) if (link === changed) touched.add(fragment)
-    for (const fragment of touched) this.#updateRoute(fragment)
-    if (touched.size === 0) return
-    this.#updateOpenFragments()
-    for (const fragment of touched) this.downstream?.servingChanged(fragment)
+  leadsChanged(link: NodeLink): void {
+    const touched = this.#leaders.fragmentsOf(link)
+    for (const fragment of touched) this.#leaders.update(fragment, this.#view.born)
+    if (touched.length > 0) this.#routesChanged(touched)
   }
 
-  /** The highest term wins. Returns false if the route was right already. */
-  #updateRoute(fragment: number): boolean {
-    const before = this.#leaders.get(fragment)
-    let best: Leader | undefined
-    for (const link of this.#links.values()) {
-      const term = link.born === this.#view.born ? link.terms.get(fragment) : undefined
-      if (term !== undefined && (best === undefined || term > best.term)) best = { link, term }
-    }
-    if (best?.link === before?.link && best?.term === before?.term) return false
-    if (best) {
-      this.#leaders.set(fragment, best)
-      this.#wereLed.add(fragment)
-    } else this.#leaders.delete(fragment)
-    // Requests to other nodes are retried, also if a former leader has already reported that it no longer leads.
-    if (best) for (const link of this.#links.values()) if (link !== best.link) link.giveUp(fragment)
-    return true
+  #routesChanged(fragments: readonly number[]): void {
+    this.#updateOpenFragments()
+    for (const fragment of fragments) this.downstream?.servingChanged(fragment)
   }
 
   /** Routes must not depend on every change being reported at once and in order. */
   #check(): void {
     this.#redialWhenAlone()
     if (this.#view.born === '' && !this.#options.storeId) this.#chooseStore()
-    const fragments = new Set(this.#leaders.keys())
-    for (const { terms } of this.#links.values()) for (const fragment of terms.keys()) fragments.add(fragment)
-    const wrong = [...fragments].filter((fragment) => this.#updateRoute(fragment))
+    const wrong = this.#leaders.fragmentsOf().filter((fragment) => this.#leaders.update(fragment, this.#view.born))
     if (wrong.length === 0) return
     this.mismatches += wrong.length
     this.#options.logger.warn({ fragments: wrong }, 'wrong routes were corrected')
-    this.#updateOpenFragments()
-    for (const fragment of wrong) this.downstream?.servingChanged(fragment)
+    this.#routesChanged(wrong)
   }
 
   /** Makes a route wrong, for tests. */
   corrupt(fragment: number, node: string): void {
-    const link = [...this.#links.values()].find((other) => other.node === node)
-    if (link) this.#leaders.set(fragment, { link, term: Number.MAX_SAFE_INTEGER })
-    else this.#leaders.delete(fragment)
+    this.#leaders.set(
+      fragment,
+      this.#all.find((link) => link.node === node)
+    )
   }
 
   loadsChanged(link: NodeLink): void {
-    this.#shares.sample(link, [...this.#links.values()])
+    this.#shares.sample(link, this.#all)
     for (const { misplaced = [] } of link.loads.values()) this.downstream?.begins?.learnHomes(misplaced)
     this.#updateOpenFragments()
   }
@@ -310,7 +279,7 @@ export class Links implements Upstream, NodeLinkOwner {
   }
 
   takes(fragment: number, waiting: number): boolean {
-    return this.#shares.takes(this.#leaders.get(fragment)?.link, waiting)
+    return this.#shares.takes(this.#leaders.of(fragment), waiting)
   }
 
   fragmentFor(home: number): number {
@@ -319,7 +288,7 @@ export class Links implements Upstream, NodeLinkOwner {
   }
 
   #updateOpenFragments(): void {
-    const leaderOf = (fragment: number) => this.#leaders.get(fragment)?.link
+    const leaderOf = (fragment: number) => this.#leaders.of(fragment)
     const open = openFragments(this.#view, this.#added.known, leaderOf, this.#options.ownNode?.name)
     this.#hot.fragmentsChanged(open.roomy)
     if (JSON.stringify(open) === JSON.stringify(this.#open)) return
@@ -340,7 +309,7 @@ export class Links implements Upstream, NodeLinkOwner {
   }
 
   #chooseStore(): void {
-    const links = [...this.#links.values()]
+    const links = this.#all
     const reports = links.map(({ address, view, born, isUp, isRefused }) => ({
       address,
       isRefused,
@@ -359,7 +328,7 @@ export class Links implements Upstream, NodeLinkOwner {
   #adopt(view: ClusterView): void {
     const known = this.#view
     this.#view = view
-    if (view.born !== known.born) for (const other of this.#links.values()) this.#updateLeaders(other)
+    if (view.born !== known.born) for (const other of this.#links.values()) this.leadsChanged(other)
     this.#added.see(view)
     this.identity.protocol.inUse = view.protocol ?? OLDEST_PROTOCOL
     if (view.born !== known.born || view.fragments !== known.fragments)
@@ -369,7 +338,7 @@ export class Links implements Upstream, NodeLinkOwner {
     this.#updateOpenFragments()
     // Also if the open fragments are the same: requests must not go to a fragment that is gone.
     if (totalOf(view) !== totalOf(known)) this.downstream?.fragmentsChanged()
-    for (const fragment of this.#wereLed) if (fragment >= totalOf(view)) this.#wereLed.delete(fragment)
+    for (const fragment of this.#leaders.wereLed) if (fragment >= totalOf(view)) this.#leaders.wereLed.delete(fragment)
     this.gatewaysChanged()
   }
 
@@ -394,9 +363,7 @@ export class Links implements Upstream, NodeLinkOwner {
   #prune(): void {
     const { members } = this.#view
     const addresses = new Set(members.map((member) => member.link))
-    const reached = new Set(
-      [...this.#links.values()].flatMap((l) => (l.isUp && addresses.has(l.address) ? l.node : []))
-    )
+    const reached = new Set(this.#all.flatMap((l) => (l.isUp && addresses.has(l.address) ? l.node : [])))
     for (const [address, link] of this.#links) {
       const { node, born } = link
       // A node that has not reported its cluster yet may be about to join.
@@ -414,27 +381,23 @@ export class Links implements Upstream, NodeLinkOwner {
   }
 
   request(request: LinkRequest): void {
-    const leader = this.#leaders.get(request.fragment)
+    const leader = this.#leaders.of(request.fragment)
     const { ownNode } = this.#options
-    if (ownNode && leader?.link.node === ownNode.name && ownNode.takes(request)) return
-    if (!leader?.link.request(request)) request.refuse('unavailable')
+    if (ownNode && leader?.node === ownNode.name && ownNode.takes(request)) return
+    if (!leader?.request(request)) request.refuse('unavailable')
   }
 
   rmServes({ clientId }: Client, resourceIds: readonly string[]): void {
-    let resources = this.#rms.get(clientId)
-    if (!resources) this.#rms.set(clientId, (resources = new ResourceList()))
-    resources.add(resourceIds)
-    this.#broadcast({ type: f.RmServes.code, clientId, resourceIds: resourceIds.join(',') })
+    this.#broadcast(this.#rms.add(clientId, resourceIds))
   }
 
   rmDrops({ clientId }: Client, resourceIds: readonly string[]): void {
-    this.#rms.get(clientId)?.drop(resourceIds)
-    this.#broadcast({ type: f.RmDrops.code, clientId, resourceIds: resourceIds.join(',') })
+    this.#broadcast(this.#rms.drop(clientId, resourceIds))
   }
 
   clientGone(client: Client): void {
     for (const link of this.#links.values()) link.clientGone(client)
-    if (this.#rms.delete(client.clientId)) this.#broadcast({ type: f.RmGone.code, clientId: client.clientId })
+    if (this.#rms.remove(client.clientId)) this.#broadcast({ type: f.RmGone.code, clientId: client.clientId })
   }
 
   #broadcast(frame: f.LinkFrame): void {
@@ -446,7 +409,7 @@ export class Links implements Upstream, NodeLinkOwner {
   }
 
   serves(fragment: number): boolean {
-    return this.#leaders.get(fragment)?.link.isUp ?? false
+    return this.#leaders.of(fragment)?.isUp ?? false
   }
 
   exists(fragment: number): boolean {

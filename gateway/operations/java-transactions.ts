@@ -1,5 +1,7 @@
 // The live transactions at Java servers, as the console of these servers lists them. They can only be shown: the Java servers decide about them.
+
 import type { Clock } from '../../tc-core/base/runtime.ts'
+import { withDeadline } from '../../tc-core/base/timing.ts'
 import { type BranchDetail, stageOf, type TransactionDetail } from '../../tc-core/link/operator.ts'
 import { shownResource } from '../../tc-core/link/shown-resource.ts'
 import { BranchStatus, statusName } from '../../tc-core/wire/messages/codes.ts'
@@ -8,8 +10,8 @@ import type { JavaSessions } from '../java/java-console.ts'
 
 /** How long a list is used again (ms): a page asks every second. */
 const FRESH_MS = 2_000
-/** How long somebody waits for a list (ms). It is still read after that, for the next one. */
-const PATIENCE_MS = 1_000
+/** How long a request waits for a list (ms). The reading goes on after that, and a later request gets its result. */
+const WAIT_MS = 1_000
 /** Characters of a branch's application data. */
 const MAX_DATA = 1_000
 
@@ -69,10 +71,13 @@ class CachedList {
     const clock = this.#clock
     if (clock.steady() - this.#readAt < FRESH_MS) return this.#last
     this.#reading ??= this.#read()
-    if (!this.#isSlow) {
-      const late = clock.sleep(PATIENCE_MS).then(() => true)
-      this.#isSlow = await Promise.race([this.#reading.then(() => false), late])
-    }
+    if (!this.#isSlow)
+      this.#isSlow = await withDeadline(
+        clock,
+        WAIT_MS,
+        this.#reading.then(() => false),
+        () => true
+      )
     return this.#last
   }
 
@@ -100,7 +105,7 @@ class CachedList {
       ({ sessions }) => this.#details(sessions).find((one) => one.xid === xid) ?? null,
       () => null
     )
-    return Promise.race([asked, this.#clock.sleep(PATIENCE_MS).then(() => null)])
+    return withDeadline(this.#clock, WAIT_MS, asked, () => null)
   }
 
   #details(sessions: readonly JavaSession[]): TransactionDetail[] {

@@ -1,4 +1,4 @@
-// An alert, and what a format has to know to send one. docs/alerts.md explains the fields.
+// An alert, as the format `json` sends it. docs/alerts.md explains the fields.
 
 export interface Alert {
   readonly id: string
@@ -14,30 +14,4 @@ export interface Alert {
   readonly count: number
   readonly sender: string
   readonly console?: string
-}
-
-export interface Attempt {
-  /** A copy, which the format may change. */
-  readonly url: URL
-  /** Empty: the alert is not signed. */
-  readonly secret: string
-  /** Unix ms. */
-  readonly now: number
-}
-
-export interface Posting {
-  readonly body: string
-  readonly headers?: Readonly<Record<string, string>>
-}
-
-export interface Format {
-  /** The URLs of the service itself. Never those that a receiver of our own JSON could have. */
-  readonly address?: RegExp
-  readonly isSigned?: true
-  /** The first of these fields that the answer has is 0 if the alert was accepted. Without any, the HTTP status tells it. */
-  readonly codeFields?: readonly string[]
-  /** The receiver forgets open problems unless they are repeated this often (ms). */
-  readonly repeatMs?: number
-  /** Called for each attempt, because signatures expire. */
-  posting(alert: Alert, attempt: Attempt): Posting
 }

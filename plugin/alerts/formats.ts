@@ -3,7 +3,7 @@
 import { createHmac } from 'node:crypto'
 import { bareSecret } from '../../tc-core/base/secrets.ts'
 import { FORMAT_NAMES, type FormatName } from '../config/options/alerts.ts'
-import type { Format } from './alert.ts'
+import type { Alert } from './alert.ts'
 import { chatText, withoutMarkup } from './chat-text.ts'
 
 /** Slack asks for at most 4,000 characters. DingTalk and Feishu take bodies of 20,000 bytes, which this does not reach even if JSON escapes all of it. */
@@ -12,6 +12,32 @@ const WECOM_BYTES = 2_048
 const REPEAT_MS = 60_000
 /** Alertmanager resolves an alert that is not repeated for this long (ms), for example because the whole cluster was restarted. */
 const EXPIRY_MS = 5 * REPEAT_MS
+
+interface Attempt {
+  /** A copy, which the format may change. */
+  readonly url: URL
+  /** Empty: the alert is not signed. */
+  readonly secret: string
+  /** Unix ms. */
+  readonly now: number
+}
+
+interface Posting {
+  readonly body: string
+  readonly headers?: Readonly<Record<string, string>>
+}
+
+interface Format {
+  /** The URLs of the service itself. Never those that a receiver of our own JSON could have. */
+  readonly address?: RegExp
+  readonly isSigned?: true
+  /** The first of these fields that the answer has is 0 if the alert was accepted. Without any, the HTTP status tells it. */
+  readonly codeFields?: readonly string[]
+  /** The receiver forgets open problems unless they are repeated this often (ms). */
+  readonly repeatMs?: number
+  /** Called for each attempt, because signatures expire. */
+  posting(alert: Alert, attempt: Attempt): Posting
+}
 
 const json: Format = {
   isSigned: true,

@@ -1,5 +1,6 @@
 // The problems of a cluster, as one of its nodes sees them. What only one node can see, it tells the others, so that one node can report everything.
 
+import { fieldsOf } from '../../tc-core/base/http-client.ts'
 import type { ClusterStatus } from '../../tc-core/cluster/admin/cluster-status.ts'
 import type { ClusterNode, ClusterNodeHealth } from '../../tc-core/node/cluster-node.ts'
 import type { AlertSource } from './alerts.ts'
@@ -103,11 +104,7 @@ function findingOf(kind: Kind, fragment: number, detail: string): Finding {
 
 /** Another version may send something else: what is not understood is left out. */
 function read(json: string): Shared {
-  let shared: Partial<Shared> | null = null
-  try {
-    shared = JSON.parse(json)
-  } catch {}
-  const { sends, findings, told } = shared ?? {}
+  const { sends, findings, told } = fieldsOf<Shared>(json)
   const list: readonly (Partial<Told> | null)[] = Array.isArray(told) ? told : []
   return {
     sends: sends === true,

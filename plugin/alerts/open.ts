@@ -7,7 +7,7 @@ import type { Config } from '../config/config.ts'
 import { type AlertSource, Alerts } from './alerts.ts'
 import { GatewaySource, type GatewaySourceOptions } from './gateway-source.ts'
 import { NodeSource, type NodeSourceOptions } from './node-source.ts'
-import { ProcessSource } from './process-source.ts'
+import { processSource } from './process-source.ts'
 import { TroubledTransactions } from './transactions.ts'
 
 interface Common {
@@ -47,7 +47,7 @@ export function alertsOfCoordinator(
     return 'nodes' in health ? health.nodes : []
   }
   const source = answers
-    ? new ProcessSource({ fragments, transactions, store: { answers, starting, since: performance.now() } })
+    ? processSource({ fragments, transactions, store: { answers, starting, since: performance.now() } })
     : new GatewaySource({ name, nodes, others })
   return alertsOf(options, {
     ...{ name, source, console: () => config.consoleUrl || console() },

@@ -5,28 +5,20 @@ import { type StoreState, saturated, storeFindings, unlessRoom } from './finding
 import type { Finding } from './kinds.ts'
 import type { TroubledTransactions } from './transactions.ts'
 
-export interface ProcessSourceOptions {
+export function processSource(options: {
   readonly fragments: () => NodeHealth['fragments']
   readonly store: StoreState
   readonly transactions: TroubledTransactions
-}
-
-export class ProcessSource implements AlertSource {
-  readonly #options: ProcessSourceOptions
-  readonly #others = new Map()
-
-  constructor(options: ProcessSourceOptions) {
-    this.#options = options
-  }
-
-  look() {
-    const { store, transactions } = this.#options
-    const fragments = this.#options.fragments()
-    const outage = storeFindings(store, 'this process')
-    const findings = [...outage, ...transactions.findings, ...saturated(fragments)]
-    // Without the store, no fragment can have a leader.
-    if (outage.length === 0) findings.push(...fragments.flatMap(leaderless))
-    return { findings: unlessRoom(findings, fragments.length), speaks: true, others: this.#others }
+}): AlertSource {
+  return {
+    look() {
+      const fragments = options.fragments()
+      const outage = storeFindings(options.store, 'this process')
+      const findings = [...outage, ...options.transactions.findings, ...saturated(fragments)]
+      // Without the store, no fragment can have a leader.
+      if (outage.length === 0) findings.push(...fragments.flatMap(leaderless))
+      return { findings: unlessRoom(findings, fragments.length), speaks: true, others: new Map() }
+    }
   }
 }
 

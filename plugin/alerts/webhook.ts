@@ -1,7 +1,9 @@
 // Sends alerts to the receiver that the operator has configured: one after the other, and again until it accepts them. Nothing waits for it.
+
 import { randomUUID } from 'node:crypto'
 import type { Logger } from '../../tc-core/base/logger.ts'
 import { type Clock, systemRuntime } from '../../tc-core/base/runtime.ts'
+import { backoff, pause } from '../../tc-core/base/timing.ts'
 import type { Alert } from './alert.ts'
 import { type Destination, deliver, type Outcome, unusedSecret } from './delivery.ts'
 import { formatOf } from './formats.ts'
@@ -27,7 +29,6 @@ export class Webhook {
   #failures = 0
   /** Of the last attempt. */
   #summary = ''
-  #wake = () => {}
 
   constructor(options: WebhookOptions) {
     this.#options = options
@@ -44,24 +45,25 @@ export class Webhook {
   }
 
   async #sendAll(): Promise<void> {
+    const { signal } = this.#closing
     this.#isSending = true
-    while (this.#waiting.size > 0 && !this.#closing.signal.aborted) {
+    while (this.#waiting.size > 0 && !signal.aborted) {
       const [problem, alert] = this.#waiting.entries().next().value!
-      const outcome = await deliver(this.#options, alert, this.#clock.now(), this.#closing.signal)
+      const outcome = await deliver(this.#options, alert, this.#clock.now(), signal)
       if (this.#waiting.get(problem) === alert) {
         this.#waiting.delete(problem)
         // At the end: the receiver may dislike only this one.
         if (!outcome.isAccepted) this.#waiting.set(problem, alert)
       }
-      if (this.#closing.signal.aborted) break
-      this.#noted(outcome)
-      if (!outcome.isAccepted) await this.#pause()
+      if (signal.aborted) break
+      this.#logOutcome(outcome)
+      if (!outcome.isAccepted) await pause(this.#clock, backoff(this.#failures, MIN_PAUSE_MS, MAX_PAUSE_MS), signal)
     }
     this.#isSending = false
   }
 
   /** Logs the first failure, each failure of another kind, and the end of the failures. */
-  #noted({ isAccepted, summary, text }: Outcome): void {
+  #logOutcome({ isAccepted, summary, text }: Outcome): void {
     const { logger } = this.#options
     if (isAccepted && this.#failures > 0)
       logger.info({ attempts: this.#failures + 1 }, 'the receiver of alerts accepts them again')
@@ -74,20 +76,8 @@ export class Webhook {
     this.#failures = isAccepted ? 0 : this.#failures + 1
   }
 
-  #pause(): Promise<void> {
-    const ms = Math.min(MIN_PAUSE_MS * 2 ** (this.#failures - 1), MAX_PAUSE_MS)
-    return new Promise((resolve) => {
-      const stop = this.#clock.timer(ms, resolve)
-      this.#wake = () => {
-        stop()
-        resolve()
-      }
-    })
-  }
-
   /** What is not delivered by now is dropped. */
   close(): void {
     this.#closing.abort()
-    this.#wake()
   }
 }

@@ -14,8 +14,10 @@ export function parseAddress(text: string): Address | null {
   return host !== '' && Number.isInteger(port) && port >= 0 && port <= 65535 ? { host, port } : null
 }
 
-export function formatAddress({ address, port }: { readonly address: string; readonly port: number }): string {
-  return address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`
+/** Also takes the form in which sockets report their address. */
+export function formatAddress(at: Address | { readonly address: string; readonly port: number }): string {
+  const host = 'host' in at ? at.host : at.address
+  return host.includes(':') ? `[${host}]:${at.port}` : `${host}:${at.port}`
 }
 
 /** An address that others can connect to: `listens` itself, or, if that means all interfaces, the first external IPv4 address of this machine. */

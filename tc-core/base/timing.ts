@@ -27,3 +27,12 @@ export function withDeadline<T, Late = undefined>(
 export function backoff(failures: number, firstMs: number, maxMs: number): number {
   return failures < 1 ? 0 : Math.min(firstMs * 2 ** (failures - 1), maxMs)
 }
+
+/** Resolves after `ms`, or as soon as the signal is aborted. */
+export function pause(clock: Pick<Clock, 'timer'>, ms: number, signal: AbortSignal): Promise<void> {
+  if (signal.aborted) return Promise.resolve()
+  const { promise, resolve } = Promise.withResolvers<void>()
+  const abort = () => resolve()
+  signal.addEventListener('abort', abort)
+  return withDeadline(clock, ms, promise).finally(() => signal.removeEventListener('abort', abort))
+}

@@ -24,7 +24,7 @@ export function openConsul(url: RegistryUrl, { transaction: { host, port } }: En
     Address: host,
     Port: port,
     Check: {
-      TCP: formatAddress({ address: host, port }),
+      TCP: formatAddress({ host, port }),
       Interval: '10s',
       Timeout: '1s',
       DeregisterCriticalServiceAfter: '20s',

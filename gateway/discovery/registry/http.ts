@@ -47,9 +47,7 @@ export class HttpServers {
     const { tls, servers, path } = url
     this.#url = url
     const scheme = tls ? 'https' : 'http'
-    this.#bases = servers.map(
-      ({ host, port }) => `${scheme}://${formatAddress({ address: host, port })}${path && `/${path}`}`
-    )
+    this.#bases = servers.map((server) => `${scheme}://${formatAddress(server)}${path && `/${path}`}`)
     this.#login = login
     this.#answerMs = answerMs
   }

@@ -1,5 +1,8 @@
 // Keeps the gateway registered in one registry, whatever happens to the registry. It logs changes, not attempts.
+
 import type { Logger } from '../../../tc-core/base/logger.ts'
+import { systemRuntime } from '../../../tc-core/base/runtime.ts'
+import { backoff, pause } from '../../../tc-core/base/timing.ts'
 import { KINDS } from './kinds.ts'
 import {
   type Entry,
@@ -35,8 +38,7 @@ export class Registration {
   #trouble: string | null = null
   /** Why it failed since it was last registered. */
   readonly #reasons = new Set<string>()
-  #stopped = false
-  #wake = () => {}
+  readonly #stopping = new AbortController()
   #running: Promise<void> = Promise.resolve()
 
   constructor(url: RegistryUrl, logger: Logger, load: () => Promise<OpenRegistry> = KINDS[url.kind]!.load) {
@@ -55,7 +57,8 @@ export class Registration {
 
   async #run(entry: Entry): Promise<void> {
     let failures = 0
-    while (!this.#stopped) {
+    const { signal } = this.#stopping
+    while (!signal.aborted) {
       try {
         this.#registry ??= (await this.#load())(this.#url, entry)
         await this.#registry.keep()
@@ -64,20 +67,9 @@ export class Registration {
       } catch (error) {
         this.#failed(error as Error, failures++)
       }
-      const pause =
-        failures > 0 ? Math.min(FIRST_PAUSE_MS * 2 ** (failures - 1), LONGEST_PAUSE_MS) : this.#registry!.period
-      if (!this.#stopped) await this.#sleep(pause)
+      const ms = backoff(failures, FIRST_PAUSE_MS, LONGEST_PAUSE_MS) || this.#registry!.period
+      await pause(systemRuntime, ms, signal)
     }
-  }
-
-  #sleep(ms: number): Promise<void> {
-    return new Promise((resolve) => {
-      const timer = setTimeout(resolve, ms)
-      this.#wake = () => {
-        clearTimeout(timer)
-        resolve()
-      }
-    })
   }
 
   #succeeded(): void {
@@ -102,8 +94,7 @@ export class Registration {
 
   /** Removes the entry. Resolves when the registry has confirmed that, or has failed to. */
   async stop(): Promise<void> {
-    this.#stopped = true
-    this.#wake()
+    this.#stopping.abort()
     await this.#running
     const wasRegistered = this.#registered
     this.#registered = false

@@ -1,6 +1,9 @@
 // Registers the gateway in service registries, as a Seata server registers itself, so that clients find it without a change.
+
 import { parseAddress } from '../../../tc-core/base/address.ts'
 import type { Logger } from '../../../tc-core/base/logger.ts'
+import { systemRuntime } from '../../../tc-core/base/runtime.ts'
+import { withDeadline } from '../../../tc-core/base/timing.ts'
 import { type Family, gauge } from '../../../tc-core/telemetry/metrics.ts'
 import { Registration, type RegistrationHealth } from './registration.ts'
 import { parseRegistryUrl } from './url.ts'
@@ -42,12 +45,7 @@ export class Registries {
 
   /** Removes the entries. Resolves within two seconds, also if a registry does not answer. */
   async withdraw(): Promise<void> {
-    let timer: NodeJS.Timeout | undefined
-    const late = new Promise((resolve) => {
-      timer = setTimeout(resolve, WITHDRAW_MS)
-    })
-    await Promise.race([Promise.all(this.#registrations.map((registration) => registration.stop())), late])
-    clearTimeout(timer)
+    await withDeadline(systemRuntime, WITHDRAW_MS, Promise.all(this.#registrations.map((one) => one.stop())))
   }
 
   get health(): readonly RegistrationHealth[] {

@@ -41,7 +41,7 @@ function shownOf(
 ): string {
   const given = Object.entries(options).filter(([name, value]) => name !== 'token' && value !== standard.options[name])
   const query = given.map(([name, value]) => `${name}=${encodeURIComponent(value)}`).join('&')
-  const hosts = servers.map(({ host, port }) => formatAddress({ address: host, port }))
+  const hosts = servers.map(formatAddress)
   return `${kind}://${hosts}${path === (standard.path ?? '') ? '' : `/${path}`}${query && `?${query}`}`
 }
 

@@ -1,5 +1,5 @@
 // Passes Seata's `changeCluster` on from a gateway to a node.
-import { PostFailed, signedPost } from '../../../gateway/http/signed-post.ts'
+import { postToNode } from '../../../gateway/http/signed-post.ts'
 import type { Backend } from '../../backend/backend-port.ts'
 import { CHANGE_CLUSTER } from './cluster-paths.ts'
 import { refusal, type SingleResult } from './results.ts'
@@ -25,10 +25,9 @@ export function changeMembersOf(
     let last = 'no node can be reached'
     for (const http of nodes()) {
       try {
-        return await signedPost(`http://${http}${CHANGE_CLUSTER}?${query}`, { by, reason }, key, ANSWER_MS)
+        return await postToNode(http, `${CHANGE_CLUSTER}?${query}`, { by, reason }, key, ANSWER_MS)
       } catch (error) {
-        const isOld = error instanceof PostFailed && error.status === 404
-        last = `the node at ${http} fails: ${isOld ? 'it has an older version, so upgrade it' : (error as Error).message}`
+        last = (error as Error).message
       }
     }
     return refusal(last)

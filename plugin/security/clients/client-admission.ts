@@ -1,7 +1,6 @@
 // Applies the rules of the access file to the connections of Seata clients. When the file changes, connections that are no longer allowed are closed.
-import type { Admission } from '../../../gateway/clients/admission.ts'
+import type { Admission, Overload } from '../../../gateway/clients/admission.ts'
 import type { ClientSession } from '../../../gateway/clients/client-session.ts'
-import type { Overload } from '../../../gateway/clients/intake.ts'
 import { type ClientIdentity, LATER } from '../../../gateway/clients/registration.ts'
 import type { Audit } from '../../../tc-core/base/audit.ts'
 import { certificateOf } from '../../../tc-core/base/certificate.ts'

@@ -83,8 +83,8 @@ test('the search prefers the same connection, then the same host, then the same 
   const sameApplication = session('app', '10.0.0.2', 3)
   const other = session('other', '10.0.0.1', 4)
   const unrelated = session('app', '10.0.0.1', 5)
-  for (const s of [exact, sameHost, sameApplication, other]) phaseTwo.add(s.as, ['r'])
-  phaseTwo.add(unrelated.as, ['another resource'])
+  for (const s of [exact, sameHost, sameApplication, other]) phaseTwo.rms.add(s.as, ['r'])
+  phaseTwo.rms.add(unrelated.as, ['another resource'])
   const outcomes: CallOutcome[] = []
   const served = (anyApplication: boolean) => {
     const all = [exact, sameHost, sameApplication, other, unrelated]
@@ -97,7 +97,7 @@ test('the search prefers the same connection, then the same host, then the same 
   t.is(served(false), sameHost.name)
   sameHost.stuck = true
   t.is(served(false), sameApplication.name)
-  phaseTwo.drop(sameApplication.as, ['r'])
+  phaseTwo.rms.drop(sameApplication.as, ['r'])
   t.is(served(false), 'not-connected')
   t.is(served(true), other.name)
   other.closed = true
@@ -107,7 +107,7 @@ test('the search prefers the same connection, then the same host, then the same 
 test('connections of one application take turns', (t) => {
   const phaseTwo = start(() => 0)
   const sessions = [1, 2, 3].map((port) => session('app', '10.0.0.9', port))
-  for (const s of sessions) phaseTwo.add(s.as, ['r'])
+  for (const s of sessions) phaseTwo.rms.add(s.as, ['r'])
   for (let i = 0; i < 9; i++) phaseTwo.call(call('app:10.0.0.1:77'), () => {})
   t.deepEqual(
     sessions.map((s) => s.sent.length),
@@ -118,7 +118,7 @@ test('connections of one application take turns', (t) => {
 test('an answer ends its call once, over whichever connection it arrives; only the branch status counts', (t) => {
   const phaseTwo = start(() => 0)
   const rm = session('app', '10.0.0.1', 1)
-  phaseTwo.add(rm.as, ['r'])
+  phaseTwo.rms.add(rm.as, ['r'])
   const outcomes: CallOutcome[] = []
   phaseTwo.call(call('app:10.0.0.1:1'), (outcome) => void outcomes.push(outcome))
   const { header, message } = rm.sent[0]!
@@ -137,7 +137,7 @@ test('an answer ends the call of its own branch, whatever its id; answers to cal
   const phaseTwo = start(() => now, { stray: (_, answer) => void strays.push(answer) }, 7)
   const rm = session('app', '10.0.0.1', 1)
   const after = session('app', '10.0.0.1', 2)
-  phaseTwo.add(rm.as, ['r'])
+  phaseTwo.rms.add(rm.as, ['r'])
   const outcomes: [string, CallOutcome][] = []
   const ask = (name: string, more: Partial<BranchCall>) => {
     phaseTwo.call(call('app:10.0.0.1:1', more), (outcome) => void outcomes.push([name, outcome]))
@@ -173,7 +173,7 @@ test('an answer ends the call of its own branch, whatever its id; answers to cal
 test('an unreadable answer, a lost one, and a closed connection end the call without an answer', (t) => {
   const phaseTwo = start(() => 0)
   const rm = session('app', '10.0.0.1', 1)
-  phaseTwo.add(rm.as, ['r'])
+  phaseTwo.rms.add(rm.as, ['r'])
   const outcomes: CallOutcome[] = []
   for (let i = 0; i < 4; i++) phaseTwo.call(call('app:10.0.0.1:1'), (outcome) => void outcomes.push(outcome))
   const ids = rm.sent.map((s) => s.header.id)
@@ -189,7 +189,7 @@ test('an unreadable answer, a lost one, and a closed connection end the call wit
 test('the message of a failure is told with the outcome, cut to its limit', (t) => {
   const phaseTwo = start(() => 0)
   const rm = session('app', '10.0.0.1', 1)
-  phaseTwo.add(rm.as, ['r'])
+  phaseTwo.rms.add(rm.as, ['r'])
   const told: (string | CallOutcome)[] = []
   const answer = (bytes: Buffer) => {
     phaseTwo.call(call('app:10.0.0.1:1'), (outcome, text) => void told.push(...(text ? [text] : []), outcome))
@@ -217,7 +217,7 @@ test('an answer after the timeout of its call counts; without an answer a call e
   const counted: CallOutcome[] = []
   const phaseTwo = start(() => now, { called: (_, outcome) => void counted.push(outcome) })
   const rm = session('app', '10.0.0.1', 1)
-  phaseTwo.add(rm.as, ['r'])
+  phaseTwo.rms.add(rm.as, ['r'])
   const outcomes: CallOutcome[] = []
   for (let i = 0; i < 2; i++)
     phaseTwo.call(call('app:10.0.0.1:1', { timeout: 100 }), (outcome) => void outcomes.push(outcome))
@@ -240,7 +240,7 @@ test('an answer after the timeout of its call counts; without an answer a call e
 test('a call that waits for minutes holds little memory', async (t) => {
   const phaseTwo = start(() => 0)
   const rm = session('app', '10.0.0.1', 1)
-  phaseTwo.add(rm.as, ['r'])
+  phaseTwo.rms.add(rm.as, ['r'])
   const make = () => {
     const large = call('app:10.0.0.1:1')
     phaseTwo.call(large, () => {})
@@ -259,9 +259,9 @@ test('undo logs: one RM of each resource is told, but none that is too old', (t)
   const old = session('app', '10.0.0.1', 1, '0.6.1', 0)
   const a = session('app', '10.0.0.1', 2)
   const b = session('app', '10.0.0.1', 3)
-  phaseTwo.add(old.as, ['db1', 'db2'])
-  phaseTwo.add(a.as, ['db1'])
-  phaseTwo.add(b.as, ['db1'])
+  phaseTwo.rms.add(old.as, ['db1', 'db2'])
+  phaseTwo.rms.add(a.as, ['db1'])
+  phaseTwo.rms.add(b.as, ['db1'])
   phaseTwo.deleteUndoLogs(7)
   t.is(old.sent.length, 0)
   t.is(a.sent.length + b.sent.length, 1)

@@ -1,12 +1,7 @@
 // What a move does with gateways that are silent, gone or unknown, and when it ends half.
 import test from 'ava'
-import {
-  GatewayGone,
-  type GatewayPeer,
-  type MoveRequest,
-  Mover,
-  type Survey
-} from '../../../gateway/migration/mover.ts'
+import type { Survey } from '../../../gateway/migration/move-plan.ts'
+import { GatewayGone, type GatewayPeer, type MoveRequest, Mover } from '../../../gateway/migration/mover.ts'
 import { systemRuntime } from '../../../tc-core/base/runtime.ts'
 import {
   changed,

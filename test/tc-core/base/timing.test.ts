@@ -1,6 +1,7 @@
 // Deadlines and pauses between retries.
+import { getEventListeners } from 'node:events'
 import test from 'ava'
-import { backoff, withDeadline } from '../../../tc-core/base/timing.ts'
+import { backoff, pause, withDeadline } from '../../../tc-core/base/timing.ts'
 import { TestClock } from '../../support/clock.ts'
 
 test('work that ends in time settles the result, and leaves no timer', async (t) => {
@@ -38,4 +39,16 @@ test('the pause doubles up to its limit, however many failures there are', (t) =
     [0, 1, 2, 3, 4, 5_000].map((failures) => backoff(failures, 100, 500)),
     [0, 100, 200, 400, 500, 500]
   )
+})
+
+test('a pause ends after its time or at an abort, and leaves nothing behind', async (t) => {
+  const clock = new TestClock()
+  const stopping = new AbortController()
+  const [short, long] = [pause(clock, 100, stopping.signal), pause(clock, 200, stopping.signal)]
+  clock.pass(100)
+  await short
+  t.is(getEventListeners(stopping.signal, 'abort').length, 1)
+  stopping.abort()
+  await Promise.all([long, pause(clock, 100, stopping.signal)])
+  t.is(clock.timers, 0)
 })

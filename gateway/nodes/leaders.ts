@@ -1,0 +1,45 @@
+// Which node leads each fragment, according to the reports of all nodes.
+import type { NodeLink } from './node-link.ts'
+
+export class Leaders {
+  readonly #links: ReadonlyMap<string, NodeLink>
+  readonly #leaders = new Map<number, { readonly link: NodeLink; readonly term: number }>()
+  /** The fragments that have had a leader. */
+  readonly wereLed = new Set<number>()
+
+  constructor(links: ReadonlyMap<string, NodeLink>) {
+    this.#links = links
+  }
+
+  of(fragment: number): NodeLink | undefined {
+    return this.#leaders.get(fragment)?.link
+  }
+
+  /** The fragments that these nodes say they lead, and those that are routed to them. Default: all nodes, also those that are gone. */
+  fragmentsOf(only?: NodeLink): number[] {
+    const reported = [...(only ? [only] : this.#links.values())].flatMap(({ terms }) => [...terms.keys()])
+    const routed = [...this.#leaders].flatMap(([fragment, { link }]) => (!only || link === only ? fragment : []))
+    return [...new Set([...reported, ...routed])]
+  }
+
+  /** The highest term wins, among the nodes of the cluster `born`. Returns false if the route was right already. */
+  update(fragment: number, born: string): boolean {
+    const before = this.#leaders.get(fragment)
+    let best: typeof before
+    for (const link of this.#links.values()) {
+      const term = link.born === born ? link.terms.get(fragment) : undefined
+      if (term !== undefined && (best === undefined || term > best.term)) best = { link, term }
+    }
+    if (best?.link === before?.link && best?.term === before?.term) return false
+    this.set(fragment, best?.link, best?.term)
+    // Requests to other nodes are retried, also if a former leader has already reported that it no longer leads.
+    if (best) for (const link of this.#links.values()) if (link !== best.link) link.giveUp(fragment)
+    return true
+  }
+
+  set(fragment: number, link: NodeLink | undefined, term = Number.MAX_SAFE_INTEGER): void {
+    if (!link) return void this.#leaders.delete(fragment)
+    this.#leaders.set(fragment, { link, term })
+    this.wereLed.add(fragment)
+  }
+}
