@@ -1,5 +1,4 @@
 // Maps keys to fragments by consistent hashing.
-import type HashRing from 'hashring'
 import { hashRing } from '../../tc-core/link/lock-homes.ts'
 
 const VIRTUAL_NODES = 256
@@ -7,7 +6,7 @@ const VIRTUAL_NODES = 256
 export class Ring {
   readonly fragments: readonly number[]
   readonly #byName: ReadonlyMap<string, number>
-  readonly #ring: HashRing | null
+  readonly #ring: InstanceType<ReturnType<typeof hashRing>> | null
 
   constructor(fragments: readonly number[]) {
     this.fragments = fragments
