@@ -14,6 +14,8 @@ try {
 }
 
 const OTHERS_WRITE = 0o022
+/** How long a command that has failed waits for its message to be written (ms). */
+const ERROR_WRITE_MS = 1_000
 
 /** Creates the cache folder if needed. Null if other users could write to it, as under `sudo -E`: their code would run here. */
 function cacheFolder(): string | null {
@@ -32,4 +34,16 @@ try {
 }
 const { tuneHeap } = await import('./system/heap.ts')
 tuneHeap()
-await import('./commands/commands.ts')
+const { runProgram } = await import('./commands/program.ts')
+const { processTerminal } = await import('./commands/common/terminal.ts')
+const { safeText } = await import('../tc-core/base/one-line.ts')
+
+// The reader of the log or of the first line may end before this process. Then only these lines are lost.
+for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {})
+runProgram(process.argv.slice(2), process.env, processTerminal()).catch((error: unknown) => {
+  const { message, code } = (error ?? {}) as Partial<NodeJS.ErrnoException>
+  const exit = () => process.exit(code === 'SEATA_OPTION_INVALID' ? 2 : 1)
+  // Under pm2's cluster mode, `write` is asynchronous and needs the encoding. The timer is for a reader that has stalled.
+  process.stderr.write(safeText(`fastify-seata: ${message || error}\n`), 'utf8', exit)
+  setTimeout(exit, ERROR_WRITE_MS)
+})

@@ -225,6 +225,5 @@ export function helpText(command: Command): string {
 ${lines.join('\n')}
   -h, --help                        this text
 
-Flags take precedence over variables, and variables over the file.
-`
+Flags take precedence over variables, and variables over the file.`
 }

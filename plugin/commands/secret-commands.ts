@@ -1,44 +1,51 @@
 // `fastify-seata password` and `fastify-seata token`: make what the access file needs.
+
 import { createInterface } from 'node:readline'
 import { Writable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { hashPassword } from '../security/access/password-hash.ts'
 import { createToken, hashToken } from '../security/access/tokens.ts'
 import { invalid } from '../system/invalid.ts'
+import type { Command, Context } from './common/command.ts'
 
 const MIN_PASSWORD = 8
-/** The login takes all of these, in each Unicode form. */
+/** The login accepts a password of this length in every Unicode form. */
 const MAX_PASSWORD = 2_000
 
-export const PASSWORD_HELP = `fastify-seata password     reads a password, and prints the line for the access file
+const PASSWORD_HELP = `fastify-seata password     reads a password, and prints the line for the access file
 
-Without a terminal it is read from the standard input: fastify-seata password < FILE
-`
-export const TOKEN_HELP = `fastify-seata token     makes a token for a program
+Without a terminal it is read from the standard input: fastify-seata password < FILE`
+const TOKEN_HELP = `fastify-seata token     makes a token for a program
 
-The first line is for the program, and is not shown again. The second one is for the access file.
-`
+The first line is for the program, and is not shown again. The second one is for the access file.`
 
 type Input = NodeJS.ReadStream
 type Print = (text: string) => void
 
-/** Never from an argument, because other users of the machine can see those. */
-export async function passwordCommand(args: readonly string[], input: Input, ask: Print, print: Print): Promise<void> {
-  if (args.length > 0) throw invalid('the password is not an argument, because others could see it: it is asked for')
+export function definePassword(command: Command, { args, terminal }: Context): void {
+  command.description(PASSWORD_HELP).uncheckedAction(async () => {
+    if (args.length > 0) throw invalid('the password is not an argument, because others could see it: it is asked for')
+    const password = await readPassword(process.stdin, (text) => void process.stderr.write(text))
+    terminal.print(`password: "${await hashPassword(password)}"`)
+  })
+}
+
+export function defineToken(command: Command, { terminal }: Context): void {
+  command.description(TOKEN_HELP).action(() => {
+    const token = createToken()
+    // If both lines are pasted into the file, it is refused: the token does not belong there.
+    terminal.print(`token: ${token}\nhash: "${hashToken(token)}"`)
+  })
+}
+
+export async function readPassword(input: Input, ask: Print): Promise<string> {
   // Editors and `echo` add the end of the line.
   const password = input.isTTY ? await readTwice(input, ask) : (await text(input)).replace(/\r?\n$/, '')
   const { length } = [...password]
   if (length < MIN_PASSWORD || length > MAX_PASSWORD)
     throw invalid(`a password has ${MIN_PASSWORD} to ${MAX_PASSWORD} characters, and this one has ${length}`)
   if (/[\r\n]/.test(password)) throw invalid('a password is one line, because nobody could type more into the login')
-  print(`password: "${await hashPassword(password)}"\n`)
-}
-
-export function tokenCommand(args: readonly string[], print: Print): void {
-  if (args.length > 0) throw invalid(`${args[0]} is one argument too many`)
-  const token = createToken()
-  // If both lines are pasted into the file, it is refused: the token does not belong there.
-  print(`token: ${token}\nhash: "${hashToken(token)}"\n`)
+  return password
 }
 
 async function readTwice(input: Input, ask: Print): Promise<string> {

@@ -1,4 +1,5 @@
 // The command `test-alert`: sends one alert as a coordinator with the same options would, and shows the answer.
+
 import { randomUUID } from 'node:crypto'
 import { hostname } from 'node:os'
 import type { Alert } from '../alerts/alert.ts'
@@ -7,23 +8,24 @@ import { formatOf } from '../alerts/formats.ts'
 import { FORMAT_NAMES } from '../config/options/alerts.ts'
 import { invalid } from '../system/invalid.ts'
 import { readArguments } from './arguments.ts'
+import type { Command, Context } from './common/command.ts'
 
-export const TEST_ALERT_HELP = `fastify-seata test-alert [options]: sends a test alert, and shows what the receiver answers
+const HELP = `fastify-seata test-alert [options]: sends a test alert, and shows what the receiver answers
 
   --alert-url URL       the receiver (SEATA_ALERT_URL)
   --alert-format NAME   auto, ${FORMAT_NAMES.join(', ')} (SEATA_ALERT_FORMAT)
   --alert-secret TEXT   signs the alert (SEATA_ALERT_SECRET)
   --config FILE         the file of a coordinator, node or gateway (SEATA_CONFIG)
 
-The exit code is 0 if the receiver accepts the alert, and 1 if it does not.
-`
+The exit code is 0 if the receiver accepts the alert, and 1 if it does not.`
+
+/** It accepts all options of `start`, so arguments.ts reads them. */
+export function defineTestAlert(command: Command, context: Context): void {
+  command.description(HELP).uncheckedAction(() => sendTestAlert(context))
+}
 
 /** Rejects if the receiver does not accept the alert. */
-export async function testAlertCommand(
-  args: readonly string[],
-  env: NodeJS.ProcessEnv,
-  print: (line: string) => void
-): Promise<void> {
+async function sendTestAlert({ args, env, terminal: { print } }: Context): Promise<void> {
   // The variables or the file may be those of a node, with a store that `start` would refuse.
   const { config } = readArguments('start', ['--kv', 'memory:', ...args], env)
   const { alertUrl: url, alertFormat: format, alertSecret: secret, cluster, consoleUrl } = config

@@ -1,15 +1,15 @@
 // The command `cluster` and Seata's `changeCluster`, with real processes: what they show and change, through nodes and gateways, and who may do it.
+
 import test, { type ExecutionContext } from 'ava'
-import { clusterCommand } from '../../plugin/commands/operate/cluster-command.ts'
-import { operatorCommand } from '../../plugin/commands/operate/member-command.ts'
 import type { ClusterStatus } from '../../tc-core/cluster/admin/cluster-status.ts'
 import { accessFile, PASSWORD, TOKENS } from '../plugin/security/access-files.ts'
+import { runCommand } from '../support/command.ts'
 import { eventually } from '../support/eventually.ts'
 import { Cluster } from './cluster.ts'
 
 const at = (port: number) => ['--at', `127.0.0.1:${port}`]
 const run = async (port: number, words: readonly string[], env: NodeJS.ProcessEnv = {}) =>
-  (await clusterCommand([...words, ...at(port)], env)).join('\n')
+  (await runCommand(['cluster', ...words, ...at(port)], env)).join('\n')
 const statusAt = async (port: number) => JSON.parse(await run(port, ['--json'])) as ClusterStatus
 
 test('one command shows the cluster, changes its settings, and says who did it', async (t) => {
@@ -51,7 +51,7 @@ test('one command shows the cluster, changes its settings, and says who did it',
   t.regex(again.process.stderr, /the cluster keeps replicas=2, fragments=8\. To change it on all nodes: /)
   t.true((await statusAt(n1)).fragments.every(({ nodes }) => nodes.length === 2))
 
-  await operatorCommand('drain', ['n2', '--by', 'bob', ...at(gateway)], {})
+  await runCommand(['drain', 'n2', '--by', 'bob', ...at(gateway)], {})
   const [, last, first] = (await run(gateway, ['events'])).split('\n')
   t.regex(last!, /^\d{4}-\S+Z +bob +drain +n2$/)
   t.regex(first!, /^\d{4}-\S+Z +ann +settings +replicas: 3 to 2, growAbove: 80 to 70$/)
@@ -76,7 +76,7 @@ test("Seata's changeCluster adapts the nodes to its list, also when every gatewa
   const [n1, n2, n3, n4] = [...cluster.nodes.values()].map(({ link }) => link)
   const change = (list: string) => Promise.all(gateways.map((port) => changeCluster(port, list)))
   const roles = async () => (await statusAt(gateways[0]!)).members.map(({ name, role }) => `${name} ${role}`)
-  await operatorCommand('drain', ['n2', ...at(gateways[0]!)], {})
+  await runCommand(['drain', 'n2', ...at(gateways[0]!)], {})
   for (const { success, message } of await change(`${n1},${n2},${n3}/learner,later.example:9091`)) {
     t.true(success, message)
     t.regex(message, /no node has joined yet with the address later\.example:9091/)

@@ -1,4 +1,9 @@
 // The paths of every node for the cluster as a whole.
+
+export const MEMBER_ACTIONS = ['drain', 'leave', 'promote'] as const
+
+export const CONFIRM_UPGRADE = '/cluster/confirm-upgrade'
+
 export const CLUSTER = '/cluster'
 export const CLUSTER_EVENTS = '/cluster/events'
 export const CLUSTER_SETTINGS = '/cluster/settings'

@@ -11,12 +11,9 @@ import type { ClusterNode } from '../../../tc-core/node/cluster-node.ts'
 import type { Change, NoteChange } from '../../backend/change.ts'
 import { withBody } from '../../http/body.ts'
 import { addressOf, requireKey } from '../../http/caller.ts'
+import { CONFIRM_UPGRADE, MEMBER_ACTIONS } from './cluster-paths.ts'
 import { clusterRoutes } from './cluster-routes.ts'
 import { ACTOR_BODY, whoActs, whyActs } from './who-acts.ts'
-
-export const MEMBER_ACTIONS = ['drain', 'leave', 'promote'] as const
-export type MemberAction = (typeof MEMBER_ACTIONS)[number]
-export const CONFIRM_UPGRADE = '/cluster/confirm-upgrade'
 
 /** A move may name thousands of groups. */
 const GROUPS_BYTES = 1024 * 1024

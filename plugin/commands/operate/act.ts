@@ -1,11 +1,19 @@
 // `fastify-seata tx retry` and the other actions: says what will happen, asks, and does it.
 import type { Action, ActionName, ActionPlan, RowName } from '../../../tc-core/link/operator.ts'
 import type { DryRun, ManyLine } from '../../admin/api/bulk-action.ts'
-import { type Call, invalid } from './call.ts'
+import { invalid } from '../../system/invalid.ts'
+import { plain, type Terminal } from '../common/terminal.ts'
+import type { ApiClient } from './api-client.ts'
 import { filterOf } from './filters.ts'
 import { planText } from './plan-text.ts'
-import { plain } from './terminal.ts'
-import { userOf } from './user.ts'
+
+/** One run of `tx`, `locks` or `clients`. */
+export interface Call {
+  readonly client: ApiClient
+  readonly terminal: Terminal
+  readonly xid: string | undefined
+  readonly values: Readonly<Record<string, string | boolean | undefined>>
+}
 
 type Rest = Pick<Action, 'branch' | 'outcome' | 'row'>
 
@@ -29,9 +37,9 @@ async function actOnOne(rest: Rest & { action: ActionName }, call: Call): Promis
   const path = `/transactions/${encodeURIComponent(xid)}`
   const plan = await client.post<ActionPlan>(`${path}/plan`, rest)
   if (plan.refused) throw new Error(plan.refused.text)
-  if (values.json && values['dry-run']) return terminal.print(JSON.stringify(plan))
+  if (values.json && values.dryRun) return terminal.print(JSON.stringify(plan))
   if (!values.json) for (const line of planText(plan)) terminal.print(line)
-  if (values['dry-run']) return
+  if (values.dryRun) return
   const confirm = await agreement(call, plan.dangerous ? xid : null)
   const body = { ...rest, ...(await actorOf(call)), ...confirm }
   const done = await client.post<ActionPlan>(`${path}/act`, body)
@@ -42,10 +50,10 @@ async function actOnOne(rest: Rest & { action: ActionName }, call: Call): Promis
 async function actOnMany(request: Rest & { action: ActionName; filter: object }, call: Call): Promise<void> {
   const { client, terminal, values } = call
   const counted = await client.post<DryRun>('/act', { ...request, dryRun: true })
-  if (values.json && values['dry-run']) return terminal.print(JSON.stringify(counted))
+  if (values.json && values.dryRun) return terminal.print(JSON.stringify(counted))
   const { matches, refused, dangerous } = counted
   if (!values.json) for (const line of countText(request.action, counted)) terminal.print(line)
-  if (values['dry-run'] || matches === 0) return
+  if (values.dryRun || matches === 0) return
   const left = (count: number) => new Error(`${count} of ${matches} transactions were left as they are`)
   if (matches === refused.length) {
     if (values.json) for (const { xid, text } of refused) terminal.print(JSON.stringify({ xid, refused: text }))
@@ -86,10 +94,10 @@ async function agreement({ terminal, values }: Call, phrase: string | null): Pro
   throw new Error('that is something else: nothing was done')
 }
 
-async function actorOf({ terminal, values, env }: Call): Promise<{ by: string; reason: string }> {
+async function actorOf({ terminal, values }: Call): Promise<{ by: string; reason: string }> {
   const reason = values.reason ?? (await terminal.ask?.('Why? Others will see it: '))
   if (!reason) throw invalid('say why, with --reason TEXT')
-  return { by: String(values.by ?? userOf(env)), reason: String(reason) }
+  return { by: String(values.by), reason: String(reason) }
 }
 
 /** The resource is found if it is not given, because its id is long. */

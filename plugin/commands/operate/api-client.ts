@@ -1,12 +1,10 @@
 // Asks the HTTP API of a gateway, for the commands.
-
-import { peerFetch } from '../../../gateway/http/peer-fetch.ts'
-import { reasonOf } from '../../../tc-core/base/http-client.ts'
-import { type Credentials, headersOf, unauthorized } from './credentials.ts'
-import { urlAt } from './url-at.ts'
+import { fieldsOf } from '../../../tc-core/base/http-client.ts'
+import { type Credentials, headersOf } from './credentials.ts'
+import { type Refusal, send, streamLines, urlAt } from './requests.ts'
 
 /** Longer than a gateway waits for a leader. */
-const ANSWER_MS = 15_000
+const REQUEST_TIMEOUT_MS = 15_000
 
 export class ApiClient {
   readonly #at: string
@@ -20,60 +18,38 @@ export class ApiClient {
     this.#credentials = credentials
   }
 
-  async get<Answer>(path: string, query: object = {}): Promise<Answer> {
+  get<Answer>(path: string, query: object = {}): Promise<Answer> {
     const text = new URLSearchParams(query as Record<string, string>).toString()
-    const url = `${this.#base}${path}${text && `?${text}`}`
-    const response = await this.#ask(url, { headers: headersOf(this.#credentials, new URL(url).pathname, 'GET') })
-    return (await response.json()) as Answer
+    return this.#request('GET', `${path}${text && `?${text}`}`)
   }
 
-  /** A refused action is an answer too. */
-  async post<Answer>(path: string, body: object): Promise<Answer> {
-    return (await (await this.#post(path, body)).json()) as Answer
+  /** Also resolves if an action is refused: the answer says why. */
+  post<Answer>(path: string, json: object): Promise<Answer> {
+    return this.#request('POST', path, json)
   }
 
-  /** An answer of several lines of JSON. */
-  async *lines<Line>(path: string, body: object): AsyncGenerator<Line, void> {
-    const decoder = new TextDecoder()
-    const answer = await this.#post(path, body, null)
-    let rest = ''
-    try {
-      for await (const chunk of answer.body!) {
-        const lines = (rest + decoder.decode(chunk, { stream: true })).split('\n')
-        rest = lines.pop()!
-        for (const line of lines) yield JSON.parse(line) as Line
-      }
-    } catch (error) {
-      throw new Error(`the connection to ${this.#at} has ended (${reasonOf(error)}), so the list is not complete`)
-    }
-  }
-
-  #post(path: string, body: object, ms?: null): Promise<Response> {
-    const url = `${this.#base}${path}`
-    const headers = { 'content-type': 'application/json', ...headersOf(this.#credentials, new URL(url).pathname) }
-    return this.#ask(url, { method: 'POST', headers, body: JSON.stringify(body) }, ms)
-  }
-
-  async #ask(url: string, init: RequestInit, ms: number | null = ANSWER_MS): Promise<Response> {
-    const signal = ms === null ? null : AbortSignal.timeout(ms)
-    const response = await peerFetch(url, { ...init, signal }).catch((error: unknown) => {
-      throw new Error(`${this.#at} does not answer: ${reasonOf(error)}`)
+  /** Posts a request whose answer is a stream of JSON lines. */
+  lines<Line>(path: string, json: object): AsyncGenerator<Line, void> {
+    return streamLines(this.#at, `${this.#base}${path}`, {
+      json,
+      credentials: this.#credentials,
+      refused: (answer) => this.#errorOf(answer),
+      broken: (reason) => new Error(`the connection to ${this.#at} has ended (${reason}), so the list is not complete`)
     })
-    if (response.ok) return response
-    if (response.status === 401) throw new Error(await unauthorized(response))
-    const text = await response.text()
-    const answer = parse(text)
-    if (response.status === 409 && answer.refused) return new Response(text)
-    if (answer.error === undefined || answer.message !== undefined)
-      throw new Error(`${this.#at} is not a gateway, or its version is too old (HTTP ${response.status})`)
-    throw new Error(answer.error)
   }
-}
 
-function parse(text: string): { error?: string; message?: string; refused?: unknown } {
-  try {
-    return JSON.parse(text)
-  } catch {
-    return {}
+  async #request<Answer>(method: string, path: string, json?: object): Promise<Answer> {
+    const url = `${this.#base}${path}`
+    const headers = headersOf(this.#credentials, new URL(url).pathname, method)
+    const answer = await send(this.#at, url, { method, headers, json, timeoutMs: REQUEST_TIMEOUT_MS })
+    if (answer.ok || (answer.status === 409 && fieldsOf(answer.text).refused)) return JSON.parse(answer.text)
+    throw this.#errorOf(answer)
+  }
+
+  #errorOf({ status, text }: Refusal): Error {
+    const { error, message } = fieldsOf(text)
+    // Only Fastify's own errors have a message.
+    if (error !== undefined && message === undefined) return new Error(String(error))
+    return new Error(`${this.#at} is not a gateway, or its version is too old (HTTP ${status})`)
   }
 }

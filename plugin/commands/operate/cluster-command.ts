@@ -1,5 +1,5 @@
 // `fastify-seata cluster`: shows the cluster, changes its settings, and lists what was changed.
-import { parseArgs } from 'node:util'
+
 import type { SettingChange } from '../../../tc-core/cluster/admin/change-settings.ts'
 import type { ClusterStatus } from '../../../tc-core/cluster/admin/cluster-status.ts'
 import {
@@ -11,11 +11,12 @@ import type { ClusterEvent } from '../../../tc-core/cluster/metadata/cluster-sta
 import { CLUSTER, CLUSTER_EVENTS, CLUSTER_SETTINGS as SETTINGS_PATH } from '../../admin/cluster/cluster-paths.ts'
 import { amountOf, type Unit } from '../../config/options/units.ts'
 import { sameName } from '../../config/options/values.ts'
-import { FLAG, invalid, TEXT } from './call.ts'
+import { invalid } from '../../system/invalid.ts'
+import type { Command, Context } from '../common/command.ts'
 import { eventTable, statusText } from './cluster-views.ts'
-import { CREDENTIAL_HELP, CREDENTIAL_OPTIONS, credentialsOf } from './credentials.ts'
-import { AT, NodeClient } from './node-client.ts'
-import { userOf } from './user.ts'
+import { type ActorOptions, JSON_OPTION, NODE, type ServerOptions, withActor, withServer } from './common-options.ts'
+import { credentialsOf } from './credentials.ts'
+import { NodeClient } from './node-client.ts'
 
 const UNITS: ReadonlyMap<string, Unit> = new Map<SettingName, Unit>([
   ['replaceAfter', 'seconds'],
@@ -28,18 +29,12 @@ const SETTINGS = SETTING_NAMES.map((name) => {
   return `  ${name.padEnd(WIDTH)}  ${text} ${min} to ${max}, at first ${initial}`
 })
 
-export const CLUSTER_HELP = `fastify-seata cluster                       nodes, fragments, what is being moved, and settings
+const HELP = `fastify-seata cluster                       nodes, fragments, what is being moved, and settings
 fastify-seata cluster set NAME=VALUE …      change settings while the cluster runs: all of them, or none
 fastify-seata cluster events                what was changed in the cluster, by whom and why, the newest first
 
 Settings:
-${SETTINGS.join('\n')}
-
-  --at HOST:PORT       HTTP side of any node or gateway (default ${AT})
-  --by NAME            your name, if it is not that of your user
-  --reason TEXT        why, for the audit log
-${CREDENTIAL_HELP}  --json               print what the HTTP API answers
-`
+${SETTINGS.join('\n')}`
 
 interface Target {
   readonly client: NodeClient
@@ -48,14 +43,23 @@ interface Target {
   readonly json: boolean
 }
 
+export function defineCluster(command: Command, { env, terminal }: Context): void {
+  withServer(withActor(command.description(HELP), env), NODE, env)
+    .option(...JSON_OPTION)
+    .argument('[words...]')
+    .action(async (words: string[], options: ServerOptions & ActorOptions & { json?: true }) => {
+      const { at, by, reason = '', json = false } = options
+      const client = new NodeClient(at, credentialsOf(options, env))
+      for (const line of await run(command, words, { client, by, reason, json })) terminal.print(line)
+    })
+}
+
 /** Resolves with the lines to print. */
-export async function clusterCommand(args: readonly string[], env: NodeJS.ProcessEnv): Promise<readonly string[]> {
-  const { target, words } = read(args, env)
-  const [action, ...rest] = words
-  if (action === 'set') return set(target, settingsIn(rest))
-  if (rest.length > 0) throw invalid(`${rest[0]} is one argument too many`)
+function run(command: Command, [action, ...rest]: readonly string[], target: Target): Promise<string[]> {
+  if (action === 'set') return set(target, settingsIn(rest, command))
+  if (rest.length > 0) throw invalid(`${command.quote(rest[0]!, 'there')} is one argument too many`)
   if (action === undefined) return show<ClusterStatus>(target, CLUSTER, statusText)
-  if (action !== 'events') throw invalid(`${action} is neither set nor events`)
+  if (action !== 'events') throw invalid(`${command.quote(action)} is neither set nor events`)
   return show<{ items: readonly ClusterEvent[] }>(target, CLUSTER_EVENTS, ({ items }) =>
     items.length === 0 ? ['Nothing was changed since the cluster has events.'] : eventTable(items)
   )
@@ -79,7 +83,7 @@ async function set(target: Target, settings: Readonly<Record<string, number>>): 
 }
 
 /** The node checks what a value may be: it may have another version. */
-function settingsIn(words: readonly string[]): Record<string, number> {
+function settingsIn(words: readonly string[], command: Command): Record<string, number> {
   if (words.length === 0) throw invalid('at least one NAME=VALUE is needed, such as replicas=3')
   const settings = new Map<string, number>()
   for (const word of words) {
@@ -87,24 +91,9 @@ function settingsIn(words: readonly string[]): Record<string, number> {
     const name: SettingName | string = SETTING_NAMES.find((one) => sameName(one, written)) ?? written
     const unit = UNITS.get(name)
     const value = /^-?\d+$/.test(text) ? Number(text) : unit && amountOf(text, unit)
-    if (value === undefined) throw invalid(`${word} must be NAME=NUMBER, such as replicas=3`)
+    if (value === undefined) throw invalid(`${command.quote(word)} must be NAME=NUMBER, such as replicas=3`)
     if (settings.has(name)) throw invalid(`${name} is given twice`)
     settings.set(name, value)
   }
   return Object.fromEntries(settings)
-}
-
-function read(args: readonly string[], env: NodeJS.ProcessEnv): { target: Target; words: readonly string[] } {
-  try {
-    const { values, positionals } = parseArgs({
-      args: [...args],
-      options: { at: TEXT, by: TEXT, reason: TEXT, json: FLAG, ...CREDENTIAL_OPTIONS },
-      allowPositionals: true
-    })
-    const client = new NodeClient(values.at ?? AT, credentialsOf(values, env))
-    const { by = userOf(env), reason = '', json = false } = values
-    return { target: { client, by, reason, json }, words: positionals }
-  } catch (error) {
-    throw invalid((error as Error).message)
-  }
 }

@@ -4,7 +4,7 @@ import type { ClusterStatus, FragmentStatus, MemberStatus } from '../../../tc-co
 import { CLUSTER_SETTINGS, SETTING_NAMES } from '../../../tc-core/cluster/metadata/cluster-settings.ts'
 import type { ClusterEvent } from '../../../tc-core/cluster/metadata/cluster-state.ts'
 import { AUTOMATION_PROTOCOL } from '../../../tc-core/link/protocol.ts'
-import { duration, plain, short, table } from './terminal.ts'
+import { duration, plain, short, table } from '../common/terminal.ts'
 
 export function statusText(status: ClusterStatus): string[] {
   const { cluster, node, protocol, members, fragments } = status

@@ -1,4 +1,4 @@
-// With what the commands prove who calls: a token from the access file, or the cluster's key.
+// How the commands authenticate: a token from the access file, or the cluster's key.
 
 import { authorization } from '../../../gateway/http/signature.ts'
 import { bareSecret } from '../../../tc-core/base/secrets.ts'
@@ -9,20 +9,14 @@ export interface Credentials {
   readonly key?: string
 }
 
-export const CREDENTIAL_OPTIONS = { token: { type: 'string' }, 'cluster-key': { type: 'string' } } as const
-
-export const CREDENTIAL_HELP = `  --token TEXT         your token, if there are logins (SEATA_TOKEN)
-  --cluster-key TEXT   or the cluster's key, if it has one (SEATA_CLUSTER_KEY)
-`
-
 /** Flags win over variables. */
 export function credentialsOf(
-  { token, 'cluster-key': key }: Readonly<Record<string, unknown>>,
+  { token, clusterKey }: { token?: string; clusterKey?: string },
   env: NodeJS.ProcessEnv
 ): Credentials {
-  if (token !== undefined) return { token: tokenOf(String(token)) }
-  if (key === undefined && env.SEATA_TOKEN) return { token: tokenOf(env.SEATA_TOKEN) }
-  return { key: String(key ?? env.SEATA_CLUSTER_KEY ?? '') }
+  if (token !== undefined) return { token: tokenOf(token) }
+  if (clusterKey === undefined && env.SEATA_TOKEN) return { token: tokenOf(env.SEATA_TOKEN) }
+  return { key: clusterKey ?? env.SEATA_CLUSTER_KEY ?? '' }
 }
 
 /** `fetch` would refuse a header with other characters, and quote it. */
@@ -32,7 +26,7 @@ function tokenOf(written: string): string {
   return token
 }
 
-/** @param path at the process that checks it */
+/** @param path as the process that checks the signature sees it */
 export function headersOf(
   { token = '', key = '' }: Credentials,
   path: string,
@@ -40,11 +34,4 @@ export function headersOf(
 ): Record<string, string> {
   if (token !== '') return { authorization: `Bearer ${token}` }
   return key === '' ? {} : { authorization: authorization(key, path, Date.now(), method) }
-}
-
-/** Why an answer has the status 401, and what helps. */
-export async function unauthorized(response: Response): Promise<string> {
-  const { error, login } = (await response.json().catch(() => ({}))) as { error?: string; login?: unknown }
-  const hint = login === undefined ? 'give it with --cluster-key' : 'give a token with --token, or in SEATA_TOKEN'
-  return `${error ?? 'HTTP 401'}: ${hint}`
 }

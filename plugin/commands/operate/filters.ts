@@ -1,22 +1,22 @@
 // The options of the commands that choose transactions.
 import { STAGES, type TransactionFilter } from '../../../tc-core/link/operator.ts'
-import { invalid } from './call.ts'
-import { parseDuration } from './terminal.ts'
+import { millisecondsOf } from '../../config/options/units.ts'
+import { invalid } from '../../system/invalid.ts'
+import type { Command } from '../common/command.ts'
 
-interface Filter {
-  readonly field: keyof TransactionFilter
-  readonly value: string
-  readonly doc: string
-  /** Throws if it cannot be read. */
-  read(text: string, now: number): string | number
+type Field = keyof TransactionFilter
+/** `read` throws if the text is wrong. Without it, the text itself is the value. */
+type Filter = readonly [flags: string, description: string, read?: (text: string, now: number) => number]
+
+/** NaN for a text that is no duration, or has a sign. */
+function durationOf(text: string): number {
+  return /^\d/.test(text) ? millisecondsOf(text) : Number.NaN
 }
-
-const same = (text: string) => text
 
 /** A time, or how long ago it was. Without a zone it is local time. */
 function timeOf(text: string, now: number): number {
-  const ago = parseDuration(text)
-  const time = ago === null ? parseTime(text.trim()) : now - ago
+  const ago = durationOf(text)
+  const time = Number.isNaN(ago) ? parseTime(text.trim()) : now - ago
   if (Number.isNaN(time))
     throw invalid(`${text} is no time: write for example 2026-05-31, 2026-05-31T14:00, or 2h for two hours ago`)
   return Math.round(time)
@@ -30,37 +30,34 @@ function parseTime(text: string): number {
 }
 
 function ms(text: string): number {
-  const duration = parseDuration(text)
-  if (duration === null) throw invalid(`${text} is no duration: write for example 30s, 10m, 2h or 1d`)
+  const duration = durationOf(text)
+  if (Number.isNaN(duration)) throw invalid(`${text} is no duration: write for example 30s, 10m, 2h or 1d`)
   return Math.round(duration)
 }
 
-export const FILTERS: Readonly<Record<string, Filter>> = {
-  application: { field: 'application', value: 'TEXT', doc: 'part of the name of the application', read: same },
-  group: { field: 'group', value: 'TEXT', doc: 'part of the transaction group', read: same },
-  name: { field: 'name', value: 'TEXT', doc: 'part of the name of the transaction', read: same },
-  stage: { field: 'stage', value: 'STAGE', doc: STAGES.join(', '), read: same },
-  status: { field: 'status', value: 'STATUS', doc: "Seata's name, for example RollbackFailed", read: same },
-  resource: { field: 'resource', value: 'TEXT', doc: 'part of the id of a resource', read: same },
-  row: { field: 'row', value: 'KEY', doc: 'a locked row: its primary key, or TABLE:KEY', read: same },
-  from: {
-    field: 'from',
-    value: 'TIME',
-    doc: 'begun at this local time or later: 2026-05-31, 2026-05-31T14:00, or 2h ago as 2h',
-    read: timeOf
-  },
-  to: { field: 'to', value: 'TIME', doc: 'begun before this time', read: timeOf },
-  'older-than': { field: 'olderThan', value: 'TIME', doc: 'open or undecided for at least 30s, 10m, 2h …', read: ms }
+/** Commander names the value of each flag like its field. */
+const FILTERS: Readonly<Partial<Record<Field, Filter>>> = {
+  application: ['--application <TEXT>', 'part of the name of the application'],
+  group: ['--group <TEXT>', 'part of the transaction group'],
+  name: ['--name <TEXT>', 'part of the name of the transaction'],
+  stage: ['--stage <STAGE>', STAGES.join(', ')],
+  status: ['--status <STATUS>', "Seata's name, for example RollbackFailed"],
+  resource: ['--resource <TEXT>', 'part of the id of a resource'],
+  row: ['--row <KEY>', 'a locked row: its primary key, or TABLE:KEY'],
+  from: ['--from <TIME>', 'begun at this local time or later: 2026-05-31, 2026-05-31T14:00, or 2h ago as 2h', timeOf],
+  to: ['--to <TIME>', 'begun before this time', timeOf],
+  olderThan: ['--older-than <TIME>', 'open or undecided for at least 30s, 10m, 2h …', ms]
 }
 
-export const FILTER_HELP = Object.entries(FILTERS)
-  .map(([flag, { value, doc }]) => `  ${`--${flag} ${value}`.padEnd(20)} ${doc}\n`)
-  .join('')
+export function withFilters(command: Command): Command {
+  for (const [flags, description] of Object.values(FILTERS)) command.option(flags, description)
+  return command
+}
 
-export function filterOf(values: Readonly<Record<string, unknown>>, now: number): TransactionFilter {
-  const given = Object.entries(FILTERS).flatMap(([flag, { field, read }]) => {
-    const text = values[flag]
-    return typeof text === 'string' ? [[field, read(text, now)]] : []
+export function filterOf(options: Readonly<Record<string, unknown>>, now: number): TransactionFilter {
+  const given = Object.entries(FILTERS).flatMap(([field, [, , read]]) => {
+    const text = options[field]
+    return typeof text === 'string' ? [[field, read ? read(text, now) : text]] : []
   })
   return Object.fromEntries(given)
 }

@@ -1,17 +1,10 @@
 // Asks a node of the cluster, directly or through a gateway, for the commands.
 
-import { peerFetch } from '../../../gateway/http/peer-fetch.ts'
-import { reasonOf } from '../../../tc-core/base/http-client.ts'
-import { type Credentials, headersOf, unauthorized } from './credentials.ts'
-import { urlAt } from './url-at.ts'
+import { fieldsOf, type HttpAnswer } from '../../../tc-core/base/http-client.ts'
+import { type Credentials, headersOf } from './credentials.ts'
+import { send, urlAt } from './requests.ts'
 
-export const AT = '127.0.0.1:7191'
-const ANSWER_MS = 5_000
-
-interface Failure {
-  readonly error?: string
-  readonly message?: string
-}
+const REQUEST_TIMEOUT_MS = 5_000
 
 export class NodeClient {
   readonly #at: string
@@ -23,7 +16,7 @@ export class NodeClient {
     this.#credentials = credentials
   }
 
-  /** @param what cannot be done if the process does not know the path */
+  /** @param what the action, for the error if the process does not know the path */
   get<Answer>(path: string, what: string): Promise<Answer> {
     return this.#request('GET', path, undefined, what)
   }
@@ -33,41 +26,33 @@ export class NodeClient {
     return this.#request('POST', path, body, what, about)
   }
 
-  async #request<Answer>(method: string, path: string, body: object | undefined, what: string, about = '') {
-    const headers = {
-      ...(body && { 'content-type': 'application/json' }),
-      ...headersOf(this.#credentials, path, method)
-    }
+  async #request<Answer>(method: string, path: string, json: object | undefined, what: string, about = '') {
     const nodes = await this.#nodes(about)
     for (const node of nodes) {
-      const response = await ask(`${node}${path}`, { method, headers, ...(body && { body: JSON.stringify(body) }) })
-      const answer = (await response.json()) as Answer & Failure
-      if (response.ok) return answer
+      const { ok, status, text } = await this.#send(method, node, path, json)
+      if (ok) return JSON.parse(text) as Answer
+      const { message, error } = fieldsOf(text)
       // Fastify's own answer, of a node that has not been upgraded yet. Ours has no message.
-      const isUnknown = response.status === 404 && answer.message !== undefined
-      if (!isUnknown) throw new Error(answer.message ?? answer.error ?? `${this.#at} answers ${response.status}`)
+      const isUnknown = status === 404 && message !== undefined
+      if (!isUnknown) throw new Error(String(message ?? error ?? `${this.#at} answers ${status}`))
     }
     throw new Error(`${nodes[0]} cannot ${what}: it is not a node of a cluster, or its version is too old`)
   }
 
   /** The URLs of nodes to ask: the given node itself, or those behind the given gateway, without `name` if there are others. */
   async #nodes(name: string): Promise<string[]> {
-    const path = '/health/detail'
     const url = urlAt(this.#at)
-    const response = await ask(`${url}${path}`, { headers: headersOf(this.#credentials, path, 'GET') })
-    const detail = (await response.json()) as { nodes?: { node: string; up: boolean }[] }
+    const { text } = await this.#send('GET', url, '/health/detail')
+    const detail = JSON.parse(text) as { nodes?: { node: string; up: boolean }[] }
     if (!detail.nodes) return [url]
     const up = detail.nodes.filter((link) => link.up).map(({ node }) => node)
     if (up.length === 0) throw new Error(`the gateway at ${this.#at} reaches no node`)
     const others = up.filter((other) => other !== name)
     return (others.length > 0 ? others : up).map((node) => `${url}/nodes/${node}`)
   }
-}
 
-async function ask(url: string, init: RequestInit): Promise<Response> {
-  const response = await peerFetch(url, { ...init, signal: AbortSignal.timeout(ANSWER_MS) }).catch((error: Error) => {
-    throw new Error(`${new URL(url).host} does not answer: ${reasonOf(error)}`)
-  })
-  if (response.status === 401) throw new Error(await unauthorized(response))
-  return response
+  #send(method: string, base: string, path: string, json?: object): Promise<HttpAnswer> {
+    const headers = headersOf(this.#credentials, path, method)
+    return send(new URL(base).host, `${base}${path}`, { method, headers, json, timeoutMs: REQUEST_TIMEOUT_MS })
+  }
 }

@@ -1,6 +1,6 @@
 // Says in words what an action will do.
 import type { ActionPlan } from '../../../tc-core/link/operator.ts'
-import { short } from './terminal.ts'
+import { short } from '../common/terminal.ts'
 
 type Branch = ActionPlan['branches'][number]
 

@@ -1,17 +1,17 @@
 // Encryption of the requests that the commands send, such as `fastify-seata tx`. They read the same variables as the servers.
 import { readFileSync } from 'node:fs'
 import { connectPeersWith } from '../../../gateway/http/peer-fetch.ts'
-import { Dialler } from '../../security/tls/dialler.ts'
-import { readIdentity } from '../../security/tls/identity.ts'
 import { invalid } from '../../system/invalid.ts'
 
 /** The error of the request says what went wrong. */
 const logger = { debug() {}, info() {}, warn() {}, error() {} }
 
 /** Throws SEATA_OPTION_INVALID. */
-export function encryptRequests(env: NodeJS.ProcessEnv): void {
+export async function encryptRequests(env: NodeJS.ProcessEnv): Promise<void> {
   const { SEATA_TLS: mode, SEATA_TLS_CERT: cert, SEATA_TLS_KEY: key, SEATA_TLS_CA: ca } = env
   if (!cert && !ca) return
+  const { Dialler } = await import('../../security/tls/dialler.ts')
+  const { readIdentity } = await import('../../security/tls/identity.ts')
   const read = (path?: string) => (path ? readFileSync(path) : null)
   try {
     const identity = readIdentity(read(cert), read(key || cert), read(ca))

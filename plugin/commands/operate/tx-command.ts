@@ -1,13 +1,17 @@
 // `fastify-seata tx …`, `locks` and `clients`: what operators do with transactions.
+
 import type { ClientView, LockPage, TransactionPage } from '../../../gateway/operations/operations.ts'
-import { ACTIONS, type ActionName, type TransactionDetail } from '../../../tc-core/link/operator.ts'
-import { act } from './act.ts'
-import { type Call, type CallCommand, COMMON_HELP, FLAG, invalid, runCall, TEXT } from './call.ts'
-import { FILTER_HELP, FILTERS, filterOf } from './filters.ts'
-import type { Terminal } from './terminal.ts'
+import { ACTIONS, type TransactionDetail } from '../../../tc-core/link/operator.ts'
+import { invalid } from '../../system/invalid.ts'
+import type { Command, Context } from '../common/command.ts'
+import { act, type Call } from './act.ts'
+import { ApiClient } from './api-client.ts'
+import { GATEWAY, JSON_OPTION, type ServerOptions, withActor, withServer } from './common-options.ts'
+import { credentialsOf } from './credentials.ts'
+import { filterOf, withFilters } from './filters.ts'
 import { clientTable, lockTable, missingText, transactionTable, transactionText } from './views.ts'
 
-export const TX_HELP = `fastify-seata tx list [filters]       live transactions, the newest first; --ended: ended ones
+const HELP = `fastify-seata tx list [filters]       live transactions, the newest first; --ended: ended ones
 fastify-seata tx show XID             one transaction, with its branches and events
 fastify-seata tx retry XID            call the RMs now, also if the transaction was given up
 fastify-seata tx pause XID            stop phase two
@@ -19,69 +23,61 @@ fastify-seata tx give-up XID          nobody will repair them; the transaction i
 fastify-seata tx release XID --table TABLE --key KEY [--resource ID]
                                       free one locked row
 
-Each action first shows what it will do, and asks. With filters instead of an XID it is for all live transactions that fit, at most 1,000 (not release).
+Each action first shows what it will do, and asks. With filters instead of an XID it is for all live transactions that fit, at most 1,000 (not release).`
 
-${FILTER_HELP}  --limit N            how many are listed at most (default 100)
+const LIMIT_OPTION = ['--limit <N>', 'how many are listed at most (default 100)'] as const
+const XID = 'the XID of a transaction'
 
-  --reason TEXT        why; others see it with your name
-  --by NAME            your name, if it is not that of your user
-  --dry-run            only show what would be done
-  --yes                do not ask, unless data can become wrong
-  --confirm TEXT       do not ask then either: the XID, or for several what the question says
-${COMMON_HELP}`
-
-export const LOCKS_HELP = `fastify-seata locks     locked rows, who holds them, and who was refused
-
-  --xid XID            rows of this transaction
-  --resource TEXT      part of the id of the resource
-  --table TEXT         part of the name of the table
-  --key KEY            the whole primary key
-  --limit N            how many are listed at most (default 100)
-${COMMON_HELP}`
-
-export const CLIENTS_HELP = `fastify-seata clients   the connected clients of all gateways
-
-${COMMON_HELP}`
-
-const FILTER_OPTIONS = Object.fromEntries(Object.keys(FILTERS).map((flag) => [flag, TEXT]))
-const ACT_OPTIONS = { reason: TEXT, by: TEXT, confirm: TEXT, yes: FLAG, 'dry-run': FLAG }
-const ROW_OPTIONS = { resource: TEXT, table: TEXT, key: TEXT }
-
-const OPTIONS: Readonly<Record<ActionName, CallCommand['options']>> = {
-  retry: FILTER_OPTIONS,
-  pause: FILTER_OPTIONS,
-  resume: FILTER_OPTIONS,
-  rollback: FILTER_OPTIONS,
-  mark: { ...FILTER_OPTIONS, outcome: TEXT, branch: TEXT },
-  'give-up': FILTER_OPTIONS,
-  release: ROW_OPTIONS
+export function defineTx(tx: Command, context: Context): void {
+  const listing = withFilters(tx.command('list')).option('--ended', 'list ended transactions')
+  callsApi(listing.option(...LIMIT_OPTION), context, list)
+  callsApi(tx.command('show').argument('<xid>', XID), context, show)
+  for (const action of ACTIONS) {
+    const command = tx.command(action)
+    if (action === 'release')
+      command
+        .argument('<xid>', XID)
+        .option('--table <TABLE>', 'release: the table of the row')
+        .option('--key <KEY>', 'release: its primary key')
+        .option('--resource <ID>', 'release: its resource, if several have such a row')
+    else withFilters(command).argument('[xid]')
+    if (action === 'mark')
+      command
+        .option('--outcome <OUTCOME>', 'mark: what the data are now, committed or rolled-back')
+        .option('--branch <ID>', 'mark: only this branch')
+    withActor(command, context.env, 'why; others see it with your name')
+      .option('--dry-run', 'only show what would be done')
+      .option('--yes', 'do not ask, unless data can become wrong')
+      .option('--confirm <TEXT>', 'do not ask then either: the XID, or for several what the question says')
+    callsApi(command, context, (call) => act(action, call))
+  }
+  tx.description(HELP).uncheckedAction(() => {
+    throw invalid(`write tx with one of ${tx.commands.map((one) => one.name()).join(', ')}; --help says more`)
+  })
 }
 
-const TX: ReadonlyMap<string, CallCommand> = new Map<string, CallCommand>([
-  ['list', { options: { ...FILTER_OPTIONS, ended: FLAG, limit: TEXT }, run: list }],
-  ['show', { options: {}, xid: 'needed', run: show }],
-  ...ACTIONS.map((name): [string, CallCommand] => [
-    name,
-    {
-      options: { ...OPTIONS[name], ...ACT_OPTIONS },
-      xid: name === 'release' ? 'needed' : 'possible',
-      run: (call) => act(name, call)
-    }
-  ])
-])
-
-export async function txCommand([name = '', ...args]: string[], env: NodeJS.ProcessEnv, terminal: Terminal) {
-  const command = TX.get(name)
-  if (!command) throw invalid(`write tx with one of ${[...TX.keys()].join(', ')}; --help says more`)
-  return runCall(command, args, env, terminal)
+export function defineLocks(command: Command, context: Context): void {
+  command
+    .description('fastify-seata locks     locked rows, who holds them, and who was refused')
+    .option('--xid <XID>', 'rows of this transaction')
+    .option('--resource <TEXT>', 'part of the id of the resource')
+    .option('--table <TEXT>', 'part of the name of the table')
+    .option('--key <KEY>', 'the whole primary key')
+    .option(...LIMIT_OPTION)
+  callsApi(command, context, locks)
 }
 
-export function locksCommand(args: string[], env: NodeJS.ProcessEnv, terminal: Terminal): Promise<void> {
-  return runCall({ options: { ...ROW_OPTIONS, xid: TEXT, limit: TEXT }, run: locks }, args, env, terminal)
+export function defineClients(command: Command, context: Context): void {
+  callsApi(command.description('fastify-seata clients   the connected clients of all gateways'), context, clients)
 }
 
-export function clientsCommand(args: string[], env: NodeJS.ProcessEnv, terminal: Terminal): Promise<void> {
-  return runCall({ options: {}, run: clients }, args, env, terminal)
+function callsApi(command: Command, { env, terminal }: Context, run: (call: Call) => Promise<void>): void {
+  withServer(command, GATEWAY, env).option(...JSON_OPTION)
+  command.action(() => {
+    const values = command.opts<ServerOptions & Call['values']>()
+    const client = new ApiClient(values.at, credentialsOf(values, env))
+    return run({ client, terminal, xid: command.args[0], values })
+  })
 }
 
 function limitOf({ values }: Call): number {
@@ -90,7 +86,7 @@ function limitOf({ values }: Call): number {
   throw invalid('--limit must be a whole number above 0')
 }
 
-/** Answers have up to 500 items, so longer lists take several questions. */
+/** Answers have up to 500 items, so longer lists take several requests. */
 async function list(call: Call): Promise<void> {
   const { client, terminal, values } = call
   const limit = limitOf(call)

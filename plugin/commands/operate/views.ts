@@ -1,7 +1,7 @@
 // Transactions, locks and clients as text.
 import type { ClientView, Incomplete, LockPage } from '../../../gateway/operations/operations.ts'
 import type { Cause, TransactionDetail, TransactionSummary } from '../../../tc-core/link/operator.ts'
-import { duration, plain, short, table } from './terminal.ts'
+import { duration, plain, short, table } from '../common/terminal.ts'
 
 /** Statuses that need a person come first to the eye in this column. */
 const HEAD = ['XID', 'STATUS', 'AGE', 'APPLICATION', 'NAME', 'BRANCHES', 'PROBLEM']

@@ -5,12 +5,13 @@ export type Unit = 'bytes' | 'ms' | 'seconds' | 'days'
 
 const MS = { ms: 1, s: 1_000, m: 60_000, min: 60_000, h: 3_600_000, d: 86_400_000 } as const
 const MS_OF: Readonly<Record<Exclude<Unit, 'bytes'>, number>> = { ms: 1, seconds: MS.s, days: MS.d }
-/** Three digits after a point may mean a thousand. */
-const WITH_UNIT = /^([+-]?\d+(?:\.\d{1,2})?)\s*([a-z]+)$/
+const WITH_UNIT = /^([+-]?\d+(?:\.\d+)?)\s*([a-z]+)$/
 const ISO_8601 = /^p(?=.*\d)(?:(\d+)d)?(?:t(?:(\d+)h)?(?:(\d+)m)?(?:(\d+(?:\.\d{1,3})?)s)?)?$/
 
 /** Undefined if the text has no unit of this kind, or is not a whole number of `unit`. As in Spring, a KB has 1,024 bytes. */
 export function amountOf(text: string, unit: Unit): number | undefined {
+  // Three digits after a point may mean a thousand.
+  if (/^[+-]?\d+\.\d{3}/.test(text)) return undefined
   const lower = text.toLowerCase()
   const exact = unit === 'bytes' ? bytesOf(lower) : millisecondsOf(lower) / MS_OF[unit]
   // 1.1 * 1000 is not exactly 1100.
@@ -24,7 +25,8 @@ function bytesOf(text: string): number {
   return Number(number) * 1024 ** power
 }
 
-function millisecondsOf(text: string): number {
+/** NaN if the text is not a duration with a unit in lower case. */
+export function millisecondsOf(text: string): number {
   const parts = ISO_8601.exec(text)?.slice(1)
   if (parts) return [MS.d, MS.h, MS.m, MS.s].reduce((sum, ms, i) => sum + ms * Number(parts[i] ?? 0), 0)
   const [, number, name] = WITH_UNIT.exec(text) ?? []

@@ -1,7 +1,8 @@
 // Real gateways tell each other who acted.
+
 import test from 'ava'
-import { operatorCommand } from '../../../../plugin/commands/operate/member-command.ts'
 import { Cluster } from '../../../e2e/cluster.ts'
+import { runCommand } from '../../../support/command.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { connect } from '../../../support/processes.ts'
 import { at } from '../api/app.ts'
@@ -27,7 +28,7 @@ test('any gateway lists what was done at another, and says when that one is sile
   t.deepEqual([event, subject, text, by], ['rollback', xid, 'nobody needs it', 'Kim'])
   t.deepEqual(await actions('?local=true'), [])
   await cluster.node('n2', undefined, { args: ['--learner'] })
-  const promote = () => operatorCommand('promote', ['n2', '--at', `127.0.0.1:${other.httpPort}`, '--by', 'Lee'], {})
+  const promote = () => runCommand(['promote', 'n2', '--at', `127.0.0.1:${other.httpPort}`, '--by', 'Lee'], {})
   await eventually(
     () =>
       promote().then(

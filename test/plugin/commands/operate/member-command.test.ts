@@ -1,14 +1,14 @@
 // The commands of an operator, when the process that is asked cannot carry them out.
+
 import test from 'ava'
 import Fastify from 'fastify'
-import { clusterCommand } from '../../../../plugin/commands/operate/cluster-command.ts'
-import { operatorCommand } from '../../../../plugin/commands/operate/member-command.ts'
 import { startApp } from '../../../support/app.ts'
+import { runCommand } from '../../../support/command.ts'
 
 test('a process that does not know how to confirm an upgrade is named', async (t) => {
   const { app } = await startApp(t)
   const url = await app.listen({ host: '127.0.0.1', port: 0 })
-  await t.throwsAsync(operatorCommand('confirm-upgrade', ['--at', new URL(url).host], {}), {
+  await t.throwsAsync(runCommand(['confirm-upgrade', '--at', new URL(url).host], {}), {
     message: `${url} cannot confirm an upgrade: it is not a node of a cluster, or its version is too old`
   })
 })
@@ -16,7 +16,7 @@ test('a process that does not know how to confirm an upgrade is named', async (t
 test('the command cluster says that a single process is no cluster', async (t) => {
   const { app } = await startApp(t)
   const url = await app.listen({ host: '127.0.0.1', port: 0 })
-  await t.throwsAsync(clusterCommand(['--at', new URL(url).host], {}), {
+  await t.throwsAsync(runCommand(['cluster', '--at', new URL(url).host], {}), {
     message: `${url} cannot show the cluster: it is not a node of a cluster, or its version is too old`
   })
 })
@@ -28,9 +28,9 @@ test('while a cluster is being upgraded, a gateway passes the command on to a no
   gateway.get('/health/detail', async () => ({ nodes }))
   gateway.get('/nodes/new/cluster/events', async () => ({ items: [] }))
   const url = await gateway.listen({ host: '127.0.0.1', port: 0 })
-  t.deepEqual(await clusterCommand(['events', '--json', '--at', new URL(url).host], {}), ['{"items":[]}'])
+  t.deepEqual(await runCommand(['cluster', 'events', '--json', '--at', new URL(url).host], {}), ['{"items":[]}'])
   nodes.pop()
-  await t.throwsAsync(clusterCommand(['events', '--at', new URL(url).host], {}), {
+  await t.throwsAsync(runCommand(['cluster', 'events', '--at', new URL(url).host], {}), {
     message: `${url}/nodes/old cannot show the cluster: it is not a node of a cluster, or its version is too old`
   })
 })

@@ -1,33 +1,29 @@
 // The commands tx, locks and clients: what they print, what they ask, and that nothing happens without an answer.
+
 import test, { type ExecutionContext } from 'ava'
 import Fastify from 'fastify'
-import { clientsCommand, locksCommand, txCommand } from '../../../../plugin/commands/operate/tx-command.ts'
 import { BranchType } from '../../../../tc-core/wire/messages/codes.ts'
+import { runCommand } from '../../../support/command.ts'
 import { type Api, RESOURCE, startApi } from '../../admin/api/app.ts'
-
-type Command = typeof txCommand
 
 interface Shell {
   readonly api: Api
   readonly questions: string[]
   /** Runs a command. With `answers` somebody is there, who gives them. */
-  run(args: string[], answers?: string[], command?: Command): Promise<string[]>
+  run(args: string[], answers?: string[], command?: string): Promise<string[]>
 }
 
 async function start(t: ExecutionContext, options: Parameters<typeof startApi>[1] = {}): Promise<Shell> {
   const api = await startApi(t, options)
   const url = await api.app.listen({ host: '127.0.0.1', port: 0 })
   const questions: string[] = []
-  const run: Shell['run'] = async (args, answers, command = txCommand) => {
-    const lines: string[] = []
+  const run: Shell['run'] = async (args, answers, command = 'tx') => {
     const ask = async (question: string) => {
       questions.push(question)
       return answers!.shift() ?? ''
     }
     const at = options.prefix ? `${url}${options.prefix}` : new URL(url).host
-    const terminal = { print: (line: string) => void lines.push(line), ask: answers ? ask : null }
-    await command([...args, '--at', at], { SUDO_USER: 'ann' }, terminal)
-    return lines
+    return runCommand([command, ...args, '--at', at], { SUDO_USER: 'ann' }, answers ? ask : null)
   }
   return { api, questions, run }
 }
@@ -42,7 +38,7 @@ test('a transaction is found, shown and marked as repaired', async (t) => {
   t.is((await run(['list'])).length, 3)
   const shown = await run(['show', xid])
   t.true(shown.includes('actions       retry, mark, give-up, release'), shown.join('\n'))
-  const [, row] = await run(['--table', 'stock'], undefined, locksCommand)
+  const [, row] = await run(['--table', 'stock'], undefined, 'locks')
   t.regex(row!, new RegExp(`^stock  1    .*  ${xid}`))
 
   const branch = (await api.get(`/transactions/${xid}`)).body.branchList[0].id
@@ -116,12 +112,12 @@ test('with --json, the answers of the API are printed', async (t) => {
   const { api, run } = await start(t, { prefix: '/seata' })
   const xid = await api.stuck()
   for (const [args, command] of [
-    [['list'], txCommand],
-    [['show', xid], txCommand],
-    [['retry', xid, '--dry-run'], txCommand],
-    [['--xid', xid], locksCommand],
-    [[], clientsCommand]
-  ] as [string[], Command][]) {
+    [['list'], 'tx'],
+    [['show', xid], 'tx'],
+    [['retry', xid, '--dry-run'], 'tx'],
+    [['--xid', xid], 'locks'],
+    [[], 'clients']
+  ] as [string[], string][]) {
     const lines = await run([...args, '--json'], undefined, command)
     t.is(lines.length, 1)
     t.notThrows(() => JSON.parse(lines[0]!))
@@ -152,9 +148,7 @@ test('a list says what was missing on any of its pages', async (t) => {
   t.teardown(() => app.close())
   app.get('/api/v1/transactions', async ({ query }) => pages['after' in (query as object) ? 1 : 0])
   const at = new URL(await app.listen({ host: '127.0.0.1', port: 0 })).host
-  const lines: string[] = []
-  await txCommand(['list', '--at', at], {}, { print: (line) => void lines.push(line), ask: null })
-  t.deepEqual(lines, [
+  t.deepEqual(await runCommand(['tx', 'list', '--at', at]), [
     'No transaction fits.',
     'Not complete, because fragments do not answer: 1',
     'fragment 1 has no leader'

@@ -1,7 +1,8 @@
 // Logins in a real cluster: a node, two gateways, and the commands of operators.
+
 import test from 'ava'
-import { operatorCommand } from '../../../../plugin/commands/operate/member-command.ts'
 import { Cluster } from '../../../e2e/cluster.ts'
+import { runCommand } from '../../../support/command.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { accessFile, bearer, PASSWORD, TOKENS } from '../access-files.ts'
 
@@ -46,13 +47,13 @@ test('a login is valid in the whole cluster, and its processes still reach each 
 
   // Through a gateway, and at a node itself.
   const run = (port: number, SEATA_TOKEN: string, name: string) =>
-    operatorCommand('drain', [name, '--at', `127.0.0.1:${port}`], { SEATA_TOKEN, SUDO_USER: 'somebody else' })
+    runCommand(['drain', name, '--at', `127.0.0.1:${port}`], { SEATA_TOKEN, SUDO_USER: 'somebody else' })
   await t.throwsAsync(run(first, TOKENS.operator, 'n2'), {
     message: /needs the role admin, and operator-tool is operator/
   })
   await t.throwsAsync(run(first, 'a guess', 'n2'), { message: /give a token with --token/ })
-  t.regex(await run(first, TOKENS.admin, 'n2'), /n2 is drained/)
-  await operatorCommand('promote', ['n2', '--at', `127.0.0.1:${nodes[0]!.httpPort}`], { SEATA_TOKEN: TOKENS.admin })
+  t.regex((await run(first, TOKENS.admin, 'n2')).join(), /n2 is drained/)
+  await runCommand(['promote', 'n2', '--at', `127.0.0.1:${nodes[0]!.httpPort}`], { SEATA_TOKEN: TOKENS.admin })
   const events = await ask(second, '/api/v1/events', viewer)
   const { items } = (await events.json()) as { items: { kind: string; event: string; by: string }[] }
   const by = items.filter(({ event }) => event === 'draining' || event === 'member').map((event) => event.by)

@@ -1,19 +1,19 @@
 // `fastify-seata password` and `fastify-seata token`: what they print fits into the access file, and what nobody could log in with is refused.
+
 import { PassThrough } from 'node:stream'
 import test from 'ava'
-import { passwordCommand, tokenCommand } from '../../../../plugin/commands/secret-commands.ts'
-import { isPassword } from '../../../../plugin/security/access/password-hash.ts'
+import { readPassword } from '../../../../plugin/commands/secret-commands.ts'
+import { hashPassword, isPassword } from '../../../../plugin/security/access/password-hash.ts'
 import { findToken } from '../../../../plugin/security/access/tokens.ts'
+import { runCommand } from '../../../support/command.ts'
 
-/** What the command prints if this is its standard input. */
-async function hashOf(input: string, args: readonly string[] = []): Promise<string> {
-  const printed: string[] = []
+/** The hash that the command prints if this is its standard input. */
+async function hashOf(input: string): Promise<string> {
   const stream = new PassThrough().end(input) as unknown as NodeJS.ReadStream
   const ask = () => {
     throw new Error('nobody is there to be asked')
   }
-  await passwordCommand(args, stream, ask, (text) => void printed.push(text))
-  return /^password: "(.*)"\n$/.exec(printed.join(''))![1]!
+  return hashPassword(await readPassword(stream, ask))
 }
 
 test('a password is read from the standard input, without the end of the line', async (t) => {
@@ -22,20 +22,19 @@ test('a password is read from the standard input, without the end of the line', 
 })
 
 test('a password that is too short, too long, or cannot be typed is refused', async (t) => {
-  const refused = (input: string, message: RegExp, args?: readonly string[]) =>
-    t.throwsAsync(hashOf(input, args), { code: 'SEATA_OPTION_INVALID', message })
+  const refused = (input: string, message: RegExp) =>
+    t.throwsAsync(hashOf(input), { code: 'SEATA_OPTION_INVALID', message })
   await refused('', /8 to 2000 characters, and this one has 0/)
   await refused('😀'.repeat(7), /this one has 7/)
   await refused('x'.repeat(2_001), /this one has 2001/)
   await refused('two lines\nof text\n', /one line/)
-  await refused('a good password', /not an argument/, ['a good password'])
+  await t.throwsAsync(runCommand(['password', '--a good password']), { message: /^the password is not an argument/ })
 })
 
-test('the token is found by the hash that is printed with it', (t) => {
-  const printed: string[] = []
-  tokenCommand([], (text) => void printed.push(text))
-  const [, token = '', hash = ''] = /^token: (\S+)\nhash: "(\S+)"\n$/.exec(printed.join(''))!
+test('the token is found by the hash that is printed with it', async (t) => {
+  const printed = await runCommand(['token'])
+  const [, token = '', hash = ''] = /^token: (\S+)\nhash: "(\S+)"$/.exec(printed.join('\n'))!
   t.truthy(findToken([{ hash }], token))
   t.is(findToken([{ hash }], `${token}x`), undefined)
-  t.throws(() => tokenCommand(['grafana'], () => {}), { message: /one argument too many/ })
+  await t.throwsAsync(runCommand(['token', 'grafana']), { message: /one argument too many/ })
 })

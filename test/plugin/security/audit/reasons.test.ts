@@ -1,4 +1,5 @@
 // The reason that somebody gives for a change of the cluster reaches the audit log, whether the change works or not.
+
 import test, { type ExecutionContext } from 'ava'
 import Fastify from 'fastify'
 import type { Operations } from '../../../../gateway/operations/operations.ts'
@@ -7,11 +8,9 @@ import { operatorRoutes } from '../../../../plugin/admin/cluster/member-routes.t
 import { nodeRoutes } from '../../../../plugin/admin/cluster/node-proxy.ts'
 import { seataConsoleRoutes } from '../../../../plugin/admin/seata-console/routes.ts'
 import { type GroupRoutesOptions, groupRoutes } from '../../../../plugin/backend/group-routes.ts'
-import { clusterCommand } from '../../../../plugin/commands/operate/cluster-command.ts'
-import { operatorCommand } from '../../../../plugin/commands/operate/member-command.ts'
-import { moveCommand } from '../../../../plugin/commands/operate/move-command.ts'
 import type { AuditRecord } from '../../../../tc-core/base/audit.ts'
 import type { ClusterNode } from '../../../../tc-core/node/cluster-node.ts'
+import { runCommand } from '../../../support/command.ts'
 
 const KEY = 'the key of the cluster'
 const ENV = { SEATA_CLUSTER_KEY: KEY }
@@ -60,10 +59,9 @@ async function start(t: ExecutionContext) {
 
 test('the reason of a command is recorded by the node behind a gateway', async (t) => {
   const { records, why } = await start(t)
-  for (const action of ['drain', 'leave', 'promote'] as const)
-    await operatorCommand(action, ['n2', ...why(REASON)], ENV)
-  await operatorCommand('confirm-upgrade', why(REASON), ENV)
-  await clusterCommand(['set', 'replicas=3', ...why(REASON)], ENV)
+  for (const action of ['drain', 'leave', 'promote'] as const) await runCommand([action, 'n2', ...why(REASON)], ENV)
+  await runCommand(['confirm-upgrade', ...why(REASON)], ENV)
+  await runCommand(['cluster', 'set', 'replicas=3', ...why(REASON)], ENV)
   t.deepEqual(
     records.map(({ action, result, reason }) => [action, result, reason]),
     ['drain', 'leave', 'promote', 'confirm-upgrade', 'settings'].map((action) => [action, 'done', REASON])
@@ -72,9 +70,9 @@ test('the reason of a command is recorded by the node behind a gateway', async (
 
 test('a change that fails is recorded with why it failed, and with why it was tried', async (t) => {
   const { records, why, announce } = await start(t)
-  await t.throwsAsync(operatorCommand('drain', ['n9', ...why(REASON)], ENV))
-  await t.throwsAsync(clusterCommand(['set', 'replicas=99', ...why(REASON)], ENV))
-  await t.throwsAsync(moveCommand(['a', '--to', 'nodes', ...why(REASON)], ENV, () => {}))
+  await t.throwsAsync(runCommand(['drain', 'n9', ...why(REASON)], ENV))
+  await t.throwsAsync(runCommand(['cluster', 'set', 'replicas=99', ...why(REASON)], ENV))
+  await t.throwsAsync(runCommand(['move', 'a', '--to', 'nodes', ...why(REASON)], ENV))
   const { message } = await announce(REASON)
   const failures = Object.entries({ drain: 'no such node', settings: 'too many', move: 'not now', members: message })
   t.deepEqual(
@@ -86,9 +84,9 @@ test('a change that fails is recorded with why it failed, and with why it was tr
 test('a reason has at most 1,000 characters; with more, nothing is tried', async (t) => {
   const { records, why, announce } = await start(t)
   const ways = [
-    (reason: string) => operatorCommand('drain', ['n9', ...why(reason)], ENV),
-    (reason: string) => clusterCommand(['set', 'replicas=99', ...why(reason)], ENV),
-    (reason: string) => moveCommand(['a', '--to', 'nodes', ...why(reason)], ENV, () => {}),
+    (reason: string) => runCommand(['drain', 'n9', ...why(reason)], ENV),
+    (reason: string) => runCommand(['cluster', 'set', 'replicas=99', ...why(reason)], ENV),
+    (reason: string) => runCommand(['move', 'a', '--to', 'nodes', ...why(reason)], ENV),
     async (reason: string) => Promise.reject(new Error((await announce(reason)).message))
   ]
   for (const way of ways) {

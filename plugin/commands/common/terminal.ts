@@ -1,24 +1,28 @@
 // What commands print for people: tables, and texts from elsewhere without characters that a terminal would obey.
+
 import { createInterface } from 'node:readline/promises'
+import { isatty } from 'node:tty'
 import { safeText } from '../../../tc-core/base/one-line.ts'
 
 export interface Terminal {
+  /** Escapes control characters, because answers of a coordinator may contain names from clients. */
   print(line: string): void
   /** Null if nobody is there to answer. */
   readonly ask: ((question: string) => Promise<string>) | null
 }
 
 /** Questions go to stderr, because stdout may be a file. */
-export function terminalOf({ stdin, stdout, stderr }: Pick<NodeJS.Process, 'stdin' | 'stdout' | 'stderr'>): Terminal {
+export function processTerminal(): Terminal {
   const ask = async (question: string) => {
-    const reader = createInterface({ input: stdin, output: stderr })
+    const reader = createInterface({ input: process.stdin, output: process.stderr })
     // Ctrl-D and Ctrl-C are answers too: no.
     const closed = new Promise<string>((resolve) => reader.once('close', () => resolve('')))
     const answer = await Promise.race([reader.question(question), closed])
     reader.close()
     return answer.trim()
   }
-  return { print: (line) => void stdout.write(`${safeText(line)}\n`), ask: stdin.isTTY && stderr.isTTY ? ask : null }
+  // `isatty` does not open stdin, which servers never read.
+  return { print: (line) => void process.stdout.write(`${safeText(line)}\n`), ask: isatty(0) && isatty(2) ? ask : null }
 }
 
 const LONG = 60
@@ -68,11 +72,4 @@ const UNITS = [
 export function duration(ms: number): string {
   const [unit, size] = UNITS.find(([, size]) => ms >= size) ?? UNITS[3]
   return `${Math.max(0, Math.floor(ms / size))}${unit}`
-}
-
-/** The same read back, in ms; null if it is something else. */
-export function parseDuration(text: string): number | null {
-  const [, number, unit] = /^(\d+(?:\.\d+)?)\s*(ms|s|m|h|d)$/.exec(text) ?? []
-  if (number === undefined) return null
-  return Number(number) * (UNITS.find(([name]) => name === unit)?.[1] ?? 1)
 }

@@ -1,0 +1,52 @@
+// The options that the commands for operators share: which process is asked, with which credentials, and who asks.
+import { userInfo } from 'node:os'
+import { allowProxyForPeers } from '../../../gateway/http/peer-fetch.ts'
+import type { Command } from '../common/command.ts'
+import { encryptRequests } from './tls.ts'
+
+export const GATEWAY = [
+  'HTTP side of any gateway (default 127.0.0.1:7091), or the URL of its routes',
+  '127.0.0.1:7091'
+] as const
+export const NODE = ['HTTP side of any node or gateway (default 127.0.0.1:7191)', '127.0.0.1:7191'] as const
+export const JSON_OPTION = ['--json', 'print what the HTTP API answers'] as const
+
+export interface ServerOptions {
+  readonly at: string
+  readonly token?: string
+  readonly clusterKey?: string
+}
+
+export interface ActorOptions {
+  readonly by: string
+  readonly reason?: string
+}
+
+/** Makes it a command that sends requests to a gateway, or to a node. */
+export function withServer(command: Command, at: typeof GATEWAY | typeof NODE, env: NodeJS.ProcessEnv): Command {
+  return command
+    .option('--at <HOST:PORT>', at[0], at[1])
+    .option('--token <TEXT>', 'your token, if there are logins (SEATA_TOKEN)')
+    .option('--cluster-key <TEXT>', "or the cluster's key, if it has one (SEATA_CLUSTER_KEY)")
+    .hook('preAction', () => {
+      allowProxyForPeers()
+      return encryptRequests(env)
+    })
+}
+
+export function withActor(command: Command, env: NodeJS.ProcessEnv, reason = 'why, for the audit log'): Command {
+  return command
+    .option('--by <NAME>', 'your name, if it is not that of your user', userOf(env))
+    .option('--reason <TEXT>', reason)
+}
+
+function userOf(env: NodeJS.ProcessEnv): string {
+  // Behind sudo, the person is the one who called it.
+  if (env.SUDO_USER) return env.SUDO_USER
+  try {
+    return userInfo().username
+  } catch {
+    // In a container, the user may have no name.
+    return 'fastify-seata'
+  }
+}

@@ -1,0 +1,68 @@
+// Sends the HTTP requests of the commands, and explains the failures that all of them share.
+import { peerFetch, requestPeer } from '../../../gateway/http/peer-fetch.ts'
+import { fieldsOf, type HttpAnswer, type HttpRequest, reasonOf } from '../../../tc-core/base/http-client.ts'
+import { withoutLogin } from '../../../tc-core/base/secrets.ts'
+import { invalid } from '../../system/invalid.ts'
+import { type Credentials, headersOf } from './credentials.ts'
+
+export type Refusal = Pick<HttpAnswer, 'status' | 'text'>
+
+/** @param at `HOST:PORT`, or the URL of our routes, as for HTTPS */
+export function urlAt(at: string): string {
+  const url = (/^https?:/.test(at) ? at : `http://${at}`).replace(/\/$/, '')
+  // A login would not be used, and messages would show it.
+  if (!URL.canParse(url) || url.includes('@'))
+    throw invalid(`--at is ${withoutLogin(at)}, but must be HOST:PORT, without a login`)
+  return url
+}
+
+/**
+ * Resolves with any answer except 401.
+ * @param at how errors name the process
+ */
+export async function send(at: string, url: string, request: HttpRequest): Promise<HttpAnswer> {
+  const answer = await requestPeer(url, request).catch(noAnswer(at))
+  if (answer.status === 401) throw unauthorized(answer.text)
+  return answer
+}
+
+interface StreamRequest {
+  readonly json: object
+  readonly credentials: Credentials
+  /** Makes the error for a status other than 2xx and 401. */
+  refused(answer: Refusal): Error
+  /** Makes the error for an answer that breaks off. */
+  broken(reason: string): Error
+}
+
+/** Posts a request whose answer is a stream of JSON lines. It has no time limit. */
+export async function* streamLines<Line>(at: string, url: string, request: StreamRequest): AsyncGenerator<Line, void> {
+  const headers = { 'content-type': 'application/json', ...headersOf(request.credentials, new URL(url).pathname) }
+  const body = JSON.stringify(request.json)
+  const response = await peerFetch(url, { method: 'POST', headers, body }).catch(noAnswer(at))
+  if (response.status === 401) throw unauthorized(await response.text())
+  if (!response.ok) throw request.refused({ status: response.status, text: await response.text() })
+  const decoder = new TextDecoder()
+  let rest = ''
+  try {
+    for await (const chunk of response.body!) {
+      const lines = (rest + decoder.decode(chunk, { stream: true })).split('\n')
+      rest = lines.pop()!
+      for (const line of lines) yield JSON.parse(line) as Line
+    }
+  } catch (error) {
+    throw request.broken(reasonOf(error))
+  }
+}
+
+function noAnswer(at: string): (error: unknown) => never {
+  return (error) => {
+    throw new Error(`${at} does not answer: ${reasonOf(error)}`)
+  }
+}
+
+function unauthorized(text: string): Error {
+  const { error, login } = fieldsOf(text)
+  const hint = login === undefined ? 'give it with --cluster-key' : 'give a token with --token, or in SEATA_TOKEN'
+  return new Error(`${error ?? 'HTTP 401'}: ${hint}`)
+}

@@ -1,0 +1,80 @@
+// The list of all commands. Each is loaded only when it is called, so that `tx list` loads no server, and `start` no commands for operators.
+import type { Command as Server } from '../config/options/option.ts'
+import { VERSION } from '../system/version.ts'
+import { Command, type Context } from './common/command.ts'
+import type { Terminal } from './common/terminal.ts'
+
+/** Adds the description, the options and the action to a command. */
+type Define = (command: Command, context: Context) => void
+
+const transactions = () => import('./operate/tx-command.ts')
+const cluster = async () => (await import('./operate/cluster-command.ts')).defineCluster
+const member = async () => (await import('./operate/member-command.ts')).defineMemberCommand
+const move = async () => (await import('./operate/move-command.ts')).defineMove
+const testAlert = async () => (await import('./test-alert.ts')).defineTestAlert
+const secrets = () => import('./secret-commands.ts')
+
+/** Each usage begins with the name of the command. */
+const COMMANDS: readonly (readonly [usage: string, summary: string, load: () => Define | Promise<Define>])[] = [
+  ['start [options]', 'a coordinator in one process', () => defineServer('start')],
+  ['node [options]', 'a node of a cluster', () => defineServer('node')],
+  ['gateway [options]', 'a gateway of a cluster', () => defineServer('gateway')],
+  ['kv-check URL', 'whether a store keeps what the log needs', () => defineKvCheck],
+  ['tx list', 'transactions; tx --help shows what can be done with them', async () => (await transactions()).defineTx],
+  ['locks', 'locked rows, and who waits for them', async () => (await transactions()).defineLocks],
+  ['clients', 'connected clients', async () => (await transactions()).defineClients],
+  ['cluster', 'nodes, fragments and settings of a cluster; cluster set changes settings', cluster],
+  ['drain NAME', 'move everything from a node to the others', member],
+  ['leave NAME', 'remove a node from the cluster for good', member],
+  ['promote NAME', 'let a learner, or a drained node, lead again', member],
+  ['move GROUP --to …', 'move transaction groups between nodes and Java servers', move],
+  ['confirm-upgrade', 'use what only the new version understands, once every process has it', member],
+  ['test-alert', 'send a test alert, and show what the receiver answers', testAlert],
+  ['password', 'a password for the access file', async () => (await secrets()).definePassword],
+  ['token', 'a token for the access file', async () => (await secrets()).defineToken]
+]
+
+const HELP = `${COMMANDS.map(([usage, summary]) => `fastify-seata ${usage.padEnd(19)} ${summary}`).join('\n')}
+fastify-seata --version           which version this is
+Each command shows its options with --help.`
+
+/** Runs a command line. Rejects with SEATA_OPTION_INVALID if the arguments of the command are wrong. */
+export async function runProgram(words: readonly string[], env: NodeJS.ProcessEnv, terminal: Terminal): Promise<void> {
+  const [name = 'help', ...args] = words
+  if (name === '--version') return terminal.print(VERSION)
+  if (['help', '--help', '-h'].includes(name)) return terminal.print(HELP)
+  if (name === 'worker') return (await import('../workers/worker.ts')).runWorker()
+  const [, , load] = COMMANDS.find(([usage]) => usage.split(' ')[0] === name) ?? []
+  if (!load) {
+    process.stderr.write(`${name.replace(/=.*/s, '=…')} is not a command\n${HELP}\n`)
+    process.exitCode = 2
+    return
+  }
+  const define = await load()
+  const command = new Command(name).helpOption(false).enablePositionalOptions()
+  define(command, { args, env, terminal })
+  // Help comes before any mistake in the other arguments. A command without a description has its own.
+  const wantsHelp = args.includes('--help') || args.includes('-h')
+  if (wantsHelp && command.description() !== '') return terminal.print(command.helpInformation())
+  await command.parseAsync(args, { from: 'user' })
+}
+
+/** These commands accept more spellings than commander does, so arguments.ts reads their flags. */
+function defineServer(name: Server): Define {
+  return (command, { args, env, terminal }) =>
+    command.uncheckedAction(async () => {
+      const { helpText, loadArguments } = await import('./arguments.ts')
+      const loaded = await loadArguments(name, args, env)
+      if (loaded.help) return terminal.print(helpText(name))
+      const { serve } = await import('./serve.ts')
+      await serve(name, args, loaded)
+    })
+}
+
+function defineKvCheck(command: Command, { args: [url], terminal }: Context): void {
+  command.uncheckedAction(async () => {
+    if (url === undefined || url.startsWith('-')) return terminal.print(HELP)
+    const { kvCheck } = await import('./kv-check.ts')
+    process.exitCode = (await kvCheck(url, terminal.print)) ? 0 : 1
+  })
+}

@@ -1,0 +1,117 @@
+// The commands `start`, `node` and `gateway`: they run a server until a signal stops it.
+import cluster from 'node:cluster'
+import module from 'node:module'
+import { hostname } from 'node:os'
+import type { FastifyInstance } from 'fastify'
+import { formatAddress } from '../../tc-core/base/address.ts'
+import { NameTaken } from '../../tc-core/cluster/metadata/default-name.ts'
+import { type Config, configure } from '../config/config.ts'
+import { warnOfIgnored } from '../config/ignored-options.ts'
+import type { Command } from '../config/options/options.ts'
+import { workersOf } from '../config/options/workers.ts'
+import { addressOf, createApp, leadToConsole, listen } from '../server/http.ts'
+import { startNode } from '../server/node-command.ts'
+import { keepYoungSmall } from '../system/heap.ts'
+import { invalid } from '../system/invalid.ts'
+import { logTo } from '../system/log-stream.ts'
+import { VERSION } from '../system/version.ts'
+import { startSdk } from '../telemetry/telemetry.ts'
+import { type Arguments, loadArguments } from './arguments.ts'
+
+export async function serve(command: Command, args: readonly string[], loaded: Arguments): Promise<void> {
+  const { config, given, unknownVariables, notes } = loaded
+  const app = createApp(config.logLevel, logTo(process.stderr))
+  app.log.info({ command, version: VERSION, ...given }, 'starts with these options, all others have their defaults')
+  for (const name of unknownVariables) app.log.warn(`the variable ${name} is not an option and is ignored`)
+  for (const { level, text, keys } of notes) app.log[level]({ keys }, text)
+  const stopping = stopOnSignals(app)
+  const stopSdk = await startSdk(process.env, command, config.name || `${hostname()}:${process.pid}`, VERSION, app.log)
+  app.addHook('onClose', stopSdk)
+  saveCompiledCode()
+  const workers = workersOf(config.workers)
+  const running =
+    workers > 1
+      ? runWorkers(command, config, workers, app)
+      : command === 'node'
+        ? runNode(config, app, given)
+        : runCoordinator(config, app)
+  const line = await running.catch(async (error: unknown) => {
+    // A process that is told to stop while it starts has not failed.
+    if (stopping.aborted) return
+    if (!(error instanceof NameTaken)) throw error
+    app.log.warn({}, error.message)
+    await app.close()
+    const renamed = [...args, '--name', error.free]
+    return serve(command, renamed, await loadArguments(command, renamed, process.env))
+  })
+  if (line && !stopping.aborted) process.stdout.write(`fastify-seata ${VERSION}: ${line}\n`)
+}
+
+/** Node.js would do so only at an orderly exit, and a quick start matters most after a crash. It blocks, so call it before anything is served. */
+function saveCompiledCode(): void {
+  module.flushCompileCache()
+}
+
+/**
+ * Runs `start` and `gateway`. Both ports are opened before anything else is touched: otherwise another process that has them would lose its store.
+ */
+async function runCoordinator(config: Config, app: FastifyInstance): Promise<string> {
+  // Loaded here because a node needs no gateway and starts with a third fewer modules without it.
+  const { mount } = await import('../server/coordinator.ts')
+  saveCompiledCode()
+  const { httpPort, logLevel, workers, ...options } = config
+  const coordinator = await mount(app, configure(options, 'plugin'))
+  leadToConsole(app)
+  await listen(app, config.host, httpPort, coordinator.tls)
+  await coordinator.open()
+  await coordinator.start()
+  return `Seata on ${formatAddress(app.seata.address!)}, HTTP on ${addressOf(app)}, store ${app.seata.store}`
+}
+
+async function runWorkers(command: Command, config: Config, workers: number, app: FastifyInstance): Promise<string> {
+  // A worker of node:cluster cannot have workers of its own.
+  if (cluster.isWorker)
+    throw invalid(
+      `--workers ${config.workers} does not work in the cluster mode of a process manager such as pm2: use its fork mode with one instance, or --workers 1`
+    )
+  const { Primary } = await import('../workers/primary.ts')
+  // The primary process holds the connection to the store.
+  if (command === 'node') keepYoungSmall()
+  const primary = new Primary({ command, config, workers, logger: app.log })
+  app.addHook('onClose', () => primary.stop())
+  await app.ready()
+  return `${await primary.start()}, ${workers} workers`
+}
+
+async function runNode(
+  config: Config,
+  app: FastifyInstance,
+  given: Readonly<Record<string, unknown>>
+): Promise<string> {
+  keepYoungSmall()
+  const { node, link, http, store } = await startNode(config, app)
+  warnOfIgnored(given, node.status, app.log)
+  return `node, links on ${link}, HTTP on ${http}, store ${store}`
+}
+
+/** The first signal stops the process in order, the second one at once. The result tells whether there was a signal. */
+function stopOnSignals(app: FastifyInstance): AbortSignal {
+  const stopping = new AbortController()
+  for (const signal of ['SIGTERM', 'SIGINT'] as const) {
+    // The process may have started before, under another name.
+    process.removeAllListeners(signal)
+    process.on(signal, () => {
+      if (stopping.signal.aborted) process.exit(1)
+      stopping.abort()
+      app.log.info({ signal }, 'stops')
+      app.close().then(
+        () => process.exit(0),
+        (error: unknown) => {
+          app.log.error({ err: error }, 'could not stop in order')
+          process.exit(1)
+        }
+      )
+    })
+  }
+  return stopping.signal
+}
