@@ -4,17 +4,7 @@ import type { AuditRecord } from '../base/audit.ts'
 import { MAX_I32, MAX_RECORD_BYTES } from '../base/limits.ts'
 import type { AnyMessage, MessageOf } from '../base/schema.ts'
 import { GlobalStatus } from '../wire/messages/codes.ts'
-import {
-  BranchRegister,
-  BranchReport,
-  GlobalBegin,
-  GlobalCommit,
-  GlobalLockQuery,
-  GlobalReport,
-  GlobalRollback,
-  GlobalStatus as GlobalStatusRequest,
-  Operate
-} from '../wire/messages/index.ts'
+import * as m from '../wire/messages/index.ts'
 import { MAX_XID_BYTES } from '../wire/xid.ts'
 import { lockQuery } from './locking/lock-query.ts'
 import { branchNeeded, Sweep } from './locking/lock-sweep.ts'
@@ -23,20 +13,7 @@ import { resumeUnlock, rowsFreed } from './locking/unlock.ts'
 import { BeginsClosed, type Effect, SessionEnded } from './model/effects.ts'
 import { Call, Session } from './model/global-session.ts'
 import type { Input, Request } from './model/inputs.ts'
-import {
-  BranchNeeded,
-  BranchNeededResult,
-  type HomeMessage,
-  LockQuery,
-  LockQueryResult,
-  LockResult,
-  LockRows,
-  Rollbacking,
-  RowsFreed,
-  StatusQuery,
-  StatusQueryResult,
-  UnlockRows
-} from './model/lock-messages.ts'
+import * as home from './model/lock-messages.ts'
 import { type MemoryBudget, UNLIMITED } from './model/memory-budget.ts'
 import type { Release } from './model/release.ts'
 import { type Due, Timers } from './model/timers.ts'
@@ -68,6 +45,11 @@ const TICK_EFFECTS = Math.floor(MAX_RECORD_BYTES / (MAX_XID_BYTES + 16))
 const TICK_CALLS = 4096
 /** While memory is short, timers begin no further pass of phase two if there are this many calls. */
 const SHORT_CALLS = 1024
+
+type RequestMessage = MessageOf<
+  | (typeof m)['GlobalBegin' | 'GlobalCommit' | 'GlobalRollback' | 'GlobalStatus' | 'GlobalReport' | 'GlobalLockQuery']
+  | (typeof m)['BranchRegister' | 'BranchReport' | 'Operate']
+>
 
 export class Fragment implements Context {
   readonly state: State
@@ -145,29 +127,30 @@ export class Fragment implements Context {
   }
 
   #request(request: Request): void {
-    const { message } = request
+    // Messages of all other types reach the default case.
+    const message = request.message as RequestMessage
     if (this.settings.separateApplications && this.#ownership.refuses(this, request)) return
     switch (message.type) {
-      case GlobalBegin.code:
-        return begin(this, request, message as MessageOf<typeof GlobalBegin>)
-      case BranchRegister.code:
-        return register(this, request, message as MessageOf<typeof BranchRegister>)
-      case GlobalCommit.code:
-        return commit(this, request, message as MessageOf<typeof GlobalCommit>)
-      case GlobalRollback.code:
-        return rollback(this, request, message as MessageOf<typeof GlobalRollback>)
-      case BranchReport.code:
-        return report(this, request, message as MessageOf<typeof BranchReport>)
-      case GlobalStatusRequest.code:
-        return status(this, request, message as MessageOf<typeof GlobalStatusRequest>)
-      case GlobalReport.code:
-        return globalReport(this, request, message as MessageOf<typeof GlobalReport>)
-      case GlobalLockQuery.code:
-        return lockQuery(this, request, message as MessageOf<typeof GlobalLockQuery>)
-      case Operate.code:
-        return operate(this, request, message as MessageOf<typeof Operate>)
+      case m.GlobalBegin.code:
+        return begin(this, request, message)
+      case m.BranchRegister.code:
+        return register(this, request, message)
+      case m.GlobalCommit.code:
+        return commit(this, request, message)
+      case m.GlobalRollback.code:
+        return rollback(this, request, message)
+      case m.BranchReport.code:
+        return report(this, request, message)
+      case m.GlobalStatus.code:
+        return status(this, request, message)
+      case m.GlobalReport.code:
+        return globalReport(this, request, message)
+      case m.GlobalLockQuery.code:
+        return lockQuery(this, request, message)
+      case m.Operate.code:
+        return operate(this, request, message)
       default:
-        this.reply(request, failure(message, request.client, 'SEATA_NOT_A_REQUEST', [message.type]), 'now')
+        this.reply(request, failure(message, request.client, 'SEATA_NOT_A_REQUEST', [request.message.type]), 'now')
     }
   }
 
@@ -183,25 +166,25 @@ export class Fragment implements Context {
     if (term < (this.#heard.get(from) ?? 0)) return
     this.#heard.set(from, term)
     switch (message.type) {
-      case LockRows.code:
+      case home.LockRows.code:
         return lockRows(this, this.#sweep, from, message)
-      case UnlockRows.code:
+      case home.UnlockRows.code:
         return unlockRows(this, from, message)
-      case Rollbacking.code:
+      case home.Rollbacking.code:
         return rollbacking(this, from, message)
-      case LockQuery.code:
+      case home.LockQuery.code:
         return answerLockQuery(this, from, message)
-      case BranchNeeded.code:
+      case home.BranchNeeded.code:
         return branchNeeded(this, from, message)
-      case BranchNeededResult.code:
+      case home.BranchNeededResult.code:
         return branchNeededResult(this, from, message)
-      case RowsFreed.code:
+      case home.RowsFreed.code:
         return rowsFreed(this, from, message)
-      case StatusQuery.code:
+      case home.StatusQuery.code:
         return answerStatusQuery(this, from, message)
-      case LockResult.code:
-      case LockQueryResult.code:
-      case StatusQueryResult.code:
+      case home.LockResult.code:
+      case home.LockQueryResult.code:
+      case home.StatusQueryResult.code:
         this.rounds.answered(this.term, from, message)
     }
   }
@@ -236,7 +219,7 @@ export class Fragment implements Context {
     this.out.replies.push({ request, message, release })
   }
 
-  send(to: number, message: HomeMessage, release: Release): void {
+  send(to: number, message: home.HomeMessage, release: Release): void {
     this.out.sends.push({ to, message, release })
   }
 

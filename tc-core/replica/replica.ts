@@ -257,9 +257,11 @@ export class Replica {
     const recorder = this.#history?.lead(view.log, fragment)
     const leader = new Leader({
       ...this.#options,
-      ...(recorder && { recorder, history: recorder }),
+      recorder,
       fragment,
-      ...{ log: view.log, admission, changedState: () => view.changedState() },
+      log: view.log,
+      admission,
+      changedState: () => view.changedState(),
       tracing: LeaderTracing.of(this.#options, view.state, view.position.term),
       onDeposed: () => this.#deposed(view),
       onFailure: (error) => this.#fail(view, error)
@@ -343,12 +345,12 @@ export class Replica {
   verify(isClaimed = false): void {
     const leader = leaderOf(this.#phase)
     if (leader && isClaimed && !this.leading) this.#deposed(this.#phase.view)
-    else leader?.verify()
+    else leader?.proof.verify()
   }
 
   /** Lets an idle leader notice a store that has lost records. */
   checkLog(): void {
-    leaderOf(this.#phase)?.verify(true)
+    leaderOf(this.#phase)?.proof.verify(true)
   }
 
   /** Receives a message from the leader of another fragment. Ignored unless this replica leads. */

@@ -1,4 +1,5 @@
 // A leader's appends: pipelined up to the window, confirmed in order, ended for good by the first index that another writer has.
+import { invariant } from '../base/invariant.ts'
 import { type Anchor, anchorOf, recordAnchor, writeAnchored } from './anchor.ts'
 import type { LogContext } from './context.ts'
 import { advance } from './follow.ts'
@@ -10,6 +11,7 @@ import { Abandoned, type SlotOutcome } from './slot.ts'
 export class Appender {
   readonly #log: LogContext
   readonly #onDeposed: () => void
+  readonly #term: number
   #next: number
   #last: Promise<void> = Promise.resolve()
   /** The newest record that was sent, while it is not confirmed. */
@@ -26,6 +28,7 @@ export class Appender {
     this.#onDeposed = onDeposed
     // The previous leader may have retried the record that transferred the lead. An embedded store has no late writes.
     if (log.storage?.embedded === false) log.position.mayHaveRetried = true
+    this.#term = log.position.term
     this.#next = log.position.index + 1
   }
 
@@ -43,6 +46,8 @@ export class Appender {
     const log = this.#log
     const index = this.#next++
     const term = log.position.term
+    invariant(this.inflight < log.window, 'appends in flight fit into the window that the next leader seals', index)
+    invariant(term === this.#term || !keeps(log, 'last-word'), 'a leader appends only in its own term', index)
     this.inflight++
     this.appends++
     const record = { kind, index, term, writer: log.writer, node: log.node, payload }
@@ -60,6 +65,8 @@ export class Appender {
     const confirmed = before
       .then(() => written)
       .then(() => {
+        const isNext = index === log.position.index + 1
+        invariant(isNext || !keeps(log, 'same-index'), 'records are confirmed in order, without gaps', index)
         // Count down in order: an append that was confirmed before its predecessor still counts as in flight. So no index is further ahead of the
         // first open one than the window, and a new leader need not seal more than that.
         this.inflight--

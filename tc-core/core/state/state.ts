@@ -1,5 +1,6 @@
 // The replicated state of a fragment. It changes only by effects, applied in the order of the log.
 
+import { invariant } from '../../base/invariant.ts'
 import { BRANCH_ID_GAP, type Limits } from '../../base/limits.ts'
 import { BranchStatus, GlobalStatus } from '../../wire/messages/codes.ts'
 import {
@@ -81,10 +82,13 @@ export class State {
   apply(effect: Effect): void {
     switch (effect.type) {
       case SessionBegun.code:
+        invariant(!this.sessions.has(effect.xid), 'a transaction begins only once', effect.xid)
         this.sessions.set(effect.xid, new Session(effect, ++this.lastSequence, this.texts))
         return
       case BranchAdded.code: {
         const session = this.#change(effect.xid)
+        const last = session.branches.at(-1)
+        invariant(!last || last.branchId < effect.branchId, 'branches are added in the order of their ids', effect.xid)
         const branch = branchOf(effect, BranchStatus.Registered, this.texts)
         this.sessions.addBranch(session, branch)
         this.useBranchId(effect.branchId)
@@ -97,7 +101,8 @@ export class State {
         return
       }
       case BranchChanged.code: {
-        const branch = this.#change(effect.xid).branch(effect.branchId)!
+        const branch = this.#change(effect.xid).branch(effect.branchId)
+        invariant(branch, 'a branch that changes exists', effect.xid)
         branch.status = effect.status
         if (effect.applicationData === '') return
         this.sessions.objectBytes += textBytes(effect.applicationData) - textBytes(branch.applicationData)
@@ -109,6 +114,7 @@ export class State {
         return
       case StatusChanged.code: {
         const session = this.#change(effect.xid)
+        invariant(effect.status !== GlobalStatus.Begin, 'a decided transaction is never opened again', effect.xid)
         session.status = effect.status
         if (isRollbacking(effect.status)) this.#flagRollbacking(effect.xid)
         return
@@ -118,14 +124,15 @@ export class State {
         this.locks.unlock(effect.xid, effect.branchId)
         if (this.sessions.has(effect.xid)) this.#oweHomes(this.#change(effect.xid), effect.branchId)
         return
-      case SessionEnded.code:
-        if (this.watch) this.#change(effect.xid)
+      case SessionEnded.code: {
+        const session = this.#change(effect.xid)
         this.watch?.ownerChanges(effect.xid)
         this.locks.unlock(effect.xid, 0n)
-        if (this.onEnded) this.onEnded(this.sessions.get(effect.xid)!, effect.status)
+        this.onEnded?.(session, effect.status)
         this.sessions.delete(effect.xid)
         this.outcomes.add(effect.xid, effect.status)
         return
+      }
       case RowsLocked.code: {
         this.watch?.ownerChanges(effect.xid)
         const rows = parseLockKey(effect.lockKey)
@@ -249,7 +256,8 @@ export class State {
   }
 
   #change(xid: string): Session {
-    const session = this.sessions.get(xid)!
+    const session = this.sessions.get(xid)
+    invariant(session, 'a transaction that changes or ends exists', xid)
     this.watch?.sessionChanges(session)
     return session
   }

@@ -9,17 +9,20 @@ import type { Input } from '../../core/model/inputs.ts'
 import { failure } from '../../core/step/answers.ts'
 import { Outputs, type Reply, type Send } from '../../core/step/outputs.ts'
 import { CLOSED, XID_TAKEN } from '../../core/transactions/tm.ts'
+import type { Recorder } from '../../history/recorder.ts'
 import type { BranchCall, CallOutcome, LinkRequest, Refusal } from '../../link/contract.ts'
-import { isNextTaken } from '../../replication/anchor.ts'
 import { Appender } from '../../replication/append.ts'
+import type { LogContext } from '../../replication/context.ts'
 import { RecordKind } from '../../replication/record.ts'
 import { Abandoned } from '../../replication/slot.ts'
 import { traceTime } from '../../telemetry/tracing.ts'
 import { GlobalBegin, isBadBody, Operate, OperateResult, readBody, writeBody } from '../../wire/messages/index.ts'
 import { Alarm } from '../common/alarm.ts'
+import type { ReplicaOptions } from '../common/replica-options.ts'
 import { Questions } from './admin-queries.ts'
+import type { Admission } from './admission.ts'
 import { AppendRounds } from './append-rounds.ts'
-import type { LeaderOptions } from './leader-options.ts'
+import { LeadershipProof } from './leadership-proof.ts'
 import { type OpenRequest, OpenRequests } from './open-requests.ts'
 import { type Batch, Outbox, type Parcel } from './outbox.ts'
 import { Snapshotter } from './snapshotter.ts'
@@ -28,6 +31,21 @@ import { type LeaderTracing, logFields } from './tracing.ts'
 /** How long effects that nobody waits for may wait for a record that is written anyway (ms). */
 const MAX_IDLE_MS = 20
 const NO_EFFECTS = Buffer.alloc(0)
+
+export interface LeaderOptions extends Omit<ReplicaOptions, 'fragment' | 'tracing'> {
+  readonly fragment: Fragment
+  readonly log: LogContext
+  readonly admission: Admission
+  /** Null: tracing is off. */
+  readonly tracing: LeaderTracing | null
+  /** Writes and searches the history. Default: ended transactions are forgotten. */
+  readonly recorder?: Recorder | undefined
+  /** Called after each step, when nobody is changing the state. */
+  changedState(): void
+  onDeposed(): void
+  /** Damaged data or a defect: the fragment cannot continue. */
+  onFailure(error: unknown): void
+}
 
 export class Leader {
   readonly #options: LeaderOptions
@@ -46,8 +64,7 @@ export class Leader {
   #unconfirmedBytes = 0
   readonly #open = new OpenRequests()
   readonly #questions: Questions
-  #proving = false
-  #verifying = false
+  readonly proof: LeadershipProof
   readonly #alarm: Alarm
   #stopped = false
   #draining = false
@@ -64,13 +81,16 @@ export class Leader {
     this.#outbox = new Outbox(options.log)
     this.#alarm = new Alarm(options.clock, () => this.#wake())
     this.#rounds = AppendRounds.of(options.storage, options.clock)
-    this.#appender = new Appender(options.log, () => this.#deposed())
-    this.#questions = new Questions({ ...options, isOver: () => this.#stopped })
+    const deposed = () => this.#deposed()
+    const failed = (error: unknown) => this.#failed(error)
+    this.#appender = new Appender(options.log, deposed)
+    this.proof = new LeadershipProof({ ...options, appender: this.#appender, deposed, failed })
+    this.#questions = new Questions({ ...options, history: options.recorder, isOver: () => this.#stopped })
     this.#snapshots = new Snapshotter({
       ...options,
       policy: options.snapshots,
       protocol: options.fragment.settings.protocol,
-      onFailure: (error) => this.#failed(error)
+      onFailure: failed
     })
     options.metrics?.leadChanged(options.fragment.state, 1)
     this.#fragment.lead(options.clock.now(), options.log.position.term)
@@ -236,7 +256,8 @@ export class Leader {
       if (!batch) break
       this.#append(batch)
     }
-    if (this.#outbox.hasReads && !this.#outbox.hasEffects && this.#appender.inflight === 0) void this.#prove()
+    const isLogIdle = !this.#outbox.hasEffects && this.#appender.inflight === 0
+    if (this.#outbox.hasReads && isLogIdle && !this.proof.isProving) this.#proveReads()
     const waits = !mayAppend && this.#outbox.hasEffects
     this.#arm(waits)
     return waits
@@ -266,7 +287,7 @@ export class Leader {
           performance.now() - start,
           batch.steps[0]?.parent.traceId
         )
-        await this.#rounds.end(round, batch.replies.length + batch.calls.length, this.#onTurn)
+        await this.#rounds.end(round, outputs, this.#onTurn)
         this.#release(batch)
       },
       (error) => {
@@ -287,53 +308,17 @@ export class Leader {
     if (parcel.steps.length > 0) this.#tracing!.endTransactions(parcel.steps)
   }
 
-  /** Proves the leadership for reads when no append does: if the next index is free, no other node has taken the lead. */
-  async #prove(): Promise<void> {
-    if (this.#proving) return
-    if (!this.#options.storage.linearizableReads)
-      return this.#append({ ...this.#outbox.takeReads()!, payload: NO_EFFECTS })
-    this.#proving = true
+  /** Reads wait for proof of the leadership, and no append gives it. If the store's reads may be stale, only an empty record can. */
+  #proveReads(): void {
     const reads = this.#outbox.takeReads()!
+    if (!this.#options.storage.linearizableReads) return this.#append({ ...reads, payload: NO_EFFECTS })
     this.#unconfirmed.push(reads)
-    const index = this.#appender.next
-    const storeCall = this.#tracing?.startStoreCall(reads.steps, index, 0, true)
-    try {
-      const appendsBefore = this.#appender.appends
-      const taken = await isNextTaken(this.#options.log)
-      // Our own append may have reached that index meanwhile. Then that append is the proof.
-      const overtaken = this.#appender.appends !== appendsBefore
-      if (storeCall) this.#tracing!.endStoreCall(storeCall, overtaken ? 'overtaken' : undefined)
-      if (taken && !overtaken) return this.#deposed()
+    void this.proof.prove(reads.steps, (isProven) => {
       this.#unconfirmed = this.#unconfirmed.filter((one) => one !== reads)
-      if (overtaken) this.#outbox.returnReads(reads)
-      else this.#release(reads)
-    } catch (error) {
-      this.#failed(error)
-    } finally {
-      this.#proving = false
-    }
-    this.#rounds.schedule(this.#onTurn)
-  }
-
-  /**
-   * Checks whether another node leads, or the store has lost records. Appends in flight find out by themselves; without any, the next index is read.
-   * @param isRoutine a failing store is no trouble: an idle leader need not step down for a hiccup
-   */
-  verify(isRoutine = false): void {
-    if (this.#verifying || this.#appender.inflight > 0) return
-    this.#verifying = true
-    const index = this.#appender.next
-    const { log } = this.#options
-    isNextTaken(isRoutine ? { ...log, onTrouble: () => {} } : log)
-      .then(
-        (taken) => {
-          if (taken && index === this.#appender.next) this.#deposed()
-        },
-        (error) => this.#failed(error)
-      )
-      .finally(() => {
-        this.#verifying = false
-      })
+      if (isProven) this.#release(reads)
+      else this.#outbox.returnReads(reads)
+      this.#rounds.schedule(this.#onTurn)
+    })
   }
 
   /** Sets the alarm for the next deadline: of the state, a waiting request or idle effects. */

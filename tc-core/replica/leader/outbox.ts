@@ -1,6 +1,7 @@
 // Collects effects into records (group commit), and holds back replies and calls until their record is confirmed.
 
 import { Writer } from '../../base/bytes.ts'
+import { invariant } from '../../base/invariant.ts'
 import { MAX_RECORD_BYTES } from '../../base/limits.ts'
 import { canSplitBetween, type Effect, writeEffect } from '../../core/model/effects.ts'
 import type { Release } from '../../core/model/release.ts'
@@ -85,6 +86,7 @@ export class Outbox {
     this.#write(out.effects, now)
     this.#releaseOrHold(out, now, sink)
     if (steps.length > 0) this.#addSteps(out, now, steps)
+    invariant(!this.#reads || !this.#open, 'reads join the open record, if there is one')
     if (this.#effects.pos >= MAX_RECORD_BYTES) this.#close()
   }
 
@@ -164,11 +166,12 @@ export class Outbox {
 
   /** Makes a record of the effects up to `end`. The remaining ones begin the next record. */
   #close(end = this.#effects.pos): void {
+    invariant(this.#open, 'effects belong to an open record')
     const { bytes, pos } = this.#effects
     const payload = Buffer.from(bytes.subarray(0, end))
     bytes.copyWithin(0, end, pos)
     this.#effects.pos = pos - end
-    this.#closed.push({ ...this.#open!, payload })
+    this.#closed.push({ ...this.#open, payload })
     this.#closedBytes += payload.length
     this.#open = null
     this.#isOpenAwaited = false
@@ -191,6 +194,7 @@ export class Outbox {
 
   /** Takes out the reads that wait for proof of the leadership. */
   takeReads(): Parcel | null {
+    invariant(!this.hasEffects, 'reads are proven without a record only while no effects wait')
     const reads = this.#reads
     this.#reads = null
     return reads
