@@ -52,7 +52,7 @@ export interface GatewayOptions {
   readonly limits: Limits
   /** How long clients are still served when the gateway stops, if other gateways go on (ms). 0: there are no others. */
   readonly drain: number
-  /** Asked when no client here waits for an answer any more: whether no other gateway needs the RMs here either. Default: there is none. */
+  /** Asked during a stop, once no client waits for an answer. False while other gateways still need the RMs that are connected here. Default: true. */
   readonly mayLeave?: () => boolean
   readonly upstream: Upstream
   /** Takes over a connection that speaks HTTP, with the bytes that were read from it. Default: such connections are closed. */
@@ -183,12 +183,12 @@ export class Gateway implements Downstream, IntakeTarget {
   }
 
   get maxNameBytes(): number {
-    // A client id contains the application id and an address, and has a limit of its own. In a cluster, the nodes have the other limit.
+    // The application id and an address together must fit into a client id. In a cluster, `maxNameBytes` is unset here and checked by the nodes.
     return Math.min(this.#options.limits.maxNameBytes ?? MAX_TEXT_BYTES, MAX_TEXT_BYTES - ADDRESS_BYTES)
   }
 
   get hasJavaServers(): boolean {
-    // Only they choose XIDs themselves.
+    // Only Java servers choose XIDs themselves, so only an upstream with them has `xidsBy`.
     return this.#options.upstream.xidsBy !== undefined
   }
 
@@ -265,7 +265,7 @@ export class Gateway implements Downstream, IntakeTarget {
       pending.proposed = this.#xids!.next(
         fragment,
         this.#runtime.now(),
-        this.#tracing.enabled && this.#tracing.takes(pending)
+        this.#tracing.enabled && this.#tracing.isTraced(pending)
       )
       if (this.#homes && this.#options.upstream.exists(fragment)) this.begins.follow(pending)
     }

@@ -1,4 +1,4 @@
-// Divides the places for requests among the applications while there are too few. Each gets as many as it wants, up to a share that is the same for all,
+// Divides the slots for requests among the applications while there are too few. Each gets as many as it wants, up to a share that is the same for all,
 // however many connections it has. Within an application, connections with many requests are refused first.
 import type { ClientSession } from './client-session.ts'
 
@@ -7,32 +7,32 @@ interface Application {
   waiting: number
   /** Connections with such requests. */
   connections: number
-  /** When it was last refused a place (ms). */
+  /** When it was last refused a slot (ms). */
   refusedAt: number
 }
 
 /** How long a count is reused (ms). There may be tens of thousands of checks per second. */
 const COUNT_MS = 10
-/** An application that was refused a place wants more for this long (ms). */
+/** An application that was refused a slot wants more for this long (ms). */
 export const SCARCE_MS = 100
-/** Up to so many times the share, connections with less than half as many requests as others get places although the others have taken the whole share. */
+/** An application may exceed its share by this factor, but only with its less busy connections. So a busy connection cannot starve the others. */
 const SPARE = 1.25
 
 export class FairShare {
   readonly #sessions: Iterable<ClientSession>
-  readonly #places: number
+  readonly #slots: number
   #applications = new Map<string, Application>()
-  /** Places for each application. */
+  /** Slots for each application. */
   #share = Number.POSITIVE_INFINITY
   #until = 0
 
-  /** @param places how many requests may wait */
-  constructor(sessions: Iterable<ClientSession>, places: number) {
+  /** @param slots how many requests may wait */
+  constructor(sessions: Iterable<ClientSession>, slots: number) {
     this.#sessions = sessions
-    this.#places = places
+    this.#slots = slots
   }
 
-  /** Gives the client a place for one more request, or returns false. */
+  /** Gives the client a slot for one more request, or returns false. */
   take({ client, inFlight }: ClientSession, now: number): boolean {
     if (now >= this.#until) this.#count(now)
     const application = this.#applications.get(client?.applicationId ?? '')
@@ -62,25 +62,25 @@ export class FairShare {
       application.connections++
     }
     this.#applications = applications
-    this.#share = shareOf([...applications.values()], this.#places, now - SCARCE_MS)
+    this.#share = shareOf([...applications.values()], this.#slots, now - SCARCE_MS)
     this.#until = now + COUNT_MS
   }
 }
 
 /**
  * What some applications leave of their share is divided among the others.
- * @param since who was refused a place since then wants more than it has
+ * @param since an application that was refused a slot after this time wants more than it has
  */
-function shareOf(applications: readonly Application[], places: number, since: number): number {
-  let left = places
+function shareOf(applications: readonly Application[], slots: number, since: number): number {
+  let left = slots
   let others = applications
   while (others.length > 0) {
     const share = left / others.length
-    const isContent = ({ waiting, refusedAt }: Application) => waiting < share && refusedAt < since
-    const content = others.filter(isContent)
-    if (content.length === 0) return share
-    for (const { waiting } of content) left -= waiting
-    others = others.filter((one) => !isContent(one))
+    const isSatisfied = ({ waiting, refusedAt }: Application) => waiting < share && refusedAt < since
+    const satisfied = others.filter(isSatisfied)
+    if (satisfied.length === 0) return share
+    for (const { waiting } of satisfied) left -= waiting
+    others = others.filter((one) => !isSatisfied(one))
   }
   return Number.POSITIVE_INFINITY
 }

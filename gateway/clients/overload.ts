@@ -9,7 +9,7 @@ import { FairShare, SCARCE_MS } from './fair-share.ts'
 import type { Listener } from './listener.ts'
 import type { GatewayMetrics } from './metrics.ts'
 
-/** How long begins are refused after a fragment refused one because RMs do not keep up (ms). Asking it every time would cost what it lacks. */
+/** How long begins are refused after a fragment refused one because RMs do not keep up (ms). Forwarding every begin would only add to its load. */
 const REFUSE_MS = 10
 
 interface Options {
@@ -26,7 +26,7 @@ export class OverloadGuard {
   readonly #logLimit = new RateLimited()
   /** Begins are refused until then (ms). */
   #refuseUntil = 0
-  /** Places are divided among the applications until then (ms). Otherwise the one that sends most would get those that become free. */
+  /** Slots are divided among the applications until then (ms). Otherwise the one that sends most would get those that become free. */
   #scarceUntil = 0
 
   constructor(listener: Listener, options: Options, metrics: GatewayMetrics) {

@@ -11,7 +11,7 @@ export const DEFAULT_GROUP = 'default'
 const MAX_ASKED = 1_000
 /** Longer names are cut off where they are remembered. */
 const MAX_NAME = 100
-/** A client with a wrong name asks again and again (ms). */
+/** A wrong name is logged at most once in this time (ms), because its client keeps asking. */
 const REPEAT_MS = 60_000
 
 /** The transaction groups of the connected clients, which belong to these groups by the clients' own settings. */

@@ -10,7 +10,7 @@ import { type Fetch, fetchOver } from './outside-fetch.ts'
 export type Connect = buildConnector.connector
 
 /**
- * A process has one certificate, so this is not passed along. Several plugins in one process each add theirs, and requests use the newest that is left.
+ * Global, because a process has one certificate. Several plugins in one process each add theirs, and requests use the newest that is left.
  */
 const connects: Connect[] = []
 let ownFetch: Promise<Fetch> | null = null

@@ -46,7 +46,7 @@ export class JavaApplication {
   readonly #retiring = new Map<JavaConnection, () => void>()
   /** Connections that were lost since the last stable one. */
   #losses = 0
-  /** Those while the server could be reached. */
+  /** Those of these losses that happened while the server could be reached. */
   #refusals = 0
   #readyAt = 0
   #stopPause = () => {}
@@ -154,7 +154,7 @@ export class JavaApplication {
     if (connection === this.#connection && !this.#isClosed) this.#reconnect(reason)
   }
 
-  /** A server that accepts the connection and closes it soon is not asked without pauses either. */
+  /** The pauses only start over after a stable connection, because a server may accept each connection and close it at once. */
   #reconnect(reason: string): void {
     const { runtime } = this.#owner
     if (this.#readyAt > 0 && runtime.steady() - this.#readyAt > STABLE_MS) this.#losses = this.#refusals = 0

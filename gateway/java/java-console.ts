@@ -42,7 +42,7 @@ const COMMITS: readonly number[] = [
 /** In db and redis mode, a transaction that has ended keeps one of these statuses, without branches, until 130 s after its begin. */
 const LINGERING: readonly number[] = [GlobalStatus.Rollbacking, GlobalStatus.Committing]
 const FAILED_COMMITS = [GlobalStatus.CommitFailed, GlobalStatus.CommitRetryTimeout]
-/** The lingering ones are last, so that they do not crowd out the others. */
+/** The statuses that the web console lists. The lingering ones are last, so that they do not crowd out the others. */
 const SHOWN = [...new Set([...FAILED_COMMITS, ...ROLLBACKS, GlobalStatus.Begin, ...COMMITS])]
   .filter((status) => !LINGERING.includes(status))
   .concat(LINGERING)

@@ -12,14 +12,14 @@ import { JavaApplication } from './java-application.ts'
 import { type Identity, type JavaCall, JavaConnection, type JavaConnectionOwner } from './java-connection.ts'
 import { typeOf } from './requests.ts'
 
-/** Ids of answers that nobody waits for may be those of another gateway at the same address, so each gateway begins elsewhere. */
+/** A server may send us answers for another gateway at the same address, so each gateway starts its request ids at a random number below this. */
 const MAX_ID = 0x3fff_ffff
 /** Requests in flight to one server; more are parked. */
 const MAX_REQUESTS = 100_000
 /** Maximum number of bytes that wait for the server to read them, over one connection. A request may take at most half of what is left. */
 const MAX_WAITING_BYTES = 32 * 1024 * 1024
 /** A request without an answer for this long counts as lost (ms). Servers drop requests when their threads are busy, and clients wait 30 s. */
-const ANSWER_MS = 60_000
+const REQUEST_TIMEOUT_MS = 60_000
 const SWEEP_MS = 1_000
 /** A server that answers nothing for this long may be frozen (ms). */
 const SILENT_MS = 1_000
@@ -107,7 +107,7 @@ export class JavaServer {
       answered: (id, body) => this.#answered(id, body),
       called: (connection, id, call) => owner.called(this, connection, id, call)
     }
-    // Its connection shows whether the server can be reached.
+    // The gateway registers as an application of its own, whose connection shows whether the server can be reached.
     this.#gateway = this.#create(GATEWAY_CLIENT)
     this.#stopSweeping = every(owner.runtime, SWEEP_MS, () => this.#sweep())
   }
@@ -278,7 +278,7 @@ export class JavaServer {
   }
 
   #sweep(): void {
-    const before = this.#owner.runtime.steady() - ANSWER_MS
+    const before = this.#owner.runtime.steady() - REQUEST_TIMEOUT_MS
     this.#end(({ sentAt }) => sentAt < before)
   }
 

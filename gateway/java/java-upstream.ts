@@ -55,7 +55,7 @@ export class JavaUpstream {
   /** The server of each `host:port` that begins the XIDs of these servers. */
   readonly #prefixes = new Map<string, JavaServer | null>()
   readonly #noLeaderLog = new RateLimited(NO_LEADER_LOG_MS)
-  /** The last one that the log names. */
+  /** The leader that was logged last. */
   #loggedLeader: JavaServer | null = null
   #turn = 0
   #isServed = false
@@ -78,8 +78,8 @@ export class JavaUpstream {
               'a Java server does not accept an application'
             ),
           answered: (server, request, result, body) => this.#answered(server, request, result, body),
-          // A second branch would be told to commit what was never tried. Everything else changes nothing when it is repeated, except for a begin: the
-          // first transaction has no branches then, and times out.
+          // A repeated registration could add a second branch, whose RM would be told to commit work that it never did. Other requests are safe to
+          // repeat: a repeated begin only leaves a transaction without branches, which times out.
           lost: (request) => request.refuse(typeOf(request) === BranchRegister.code ? 'uncertain' : 'lost'),
           called: (server, connection, id, call) => this.#called(server, connection, id, call)
         })
@@ -149,7 +149,7 @@ export class JavaUpstream {
     this.#update()
   }
 
-  /** What waits at the other servers may wait forever: a former leader may be frozen. */
+  /** Requests at the other servers are given up, because a former leader may be frozen and never answer. */
   #leaderChanged(leader: JavaServer | null): void {
     const { logger, runtime } = this.#options
     if (leader && leader !== this.#loggedLeader) {

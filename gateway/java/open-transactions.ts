@@ -40,7 +40,7 @@ export function openAtNodes(nodes: Upstream, record: GroupRecord): AskOpen {
   }
 }
 
-/** All open transactions of several places. */
+/** All open transactions of several fragments or upstreams. */
 export function sum(list: readonly OpenTransactions[]): OpenTransactions {
   return {
     open: list.reduce((all, { open }) => all + open, 0),

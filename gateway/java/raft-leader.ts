@@ -11,8 +11,8 @@ const ASK_LEADER_MS = 1_000
 /** After this time, all members are asked (ms). This is shorter than an election. Members that do not lead log an error for each question. */
 const ASK_ALL_MS = 1_500
 /**
- * How long a leader that refused a request is not believed when it answers questions like one (ms). Members that were frozen may do so until they are
- * restarted.
+ * After a leader has refused a request, its answers to status queries do not make it the leader again for this long (ms). A member that was frozen may
+ * answer queries and refuse requests until it is restarted.
  */
 const DOUBT_MS = 1_000
 

@@ -9,24 +9,24 @@ import { type BranchRegister, readBody } from '../../tc-core/wire/messages/index
 import { readResult, succeeded } from '../java/java-answer.ts'
 import type { JavaUpstream } from '../java/java-upstream.ts'
 import { statusQuery } from '../routing/own-requests.ts'
-import type { GroupPlaces } from './group-places.ts'
+import type { GroupAssignments } from './group-assignments.ts'
 import { WrappedRequest } from './wrapped-request.ts'
 
 export class CheckedRegistration extends WrappedRequest {
   readonly #servers: JavaUpstream
-  readonly #places: GroupPlaces
+  readonly #assignments: GroupAssignments
   /** The last move that had finished when it was sent. */
   readonly #after: string | undefined
 
-  constructor(registration: LinkRequest, servers: JavaUpstream, places: GroupPlaces) {
+  constructor(registration: LinkRequest, servers: JavaUpstream, assignments: GroupAssignments) {
     super(registration)
     this.#servers = servers
-    this.#places = places
-    this.#after = places.state?.finished
+    this.#assignments = assignments
+    this.#after = assignments.state?.finished
   }
 
   override answer(body: Buffer): void {
-    const { state } = this.#places
+    const { state } = this.#assignments
     if (!succeeded(body) || (!state?.move && state?.finished === this.#after)) return super.answer(body)
     const request = readBody(new Reader(this.bytes, this.start, this.end), this.dialect)
     const { xid, branchType } = request as MessageOf<typeof BranchRegister>

@@ -20,7 +20,7 @@ export const NEWS_PATH = '/groups/news'
 export const NOT_ME = 410
 /** Status of an app that closes. */
 const CLOSING = 503
-const ANSWER_MS = 2_000
+const REQUEST_TIMEOUT_MS = 2_000
 /** The body limit of the routes for groups. There may be thousands of groups, and news of thousands of branches. */
 export const BODY_BYTES = 2 * 1024 * 1024
 
@@ -54,7 +54,7 @@ export class HttpPeer implements GatewayPeer {
     const url = this.#isNear ? localUrl : this.#gateway.url
     if (url === '') throw new Error('its HTTP server does not listen')
     try {
-      return await signedPost<Answer>(`${url}${path}`, { id, ...body }, this.#key, ANSWER_MS)
+      return await signedPost<Answer>(`${url}${path}`, { id, ...body }, this.#key, REQUEST_TIMEOUT_MS)
     } catch (error) {
       if (this.#isNear && isElsewhere(error)) throw new GatewayGone()
       throw error instanceof PostFailed && error.status === CLOSING ? new Error('it is being stopped') : error

@@ -40,7 +40,7 @@ export function isUpstream(name: string): boolean {
   return /^java:\w+:\/\//i.test(name)
 }
 
-/** @param configured the place of a group that was never moved */
+/** @param configured the upstream of a group that was never moved */
 export function planOf(
   groups: readonly string[],
   to: string,
@@ -49,24 +49,25 @@ export function planOf(
   configured: (group: string) => string
 ): Omit<Plan, 'dead'> {
   const moved = new Map(state.places)
-  const placeOf = (group: string): string => {
-    const place = isUpstream(group) ? group : configured(group)
-    return moved.get(group) ?? (isUpstream(place) ? (moved.get(place) ?? place) : place)
+  const upstreamOf = (group: string): string => {
+    const upstream = isUpstream(group) ? group : configured(group)
+    return moved.get(group) ?? (isUpstream(upstream) ? (moved.get(upstream) ?? upstream) : upstream)
   }
-  const isWhole = (place: string) => isUpstream(place) && groups.includes(place)
+  const isWhole = (upstream: string) => isUpstream(upstream) && groups.includes(upstream)
   const uses = surveys.flatMap((survey) => survey.uses)
   // Groups that lock rows are recorded by name too. So they stay moved for a gateway of version 0.2, and if the URL of their upstream is changed.
-  const known = [...moved.keys(), ...uses.map(([group]) => group)].filter((group) => isWhole(placeOf(group)))
+  const known = [...moved.keys(), ...uses.map(([group]) => group)].filter((group) => isWhole(upstreamOf(group)))
   const unit = unitOf([...groups, ...known], uses)
-  const moving = unit.map(({ group }) => group).filter((group) => placeOf(group) !== to)
-  const from = [...new Set(moving.map(placeOf))]
-  const keepsGroups = (place: string) => state.places.some(([group, at]) => at === place && !moving.includes(group))
+  const moving = unit.map(({ group }) => group).filter((group) => upstreamOf(group) !== to)
+  const from = [...new Set(moving.map(upstreamOf))]
+  const keepsGroups = (upstream: string) =>
+    state.places.some(([group, at]) => at === upstream && !moving.includes(group))
   const seen = new Set(surveys.flatMap((survey) => survey.seen))
   return {
     unit,
     groups: moving,
     from,
-    retiring: from.filter((place) => isUpstream(place) && moved.has(place) && !keepsGroups(place)),
+    retiring: from.filter((upstream) => isUpstream(upstream) && moved.has(upstream) && !keepsGroups(upstream)),
     unseen: groups.filter((group) => !seen.has(group) && !isUpstream(group)),
     learnedFor: Math.max(0, ...surveys.map((survey) => survey.learnedFor)),
     after: state.finished

@@ -35,16 +35,16 @@ export interface MoverOptions {
   readonly clock: Clock
   readonly record: GroupRecord
   readonly upstreams: Survey['upstreams']
-  /** The place of a group that was never moved. */
+  /** The upstream of a group that was never moved. */
   readonly configured: (group: string) => string
   readonly peer: (gateway: MovingGateway) => GatewayPeer
   /** The names of all gateways that our nodes know. */
   readonly gateways: () => readonly string[]
   /** Whether transactions can begin at an upstream now. */
-  readonly serves: (place: string) => Promise<boolean>
+  readonly serves: (upstream: string) => Promise<boolean>
   /** Undefined if this gateway has no such upstream. */
-  readonly openAt: (place: string) => AskOpen | undefined
-  /** Is told of each finished move, and who asked for it. */
+  readonly openAt: (upstream: string) => AskOpen | undefined
+  /** Called after each finished move. */
   readonly moved?: (groups: readonly string[], request: MoveRequest) => void
   readonly id: () => string
 }
@@ -60,7 +60,7 @@ export interface MoveRequest {
   readonly quietBelow: number
   /** Only show what would be done. */
   readonly dryRun: boolean
-  /** Gateways that have ended although nobody can see it, by name. It only matters if they do not answer. */
+  /** Names of gateways that the operator declares dead. The move goes on without them if they do not answer. */
   readonly gone: readonly string[]
   /** Who asks for it. */
   readonly by?: string
@@ -93,7 +93,7 @@ export class Mover {
   async *move(request: MoveRequest, cancelled: () => boolean): AsyncGenerator<string, void> {
     const { clock, record } = this.#options
     const { to, patience, quietBelow, dryRun } = request
-    if (!dryRun) yield* this.#otherMoves(cancelled)
+    if (!dryRun) yield* this.#untilOtherMovesEnd(cancelled)
     let plan = await this.#plan(request)
     yield* describe(plan, to)
     if (plan.groups.length === 0) return
@@ -102,7 +102,7 @@ export class Mover {
     yield* forecast(open, clock.steady() - asked, patience)
     if (dryRun) return
     if (quietBelow > 0) {
-      yield* this.#quiet(plan, quietBelow, cancelled)
+      yield* this.#untilQuiet(plan, quietBelow, cancelled)
       // In the meantime, other groups may have been found to lock the same rows.
       const known = plan.groups.length
       plan = await this.#plan(request)
@@ -171,7 +171,7 @@ export class Mover {
       } catch (error) {
         if (error instanceof MoveRefused) throw error
         if (error instanceof GatewayGone || gone.includes(gateway.name)) dead.add(gateway.id)
-        else silent.push(silence(gateway, error))
+        else silent.push(noAnswerText(gateway, error))
       }
     }
     await Promise.all(state.gateways.map(ask))
@@ -189,9 +189,9 @@ export class Mover {
   /** What is open at the upstreams that the groups leave. */
   async #open({ from, groups, retiring }: Plan, purpose: Purpose): Promise<OpenTransactions> {
     const reports = await Promise.all(
-      from.map((place) => {
-        const ask = this.#options.openAt(place)
-        if (!ask) throw new Error(`this gateway has no upstream ${place}`)
+      from.map((upstream) => {
+        const ask = this.#options.openAt(upstream)
+        if (!ask) throw new Error(`this gateway has no upstream ${upstream}`)
         return ask([...groups, ...retiring], purpose)
       })
     )
@@ -199,7 +199,7 @@ export class Mover {
   }
 
   /** Waits for another move to end. If its mover has died before any gateway heard of it, nobody else ends it. */
-  async *#otherMoves(cancelled: () => boolean): AsyncGenerator<string, void> {
+  async *#untilOtherMovesEnd(cancelled: () => boolean): AsyncGenerator<string, void> {
     const { clock, record } = this.#options
     let id = ''
     let until = 0
@@ -217,7 +217,7 @@ export class Mover {
     }
   }
 
-  async *#quiet(plan: Plan, below: number, cancelled: () => boolean): AsyncGenerator<string, void> {
+  async *#untilQuiet(plan: Plan, below: number, cancelled: () => boolean): AsyncGenerator<string, void> {
     const { clock } = this.#options
     yield `waits until no transaction has been open for ${seconds(below)}`
     let reported = clock.steady()
@@ -245,7 +245,7 @@ export class Mover {
           }
         } catch (error) {
           if (error instanceof GatewayGone) dead.add(gateway.id)
-          trouble = silence(gateway, error)
+          trouble = noAnswerText(gateway, error)
         }
         if (dead.has(gateway.id)) return void (await record.change({ kind: 'gateway-gone', id: gateway.id }))
         // It may have stopped in the meantime, or listen at another address.
@@ -286,7 +286,7 @@ function accepted(answer: GroupAnswer): { readonly state: GroupState } {
   return answer
 }
 
-function silence({ name, url }: MovingGateway, error: unknown): string {
-  const place = url === '' ? '' : ` at ${url}`
-  return `the gateway ${name}${place} does not answer: ${(error as Error).message}. If it has ended for good, add --gone ${name}`
+function noAnswerText({ name, url }: MovingGateway, error: unknown): string {
+  const at = url === '' ? '' : ` at ${url}`
+  return `the gateway ${name}${at} does not answer: ${(error as Error).message}. If it has ended for good, add --gone ${name}`
 }

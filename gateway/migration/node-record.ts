@@ -5,7 +5,7 @@ import { postToNode } from '../http/signed-post.ts'
 export const CHANGE_PATH = '/groups/change'
 export const OPEN_PATH = '/groups/open'
 /** Longer than a node tries to write a change. */
-const ANSWER_MS = 5_000
+const REQUEST_TIMEOUT_MS = 5_000
 
 /** A node that can be reached. */
 export interface RecordNode {
@@ -29,7 +29,7 @@ export class NodeRecord implements GroupRecord {
     let last = new Error('no node can be reached')
     for (const { http } of this.#nodes()) {
       try {
-        return await postToNode<GroupAnswer>(http, CHANGE_PATH, change, this.#key, ANSWER_MS)
+        return await postToNode<GroupAnswer>(http, CHANGE_PATH, change, this.#key, REQUEST_TIMEOUT_MS)
       } catch (error) {
         last = error as Error
       }
@@ -41,7 +41,9 @@ export class NodeRecord implements GroupRecord {
   async openTransactions(groups: readonly string[]): Promise<readonly OpenInFragment[]> {
     const leaders = this.#nodes().filter(({ leads }) => leads)
     const answers = await Promise.all(
-      leaders.map(({ http }) => postToNode<OpenInFragment[]>(http, OPEN_PATH, { groups }, this.#key, ANSWER_MS))
+      leaders.map(({ http }) =>
+        postToNode<OpenInFragment[]>(http, OPEN_PATH, { groups }, this.#key, REQUEST_TIMEOUT_MS)
+      )
     )
     const newest = new Map<number, OpenInFragment>()
     for (const count of answers.flat())

@@ -12,7 +12,7 @@ import { BranchRegister, isBadBody } from '../../tc-core/wire/messages/index.ts'
 const REMEMBERED = 20_000
 /** Groups, and pairs of a group and a resource. More are not learned. */
 const MAX_USES = 100_000
-/** Branches of transactions that began at other gateways, until these are told. */
+/** Maximum number of foreign uses that wait to be sent to the other gateways. */
 const MAX_FOREIGN = 5_000
 
 const { applicationData: _, ...fields } = BranchRegister.fields
@@ -22,7 +22,7 @@ const UP_TO_LOCK_KEY = schema(BranchRegister.code, BranchRegister.name, fields)
 export type Use = readonly [group: string, resource: string]
 /** A transaction that has locked rows of this resource. Only the gateway where it began knows its group. */
 export type ForeignUse = readonly [xid: string, resource: string]
-/** What a gateway tells all others, so that they still know it when it has ended. */
+/** What a gateway has newly learned. It sends that to all others, so that it is not lost when the gateway ends. */
 export interface News {
   readonly uses: readonly Use[]
   readonly foreign: readonly ForeignUse[]

@@ -16,7 +16,7 @@ import { type JavaUrl, keepsInMemory } from '../java/java-url.ts'
 import { typeOf, xidOf } from '../java/requests.ts'
 import { findTransaction, NO_XID } from '../routing/own-requests.ts'
 import { CheckedRegistration } from './checked-registration.ts'
-import { GroupPlaces } from './group-places.ts'
+import { GroupAssignments } from './group-assignments.ts'
 import { GuessedRequest, mayBeGuessed } from './guessed-request.ts'
 import { askEverywhere, isLocalLockQuery } from './lock-query.ts'
 import { SharedResources, type Use } from './shared-resources.ts'
@@ -28,7 +28,7 @@ export const FIRST_JAVA_FRAGMENT = MAX_FRAGMENT + 1
 const NOT_FOUND_YET = 2 * FIRST_JAVA_FRAGMENT
 /** How long an upstream may take to answer before groups move there (ms). */
 const PROBE_TIMEOUT_MS = 2_000
-/** For how many transactions the place is remembered at least. */
+/** The upstream of at least this many transactions is remembered. */
 const REMEMBERED = 10_000
 /** The length of an XID in the tables of Java servers. Longer ones can only be ours. */
 const MAX_XID_LENGTH = 128
@@ -47,12 +47,12 @@ export interface UpstreamsOptions {
 
 export class Upstreams implements Upstream {
   readonly java: readonly JavaUpstream[]
-  readonly places: GroupPlaces
+  readonly assignments: GroupAssignments
   readonly resources: SharedResources
   readonly #options: UpstreamsOptions
   /** `host:port` in XIDs of our nodes, also of those that were begun by gateways which are gone. */
   readonly #ownPrefixes = new Set<string>()
-  /** The places of transactions that began here or were searched for, by XID. One that nobody knows belongs to the place of its client. */
+  /** By XID: the upstream of transactions that began here or were searched for. Null if none has it: then it goes to the upstream of its client's group. */
   readonly #found = new RecentMap<string, string | null>(REMEMBERED)
   /** Transactions that are not where their XID suggests. */
   readonly #misguessed = new RecentMap<string, true>(REMEMBERED)
@@ -72,11 +72,11 @@ export class Upstreams implements Upstream {
         })
     )
     const { record = null } = options
-    this.places = new GroupPlaces({ record, runtime, logger, configured: (group) => this.configured(group) })
+    this.assignments = new GroupAssignments({ record, runtime, logger, configured: (group) => this.configured(group) })
     this.resources = new SharedResources((use, groups) => this.#checkUse(use, groups))
   }
 
-  /** The place of a group that was never moved. */
+  /** The upstream of a group that was never moved. */
   configured(group: string): string {
     const given = this.java.find(({ url }) => url.groups.includes(group))
     return (given ?? this.java.find(({ url }) => url.groups.length === 0))?.name ?? NODES
@@ -84,20 +84,20 @@ export class Upstreams implements Upstream {
 
   /** Two upstreams must never serve transactions that lock the same rows. */
   #checkUse([group, resource]: Use, users: ReadonlySet<string>): void {
-    const place = this.places.placeOf(group)
-    const other = [...users].find((user) => this.places.placeOf(user) !== place)
-    if (other === undefined || place === null) return
+    const name = this.assignments.upstreamOf(group)
+    const other = [...users].find((user) => this.assignments.upstreamOf(user) !== name)
+    if (other === undefined || name === null) return
     const text =
       'transactions of two groups lock rows of one resource at different upstreams, which do not know each other: move one of them'
     this.#options.logger.error(
-      { resource, groups: [group, other], upstreams: [place, this.places.placeOf(other)] },
+      { resource, groups: [group, other], upstreams: [name, this.assignments.upstreamOf(other)] },
       text
     )
   }
 
   /** The Java servers without those that all groups have left. Those may be stopped: nothing waits for them any more. */
   get javaInUse(): JavaUpstream[] {
-    return this.java.filter(({ name }) => !this.places.isRetired(name))
+    return this.java.filter(({ name }) => !this.assignments.isRetired(name))
   }
 
   /** False if there are only Java servers. */
@@ -115,7 +115,7 @@ export class Upstreams implements Upstream {
   }
 
   close(): void {
-    this.places.close()
+    this.assignments.close()
     for (const servers of this.java) servers.close()
   }
 
@@ -135,9 +135,9 @@ export class Upstreams implements Upstream {
     return this.#options.nodes?.fragmentFor?.(home) ?? home
   }
 
-  /** The Java servers with this name; undefined if the place is our nodes. */
-  #javaAt(place: string | null): JavaUpstream | undefined {
-    return this.java.find(({ name }) => name === place)
+  /** The Java servers with this name; undefined for our nodes. */
+  #javaAt(name: string | null): JavaUpstream | undefined {
+    return this.java.find((servers) => servers.name === name)
   }
 
   #nameAt(fragment: number): string {
@@ -153,10 +153,10 @@ export class Upstreams implements Upstream {
   }
 
   openFragments(client: Client, all = false): readonly number[] {
-    const place = this.places.placeOf(client.transactionServiceGroup)
-    const servers = this.#javaAt(place)
+    const name = this.assignments.upstreamOf(client.transactionServiceGroup)
+    const servers = this.#javaAt(name)
     if (servers) return [this.#fragmentOfJava(servers)]
-    return place === NODES ? (this.#options.nodes?.openFragments(client, all) ?? []) : []
+    return name === NODES ? (this.#options.nodes?.openFragments(client, all) ?? []) : []
   }
 
   /**
@@ -172,8 +172,8 @@ export class Upstreams implements Upstream {
       if (began.length === 1 && !isOwn) return this.#fragmentOfJava(began[0]!)
       return began.length === 0 && isOwn ? undefined : NOT_FOUND_YET
     }
-    const place = this.#found.get(xid) ?? this.places.placeOf(client.transactionServiceGroup)
-    const servers = this.#hasChoice ? this.#javaAt(place) : this.java[0]
+    const name = this.#found.get(xid) ?? this.assignments.upstreamOf(client.transactionServiceGroup)
+    const servers = this.#hasChoice ? this.#javaAt(name) : this.java[0]
     return servers && this.#fragmentOfJava(servers)
   }
 
@@ -207,7 +207,7 @@ export class Upstreams implements Upstream {
   #forward(request: LinkRequest): void {
     const servers = this.#at(request.fragment)
     if (servers && !keepsInMemory(servers.url.mode) && this.#options.record && typeOf(request) === BranchRegister.code)
-      return servers.request(new CheckedRegistration(request, servers, this.places))
+      return servers.request(new CheckedRegistration(request, servers, this.assignments))
     const upstream = servers ?? this.#options.nodes
     if (upstream) upstream.request(request)
     else request.refuse('unavailable')
@@ -230,23 +230,23 @@ export class Upstreams implements Upstream {
   #begin(begin: LinkRequest): void {
     if (!this.#options.record) return this.#forward(this.#hasChoice ? this.#tracked(begin) : begin)
     const group = begin.client.transactionServiceGroup
-    const place = this.places.placeOf(group)
-    if (place === null) return this.places.hold(begin)
-    if (this.#nameAt(begin.fragment) !== place) {
-      return begin.refuse(place === NODES || this.#javaAt(place) ? 'moved' : 'unavailable')
+    const name = this.assignments.upstreamOf(group)
+    if (name === null) return this.assignments.hold(begin)
+    if (this.#nameAt(begin.fragment) !== name) {
+      return begin.refuse(name === NODES || this.#javaAt(name) ? 'moved' : 'unavailable')
     }
-    this.places.began(group)
+    this.assignments.began(group)
     const tracked = this.#tracked(begin, (xid) => {
-      this.places.answered(group)
+      this.assignments.answered(group)
       if (xid !== '') this.resources.began(xid, group)
     })
     this.#forward(tracked)
   }
 
   #tracked(begin: LinkRequest, ended?: (xid: string) => void): TrackedBegin {
-    const place = this.#nameAt(begin.fragment)
+    const name = this.#nameAt(begin.fragment)
     return new TrackedBegin(begin, (xid) => {
-      if (xid !== '') this.#found.set(xid, place)
+      if (xid !== '') this.#found.set(xid, name)
       ended?.(xid)
     })
   }
@@ -259,31 +259,31 @@ export class Upstreams implements Upstream {
     request.keep()
     const xid = xidOf(request)
     const guessed = unknown && this.#nameAt(request.fragment)
-    const places = [...this.javaInUse.map(({ name }) => name), ...(this.hasNodes ? [NODES] : [])]
-    const asked = places.flatMap((place) => (place === guessed ? [] : this.#ask(place, xid)))
-    // The first that has it ends the search: others may be frozen.
-    const place = await Promise.any(asked).catch(({ errors }: AggregateError) =>
+    const names = [...this.javaInUse.map(({ name }) => name), ...(this.hasNodes ? [NODES] : [])]
+    const asked = names.flatMap((name) => (name === guessed ? [] : this.#ask(name, xid)))
+    // The first upstream that has the transaction ends the search, because others may be frozen and never answer.
+    const name = await Promise.any(asked).catch(({ errors }: AggregateError) =>
       errors.every((answer) => answer === 'unknown') ? null : undefined
     )
-    if (place === undefined) {
-      // The request waits for the others, and not for the upstream that has answered.
+    if (name === undefined) {
+      // Some upstream did not answer. The request has to be parked for that one, and not be sent to the guessed one again.
       if (unknown) this.#misguessed.set(xid, true)
       return request.refuse(unknown ? 'moved' : 'unavailable')
     }
-    if (place === NODES) this.#ownPrefixes.add(prefixOf(xid))
-    else this.#javaAt(place)?.learn(xid)
-    this.#found.set(xid, place ?? guessed ?? null)
-    if (unknown && place === null) request.answer(unknown)
+    if (name === NODES) this.#ownPrefixes.add(prefixOf(xid))
+    else this.#javaAt(name)?.learn(xid)
+    this.#found.set(xid, name ?? guessed ?? null)
+    if (unknown && name === null) request.answer(unknown)
     else request.refuse('moved')
   }
 
-  /** Resolves with the place if it has the transaction, and otherwise rejects with its answer. */
-  async #ask(place: string, xid: string): Promise<string> {
+  /** Resolves with the name if that upstream has the transaction, and otherwise rejects with its answer. */
+  async #ask(name: string, xid: string): Promise<string> {
     const named = fragmentOf(xid)
     // The nodes may have a fragment that this gateway does not know yet. Any other one finds that out.
     const fragment = named >= 0 && this.exists(named) ? named : 0
-    const answer = await findTransaction(this.#javaAt(place) ?? this.#options.nodes!, fragment, xid)
-    return answer === 'found' ? place : Promise.reject(answer)
+    const answer = await findTransaction(this.#javaAt(name) ?? this.#options.nodes!, fragment, xid)
+    return answer === 'found' ? name : Promise.reject(answer)
   }
 
   xidsBy(fragment: number): 'gateway' | 'server' | 'unknown' {
@@ -291,20 +291,20 @@ export class Upstreams implements Upstream {
     return this.#at(fragment) ? 'server' : 'gateway'
   }
 
-  /** Whether transactions can begin at a place: it answers a question now. A server that is frozen looks as if it could serve for some seconds. */
-  async servesAt(place: string): Promise<boolean> {
-    const upstream = place === NODES ? this.#options.nodes : this.#javaAt(place)
+  /** Whether transactions can begin at an upstream. It has to answer a query, because a frozen server still counts as reachable for some seconds. */
+  async servesAt(name: string): Promise<boolean> {
+    const upstream = name === NODES ? this.#options.nodes : this.#javaAt(name)
     if (!upstream) return false
-    const answer = findTransaction(upstream, 0, place === NODES ? '' : NO_XID)
+    const answer = findTransaction(upstream, 0, name === NODES ? '' : NO_XID)
     return (await withDeadline(this.#options.runtime, PROBE_TIMEOUT_MS, answer, () => 'no answer')) !== 'no answer'
   }
 
   /** Why transactions of some groups cannot begin, in words: for example, they were moved to an upstream which this gateway does not have. */
   get troubles(): string[] {
-    const { trouble, state } = this.places
+    const { trouble, state } = this.assignments
     if (trouble !== '') return [trouble]
-    return (state?.places ?? []).flatMap(([group, place]) =>
-      place === NODES || this.#javaAt(place) ? [] : `${group} belongs to ${place}, which is not an upstream here`
+    return (state?.places ?? []).flatMap(([group, name]) =>
+      name === NODES || this.#javaAt(name) ? [] : `${group} belongs to ${name}, which is not an upstream here`
     )
   }
 

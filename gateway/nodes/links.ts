@@ -249,7 +249,7 @@ export class Links implements Upstream, NodeLinkOwner {
     for (const fragment of fragments) this.downstream?.servingChanged(fragment)
   }
 
-  /** Routes must not depend on every change being reported at once and in order. */
+  /** Recomputes all routes, in case a report was missed or came out of order. */
   #check(): void {
     this.#redialWhenAlone()
     if (this.#view.born === '' && !this.#options.storeId) this.#chooseStore()
@@ -283,7 +283,7 @@ export class Links implements Upstream, NodeLinkOwner {
   }
 
   fragmentFor(home: number): number {
-    // Workers do the work of gateways too, and what waits for their own node is not counted.
+    // A worker cannot tell which node is hot: it is also busy as a gateway, and requests to its own node do not pass a link, where they are counted.
     return this.#options.ownNode ? home : this.#hot.fragmentFor(home)
   }
 

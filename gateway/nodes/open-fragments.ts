@@ -25,9 +25,9 @@ export interface OpenFragments {
  */
 const ADDED_MS = 2_000
 
-/** The fragments that everybody knows. */
+/** Delays the use of added fragments, until all gateways and nodes have probably learned of them. */
 export class AddedFragments {
-  /** Their number: they are numbered from 0. */
+  /** The number of fragments that may be used. They are numbered from 0. */
   known = 0
   readonly #clock: Clock
   readonly #changed: () => void
@@ -53,7 +53,7 @@ export class AddedFragments {
 }
 
 /**
- * @param known the number of fragments that everybody knows
+ * @param known see AddedFragments
  * @param ownNode the name of the node in this process, if there is one
  */
 export function openFragments(

@@ -9,13 +9,13 @@ import type { ClientView } from './operations.ts'
 
 /** The path on every gateway, below the prefix of its routes. */
 export const CLIENTS_PATH = '/api/v1/clients'
-const ANSWER_MS = 2_000
+const REQUEST_TIMEOUT_MS = 2_000
 /** Clients that are looked at without a pause: about a millisecond. */
 const SLICE = 500
 
 export interface OtherGateway {
   readonly name: string
-  /** Of its routes. */
+  /** The base URL of its routes. */
   readonly url: string
   /** The key of the cluster, if it has one. */
   readonly key?: string
@@ -84,7 +84,7 @@ export async function askGateways<Item>(
 }
 
 async function itemsAt<Item>(url: string, key = '', logRefusal?: RefusalLog): Promise<readonly Item[]> {
-  const response = await signedGet(url, key, ANSWER_MS)
+  const response = await signedGet(url, key, REQUEST_TIMEOUT_MS)
   if (response.ok) return (JSON.parse(response.text) as { items: Item[] }).items
   logRefusal?.(response)
   throw new Error(`HTTP ${response.status}`)

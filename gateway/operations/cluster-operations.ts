@@ -27,8 +27,8 @@ export interface ClusterOperationsOptions extends AdminQueriesOptions {
   readonly logRefusal?: RefusalLog
 }
 
-/** Refusals that say nothing about an earlier attempt: the action may be possible later, so it was not carried out. */
-const LATER = ['busy', 'no-answer']
+/** Temporary refusals. The action may still become possible, so an earlier attempt has not carried it out. */
+const TEMPORARY = ['busy', 'no-answer']
 /** Pause before an action is tried again (ms). */
 const PAUSE_MS = 100
 
@@ -83,15 +83,15 @@ export class ClusterOperations implements Operations {
   }
 
   async plan(action: Action): Promise<ActionPlan> {
-    return this.#planAt(await this.#placeOf(action), action)
+    return this.#planAt(await this.#fragmentFor(action), action)
   }
 
   /**
-   * Every action makes itself impossible, except `retry`, which does no harm twice. So if a leader is lost with the action, the next one's plan tells
-   * whether it was carried out.
+   * An action that was carried out is refused the next time, except for `retry`, which is safe to repeat. So if the leader is lost before it answers,
+   * the plan of the next leader shows whether the action was carried out.
    */
   async act(action: Action, actor: Actor): Promise<ActionPlan> {
-    const fragment = await this.#placeOf(action)
+    const fragment = await this.#fragmentFor(action)
     const plan = await this.#planAt(fragment, action)
     if (plan.refused) return plan
     const { runtime } = this.#options
@@ -118,7 +118,7 @@ export class ClusterOperations implements Operations {
   }
 
   /** The fragment that an action is for: a row is released where it is guarded. */
-  async #placeOf({ action, xid, row }: Action): Promise<number> {
+  async #fragmentFor({ action, xid, row }: Action): Promise<number> {
     const own = await this.#fragmentOf(xid)
     if (action !== 'release' || !row) return own ?? 0
     const { fragments } = this.#queries
@@ -132,7 +132,7 @@ export class ClusterOperations implements Operations {
       return isRow ? fragment : Promise.reject(new Error('it does not guard the row'))
     })
     return Promise.any(found).catch(({ errors }: AggregateError) => {
-      // One that does not answer may guard it.
+      // A fragment that did not answer may be the one that guards the row.
       const silent = errors.find((error) => error instanceof NotAnswered)
       if (silent) throw silent
       // The transaction's own fragment says why the row cannot be released.
@@ -155,7 +155,7 @@ export class ClusterOperations implements Operations {
 function wasDone({ action }: Action, { status }: ActionPlan, next: ActionPlan): boolean {
   const { before } = next.status
   if (action === 'retry') return true
-  if (LATER.includes(next.refused!.code)) return false
+  if (TEMPORARY.includes(next.refused!.code)) return false
   // Meanwhile the RMs may have ended the transaction, or the TM may have committed it.
   if (action === 'pause') return before === status.after
   return action !== 'rollback' || before.includes('Rollback')

@@ -66,11 +66,11 @@ export interface Operations {
   plan(action: Action): Promise<ActionPlan>
   /** The plan that was carried out; or, with `refused`, why it was not. */
   act(action: Action, actor: Actor): Promise<ActionPlan>
-  /** Is told of an action that somebody wanted, and that is not carried out because its plan is refused. */
+  /** Called for a requested action that is not carried out because its plan is refused. */
   impossible?(action: Action, actor: Actor, plan: ActionPlan): void
 }
 
-/** The same operations with another `act`, which is told what somebody does. */
+/** The same operations with another `act`, for example one that records each action. */
 export function withAct(operations: Operations, act: Operations['act']): Operations {
   return {
     overview: () => operations.overview(),

@@ -24,7 +24,7 @@ export function operationsWithJava(upstreams: Upstreams, options: ClusterOperati
   const sources = upstreams.java.map((servers) => {
     const console = new JavaConsole(servers)
     const sessions = async (xid?: string) =>
-      upstreams.places.isRetired(servers.name) ? { sessions: [], total: 0 } : console.sessions(xid)
+      upstreams.assignments.isRetired(servers.name) ? { sessions: [], total: 0 } : console.sessions(xid)
     return { name: servers.name, sessions }
   })
   const java = new JavaTransactions(sources, options.runtime)
@@ -63,7 +63,7 @@ function together({ unavailable, reasons = [] }: Incomplete, more: readonly stri
   return { unavailable, ...(all.length > 0 && { reasons: all }) }
 }
 
-/** The rows are not known. */
+/** No transaction fits a filter by row, because Java servers do not list the rows. */
 function fits(one: TransactionDetail, filter: TransactionFilter, now: number): boolean {
   const { xid, application, group, name, stage, status, resource, row, from, to, olderThan } = filter
   return (

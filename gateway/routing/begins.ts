@@ -31,11 +31,11 @@ const BATCH_MS = 100
 const DRAWS = 32
 /** A fragment that has refused a begin because it is full gets no more for this time (ms), unless all others have refused one as well. */
 const FULL_MS = 100
-/** So many fragments are asked for a begin. If all refuse it, others are probably full as well, and asking them costs what they lack. */
-const MAX_ASKED = 4
+/** A begin is tried in at most this many fragments: more attempts only add load to a full cluster. */
+const MAX_ATTEMPTS = 4
 /** One begin per interval is followed, to learn which rows its transaction locks. */
 const FOLLOW_MS = 10
-/** So is one of this many begins whose home is not known: the first of an interval is often of the same few kinds. */
+/** One of this many begins without a known home is followed too. Sampling only by time would mostly find the same few kinds. */
 const FOLLOW_UNKNOWN = 31
 const MAX_FOLLOWED = 1_024
 /** Kinds of transactions whose home is remembered. The one learned longest ago is dropped first. */
@@ -106,7 +106,7 @@ export class Begins {
     const others = (some: readonly number[]) => some.filter((fragment) => !pending.refusedBy.includes(fragment))
     const preferred = others(context.open)
     const open = preferred.length > 0 ? preferred : others(all)
-    if (open.length === 0 || pending.refusedBy.length >= MAX_ASKED) return NO_FRAGMENT
+    if (open.length === 0 || pending.refusedBy.length >= MAX_ATTEMPTS) return NO_FRAGMENT
     return this.pickFragment(pending, { ...context, open })
   }
 

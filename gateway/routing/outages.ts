@@ -1,14 +1,14 @@
 // Since when fragments are not served. After the first seconds of an outage, requests fail at once instead of waiting for its end.
 
 export class Outages {
-  readonly #patience: number
+  readonly #timeoutMs: number
   /** A fragment that was never served may be starting, and requests wait for that. */
   readonly #served = new Set<number>()
   readonly #since = new Map<number, number>()
 
-  /** @param patience how long requests wait for the end of an outage (ms) */
-  constructor(patience: number) {
-    this.#patience = patience
+  /** @param timeoutMs how long requests wait for the end of an outage (ms) */
+  constructor(timeoutMs: number) {
+    this.#timeoutMs = timeoutMs
   }
 
   get some(): boolean {
@@ -26,13 +26,13 @@ export class Outages {
     } else if (this.#served.has(fragment) && !this.#since.has(fragment)) this.#since.set(fragment, now)
   }
 
-  /** What is still out of service will count as if that had just begun. */
+  /** Outages that go on are timed from their next observation. */
   forget(): void {
     this.#since.clear()
   }
 
   isLong(fragment: number, now: number): boolean {
     const since = this.#since.get(fragment)
-    return since !== undefined && now - since >= this.#patience
+    return since !== undefined && now - since >= this.#timeoutMs
   }
 }

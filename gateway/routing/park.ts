@@ -83,7 +83,7 @@ export class Park {
       this.#stopSweeper ??= this.#options.clock.timer(SWEEP_MS, () => this.#sweep())
   }
 
-  /** Not every change is announced. */
+  /** Polls the fragments, because upstreams do not report every change. */
   #sweep(): void {
     this.#stopSweeper = null
     for (const fragment of new Set([...this.#byFragment.keys(), ...this.#outages.fragments]))
@@ -96,8 +96,8 @@ export class Park {
   }
 
   /**
-   * Once a request has waited in vain, others of its fragment need not wait as well, unless a node is starting again. But what a lost leader has
-   * received may have been executed.
+   * During a long outage, requests fail at once, unless a node is starting again. A retry always gets its full time: the lost leader may have
+   * executed it, so its client needs the real answer.
    */
   #isTimeUp({ waitingSince, isRetry, fragment }: Pending, now: number, isStarting: boolean): boolean {
     return now - waitingSince > PARK_MS || (!isRetry && !isStarting && this.#outages.isLong(fragment, now))

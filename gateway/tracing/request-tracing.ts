@@ -37,7 +37,7 @@ export class GatewayTracing {
   }
 
   /** Whether the XID for this begin says that it is traced. The client's decision counts if we follow clients, otherwise it is sampled. */
-  takes({ traceparent, fragment, arrivedAt: since }: Pending): boolean {
+  isTraced({ traceparent, fragment, arrivedAt: since }: Pending): boolean {
     if (this.#xidsBy(fragment) !== 'gateway') return false
     const client = this.tracing.followsClients ? parseTraceparent(traceparent) : null
     return client ? isSampled(client) : this.tracing.sample(since)

@@ -1,4 +1,4 @@
-// Tells people about problems: with a log line, to a webhook, and in a metric.
+// Reports problems: in the log, to a webhook, and in a metric.
 
 import type { Logger } from '../../tc-core/base/logger.ts'
 import { safeLine } from '../../tc-core/base/one-line.ts'
@@ -6,7 +6,7 @@ import { every, type Runtime, systemRuntime } from '../../tc-core/base/runtime.t
 import { type Family, gauge } from '../../tc-core/telemetry/metrics.ts'
 import type { Alert } from './alert.ts'
 import { describe, KIND_NAMES, type Kind } from './kinds.ts'
-import { type Look, type Notice, Problems, type Told } from './problems.ts'
+import { type Notice, type Observation, Problems, type ReportedProblem } from './problems.ts'
 import type { Webhook } from './webhook.ts'
 
 const PERIOD_MS = 500
@@ -14,11 +14,11 @@ const PERIOD_MS = 500
 const MAX_SUBJECTS = 20
 
 export interface AlertSource {
-  /** This process no longer takes part in its cluster. Others go on with what it has told. */
+  /** This process no longer takes part in its cluster. Other processes take over the problems that it has reported. */
   readonly isOver?: boolean
-  look(): Omit<Look, 'now'>
-  /** Is told after each look what this process has told people about. */
-  share?(told: readonly Told[]): void
+  observe(): Omit<Observation, 'now'>
+  /** Gets the problems that this process owns, after each observation. */
+  share?(reported: readonly ReportedProblem[]): void
 }
 
 export interface AlertsOptions {
@@ -32,7 +32,7 @@ export interface AlertsOptions {
   readonly console: () => string
   readonly logger: Logger
   readonly runtime?: Runtime
-  /** Ends what the source needs. */
+  /** Stops the timers of the source. */
   close?(): void
 }
 
@@ -56,23 +56,23 @@ export class Alerts {
     this.#options = options
     this.#runtime = runtime
     this.#problems = new Problems(name)
-    this.#stop = every(runtime, PERIOD_MS, () => this.#look())
+    this.#stop = every(runtime, PERIOD_MS, () => this.#observe())
   }
 
-  #look(): void {
+  #observe(): void {
     const { name, source, logger } = this.#options
     if (source.isOver) return void (this.#problems = new Problems(name))
     const now = this.#runtime.steady()
     try {
-      for (const notice of this.#problems.look({ ...source.look(), now })) this.#tell(notice)
+      for (const notice of this.#problems.observe({ ...source.observe(), now })) this.#report(notice)
       this.#repeat(now)
-      source.share?.(this.#problems.told(now))
+      source.share?.(this.#problems.reported(now))
     } catch (error) {
       logger.error({ err: error }, 'problems cannot be looked for')
     }
   }
 
-  #tell(notice: Notice): void {
+  #report(notice: Notice): void {
     const { logger, webhook } = this.#options
     const message = this.#messageOf(notice)
     const { problem, state, since, subjects, title } = message

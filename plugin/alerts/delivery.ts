@@ -67,7 +67,7 @@ async function attempt(url: URL, to: Destination, alert: Alert, now: number, clo
     })
     const { status, text: answer } = response
     const location = response.headers.get('location')
-    const { isAccepted, summary, advice } = judge(to, status, answer)
+    const { isAccepted, summary, advice } = interpret(to, status, answer)
     const words = shown(status >= 300 && location ? `it redirects to ${location}` : answer)
     const skew = Math.abs(Date.parse(response.headers.get('date') ?? '') - now)
     const clock = !isAccepted && skew > SKEW_MS && `its clock differs from ours by ${Math.round(skew / 1_000)} s`
@@ -82,7 +82,7 @@ function failure(text: string): Outcome {
   return { isAccepted: false, summary: text, text }
 }
 
-function judge(to: Destination, status: number, answer: string) {
+function interpret(to: Destination, status: number, answer: string) {
   const { name, codeFields } = formatOf(to)
   const fields = fieldsOf(answer)
   const code = codeFields ? codeIn(fields, codeFields) : robotRefusalIn(fields)

@@ -1,10 +1,10 @@
-// Reports that a gateway reaches no node: if all nodes are dead, only gateways can tell people. Other problems are reported by the nodes.
+// Reports that a gateway reaches no node: if all nodes are dead, only gateways can send an alert. Other problems are reported by the nodes.
 import { signedGet } from '../../gateway/http/signed-post.ts'
 import type { LinkState } from '../../gateway/nodes/links.ts'
 import { type Clock, systemRuntime } from '../../tc-core/base/runtime.ts'
 import type { AlertSource } from './alerts.ts'
 import type { Finding } from './kinds.ts'
-import type { Told } from './problems.ts'
+import type { ReportedProblem } from './problems.ts'
 
 /** A gateway that starts may wait this long for the first node (ms). */
 const START_MS = 30_000
@@ -20,7 +20,7 @@ interface OtherGateway {
 export interface GatewaySourceOptions {
   readonly name: string
   readonly nodes: () => readonly LinkState[]
-  /** Only nodes know them, so they are remembered. */
+  /** The other gateways. The nodes report them, so the last list is kept for when no node answers. */
   readonly others: () => readonly OtherGateway[]
   readonly clock?: Clock
 }
@@ -29,11 +29,11 @@ export class GatewaySource implements AlertSource {
   readonly #options: GatewaySourceOptions
   #others: readonly OtherGateway[] = []
   #hasReached = false
-  /** An earlier gateway has the same problem and reports it. */
+  /** A gateway whose name sorts before ours has the same problem, and reports it. */
   #isCovered = false
   #askedAt = 0
-  /** This gateway has told people, and so also tells the end. */
-  #hasTold = false
+  /** This gateway has reported the problem, so it also reports its end. */
+  #hasReported = false
   readonly #clock: Clock
   readonly #since: number
 
@@ -43,7 +43,7 @@ export class GatewaySource implements AlertSource {
     this.#since = this.#clock.steady()
   }
 
-  look() {
+  observe() {
     const { name, nodes, others } = this.#options
     const links = nodes()
     const now = this.#clock.steady()
@@ -56,13 +56,13 @@ export class GatewaySource implements AlertSource {
     const isFound = links.length > 0 && !isReached && (this.#hasReached || now - this.#since >= START_MS)
     if (isFound && now - this.#askedAt >= 2 * ASK_MS) void this.#ask(now)
     const subject = `gateway ${name}`
-    const isReported = isFound && (this.#hasTold || !this.#isCovered)
+    const isReported = isFound && (this.#hasReported || !this.#isCovered)
     const findings: Finding[] = isReported ? [{ kind: 'no-nodes', subject, detail: '' }] : []
-    return { findings, speaks: true, others: new Map() }
+    return { findings, isReporter: true, others: new Map() }
   }
 
-  share(told: readonly Told[]): void {
-    this.#hasTold = told.length > 0
+  share(reported: readonly ReportedProblem[]): void {
+    this.#hasReported = reported.length > 0
   }
 
   async #ask(now: number): Promise<void> {

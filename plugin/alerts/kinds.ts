@@ -10,10 +10,10 @@ export interface Finding {
 }
 
 interface Description {
-  /** How long it must last before anybody is told (ms). Failovers and restarts are no problems. */
-  readonly after: number
+  /** How long it must last before it is reported (ms), so that failovers and restarts are not. */
+  readonly openMs: number
   /** The problem is over when nothing is found for this long (ms). */
-  readonly calm: number
+  readonly resolveMs: number
   title(subjects: readonly string[]): string
   /** What it means, and what to do. */
   readonly advice: string
@@ -22,7 +22,7 @@ interface Description {
 }
 
 const MAX_NAMED = 3
-const CALM_MS = 1_500
+const RESOLVE_MS = 1_500
 
 /** `fragments 1, 2 and 5`, or their number if there are many. */
 function list(subjects: readonly string[]): string {
@@ -40,49 +40,49 @@ function sentence(text: string): string {
 
 const KINDS = {
   'store-outage': {
-    after: 500,
-    calm: CALM_MS,
+    openMs: 500,
+    resolveMs: RESOLVE_MS,
     title: () => 'The store does not answer',
     advice:
       'Nothing is lost, but transactions cannot begin or end while no node reaches the store. Check the servers of the store, and the network between them and the nodes.',
     page: 'cluster'
   },
   'no-leader': {
-    after: 2_500,
-    calm: CALM_MS,
+    openMs: 2_500,
+    resolveMs: RESOLVE_MS,
     title: (subjects) => sentence(`${list(subjects)} ${subjects.length === 1 ? 'has' : 'have'} no leader`),
     advice:
       'Requests for their transactions fail. Start the nodes that hold these fragments, or look into the logs of those that run.',
     page: 'cluster'
   },
   'missing-replicas': {
-    after: 3_000,
-    calm: CALM_MS,
+    openMs: 3_000,
+    resolveMs: RESOLVE_MS,
     title: (subjects) => sentence(`${list(subjects)} ${subjects.length === 1 ? 'lacks' : 'lack'} replicas`),
     advice:
       'Everything works, but further failures may leave fragments without a leader. Start the missing node again, or add another one.',
     page: 'cluster'
   },
   saturation: {
-    after: 1_000,
-    calm: CALM_MS,
+    openMs: 1_000,
+    resolveMs: RESOLVE_MS,
     title: () => 'There is hardly room for more transactions',
     advice:
       'Soon new transactions are refused. Look for transactions that do not end; otherwise raise maxTransactions or add fragments.',
     page: 'overview'
   },
   transactions: {
-    after: 0,
+    openMs: 0,
     // After a failover, the next leader needs a moment to report them.
-    calm: 10_000,
+    resolveMs: 10_000,
     title: (subjects) =>
       subjects.length === 1 ? `Transaction ${subjects[0]} needs action` : `${subjects.length} transactions need action`,
     advice: 'Phase two does not succeed, and rows may stay locked. The web console shows why, and what can be done.',
     page: 'transactions'
   },
   'no-nodes': {
-    after: 3_000,
-    calm: CALM_MS,
+    openMs: 3_000,
+    resolveMs: RESOLVE_MS,
     title: (subjects) => `No node answers ${list(subjects)}`,
     advice:
       'No transaction can begin or end here. Start the nodes, or check the network between them and the gateways.',

@@ -1,4 +1,4 @@
-// The problems of a cluster, as one of its nodes sees them. What only one node can see, it tells the others, so that one node can report everything.
+// The problems of a cluster, as one of its nodes sees them. Nodes share their findings, so that one of them can report all.
 
 import { fieldsOf } from '../../tc-core/base/http-client.ts'
 import type { ClusterStatus } from '../../tc-core/cluster/admin/cluster-status.ts'
@@ -6,7 +6,7 @@ import type { ClusterNode, ClusterNodeHealth } from '../../tc-core/node/cluster-
 import type { AlertSource } from './alerts.ts'
 import { type StoreState, saturated, storeFindings, unlessRoom } from './findings.ts'
 import { type Finding, isKind, type Kind, readFindings } from './kinds.ts'
-import type { Told } from './problems.ts'
+import type { ReportedProblem } from './problems.ts'
 import type { TroubledTransactions } from './transactions.ts'
 
 /** A node that has just joined does not know yet what the others lead and hold. They report the cluster meanwhile (ms). */
@@ -16,23 +16,23 @@ export interface NodeSourceOptions {
   readonly node: Pick<ClusterNode, 'health' | 'status' | 'notices'>
   readonly store: StoreState
   readonly transactions: TroubledTransactions
-  /** Whether this node can send alerts. Others tell people only if no node can. */
+  /** Whether this node can send alerts. A node that cannot becomes the reporter only if no node can. */
   readonly sends: boolean
   /** Only for tests. Default: START_MS. */
-  readonly patience?: number
+  readonly startMs?: number
 }
 
-/** What a node tells the others, as JSON. */
+/** What a node sends to the others, as JSON. Released versions read these names. */
 interface Shared {
   readonly sends: boolean
   readonly findings: readonly Finding[]
-  readonly told: readonly Told[]
+  readonly told: readonly ReportedProblem[]
 }
 
 export class NodeSource implements AlertSource {
   readonly #options: NodeSourceOptions
   #own: readonly Finding[] = []
-  #told: readonly Told[] = []
+  #told: readonly ReportedProblem[] = []
   #joinedAt: number | null = null
 
   constructor(options: NodeSourceOptions) {
@@ -43,7 +43,7 @@ export class NodeSource implements AlertSource {
     return this.#options.node.notices.isClosed
   }
 
-  look() {
+  observe() {
     const { node, store, transactions } = this.#options
     // Both take milliseconds if there are many fragments.
     const { health, status } = node
@@ -53,23 +53,23 @@ export class NodeSource implements AlertSource {
     const heard = new Map([...node.notices.heard].map(([other, json]) => [other, read(json)]))
     const told = [...heard.values()].flatMap((shared) => shared.told)
     const known = [...this.#told, ...told].filter(({ kind }) => kind === 'transactions')
-    transactions.told = new Set(known.flatMap(({ subjects }) => subjects))
+    transactions.reported = new Set(known.flatMap(({ subjects }) => subjects))
     // In a cluster of version 0.1, nodes do not hear each other: one reports the cluster, and each its own transactions.
     if (!node.notices.usable && !isFirst(name, status))
-      return { findings: transactions.findings, speaks: true, others: new Map() }
+      return { findings: transactions.findings, isReporter: true, others: new Map() }
     const findings = [...this.#own, ...[...heard.values()].flatMap((shared) => shared.findings)]
     // Without the store, no fragment can have a leader, and nobody can tell who holds what.
     if (outage.length === 0) findings.push(...this.#clusterFindings(health, status))
     const others = new Map([...heard].map(([other, { told }]) => [other, told]))
     const open = status.fragments.filter(({ closed }) => !closed).length
-    return { findings: unlessRoom(findings, open), speaks: this.#speaks(name, heard), others }
+    return { findings: unlessRoom(findings, open), isReporter: this.#isReporter(name, heard), others }
   }
 
   #clusterFindings({ name: me, members, missingReplicas }: ClusterNodeHealth, { fragments }: ClusterStatus): Finding[] {
-    const { patience = START_MS } = this.#options
+    const { startMs = START_MS } = this.#options
     const now = performance.now()
     if (members.some(({ name }) => name === me)) this.#joinedAt ??= now
-    if (now - (this.#joinedAt ?? now) < patience) return []
+    if (now - (this.#joinedAt ?? now) < startMs) return []
     const leaderless = fragments.flatMap(({ leader, fragment }) => (leader === null ? fragment : []))
     // A fragment without a leader mostly lacks replicas as well, but that is the smaller problem.
     const missing = missingReplicas.filter(({ fragment }) => !leaderless.includes(fragment))
@@ -82,12 +82,12 @@ export class NodeSource implements AlertSource {
   }
 
   /** The first node by name that can send alerts; if there is none, the first one logs them. */
-  #speaks(me: string, heard: ReadonlyMap<string, Shared>): boolean {
+  #isReporter(me: string, heard: ReadonlyMap<string, Shared>): boolean {
     const { sends } = this.#options
     return [...heard].every(([name, other]) => (other.sends === sends ? name > me : sends))
   }
 
-  share(told: readonly Told[]): void {
+  share(told: readonly ReportedProblem[]): void {
     const { node, sends } = this.#options
     this.#told = told
     node.notices.send(JSON.stringify({ sends, findings: this.#own, told } satisfies Shared))
@@ -105,7 +105,7 @@ function findingOf(kind: Kind, fragment: number, detail: string): Finding {
 /** Another version may send something else: what is not understood is left out. */
 function read(json: string): Shared {
   const { sends, findings, told } = fieldsOf<Shared>(json)
-  const list: readonly (Partial<Told> | null)[] = Array.isArray(told) ? told : []
+  const list: readonly (Partial<ReportedProblem> | null)[] = Array.isArray(told) ? told : []
   return {
     sends: sends === true,
     findings: readFindings(findings),

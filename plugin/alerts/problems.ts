@@ -1,5 +1,5 @@
-// Decides from what is found again and again when people are told that a problem has begun, and when that it is over. Several processes find the same.
-// One of them speaks; whoever has told a problem also tells its end, and if it dies, the next speaker takes over.
+// Turns repeated findings into two notices for each problem: that it has begun, and that it is solved. Several processes find the same problem, and
+// one of them, the reporter, sends new ones. A process that has reported a problem owns it and also reports its end; if it dies, the reporter takes over.
 import { describe, type Finding, KIND_NAMES, type Kind } from './kinds.ts'
 
 export interface Notice {
@@ -10,52 +10,52 @@ export interface Notice {
   readonly age: number
 }
 
-/** A problem that a process has told people about, and whose end it will tell. */
-export interface Told {
+/** An open problem that a process has reported, and so owns. */
+export interface ReportedProblem {
   readonly kind: Kind
   readonly subjects: readonly string[]
   readonly age: number
 }
 
-export interface Look {
+export interface Observation {
   readonly findings: readonly Finding[]
-  /** This process tells people what is new. */
-  readonly speaks: boolean
-  /** By the names of all other living processes. */
-  readonly others: ReadonlyMap<string, readonly Told[]>
+  /** Whether this process is the one that reports new problems. */
+  readonly isReporter: boolean
+  /** What all other living processes have reported, by their names. */
+  readonly others: ReadonlyMap<string, readonly ReportedProblem[]>
   /** Steady clock (ms). */
   readonly now: number
 }
 
-/** If the process that speaks has not told a problem or its end after this time, it may not see it, and any other tells it (ms). */
-const SPEAKER_MS = 10_000
-/** An open problem of which more is found is told again, at most this often (ms). */
-const AGAIN_MS = 300_000
-/** If a problem comes back this soon, it takes twice as long to be over the next time, at most this long (ms). So flapping looks like one problem. */
+/** If the reporter has not reported a problem or its end after this time, it may not see it, so any other process does (ms). */
+const REPORTER_TIMEOUT_MS = 10_000
+/** An open problem that gets new subjects is reported again, at most this often (ms). */
+const REPEAT_MS = 300_000
+/** If a problem comes back within this time, its `resolveMs` doubles, up to this time (ms). So a flapping problem is reported as one. */
 const FLAPPING_MS = 300_000
 
 class Problem {
   readonly kind: Kind
   /** What was found last. */
   findings: readonly Finding[] = []
-  /** Since when something is found, or nothing (ms); 0: it is the other way round. */
+  /** Since when there are findings, and since when there are none (ms). The one that does not apply is 0. */
   foundSince = 0
   goneSince = 0
   /** 0: it is not open. */
   openSince = 0
   solvedAt = Number.NEGATIVE_INFINITY
   /** The problem is over when nothing is found for this long (ms). */
-  calm: number
-  /** The process that has told people; empty: nobody has. */
+  resolveMs: number
+  /** The process that has reported it; empty if none has. */
   owner = ''
   /** Since when the owner is dead (ms); 0: it lives. */
   orphanSince = 0
-  told: ReadonlySet<string> = new Set()
-  toldAt = 0
+  reported: ReadonlySet<string> = new Set()
+  reportedAt = 0
 
   constructor(kind: Kind) {
     this.kind = kind
-    this.calm = describe(kind).calm
+    this.resolveMs = describe(kind).resolveMs
   }
 
   observe(findings: readonly Finding[], now: number): void {
@@ -67,7 +67,7 @@ class Problem {
 
   open(now: number): void {
     const isBack = now - this.solvedAt < FLAPPING_MS
-    this.calm = isBack ? Math.min(2 * this.calm, FLAPPING_MS) : describe(this.kind).calm
+    this.resolveMs = isBack ? Math.min(2 * this.resolveMs, FLAPPING_MS) : describe(this.kind).resolveMs
     this.openSince = this.foundSince
   }
 
@@ -77,17 +77,17 @@ class Problem {
     this.solvedAt = now
   }
 
-  /** Another process has told people. */
-  adopt(owner: string, { subjects, age }: Told, now: number): void {
+  /** Another process has reported it. */
+  adopt(owner: string, { subjects, age }: ReportedProblem, now: number): void {
     this.owner = owner
     this.orphanSince = 0
     this.openSince ||= now - age
-    this.told = new Set(subjects)
-    this.toldAt = now
+    this.reported = new Set(subjects)
+    this.reportedAt = now
     if (this.foundSince === 0) this.findings = subjects.map((subject) => ({ kind: this.kind, subject, detail: '' }))
   }
 
-  tell(state: Notice['state'], now: number): Notice {
+  notice(state: Notice['state'], now: number): Notice {
     return { kind: this.kind, state, findings: this.findings, age: now - this.openSince }
   }
 }
@@ -106,73 +106,73 @@ export class Problems {
     return this.#problems.flatMap(({ kind, openSince }) => (openSince > 0 ? kind : []))
   }
 
-  /** What this process has told and not yet ended. */
-  told(now: number): Told[] {
+  /** The open problems that this process owns. */
+  reported(now: number): ReportedProblem[] {
     const own = this.#problems.filter(({ owner }) => owner === this.#me)
-    return own.map(({ kind, told, openSince }) => ({ kind, subjects: [...told], age: now - openSince }))
+    return own.map(({ kind, reported, openSince }) => ({ kind, subjects: [...reported], age: now - openSince }))
   }
 
   /** The same problems, as they are now. */
   ongoing(now: number): Notice[] {
-    return this.#problems.filter(({ owner }) => owner === this.#me).map((problem) => problem.tell('open', now))
+    return this.#problems.filter(({ owner }) => owner === this.#me).map((problem) => problem.notice('open', now))
   }
 
-  /** Returns what people have to be told now. */
-  look(look: Look): Notice[] {
+  /** Returns the notices to send now. */
+  observe(observation: Observation): Notice[] {
     return this.#problems.flatMap((problem) => {
       problem.observe(
-        look.findings.filter(({ kind }) => kind === problem.kind),
-        look.now
+        observation.findings.filter(({ kind }) => kind === problem.kind),
+        observation.now
       )
-      return this.#isOthers(problem, look) ? [] : (this.#judge(problem, look) ?? [])
+      return this.#isOwnedByOther(problem, observation) ? [] : (this.#update(problem, observation) ?? [])
     })
   }
 
   /** Whether another process takes care of the problem. */
-  #isOthers(problem: Problem, { others, speaks, now }: Look): boolean {
+  #isOwnedByOther(problem: Problem, { others, isReporter, now }: Observation): boolean {
     const me = this.#me
     for (const name of [...others.keys()].sort()) {
-      const told = others.get(name)!.find(({ kind }) => kind === problem.kind)
-      // If two have told it at the same time, the first one goes on.
-      if (!told || (problem.owner === me && me < name)) continue
-      problem.adopt(name, told, now)
+      const reported = others.get(name)!.find(({ kind }) => kind === problem.kind)
+      // If two processes have reported it at the same time, the first by name keeps it.
+      if (!reported || (problem.owner === me && me < name)) continue
+      problem.adopt(name, reported, now)
       return true
     }
     const { owner, goneSince } = problem
     if (owner === '' || owner === me) return false
     if (others.has(owner)) {
-      // It has told the end.
+      // The owner lives and no longer lists the problem, so it has reported the end.
       problem.close(now)
       return true
     }
     problem.orphanSince ||= now
-    const isForgotten = goneSince > 0 && now - Math.max(goneSince, problem.orphanSince) >= SPEAKER_MS
-    if (!speaks && !isForgotten) return true
+    const isForgotten = goneSince > 0 && now - Math.max(goneSince, problem.orphanSince) >= REPORTER_TIMEOUT_MS
+    if (!isReporter && !isForgotten) return true
     problem.owner = me
-    // The others have to hear of the new owner before it tells the end.
+    // Delay the end, so that the others learn of the new owner first and do not report it too.
     if (goneSince > 0) problem.goneSince = now
     return false
   }
 
-  #judge(problem: Problem, { speaks, now }: Look): Notice | null {
+  #update(problem: Problem, { isReporter, now }: Observation): Notice | null {
     const { kind, foundSince, goneSince } = problem
     if (foundSince === 0) {
-      if (problem.openSince === 0 || now - goneSince < problem.calm) return null
-      const notice = problem.owner === this.#me ? problem.tell('solved', now) : null
+      if (problem.openSince === 0 || now - goneSince < problem.resolveMs) return null
+      const notice = problem.owner === this.#me ? problem.notice('solved', now) : null
       problem.close(now)
       return notice
     }
     if (problem.openSince === 0) {
-      if (now - foundSince < describe(kind).after) return null
+      if (now - foundSince < describe(kind).openMs) return null
       problem.open(now)
     }
-    const isTold = problem.owner === this.#me
-    const isNew = !isTold || problem.findings.some(({ subject }) => !problem.told.has(subject))
-    if (!isNew || (isTold && now - problem.toldAt < AGAIN_MS)) return null
-    if (!isTold && !speaks && now - problem.openSince < SPEAKER_MS) return null
+    const isReported = problem.owner === this.#me
+    const isNew = !isReported || problem.findings.some(({ subject }) => !problem.reported.has(subject))
+    if (!isNew || (isReported && now - problem.reportedAt < REPEAT_MS)) return null
+    if (!isReported && !isReporter && now - problem.openSince < REPORTER_TIMEOUT_MS) return null
     problem.owner = this.#me
-    problem.told = new Set(problem.findings.map(({ subject }) => subject))
-    problem.toldAt = now
-    return problem.tell('open', now)
+    problem.reported = new Set(problem.findings.map(({ subject }) => subject))
+    problem.reportedAt = now
+    return problem.notice('open', now)
   }
 }

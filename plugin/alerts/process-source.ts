@@ -11,13 +11,13 @@ export function processSource(options: {
   readonly transactions: TroubledTransactions
 }): AlertSource {
   return {
-    look() {
+    observe() {
       const fragments = options.fragments()
       const outage = storeFindings(options.store, 'this process')
       const findings = [...outage, ...options.transactions.findings, ...saturated(fragments)]
       // Without the store, no fragment can have a leader.
       if (outage.length === 0) findings.push(...fragments.flatMap(leaderless))
-      return { findings: unlessRoom(findings, fragments.length), speaks: true, others: new Map() }
+      return { findings: unlessRoom(findings, fragments.length), isReporter: true, others: new Map() }
     }
   }
 }

@@ -5,7 +5,7 @@ import { askLed, type LedFragments } from '../backend/led-overviews.ts'
 import type { Finding } from './kinds.ts'
 
 const PERIOD_MS = 2_000
-/** A fragment with very many transactions needs a while to answer. It spends at most this share of its time on that, but answers once in this time (ms). */
+/** An overview of very many transactions takes long. Pauses keep that below this share of a fragment's time, but are at most this long (ms). */
 const SHARE = 0.05
 const MAX_PAUSE_MS = 10_000
 /** Phase two that is retried for this long does not succeed by itself, for example because an RM restarts (ms). */
@@ -21,8 +21,8 @@ export class TroubledTransactions {
   /** When to ask again (ms); Infinity while there is no answer. */
   #askAt = 0
   findings: readonly Finding[] = []
-  /** Those that people have been told of. After a failover, the next leader reports them at once; otherwise they would seem to be solved. */
-  told: ReadonlySet<string> = new Set()
+  /** XIDs that any node has reported. After a failover, the new leader lists them without waiting RETRIED_MS; otherwise they would seem to be solved. */
+  reported: ReadonlySet<string> = new Set()
 
   constructor(options: LedFragments) {
     const { runtime = systemRuntime } = options
@@ -50,7 +50,7 @@ export class TroubledTransactions {
     const retried = overviews.flatMap(({ retrying }) => retrying)
     this.#retriedSince = new Map(retried.map(({ xid }) => [xid, this.#retriedSince.get(xid) ?? now]))
     const isLong = (xid: string) => now - this.#retriedSince.get(xid)! >= RETRIED_MS
-    const stuck = retried.filter(({ xid }) => this.told.has(xid) || isLong(xid))
+    const stuck = retried.filter(({ xid }) => this.reported.has(xid) || isLong(xid))
     const all = [...overviews.flatMap(({ failed }) => failed), ...stuck].sort((a, b) => a.begun - b.begun)
     this.findings = all.slice(0, MAX_FOUND).map(findingOf)
   }

@@ -27,7 +27,7 @@ export class Webhook {
   readonly #closing = new AbortController()
   #isSending = false
   #failures = 0
-  /** Of the last attempt. */
+  /** The outcome of the last attempt. */
   #summary = ''
 
   constructor(options: WebhookOptions) {
@@ -52,7 +52,7 @@ export class Webhook {
       const outcome = await deliver(this.#options, alert, this.#clock.now(), signal)
       if (this.#waiting.get(problem) === alert) {
         this.#waiting.delete(problem)
-        // At the end: the receiver may dislike only this one.
+        // Move it to the end of the queue: the receiver may refuse only this alert.
         if (!outcome.isAccepted) this.#waiting.set(problem, alert)
       }
       if (signal.aborted) break

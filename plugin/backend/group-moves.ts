@@ -49,7 +49,7 @@ export class GroupMoves {
   constructor(options: GroupMovesOptions) {
     this.#options = options
     const { upstreams, nodes, record, gateways } = options
-    const { places, resources } = upstreams
+    const { assignments, resources } = upstreams
     const consoles = upstreams.java.map((servers) => [servers.name, new JavaConsole(servers)] as const)
     this.#openAt = new Map<string, AskOpen>([
       [NODES, openAtNodes(nodes, record)],
@@ -67,7 +67,7 @@ export class GroupMoves {
         learnedFor: systemRuntime.steady() - this.#since,
         movesUpstreams: true
       }),
-      adopt: (state) => places.adopt(state)
+      adopt: (state) => assignments.adopt(state)
     }
     this.#mover = new Mover({
       clock: systemRuntime,
@@ -97,20 +97,20 @@ export class GroupMoves {
     this.#note = note
     this.#audit = audit
     const { upstreams, key } = this.#options
-    const { places, resources } = upstreams
-    groupRoutes(app, { key, audit, id: this.#id, places, resources, mover: this.#mover, peer: this.#self })
+    const { assignments, resources } = upstreams
+    groupRoutes(app, { key, audit, id: this.#id, assignments, resources, mover: this.#mover, peer: this.#self })
   }
 
   join({ url, localUrl }: HttpAddress): void {
     const { upstreams, name } = this.#options
-    const joined = upstreams.places.join({ id: this.#id, name, url, localUrl, network: this.#network })
+    const joined = upstreams.assignments.join({ id: this.#id, name, url, localUrl, network: this.#network })
     void joined.then(() => this.#ask())
     this.#stopTelling()
     this.#stopTelling = every(systemRuntime, TELL_MS, () => this.#tell())
   }
 
   get #others(): HttpPeer[] {
-    const gateways = this.#options.upstreams.places.state?.gateways ?? []
+    const gateways = this.#options.upstreams.assignments.state?.gateways ?? []
     return gateways.filter(({ id }) => id !== this.#id).map((gateway) => this.#peer(gateway))
   }
 

@@ -2,7 +2,7 @@
 
 import { Readable } from 'node:stream'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
-import type { GroupPlaces } from '../../gateway/migration/group-places.ts'
+import type { GroupAssignments } from '../../gateway/migration/group-assignments.ts'
 import {
   ADOPT_PATH,
   BODY_BYTES,
@@ -57,7 +57,7 @@ export interface GroupRoutesOptions {
   readonly audit: Audit
   /** The id under which this gateway takes part in moves. */
   readonly id: string
-  readonly places: GroupPlaces
+  readonly assignments: GroupAssignments
   readonly resources: SharedResources
   readonly mover: Mover
   /** This gateway. */
@@ -65,12 +65,12 @@ export interface GroupRoutesOptions {
 }
 
 export function groupRoutes(app: FastifyInstance, options: GroupRoutesOptions): void {
-  const { key, audit, id, places, resources, mover, peer } = options
+  const { key, audit, id, assignments, resources, mover, peer } = options
   app.get('/groups', async () => ({
     upstreams: (await peer.survey()).upstreams.map(([name, groups]) => ({ name, groups })),
-    moved: places.state?.places.map(([group, upstream]) => ({ group, upstream })) ?? [],
-    move: places.state?.move ?? null,
-    waiting: places.held
+    moved: assignments.state?.places.map(([group, upstream]) => ({ group, upstream })) ?? [],
+    move: assignments.state?.move ?? null,
+    waiting: assignments.held
   }))
   app.register(async (scope) => {
     scope.addHook('onRequest', requireKey(key))

@@ -2,7 +2,7 @@
 
 import { formatAddress } from '../../../tc-core/base/address.ts'
 import { accepted, HttpServers, jsonOf } from './http.ts'
-import { type Entry, placeOf, type Registry, type RegistryUrl } from './registry.ts'
+import { type Entry, type Registry, type RegistryUrl, seataAddress } from './registry.ts'
 
 const PERIOD_MS = 10_000
 
@@ -16,7 +16,7 @@ interface Check {
 export function openConsul(url: RegistryUrl, { transaction: { host, port } }: Entry): Registry {
   const { cluster, token } = url.options
   const servers = new HttpServers(url, async () => ({ ...(token && { 'x-consul-token': token }) }))
-  const id = `${cluster}-${placeOf({ host, port })}`
+  const id = `${cluster}-${seataAddress({ host, port })}`
   const service = {
     ID: id,
     Name: cluster,

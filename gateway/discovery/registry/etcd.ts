@@ -1,6 +1,6 @@
 // etcd: a key with a lease of ten seconds, over the JSON form of etcd's API, which every member offers beside gRPC.
 import { accepted, HttpServers, jsonOf } from './http.ts'
-import { type Entry, placeOf, type Registry, type RegistryUrl } from './registry.ts'
+import { type Entry, type Registry, type RegistryUrl, seataAddress } from './registry.ts'
 
 const LEASE_S = 10
 const PERIOD_MS = 3_000
@@ -14,8 +14,8 @@ export function openEtcd(url: RegistryUrl, { transaction }: Entry): Registry {
   })
   const call = async (path: string, json: object) =>
     jsonOf(accepted(await servers.send({ method: 'POST', path: `/v3/${path}`, json })))
-  const place = placeOf(transaction)
-  const [key, value] = [`registry-seata-${options.cluster}-${place}`, place].map((text) =>
+  const ownAddress = seataAddress(transaction)
+  const [key, value] = [`registry-seata-${options.cluster}-${ownAddress}`, ownAddress].map((text) =>
     Buffer.from(text).toString('base64')
   )
   let lease = '0'
@@ -35,8 +35,8 @@ export function openEtcd(url: RegistryUrl, { transaction }: Entry): Registry {
         lease = String((await call('lease/grant', { TTL: LEASE_S })).ID)
         isWritten = false
       }
-      // A key that is there stays untouched, because clients are told of every change. At first one with another lease is from an earlier process,
-      // later from another gateway with the same address.
+      // An existing key is not written again, because clients are notified of every write. A key with another lease is replaced only at first, when
+      // it is left from an earlier process. Later it belongs to another gateway with the same address.
       const isOurs = { key, target: 'LEASE', lease }
       const exists = { key, target: 'CREATE', result: 'GREATER', createRevision: '0' }
       const put = { requestPut: { key, value, lease } }

@@ -3,12 +3,12 @@
 import { formatAddress } from '../../../tc-core/base/address.ts'
 import { fieldsOf, httpRequest } from '../../../tc-core/base/http-client.ts'
 import { excerpt } from '../../../tc-core/base/one-line.ts'
-import { ANSWER_MS, type RegistryUrl, withoutSecrets } from './registry.ts'
+import { REQUEST_TIMEOUT_MS, type RegistryUrl, withoutSecrets } from './registry.ts'
 
 /** How much of an answer is kept for error messages. */
 const MAX_REASON = 200
 /** Answers have a few hundred characters. Whatever sends more is no registry. */
-const MAX_ANSWER = 1024 * 1024
+const MAX_ANSWER_BYTES = 1024 * 1024
 const NOT_IMPLEMENTED = 501
 
 export interface Request {
@@ -40,16 +40,16 @@ export class HttpServers {
   readonly #url: RegistryUrl
   readonly #bases: string[]
   readonly #login: Login
-  readonly #answerMs: number
+  readonly #timeoutMs: number
   #session: Session | null = null
 
-  constructor(url: RegistryUrl, login: Login = async () => ({}), answerMs = ANSWER_MS) {
+  constructor(url: RegistryUrl, login: Login = async () => ({}), timeoutMs = REQUEST_TIMEOUT_MS) {
     const { tls, servers, path } = url
     this.#url = url
     const scheme = tls ? 'https' : 'http'
     this.#bases = servers.map((server) => `${scheme}://${formatAddress(server)}${path && `/${path}`}`)
     this.#login = login
-    this.#answerMs = answerMs
+    this.#timeoutMs = timeoutMs
   }
 
   /** Resolves with the answer, unless it is a failure of the server. Rejects if no server gives one, or if the login is refused. */
@@ -109,8 +109,8 @@ export class HttpServers {
       headers: { ...login, ...(form && { 'content-type': 'application/x-www-form-urlencoded' }) },
       json,
       body: form && new URLSearchParams(form).toString(),
-      timeoutMs: this.#answerMs,
-      maxBytes: MAX_ANSWER
+      timeoutMs: this.#timeoutMs,
+      maxBytes: MAX_ANSWER_BYTES
     })
     if (status < 300) return { status, text }
     // An error may quote the request. Secrets are removed before the text is shortened, which could cut one in two.

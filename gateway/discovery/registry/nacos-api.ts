@@ -4,7 +4,7 @@ import type { RegistryUrl } from './registry.ts'
 
 const LOGINS = ['/v3/auth/user/login', '/v1/auth/login']
 
-export function nacosServers(url: RegistryUrl, answerMs?: number): HttpServers {
+export function nacosServers(url: RegistryUrl, timeoutMs?: number): HttpServers {
   const { username, password } = url
   const login: Login = async (send): Promise<Record<string, string>> => {
     if (username === '') return {}
@@ -14,7 +14,7 @@ export function nacosServers(url: RegistryUrl, answerMs?: number): HttpServers {
     }
     throw new Error('it has no login')
   }
-  return new HttpServers(url, login, answerMs)
+  return new HttpServers(url, login, timeoutMs)
 }
 
 /** The API v3 came with Nacos 3.0. The API v1 can be switched off since then (410), and is gone since 3.2 (404 or 501). */

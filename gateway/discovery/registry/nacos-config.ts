@@ -6,9 +6,9 @@ import type { RegistryUrl } from './registry.ts'
 const NOT_FOUND = 20004
 
 /** The result resolves with the text of a data ID in the namespace and group of the URL, or with undefined if there is none. */
-export function openNacosConfig(url: RegistryUrl, answerMs: number): (dataId: string) => Promise<string | undefined> {
+export function openNacosConfig(url: RegistryUrl, timeoutMs: number): (dataId: string) => Promise<string | undefined> {
   const { namespace, group } = url.options as { namespace: string; group: string }
-  const servers = nacosServers(url, answerMs)
+  const servers = nacosServers(url, timeoutMs)
   return async (dataId) => {
     const v1 = await servers.send({
       method: 'GET',

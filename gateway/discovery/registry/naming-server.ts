@@ -1,10 +1,10 @@
 // Seata's own NamingServer. It keeps nothing on disk and forgets a server after 90 s, so the entry is sent again and again. It knows which
 // transaction groups a server serves, and clients ask for theirs.
 import { type Answer, accepted, HttpServers, jsonOf } from './http.ts'
-import { type Entry, placeOf, type Registry, type RegistryUrl } from './registry.ts'
+import { type Entry, type Registry, type RegistryUrl, seataAddress } from './registry.ts'
 
 const PERIOD_MS = 5_000
-/** For how many renewals a conflict is reported. After a failure they follow each other sooner than the other cluster's. */
+/** A conflict is reported for this many renewals, because it does not show in each: failed renewals are repeated faster than the other cluster renews. */
 const CONFLICT_RENEWALS = 5
 
 export function openNamingServer(url: RegistryUrl, { transaction, control }: Entry): Registry {
@@ -16,7 +16,7 @@ export function openNamingServer(url: RegistryUrl, { transaction, control }: Ent
     return { authorization: String(succeeded(answer).data) }
   })
   // Seata's server invents a name at each start. With the same name, a gateway that was killed and restarted replaces its old entry.
-  const unit = placeOf(transaction)
+  const unit = seataAddress(transaction)
   const node = {
     control: { ...control, protocol: 'http' },
     transaction: { ...transaction, protocol: 'netty' },
@@ -41,7 +41,7 @@ export function openNamingServer(url: RegistryUrl, { transaction, control }: Ent
   let conflict = { text: '', renewals: 0 }
 
   /** A group belongs to the cluster that named it last, so another cluster shows only between two of our registrations. */
-  async function lookForRivals(): Promise<void> {
+  async function checkConflicts(): Promise<void> {
     for (const vGroup of groups.split(',')) {
       const answer = await servers.send({ method: 'GET', path: '/naming/v1/discovery', query: { vGroup, namespace } })
       const { clusterList } = answer.status === 200 ? jsonOf(answer) : { clusterList: [] }
@@ -55,8 +55,8 @@ export function openNamingServer(url: RegistryUrl, { transaction, control }: Ent
   return {
     period: PERIOD_MS,
     async keep() {
-      // Whatever the search meets, the entry has to be renewed. If the server is down, that fails as well.
-      if (isWritten) await lookForRivals().catch(() => {})
+      // A failed check must not prevent the renewal, which reports the failure if the server is down.
+      if (isWritten) await checkConflicts().catch(() => {})
       await send('register')
       isWritten = true
       if (conflict.renewals-- > 0) throw new Error(conflict.text)

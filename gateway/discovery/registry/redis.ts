@@ -1,24 +1,24 @@
 // Redis: a key that expires after five seconds, a field in a hash for Java clients up to 1.4.2, and a message to the clients when the gateway comes
 // and goes.
 import { Connection } from '../../../tc-core/storage/redis/connection.ts'
-import { ANSWER_MS, type Entry, placeOf, type Registry, type RegistryUrl } from './registry.ts'
+import { type Entry, REQUEST_TIMEOUT_MS, type Registry, type RegistryUrl, seataAddress } from './registry.ts'
 
 const LIFE_S = '5'
 /** Tells our entries from those of Seata's servers. */
 const OWNER = 'fastify-seata'
 const PERIOD_MS = 2_000
-const LIMITS = { connectMs: ANSWER_MS, commandMs: ANSWER_MS }
+const LIMITS = { connectMs: REQUEST_TIMEOUT_MS, commandMs: REQUEST_TIMEOUT_MS }
 
 export function openRedis(url: RegistryUrl, { transaction }: Entry): Registry {
   const { servers, tls, username, password, path, options } = url
   const login = { username: username || undefined, password: password || undefined, tls: tls ? {} : null }
   const channel = `registry.redis.${options.cluster}`
-  const place = placeOf(transaction)
+  const ownAddress = seataAddress(transaction)
   const keyOf = (address: string) => `${channel}_${address}`
   let connection: Connection | null = null
 
   /** Clients cut the message at the dash, so a host name with one cannot be announced. They find its key within two seconds. */
-  async function tell(change: 'register' | 'unregister', address = place): Promise<void> {
+  async function tell(change: 'register' | 'unregister', address = ownAddress): Promise<void> {
     if (!address.includes('-')) await connection?.send(['PUBLISH', channel, `${address}-${change}`])
   }
 
@@ -35,7 +35,7 @@ export function openRedis(url: RegistryUrl, { transaction }: Entry): Registry {
   /** Fields do not expire, so each gateway removes those of gateways that have crashed. */
   async function sweep(redis: Connection): Promise<void> {
     for (const address of (((await onHash('HKEYS')) ?? []) as unknown[]).map(String)) {
-      if (address === place || (await redis.send(['EXISTS', keyOf(address)])) !== 0) continue
+      if (address === ownAddress || (await redis.send(['EXISTS', keyOf(address)])) !== 0) continue
       if (String(await onHash('HGET', address)) !== OWNER) continue
       // In this order, a gateway that was only slow misses its field after the message, and announces itself again.
       await tell('unregister', address)
@@ -44,7 +44,7 @@ export function openRedis(url: RegistryUrl, { transaction }: Entry): Registry {
   }
 
   async function connect(): Promise<Connection> {
-    const opened = await Connection.open(placeOf(servers[0]!), login, LIMITS)
+    const opened = await Connection.open(seataAddress(servers[0]!), login, LIMITS)
     try {
       if (Number(path) > 0) await opened.send(['SELECT', path])
     } catch (error) {
@@ -59,15 +59,15 @@ export function openRedis(url: RegistryUrl, { transaction }: Entry): Registry {
     async keep() {
       const isNew = !connection?.up
       if (!connection?.up) connection = await connect()
-      await connection.send(['SET', keyOf(place), OWNER, 'EX', LIFE_S])
-      const isAdded = (await onHash('HSET', place, OWNER)) === 1
+      await connection.send(['SET', keyOf(ownAddress), OWNER, 'EX', LIFE_S])
+      const isAdded = (await onHash('HSET', ownAddress, OWNER)) === 1
       if (isNew || isAdded) await tell('register')
       await sweep(connection)
     },
     async remove() {
       try {
-        await connection?.send(['DEL', keyOf(place)])
-        await onHash('HDEL', place)
+        await connection?.send(['DEL', keyOf(ownAddress)])
+        await onHash('HDEL', ownAddress)
         await tell('unregister')
       } finally {
         connection?.drop('the gateway stops')

@@ -4,7 +4,7 @@ import type { Address } from '../../../tc-core/base/address.ts'
 import { redacted } from '../../../tc-core/base/secrets.ts'
 
 /** How long a registry may take to answer a request (ms). */
-export const ANSWER_MS = 2_000
+export const REQUEST_TIMEOUT_MS = 2_000
 
 /** One registry, from a URL of the option `registry`. */
 export interface RegistryUrl {
@@ -47,7 +47,7 @@ export interface Registry {
 export type OpenRegistry = (url: RegistryUrl, entry: Entry) => Registry
 
 /** `host:port` as Seata's servers write it: IPv6 addresses without brackets. */
-export function placeOf({ host, port }: Address): string {
+export function seataAddress({ host, port }: Address): string {
   return `${host}:${port}`
 }
 

@@ -4,7 +4,7 @@ import { connect, type Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'
 import type { Address } from '../../../tc-core/base/address.ts'
 import { Reader, Writer } from '../../../tc-core/base/bytes.ts'
-import { ANSWER_MS } from './registry.ts'
+import { REQUEST_TIMEOUT_MS } from './registry.ts'
 
 export interface Session {
   readonly id: bigint
@@ -167,7 +167,10 @@ export class ZooKeeperConnection {
     w.i32(0)
     content(w)
     w.setI32(0, w.written.length - 4)
-    const timer = setTimeout(() => this.#fail(new Error(`no answer within ${ANSWER_MS} ms`)), ANSWER_MS)
+    const timer = setTimeout(
+      () => this.#fail(new Error(`no answer within ${REQUEST_TIMEOUT_MS} ms`)),
+      REQUEST_TIMEOUT_MS
+    )
     try {
       return await new Promise((resolve, reject) => {
         this.#waiting.push({ resolve, reject })

@@ -1,5 +1,5 @@
 // ZooKeeper: an ephemeral node, which lives as long as the session of the gateway.
-import { type Entry, placeOf, type Registry, type RegistryUrl } from './registry.ts'
+import { type Entry, type Registry, type RegistryUrl, seataAddress } from './registry.ts'
 import { NO_SESSION, NODE_EXISTS, ZooKeeperConnection, ZooKeeperError } from './zookeeper-connection.ts'
 
 /** A third of the session's timeout. */
@@ -8,7 +8,7 @@ const PERIOD_MS = 2_000
 export function openZooKeeper(url: RegistryUrl, { transaction }: Entry): Registry {
   const { tls, username, password, path, options } = url
   const parents = [...path.split('/').filter((part) => part !== ''), 'registry', 'zk', options.cluster!]
-  const node = `/${parents.join('/')}/${placeOf(transaction)}`
+  const node = `/${parents.join('/')}/${seataAddress(transaction)}`
   const servers = [...url.servers]
   let connection: ZooKeeperConnection | null = null
   /** Kept after a lost connection, so that clients notice nothing. */
@@ -25,9 +25,9 @@ export function openZooKeeper(url: RegistryUrl, { transaction }: Entry): Registr
 
   async function write(to: ZooKeeperConnection): Promise<void> {
     const owner = await to.ownerOf(node)
-    // Later it belongs to another gateway with the same address.
+    // Once we have written the node, another owner is a second gateway with the same address, and keeps it.
     if (owner === session.id || (owner !== null && wasWritten)) return
-    // It belongs to an earlier process, and would disappear with its session.
+    // Before that, another owner is an earlier process, and the node would disappear with its session.
     if (owner !== null) await to.delete(node)
     for (let depth = 1; depth <= parents.length; depth++)
       await createParent(to, `/${parents.slice(0, depth).join('/')}`)
@@ -44,7 +44,7 @@ export function openZooKeeper(url: RegistryUrl, { transaction }: Entry): Registr
       connection?.close()
       connection = null
       servers.push(servers.shift()!)
-      throw new Error(`${placeOf(server)}: ${(error as Error).message}`, { cause: error })
+      throw new Error(`${seataAddress(server)}: ${(error as Error).message}`, { cause: error })
     }
   }
 

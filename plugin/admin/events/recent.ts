@@ -29,7 +29,7 @@ export class Recent {
     const { name, upstream } = backend
     const more = () => {
       const health = backend.health() as { protocol?: { inUse: number } }
-      const groups = upstream instanceof Upstreams ? upstream.places.state?.places : undefined
+      const groups = upstream instanceof Upstreams ? upstream.assignments.state?.places : undefined
       return { protocol: health.protocol?.inUse ?? null, groups: groups ? new Map(groups) : null }
     }
     const processes = () => [...others(), ...nodesOf(backend, key)]

@@ -19,13 +19,13 @@ async function register(changes: readonly GroupChange[], globalStatus: number, b
   const change = async (wanted: GroupChange) => ({ state: (state = changed(state, wanted) as GroupState) })
   const record = { change, openTransactions: async () => [] }
   const gateway = await world.gateway(`java:db://${server.address}`, undefined, { record })
-  const { places } = gateway.upstreams
-  await places.join({ id: 'g', name: 'g', url: 'http://g', localUrl: '', network: '' })
+  const { assignments } = gateway.upstreams
+  await assignments.join({ id: 'g', name: 'g', url: 'http://g', localUrl: '', network: '' })
   const client = await world.client({ gateway, resources: ['db'] })
   const xid = await client.begin()
   server.on.set(15, (_, id, from) => from.answer(id, { type: 16, resultCode: 1, globalStatus }))
   server.on.set(11, async (_, id, from) => {
-    for (const one of changes) await places.adopt((await change(one)).state)
+    for (const one of changes) await assignments.adopt((await change(one)).state)
     from.answer(id, { type: 12, resultCode: 1, branchId: 7n })
   })
   const branch = { type: 11, xid, branchType, resourceId: 'db', lockKey: 't:1', applicationData: '' }

@@ -108,7 +108,7 @@ export class MovingWorld {
   }
 
   get waiting(): number {
-    return this.#living.reduce((all, { upstreams }) => all + upstreams.places.held, 0)
+    return this.#living.reduce((all, { upstreams }) => all + upstreams.assignments.held, 0)
   }
 
   get #living(): Host[] {
@@ -151,20 +151,20 @@ export class MovingWorld {
   }
 
   #join({ upstreams, self }: Host): void {
-    const { places } = upstreams
-    if (this.#bug === 'under-way') Object.assign(places, { began: () => {}, answered: () => {} })
-    if (this.#bug === 'newest-record') void places.adopt(NO_MOVES)
+    const { assignments } = upstreams
+    if (this.#bug === 'under-way') Object.assign(assignments, { began: () => {}, answered: () => {} })
+    if (this.#bug === 'newest-record') void assignments.adopt(NO_MOVES)
     if (this.#bug === 'late-begins') {
       // The check just before a begin is sent believes whatever was decided when it arrived.
-      const { placeOf } = places
+      const { upstreamOf } = assignments
       const decided = new Map<string, string>()
-      places.placeOf = (group) => {
-        const place = placeOf.call(places, group)
+      assignments.upstreamOf = (group) => {
+        const place = upstreamOf.call(assignments, group)
         if (place !== null) decided.set(group, place)
         return place ?? (this.#r.next() < 0.5 ? (decided.get(group) ?? null) : null)
       }
     }
-    void places.join(self)
+    void assignments.join(self)
   }
 
   #record(machine: Machine, cut: { isCut: boolean }): GroupRecord {
@@ -263,7 +263,7 @@ export class MovingWorld {
     })
     return {
       survey: () => call(survey),
-      adopt: (state) => call(() => host.upstreams.places.adopt(state))
+      adopt: (state) => call(() => host.upstreams.assignments.adopt(state))
     }
   }
 

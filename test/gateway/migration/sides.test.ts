@@ -26,14 +26,14 @@ async function start() {
   const nodes = new Side('10.0.9.1:8091', new Judge(), () => world.time.now)
   const more = { nodes: new CountingNodes(machine, nodes, () => 1), record }
   const host = await world.gateway(`java:file://${server.address}`, machine.host, more, machine)
-  const { places } = host.upstreams
-  await world.settle(places.join({ id: 'g', name: 'g', url: '', localUrl: '', network: '' }))
+  const { assignments } = host.upstreams
+  await world.settle(assignments.join({ id: 'g', name: 'g', url: '', localUrl: '', network: '' }))
   const move = async (to: string) => {
     const began = { id: ID, groups: ['orders'], to, patience: 10_000 }
     await record.change({ kind: 'move-began', move: began, after: state.finished })
-    await world.settle(places.adopt(state))
+    await world.settle(assignments.adopt(state))
     await record.change({ kind: 'move-finished', id: ID })
-    await world.settle(places.adopt(state))
+    await world.settle(assignments.adopt(state))
   }
   return { world, server, nodes, host, move }
 }

@@ -22,8 +22,8 @@ async function setUp({ movesUpstreams = true, uses = [] as Use[] } = {}) {
   const machine = world.machine('10.0.9.1')
   const nodes = new CountingNodes(machine, new Side(NODES, new Judge(), () => world.time.now), () => 1)
   const gateway = await world.gateway(java, machine.host, { nodes, record }, machine)
-  const { places } = gateway.upstreams
-  await places.join({ id: 'g', name: 'g', url: 'http://g', localUrl: '', network: '' })
+  const { assignments } = gateway.upstreams
+  await assignments.join({ id: 'g', name: 'g', url: 'http://g', localUrl: '', network: '' })
   const upstreams = [NODES, java].map((name) => [name, []] as const)
   const survey = async () => ({ upstreams, uses, seen: [], learnedFor: 0, movesUpstreams })
   const asked: string[] = []
@@ -32,11 +32,12 @@ async function setUp({ movesUpstreams = true, uses = [] as Use[] } = {}) {
     record,
     upstreams,
     configured: () => java,
-    peer: () => ({ survey, adopt: (newest) => places.adopt(newest) }),
+    peer: () => ({ survey, adopt: (newest) => assignments.adopt(newest) }),
     gateways: () => [],
     serves: async () => true,
     openAt: (place) => async (groups, purpose) => {
-      if (purpose === 'proof') asked.push(`${groups} at ${place}, while unseen belongs to ${places.placeOf('unseen')}`)
+      if (purpose === 'proof')
+        asked.push(`${groups} at ${place}, while unseen belongs to ${assignments.upstreamOf('unseen')}`)
       return { open: 0, oldest: 0, wait: 0, xids: [] }
     },
     id: () => `move ${state.number}`
@@ -50,7 +51,7 @@ async function setUp({ movesUpstreams = true, uses = [] as Use[] } = {}) {
     }
     return world.settle(lines())
   }
-  return { world, server, java, gateway, places, move, asked }
+  return { world, server, java, gateway, assignments, move, asked }
 }
 
 test('groups that nobody has seen wait and move too, and then nothing waits for the stopped server', async (t) => {
@@ -74,12 +75,15 @@ test('a begin that is under way keeps the whole upstream from moving', async (t)
 })
 
 test('a group can go back, and leaves again with the whole upstream', async (t) => {
-  const { java, places, move, asked } = await setUp()
+  const { java, assignments, move, asked } = await setUp()
   await move(java, NODES)
   await move('orders', java)
-  t.deepEqual([places.placeOf('orders'), places.placeOf('unseen'), places.isRetired(java)], [java, NODES, false])
+  t.deepEqual(
+    [assignments.upstreamOf('orders'), assignments.upstreamOf('unseen'), assignments.isRetired(java)],
+    [java, NODES, false]
+  )
   await move(java, NODES)
-  t.deepEqual([places.placeOf('orders'), places.isRetired(java)], [NODES, true])
+  t.deepEqual([assignments.upstreamOf('orders'), assignments.isRetired(java)], [NODES, true])
   t.deepEqual(asked.slice(1), [
     `orders at nodes, while unseen belongs to nodes`,
     `orders,${java} at ${java}, while unseen belongs to nodes`
@@ -88,10 +92,10 @@ test('a group can go back, and leaves again with the whole upstream', async (t) 
 })
 
 test('the last group that leaves again waits for all work of the upstream, because nothing asks it afterwards', async (t) => {
-  const { java, places, move, asked } = await setUp()
+  const { java, assignments, move, asked } = await setUp()
   await move(java, NODES)
   for (const to of [java, NODES]) for (const group of ['orders', 'payments']) await move(group, to)
-  t.true(places.isRetired(java))
+  t.true(assignments.isRetired(java))
   t.deepEqual(
     asked.slice(-2).map((question) => question.split(' ')[0]),
     ['orders', `payments,${java}`]
@@ -99,9 +103,9 @@ test('the last group that leaves again waits for all work of the upstream, becau
 })
 
 test('groups that lock rows are also recorded by name, for gateways that know the upstream by another name', async (t) => {
-  const { java, places, move } = await setUp({ uses: [['orders', 'jdbc:shop']] })
+  const { java, assignments, move } = await setUp({ uses: [['orders', 'jdbc:shop']] })
   t.deepEqual((await move(java, NODES)).slice(0, 2), [`all groups of ${java} move`, 'orders moves'])
-  t.deepEqual(places.state!.places, [
+  t.deepEqual(assignments.state!.places, [
     [java, NODES],
     ['orders', NODES]
   ])

@@ -7,7 +7,7 @@ import type { Alert } from '../../../plugin/alerts/alert.ts'
 import { Alerts } from '../../../plugin/alerts/alerts.ts'
 import { deliver, unusedSecret } from '../../../plugin/alerts/delivery.ts'
 import { formatOf } from '../../../plugin/alerts/formats.ts'
-import type { Told } from '../../../plugin/alerts/problems.ts'
+import type { ReportedProblem } from '../../../plugin/alerts/problems.ts'
 import { Webhook } from '../../../plugin/alerts/webhook.ts'
 import { FORMAT_NAMES, type FormatName } from '../../../plugin/config/options/alerts.ts'
 import { TestClock } from '../../support/clock.ts'
@@ -162,7 +162,7 @@ test('limit: only the beginning of an endless answer is read', async (t) => {
 test('Alertmanager is reminded of a problem every minute, also by the process that has taken it over', async (t) => {
   const receiver = await Receiver.start(t)
   const clock = new TestClock()
-  const others = new Map<string, Told[]>([['n1', [{ kind: 'no-leader', subjects: ['fragment 1'], age: 0 }]]])
+  const others = new Map<string, ReportedProblem[]>([['n1', [{ kind: 'no-leader', subjects: ['fragment 1'], age: 0 }]]])
   const findings = [{ kind: 'no-leader', subject: 'fragment 1', detail: '' } as const]
   const alerts = new Alerts({
     name: 'n2',
@@ -171,7 +171,7 @@ test('Alertmanager is reminded of a problem every minute, also by the process th
     console: () => '',
     logger: silentLog,
     runtime: clock,
-    source: { look: () => ({ findings, others, speaks: true }) }
+    source: { observe: () => ({ findings, others, isReporter: true }) }
   })
   t.teardown(() => alerts.close())
   const pass = async (seconds: number, expected: number) => {

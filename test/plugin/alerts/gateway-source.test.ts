@@ -24,7 +24,7 @@ test('the first gateway reports that no node can be reached, and whoever has tol
   const one = new GatewaySource({ name: 'g2', nodes: () => links, others, clock })
   const isReported = () => {
     clock.pass(500)
-    return one.look().findings.length > 0
+    return one.observe().findings.length > 0
   }
   t.false(isReported(), 'one node is enough')
   links = [link(false), link(false)]
@@ -42,5 +42,5 @@ test('the first gateway reports that no node can be reached, and whoever has tol
 
 test('a gateway that has just started waits for the first node', (t) => {
   const one = new GatewaySource({ name: 'g2', nodes: () => [link(false)], others: () => [] })
-  t.deepEqual(one.look().findings, [])
+  t.deepEqual(one.observe().findings, [])
 })

@@ -12,7 +12,7 @@ function source({
   own = [led(0)] as object[],
   sends = true,
   usable = true,
-  patience = 0
+  startMs = 0
 } = {}) {
   const heard = new Map<string, string>()
   const answers = new StoreAnswers()
@@ -30,10 +30,10 @@ function source({
     store: { answers, starting: () => null, since: 0 },
     transactions,
     sends,
-    patience
+    startMs
   }
   const one = new NodeSource(options)
-  const subjects = () => one.look().findings.map(({ kind, subject }) => `${kind} ${subject}`)
+  const subjects = () => one.observe().findings.map(({ kind, subject }) => `${kind} ${subject}`)
   return { one, heard, answers, missingReplicas, members, sent, subjects, transactions }
 }
 
@@ -59,18 +59,18 @@ test('full fragments are a problem when no open one has room, whichever nodes le
 
 test('the first node by name that can send alerts tells people', (t) => {
   const { one, heard } = source()
-  t.true(one.look().speaks)
+  t.true(one.observe().isReporter)
   heard.set('n3', says({}))
-  t.true(one.look().speaks)
+  t.true(one.observe().isReporter)
   heard.set('n1', says({ sends: false }))
-  t.true(one.look().speaks, 'a node without a webhook keeps others from sending')
+  t.true(one.observe().isReporter, 'a node without a webhook keeps others from sending')
   heard.set('n1', says({}))
-  t.false(one.look().speaks)
+  t.false(one.observe().isReporter)
   const silent = source({ sends: false })
   silent.heard.set('n3', says({ sends: false }))
-  t.true(silent.one.look().speaks)
+  t.true(silent.one.observe().isReporter)
   silent.heard.set('n3', says({}))
-  t.false(silent.one.look().speaks)
+  t.false(silent.one.observe().isReporter)
 })
 
 test('in a cluster of version 0.1, the first living member reports the cluster', (t) => {
@@ -81,7 +81,7 @@ test('in a cluster of version 0.1, the first living member reports the cluster',
 })
 
 test('a node that has just joined does not report what it has not heard yet', (t) => {
-  const { subjects } = source({ patience: 60_000, fragments: [fragment(0, { leader: null })] })
+  const { subjects } = source({ startMs: 60_000, fragments: [fragment(0, { leader: null })] })
   t.deepEqual(subjects(), [])
 })
 
@@ -91,11 +91,11 @@ test('whatever another node sends, it is read as far as it makes sense', (t) => 
   for (const json of [...wrong, says({ findings: [{ kind: '__proto__', subject: 'a', detail: '' }] })]) {
     heard.set('n3', json)
     t.deepEqual(subjects(), [], json)
-    t.deepEqual([...one.look().others.values()], [[]], json)
+    t.deepEqual([...one.observe().others.values()], [[]], json)
   }
   const told = { kind: 'no-leader', subjects: ['fragment 1'], age: 5 }
   heard.set('n3', says({ told: [told, { kind: 'of a later version' }] }))
-  t.deepEqual(one.look().others.get('n3'), [told as never])
+  t.deepEqual(one.observe().others.get('n3'), [told as never])
 })
 
 test('it goes on reporting transactions that any node has told people of', (t) => {
@@ -105,6 +105,6 @@ test('it goes on reporting transactions that any node has told people of', (t) =
     { kind: 'transactions', subjects: ['b'], age: 1 },
     { kind: 'no-leader', subjects: ['fragment 1'], age: 1 }
   ])
-  one.look()
-  t.deepEqual([...transactions.told].sort(), ['a', 'b'])
+  one.observe()
+  t.deepEqual([...transactions.reported].sort(), ['a', 'b'])
 })

@@ -1,7 +1,7 @@
 // When people are told of a problem and its end, and by whom, if several processes see the same.
 import test from 'ava'
 import type { Finding, Kind } from '../../../plugin/alerts/kinds.ts'
-import { type Notice, Problems, type Told } from '../../../plugin/alerts/problems.ts'
+import { type Notice, Problems, type ReportedProblem } from '../../../plugin/alerts/problems.ts'
 import { random } from '../../tc-core/core/random.ts'
 
 const TICK_MS = 500
@@ -13,7 +13,7 @@ class World {
   now = 1_000_000
   readonly told: { by: string; state: string; subjects: string; at: number }[] = []
   readonly alive = new Map<string, Problems>()
-  #shared = new Map<string, readonly Told[]>()
+  #shared = new Map<string, readonly ReportedProblem[]>()
 
   constructor(...names: string[]) {
     for (const name of names) this.start(name)
@@ -34,13 +34,13 @@ class World {
 
   #tick(findings: readonly Finding[], blind: readonly string[]): void {
     const [speaker] = [...this.alive.keys()].sort()
-    const next = new Map<string, readonly Told[]>()
+    const next = new Map<string, readonly ReportedProblem[]>()
     for (const [name, problems] of this.alive) {
       const others = new Map([...this.#shared].filter(([other]) => other !== name))
       const seen = blind.includes(name) ? [] : findings
-      const notices = problems.look({ findings: seen, speaks: name === speaker, others, now: this.now })
+      const notices = problems.observe({ findings: seen, isReporter: name === speaker, others, now: this.now })
       for (const notice of notices) this.told.push({ by: name, ...this.#text(notice) })
-      next.set(name, problems.told(this.now))
+      next.set(name, problems.reported(this.now))
     }
     this.#shared = next
   }

@@ -30,7 +30,7 @@ test('a transaction that is retried is reported after a minute, and by the next 
   const found = () => transactions.findings.map(({ subject }) => subject).join()
   await eventually(() => answers > 3)
   t.is(found(), 'failed')
-  transactions.told = new Set(['b'])
+  transactions.reported = new Set(['b'])
   await eventually(() => found() !== 'failed')
   t.is(found(), 'failed,b', 'a transaction that people know of seems to be solved after a failover')
   now += 60_000

@@ -45,7 +45,7 @@ test('an alert has none, and a name cannot add a line to it', async (t) => {
     logger: silentLog,
     console: () => '',
     runtime: { ...systemRuntime, now: clock.now, steady: clock.steady, timer: clock.timer },
-    source: { look: () => ({ findings, speaks: true, others: new Map() }) }
+    source: { observe: () => ({ findings, isReporter: true, others: new Map() }) }
   })
   t.teardown(() => alerts.close())
   clock.pass(10_000)

@@ -13,7 +13,7 @@ const NAMES = ['n1', 'n2', 'n3']
 function sourceOf(node: ClusterNode): NodeSource {
   const store = { answers: new StoreAnswers(), since: performance.now(), starting: () => null }
   const transactions = { findings: [] } as unknown as TroubledTransactions
-  return new NodeSource({ node, store, transactions, sends: true, patience: 0 })
+  return new NodeSource({ node, store, transactions, sends: true, startMs: 0 })
 }
 
 test('every node hears the newest notice of all others, and none of dead ones', async (t) => {
@@ -45,7 +45,7 @@ test('in a cluster of version 0.1 nothing is sent, and the first node reports th
   const found = () =>
     sources.flatMap(({ name, source }) => {
       source.share([])
-      return cluster.nodes.has(name) && source.look().findings.length > 0 ? name : []
+      return cluster.nodes.has(name) && source.observe().findings.length > 0 ? name : []
     })
   await eventually(() => found().length === 0, 'a cluster without problems')
   t.deepEqual([...cluster.nodes.get('n2')!.notices.heard], [])

@@ -15,41 +15,42 @@ import { HeldBegins } from './held-begins.ts'
 
 /** Pause before the record is asked again (ms). */
 const RETRY_MS = 250
-/** A gateway that has just started reaches no node yet. After so many attempts it is worth a line in the log. */
+/** A gateway that has just started reaches no node yet. So only this attempt is logged, and no earlier one. */
 const LOGGED_ATTEMPT = 10
 /** How often the record is read in any case (ms). */
 const READ_MS = 5_000
-/** How long a gateway that has heard of a move waits for begins under way before it says that there still are some (ms), and how often it looks. */
-const ANSWER_MS = 1_000
-const LOOK_MS = 2
+/** How long `adopt` waits for the begins of moving groups to be answered, and how often it checks (ms). */
+const ADOPT_TIMEOUT_MS = 1_000
+const POLL_MS = 2
 
-export interface GroupPlacesOptions {
+export interface GroupAssignmentsOptions {
   /** Null if there are no nodes of ours: then groups stay where the configuration puts them. */
   readonly record: GroupRecord | null
   readonly runtime: Runtime
   readonly logger: Logger
-  /** The place of a group that was never moved. */
+  /** The upstream of a group that was never moved. */
   configured(group: string): string
 }
 
-export class GroupPlaces {
-  readonly #options: GroupPlacesOptions
+export class GroupAssignments {
+  readonly #options: GroupAssignmentsOptions
   readonly #held: HeldBegins
   /** Begins without an answer, by group. */
-  readonly #underWay = new Map<string, number>()
+  readonly #inFlight = new Map<string, number>()
   /** Null until it is known. */
   #state: GroupState | null = null
-  #places = new Map<string, string>()
+  /** The upstream of each group that was moved. */
+  #moved = new Map<string, string>()
   /** The upstreams that groups were moved to. */
   #destinations = new Set<string>()
   #self: MovingGateway | null = null
   /** Why it is not known where groups belong, and so begins wait; empty if it is known. */
   trouble = ''
   #stopReading: () => void = () => {}
-  #stopPatience: () => void = () => {}
+  #stopCancelTimer: () => void = () => {}
   #isClosed = false
 
-  constructor(options: GroupPlacesOptions) {
+  constructor(options: GroupAssignmentsOptions) {
     this.#options = options
     this.#held = new HeldBegins(options.runtime)
   }
@@ -60,23 +61,20 @@ export class GroupPlaces {
     if (!record) return
     const isFirst = this.#self === null
     this.#self = gateway
-    await this.#insist({ kind: 'gateway-started', gateway })
+    await this.#changeUntilKnown({ kind: 'gateway-started', gateway })
     if (isFirst && !this.#isClosed) this.#stopReading = every(runtime, READ_MS, () => void this.#read())
   }
 
-  /**
-   * News of the record may have been lost. And if this gateway is not in the record, because it was silent for long and somebody took it for dead, it
-   * has to be again.
-   */
+  /** Reads the record, because an update may have been missed. It also registers this gateway again, in case a move has removed it as dead. */
   async #read(): Promise<void> {
-    await this.#try({ kind: 'gateway-started', gateway: this.#self! }).catch(() => {})
+    await this.#change({ kind: 'gateway-started', gateway: this.#self! }).catch(() => {})
   }
 
   /** Repeats a change until it is known whether it was made, or the gateway is closed. */
-  async #insist(change: GroupChange): Promise<void> {
+  async #changeUntilKnown(change: GroupChange): Promise<void> {
     for (let attempt = 1; !this.#isClosed; attempt++) {
       try {
-        return await this.#try(change)
+        return await this.#change(change)
       } catch (error) {
         const { logger, runtime } = this.#options
         if (!this.#state) this.trouble = `it is not known where transaction groups belong: ${(error as Error).message}`
@@ -88,29 +86,29 @@ export class GroupPlaces {
   }
 
   /** Rejects if it is not known whether the change was made. */
-  async #try(change: GroupChange): Promise<void> {
+  async #change(change: GroupChange): Promise<void> {
     const answer: GroupAnswer = await this.#options.record!.change(change)
     if ('refused' in answer) return
     // Some stores return old values for a while.
     if (answer.state.number < (this.#state?.number ?? 0)) throw new Error('the store returned an old value')
-    this.#know(answer.state)
+    this.#setState(answer.state)
   }
 
   /** Null: begins of this group have to wait. */
-  placeOf(group: string): string | null {
+  upstreamOf(group: string): string | null {
     const { record, configured } = this.#options
     if (!record) return configured(group)
     if (!this.#state || this.#state.move?.groups.includes(group)) return null
-    const moved = this.#places.get(group)
+    const moved = this.#moved.get(group)
     if (moved !== undefined) return moved
-    const place = configured(group)
-    if (place === NODES) return NODES
-    return this.#places.get(place) ?? (this.#state.move?.groups.includes(place) ? null : place)
+    const upstream = configured(group)
+    if (upstream === NODES) return NODES
+    return this.#moved.get(upstream) ?? (this.#state.move?.groups.includes(upstream) ? null : upstream)
   }
 
   /** Whether all groups have left these Java servers, and none is on its way back. */
   isRetired(upstream: string): boolean {
-    return this.#places.has(upstream) && this.#state!.move?.to !== upstream && !this.#destinations.has(upstream)
+    return this.#moved.has(upstream) && this.#state!.move?.to !== upstream && !this.#destinations.has(upstream)
   }
 
   hold(begin: LinkRequest): void {
@@ -118,13 +116,13 @@ export class GroupPlaces {
   }
 
   began(group: string): void {
-    this.#underWay.set(group, (this.#underWay.get(group) ?? 0) + 1)
+    this.#inFlight.set(group, (this.#inFlight.get(group) ?? 0) + 1)
   }
 
   answered(group: string): void {
-    const others = this.#underWay.get(group)! - 1
-    if (others > 0) this.#underWay.set(group, others)
-    else this.#underWay.delete(group)
+    const others = this.#inFlight.get(group)! - 1
+    if (others > 0) this.#inFlight.set(group, others)
+    else this.#inFlight.delete(group)
   }
 
   /**
@@ -132,30 +130,30 @@ export class GroupPlaces {
    * any more, and with false if that takes longer.
    */
   async adopt(state: GroupState): Promise<boolean> {
-    this.#know(state)
+    this.#setState(state)
     const { runtime } = this.#options
-    const until = runtime.steady() + ANSWER_MS
-    while ([...this.#underWay.keys()].some((group) => this.placeOf(group) === null)) {
+    const until = runtime.steady() + ADOPT_TIMEOUT_MS
+    while ([...this.#inFlight.keys()].some((group) => this.upstreamOf(group) === null)) {
       if (runtime.steady() >= until) return false
-      await runtime.sleep(LOOK_MS)
+      await runtime.sleep(POLL_MS)
     }
     return true
   }
 
-  #know(state: GroupState): void {
+  #setState(state: GroupState): void {
     if (this.#isClosed || (this.#state && state.number <= this.#state.number)) return
     this.trouble = ''
     const before = this.#state?.move?.id
     this.#state = state
-    this.#places = new Map(state.places)
-    this.#destinations = new Set(this.#places.values())
+    this.#moved = new Map(state.places)
+    this.#destinations = new Set(this.#moved.values())
     const { move } = state
     if (move?.id !== before) {
-      this.#stopPatience()
-      const cancel = () => void this.#insist({ kind: 'move-cancelled', id: move!.id })
-      this.#stopPatience = move ? this.#options.runtime.timer(move.patience, cancel) : () => {}
+      this.#stopCancelTimer()
+      const cancel = () => void this.#changeUntilKnown({ kind: 'move-cancelled', id: move!.id })
+      this.#stopCancelTimer = move ? this.#options.runtime.timer(move.patience, cancel) : () => {}
     }
-    // Those whose group still moves come back.
+    // Begins whose group is still moving are held again.
     this.#held.release()
   }
 
@@ -171,7 +169,7 @@ export class GroupPlaces {
   close(): void {
     this.#isClosed = true
     this.#stopReading()
-    this.#stopPatience()
+    this.#stopCancelTimer()
     this.#held.close()
   }
 }
