@@ -117,8 +117,8 @@ export class Fragment implements Context {
       case 'resources':
         for (const session of this.calls.unblock(input.resourceIds)) this.timers.set(session, now)
         return
-      case 'between':
-        return this.#between(input)
+      case 'home-message':
+        return this.#homeMessage(input)
       case 'closure':
         return this.#decideClosure(input)
       case 'tick':
@@ -162,7 +162,7 @@ export class Fragment implements Context {
   }
 
   /** Handles a message of another fragment's leader. Messages of a deposed leader are dropped once its successor has been heard. */
-  #between({ from, term, message }: Extract<Input, { kind: 'between' }>): void {
+  #homeMessage({ from, term, message }: Extract<Input, { kind: 'home-message' }>): void {
     if (term < (this.#heard.get(from) ?? 0)) return
     this.#heard.set(from, term)
     switch (message.type) {

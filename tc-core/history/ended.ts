@@ -59,7 +59,12 @@ export function copyOf(session: Session): Session {
   const { status, origin, previousStatus, blockedBy, notes, logged } = session
   const branches = session.branches.map(copyOfBranch)
   return Object.assign(copy, {
-    ...{ status, origin, previousStatus, blockedBy, branches, logged },
+    status,
+    origin,
+    previousStatus,
+    blockedBy,
+    branches,
+    logged,
     notes: notes && { ...notes, done: notes.done?.map(copyOfBranch) ?? null }
   })
 }

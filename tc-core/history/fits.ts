@@ -36,7 +36,7 @@ const FIELD = '"begun":'
 const BEGUN = Buffer.from(FIELD)
 
 /** Where a transaction is in the lines of a segment. */
-export interface Place {
+export interface LineRange {
   readonly begun: number
   readonly start: number
   readonly end: number
@@ -46,32 +46,36 @@ export interface Place {
 const SLICE_BYTES = 256 * 1024
 
 /** The transactions that may fit, the newest first. */
-export async function placesOf(lines: Buffer, needle: Buffer | null, pause: () => Promise<void>): Promise<Place[]> {
-  const places: Place[] = []
+export async function lineRangesOf(
+  lines: Buffer,
+  needle: Buffer | null,
+  pause: () => Promise<void>
+): Promise<LineRange[]> {
+  const ranges: LineRange[] = []
   for (let start = 0; start < lines.length; ) {
     const newline = lines.indexOf(NEWLINE, start + SLICE_BYTES)
     const end = newline < 0 ? lines.length : newline + 1
-    for (const place of placesIn(lines.subarray(start, end), needle)) {
-      places.push({ begun: place.begun, start: start + place.start, end: start + place.end })
+    for (const range of lineRangesIn(lines.subarray(start, end), needle)) {
+      ranges.push({ begun: range.begun, start: start + range.start, end: start + range.end })
     }
     start = end
     await pause()
   }
-  return places.sort((a, b) => b.begun - a.begun)
+  return ranges.sort((a, b) => b.begun - a.begun)
 }
 
-function placesIn(lines: Buffer, needle: Buffer | null): Place[] {
-  const places: Place[] = []
+function lineRangesIn(lines: Buffer, needle: Buffer | null): LineRange[] {
+  const ranges: LineRange[] = []
   for (let at = 0; at < lines.length; ) {
     const found = needle ? lines.indexOf(needle, at) : at
     if (found < 0) break
     const start = needle ? Math.max(at, lines.lastIndexOf(NEWLINE, found) + 1) : at
     const next = lines.indexOf(NEWLINE, found)
     const end = next < 0 ? lines.length : next
-    places.push({ begun: begunIn(lines, start), start, end })
+    ranges.push({ begun: begunIn(lines, start), start, end })
     at = end + 1
   }
-  return places
+  return ranges
 }
 
 /** Texts of clients cannot be taken for the field, because JSON puts a backslash before their quotes. */

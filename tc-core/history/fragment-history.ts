@@ -2,7 +2,7 @@
 
 import type { Logger } from '../base/logger.ts'
 import type { Clock } from '../base/runtime.ts'
-import type { Led } from '../core/inspect/leader-view.ts'
+import type { LeaderView } from '../core/inspect/leader-view.ts'
 import type { Session } from '../core/model/global-session.ts'
 import { recall } from '../core/step/logged-notes.ts'
 import type { Storage } from '../storage/common/port.ts'
@@ -76,7 +76,7 @@ export class FragmentHistory {
   }
 
   /** This node leads. The recorder ends with the log's context. */
-  lead(log: Log, fragment: Pick<Led, 'state' | 'settings' | 'conflicts'>): Recorder {
+  lead(log: Log, fragment: Pick<LeaderView, 'state' | 'settings' | 'conflicts'>): Recorder {
     const { storage, clock } = this.#options
     const { state, settings, conflicts } = fragment
     const led = { state, settings, conflicts, since: clock.now(), inherited: state.lastSequence }
@@ -85,7 +85,10 @@ export class FragmentHistory {
     this.#ended = this.#ended.handOver(this.#options.settings.held)
     this.#recorder = new Recorder({
       ...this.#options,
-      ...{ log, led, ended: this.#ended, lanes: { write: lane(), read: lane() } }
+      log,
+      led,
+      ended: this.#ended,
+      lanes: { write: lane(), read: lane() }
     })
     return this.#recorder
   }

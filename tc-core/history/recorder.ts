@@ -2,7 +2,7 @@
 
 import type { Logger } from '../base/logger.ts'
 import type { Clock } from '../base/runtime.ts'
-import type { Led } from '../core/inspect/leader-view.ts'
+import type { LeaderView } from '../core/inspect/leader-view.ts'
 import type { Cursor, FragmentRequest, TransactionDetail, TransactionFilter } from '../link/operator.ts'
 import { MAX_ITEMS } from '../link/operator-lists.ts'
 import type { LogContext } from '../replication/context.ts'
@@ -35,7 +35,7 @@ const AWAY = 'the store does not answer'
 /** Transactions that are looked at without a pause. */
 const SLICE = 32
 /** The history is in no hurry: it waits so many times longer than the log before it tries again. */
-const PATIENCE = 20
+const RETRY_SLOWDOWN = 20
 
 /** What the history needs of the log. */
 export type Log = Pick<LogContext, 'keys' | 'sleep' | 'abandoned'> & {
@@ -48,7 +48,7 @@ export interface RecorderOptions {
   readonly lanes: { readonly write: Lane; readonly read: Lane }
   readonly fragment: number
   readonly ended: EndedList
-  readonly led: Led
+  readonly led: LeaderView
   readonly settings: HistorySettings
   readonly clock: Clock
   readonly logger: Logger
@@ -80,7 +80,7 @@ export class Recorder {
     const { log, lanes, settings } = options
     this.#slot = {
       lane: lanes.write,
-      sleep: (ms) => log.sleep(ms * PATIENCE),
+      sleep: (ms) => log.sleep(ms * RETRY_SLOWDOWN),
       onTrouble: (error) => this.#onTrouble(error),
       abandoned: log.abandoned
     }

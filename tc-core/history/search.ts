@@ -4,7 +4,7 @@ import type { Cursor, TransactionDetail, TransactionFilter } from '../link/opera
 import { compareNewest } from '../link/operator-lists.ts'
 import { timeOf } from '../wire/xid.ts'
 import type { Row } from './catalog.ts'
-import { fits, needleOf, placesOf } from './fits.ts'
+import { fits, lineRangesOf, needleOf } from './fits.ts'
 import { detailIn } from './lines.ts'
 
 /** The clock of the gateway that made an XID may differ from that of the leader, and the begin may have waited, by this much (ms). */
@@ -85,15 +85,15 @@ async function scan<T>(lines: Buffer, options: SearchOptions<T>, found: Map<stri
   const fitting = new Set<string>()
   let begun = Number.POSITIVE_INFINITY
   const pause = () => new Promise<void>((resolve) => clock.defer(resolve))
-  const places = await placesOf(lines, needleOf(filter), pause)
-  for (const [i, place] of places.entries()) {
-    if (after && place.begun > after.begun) continue
-    if (fitting.size > limit && place.begun < begun) break
-    const detail = detailIn(lines.toString('utf8', place.start, place.end))
+  const ranges = await lineRangesOf(lines, needleOf(filter), pause)
+  for (const [i, range] of ranges.entries()) {
+    if (after && range.begun > after.begun) continue
+    if (fitting.size > limit && range.begun < begun) break
+    const detail = detailIn(lines.toString('utf8', range.start, range.end))
     if (fits(filter, after, detail)) {
       found.set(detail.xid, view(detail))
       fitting.add(detail.xid)
-      begun = place.begun
+      begun = range.begun
     }
     if (i % SLICE === SLICE - 1) await pause()
   }

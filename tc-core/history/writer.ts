@@ -4,7 +4,7 @@
 import { SeataError } from '../base/errors.ts'
 import type { Clock } from '../base/runtime.ts'
 import { detailOf } from '../core/inspect/detail.ts'
-import type { Led } from '../core/inspect/leader-view.ts'
+import type { LeaderView } from '../core/inspect/leader-view.ts'
 import type { TransactionDetail } from '../link/operator.ts'
 import { type CatalogLimits, dueMerge, KINDS, type Kind, type Row, withSegment } from './catalog.ts'
 import type { Ended, EndedList } from './ended.ts'
@@ -30,7 +30,7 @@ interface Piece extends Pick<Row, 'count' | 'from' | 'to'> {
 export interface WriterOptions {
   readonly segments: Segments
   readonly ended: EndedList
-  readonly led: Led
+  readonly led: LeaderView
   readonly settings: HistorySettings
   readonly clock: Clock
   /** Something could not be written, and is missing now. */

@@ -164,7 +164,7 @@ export const Leads = schema(14, 'leads', { list: leadList() })
 export const View = schema(15, 'view', { json: str32 })
 
 /** A message from one fragment to another. `term` is the sender's term. The message may get lost. */
-export const Between = schema(16, 'between', { from: u16, to: u16, term: u53, trace: traceparent, body: rest })
+export const HomeMessageFrame = schema(16, 'between', { from: u16, to: u16, term: u53, trace: traceparent, body: rest })
 /** A confirmed log record, for followers. */
 export const Appended = schema(17, 'appended', { fragment: u16, record: rest })
 /** The leader has stopped at `index`. Node `to` takes the lead; the others do not compete. */
@@ -248,7 +248,7 @@ export const linkFrames = new Registry([
   RmGone,
   Leads,
   View,
-  Between,
+  HomeMessageFrame,
   Appended,
   LeadTransferred,
   Follows,

@@ -227,7 +227,7 @@ export class ClusterNode {
       readRate: READ_RATE,
       historySettings: this.#options.historySettings,
       downstream: () => this.#directory,
-      between: (from, to, term, message, trace) => this.#between(from, to, term, message, trace),
+      sendHomeMessage: (from, to, term, message, trace) => this.#sendHomeMessage(from, to, term, message, trace),
       fullFollower: () => this.#peers.fullestHolder(fragment),
       changed: () => this.#decideSoon(),
       // Sent without urgency: a new leader reads the log to its end anyway.
@@ -238,15 +238,15 @@ export class ClusterNode {
   }
 
   /** Sends a message to the leader of another fragment, here or on another node. It is lost if no leader is known. */
-  #between(from: number, to: number, term: number, message: HomeMessage, trace: string): void {
+  #sendHomeMessage(from: number, to: number, term: number, message: HomeMessage, trace: string): void {
     const local = this.#replicas.get(to)
     // Deferred, because the other fragment may be in the middle of a step.
-    if (local?.role === 'leader') return this.#later(() => local.between(from, term, message, trace))
+    if (local?.role === 'leader') return this.#later(() => local.receiveHomeMessage(from, term, message, trace))
     const leader = this.#peers.leaderOf(to)
     if (!leader) return
     this.#scratch.pos = 0
     writeHomeMessage(this.#scratch, message)
-    const frame = { type: f.Between.code, from, to, term, trace, body: this.#scratch.written }
+    const frame = { type: f.HomeMessageFrame.code, from, to, term, trace, body: this.#scratch.written }
     leader.peer.send(frame, message.type === RowsFreed.code)
   }
 
@@ -324,9 +324,9 @@ export class ClusterNode {
     switch (frame.type) {
       case f.Appended.code:
         return this.#replicas.appended(frame.fragment, frame.record)
-      case f.Between.code: {
+      case f.HomeMessageFrame.code: {
         const message = readHomeMessage(frame.body)
-        if (message) this.#replicas.get(frame.to)?.between(frame.from, frame.term, message, frame.trace)
+        if (message) this.#replicas.get(frame.to)?.receiveHomeMessage(frame.from, frame.term, message, frame.trace)
         return
       }
       case f.Notice.code:

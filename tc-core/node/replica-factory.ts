@@ -39,7 +39,7 @@ export interface NodeOptions extends Pick<ReplicaOptions, 'without'> {
 /** What differs between the replicas of a node, or between the two kinds of node. */
 type ReplicaParts = Pick<
   ReplicaOptions,
-  'fragment' | 'historySettings' | 'downstream' | 'between' | 'changed' | 'fullFollower' | 'confirmed'
+  'fragment' | 'historySettings' | 'downstream' | 'sendHomeMessage' | 'changed' | 'fullFollower' | 'confirmed'
 > & {
   /** Null if the cluster was created with a single fragment. */
   readonly homes: LockHomes | null

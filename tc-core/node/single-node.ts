@@ -110,8 +110,8 @@ export class SingleNode implements Upstream {
           historySettings,
           downstream: () => this.downstream,
           // Deferred, because the other fragment may be in the middle of a step.
-          between: (from, to, term, message, trace) =>
-            later(() => this.#fragments[to]?.replica.between(from, term, message, trace)),
+          sendHomeMessage: (from, to, term, message, trace) =>
+            later(() => this.#fragments[to]?.replica.receiveHomeMessage(from, term, message, trace)),
           changed: () => this.downstream?.servingChanged(fragment)
         }),
         // One process leads all fragments. Otherwise their clients would have to know two processes.

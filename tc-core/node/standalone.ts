@@ -10,14 +10,14 @@ import { Keys } from '../replication/keys.ts'
 import type { Lane } from '../storage/common/port.ts'
 
 /** How often a leader checks that it still leads, and a deposed process checks the new leader (ms). */
-const LOOK_MS = 1_000
+const CHECK_INTERVAL_MS = 1_000
 /** If the store has not answered for longer than this (ms), it was down: a single failed call does not count. */
-const AWAY_MS = 2.5 * LOOK_MS
+const AWAY_MS = 2.5 * CHECK_INTERVAL_MS
 /** Without a sign of life for this long, the other process counts as dead (ms). A living leader answers sooner. */
-const PATIENCE_MS = 5_000
+const DEAD_AFTER_MS = 5_000
 /** A process that takes the lead again this soon after it was replaced was wrongly considered dead (ms). From then on it gets twice the time. */
 const MISJUDGED_MS = 60_000
-const MAX_PATIENCE_MS = 4 * PATIENCE_MS
+const MAX_DEAD_AFTER_MS = 4 * DEAD_AFTER_MS
 /** How long a leader that gives up waits for what is in flight (ms). */
 const YIELD_MS = 1_000
 
@@ -44,10 +44,10 @@ export class Standalone {
   /** The term in which this process led last; 0: it has never led. */
   #ledIn = 0
   #successor: Successor | null = null
-  #patience = PATIENCE_MS
+  #deadAfterMs = DEAD_AFTER_MS
   /** The process from which the lead was taken back last, and when (ms). */
   #replaced = { writer: 0n, at: Number.NEGATIVE_INFINITY }
-  #looking: Promise<void> | null = null
+  #checking: Promise<void> | null = null
   #cancel = () => {}
 
   /** @param rival the process that shall lead the fragment; null: this one */
@@ -72,10 +72,10 @@ export class Standalone {
 
   /** Reads the log and takes the lead, even if another process has it. Resolves when this process leads, or cannot: see `health`. */
   async start(): Promise<void> {
-    this.#looking = this.replica.start()
-    this.#cancel = every(this.#options.clock, LOOK_MS, () => this.#look())
-    await this.#looking
-    this.#looking = null
+    this.#checking = this.replica.start()
+    this.#cancel = every(this.#options.clock, CHECK_INTERVAL_MS, () => this.#check())
+    await this.#checking
+    this.#checking = null
   }
 
   async stop(ms: number): Promise<void> {
@@ -83,15 +83,15 @@ export class Standalone {
     await this.replica.stop(ms)
   }
 
-  #look(): void {
+  #check(): void {
     const { replica } = this
     const rival = this.#rival()
     if (replica.role === 'leader') return rival ? void replica.transferLead(YIELD_MS, rival) : replica.verify()
-    if (replica.role !== 'follower' || this.#looking || (!this.isDeposed && rival)) return
+    if (replica.role !== 'follower' || this.#checking || (!this.isDeposed && rival)) return
     // A replica that was not deposed follows only because it read the log again after a failure. No other process has led since: lead again.
     const looking = this.isDeposed ? this.#watch() : replica.lead()
-    this.#looking = looking.then(() => {
-      this.#looking = null
+    this.#checking = looking.then(() => {
+      this.#checking = null
     })
   }
 
@@ -115,7 +115,7 @@ export class Standalone {
     const now = clock.steady()
     if (question === null) {
       // Other calls may have worked, so only the time until the next look does not count.
-      successor.signAt += LOOK_MS
+      successor.signAt += CHECK_INTERVAL_MS
       return
     }
     // While the store is down, no process can show a sign of life.
@@ -123,7 +123,7 @@ export class Standalone {
     const isNew = question !== successor.question || replica.index > successor.index
     Object.assign(successor, { question, index: replica.index, lookedAt: now })
     if (wasAway || isNew) successor.signAt = now
-    if (now - successor.signAt < this.#patience || this.#rival()) return
+    if (now - successor.signAt < this.#deadAfterMs || this.#rival()) return
     logger.warn({ fragment }, 'the other process that leads this fragment does not respond: this process leads again')
     const { writer } = replica.lastLead
     if (await replica.lead()) this.#replaced = { writer, at: clock.steady() }
@@ -134,7 +134,7 @@ export class Standalone {
     const now = clock.steady()
     logger.error({ fragment, term: this.replica.term, node: this.replica.lastLeader }, DEPOSED)
     const isMisjudged = this.replica.lastLead.writer === this.#replaced.writer && now - this.#replaced.at < MISJUDGED_MS
-    this.#patience = isMisjudged ? Math.min(2 * this.#patience, MAX_PATIENCE_MS) : PATIENCE_MS
+    this.#deadAfterMs = isMisjudged ? Math.min(2 * this.#deadAfterMs, MAX_DEAD_AFTER_MS) : DEAD_AFTER_MS
     return { index: this.replica.index, question: null, signAt: now, lookedAt: now }
   }
 

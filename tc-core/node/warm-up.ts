@@ -39,7 +39,11 @@ const CLIENT: Client = {
 /** Resolves with the number of answered requests. */
 export async function warmUp(logger: Logger): Promise<number> {
   const node = new SingleNode({
-    ...{ cluster: NAME, name: NAME, fragments: 1, storage: openMemory(), metrics: new NodeMetrics() },
+    cluster: NAME,
+    name: NAME,
+    fragments: 1,
+    storage: openMemory(),
+    metrics: new NodeMetrics(),
     logger: {
       debug: () => {},
       info: () => {},
@@ -85,7 +89,13 @@ function send(node: SingleNode, message: AnyMessage, n: number): Promise<AnyMess
   writeBody(w, message, DIALECT)
   return new Promise((resolve, reject) => {
     const request: LinkRequest = {
-      ...{ client: CLIENT, fragment: 0, dialect: DIALECT, codec: 1, bytes: w.bytes, start: 0, end: w.pos },
+      client: CLIENT,
+      fragment: 0,
+      dialect: DIALECT,
+      codec: 1,
+      bytes: w.bytes,
+      start: 0,
+      end: w.pos,
       proposed: `127.0.0.1:8091:${transactionId(0, EPOCH_MS + n, 0)}`,
       idempotencyKey: BigInt(n),
       isRetry: false,

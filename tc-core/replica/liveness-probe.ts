@@ -5,7 +5,7 @@ import { type Clock, every } from '../base/runtime.ts'
 import type { Lane } from '../storage/common/port.ts'
 
 /** How often a leader looks for a question (ms). */
-const LOOK_MS = 2_000
+const POLL_INTERVAL_MS = 2_000
 
 /**
  * The value is a counter: an even number is a question, the next odd one its answer. Several processes may ask: while the leader is alive, all of
@@ -33,7 +33,7 @@ export function answerProbes(lane: Lane, key: string, clock: Clock): () => void 
       isLooking = false
     }
   }
-  return every(clock, LOOK_MS, () => void look())
+  return every(clock, POLL_INTERVAL_MS, () => void look())
 }
 
 /** Asks, unless a question is open. Resolves with the number of the open question: a new number means that the previous question was answered. */

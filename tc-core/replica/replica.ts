@@ -354,8 +354,8 @@ export class Replica {
   }
 
   /** Receives a message from the leader of another fragment. Ignored unless this replica leads. */
-  between(from: number, term: number, message: HomeMessage, trace = ''): void {
-    leaderOf(this.#phase)?.input({ kind: 'between', from, term, message, trace })
+  receiveHomeMessage(from: number, term: number, message: HomeMessage, trace = ''): void {
+    leaderOf(this.#phase)?.input({ kind: 'home-message', from, term, message, trace })
   }
 
   resources(resourceIds: readonly string[]): void {

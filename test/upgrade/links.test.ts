@@ -76,7 +76,10 @@ const FRAMES: readonly (readonly [frame: f.LinkFrame, hex: string])[] = [
   [{ type: f.RmGone.code, clientId: 'i' }, '000169'],
   [{ type: f.Leads.code, list }, '0001000100000000000002'],
   [{ type: f.View.code, json: '{}' }, '000000027b7d'],
-  [{ type: f.Between.code, from: 1, to: 2, term: 3, trace: 't', body: bytes('b') }, '0001000200000000000003017462'],
+  [
+    { type: f.HomeMessageFrame.code, from: 1, to: 2, term: 3, trace: 't', body: bytes('b') },
+    '0001000200000000000003017462'
+  ],
   [{ type: f.Appended.code, fragment: 1, record: bytes('r') }, '000172'],
   [{ type: f.LeadTransferred.code, fragment: 1, index: 2, to: 'n' }, '00010000000000000200016e'],
   // The list `reached` follows the bytes of 0.2.

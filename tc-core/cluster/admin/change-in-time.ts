@@ -9,7 +9,7 @@ const LIMIT_MS = 3_000
  * @param change must not write anything once `expired` returns true
  * @param what was asked for, for people
  */
-export function limited<Answer>(
+export function changeInTime<Answer>(
   clock: Clock,
   what: string,
   change: (expired: () => boolean) => Promise<Answer>

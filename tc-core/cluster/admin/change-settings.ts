@@ -5,9 +5,9 @@ import type { ClusterFollower } from '../metadata/cluster-follower.ts'
 import { type ClusterSettings, refuseSetting, type SettingName } from '../metadata/cluster-settings.ts'
 import { type ClusterEffect, type ClusterState, SettingChanged } from '../metadata/cluster-state.ts'
 import { effectiveSettings, type PlacementRules, placementChanges } from '../metadata/placement.ts'
-import { noted } from '../metadata/with-event.ts'
+import { withEvent } from '../metadata/with-event.ts'
 import type { Peers } from '../peers/peers.ts'
-import { limited } from './change-in-time.ts'
+import { changeInTime } from './change-in-time.ts'
 import { NOT_A_MEMBER, notNow, type Refused } from './refused.ts'
 
 export interface ChangeSettingsOptions {
@@ -38,7 +38,7 @@ export async function changeSettings(
   const mistakes = Object.entries(wanted).flatMap(([name, value]) => refuseSetting(name, value) ?? [])
   if (mistakes.length > 0) return { refused: 'invalid', reason: mistakes.join('; ') }
   if (!cluster.isMember) return NOT_A_MEMBER
-  return limited(clock, 'the settings have changed', async (expired) => {
+  return changeInTime(clock, 'the settings have changed', async (expired) => {
     let answer: SettingsAnswer = { changed: [] }
     await cluster.log.change((state) => {
       const changed = changesIn(state, wanted, rules)
@@ -47,7 +47,7 @@ export async function changeSettings(
       if (refused) return []
       const text = changed.map(({ name, before, after }) => `${name}: ${before} to ${after}`).join(', ')
       const effects = effectsOf(state, changed, rules)
-      return noted(effects, state.protocol, clock, { event: 'settings', by, subject: '', text })
+      return withEvent(effects, state.protocol, clock, { event: 'settings', by, subject: '', text })
     }, expired)
     return answer
   })

@@ -5,10 +5,10 @@ import { AUTOMATION_PROTOCOL, type Protocol } from '../../link/protocol.ts'
 import type { ClusterFollower } from '../metadata/cluster-follower.ts'
 import { type ClusterState, ProtocolConfirmed } from '../metadata/cluster-state.ts'
 import { type PlacementRules, placementChanges, recordSettings } from '../metadata/placement.ts'
-import { noted } from '../metadata/with-event.ts'
+import { withEvent } from '../metadata/with-event.ts'
 import type { GatewayLink } from '../peers/gateway-link.ts'
 import type { Peers } from '../peers/peers.ts'
-import { limited } from './change-in-time.ts'
+import { changeInTime } from './change-in-time.ts'
 import { NOT_A_MEMBER, notNow, type Refused } from './refused.ts'
 
 export interface UpgradeOptions {
@@ -30,7 +30,7 @@ export type UpgradeAnswer = { readonly protocol: number; readonly changed: boole
 export async function confirmUpgrade(options: UpgradeOptions): Promise<UpgradeAnswer> {
   if (!options.cluster.isMember) return NOT_A_MEMBER
   // The operator may go back to the earlier version after a failure.
-  return limited(options.clock, 'the upgrade is confirmed', (expired) => confirm(options, expired))
+  return changeInTime(options.clock, 'the upgrade is confirmed', (expired) => confirm(options, expired))
 }
 
 async function confirm(options: UpgradeOptions, expired: () => boolean): Promise<UpgradeAnswer> {
@@ -58,7 +58,7 @@ function changesFor(protocol: number, state: ClusterState, { rules, clock, by }:
   // This node's own values hold for all from now on. Another node may have had others.
   const recorded = settings.flatMap((one) => ('value' in one ? `${one.name}: ${one.value}` : []))
   const text = [`protocol ${protocol}`, ...recorded].join(', ')
-  return noted([confirmed, ...settings, ...placed], protocol, clock, { event: 'upgrade', by, subject: '', text })
+  return withEvent([confirmed, ...settings, ...placed], protocol, clock, { event: 'upgrade', by, subject: '', text })
 }
 
 /** The protocol to confirm. If this node has nothing to confirm, but another one has, this node is the one to be upgraded. */

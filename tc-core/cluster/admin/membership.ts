@@ -4,7 +4,7 @@ import type { Clock } from '../../base/runtime.ts'
 import type { ClusterFollower } from '../metadata/cluster-follower.ts'
 import type { ClusterEffect, ClusterState, Role } from '../metadata/cluster-state.ts'
 import { become, leave, type PlacementRules } from '../metadata/placement.ts'
-import { type HumanEvent, noted } from '../metadata/with-event.ts'
+import { type HumanEvent, withEvent } from '../metadata/with-event.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { StoreHeartbeat } from '../peers/store-heartbeat.ts'
 import { NOT_A_MEMBER, notNow, type Refused } from './refused.ts'
@@ -30,8 +30,8 @@ interface MemberEvent {
 }
 
 /** How long to watch a silent node's counter in the store before deciding whether it is alive (ms). */
-const LOOK_MS = 1_500
-const LOOK_POLL_MS = 50
+const HEARTBEAT_WATCH_MS = 1_500
+const HEARTBEAT_POLL_MS = 50
 
 export class Membership {
   readonly #options: MembershipOptions
@@ -108,7 +108,7 @@ export class Membership {
     let refused: Refused | null = null
     await cluster.log.change((state) => {
       refused = state.members.has(name) ? check(state) : unknown(name)
-      return refused ? [] : noted(effects(state), state.protocol, clock, { ...event, subject: name, text: '' })
+      return refused ? [] : withEvent(effects(state), state.protocol, clock, { ...event, subject: name, text: '' })
     })
     return refused
   }
@@ -135,7 +135,11 @@ export class Membership {
   async #lives(name: string): Promise<boolean> {
     const { name: me, peers, heartbeats, clock } = this.#options
     if (name === me) return true
-    for (const until = clock.steady() + LOOK_MS; clock.steady() < until; await clock.sleep(LOOK_POLL_MS)) {
+    for (
+      const until = clock.steady() + HEARTBEAT_WATCH_MS;
+      clock.steady() < until;
+      await clock.sleep(HEARTBEAT_POLL_MS)
+    ) {
       if (peers.get(name)?.alive) return true
       // A counter that stands still proves nothing before the end: a node moves it only after it has noticed that it does not hear this one.
       heartbeats.watch(name)

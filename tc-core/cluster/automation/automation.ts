@@ -151,7 +151,7 @@ export class Automation {
         await cluster.log.change(
           (state) => {
             done = rule.propose(state, rules)
-            return done === null ? [] : this.#noted(done)
+            return done === null ? [] : this.#withEvent(done)
           },
           () => runtime.steady() > until
         )
@@ -167,7 +167,7 @@ export class Automation {
     }
   }
 
-  #noted({ effects, event }: Proposal): ClusterEffect[] {
+  #withEvent({ effects, event }: Proposal): ClusterEffect[] {
     const { name, runtime } = this.#options
     return [...effects, { type: EventNoted.code, at: runtime.now(), by: `node ${name}`, ...event }]
   }

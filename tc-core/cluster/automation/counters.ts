@@ -10,7 +10,11 @@ export function countersOf(replica: Replica): FragmentCounters {
   const { led } = replica
   const closure = led?.state.closure
   return {
-    ...{ fragment, transactions, maxTransactions, locks, requests },
+    fragment,
+    transactions,
+    maxTransactions,
+    locks,
+    requests,
     lastGuest: led?.state.locks.lastGuest ?? -1,
     misplaced: led?.state.misplaced.take() ?? [],
     recorded: replica.history?.recorded ?? 0,

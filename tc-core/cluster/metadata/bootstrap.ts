@@ -29,7 +29,7 @@ class UsedByCluster extends Error {
 }
 
 /** How long to wait for a store that does not answer before giving up (ms). */
-const PATIENCE_MS = 5_000
+const STORE_TIMEOUT_MS = 5_000
 
 /**
  * Resolves with the layout of the store; `wanted` is written to a new one. Rejects with SEATA_STORE_OPEN_FAILED or SEATA_STORE_WRONG.
@@ -46,7 +46,7 @@ export async function bootstrap(
   protocol = new Protocol(newest),
   workers: LocalWorkers | null = null
 ): Promise<StoredLayout> {
-  const until = systemRuntime.steady() + PATIENCE_MS
+  const until = systemRuntime.steady() + STORE_TIMEOUT_MS
   let trouble = ''
   const log = new ClusterLog({
     lane: storage.lane('meta'),

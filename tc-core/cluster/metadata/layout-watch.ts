@@ -8,7 +8,7 @@ import type { Storage, StorageError } from '../../storage/common/port.ts'
 import type { Grown } from './bootstrap.ts'
 import { ClusterLog } from './cluster-log.ts'
 
-const LOOK_MS = 1_000
+const POLL_INTERVAL_MS = 1_000
 
 export interface LayoutWatchOptions {
   readonly storage: Storage
@@ -52,7 +52,7 @@ export class LayoutWatch {
   }
 
   start(): void {
-    this.#cancel = every(this.#options.clock, LOOK_MS, () => void this.#look(this.#log.readOn()))
+    this.#cancel = every(this.#options.clock, POLL_INTERVAL_MS, () => void this.#poll(this.#log.readOn()))
   }
 
   stop(): void {
@@ -62,10 +62,10 @@ export class LayoutWatch {
 
   /** The number of fragments, as of a moment after this call; null if the log cannot be read. */
   async countFragments(): Promise<number | null> {
-    return (await this.#look(this.#log.readToEnd())) ? this.#log.state.total : null
+    return (await this.#poll(this.#log.readToEnd())) ? this.#log.state.total : null
   }
 
-  async #look(reading: Promise<void>): Promise<boolean> {
+  async #poll(reading: Promise<void>): Promise<boolean> {
     const { storeId, storage, adopt, logger } = this.#options
     const log = this.#log
     try {

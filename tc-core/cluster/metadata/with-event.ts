@@ -7,7 +7,7 @@ import { type ClusterEffect, type ClusterEvent, EventNoted } from './cluster-sta
 export type HumanEvent = 'drain' | 'leave' | 'promote' | 'settings' | 'upgrade'
 
 /** Adds the event, unless nothing changes or earlier versions still have to read the log. */
-export function noted(
+export function withEvent(
   effects: readonly ClusterEffect[],
   protocol: number,
   clock: Clock,

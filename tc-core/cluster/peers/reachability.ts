@@ -12,7 +12,7 @@ const DIAL_MS = 2_000
 /** A node that has stepped aside takes over when the others have been silent for this long (ms), if a gateway reaches it. */
 const SILENT_MS = 3_000
 /** Time for the nodes of a cluster to answer one that wants to join (ms). */
-const ANSWER_MS = 1_500
+const REPLY_TIMEOUT_MS = 1_500
 const POLL_MS = 10
 
 const UNREACHABLE =
@@ -63,7 +63,7 @@ export class Reachability {
     const { peers, clock, logger } = this.#options
     const all = [...peers.all]
     const isUp = () => all.some((peer) => peer.isUp)
-    const until = clock.steady() + ANSWER_MS
+    const until = clock.steady() + REPLY_TIMEOUT_MS
     while (!isUp() && all.some((peer) => !peer.dead && !peer.refusesKey) && clock.steady() < until)
       await clock.sleep(POLL_MS)
     const refusing = isUp() ? undefined : all.find((peer) => peer.refusesKey)

@@ -11,7 +11,7 @@ import { allBranches, isDone, isFailure, lastFailure, outcomeOf, statusOf } from
 import { directionOf } from '../step/direction.ts'
 import { branchStatusName, cut, MAX_DATA } from '../step/texts.ts'
 import { eventsOf } from './events.ts'
-import { Effort, type Led, type Sliced } from './leader-view.ts'
+import { type LeaderView, type Sliced, WorkBudget } from './leader-view.ts'
 import { type End, summaryOf } from './summary.ts'
 
 /** Branches in one answer. Those that need attention come before those that are done. */
@@ -23,8 +23,8 @@ export const MAX_ROWS = 1_000
 export const MAX_MISSING = 20
 
 /** @param end null while it is live */
-export function* detailOf(led: Led, session: Session, end: End | null): Sliced<TransactionDetail> {
-  const effort = new Effort()
+export function* detailOf(view: LeaderView, session: Session, end: End | null): Sliced<TransactionDetail> {
+  const budget = new WorkBudget()
   const branches = shown(session)
   const decision = outcomeOf(end?.status ?? session.status)
   const branchList: BranchDetail[] = []
@@ -33,15 +33,15 @@ export function* detailOf(led: Led, session: Session, end: End | null): Sliced<T
     const detail = branchDetail(session, branch, decision, Math.min(MAX_BRANCH_ROWS, MAX_ROWS - rows))
     branchList.push(detail)
     rows += detail.rows.length
-    if (effort.spend(10, branch.lockKey.length)) yield
+    if (budget.spend(10, branch.lockKey.length)) yield
   }
   const { pass, heapIndex, at, blockedBy, origin } = session
   const isWaiting = !end && !pass && heapIndex >= 0 && directionOf(session) !== undefined
   return {
-    ...summaryOf(led, session, end),
+    ...summaryOf(view, session, end),
     trace: origin.split('-', 2)[1] ?? '',
     branchList,
-    events: eventsOf(led, session, branches, end),
+    events: eventsOf(view, session, branches, end),
     nextAttempt: isWaiting ? at : null,
     missing: [...(blockedBy ?? [])].slice(0, MAX_MISSING).map((resource) => cut(shownResource(resource))),
     actions: end ? [] : possibleActions(session)

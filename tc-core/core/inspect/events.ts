@@ -6,23 +6,23 @@ import type { Note } from '../model/notes.ts'
 import { outcomeOf } from '../step/branches.ts'
 import { DONE } from '../step/direction.ts'
 import { branchStatusName, cut } from '../step/texts.ts'
-import type { Led } from './leader-view.ts'
+import type { LeaderView } from './leader-view.ts'
 import type { End } from './summary.ts'
 
-type Seen = Pick<Led, 'since' | 'inherited' | 'settings'>
+type Seen = Pick<LeaderView, 'since' | 'inherited' | 'settings'>
 
 /** @param branches the ones to tell of */
 export function eventsOf(
-  led: Seen,
+  view: Seen,
   session: Session,
   branches: readonly Branch[],
   end: End | null
 ): TransactionEvent[] {
   const { beginTime, notes, sequence } = session
-  const isInherited = sequence <= led.inherited
+  const isInherited = sequence <= view.inherited
   const decision = outcomeOf(end?.status ?? session.status)
   const events: TransactionEvent[] = [{ at: beginTime, kind: 'begin', status: statusName(GlobalStatus.Begin) }]
-  if (isInherited) events.push({ at: led.since, kind: 'leader' })
+  if (isInherited) events.push({ at: view.since, kind: 'leader' })
   for (const { branchId, since } of branches) {
     // 0 is the millisecond of the begin, or a branch that an earlier leader registered.
     if (since !== 0 || !isInherited) events.push({ at: beginTime + since, kind: 'register', branch: String(branchId) })
@@ -35,11 +35,11 @@ export function eventsOf(
   events.push(...noted.filter((note) => !isEarly(note)).map(eventOf))
   for (const { branchId, until, call } of branches) {
     const branch = String(branchId)
-    if (call) events.push(...callEvent(led, call, branch))
+    if (call) events.push(...callEvent(view, call, branch))
     if (until !== 0 && decision)
       events.push({ at: beginTime + until, kind: 'answer', branch, status: branchStatusName(DONE[decision]) })
   }
-  if (session.call) events.push(...callEvent(led, session.call))
+  if (session.call) events.push(...callEvent(view, session.call))
   if (end) events.push({ at: end.at, kind: 'end', status: statusName(end.status) })
   // Stable: what happened in the same millisecond keeps the order from above.
   return events.sort((a, b) => a.at - b.at)

@@ -1,10 +1,10 @@
-// What can be looked at: the state of a fragment with the notes of its leader, and in which portions.
+// What admin queries read: the state of a fragment with its leader's notes. They do so in slices of limited work.
 
 import type { State } from '../state/state.ts'
 import type { Conflicts } from '../step/conflicts.ts'
 import type { Settings } from '../step/settings.ts'
 
-export interface Led {
+export interface LeaderView {
   readonly state: State
   readonly settings: Pick<Settings, 'rpcTcRequestTimeout' | 'protocol'>
   readonly conflicts: Conflicts
@@ -22,7 +22,7 @@ const SLICE = 3_000
 const CHARACTERS = 200
 
 /** Counts the work of one answer. */
-export class Effort {
+export class WorkBudget {
   #done = 0
 
   /** Returns true when the slice is over. */

@@ -18,7 +18,7 @@ import { SeenSession } from '../packed/packed-sessions.ts'
 import { allBranches } from '../step/branches.ts'
 import { cut } from '../step/texts.ts'
 import { matcherOf, rowFinderOf } from './filters.ts'
-import { Effort, type Led, type Sliced } from './leader-view.ts'
+import { type LeaderView, type Sliced, WorkBudget } from './leader-view.ts'
 import { summaryOf } from './summary.ts'
 
 /** Transactions in each list of an overview. */
@@ -85,15 +85,15 @@ function placeOf({ beginTime, xid }: Session): Cursor {
   return { begun: beginTime, xid }
 }
 
-export function* overview(led: Led, now: number): Sliced<FragmentAnswers['overview']> {
-  const { state } = led
-  const effort = new Effort()
+export function* overview(view: LeaderView, now: number): Sliced<FragmentAnswers['overview']> {
+  const { state } = view
+  const budget = new WorkBudget()
   const stages: Partial<Record<Stage, number>> = {}
   const failed = new First(MAX_OVERVIEW, 1)
   const retrying = new First(MAX_OVERVIEW, 1)
   const oldest = new First(1, 1)
   for (const session of state.sessions.seen()) {
-    if (effort.spend(1)) yield
+    if (budget.spend(1)) yield
     // Some stay in the state until other fragments have freed their rows.
     if (session instanceof Session && session.isOver) continue
     const stage = stageOf(session.status)
@@ -107,9 +107,9 @@ export function* overview(led: Led, now: number): Sliced<FragmentAnswers['overvi
   return {
     stages,
     locks: state.locks.count,
-    failed: yield* summaries(led, failed.all, effort),
-    retrying: yield* summaries(led, retrying.all, effort),
-    oldest: first ? summaryOf(led, first, null) : null
+    failed: yield* summaries(view, failed.all, budget),
+    retrying: yield* summaries(view, retrying.all, budget),
+    oldest: first ? summaryOf(view, first, null) : null
   }
 }
 
@@ -119,42 +119,42 @@ function isLong({ notes, beginTime }: Session, now: number): boolean {
 }
 
 /** A transaction that ends while the others are looked at is listed as it was. */
-function* summaries(led: Led, sessions: readonly Session[], effort: Effort): Sliced<TransactionSummary[]> {
+function* summaries(view: LeaderView, sessions: readonly Session[], budget: WorkBudget): Sliced<TransactionSummary[]> {
   const items: TransactionSummary[] = []
   for (const session of sessions) {
-    items.push(summaryOf(led, session, null))
-    if (effort.spend(20)) yield
+    items.push(summaryOf(view, session, null))
+    if (budget.spend(20)) yield
   }
   return items
 }
 
 export function* transactions(
-  led: Led,
+  view: LeaderView,
   { filter, limit, after }: Question<'transactions'>,
   now: number
 ): Sliced<FragmentAnswers['transactions']> {
-  const effort = new Effort()
-  const { state } = led
+  const budget = new WorkBudget()
+  const { state } = view
   const { fits, fitsInDetail, isDetailed } = matcherOf(filter, now)
   const first = new First(Math.min(limit, MAX_ITEMS), -1)
   const { xid, row } = filter
   let matches = 0
   for (const seen of xid === undefined ? state.sessions.seen() : [state.sessions.get(xid)]) {
-    if (effort.spend(1)) yield
+    if (budget.spend(1)) yield
     if (!seen || !fits(seen)) continue
     // Reading a packed one takes longer.
     const isRead = seen instanceof SeenSession && (isDetailed || after?.begun === seen.beginTime)
-    if (isRead && effort.spend(READING)) yield
+    if (isRead && budget.spend(READING)) yield
     const session = isRead ? seen.session : seen
     if (!session) continue
     if (session instanceof Session) {
       if (session.isOver || !fits(session) || !fitsInDetail(session)) continue
-      if (row !== undefined && !(yield* locksRow(session, row, effort))) continue
+      if (row !== undefined && !(yield* locksRow(session, row, budget))) continue
     }
     matches++
     if (!after || isAfter(after, session)) first.add(session)
   }
-  return { items: yield* summaries(led, first.all, effort), matches }
+  return { items: yield* summaries(view, first.all, budget), matches }
 }
 
 /** Whether the session has a later place in the list. */
@@ -162,19 +162,19 @@ function isAfter(after: Cursor, session: Session | SeenSession): boolean {
   return session instanceof Session ? compareNewest(after, placeOf(session)) < 0 : session.beginTime < after.begun
 }
 
-function* locksRow(session: Session, row: string, effort: Effort): Sliced<boolean> {
+function* locksRow(session: Session, row: string, budget: WorkBudget): Sliced<boolean> {
   for (const branch of allBranches(session)) {
     if (hasRow(branch, row)) return true
-    if (effort.spend(1, branch.lockKey.length)) yield
+    if (budget.spend(1, branch.lockKey.length)) yield
   }
   return false
 }
 
 export function* locks(
-  { state, conflicts }: Led,
+  { state, conflicts }: LeaderView,
   { filter, limit }: Question<'locks'>
 ): Sliced<FragmentAnswers['locks']> {
-  const effort = new Effort()
+  const budget = new WorkBudget()
   const findRows = rowFinderOf(filter)
   const { owners } = state.locks
   const max = Math.min(limit, MAX_ITEMS)
@@ -182,11 +182,11 @@ export function* locks(
   let matches = 0
   for (const owner of filter.xid === undefined ? owners.values() : [owners.get(filter.xid)]) {
     if (!owner) continue
-    if (!owners.isAwake(owner) && effort.spend(READING)) yield
+    if (!owners.isAwake(owner) && budget.spend(READING)) yield
     const { holdings } = owner
     // A copy, because branches may release their rows between two slices.
     for (const holding of holdings.length === 1 ? holdings : holdings.slice()) {
-      if (effort.spend(1 + holding.rows.length)) yield
+      if (budget.spend(1 + holding.rows.length)) yield
       if (holding.isOver) continue
       const rows = findRows(holding)
       matches += rows.length
@@ -196,7 +196,11 @@ export function* locks(
   return { items, matches }
 }
 
-function lockDetail(conflicts: Led['conflicts'], { owner, branchId, resourceId }: Holding, row: Row): LockDetail {
+function lockDetail(
+  conflicts: LeaderView['conflicts'],
+  { owner, branchId, resourceId }: Holding,
+  row: Row
+): LockDetail {
   // The holder may have been refused the row before it got it.
   const waiting = conflicts.of(resourceId, row).filter(({ xid }) => xid !== owner.xid)
   return {

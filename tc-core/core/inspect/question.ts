@@ -2,7 +2,7 @@
 import type { FragmentAnswers, FragmentRequest } from '../../link/operator.ts'
 import { detailOf } from './detail.ts'
 import { filterError, LOCK_FIELDS, TRANSACTION_FIELDS } from './filters.ts'
-import type { Led, Sliced } from './leader-view.ts'
+import type { LeaderView, Sliced } from './leader-view.ts'
 import { locks, overview, transactions } from './lists.ts'
 import { endOf } from './summary.ts'
 
@@ -60,21 +60,21 @@ function isCursor(value: unknown): boolean {
 export type Live = Extract<FragmentRequest, { ask: 'overview' | 'transactions' | 'transaction' | 'locks' }>
 
 /** @param now the time of the question (Unix ms) */
-export function answerQuestion(led: Led, request: Live, now: number): Sliced<FragmentAnswers[Live['ask']]> {
+export function answerQuestion(view: LeaderView, request: Live, now: number): Sliced<FragmentAnswers[Live['ask']]> {
   switch (request.ask) {
     case 'overview':
-      return overview(led, now)
+      return overview(view, now)
     case 'transactions':
-      return transactions(led, request, now)
+      return transactions(view, request, now)
     case 'transaction':
-      return transaction(led, request.xid)
+      return transaction(view, request.xid)
     case 'locks':
-      return locks(led, request)
+      return locks(view, request)
   }
 }
 
-function* transaction(led: Led, xid: string): Sliced<FragmentAnswers['transaction']> {
-  const session = led.state.sessions.get(xid)
+function* transaction(view: LeaderView, xid: string): Sliced<FragmentAnswers['transaction']> {
+  const session = view.state.sessions.get(xid)
   if (!session) return { transaction: null }
-  return { transaction: yield* detailOf(led, session, endOf(session)) }
+  return { transaction: yield* detailOf(view, session, endOf(session)) }
 }

@@ -6,7 +6,7 @@ import { allBranches, branchCount } from '../step/branches.ts'
 import { causeOf } from '../step/causes.ts'
 import { logsNotes } from '../step/logged-notes.ts'
 import { cut } from '../step/texts.ts'
-import type { Led } from './leader-view.ts'
+import type { LeaderView } from './leader-view.ts'
 import { troubleOf } from './trouble.ts'
 
 /** The end of a transaction: its final status, and when that was (Unix ms). */
@@ -24,7 +24,11 @@ export function endOf(session: Session): End | null {
 }
 
 /** @param end null while it is live */
-export function summaryOf({ settings }: Pick<Led, 'settings'>, session: Session, end: End | null): TransactionSummary {
+export function summaryOf(
+  { settings }: Pick<LeaderView, 'settings'>,
+  session: Session,
+  end: End | null
+): TransactionSummary {
   const { xid, beginTime } = session
   const status = end?.status ?? session.status
   const cause = causeOf(session, end?.status ?? 0, logsNotes(settings))

@@ -27,7 +27,7 @@ export type Input =
   | { readonly kind: 'resources'; readonly resourceIds: readonly string[] }
   /** A message about row locks from the leader of another fragment. `term` is that leader's. */
   | {
-      readonly kind: 'between'
+      readonly kind: 'home-message'
       readonly from: number
       readonly term: number
       readonly message: HomeMessage

@@ -26,19 +26,19 @@ const FLEETING: ReadonlySet<number> = new Set(
 const XID = 3
 
 /** An effect that has not been read. */
-interface Place {
+interface EncodedEffect {
   readonly bytes: Buffer
   readonly start: number
 }
 
 /** One that begins in these records, at this place. */
-interface Transaction extends Place {
+interface Transaction extends EncodedEffect {
   /** Where the effect of its begin ends. */
   readonly end: number
   readonly hash: number
   isSkipped: boolean
   /** Its later effects that have been skipped so far. */
-  skipped: Place[] | null
+  skipped: EncodedEffect[] | null
 }
 
 /** The effects of a record. It may wait for a second, so there is no object for each effect that the garbage collector would have to copy. */
@@ -96,17 +96,17 @@ export class Backlog {
     }
   }
 
-  #skip(transaction: Transaction, place: Place, state: State): void {
+  #skip(transaction: Transaction, encoded: EncodedEffect, state: State): void {
     const { bytes, start } = place
     const code = bytes[start]
     if (code === SessionBegun.code) return
-    if (code === SessionEnded.code) return this.#end(transaction, place, state)
+    if (code === SessionEnded.code) return this.#end(transaction, encoded, state)
     if (code === BranchAdded.code) state.useBranchId(this.#r.reset(bytes, endOfXid(bytes, start), bytes.length).i64())
-    if (transaction.skipped) transaction.skipped.push(place)
+    if (transaction.skipped) transaction.skipped.push(encoded)
     else transaction.skipped = [place]
   }
 
-  #end(transaction: Transaction, ended: Place, state: State): void {
+  #end(transaction: Transaction, ended: EncodedEffect, state: State): void {
     const { bytes, start } = ended
     const rest = endOfXid(bytes, start)
     const status = bytes[rest]!
@@ -116,13 +116,13 @@ export class Backlog {
     if (!state.wantsEnded?.(this.#beginTimeOf(transaction), status))
       return state.outcomes.add(bytes.toString('utf8', start + XID, rest), status)
     // It is applied late, for the history. Others may have its rows by now.
-    for (const place of [transaction, ...(skipped ?? []), ended]) {
-      const effect = this.#read(place)
+    for (const encoded of [transaction, ...(skipped ?? []), ended]) {
+      const effect = this.#read(encoded)
       state.apply(effect.type === BranchAdded.code ? { ...effect, rowsLocked: false } : effect)
     }
   }
 
-  #read({ bytes, start }: Place): Effect {
+  #read({ bytes, start }: EncodedEffect): Effect {
     return readEffect(this.#r.reset(bytes, start, bytes.length))
   }
 
@@ -145,7 +145,7 @@ function hashOf(bytes: Buffer, start: number): number {
 }
 
 /** Compares the lengths too, because they precede the texts. */
-function hasXidOf(one: Place, bytes: Buffer, start: number): boolean {
+function hasXidOf(one: EncodedEffect, bytes: Buffer, start: number): boolean {
   const length = endOfXid(bytes, start) - start
   for (let i = 1; i < length; i++) if (one.bytes[one.start + i] !== bytes[start + i]) return false
   return true

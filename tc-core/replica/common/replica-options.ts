@@ -26,7 +26,7 @@ export interface SnapshotPolicy {
 }
 
 /** Sends a message from one fragment to the leader of another; it may be lost. `term` is the sender's, `trace` has the form of a request's. */
-export type Between = (from: number, to: number, term: number, message: HomeMessage, trace: string) => void
+export type SendHomeMessage = (from: number, to: number, term: number, message: HomeMessage, trace: string) => void
 
 export interface ReplicaOptions {
   readonly cluster: string
@@ -49,7 +49,7 @@ export interface ReplicaOptions {
   /** Default: ended transactions are forgotten. */
   readonly historySettings?: HistorySettings | undefined
   readonly downstream: () => Callee | null
-  readonly between: Between
+  readonly sendHomeMessage: SendHomeMessage
   /** The memory of the fullest follower; null if all have room. */
   readonly fullFollower?: () => MemoryUse | null
   /** Called when the replica begins or ceases to serve, to lead or to follow. */

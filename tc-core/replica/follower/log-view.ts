@@ -86,7 +86,12 @@ export class LogView {
     this.log = {
       lane: storage.lane(String(fragment)),
       keys: new Keys(cluster, fragment),
-      ...{ node, writer, window, inflight, without, position: this.position },
+      node,
+      writer,
+      window,
+      inflight,
+      without,
+      position: this.position,
       storage,
       onLoss: options.onLoss,
       readAhead: storage.embedded ? EMBEDDED_READ_AHEAD : 1,

@@ -1,10 +1,10 @@
 // Answers what operators ask a leader: from its state, without a log record, or from the history. Actions go to the fragment like any request.
 import type { Clock } from '../../base/runtime.ts'
 import type { Fragment } from '../../core/fragment.ts'
-import type { Led, Sliced } from '../../core/inspect/leader-view.ts'
+import type { LeaderView, Sliced } from '../../core/inspect/leader-view.ts'
 import { answerQuestion, BadQuestion, type Live, readQuestion } from '../../core/inspect/question.ts'
 import type { FragmentAnswers, FragmentRequest } from '../../link/operator.ts'
-import { Turns } from './slice-scheduler.ts'
+import { SliceScheduler } from './slice-scheduler.ts'
 
 /** The ended transactions of a fragment. */
 export interface History {
@@ -21,16 +21,16 @@ export interface QuestionsOptions {
   readonly isOver: () => boolean
 }
 
-export class Questions {
+export class AdminQueries {
   readonly #options: QuestionsOptions
-  readonly #led: Led
+  readonly #view: LeaderView
 
   /** Create it when the leader begins. */
   constructor(options: QuestionsOptions) {
     this.#options = options
     const { fragment, clock } = options
     const { state, settings, conflicts } = fragment
-    this.#led = { state, settings, conflicts, since: clock.now(), inherited: state.lastSequence }
+    this.#view = { state, settings, conflicts, since: clock.now(), inherited: state.lastSequence }
   }
 
   /** Calls `answer` with JSON, once, unless the leader ends before. Returns false if it is no question but an action. */
@@ -64,7 +64,7 @@ export class Questions {
             .catch(fail)
         // It may end while the question waits for its turn.
         const found = (value: object) => ('transaction' in value && value.transaction ? tell(value) : fromHistory())
-        if (this.#led.state.sessions.has(xid)) this.#fromState(question, found, fail)
+        if (this.#view.state.sessions.has(xid)) this.#fromState(question, found, fail)
         else fromHistory()
         return true
       }
@@ -74,8 +74,8 @@ export class Questions {
   }
 
   #fromState(question: Live, tell: (value: object) => void, fail: (error: unknown) => void): void {
-    const slices = answerQuestion(this.#led, question, this.#options.clock.now())
-    if (!Turns.of(this.#options.clock).add(() => this.#go(slices, tell, fail)))
+    const slices = answerQuestion(this.#view, question, this.#options.clock.now())
+    if (!SliceScheduler.of(this.#options.clock).add(() => this.#go(slices, tell, fail)))
       fail('too many questions at the same time: try again')
   }
 

@@ -19,7 +19,7 @@ import { traceTime } from '../../telemetry/tracing.ts'
 import { GlobalBegin, isBadBody, Operate, OperateResult, readBody, writeBody } from '../../wire/messages/index.ts'
 import { Alarm } from '../common/alarm.ts'
 import type { ReplicaOptions } from '../common/replica-options.ts'
-import { Questions } from './admin-queries.ts'
+import { AdminQueries } from './admin-queries.ts'
 import type { Admission } from './admission.ts'
 import { AppendRounds } from './append-rounds.ts'
 import { LeadershipProof } from './leadership-proof.ts'
@@ -63,7 +63,7 @@ export class Leader {
   #unconfirmed: Parcel[] = []
   #unconfirmedBytes = 0
   readonly #open = new OpenRequests()
-  readonly #questions: Questions
+  readonly #adminQueries: AdminQueries
   readonly proof: LeadershipProof
   readonly #alarm: Alarm
   #stopped = false
@@ -85,7 +85,7 @@ export class Leader {
     const failed = (error: unknown) => this.#failed(error)
     this.#appender = new Appender(options.log, deposed)
     this.proof = new LeadershipProof({ ...options, appender: this.#appender, deposed, failed })
-    this.#questions = new Questions({ ...options, history: options.recorder, isOver: () => this.#stopped })
+    this.#adminQueries = new AdminQueries({ ...options, history: options.recorder, isOver: () => this.#stopped })
     this.#snapshots = new Snapshotter({
       ...options,
       policy: options.snapshots,
@@ -142,7 +142,9 @@ export class Leader {
 
   /** Returns false for an action. */
   #ask(request: OpenRequest, { json }: MessageOf<typeof Operate>): boolean {
-    return this.#questions.ask(json, (json) => this.#answer(request, { type: OperateResult.code, json } as AnyMessage))
+    return this.#adminQueries.ask(json, (json) =>
+      this.#answer(request, { type: OperateResult.code, json } as AnyMessage)
+    )
   }
 
   /** The output of a step may cause the next input at once. That input waits until the step is over. */
@@ -205,9 +207,9 @@ export class Leader {
 
   /** Called by Outbox.take for messages that need not wait. */
   send({ to, message }: Send): void {
-    const { between, log } = this.#options
+    const { sendHomeMessage, log } = this.#options
     const trace = this.#tracing?.traceOf(message) ?? ''
-    between(this.#fragment.state.fragment, to, log.position.term, message, trace)
+    sendHomeMessage(this.#fragment.state.fragment, to, log.position.term, message, trace)
   }
 
   /** False: this leader has ended, and the answer has to go to the next one. */

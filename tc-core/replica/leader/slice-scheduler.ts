@@ -10,8 +10,8 @@ export const MAX_WORK = 256
 /** Does a slice of work. Returns true if that was the last one. */
 type Work = () => boolean
 
-export class Turns {
-  static readonly #all = new WeakMap<Clock, Turns>()
+export class SliceScheduler {
+  static readonly #all = new WeakMap<Clock, SliceScheduler>()
   readonly #clock: Clock
   readonly #queue: Work[] = []
   #isScheduled = false
@@ -23,10 +23,10 @@ export class Turns {
   }
 
   /** The one of this process: it has one clock. */
-  static of(clock: Clock): Turns {
-    let turns = Turns.#all.get(clock)
-    if (!turns) Turns.#all.set(clock, (turns = new Turns(clock)))
-    return turns
+  static of(clock: Clock): SliceScheduler {
+    let scheduler = SliceScheduler.#all.get(clock)
+    if (!scheduler) SliceScheduler.#all.set(clock, (scheduler = new SliceScheduler(clock)))
+    return scheduler
   }
 
   /** Returns false if there is too much work. */

@@ -167,7 +167,7 @@ export class LeaderTracing {
       call.span.end(traceTime())
       return { xid: call.xid, parent: call.context }
     }
-    if (input.kind === 'between') {
+    if (input.kind === 'home-message') {
       const parent = parseTraceparent(input.trace)
       const { message } = input
       if (!parent || !('xid' in message)) return null
@@ -178,7 +178,7 @@ export class LeaderTracing {
 
   #step({ xid, parent }: Cause, input: Input, out: Outputs, start: number): StepTrace {
     const { tracing, state, term } = this.#o
-    const home = input.kind === 'between'
+    const home = input.kind === 'home-message'
     const span = tracing
       .startSpan(home ? SpanName.Home : SpanName.Step, SpanKind.INTERNAL, parent, start)
       .setAttribute(Attribute.Fragment, state.fragment)

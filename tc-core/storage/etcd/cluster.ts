@@ -7,7 +7,7 @@ import { EtcdFailure, EtcdMember } from './member.ts'
 import { authenticateRequest, type Method, RPC, tokenIn } from './messages.ts'
 
 /** Time limit for an answer (ms). After that another member is used, because this one may be frozen. */
-const ANSWER_MS = 1000
+const MEMBER_TIMEOUT_MS = 1000
 /** Time limit for a member to accept a connection and to report its status (ms). */
 const CONNECT_MS = 500
 /** How long to wait for the leader's status after another member has answered (ms). */
@@ -47,7 +47,7 @@ export class EtcdCluster {
     let isTokenRenewed = false
     for (let attempt = 1; ; attempt++) {
       const member = this.#member ?? (await this.#connect(end))
-      const ms = Math.min(ANSWER_MS, end - performance.now())
+      const ms = Math.min(MEMBER_TIMEOUT_MS, end - performance.now())
       if (ms <= 0) throw new StorageError(`etcd ${member.address}: no time was left for the request`)
       try {
         return await member.call(method, request, this.#metadata, ms)
@@ -136,7 +136,7 @@ export class EtcdCluster {
     if (!login) return
     const request = authenticateRequest(login.name, login.password)
     const metadata = new Metadata()
-    metadata.set('token', tokenIn(await member.call(RPC.authenticate, request, new Metadata(), ANSWER_MS)))
+    metadata.set('token', tokenIn(await member.call(RPC.authenticate, request, new Metadata(), MEMBER_TIMEOUT_MS)))
     this.#metadata = metadata
   }
 

@@ -30,12 +30,12 @@ export function holds(w: World, transaction: Transaction, rows: readonly string[
 export function named(...names: string[]): (packet: Packet) => boolean {
   const codes = homeMessages.schemas.filter((table) => names.includes(table.name)).map((table) => table.code as number)
   if (codes.length !== names.length) throw new Error(`no such message: ${names}`)
-  return (packet) => packet.kind === 'between' && codes.includes(packet.bytes[0]!)
+  return (packet) => packet.kind === 'home-message' && codes.includes(packet.bytes[0]!)
 }
 
 /** The names of the messages in flight, in order. */
 export function onTheWay(w: World): string[] {
-  return w.net.flatMap((packet) => (packet.kind === 'between' ? [homeMessages.find(packet.bytes[0]!)!.name] : []))
+  return w.net.flatMap((packet) => (packet.kind === 'home-message' ? [homeMessages.find(packet.bytes[0]!)!.name] : []))
 }
 
 /** Loses the messages that match. */

@@ -20,7 +20,7 @@ export function describePacket(packet: Packet): string {
       const { ask, term } = packet.sending
       return `answer to ${describe(ask.message)} of term ${term}: ${fieldsOf(packet.answer)}`
     }
-    case 'between': {
+    case 'home-message': {
       const message = readHomeMessage(packet.bytes)!
       const name = homeMessages.find(message.type)!.name
       return `${name} from fragment ${packet.from}, term ${packet.term}, to fragment ${packet.to}: ${fieldsOf(message)}`

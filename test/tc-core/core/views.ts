@@ -1,5 +1,5 @@
 // A fragment driven by hand, and what operators see of it.
-import type { Led, Sliced } from '../../../tc-core/core/inspect/leader-view.ts'
+import type { LeaderView, Sliced } from '../../../tc-core/core/inspect/leader-view.ts'
 import { answerQuestion, readQuestion } from '../../../tc-core/core/inspect/question.ts'
 import type {
   Cursor,
@@ -17,7 +17,7 @@ export class World extends Harness {
   #since = this.now
   #inherited = 0
 
-  get led(): Led {
+  get led(): LeaderView {
     const { state, settings, conflicts } = this.fragment
     return { state, settings, conflicts, since: this.#since, inherited: this.#inherited }
   }

@@ -25,7 +25,7 @@ export type Packet =
   | { readonly kind: 'request'; readonly to: number; readonly sending: Sending }
   | { readonly kind: 'answer'; readonly to: -1; readonly sending: Sending; readonly answer: Answer }
   | {
-      readonly kind: 'between'
+      readonly kind: 'home-message'
       readonly to: number
       readonly from: number
       readonly term: number
@@ -133,7 +133,7 @@ export class World {
       scratch.pos = 0
       writeHomeMessage(scratch, message)
       const bytes = Buffer.from(scratch.written)
-      this.net.push({ kind: 'between', to, from: from.log.fragment, term: from.term, bytes })
+      this.net.push({ kind: 'home-message', to, from: from.log.fragment, term: from.term, bytes })
     }
   }
 
@@ -161,11 +161,11 @@ export class World {
       }
       case 'answer':
         return this.clients.answered(packet.sending, packet.answer, !this.#options.careless)
-      case 'between': {
+      case 'home-message': {
         const { from, term, bytes } = packet
         const leaders = this.leaders.filter((one) => one.log.fragment === packet.to)
         const leader = this.#options.scripted || this.random.next() < 0.8 ? leaders.at(-1) : this.random.pick(leaders)
-        return leader?.input({ kind: 'between', from, term, message: readHomeMessage(bytes)! })
+        return leader?.input({ kind: 'home-message', from, term, message: readHomeMessage(bytes)! })
       }
       case 'call':
         return this.#atRm(packet.call, packet.leader)

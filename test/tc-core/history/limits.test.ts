@@ -3,7 +3,7 @@ import test from 'ava'
 import { detailOf } from '../../../tc-core/core/inspect/detail.ts'
 import { ORDINARY } from '../../../tc-core/history/catalog.ts'
 import { type Ended, EndedList } from '../../../tc-core/history/ended.ts'
-import { placesOf } from '../../../tc-core/history/fits.ts'
+import { lineRangesOf } from '../../../tc-core/history/fits.ts'
 import { detailIn, lineOf, MAX_LINE } from '../../../tc-core/history/lines.ts'
 import { Rate } from '../../../tc-core/history/rate.ts'
 import { GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
@@ -129,10 +129,10 @@ test('a search looks through a segment in slices, between which requests get the
   const lines = Buffer.from(`${texts.join('\n')}\n`)
   let pauses = 0
   const pause = async () => void pauses++
-  const all = await placesOf(lines, null, pause)
+  const all = await lineRangesOf(lines, null, pause)
   t.true(pauses >= Math.floor(lines.length / (256 * 1024)) && pauses > 3)
   t.deepEqual(all.map(({ start, end }) => lines.toString('utf8', start, end)).sort(), texts.toSorted())
-  const some = await placesOf(lines, Buffer.from('"tx-7"'), pause)
+  const some = await lineRangesOf(lines, Buffer.from('"tx-7"'), pause)
   t.is(some.length, 200)
   t.deepEqual([some[0]!.begun, some.at(-1)!.begun], [4_907, 7])
 })

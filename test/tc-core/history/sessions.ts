@@ -1,6 +1,6 @@
 // Makes sessions that have ended, as a fragment would pass them to the history.
 
-import type { Led } from '../../../tc-core/core/inspect/leader-view.ts'
+import type { LeaderView } from '../../../tc-core/core/inspect/leader-view.ts'
 import { branchOf, Session } from '../../../tc-core/core/model/global-session.ts'
 import { StringPool } from '../../../tc-core/core/model/string-pool.ts'
 import { State } from '../../../tc-core/core/state/state.ts'
@@ -55,7 +55,7 @@ export function session(wanted: Wanted): Session {
   return made
 }
 
-export function led(since = 0): Led {
+export function led(since = 0): LeaderView {
   return {
     state: new State(0, { maxOutcomes: 10 }),
     settings: DEFAULT_SETTINGS,

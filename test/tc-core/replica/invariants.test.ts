@@ -116,7 +116,7 @@ function replica(t: TestContext, data: MemoryData, node: string, fragment = 0) {
     clock: systemRuntime,
     logger: { debug() {}, info() {}, warn() {}, error },
     downstream: () => null,
-    between: () => {},
+    sendHomeMessage: () => {},
     changed: () => {}
   })
   t.teardown(() => one.stop(0))

@@ -45,7 +45,7 @@ function replica(data: MemoryData, node: string, clock: Clock = systemRuntime): 
     clock,
     logger: recordingLog(),
     downstream: () => null,
-    between: () => {},
+    sendHomeMessage: () => {},
     changed: () => {}
   })
 }

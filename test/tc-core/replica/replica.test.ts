@@ -41,7 +41,7 @@ function world(t: TestContext) {
       clock: systemRuntime,
       logger: recordingLog(),
       downstream: () => null,
-      between: () => {},
+      sendHomeMessage: () => {},
       changed: () => {},
       confirmed: (bytes) => void pushed.push(bytes)
     })

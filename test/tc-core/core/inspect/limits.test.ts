@@ -1,7 +1,7 @@
 // The limits of what operators get: items, rows and texts. The longest answer still fits into one frame between a node and a gateway.
 import test from 'ava'
 import { MAX_BRANCHES, MAX_MISSING, MAX_ROWS } from '../../../../tc-core/core/inspect/detail.ts'
-import type { Led, Sliced } from '../../../../tc-core/core/inspect/leader-view.ts'
+import type { LeaderView, Sliced } from '../../../../tc-core/core/inspect/leader-view.ts'
 import { MAX_OVERVIEW } from '../../../../tc-core/core/inspect/lists.ts'
 import { answerQuestion } from '../../../../tc-core/core/inspect/question.ts'
 import { parseLockKey, shownKey } from '../../../../tc-core/core/model/lock-key.ts'
@@ -23,7 +23,7 @@ type Question = Parameters<typeof answerQuestion>[1]
 
 function ask<A extends Question['ask']>(w: Harness, question: Extract<Question, { ask: A }>) {
   const { state, settings, conflicts } = w.fragment
-  const led: Led = { state, settings, conflicts, since: 0, inherited: 0 }
+  const led: LeaderView = { state, settings, conflicts, since: 0, inherited: 0 }
   const slices = answerQuestion(led, question as Question, w.now) as Sliced<FragmentAnswers[A]>
   for (let n = 1; ; n++) {
     const { done, value } = slices.next()

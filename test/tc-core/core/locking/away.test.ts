@@ -33,7 +33,7 @@ function begun(branches: number) {
   const client = clientOf('2.0.0')
   const ask = (message: object) =>
     step({ kind: 'request', request: { client, message: message as never, proposed: XID } })
-  const between = (message: HomeMessage) => step({ kind: 'between', from: 1, term: 1, message })
+  const between = (message: HomeMessage) => step({ kind: 'home-message', from: 1, term: 1, message })
   ask({ type: 1, timeout: 60_000, transactionName: 'tx' })
   const none = { row: '', holder: '', holderBranchId: 0n, rollbacking: false }
   for (let n = 0; n < branches; n++) {

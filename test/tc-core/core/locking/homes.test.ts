@@ -106,7 +106,7 @@ test('a conflict with a transaction that rolls back fails fast, if the local tra
     t.is(code(waits), 20)
     t.is(code(''), 2)
     w.leader(2).core.state.locks.owners.get(x.xid)!.rollbacking = false
-    w.leader(2).input({ kind: 'between', from: 0, term: 1, message: { type: Rollbacking.code, xid: x.xid } })
+    w.leader(2).input({ kind: 'home-message', from: 0, term: 1, message: { type: Rollbacking.code, xid: x.xid } })
     t.is(code(waits), 2, 'only its own fragment can say so')
     // The next leader of the home has not heard of it and does not guess. The owner tells it when asked.
     w.takeOver(2)
@@ -193,7 +193,7 @@ test('only the first answer of a home counts', (t) => {
   const conflict = w.net.find(named('lockResult'))!
   lose(w, named('lockResult'))
   y.end('commit')
-  w.settle((packet) => packet.kind !== 'between' || packet.from !== 0)
+  w.settle((packet) => packet.kind !== 'home-message' || packet.from !== 0)
   w.elapse(100)
   w.settle((packet) => packet.to !== 2)
   w.deliver(conflict)
@@ -205,7 +205,7 @@ test('only the first answer of a home counts', (t) => {
 test('a question that comes again is answered again, and logs nothing', (t) => {
   const w = scripted()
   open(w, 0).register(['1'])
-  w.settle((packet) => packet.kind !== 'between')
+  w.settle((packet) => packet.kind !== 'home-message')
   const question = w.net.find(named('lockRows'))!
   w.settle()
   const records = w.logs[1]!.records.length

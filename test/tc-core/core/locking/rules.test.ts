@@ -86,7 +86,7 @@ function questionToDeposedLeader(without?: Rule): void {
   const x = open(w, 0)
   const branchId = holds(w, x, ['1'])
   w.takeOver(1)
-  old.input({ kind: 'between', from: 1, term: 2, message: { type: 6, xid: x.xid, branchId } })
+  old.input({ kind: 'home-message', from: 1, term: 2, message: { type: 6, xid: x.xid, branchId } })
   old.land()
   w.settle()
   tryRow(w)

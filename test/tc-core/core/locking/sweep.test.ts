@@ -106,16 +106,16 @@ test('the answer of a leader that was deposed does not leave, and what it said b
   const x = open(w, 0)
   const branchId = holds(w, x, ['1'])
   const { xid } = x
-  old.input({ kind: 'between', from: 1, term: 1, message: { type: 6, xid, branchId } })
+  old.input({ kind: 'home-message', from: 1, term: 1, message: { type: 6, xid, branchId } })
   t.deepEqual(onTheWay(w), [])
   old.land()
   t.false(w.leaders.includes(old))
   const no = { type: 7, xid, branchId, needed: false, rollbacking: false } as const
-  w.leader(1).input({ kind: 'between', from: 0, term: 1, message: no })
+  w.leader(1).input({ kind: 'home-message', from: 0, term: 1, message: no })
   t.is(locked(w, 1), 1)
-  w.leader(1).input({ kind: 'between', from: 2, term: 9, message: no })
+  w.leader(1).input({ kind: 'home-message', from: 2, term: 9, message: no })
   t.is(locked(w, 1), 1, 'nor is another fragment’s word')
-  w.leader(1).input({ kind: 'between', from: 0, term: 2, message: no })
+  w.leader(1).input({ kind: 'home-message', from: 0, term: 2, message: no })
   t.is(locked(w, 1), 0)
 })
 
@@ -129,7 +129,7 @@ for (const [branches, wanted] of [
     for (let n = 0; n < 600; n++) {
       const xid = `h:1:${Math.floor(n / branches)}`
       const rows = { xid, branchId: BigInt(n + 1), resourceId: 'r', lockKey: `t:${n}` }
-      h.step({ kind: 'between', from: 1, term: 1, message: { type: LockRows.code, term: 1, round: n, ...rows } })
+      h.step({ kind: 'home-message', from: 1, term: 1, message: { type: LockRows.code, term: 1, round: n, ...rows } })
     }
     const asked: number[] = []
     h.now += 20_000

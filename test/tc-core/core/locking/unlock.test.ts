@@ -76,7 +76,7 @@ test('every branch of a home at once, and no home is told what it was told just 
   const ids = ['1', '4', '2'].map((row) => holds(w, x, [row]))
   const told = () =>
     w.net.flatMap((packet) => {
-      if (!named('unlockRows')(packet) || packet.kind !== 'between') return []
+      if (!named('unlockRows')(packet) || packet.kind !== 'home-message') return []
       return [(readHomeMessage(packet.bytes) as MessageOf<typeof UnlockRows>).branchIds]
     })
   x.end('rollback')
@@ -168,7 +168,7 @@ test('a snapshot that is being taken while a home confirms is the state of its m
   const before = stateHash(state)
   const snapshot = new Snapshot(state, 8)
   const chunks = [snapshot.next()!]
-  w.settle((packet) => packet.kind === 'between' && (packet.to === 1 || packet.from === 1))
+  w.settle((packet) => packet.kind === 'home-message' && (packet.to === 1 || packet.from === 1))
   t.not(stateHash(state), before)
   for (let chunk = snapshot.next(); chunk; chunk = snapshot.next()) chunks.push(chunk)
   t.is(stateHash(fromChunks(0, chunks)), before)
@@ -288,7 +288,7 @@ test('confirmations may come again, late, or for what was never owed', (t) => {
   const branchId = holds(w, x, ['1'])
   const { core } = w.leader(0)
   const freed = (xid: string, ids: bigint[], from = 1) =>
-    w.leader(0).input({ kind: 'between', from, term: 9, message: { type: 4, xid, branchIds: ids } })
+    w.leader(0).input({ kind: 'home-message', from, term: 9, message: { type: 4, xid, branchIds: ids } })
   freed(x.xid, [branchId])
   freed('127.0.0.1:8091:5', [1n])
   t.is(core.state.sessions.get(x.xid)!.branches[0]!.homes.length, 1)
@@ -340,7 +340,7 @@ test('what homes are owed keeps a transaction in the count, so that dead homes c
   t.is(h.request({ type: 1, timeout: 1000, transactionName: 'x' })!.resultCode, 0)
   const xid = h.state.sessions.values().next().value?.xid
   const { branchId } = h.state.sessions.get(xid!)!.debts[0]!
-  h.step({ kind: 'between', from: 1, term: 1, message: { type: 4, xid: xid!, branchIds: [branchId] } })
+  h.step({ kind: 'home-message', from: 1, term: 1, message: { type: 4, xid: xid!, branchIds: [branchId] } })
   t.is(h.request({ type: 1, timeout: 1000, transactionName: 'x' })!.resultCode, 1)
   t.true(h.agrees)
   h.restart()
@@ -366,7 +366,7 @@ function freed(branches: number): number {
   const [first, ...others] = h.state.sessions.get(xid)!.debts.map(({ branchId }) => branchId)
   const start = performance.now()
   for (const branchIds of [others, [first!]]) {
-    h.step({ kind: 'between', from: 1, term: 1, message: { type: 4, xid, branchIds } })
+    h.step({ kind: 'home-message', from: 1, term: 1, message: { type: 4, xid, branchIds } })
   }
   const ms = performance.now() - start
   if (!h.atRest) throw new Error('something is left')

@@ -2,7 +2,7 @@
 import test from 'ava'
 import { Writer } from '../../../../tc-core/base/bytes.ts'
 import { DEFAULT_LIMITS } from '../../../../tc-core/base/limits.ts'
-import type { Led, Sliced } from '../../../../tc-core/core/inspect/leader-view.ts'
+import type { LeaderView, Sliced } from '../../../../tc-core/core/inspect/leader-view.ts'
 import { locks, overview, transactions } from '../../../../tc-core/core/inspect/lists.ts'
 import { openTransactions } from '../../../../tc-core/core/inspect/open-transactions.ts'
 import { BranchAdded, SessionBegun, SessionEnded } from '../../../../tc-core/core/model/effects.ts'
@@ -171,7 +171,7 @@ test('others get their turn while the rows of packed transactions are listed', (
   const state = new State(0, DEFAULT_LIMITS)
   for (let n = 0; n < 5_000; n++) state.locks.lock(`x:1:${n}`, 1n, 'r', [{ table: 't', pk: `${n}` }], 0)
   packAll(state)
-  const settings = { rpcTcRequestTimeout: 1, protocol: { inUse: 1 } } as Led['settings']
+  const settings = { rpcTcRequestTimeout: 1, protocol: { inUse: 1 } } as LeaderView['settings']
   const list = locks({ state, settings, conflicts: new Conflicts(), since: 0, inherited: 0 }, { filter: {}, limit: 10 })
   let turns = 1
   let answer = list.next()
@@ -218,12 +218,12 @@ test('when most packed transactions have ended, their memory is free', (t) => {
 })
 
 /** Asks about 10,000 packed transactions, of which the n-th began at n. One of them ends after the first slice. */
-function answerWhileEnding<T>(xid: string, ask: (led: Led) => Sliced<T>): T {
+function answerWhileEnding<T>(xid: string, ask: (led: LeaderView) => Sliced<T>): T {
   const state = new State(0, DEFAULT_LIMITS)
   for (let n = 1; n <= 10_000; n++)
     state.apply({ type: SessionBegun.code, xid: `x:1:${n}`, ...NAMES, timeout: 60_000, beginTime: n })
   packAll(state)
-  const settings = { rpcTcRequestTimeout: 1, protocol: { inUse: 1 } } as Led['settings']
+  const settings = { rpcTcRequestTimeout: 1, protocol: { inUse: 1 } } as LeaderView['settings']
   const slices = ask({ state, settings, conflicts: new Conflicts(), since: 0, inherited: 0 })
   let answer = slices.next()
   state.apply({ type: SessionEnded.code, xid, status: 9 })

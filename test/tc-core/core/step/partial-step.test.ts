@@ -153,7 +153,7 @@ test('a branch whose rows a home refused is there with its rows, or is not there
   if (question.type !== LockRows.code) return t.fail()
   const { term, round } = question
   const refusal = { type: 2, term, round, locked: false, row: 'away:1', holder: 'x', holderBranchId: 1n } as const
-  const input: Input = { kind: 'between', from: 1, term: 1, message: { ...refusal, rollbacking: false } }
+  const input: Input = { kind: 'home-message', from: 1, term: 1, message: { ...refusal, rollbacking: false } }
   const states = [...ends(h, input, settings)]
   t.is(states.length, 2)
   for (const { state } of states) {
@@ -175,9 +175,9 @@ test('rows that a home frees for many branches are free up to where the log ends
       resourceId: 'r',
       lockKey: `t:${branchId}`
     }
-    h.step({ kind: 'between', from: 1, term: 1, message: lock })
+    h.step({ kind: 'home-message', from: 1, term: 1, message: lock })
   }
   const message = { type: UnlockRows.code, xid: 'x:1:1', branchIds }
-  const left = [...ends(h, { kind: 'between', from: 1, term: 1, message })].map(({ state }) => state.locks.count)
+  const left = [...ends(h, { kind: 'home-message', from: 1, term: 1, message })].map(({ state }) => state.locks.count)
   t.deepEqual(left, [5, 4, 3, 2, 1, 0])
 })

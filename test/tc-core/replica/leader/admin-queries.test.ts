@@ -41,7 +41,7 @@ async function leader(
     clock,
     logger: recordingLog(),
     downstream: () => null,
-    between: () => {},
+    sendHomeMessage: () => {},
     changed: () => {},
     ...options
   })

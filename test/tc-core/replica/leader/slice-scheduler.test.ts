@@ -1,6 +1,6 @@
 // Long work in slices: requests get their turn in between, and short work need not wait for long work.
 import test from 'ava'
-import { MAX_WORK, Turns } from '../../../../tc-core/replica/leader/slice-scheduler.ts'
+import { MAX_WORK, SliceScheduler } from '../../../../tc-core/replica/leader/slice-scheduler.ts'
 import { TestClock } from '../../../support/clock.ts'
 
 /** Deferred calls wait for `pass` as well. */
@@ -17,10 +17,10 @@ test('one slice in a turn, then a pause; all work advances', (t) => {
     done.push(name)
     return --slices === 0
   }
-  const turns = Turns.of(clock)
-  t.is(Turns.of(clock), turns, 'all fragments of a process share it')
-  turns.add(work('long', 3))
-  turns.add(work('short', 1))
+  const scheduler = SliceScheduler.of(clock)
+  t.is(SliceScheduler.of(clock), scheduler, 'all fragments of a process share it')
+  scheduler.add(work('long', 3))
+  scheduler.add(work('short', 1))
   t.deepEqual(done, [], 'not within the request')
   pass(0)
   t.deepEqual(done, ['long'])
@@ -30,16 +30,16 @@ test('one slice in a turn, then a pause; all work advances', (t) => {
   t.deepEqual(done, ['long', 'short', 'long', 'long'])
   t.is(clock.timers, 0, 'nothing is left')
   pass(1_000)
-  turns.add(work('next', 1))
+  scheduler.add(work('next', 1))
   pass(0)
   t.is(done.at(-1), 'next', 'and after a while the next one begins at once')
 })
 
 test('limit: work that waits', (t) => {
   const { clock, pass } = fake()
-  const turns = Turns.of(clock)
-  for (let i = 0; i < MAX_WORK; i++) t.true(turns.add(() => true))
-  t.false(turns.add(() => true))
+  const scheduler = SliceScheduler.of(clock)
+  for (let i = 0; i < MAX_WORK; i++) t.true(scheduler.add(() => true))
+  t.false(scheduler.add(() => true))
   pass(0)
-  t.true(turns.add(() => true))
+  t.true(scheduler.add(() => true))
 })
