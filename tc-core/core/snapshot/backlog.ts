@@ -31,7 +31,7 @@ interface EncodedEffect {
   readonly start: number
 }
 
-/** One that begins in these records, at this place. */
+/** A transaction that begins in these records, with the effect that begins it. */
 interface Transaction extends EncodedEffect {
   /** Where the effect of its begin ends. */
   readonly end: number
@@ -97,13 +97,13 @@ export class Backlog {
   }
 
   #skip(transaction: Transaction, encoded: EncodedEffect, state: State): void {
-    const { bytes, start } = place
+    const { bytes, start } = encoded
     const code = bytes[start]
     if (code === SessionBegun.code) return
     if (code === SessionEnded.code) return this.#end(transaction, encoded, state)
     if (code === BranchAdded.code) state.useBranchId(this.#r.reset(bytes, endOfXid(bytes, start), bytes.length).i64())
     if (transaction.skipped) transaction.skipped.push(encoded)
-    else transaction.skipped = [place]
+    else transaction.skipped = [encoded]
   }
 
   #end(transaction: Transaction, ended: EncodedEffect, state: State): void {
