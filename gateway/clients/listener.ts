@@ -1,7 +1,7 @@
 // The Seata port: accepts client connections, enforces limits on them, and closes them.
 
 import type { AddressInfo } from 'node:net'
-import { errorText } from '../../tc-core/base/errors.ts'
+import { type ErrorCode, errorText } from '../../tc-core/base/errors.ts'
 import { type Logger, RateLimited } from '../../tc-core/base/logger.ts'
 import { type ByteServer, type ByteStream, every, type Runtime } from '../../tc-core/base/runtime.ts'
 import { withDeadline } from '../../tc-core/base/timing.ts'
@@ -42,12 +42,8 @@ export class Listener implements SessionOwner {
   readonly #options: ListenerOptions
   readonly #server: ByteServer
   readonly #sessions = new Set<ClientSession>()
-  readonly #noBodyLog = new RateLimited()
-  readonly #invalidFrameLog = new RateLimited()
-  readonly #faultLog = new RateLimited()
-  readonly #idleLog = new RateLimited()
-  readonly #refusedLog = new RateLimited()
-  readonly #tooMuchHeldLog = new RateLimited()
+  /** Clients can cause these log lines, so each kind has its own rate limit. */
+  readonly #logLimits = new Map<string, RateLimited>()
   #stopSweeps: () => void = () => {}
   #sweptAt = 0
   /** Bytes of unfinished frames, including those of connections that are being closed. */
@@ -79,14 +75,24 @@ export class Listener implements SessionOwner {
     this.#options.runtime.defer(then)
   }
 
+  #log(kind: string, level: keyof Logger, fields: object, text: string): void {
+    let limit = this.#logLimits.get(kind)
+    if (!limit) this.#logLimits.set(kind, (limit = new RateLimited()))
+    limit.pass(this.now(), (held) => this.#options.logger[level]({ ...fields, held }, text))
+  }
+
+  /** Closes the connection, and logs the error. */
+  #reject(session: ClientSession, code: ErrorCode, ...details: unknown[]): void {
+    session.destroy()
+    this.#log(code, 'warn', { code, client: session.address }, errorText(code, ...details))
+  }
+
   #accept(stream: ByteStream): void {
-    const { maxClients, logger } = this.#options
-    if (this.#sessions.size >= maxClients) {
-      stream.destroy()
-      const text = errorText('SEATA_TOO_MANY_CLIENTS', maxClients)
-      return this.#refusedLog.pass(this.now(), (held) => logger.warn({ code: 'SEATA_TOO_MANY_CLIENTS', held }, text))
-    }
-    this.#sessions.add(new ClientSession(stream, this))
+    const { maxClients } = this.#options
+    if (this.#sessions.size < maxClients) return void this.#sessions.add(new ClientSession(stream, this))
+    stream.destroy()
+    const code = 'SEATA_TOO_MANY_CLIENTS'
+    this.#log(code, 'warn', { code }, errorText(code, maxClients))
   }
 
   handOver(session: ClientSession, first: Buffer): boolean {
@@ -105,24 +111,19 @@ export class Listener implements SessionOwner {
 
   headerWithoutBody(session: ClientSession, id: number): void {
     const text = 'the RM sent a header without a body, because its handler failed'
-    this.#noBodyLog.pass(this.now(), (held) => this.#options.logger.warn({ client: session.address, id, held }, text))
+    this.#log('no body', 'warn', { client: session.address, id }, text)
     this.#options.lost(session, id)
   }
 
   invalidFrame(session: ClientSession, error: FrameError): void {
-    session.destroy()
-    const fields = { code: 'SEATA_FRAME_INVALID', client: session.address }
-    const text = errorText('SEATA_FRAME_INVALID', error.message)
-    this.#invalidFrameLog.pass(this.now(), (held) => this.#options.logger.warn({ ...fields, held }, text))
+    this.#reject(session, 'SEATA_FRAME_INVALID', error.message)
   }
 
   /** The fault ends this connection and not the process, which serves others. */
   failed(session: ClientSession, error: unknown): void {
     session.destroy()
     const fields = { err: error, client: session.address }
-    this.#faultLog.pass(this.now(), (held) =>
-      this.#options.logger.error({ ...fields, held }, 'a frame could not be handled, so its connection was closed')
-    )
+    this.#log('fault', 'error', fields, 'a frame could not be handled, so its connection was closed')
   }
 
   heldChanged(bytes: number): void {
@@ -148,7 +149,7 @@ export class Listener implements SessionOwner {
     // After the process was suspended, timers run first, while the clients' bytes still wait in the sockets.
     if (late) return
     for (const session of this.#sessions) {
-      if (now - session.receivedAt >= IDLE_MS && !session.paused) this.#closeIdle(session, now)
+      if (now - session.receivedAt >= IDLE_MS && !session.paused) this.#closeIdle(session)
       else if (session.headerOnlySince > 0 && now - session.headerOnlySince >= HEADER_ONLY_MS) {
         // If the body still arrives, the frame is complete. If another frame begins instead, the reader notices it.
         session.headerOnlySince = 0
@@ -165,18 +166,14 @@ export class Listener implements SessionOwner {
     for (const session of open.sort((a, b) => of(b) - of(a))) {
       if (sum <= max) return
       const bytes = of(session)
-      const text = errorText('SEATA_TOO_MUCH_HELD', sum, what, max, bytes)
-      const fields = { code: 'SEATA_TOO_MUCH_HELD', client: session.address }
-      this.#tooMuchHeldLog.pass(this.now(), (held) => this.#options.logger.warn({ ...fields, held }, text))
-      session.destroy()
+      this.#reject(session, 'SEATA_TOO_MUCH_HELD', sum, what, max, bytes)
       sum -= bytes
     }
   }
 
-  #closeIdle(session: ClientSession, now: number): void {
+  #closeIdle(session: ClientSession): void {
     session.destroy()
-    const text = errorText('SEATA_IDLE', IDLE_MS)
-    this.#idleLog.pass(now, (held) => this.#options.logger.info({ client: session.address, held }, text))
+    this.#log('idle', 'info', { client: session.address }, errorText('SEATA_IDLE', IDLE_MS))
   }
 
   stopAccepting(): void {

@@ -50,6 +50,7 @@ export class Upstreams implements Upstream {
   readonly assignments: GroupAssignments
   readonly resources: SharedResources
   readonly #options: UpstreamsOptions
+  readonly #all: readonly (Upstream | JavaUpstream)[]
   /** `host:port` in XIDs of our nodes, also of those that were begun by gateways which are gone. */
   readonly #ownPrefixes = new Set<string>()
   /** By XID: the upstream of transactions that began here or were searched for. Null if none has it: then it goes to the upstream of its client's group. */
@@ -71,7 +72,8 @@ export class Upstreams implements Upstream {
           downstream: () => this.#downstream
         })
     )
-    const { record = null } = options
+    const { nodes, record = null } = options
+    this.#all = nodes ? [nodes, ...this.java] : this.java
     this.assignments = new GroupAssignments({ record, runtime, logger, configured: (group) => this.configured(group) })
     this.resources = new SharedResources((use, groups) => this.#checkUse(use, groups))
   }
@@ -178,7 +180,7 @@ export class Upstreams implements Upstream {
   }
 
   get #hasChoice(): boolean {
-    return this.java.length + (this.hasNodes ? 1 : 0) > 1
+    return this.#all.length > 1
   }
 
   /** Whether more than one upstream may have the transaction. A lock query of a local transaction has no XID. */
@@ -319,7 +321,7 @@ export class Upstreams implements Upstream {
   }
 
   get reachedAt(): number {
-    return Math.max(this.#options.nodes?.reachedAt ?? 0, ...this.java.map((servers) => servers.reachedAt))
+    return Math.max(0, ...this.#all.map(({ reachedAt = 0 }) => reachedAt))
   }
 
   exists(fragment: number): boolean {
@@ -328,17 +330,14 @@ export class Upstreams implements Upstream {
 
   /** Every RM is known everywhere: a transaction may call RMs whose own transactions begin elsewhere. */
   rmServes(client: Client, resourceIds: readonly string[]): void {
-    this.#options.nodes?.rmServes(client, resourceIds)
-    for (const servers of this.java) servers.rmServes(client, resourceIds)
+    for (const upstream of this.#all) upstream.rmServes(client, resourceIds)
   }
 
   rmDrops(client: Client, resourceIds: readonly string[]): void {
-    this.#options.nodes?.rmDrops(client, resourceIds)
-    for (const servers of this.java) servers.rmDrops(client, resourceIds)
+    for (const upstream of this.#all) upstream.rmDrops(client, resourceIds)
   }
 
   clientGone(client: Client): void {
-    this.#options.nodes?.clientGone(client)
-    for (const servers of this.java) servers.clientGone(client)
+    for (const upstream of this.#all) upstream.clientGone(client)
   }
 }

@@ -16,38 +16,20 @@ const WAIT_MS = 1_000
 const MAX_DATA = 1_000
 
 /** Servers that share their sessions. */
-export interface JavaSource {
+interface JavaSource {
   readonly name: string
   /** Rejects if the servers do not tell. */
   sessions(xid?: string): Promise<JavaSessions>
 }
 
-export interface JavaList {
+interface JavaList {
   readonly items: readonly TransactionDetail[]
   /** Why some are missing; empty if none are. */
   readonly reasons: readonly string[]
 }
 
+/** The list of one upstream, cached for a moment. */
 export class JavaTransactions {
-  readonly #lists: readonly CachedList[]
-
-  constructor(sources: readonly JavaSource[], clock: Clock) {
-    this.#lists = sources.map((source) => new CachedList(source, clock))
-  }
-
-  async list(): Promise<JavaList> {
-    const lists = await Promise.all(this.#lists.map((list) => list.get()))
-    return { items: lists.flatMap(({ items }) => items), reasons: lists.flatMap(({ reasons }) => reasons) }
-  }
-
-  /** Null if no server that answers has it. */
-  async find(xid: string): Promise<TransactionDetail | null> {
-    const found = await Promise.all(this.#lists.map((list) => list.find(xid)))
-    return found.find((one) => one !== null) ?? null
-  }
-}
-
-class CachedList {
   readonly #source: JavaSource
   readonly #clock: Clock
   #last: JavaList
@@ -97,6 +79,7 @@ class CachedList {
     this.#reading = null
   }
 
+  /** Null if the servers do not have it, or do not answer. */
   async find(xid: string): Promise<TransactionDetail | null> {
     const { items } = await this.get()
     const listed = items.find((one) => one.xid === xid)

@@ -21,27 +21,32 @@ const LONG_MS = 10_000
 
 export function operationsWithJava(upstreams: Upstreams, options: ClusterOperationsOptions): Operations {
   const operations = new ClusterOperations({ ...options, hasNodes: upstreams.hasNodes })
-  const sources = upstreams.java.map((servers) => {
+  const lists = upstreams.java.map((servers) => {
     const console = new JavaConsole(servers)
     const sessions = async (xid?: string) =>
       upstreams.assignments.isRetired(servers.name) ? { sessions: [], total: 0 } : console.sessions(xid)
-    return { name: servers.name, sessions }
+    return new JavaTransactions({ name: servers.name, sessions }, options.runtime)
   })
-  const java = new JavaTransactions(sources, options.runtime)
+  const list = async () => {
+    const all = await Promise.all(lists.map((one) => one.get()))
+    return { items: all.flatMap(({ items }) => items), reasons: all.flatMap(({ reasons }) => reasons) }
+  }
+  const find = async (xid: string) => (await Promise.all(lists.map((one) => one.find(xid)))).find(Boolean) ?? null
   const now = () => options.runtime.now()
   const planOf = async ({ xid }: Action): Promise<ActionPlan | null> => {
-    const found = await java.find(xid)
+    const found = await find(xid)
     return found && refusedPlan(found)
   }
   return {
     overview: async () => {
-      const [own, { items, reasons }] = await Promise.all([operations.overview(), java.list()])
+      const [own, { items, reasons }] = await Promise.all([operations.overview(), list()])
       return { ...overviewOf([own, overviewOfJava(items, now())]), ...together(own, reasons) }
     },
-    transactions: async (filter, { ended, limit, after }) => {
-      const asked = operations.transactions(filter, { ended, limit, ...(after && { after }) })
+    transactions: async (filter, paging) => {
+      const { ended, limit, after } = paging
+      const asked = operations.transactions(filter, paging)
       if (ended) return asked
-      const [own, { items, reasons }] = await Promise.all([asked, java.list()])
+      const [own, { items, reasons }] = await Promise.all([asked, list()])
       const fitting = items.filter((one) => fits(one, filter, now()))
       const rest = fitting.filter((one) => !after || compareNewest(after, one) < 0)
       const parts = [
@@ -50,7 +55,7 @@ export function operationsWithJava(upstreams: Upstreams, options: ClusterOperati
       ]
       return { ...page(parts, limit), matches: (own.matches ?? 0) + fitting.length, ...together(own, reasons) }
     },
-    transaction: async (xid) => (await operations.transaction(xid)) ?? java.find(xid),
+    transaction: async (xid) => (await operations.transaction(xid)) ?? find(xid),
     locks: (filter, limit) => operations.locks(filter, limit),
     clients: () => operations.clients(),
     plan: async (action) => (await planOf(action)) ?? operations.plan(action),

@@ -1,9 +1,11 @@
 // A connection to a ZooKeeper server, with the few requests that an entry needs. The maintained npm package for ZooKeeper has to be compiled, and the
 // others are no longer maintained.
+
 import { connect, type Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'
 import type { Address } from '../../../tc-core/base/address.ts'
 import { Reader, Writer } from '../../../tc-core/base/bytes.ts'
+import { systemRuntime } from '../../../tc-core/base/runtime.ts'
 import { REQUEST_TIMEOUT_MS } from './registry.ts'
 
 export interface Session {
@@ -167,18 +169,10 @@ export class ZooKeeperConnection {
     w.i32(0)
     content(w)
     w.setI32(0, w.written.length - 4)
-    const timer = setTimeout(
-      () => this.#fail(new Error(`no answer within ${REQUEST_TIMEOUT_MS} ms`)),
-      REQUEST_TIMEOUT_MS
-    )
-    try {
-      return await new Promise((resolve, reject) => {
-        this.#waiting.push({ resolve, reject })
-        this.#socket.write(w.written)
-      })
-    } finally {
-      clearTimeout(timer)
-    }
+    const answer = new Promise<Reader>((resolve, reject) => this.#waiting.push({ resolve, reject }))
+    this.#socket.write(w.written)
+    const fail = () => this.#fail(new Error(`no answer within ${REQUEST_TIMEOUT_MS} ms`))
+    return answer.finally(systemRuntime.timer(REQUEST_TIMEOUT_MS, fail))
   }
 
   #read(chunk: Buffer): void {

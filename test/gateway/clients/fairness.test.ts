@@ -192,7 +192,10 @@ test('a large merged request is dispatched in parts, complete and in order, and 
     request.answer(begun(request.proposed))
   }
   const messages = Array.from({ length: 40 }, (_, i) => ({
-    ...{ type: 21, xid: '10.1.1.1:8091:1', branchType: 0, resourceId: 'r' },
+    type: 21,
+    xid: '10.1.1.1:8091:1',
+    branchType: 0,
+    resourceId: 'r',
     lockKey: 't:'.padEnd(50_000 + i, '1')
   }))
   const merged = c.request({ type: 59, messages, msgIds: messages.map((_, i) => i) }, { id: 99 })

@@ -178,7 +178,9 @@ export class MovingWorld {
     })
     const log = new GroupLog({
       lane: storage.lane('groups'),
-      ...{ cluster: 'c', node: machine.host, writer: machine.id() },
+      cluster: 'c',
+      node: machine.host,
+      writer: machine.id(),
       sleep: (ms) => machine.sleep(ms),
       onTrouble: () => {},
       abandoned: () => false

@@ -75,7 +75,8 @@ export class FakeNode {
           writer: 1n,
           challenge: Buffer.alloc(0)
         },
-        ...{ name: this.name, ...this.hello }
+        name: this.name,
+        ...this.hello
       })
     })
     this.#port ||= await freePort()

@@ -289,8 +289,19 @@ test('limit: bytes that a node has not read; large requests wait, others go on, 
   const refused: string[] = []
   const request = (name: string, bytes: Buffer) =>
     links.request({
-      ...{ client: CLIENT, fragment: 0, dialect: f.LINK_DIALECT, codec: 1, bytes, start: 0, end: bytes.length },
-      ...{ proposed: '', idempotencyKey: 1n, isRetry: false, waited: 0, keep() {}, answer() {} },
+      client: CLIENT,
+      fragment: 0,
+      dialect: f.LINK_DIALECT,
+      codec: 1,
+      bytes,
+      start: 0,
+      end: bytes.length,
+      proposed: '',
+      idempotencyKey: 1n,
+      isRetry: false,
+      waited: 0,
+      keep() {},
+      answer() {},
       refuse: (reason) => void refused.push(`${name} ${reason}`)
     })
   const small = bodyOf(commit(0))

@@ -68,8 +68,19 @@ export class FakeFragments {
 
 export function summary(xid: string, begun: number): TransactionSummary {
   return {
-    ...{ xid, begun, application: 'shop', group: 'g', name: 'buy', status: 'Begin', stage: 'open', timeout: 60_000 },
-    ...{ ended: null, cause: null, branches: 0, attempts: 0, trouble: '' }
+    xid,
+    begun,
+    application: 'shop',
+    group: 'g',
+    name: 'buy',
+    status: 'Begin',
+    stage: 'open',
+    timeout: 60_000,
+    ended: null,
+    cause: null,
+    branches: 0,
+    attempts: 0,
+    trouble: ''
   }
 }
 

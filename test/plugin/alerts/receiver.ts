@@ -9,8 +9,18 @@ import type { TestContext } from '../../support/context.ts'
 export function alertOf(fields: Partial<Alert> = {}): Alert {
   const at = new Date().toISOString()
   return {
-    ...{ id: 'id', problem: 'shop/transactions', state: 'open', title: 'The title', text: 'The text', cluster: 'shop' },
-    ...{ since: at, at, subjects: [], count: 0, sender: 'n1', ...fields }
+    id: 'id',
+    problem: 'shop/transactions',
+    state: 'open',
+    title: 'The title',
+    text: 'The text',
+    cluster: 'shop',
+    since: at,
+    at,
+    subjects: [],
+    count: 0,
+    sender: 'n1',
+    ...fields
   }
 }
 
