@@ -6,10 +6,9 @@ import fp from 'fastify-plugin'
 import type { Logger } from '../tc-core/base/logger.ts'
 import { configure } from './config/config.ts'
 import type { PluginOptions } from './config/plugin-options.ts'
-import { mount } from './server/coordinator.ts'
 import { VERSION } from './system/version.ts'
 
-export type { CoordinatorHealth, GatewayHealth, Seata, SeataHealth } from './server/coordinator.ts'
+export type { CoordinatorHealth, GatewayHealth, Seata, SeataHealth } from './server/decorator.ts'
 export { transactionIds } from './telemetry/trace-ids.ts'
 
 /** All options are optional. See docs/configuration.md. */
@@ -40,7 +39,10 @@ async function seata(app: FastifyInstance, options: SeataOptions): Promise<void>
   log.info({ version: VERSION }, 'fastify-seata starts')
   // Other gateways append their paths to the prefix.
   const routes = { prefix: prefix.replace(/\/+$/, ''), logLevel, logSerializers }
-  const coordinator = await mount(app, configure(given, 'plugin'), { ...routes, log })
+  const config = configure(given, 'plugin')
+  // Only now, so that importing the plugin costs little.
+  const { mount } = await import('./server/coordinator.ts')
+  const coordinator = await mount(app, config, { ...routes, log })
   const left = () => maxWait - (performance.now() - begin)
   await within(left(), coordinator.open(), log)
   const rest = left()

@@ -5,7 +5,12 @@ import seata from 'fastify-seata'
 const app = Fastify({ logger: true })
 
 // docs/configuration.md lists the options. The coordinator listens when the app is ready.
-await app.register(seata, { port: Number(process.env.TC_PORT ?? 8091), kv: 'sqlite:./data' })
+await app.register(seata, {
+  port: Number(process.env.TC_PORT ?? 8091),
+  kv: 'sqlite:./data',
+  // The web console and the API have no login, so they stay off the app's port.
+  routesAddress: `127.0.0.1:${process.env.ROUTES_PORT ?? 7091}`
+})
 
 app.get('/clients', async () => ({ connections: app.seata.health().connections }))
 

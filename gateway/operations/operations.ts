@@ -1,58 +1,73 @@
 // What every gateway can tell operators about the whole cluster, and do for them. The HTTP API, the pages, the command line and the endpoints of Seata's
 // console all use it.
+import { list, object, oneOf, orNull, type TypeOf, text, time, whole } from '../../tc-core/base/json-schema.ts'
 import type {
   Action,
   ActionPlan,
   Actor,
   Cursor,
-  FragmentOverview,
-  LockDetail,
   LockFilter,
   TransactionDetail,
-  TransactionFilter,
-  TransactionSummary
+  TransactionFilter
 } from '../../tc-core/link/operator.ts'
+import { FRAGMENT_OVERVIEW, LOCK, SUMMARY } from '../../tc-core/link/operator.ts'
 
-/** Part of each list: the fragments that did not answer, so that their transactions are missing. */
-export interface Incomplete {
-  readonly unavailable: readonly number[]
-  /** Why they did not answer, for people. */
-  readonly reasons?: readonly string[]
+const incomplete = {
+  unavailable: list(whole('Number of a fragment'), 'Fragments that did not answer. What they know is missing here')
 }
+const reasons = { reasons: list(text('A reason'), 'Why they did not answer') }
+export type Incomplete = Pick<LockPage, 'unavailable' | 'reasons'>
 
-export interface TransactionPage extends Incomplete {
-  /** The newest first. */
-  readonly items: readonly TransactionSummary[]
-  /** How many fit, on all pages; null if that is not known, as for ended ones. */
-  readonly matches: number | null
-  /** Where the next page begins; null if this is the last one. */
-  readonly next: Cursor | null
-}
+export const OVERVIEW = object(
+  { ...FRAGMENT_OVERVIEW.properties, ...incomplete },
+  'The state of all transactions',
+  reasons
+)
 
-export interface LockPage extends Incomplete {
-  readonly items: readonly LockDetail[]
-  readonly matches: number
-}
+export const PAGE = object(
+  {
+    items: list(SUMMARY, 'The newest first'),
+    matches: orNull(whole('How many fit, on all pages; null for ended ones')),
+    next: orNull(text('Value of `after` for the next page; null if this is the last one')),
+    ...incomplete
+  },
+  'A page of transactions',
+  reasons
+)
+/** The API turns the cursor into a text. */
+export type TransactionPage = Omit<TypeOf<typeof PAGE>, 'next'> & { readonly next: Cursor | null }
 
-/** A connected client. TM and RM of one process have a connection each. */
-export interface ClientView {
-  readonly gateway: string
-  readonly application: string
-  readonly group: string
-  readonly address: string
-  readonly role: 'TM' | 'RM'
-  /** Of Seata's client; empty if it did not say. */
-  readonly version: string
-  readonly resources: readonly string[]
-  /** Requests and phase-two calls without an answer. */
-  readonly requests: number
-  readonly calls: number
-  /** Unix ms. */
-  readonly since: number
-}
+export const LOCKS = object(
+  { items: list(LOCK, 'Locked rows'), matches: whole('How many fit'), ...incomplete },
+  'Locked rows',
+  reasons
+)
+export type LockPage = TypeOf<typeof LOCKS>
+
+const client = object(
+  {
+    gateway: text('Name of the gateway'),
+    application: text('Name of the application'),
+    group: text('Its transaction group'),
+    address: text('ip:port'),
+    role: oneOf(['TM', 'RM'], 'TM: it begins transactions. RM: it does the work of branches'),
+    version: text("Version of Seata's client; empty if it did not say"),
+    resources: list(text('Id of a resource'), 'Resources that it serves, as RM'),
+    requests: whole('Requests that wait for an answer'),
+    calls: whole('Phase-two calls that it has not answered'),
+    since: time('When it connected')
+  },
+  'A connected client. TM and RM of one process have a connection each'
+)
+export type ClientView = TypeOf<typeof client>
+
+export const CLIENTS = object(
+  { items: list(client, 'Connected clients'), unavailable: list(text('Name'), 'Gateways that did not answer') },
+  'The clients of all gateways'
+)
 
 export interface Operations {
-  overview(): Promise<FragmentOverview & Incomplete>
+  overview(): Promise<TypeOf<typeof OVERVIEW>>
   /** @param ended the ended transactions, from the history */
   transactions(
     filter: TransactionFilter,
@@ -62,7 +77,7 @@ export interface Operations {
   transaction(xid: string): Promise<TransactionDetail | null>
   locks(filter: LockFilter, limit: number): Promise<LockPage>
   /** The clients of all gateways. */
-  clients(): Promise<{ readonly items: readonly ClientView[]; readonly unavailable: readonly string[] }>
+  clients(): Promise<TypeOf<typeof CLIENTS>>
   plan(action: Action): Promise<ActionPlan>
   /** The plan that was carried out; or, with `refused`, why it was not. */
   act(action: Action, actor: Actor): Promise<ActionPlan>

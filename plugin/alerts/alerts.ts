@@ -32,8 +32,6 @@ export interface AlertsOptions {
   readonly console: () => string
   readonly logger: Logger
   readonly runtime?: Runtime
-  /** Stops the timers of the source. */
-  close?(): void
 }
 
 export function problemFamily(open: () => readonly Kind[]): Family {
@@ -117,7 +115,6 @@ export class Alerts {
   close(): void {
     this.#stop()
     this.#options.webhook?.close()
-    this.#options.close?.()
   }
 }
 

@@ -1,65 +1,86 @@
-// Creates the alerts of a process, from its options and what it can see.
+// The alerts of a process, as a feature: from its options and what it can see.
+import type { FastifyInstance } from 'fastify'
 import type { Logger } from '../../tc-core/base/logger.ts'
 import type { StoreAnswers } from '../../tc-core/replica/common/store-answers.ts'
-import { type Backend, ownFragments } from '../backend/backend-port.ts'
+import type { Family } from '../../tc-core/telemetry/metrics.ts'
+import type { Backend } from '../backend/backend-port.ts'
 import type { LedFragments } from '../backend/led-overviews.ts'
 import type { Config } from '../config/config.ts'
+import type { Shutdown } from '../system/shutdown.ts'
 import { type AlertSource, Alerts } from './alerts.ts'
-import { GatewaySource, type GatewaySourceOptions } from './gateway-source.ts'
-import { NodeSource, type NodeSourceOptions } from './node-source.ts'
+import type { GatewaySourceOptions } from './gateway-source.ts'
+import type { NodeSourceOptions } from './node-source.ts'
 import { processSource } from './process-source.ts'
+import { logStuck } from './stuck-log.ts'
 import { TroubledTransactions } from './transactions.ts'
 
-interface Common {
+interface AlertsContext {
+  readonly name: string
   readonly config: Config
   readonly logger: Logger
   readonly led: LedFragments
+  readonly families: Family[]
+  readonly shutdown: Shutdown
 }
 
-export function alertsOfNode(
-  options: Common & { readonly name: string; readonly node: NodeSourceOptions['node']; readonly answers: StoreAnswers }
-): Promise<Alerts> {
-  const { name, node, answers, config, led } = options
-  const transactions = new TroubledTransactions(led)
+interface NodeContext extends AlertsContext {
+  readonly node: NodeSourceOptions['node']
+  readonly storeAnswers: StoreAnswers
+}
+
+interface GatewayContext extends AlertsContext {
+  readonly backend: Backend
+  readonly others: GatewaySourceOptions['others']
+  /** Of this process; empty if it has none. */
+  readonly consoleUrl: () => string
+}
+
+export async function nodeAlerts(_scope: FastifyInstance, context: NodeContext): Promise<void> {
+  const { name, node, storeAnswers: answers, config } = context
+  const { NodeSource } = await import('./node-source.ts')
   const starting = () => (node.health.members.some((member) => member.name === name) ? null : node.health.trouble)
+  const store = { answers, starting, since: performance.now() }
   const source = new NodeSource({
-    ...{ node, transactions, store: { answers, starting, since: performance.now() } },
+    node,
+    transactions: watchTransactions(context),
+    store,
     sends: config.alertUrl !== ''
   })
-  return alertsOf(options, { name, source, console: () => config.consoleUrl, close: () => transactions.close() })
+  await startAlerts(context, source, () => '')
 }
 
-/** @param console the address of the web console of this process; empty if it has none */
-export function alertsOfCoordinator(
-  options: Common & {
-    readonly backend: Backend
-    readonly others: GatewaySourceOptions['others']
-    readonly console: () => string
+export async function gatewayAlerts(_scope: FastifyInstance, context: GatewayContext): Promise<void> {
+  const { name, backend, others, consoleUrl } = context
+  const { local, nodes } = backend
+  if (!local) {
+    const { GatewaySource } = await import('./gateway-source.ts')
+    return startAlerts(context, new GatewaySource({ name, nodes, others }), consoleUrl)
   }
-): Promise<Alerts> {
-  const { backend, others, console, led, config } = options
-  const { name, storeAnswers: answers } = backend
-  const transactions = new TroubledTransactions(led)
-  const fragments = () => ownFragments(backend.health())
+  const fragments = () => local.health.fragments
   const starting = () => (fragments().length === 0 ? (backend.troubles()[0] ?? null) : null)
-  const nodes = () => {
-    const health = backend.health()
-    return 'nodes' in health ? health.nodes : []
-  }
-  const source = answers
-    ? processSource({ fragments, transactions, store: { answers, starting, since: performance.now() } })
-    : new GatewaySource({ name, nodes, others })
-  return alertsOf(options, {
-    ...{ name, source, console: () => config.consoleUrl || console() },
-    close: () => transactions.close()
-  })
+  const store = { answers: local.storeAnswers, starting, since: performance.now() }
+  await startAlerts(context, processSource({ fragments, transactions: watchTransactions(context), store }), consoleUrl)
 }
 
-async function alertsOf(
-  { config, logger }: Common,
-  own: { name: string; source: AlertSource; console: () => string; close: () => void }
-): Promise<Alerts> {
+function watchTransactions({ led, logger, shutdown }: AlertsContext): TroubledTransactions {
+  const transactions = new TroubledTransactions(led)
+  shutdown.add('background', logStuck({ ...led, logger }))
+  shutdown.add('background', () => transactions.close())
+  return transactions
+}
+
+async function startAlerts(context: AlertsContext, source: AlertSource, consoleUrl: () => string): Promise<void> {
+  const { name, config, logger } = context
   const { cluster, alertUrl: url, alertFormat: format, alertSecret: secret } = config
   const webhook = url === '' ? null : new (await import('./webhook.ts')).Webhook({ url, format, secret, logger })
-  return new Alerts({ ...own, cluster, webhook, logger })
+  const alerts = new Alerts({
+    name,
+    cluster,
+    source,
+    console: () => config.consoleUrl || consoleUrl(),
+    webhook,
+    logger
+  })
+  context.families.push(...alerts.families)
+  context.shutdown.add('background', () => alerts.close())
 }

@@ -1,11 +1,10 @@
 // What a gateway needs of whatever stands behind it.
 
-import type { FastifyInstance } from 'fastify'
+import type { FastifyPluginAsync } from 'fastify'
 import type { JavaServerState } from '../../gateway/java/java-upstream.ts'
 import type { LinkState } from '../../gateway/nodes/links.ts'
 import type { ClusterOperationsOptions } from '../../gateway/operations/cluster-operations.ts'
 import type { Operations } from '../../gateway/operations/operations.ts'
-import type { Audit } from '../../tc-core/base/audit.ts'
 import type { GatewayAddress, Upstream } from '../../tc-core/link/contract.ts'
 import type { GroupRecord } from '../../tc-core/link/group-state.ts'
 import type { MissingReplicas } from '../../tc-core/link/link-frames.ts'
@@ -13,7 +12,7 @@ import type { NodeHealth } from '../../tc-core/node/single-node.ts'
 import type { StoreAnswers } from '../../tc-core/replica/common/store-answers.ts'
 import type { Family } from '../../tc-core/telemetry/metrics.ts'
 import type { HttpAddress } from '../http/http-address.ts'
-import type { NoteChange } from './change.ts'
+import type { RouteRecorders } from './change.ts'
 
 /** The health of a gateway's links to nodes. */
 export interface ClusterHealth {
@@ -49,12 +48,19 @@ export interface Backend {
   /** Returns the address of a node's HTTP server; null if the node runs in this process. */
   readonly httpOf: ((node: string) => string | undefined) | null
   readonly families: readonly Family[]
-  /** Whether the store answers; undefined if there is none. */
-  readonly storeAnswers?: StoreAnswers | undefined
-  /** Adds HTTP routes of its own. `note` is told what people have changed with them, and `audit` also what they have tried. */
-  routes?(app: FastifyInstance, note: NoteChange, audit: Audit): void
   /** What operators can see and do. Default: ClusterOperations, which knows only our own nodes. */
   operations?(options: ClusterOperationsOptions): Operations
+  /** The node in this process; null if there is none. */
+  readonly local: { readonly health: NodeHealth; readonly storeAnswers: StoreAnswers } | null
+  /** The nodes in other processes. */
+  nodes(): readonly (LinkState & { readonly http: string | undefined })[]
+  leaders(): ClusterHealth['fragments']
+  /** The version of the protocol between processes; null if there are none. */
+  protocol(): number | null
+  /** The upstream of each transaction group that was moved, if groups can move. */
+  movedGroups?(): Map<string, string> | null
+  /** HTTP routes of its own. */
+  readonly routes?: FastifyPluginAsync<RouteRecorders> | undefined
   /** The gateway listens. Called before `start`, and again when the app listens. */
   join?(http: HttpAddress): void
   /** Opens the store, if there is one. */
@@ -77,7 +83,6 @@ export interface NodesBackend extends Backend {
   readonly record: GroupRecord
 }
 
-/** The fragments of this process. Behind a gateway, the nodes have them. */
-export function ownFragments(health: NodeHealth | ClusterHealth): NodeHealth['fragments'] {
-  return 'nodes' in health ? [] : health.fragments
+export function reachableNodes(backend: Pick<Backend, 'nodes'>): { name: string; http: string }[] {
+  return backend.nodes().flatMap(({ node, up, http }) => (up && http ? { name: node, http } : []))
 }

@@ -1,4 +1,8 @@
 // A change of the cluster or of a transaction, as the list of events has it.
+import type { Audit } from '../../tc-core/base/audit.ts'
+
+/** The path on every gateway, below the prefix of its routes, and on every node. */
+export const EVENTS_PATH = '/api/v1/events'
 
 export const EVENTS = {
   action: ['retry', 'pause', 'resume', 'rollback', 'mark', 'give-up', 'release'],
@@ -23,3 +27,11 @@ export interface Change {
 
 /** Is told what somebody has changed. */
 export type NoteChange = (change: Change, by: string) => void
+
+/** Where routes record what people do. */
+export interface RouteRecorders {
+  /** For the list of events: what they have changed. */
+  readonly note: NoteChange
+  /** Also what they have tried. */
+  readonly audit: Audit
+}

@@ -1,4 +1,5 @@
 // Lets a gateway with our own nodes and Java servers behind it move transaction groups between them.
+
 import { randomUUID } from 'node:crypto'
 import { readFileSync, readlinkSync } from 'node:fs'
 import type { FastifyInstance } from 'fastify'
@@ -8,12 +9,13 @@ import { HttpPeer } from '../../gateway/migration/http-peer.ts'
 import type { Survey } from '../../gateway/migration/move-plan.ts'
 import { type GatewayPeer, Mover } from '../../gateway/migration/mover.ts'
 import type { Upstreams } from '../../gateway/migration/upstreams.ts'
-import { type Audit, NO_AUDIT } from '../../tc-core/base/audit.ts'
+import { NO_AUDIT } from '../../tc-core/base/audit.ts'
 import { every, systemRuntime } from '../../tc-core/base/runtime.ts'
+import { withDeadline } from '../../tc-core/base/timing.ts'
 import type { Upstream } from '../../tc-core/link/contract.ts'
 import { type GroupRecord, type MovingGateway, NODES } from '../../tc-core/link/group-state.ts'
 import type { HttpAddress } from '../http/http-address.ts'
-import type { NoteChange } from './change.ts'
+import type { NoteChange, RouteRecorders } from './change.ts'
 import { groupRoutes } from './group-routes.ts'
 
 export interface GroupMovesOptions {
@@ -92,13 +94,20 @@ export class GroupMoves {
     return new HttpPeer(gateway, this.#options.key, this.#network)
   }
 
-  /** @param note is told who has moved a group */
-  routes(app: FastifyInstance, note: NoteChange, audit: Audit): void {
+  routes(scope: FastifyInstance, { note, audit }: RouteRecorders): Promise<void> {
     this.#note = note
     this.#audit = audit
     const { upstreams, key } = this.#options
     const { assignments, resources } = upstreams
-    groupRoutes(app, { key, audit, id: this.#id, assignments, resources, mover: this.#mover, peer: this.#self })
+    return groupRoutes(scope, {
+      key,
+      audit,
+      id: this.#id,
+      assignments,
+      resources,
+      mover: this.#mover,
+      peer: this.#self
+    })
   }
 
   join({ url, localUrl }: HttpAddress): void {
@@ -134,7 +143,7 @@ export class GroupMoves {
   async leave(): Promise<void> {
     this.#stopTelling()
     const left = this.#options.record.change({ kind: 'gateway-gone', id: this.#id }).catch(() => {})
-    await Promise.race([left, systemRuntime.sleep(LEAVE_MS)])
+    await withDeadline(systemRuntime, LEAVE_MS, left)
   }
 }
 

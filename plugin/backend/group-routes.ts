@@ -16,26 +16,30 @@ import {
 import type { GatewayPeer, MoveRequest, Mover } from '../../gateway/migration/mover.ts'
 import type { News, SharedResources } from '../../gateway/migration/shared-resources.ts'
 import { type Audit, failed, MAX_REASON } from '../../tc-core/base/audit.ts'
+import { flag, list, number, object, text, whole } from '../../tc-core/base/json-schema.ts'
 import { safeJson } from '../../tc-core/base/one-line.ts'
 import type { GroupState } from '../../tc-core/link/group-state.ts'
 import { withBody } from '../http/body.ts'
 import { actorOf, addressOf, requireKey } from '../http/caller.ts'
+import { about, needs } from '../http/route-options.ts'
 
 const TEXTS = { type: 'array', items: { type: 'string' } } as const
 const MOVE = {
   type: 'object',
+  description: 'The move',
   required: ['groups', 'to'],
   properties: {
-    groups: { ...TEXTS, minItems: 1 },
-    to: { type: 'string' },
-    patience: { type: 'number', minimum: 0, maximum: MAX_PATIENCE_MS, default: 10_000 },
-    quietBelow: { type: 'number', minimum: 0, default: 0 },
-    dryRun: { type: 'boolean', default: false },
-    gone: { ...TEXTS, default: [] },
-    by: { type: 'string', maxLength: 100 },
-    reason: { type: 'string', maxLength: MAX_REASON }
+    groups: list(text('Name'), 'The groups', { minItems: 1 }),
+    to: text('nodes, or the name of an upstream with Java servers'),
+    patience: number('How long new transactions may wait (ms)', { maximum: MAX_PATIENCE_MS, default: 10_000 }),
+    quietBelow: number('Wait until no transaction has been open for longer than this (ms)', { default: 0 }),
+    dryRun: flag('Only say what would be done', { default: false }),
+    gone: list(text('Name'), 'Gateways that have ended for good', { default: [] }),
+    by: text('Who acts', { maxLength: 100 }),
+    reason: text('Why, for the audit log', { maxLength: MAX_REASON })
   }
 } as const
+const PROGRESS = text('A line of JSON for each step, with `progress`, or `refused` if the move was not made')
 const ADOPT = {
   type: 'object',
   required: ['state'],
@@ -51,6 +55,20 @@ const SURVEY = { type: 'object', properties: { id: { type: 'string' } } } as con
 const PAIRS = { type: 'array', items: { ...TEXTS, minItems: 2, maxItems: 2 } } as const
 const NEWS = { type: 'object', required: ['uses', 'foreign'], properties: { uses: PAIRS, foreign: PAIRS } } as const
 
+const GROUP = { group: text('Name of the group'), upstream: text('Where its transactions begin') }
+const GROUPS = object(
+  {
+    upstreams: list(
+      object({ name: text('Its name'), groups: list(text('Name'), 'Groups that belong to it') }, 'An upstream'),
+      'Our own nodes and Java servers'
+    ),
+    moved: list(object(GROUP, 'A group'), 'Groups that were moved'),
+    move: { description: 'The move that is under way; null if there is none' },
+    waiting: whole('Begins that are held back by a move')
+  },
+  'Where the transactions of each group begin'
+)
+
 export interface GroupRoutesOptions {
   readonly key: string
   /** Is told of moves that were refused. */
@@ -64,9 +82,9 @@ export interface GroupRoutesOptions {
   readonly peer: GatewayPeer
 }
 
-export function groupRoutes(app: FastifyInstance, options: GroupRoutesOptions): void {
+export async function groupRoutes(app: FastifyInstance, options: GroupRoutesOptions): Promise<void> {
   const { key, audit, id, assignments, resources, mover, peer } = options
-  app.get('/groups', async () => ({
+  app.get('/groups', { ...needs('viewer'), schema: about(GROUPS.description, GROUPS, 'groups') }, async () => ({
     upstreams: (await peer.survey()).upstreams.map(([name, groups]) => ({ name, groups })),
     moved: assignments.state?.places.map(([group, upstream]) => ({ group, upstream })) ?? [],
     move: assignments.state?.move ?? null,
@@ -74,7 +92,12 @@ export function groupRoutes(app: FastifyInstance, options: GroupRoutesOptions): 
   }))
   app.register(async (scope) => {
     scope.addHook('onRequest', requireKey(key))
-    scope.post(MOVE_PATH, withBody({ schema: MOVE, bytes: BODY_BYTES }), async (incoming, reply) => {
+    const admin = (schema: object, bytes?: number) => ({ ...needs('admin'), ...withBody({ schema, bytes }) })
+    const schema = {
+      ...about('Moves transaction groups between our own nodes and Java servers', PROGRESS, 'groups'),
+      body: MOVE
+    }
+    scope.post(MOVE_PATH, { ...admin(MOVE, BODY_BYTES), schema }, async (incoming, reply) => {
       reply.type('application/x-ndjson')
       const given = incoming.body as MoveRequest
       const request = { ...given, by: actorOf(incoming, given.by), from: addressOf(incoming) }
@@ -91,11 +114,11 @@ export function groupRoutes(app: FastifyInstance, options: GroupRoutesOptions): 
           ? undefined
           : reply.code(NOT_ME).send({ error: 'another gateway has this address now' })
       )
-      peers.post(SURVEY_PATH, withBody({ schema: SURVEY }), () => peer.survey())
-      peers.post(ADOPT_PATH, withBody({ schema: ADOPT, bytes: BODY_BYTES }), async ({ body }) => ({
+      peers.post(SURVEY_PATH, admin(SURVEY), () => peer.survey())
+      peers.post(ADOPT_PATH, admin(ADOPT, BODY_BYTES), async ({ body }) => ({
         isQuiet: await peer.adopt((body as { state: GroupState }).state)
       }))
-      peers.post(NEWS_PATH, withBody({ schema: NEWS, bytes: BODY_BYTES }), async ({ body }) => {
+      peers.post(NEWS_PATH, admin(NEWS, BODY_BYTES), async ({ body }) => {
         resources.hear(body as News)
         return {}
       })

@@ -77,7 +77,11 @@ function combine(
   const fromFile = optionsOf(sources, { command, has: (option) => names.has(option) })
   for (const [key, { value, from }] of fromFile.values) {
     // One file may serve several commands, so options of other commands are ignored.
-    if (names.has(key) || OPTIONS.some((option) => option.key === key && !options.includes(option))) continue
+    if (
+      names.has(key) ||
+      OPTIONS.some((option) => option.key === key && option.of?.length && !options.includes(option))
+    )
+      continue
     given[key] = value
     names.set(key, from)
   }

@@ -58,10 +58,10 @@ function saveCompiledCode(): void {
 async function runCoordinator(config: Config, app: FastifyInstance): Promise<string> {
   // Loaded here because a node needs no gateway and starts with a third fewer modules without it.
   const { mount } = await import('../server/coordinator.ts')
-  saveCompiledCode()
   const { httpPort, logLevel, workers, ...options } = config
-  const coordinator = await mount(app, configure(options, 'plugin'))
-  leadToConsole(app)
+  const coordinator = await mount(app, configure(options, 'plugin'), { isCommand: true })
+  saveCompiledCode()
+  leadToConsole(app, config)
   await listen(app, config.host, httpPort, coordinator.tls)
   await coordinator.open()
   await coordinator.start()

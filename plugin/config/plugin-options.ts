@@ -6,6 +6,10 @@ export type PluginOptions = {
   host?: string
   /** Port for Seata clients. 0 takes a free port. Allowed: a whole number, 0 to 65535. Default: `8091`. */
   port?: Integer
+  /** The groups of HTTP routes that are served. `console` includes `api`. See the plugin (docs/plugin.md#routes). Allowed: all, none, or some of health,metrics,discovery,api,console. Default: `all`. */
+  routes?: Choices<'all' | 'none' | 'health' | 'metrics' | 'discovery' | 'api' | 'console'>
+  /** Serves the HTTP routes at an address of their own, and adds none to the app. The port 0 takes a free one. Allowed: HOST:PORT. */
+  routesAddress?: string
   /** Name of this process. The name of a node must be unique in the cluster and stay the same after a restart. Default: the host name. Allowed: up to 64 letters, digits, dots, dashes and underscores. */
   name?: string
   /** Link addresses of one or more nodes; the gateway learns the others from them. With this option the plugin is a gateway and has no store. Allowed: HOST:PORT,HOST:PORT,…. */

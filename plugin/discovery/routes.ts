@@ -1,8 +1,12 @@
 // Seata's discovery over HTTP, for clients with `registry.type: raft`.
+
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { DEFAULT_GROUP, type DiscoveryGroups } from '../../gateway/discovery/groups.ts'
 import type { Metadata } from '../../gateway/discovery/metadata.ts'
-import { FORM_TYPE, JSON_TYPE, useBodyParsers, withBody } from '../http/body.ts'
+import { list, object, oneOf, text, whole } from '../../tc-core/base/json-schema.ts'
+import { FORM_TYPE, JSON_TYPE, withBody } from '../http/body.ts'
+import { ERROR, needs, neverCache } from '../http/route-options.ts'
+import type { Shutdown } from '../system/shutdown.ts'
 
 /** The duration of a watch, as in Java (ms). Java's clients give up after 30 s. */
 const WATCH_MS = 28_000
@@ -18,28 +22,65 @@ function clientOf(ip: string): string {
 type Terms = Readonly<Record<string, string | undefined>>
 type WatchRequest = FastifyRequest<{ Querystring: Terms; Body: Terms }>
 
-const WATCH_QUERY = { type: 'object', maxProperties: 1_000 } as const
-const TERMS = { ...WATCH_QUERY, additionalProperties: { type: 'string' } } as const
+const WATCH_QUERY = { type: 'object', properties: {}, maxProperties: 1_000 } as const
+const TERMS = { ...WATCH_QUERY, description: 'GROUP=TERM', additionalProperties: text('Last known term') } as const
 /** Java's client sends about 30 bytes for each group. */
 const WATCH_BODY = withBody({ schema: TERMS, bytes: 16 * 1024, types: [FORM_TYPE, JSON_TYPE], isOptional: true })
 /** A watch keeps its URL and headers in memory while it waits. Each name and value counts with its overhead. */
 const MAX_WATCH_HEAD_BYTES = 8 * 1024
 const STRING_OVERHEAD_BYTES = 32
-const CLUSTER_QUERY = { type: 'object', properties: { group: { type: 'string' } } } as const
 
-/**
- * `GET /metadata/v1/cluster?group=` and `POST /metadata/v1/watch` with `<group>=<term>` in a form. The Seata port may serve them too.
- * `GET /metadata/v1/groups` is not of Seata.
- */
-export function metadataRoutes(
-  app: FastifyInstance,
-  metadata: Metadata,
-  groups: DiscoveryGroups,
-  seataPort?: number
-): void {
-  const cluster = { schema: { querystring: CLUSTER_QUERY } }
-  app.get<{ Querystring: { group?: string } }>('/metadata/v1/cluster', cluster, (request, reply) => {
-    reply.header('cache-control', 'no-store')
+const ENDPOINT = object({ host: text('Host name or IP address'), port: whole('Port') }, 'An address')
+const DISCOVERY = object(
+  {
+    nodes: list(
+      object(
+        {
+          control: ENDPOINT,
+          transaction: ENDPOINT,
+          group: text('The group of the request'),
+          role: oneOf(['LEADER', 'FOLLOWER', 'LEARNER'], 'Clients connect to the LEADER')
+        },
+        'A gateway'
+      ),
+      'The gateways'
+    ),
+    storeMode: text('raft'),
+    term: whole('Grows with every change')
+  },
+  'Where clients connect'
+)
+
+const CLUSTER_SCHEMA = {
+  summary: 'Where Seata clients with discovery find the coordinator',
+  tags: ['clients'],
+  querystring: { type: 'object', properties: { group: text('Transaction group') } },
+  response: { 200: DISCOVERY, 503: ERROR }
+}
+const WATCH_SCHEMA = {
+  summary: 'Waits until that changes. The body is a form with the group and the last known term',
+  tags: ['clients'],
+  consumes: [FORM_TYPE],
+  body: TERMS,
+  querystring: WATCH_QUERY,
+  response: { 200: text('It has changed'), 304: text('Nothing has changed') }
+}
+
+export interface DiscoveryOptions {
+  readonly metadata: Metadata
+  readonly groups: DiscoveryGroups
+  readonly shutdown: Shutdown
+  /** The Seata port may serve these routes too. */
+  readonly seataPort?: number
+}
+
+/** `GET /metadata/v1/groups` is not of Seata. */
+export async function discoveryRoutes(scope: FastifyInstance, options: DiscoveryOptions): Promise<void> {
+  const { metadata, groups, seataPort } = options
+  options.shutdown.add('withdraw', () => metadata.close())
+  neverCache(scope)
+  const cluster = { ...needs('discovery'), schema: CLUSTER_SCHEMA }
+  scope.get<{ Querystring: { group?: string } }>('/metadata/v1/cluster', cluster, (request, reply) => {
     // Java clients up to 2.4 fail on an empty list.
     if (!metadata.open) return reply.code(503).send({ error: 'this gateway is not ready yet' })
     const { group = '' } = request.query
@@ -48,25 +89,21 @@ export function metadataRoutes(
     const overSeataPort = seataPort !== undefined && request.socket.localPort === seataPort
     return reply.send(metadata.cluster(group, clientOf(request.ip), overSeataPort))
   })
-  app.get('/metadata/v1/groups', (_request, reply) => {
-    reply.header('cache-control', 'no-store')
+  scope.get('/metadata/v1/groups', needs('viewer'), () => {
     const { names, areListed, transactionGroups } = groups
-    return reply.send({ groups: names, others: areListed ? 'refused' : 'served', transactionGroups })
+    return { groups: names, others: areListed ? 'refused' : 'served', transactionGroups }
   })
-  app.register(async (scope) => {
-    useBodyParsers(scope)
-    const options = { ...WATCH_BODY, schema: { body: TERMS, querystring: WATCH_QUERY } }
-    scope.post('/metadata/v1/watch', options, (request: WatchRequest, reply) => {
-      if (headBytesOf(request) > MAX_WATCH_HEAD_BYTES)
-        return reply.code(431).send({ error: `the URL and the headers may have ${MAX_WATCH_HEAD_BYTES} bytes` })
-      const { known, ms } = readWatch(request, groups)
-      // Thousands of requests wait at a time, so they do not keep what was parsed.
-      request.body = request.query = {}
-      return new Promise<FastifyReply>((resolve) => {
-        const cancel = metadata.watch(known, ms, (changed) => resolve(reply.code(changed ? 200 : 304).send()))
-        // Not of the request, which is closed as soon as its body is read.
-        reply.raw.once('close', cancel)
-      })
+  const watch = { ...needs('discovery'), ...WATCH_BODY, schema: WATCH_SCHEMA }
+  scope.post('/metadata/v1/watch', watch, (request: WatchRequest, reply) => {
+    if (headBytesOf(request) > MAX_WATCH_HEAD_BYTES)
+      return reply.code(431).send({ error: `the URL and the headers may have ${MAX_WATCH_HEAD_BYTES} bytes` })
+    const { known, ms } = readWatch(request, groups)
+    // Thousands of requests wait at a time, so they do not keep what was parsed.
+    request.body = request.query = {}
+    return new Promise<FastifyReply>((resolve) => {
+      const cancel = metadata.watch(known, ms, (changed) => resolve(reply.code(changed ? 200 : 304).send()))
+      // Not of the request, which is closed as soon as its body is read.
+      reply.raw.once('close', cancel)
     })
   })
 }

@@ -3,6 +3,9 @@ import type { FastifyReply, FastifyRequest } from 'fastify'
 import { isAuthorized } from '../../gateway/http/signature.ts'
 import { formatAddress } from '../../tc-core/base/address.ts'
 
+/** Only pages of this server can send it: for others, browsers ask first, and get no permission. */
+export const PAGE_HEADER = 'x-seata-page'
+
 /** Each role may do what the ones before it may. */
 export const ROLES = ['viewer', 'operator', 'admin'] as const
 export type Role = (typeof ROLES)[number]
@@ -65,13 +68,13 @@ export function pathOf({ url }: FastifyRequest): string {
 declare module 'fastify' {
   interface FastifyContextConfig {
     /** The route passes its requests on to a node. */
-    isForwardedToNode?: boolean
+    seataForwarded?: boolean
   }
 }
 
 /** What a request to `/nodes/NAME/…` asks of the node, as the router has read it; null if it is for this process. Exactly this path is forwarded. */
 export function pathAtNode({ routeOptions, params }: FastifyRequest): string | null {
-  if (!routeOptions.config.isForwardedToNode) return null
+  if (!routeOptions.config.seataForwarded) return null
   const { '*': rest = '' } = params as { '*'?: string }
   return `/${rest.split('/').map(encodeURIComponent).join('/')}`
 }

@@ -1,8 +1,10 @@
 // How the API checks requests and reports errors. It does not depend on what the app has set for its own routes, and it refuses unknown fields: a
 // misspelt filter would otherwise fit all transactions.
+
 import { Ajv, type ErrorObject, type ValidateFunction } from 'ajv'
 import type { FastifyInstance, FastifySchemaValidationError } from 'fastify'
 import { NotAnswered, type Unanswered } from '../../gateway/operations/not-answered.ts'
+import { neverCache } from './route-options.ts'
 
 const options = { useDefaults: true, strict: false, validateSchema: false } as const
 const bodies = new Ajv(options)
@@ -27,8 +29,7 @@ export function useValidation(scope: FastifyInstance): void {
   scope.setValidatorCompiler(({ schema, httpPart }) =>
     httpPart === 'body' ? checkOf(bodies, schema as object) : checkOfTexts(schema as object)
   )
-  // The schemas of answers are only for the documentation.
-  scope.setSerializerCompiler(() => JSON.stringify)
+  neverCache(scope)
   scope.setSchemaErrorFormatter((errors, part) => new Refused(400, textOf(errors, part)))
   scope.setErrorHandler((error: Error & { statusCode?: number }, request, reply) => {
     const status = error instanceof NotAnswered ? STATUS[error.reason] : (error.statusCode ?? 500)

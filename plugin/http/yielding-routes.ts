@@ -1,68 +1,74 @@
-// Lets routes yield to those that the app has itself, whether they were added before or after. So an app still starts, and answers as it did, when a new
-// version of the plugin brings further routes.
+// Lets our routes yield to those of the app, whether they were added before or after. So the app starts, and answers as it did without the plugin.
 import type { FastifyInstance, RouteOptions } from 'fastify'
+import type { Logger } from '../../tc-core/base/logger.ts'
 import { belowPrefix } from './route-name.ts'
 
-/** Routes that were not in 0.1. All others are the plugin's since then, and an app that has one of them does not start. */
-const NEW = /^\/(ui|api\/v1|metadata\/v1\/(groups|changeCluster))(\/|$)/
+/** These yield to every route of the app that matches. The others have been ours since 0.1, and yield only to a route with the same path. */
+const YIELDS_TO_PATTERNS = /^\/(ui|api\/v1|metadata\/v1\/(groups|changeCluster))(\/|$)/
 
-/** Belongs to one route. */
-interface Turn {
+/** Fastify finds a route with a constraint before one without, if the constraint matches. Ours matches any request until the route yields. */
+interface Constraint {
   yields: boolean
 }
 
-/** Fastify finds a route with a constraint before one without, if the constraint matches. Ours matches any request until the route yields. */
 const NAME = 'seataRoute'
-const REQUEST = 'any'
+const ANY_REQUEST = 'any'
 const STRATEGY = {
   name: NAME,
-  deriveConstraint: () => REQUEST,
+  deriveConstraint: () => ANY_REQUEST,
   storage: () => {
     /** Which of the routes with one path have this constraint, as a bitmap. */
     const routes = new Map<unknown, number>()
     return {
-      set: (turn: unknown, bits: unknown) => void routes.set(turn, bits as number),
-      // biome-ignore lint/suspicious/noExplicitAny: the router's types expect a handler here, but it stores bitmaps
-      get: (wanted: unknown): any => {
-        if (wanted !== REQUEST) return routes.get(wanted)
+      set: (constraint: unknown, bits: unknown) => void routes.set(constraint, bits as number),
+      get: (wanted: unknown) => {
+        if (wanted !== ANY_REQUEST) return routes.get(wanted) as never
         let bits = 0
-        for (const [turn, own] of routes) if (!(turn as Turn).yields) bits |= own
-        return bits
+        for (const [constraint, own] of routes) if (!(constraint as Constraint).yields) bits |= own
+        return bits as never
       }
     }
   }
 }
 
 /** Call this before the routes of the scope are added. */
-export function yieldToApp(app: FastifyInstance, scope: FastifyInstance): void {
-  if (!app.hasConstraintStrategy(NAME)) app.addConstraintStrategy(STRATEGY)
-  const added: { readonly method: RouteOptions['method']; readonly url: string; readonly turn: Turn }[] = []
+export function yieldToApp(scope: FastifyInstance, logger: Logger): void {
+  const added: (RouteOptions & { readonly constraint: Constraint })[] = []
   scope.addHook('onRoute', (route) => {
-    const { method, url } = route
-    if (!NEW.test(belowPrefix(url, scope.prefix))) return
-    const turn = { yields: false }
-    route.constraints = { ...route.constraints, [NAME]: turn }
-    added.push({ method, url, turn })
+    // Only now, because a strategy costs time in every request of the app.
+    if (!scope.hasConstraintStrategy(NAME)) scope.addConstraintStrategy(STRATEGY)
+    const constraint = { yields: false }
+    route.constraints = { ...route.constraints, [NAME]: constraint }
+    added.push({ ...route, constraint })
   })
-  app.addHook('onReady', async () => {
-    const taken = added.filter(({ method, url, turn }) => {
-      turn.yields = [method].flat().some((one) => isTaken(app, one, url))
-      return turn.yields
-    })
-    if (taken.length === 0) return
-    const routes = [...new Set(taken.map(({ url }) => url))]
-    app.log.warn(
-      { routes },
-      'the app has these routes itself, so those of fastify-seata are missing: give it a `prefix`'
+  scope.addHook('onReady', async () => {
+    const [missing, shadowing] = [new Set<string>(), new Set<string>()]
+    for (const { method, url, constraint } of added) {
+      const owners = [method].flat().map((one) => ownerOf(scope, one, url))
+      constraint.yields = owners.includes('app')
+      if (constraint.yields) missing.add(url)
+      else if (owners.includes('shared')) shadowing.add(url)
+    }
+    if (missing.size + shadowing.size === 0) return
+    logger.warn(
+      { routes: [...missing], shadowing: [...shadowing] },
+      'the app and fastify-seata have the same URLs: the app answers `routes`, and fastify-seata answers `shadowing`. Give it a `routesAddress` or a `prefix`'
     )
   })
 }
 
-/** Looks only at routes without constraints, so not at ours. */
-function isTaken(app: FastifyInstance, method: string, url: string): boolean {
-  if (app.hasRoute({ method, url } as never)) return true
+/** `shared`: the app would answer this URL without the plugin, but it stays ours. */
+function ownerOf(scope: FastifyInstance, method: string, url: string): 'app' | 'shared' | 'plugin' {
+  // Both calls see only routes without constraints, so not ours.
+  if (scope.hasRoute({ method, url })) return 'app'
   const path = url.replace(/:\w+|\*/g, 'x')
-  const found = app.findRoute({ method, url: path } as never) as { params?: Record<string, string> } | null
-  // A route for everything, such as that of static files, leaves room for others.
-  return found !== null && found.params?.['*'] !== path.slice(1)
+  const match = (one: string) => scope.findRoute({ method: one, url: path }) as { params: { '*'?: string } } | null
+  const found = match(method)
+  if (!found) return 'plugin'
+  const isCatchAll = found.params['*'] === path.slice(1)
+  // A prefix is the way to make room beside a route for everything.
+  if (isCatchAll && scope.prefix.replace(/\/$/, '') !== '') return 'plugin'
+  if (!YIELDS_TO_PATTERNS.test(belowPrefix(url, scope.prefix))) return 'shared'
+  // A route for everything that only answers GET serves static files. One that takes POST as well is a proxy, and we cannot know the URLs behind it.
+  return !isCatchAll || match('POST') ? 'app' : 'shared'
 }

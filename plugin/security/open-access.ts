@@ -2,17 +2,16 @@
 
 import type { Audit } from '../../tc-core/base/audit.ts'
 import type { Logger } from '../../tc-core/base/logger.ts'
-import { spellingsOf } from '../../tc-core/base/secrets.ts'
 import type { Config } from '../config/config.ts'
 import { invalid } from '../system/invalid.ts'
 import type { Access } from './access/access.ts'
 import { HttpAccess } from './access/http-access.ts'
+import { acceptedKeys } from './access/key-access.ts'
 import { asksForLogin } from './access/schema.ts'
 import type { AccessFile } from './access-file.ts'
 
 /** Returns null if everybody may use the HTTP routes. Throws SEATA_OPTION_INVALID. */
-export function openAccess(config: Config, file: AccessFile | null, audit: Audit, logger: Logger): Access | null {
-  if (file === null) return null
+export function openAccess(config: Config, file: AccessFile, audit: Audit, logger: Logger): Access | null {
   if (!asksForLogin(file.content)) {
     logger.warn(
       { file: config.access },
@@ -31,12 +30,4 @@ export function openAccess(config: Config, file: AccessFile | null, audit: Audit
   if (isCluster && config.clusterKey === '')
     throw invalid('with logins, a cluster needs the option clusterKey: gateways and nodes prove with it who they are')
   return new HttpAccess({ rules: () => file.content, keys: acceptedKeys(config), cluster: config.cluster, audit })
-}
-
-/** The keys of the cluster with which requests may be signed. Throws SEATA_OPTION_INVALID. */
-export function acceptedKeys({ clusterKey, acceptedClusterKey }: Config): string[] {
-  // Everybody would be accepted, although there seems to be a key.
-  if (clusterKey === '' && acceptedClusterKey !== '')
-    throw invalid('acceptedClusterKey is accepted beside clusterKey, which is missing')
-  return [clusterKey, acceptedClusterKey].filter((key) => key).flatMap(spellingsOf)
 }

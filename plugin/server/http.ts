@@ -1,9 +1,11 @@
-// The HTTP server of the commands. It limits how long it waits for clients, both for a request and when it stops.
+// The HTTP server of the commands, and of the option `routesAddress`. It limits how long it waits for clients, both for a request and when it stops.
+
 import type { Server } from 'node:http'
 import type { Socket } from 'node:net'
 import { hostname } from 'node:os'
-import Fastify, { type FastifyInstance, LogController } from 'fastify'
+import Fastify, { type FastifyInstance, type FastifyServerOptions, LogController } from 'fastify'
 import { formatAddress } from '../../tc-core/base/address.ts'
+import { routeGroupsOf } from '../config/options/routes.ts'
 import { limitHttp } from '../system/open-files.ts'
 
 /** How long a client may take to send a request (ms), and how often that is checked. */
@@ -27,8 +29,12 @@ export interface ServerTls {
 /** @param fields for each line of the log, beside the usual ones */
 export function createApp(logLevel: string, stream: { write(line: string): void }, fields?: object): FastifyInstance {
   const base = fields && { pid: process.pid, hostname: hostname(), ...fields }
+  return createServer({ logger: { level: logLevel, stream, ...(base && { base }) } })
+}
+
+export function createServer(logging: Pick<FastifyServerOptions, 'logger' | 'loggerInstance'>): FastifyInstance {
   const app = Fastify({
-    logger: { level: logLevel, stream, ...(base && { base }) },
+    ...logging,
     logController: new LogController({ disableRequestLogging: true }),
     // The time of a start depends on the store and the log.
     pluginTimeout: 0,
@@ -41,7 +47,8 @@ export function createApp(logLevel: string, stream: { write(line: string): void 
 }
 
 /** Probes and bookmarks of Seata's console ask for `/`. Only commands have this route: in an app, the path belongs to the app. */
-export function leadToConsole(app: FastifyInstance): void {
+export function leadToConsole(app: FastifyInstance, { routes }: { routes: string }): void {
+  if (!routeGroupsOf(routes).has('console')) return
   // Relative, because a proxy may serve this under another path.
   app.get('/', (_request, reply) => reply.redirect('ui/'))
 }

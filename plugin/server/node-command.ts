@@ -4,7 +4,6 @@ import type { AddressInfo } from 'node:net'
 import { hostname } from 'node:os'
 import type { FastifyInstance } from 'fastify'
 import { formatAddress, parseAddress, reachable } from '../../tc-core/base/address.ts'
-import { systemRuntime } from '../../tc-core/base/runtime.ts'
 import { nameWithPort } from '../../tc-core/cluster/metadata/default-name.ts'
 import { HistorySettings } from '../../tc-core/history/settings.ts'
 import { clusterFamilies } from '../../tc-core/node/cluster-metrics.ts'
@@ -15,39 +14,27 @@ import { warmUp } from '../../tc-core/node/warm-up.ts'
 import { NodeMetrics } from '../../tc-core/replica/common/metrics.ts'
 import { measureBusy } from '../../tc-core/telemetry/busy.ts'
 import { memory } from '../../tc-core/telemetry/memory.ts'
-import { operatorRoutes } from '../admin/cluster/member-routes.ts'
-import { nodeEvents } from '../admin/events/node-events.ts'
-import { alertsOfNode } from '../alerts/open.ts'
-import { logStuck } from '../alerts/stuck-log.ts'
+import { nodeApi } from '../admin/node-api.ts'
+import { nodeAlerts } from '../alerts/open.ts'
 import type { LedFragments } from '../backend/led-overviews.ts'
 import type { Config } from '../config/config.ts'
 import { isManagedEtcd } from '../config/options/values.ts'
-import { useOwnFormats } from '../http/own-formats.ts'
 import { ManagedEtcd } from '../managed-etcd/managed-etcd.ts'
 import { findPlace, settledAt } from '../managed-etcd/topology.ts'
 import { withTimeout } from '../system/in-time.ts'
+import { CLOSE_TIMEOUT_MS, DRAIN_TIMEOUT_MS } from '../system/shutdown.ts'
 import { VERSION } from '../system/version.ts'
 import { healthRoutes } from '../telemetry/health.ts'
 import { metricsRoutes } from '../telemetry/metrics.ts'
 import { joinTracing } from '../telemetry/telemetry.ts'
+import { openContext, registerFeatures, warnIfOpen } from './features.ts'
 import { addressOf, listen } from './http.ts'
-import { openSecurity, type Tls } from './security.ts'
-import type { Place } from './worker-context.ts'
-import { pagesOf } from './worker-metrics.ts'
+import type { Tls } from './security.ts'
+import { WorkerContext } from './worker-context.ts'
 
-/** How long a stop waits for requests in flight (ms). */
-const STOP_MS = 5_000
-/** How much longer it waits for other nodes and the store (ms). */
-const CLOSE_MS = 1_000
-/** How long it waits for its own etcd, which transfers its lead, too (ms). */
+/** How long a stop waits for its own etcd, which transfers its lead, too (ms). */
 const ETCD_STOP_MS = 6_000
 const NOTHING = () => {}
-
-export interface NodeWorker {
-  readonly place: Place
-  /** All ports of the node are open, and its store is not. */
-  listening(link: string, tls: Tls | null): Promise<void>
-}
 
 export interface NodeCommand {
   readonly node: ClusterNode
@@ -60,18 +47,24 @@ export interface NodeCommand {
 
 /**
  * Starts the node. Resolves when it has joined its cluster. Rejects with SEATA_STORE_OPEN_FAILED, or if a port is in use.
- * @param worker if the node is one of several workers
+ * @param listening is awaited when all ports of the node are open, and its store is not
  */
-export async function startNode(given: Config, app: FastifyInstance, worker?: NodeWorker): Promise<NodeCommand> {
+export async function startNode(
+  given: Config,
+  app: FastifyInstance,
+  worker = new WorkerContext(),
+  listening?: (link: string, tls: Tls | null) => Promise<void>
+): Promise<NodeCommand> {
   const place = isManagedEtcd(given.kv) ? await findPlace(given) : null
   const config = place ? settledAt(place, given) : given
   const storage = new DeferredStorage(config.kv)
   const { host, port } = parseAddress(config.link)!
   const metrics = new NodeMetrics()
   const name = config.name || (place?.isShared ? nameWithPort(hostname(), port) : hostname())
-  const security = openSecurity(config, app.log, worker?.place)
+  const common = await openContext(config, app.log, worker)
+  const { security, shutdown, families } = common
   const { tls } = security
-  const runtime = worker?.place.together?.runtime ?? tls?.links
+  const runtime = worker.localCluster?.links.runtime ?? tls?.links
   const etcd =
     place &&
     new ManagedEtcd({ config, name, place, logger: app.log, protect: (server) => tls?.protect(server) ?? NOTHING })
@@ -86,11 +79,13 @@ export async function startNode(given: Config, app: FastifyInstance, worker?: No
     busy: measureBusy(),
     host,
     port,
-    key: worker?.place.linkKey || config.clusterKey,
+    key: worker.localCluster?.linkKey ?? config.clusterKey,
     acceptedKey: config.acceptedClusterKey,
     learner: config.learner,
     rules: {
-      ...{ fragments: config.fragments, lockParts: config.lockParts, replicas: config.replicas },
+      fragments: config.fragments,
+      lockParts: config.lockParts,
+      replicas: config.replicas,
       settings: { maxTransactions: config.maxTransactions }
     },
     ...fragmentSettingsOf(config),
@@ -105,24 +100,15 @@ export async function startNode(given: Config, app: FastifyInstance, worker?: No
     ...(runtime && { runtime }),
     ...(config.advertise !== '' && { advertise: config.advertise })
   })
-  app.register(async (scope) => {
-    useOwnFormats(scope)
-    security.guard(scope)
-    healthRoutes(scope, {
-      troubles: () => worker?.place.troubles ?? troubles(node.health),
-      detail: () => ({ version: VERSION, ...node.health, ...(etcd && { etcd: etcd.health }), ...security.health() })
-    })
-    operatorRoutes(scope, node, config.clusterKey, nodeEvents(scope, name, systemRuntime), security.audit)
-    const families = [
-      ...metrics.families(name, () => node.health.fragments),
-      ...clusterFamilies(name, () => node.health, node.automation)
-    ]
-    metricsRoutes(
-      scope,
-      [...families, ...memory.families, ...alerts.families],
-      worker && pagesOf(worker.place, config, app.log)
-    )
-  })
+  worker.setNodeHealth(() => troubles(node.health))
+  const health = {
+    troubles: () => worker.troubles,
+    detail: () => ({ version: VERSION, ...node.health, ...(etcd && { etcd: etcd.health }), ...security.health() })
+  }
+  families.push(
+    ...metrics.families(name, () => node.health.fragments),
+    ...clusterFamilies(name, () => node.health, node.automation)
+  )
   const led: LedFragments = {
     fragments: () => node.health.fragments,
     request: (request) => {
@@ -131,23 +117,26 @@ export async function startNode(given: Config, app: FastifyInstance, worker?: No
       else request.refuse('unavailable')
     }
   }
-  const stopStuckLog = logStuck({ ...led, logger: app.log })
-  const alerts = await alertsOfNode({ config, name, node, answers: metrics.storeAnswers, led, logger: app.log })
-  app.addHook('preClose', async () => {
-    stopStuckLog()
-    alerts.close()
-    await withTimeout(STOP_MS + CLOSE_MS, 'transferring the leaderships', node.stop(STOP_MS), app.log)
-    await withTimeout(CLOSE_MS, 'closing the store', storage.close(), app.log)
-    if (etcd) await withTimeout(ETCD_STOP_MS, 'stopping etcd', etcd.stop(), app.log)
-    await security.close()
-  })
+  const context = { ...common, name, node, health, led, storeAnswers: metrics.storeAnswers }
+  registerFeatures(app, context, [healthRoutes, metricsRoutes, nodeApi, nodeAlerts, security.loginRoutes ?? []].flat())
+  warnIfOpen(context, config.host)
+  shutdown.add('drain', () =>
+    withTimeout(
+      DRAIN_TIMEOUT_MS + CLOSE_TIMEOUT_MS,
+      'transferring the leaderships',
+      node.stop(DRAIN_TIMEOUT_MS),
+      app.log
+    )
+  )
+  shutdown.add('store', () => withTimeout(CLOSE_TIMEOUT_MS, 'closing the store', storage.close(), app.log))
+  if (etcd) shutdown.add('store', () => withTimeout(ETCD_STOP_MS, 'stopping etcd', etcd.stop(), app.log))
+  app.addHook('preClose', () => shutdown.run())
   await warmUp(app.log).catch((error: unknown) => app.log.warn({ err: error }, 'the warm-up failed'))
   // Open both ports first: if another node has them, nothing of it has been touched.
   const links = await node.listen()
-  await listen(app, config.host, config.httpPort, worker?.place.privateTls ?? tls, false)
-  worker?.place.answersAt(`http://${addressOf(app)}`)
-  worker?.place.hasNode(() => troubles(node.health))
-  await worker?.listening(formatAddress(links), tls)
+  await listen(app, config.host, config.httpPort, worker.localCluster?.privateTls ?? tls, false)
+  worker.addUrl(`http://${addressOf(app)}`)
+  await listening?.(formatAddress(links), tls)
   await storage.open(app.log, await etcd?.start())
   memory.watch(app.log)
   const http = addressOf(app)

@@ -1,27 +1,27 @@
-// The place of this process among the workers of one command: what it has of its own, and what it knows of the others.
-
-import { connectingInProcess } from '../../tc-core/base/in-process.ts'
-import { type Runtime, systemRuntime } from '../../tc-core/base/runtime.ts'
-import { workerName } from '../../tc-core/cluster/metadata/local-workers.ts'
+// What this process knows as one of the workers of a command: its own state, and that of the others. A single process is a worker without others.
+import type { Runtime } from '../../tc-core/base/runtime.ts'
 import type { GatewayAddress } from '../../tc-core/link/contract.ts'
-import { NodeBeside } from '../../tc-core/node/node-beside.ts'
+import type { NodeBeside } from '../../tc-core/node/node-beside.ts'
 import type { AuditHealth } from '../security/audit/audit-log.ts'
 import type { ClientAdmission } from '../security/clients/client-admission.ts'
-import { PrivateTls } from './private-tls.ts'
-import type { Assignment, ClientsHealth, WorkerState } from './worker-messages.ts'
+import type { PrivateTls } from './private-tls.ts'
+import type { ClientsHealth, WorkerState } from './worker-messages.ts'
 
 const NO_CLIENTS: ClientsHealth = { connections: 0, parked: 0, registries: [] }
 
-export class Place {
-  readonly number: number
-  readonly kv: string
+/** What the workers of `start` share: all nodes and gateways of the cluster are among them. */
+export interface LocalCluster {
   readonly linkKey: string
-  /** For the links of a gateway and a node that are in the same process; null: there is only one of them. */
-  readonly together: { readonly ownNode: NodeBeside; readonly runtime: Runtime } | null
-  /** For the HTTP ports that only the workers use; null if other machines use them too. */
-  readonly privateTls: PrivateTls | null
-  /** The name of its gateway, or of its node. */
-  readonly name: string
+  /** For the links of the gateway and the node in this process. */
+  readonly links: { readonly ownNode: NodeBeside; readonly runtime: Runtime }
+  /** For the HTTP ports that only the workers use. */
+  readonly privateTls: PrivateTls
+}
+
+export class WorkerContext {
+  /** From 1; 0 in a single process. */
+  readonly number: number
+  readonly localCluster: LocalCluster | null
   /** The state of the other workers. */
   others: readonly WorkerState[] = []
   /** During a stop: no gateway waits for an answer any more. */
@@ -37,20 +37,9 @@ export class Place {
   /** `host:port` of the HTTP server with which this worker answers other gateways, and of the one that all workers share. */
   #control = { own: '', shared: '' }
 
-  constructor({ name, number, kv, linkKey }: Omit<Assignment, 'command' | 'config' | 'workers'>) {
-    this.name = `${name}-${number}`
+  constructor(number = 0, localCluster: LocalCluster | null = null) {
     this.number = number
-    this.kv = kv
-    this.linkKey = linkKey
-    this.privateTls = this.isWhole ? new PrivateTls(linkKey) : null
-    this.together = this.isWhole
-      ? { ownNode: new NodeBeside(workerName(number)), runtime: connectingInProcess(systemRuntime) }
-      : null
-  }
-
-  /** All nodes and gateways of the cluster are workers of this command. */
-  get isWhole(): boolean {
-    return this.linkKey !== ''
+    this.localCluster = localCluster
   }
 
   /** The gateway here has completed its requests. Those of others may still need its resource managers. */
@@ -61,34 +50,34 @@ export class Place {
   }
 
   /** @param url of an HTTP server that only this worker has */
-  answersAt(url: string): void {
+  addUrl(url: string): void {
     this.#urls.push(url)
   }
 
-  hasNode(troubles: () => readonly string[]): void {
+  setNodeHealth(troubles: () => readonly string[]): void {
     this.#troubles = troubles
   }
 
-  hasClients(clients: () => ClientsHealth): void {
+  setClientHealth(clients: () => ClientsHealth): void {
     this.#clients = clients
   }
 
-  hasAuditLog(log: { readonly health: AuditHealth }): void {
+  addAuditLog(log: { readonly health: AuditHealth }): void {
     this.#auditLogs.push(log)
   }
 
   /** The RM of a client is admitted with the key of its TM, which may be at another worker. */
-  hasAdmission(admission: ClientAdmission | null): void {
+  setAdmission(admission: ClientAdmission | null): void {
     this.#admission = admission
-    this.hears(this.others)
+    this.updatePeers(this.others)
   }
 
-  hears(others: readonly WorkerState[]): void {
+  updatePeers(others: readonly WorkerState[]): void {
     this.others = others
     this.#admission?.useKeysOfOthers(others.flatMap(({ keys }) => keys))
   }
 
-  controlledAt(own: string, shared: string): void {
+  setControl(own: string, shared: string): void {
     this.#control = { own, shared }
   }
 
@@ -99,7 +88,7 @@ export class Place {
   /** What clients are told that ask where the gateways are: those of this command are reached at the addresses that they share. */
   shown(gateways: readonly GatewayAddress[]): readonly GatewayAddress[] {
     const { own, shared } = this.#control
-    if (this.isWhole) return gateways.slice(0, 1).map((gateway) => ({ ...gateway, control: shared }))
+    if (this.localCluster) return gateways.slice(0, 1).map((gateway) => ({ ...gateway, control: shared }))
     const transaction = gateways.find(({ control }) => control === own)?.transaction
     return gateways.map((gateway) => (gateway.transaction === transaction ? { ...gateway, control: shared } : gateway))
   }

@@ -7,18 +7,22 @@ import type { Logger } from '../../tc-core/base/logger.ts'
 import type { Config } from '../config/config.ts'
 import { mergePages } from '../telemetry/merge-pages.ts'
 import type { OtherWorkers } from '../telemetry/metrics.ts'
-import type { Place } from './worker-context.ts'
+import type { WorkerContext } from './worker-context.ts'
 
 /** How long another worker may take to answer (ms). Otherwise its metrics are missing this time. Scrapers usually wait 5 or 10 s. */
-const ANSWER_MS = 4_000
+const REQUEST_TIMEOUT_MS = 4_000
 /** With this header, a worker answers only for itself. */
 const ALONE = 'x-seata-one-worker'
 
-export function pagesOf(place: Place, { clusterKey }: Pick<Config, 'clusterKey'>, logger: Logger): OtherWorkers {
+export function otherWorkersOf(
+  worker: WorkerContext,
+  { clusterKey }: Pick<Config, 'clusterKey'>,
+  logger: Logger
+): OtherWorkers {
   const logRefusal = refusalLog(logger)
   const pageAt = async (url: string, accept: string): Promise<string[]> => {
     try {
-      const response = await signedGet(url, clusterKey, ANSWER_MS, { accept, [ALONE]: '1' })
+      const response = await signedGet(url, clusterKey, REQUEST_TIMEOUT_MS, { accept, [ALONE]: '1' })
       if (response.ok) return [response.text]
       logRefusal(response)
       return []
@@ -27,12 +31,12 @@ export function pagesOf(place: Place, { clusterKey }: Pick<Config, 'clusterKey'>
     }
   }
   return {
-    label: String(place.number),
+    label: String(worker.number),
     complete: async (page: string, { headers }: FastifyRequest) => {
       if (headers[ALONE] !== undefined) return page
       const { accept = '' } = headers
       // This process has more than one HTTP server, and what two of them have in common is taken once.
-      const others = await Promise.all(place.urls.map((url) => pageAt(`${url}/metrics`, accept)))
+      const others = await Promise.all(worker.urls.map((url) => pageAt(`${url}/metrics`, accept)))
       return mergePages([page, ...others.flat()])
     }
   }

@@ -1,5 +1,9 @@
 // Health checks over HTTP, for load balancers and people.
+
 import type { FastifyInstance } from 'fastify'
+import { text } from '../../tc-core/base/json-schema.ts'
+import { needs, neverCache } from '../http/route-options.ts'
+import { DETAIL, REASONS } from './health-view.ts'
 
 /** What the health routes report. */
 export interface HealthSource {
@@ -9,16 +13,34 @@ export interface HealthSource {
   detail(): object
 }
 
-/** `GET /health` answers 200 and `"ok"`, like Seata's server, or 503 and the reasons. `GET /health/detail` answers the state in numbers. */
-export function healthRoutes(app: FastifyInstance, source: HealthSource): void {
-  app.get('/health', (_request, reply) => {
-    const reasons = source.troubles()
-    reply.header('cache-control', 'no-store').type('application/json')
-    if (reasons.length === 0) return reply.send('"ok"')
-    return reply.code(503).send(JSON.stringify({ status: 'not_ok', reasons }))
+export const HEALTH_ROUTE = {
+  url: '/health',
+  ...needs('health'),
+  schema: {
+    summary: 'Whether the process works, for probes',
+    tags: ['health'],
+    response: { 200: text('ok'), 503: REASONS }
+  }
+}
+export const HEALTH_DETAIL_ROUTE = {
+  url: '/health/detail',
+  ...needs('viewer'),
+  schema: {
+    summary: 'The state of the process; the status is that of /health',
+    tags: ['health'],
+    response: { 200: DETAIL, 503: DETAIL }
+  }
+}
+
+/** `GET /health` answers 200 and `"ok"`, like Seata's server, or 503 and the reasons. */
+export async function healthRoutes(scope: FastifyInstance, { health }: { health: HealthSource }): Promise<void> {
+  neverCache(scope)
+  scope.get(HEALTH_ROUTE.url, HEALTH_ROUTE, (_request, reply) => {
+    const reasons = health.troubles()
+    if (reasons.length === 0) return reply.type('application/json').send('"ok"')
+    return reply.code(503).send({ status: 'not_ok', reasons })
   })
-  app.get('/health/detail', (_request, reply) => {
-    reply.header('cache-control', 'no-store')
-    return reply.code(source.troubles().length === 0 ? 200 : 503).send(source.detail())
-  })
+  scope.get(HEALTH_DETAIL_ROUTE.url, HEALTH_DETAIL_ROUTE, (_request, reply) =>
+    reply.code(health.troubles().length === 0 ? 200 : 503).send(health.detail())
+  )
 }

@@ -1,62 +1,9 @@
-// `GET /metrics`: the metrics of this process in the format of Prometheus, or on request in that of OpenMetrics, which has exemplars. prom-client
-// formats them, and adds metrics of Node's event loop, memory and garbage collection.
-
+// `GET /metrics`, for Prometheus.
 import type { FastifyInstance, FastifyRequest } from 'fastify'
-import { collectDefaultMetrics, type OpenMetricsContentType, Registry } from 'prom-client'
-import { safeLabel } from '../../tc-core/base/one-line.ts'
-import { type Family, gauge, type Labels, type Sample } from '../../tc-core/telemetry/metrics.ts'
-import { VERSION } from '../system/version.ts'
-
-const OPEN_METRICS = 'application/openmetrics-text'
-
-const BUILD = gauge('seata_build_info', '1, with the running version as a label.', () => [
-  { labels: { version: VERSION }, value: 1 }
-])
-
-/** Converts a family to the form in which prom-client reads its own metrics. */
-function metricOf({ name, help, type, samples }: Family): Metric {
-  const values = () =>
-    samples().map(({ suffix = '', labels, ...sample }) => ({
-      ...sample,
-      labels: safeLabels(labels),
-      metricName: name + suffix
-    }))
-  return {
-    name,
-    help,
-    type,
-    aggregator: 'sum',
-    get: async () => ({ name, help, type, aggregator: 'sum', values: values() })
-  }
-}
-
-/** Labels may contain names from clients. */
-function safeLabels(labels: Labels): Labels {
-  return Object.fromEntries(
-    Object.entries(labels).map(([name, value]) => [name, typeof value === 'string' ? safeLabel(value) : value])
-  )
-}
-
-/** What prom-client reads of a metric. In its type definitions, the metric types are numbers. */
-interface Metric {
-  readonly name: string
-  readonly help: string
-  readonly type: string
-  readonly aggregator: string
-  get(): Promise<{ readonly values: readonly Omit<Sample, 'suffix'>[] }>
-}
-
-/** The metric as OpenMetrics names it: only the samples of a counter end with `_total`, not its name. */
-function openMetricOf(metric: Metric): Metric {
-  const { help, type, aggregator } = metric
-  if (type !== 'counter') return metric
-  const name = metric.name.replace(/_total$/, '')
-  const get = async () => {
-    const values = (await metric.get()).values.map(({ labels, value }) => ({ labels, value }))
-    return { name, help, type, aggregator, values }
-  }
-  return { name, help, type, aggregator, get }
-}
+import { text } from '../../tc-core/base/json-schema.ts'
+import type { Family } from '../../tc-core/telemetry/metrics.ts'
+import { about, needs } from '../http/route-options.ts'
+import type { registriesOf } from './metrics-page.ts'
 
 /** The other workers of the same command. Their metrics are on the same page, those of each with its label `worker`. */
 export interface OtherWorkers {
@@ -66,19 +13,29 @@ export interface OtherWorkers {
   complete(page: string, request: FastifyRequest): Promise<string>
 }
 
-export function metricsRoutes(app: FastifyInstance, families: readonly Family[], workers?: OtherWorkers): void {
-  const registry = new Registry()
-  for (const family of [BUILD, ...families]) registry.registerMetric(metricOf(family) as never)
-  collectDefaultMetrics({ register: registry })
-  const openMetrics = new Registry<OpenMetricsContentType>()
-  openMetrics.setContentType(Registry.OPENMETRICS_CONTENT_TYPE)
-  for (const metric of registry.getMetricsAsArray())
-    openMetrics.registerMetric(openMetricOf(metric as unknown as Metric) as never)
-  if (workers) for (const one of [registry, openMetrics]) one.setDefaultLabels({ worker: workers.label })
-  app.get('/metrics', async (request, reply) => {
-    const chosen = request.headers.accept?.includes(OPEN_METRICS) ? openMetrics : registry
-    reply.header('cache-control', 'no-store').type(chosen.contentType)
-    const page = await chosen.metrics()
-    return workers ? workers.complete(page, request) : page
+export interface MetricsOptions {
+  /** Other features add theirs until the app is ready. */
+  readonly families: readonly Family[]
+  readonly otherWorkers?: OtherWorkers | undefined
+}
+
+const PAGE = text('Text format of Prometheus, or OpenMetrics if the client accepts it')
+
+export const METRICS_ROUTE = {
+  url: '/metrics',
+  ...needs('metrics'),
+  schema: { ...about('Metrics for Prometheus', PAGE, 'health'), produces: ['text/plain'] }
+}
+
+export async function metricsRoutes(scope: FastifyInstance, { families, otherWorkers }: MetricsOptions): Promise<void> {
+  let registryFor: ReturnType<typeof registriesOf> | undefined
+  scope.get(METRICS_ROUTE.url, METRICS_ROUTE, async (request, reply) => {
+    // prom-client has 90 modules, which an app that nobody scrapes does not need.
+    const { registriesOf } = await import('./metrics-page.ts')
+    registryFor ??= registriesOf(families, otherWorkers?.label)
+    const registry = registryFor(request.headers.accept)
+    reply.header('cache-control', 'no-store').type(registry.contentType)
+    const page = await registry.metrics()
+    return otherWorkers ? otherWorkers.complete(page, request) : page
   })
 }

@@ -1,6 +1,8 @@
 // Serves the web pages for operators at `/ui/`.
+
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { callerOf, pathOf } from '../http/caller.ts'
+import { needs } from '../http/route-options.ts'
 import { type Asset, type Assets, loadAssets, packed } from './assets.ts'
 
 export interface UiOptions {
@@ -19,7 +21,10 @@ const HEADERS = {
 
 const YEAR = 'public, max-age=31536000, immutable'
 
-export function uiRoutes(scope: FastifyInstance, options: UiOptions = {}): void {
+/** The pages have no data of their own. */
+const OPEN = needs('nobody')
+
+export async function uiRoutes(scope: FastifyInstance, { config }: { config: UiOptions }): Promise<void> {
   // Read at the first visit, so that a start does not wait for it.
   let loaded: Promise<Assets & { readonly page: Asset }> | undefined
   const load = () => {
@@ -35,23 +40,23 @@ export function uiRoutes(scope: FastifyInstance, options: UiOptions = {}): void 
     if (/\/ui(?:\?|$)/.test(request.url)) return reply.code(302).header('location', 'ui/').send()
     return send(request, reply, (await load()).page, 'no-cache')
   }
-  scope.get('/ui/', index)
+  scope.get('/ui/', OPEN, index)
   // Where bookmarks of other consoles lead.
-  scope.get('/ui/index.html', (_request, reply) => reply.code(302).header('location', './').send())
+  scope.get('/ui/index.html', OPEN, (_request, reply) => reply.code(302).header('location', './').send())
   // To some apps it is the same route.
   const { ignoreTrailingSlash, routerOptions } = scope.initialConfig
-  if (!ignoreTrailingSlash && !routerOptions?.ignoreTrailingSlash) scope.get('/ui', index)
-  scope.get('/ui/settings.json', (request, reply) => {
+  if (!ignoreTrailingSlash && !routerOptions?.ignoreTrailingSlash) scope.get('/ui', OPEN, index)
+  scope.get('/ui/settings.json', OPEN, (request, reply) => {
     // Requests are signed with the path that this server sees.
     const path = pathOf(request).slice(0, pathOf(request).lastIndexOf('/ui/'))
     const user = callerOf(request)
     return reply
       .headers(HEADERS)
       .header('cache-control', 'no-store')
-      .send({ traceUrl: traceUrlOf(options), path, ...(user && { user }) })
+      .send({ traceUrl: traceUrlOf(config), path, ...(user && { user }) })
   })
   // Browsers send an origin when they load modules. Under an unknown name, the pages must still load to show why actions are refused.
-  const anyOrigin = { config: { isForAnyOrigin: true } }
+  const anyOrigin = { config: { ...OPEN.config, seataAnyOrigin: true } }
   scope.get<{ Params: { hash: string; '*': string } }>('/ui/:hash/*', anyOrigin, async (request, reply) => {
     const { files, hash } = await load()
     const asset = files.get(request.params['*'])

@@ -9,7 +9,7 @@ import { type Config, configure } from '../config/config.ts'
 import { type Command, hasOption, optionsFor } from '../config/options/options.ts'
 import { asksForLogin } from '../security/access/schema.ts'
 import { openAccessFile } from '../security/access-file.ts'
-import type { Place } from '../server/worker-context.ts'
+import type { Assignment } from '../server/worker-messages.ts'
 
 export const LOOPBACK = '127.0.0.1'
 const PLAIN = { tls: 'optional', tlsClients: '', tlsCert: '', tlsKey: '', tlsCa: '' } as const
@@ -37,7 +37,7 @@ export function commonKey({ access, clusterKey }: Config, own: string, logger: L
 }
 
 /** The node in a worker of `start`. Only the other workers reach it. */
-export function localNode(config: Config, { number, kv }: Place): Config {
+export function localNode({ config, number, kv }: Assignment): Config {
   const shared = optionsFor('start').filter((option) => hasOption('node', option))
   const values = shared.map(({ key }) => [key, config[key as keyof Config]])
   return {
@@ -60,17 +60,22 @@ function consoleOf({ consoleUrl, advertise, host, httpPort }: Config): string {
  * The gateway beside it, or one of several gateways of a cluster.
  * @param nodes `host:port` of some nodes
  */
-export function gatewayIn(config: Config, { name }: Place, nodes: string): Config {
+export function gatewayIn({ config, name, number }: Assignment, nodes: string): Config {
   const options = optionsFor('plugin').map(({ key }) => key)
   const given = Object.fromEntries(Object.entries(config).filter(([key]) => options.includes(key)))
-  return { ...configure({ ...given, nodes }, 'plugin'), name }
+  return { ...configure({ ...given, nodes }, 'plugin'), name: `${name}-${number}` }
 }
 
 /** One of several nodes of a cluster on this machine. Others must know where they are, so each has the link port that follows that of the one before. */
-export function clusterNode(config: Config, { name, number, kv }: Place): Config {
+export function clusterNode({ config, name, number, kv }: Assignment): Config {
   return {
     ...config,
-    ...{ kv, name, httpPort: ownHttpPort(config, number), link: nextPort(config.link, number - 1) },
+    ...{
+      kv,
+      name: `${name}-${number}`,
+      httpPort: ownHttpPort(config, number),
+      link: nextPort(config.link, number - 1)
+    },
     advertise: config.advertise && nextPort(config.advertise, number - 1)
   }
 }

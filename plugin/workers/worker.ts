@@ -1,14 +1,20 @@
 // One worker of a command: a gateway, a node, or both. The primary tells it what to do, and it ends with the primary.
+
 import type { FastifyInstance } from 'fastify'
 import { formatAddress } from '../../tc-core/base/address.ts'
+import { connectingInProcess } from '../../tc-core/base/in-process.ts'
+import { systemRuntime } from '../../tc-core/base/runtime.ts'
+import { workerName } from '../../tc-core/cluster/metadata/local-workers.ts'
 import type { ClusterNode } from '../../tc-core/node/cluster-node.ts'
+import { NodeBeside } from '../../tc-core/node/node-beside.ts'
 import { memory } from '../../tc-core/telemetry/memory.ts'
 import type { Config } from '../config/config.ts'
 import type { Coordinator } from '../server/coordinator.ts'
 import { addressOf, createApp, leadToConsole, listen } from '../server/http.ts'
 import { startNode } from '../server/node-command.ts'
+import { PrivateTls } from '../server/private-tls.ts'
 import type { Tls } from '../server/security.ts'
-import { Place } from '../server/worker-context.ts'
+import { type LocalCluster, WorkerContext } from '../server/worker-context.ts'
 import type { Assignment, FromWorker, ToWorker } from '../server/worker-messages.ts'
 import { shareCores } from '../system/heap.ts'
 import { invalid } from '../system/invalid.ts'
@@ -38,8 +44,14 @@ export async function runWorker(): Promise<void> {
 
 const say = (message: FromWorker) => void process.send!(message)
 
+function localClusterOf({ number, linkKey }: Assignment): LocalCluster | null {
+  if (linkKey === '') return null
+  const links = { ownNode: new NodeBeside(workerName(number)), runtime: connectingInProcess(systemRuntime) }
+  return { linkKey, links, privateTls: new PrivateTls(linkKey) }
+}
+
 class Worker {
-  readonly #place: Place
+  readonly #context: WorkerContext
   readonly #assignment: Assignment
   /** With the gateway, if there is one. */
   readonly #app: FastifyInstance
@@ -51,8 +63,8 @@ class Worker {
 
   constructor(assignment: Assignment) {
     this.#assignment = assignment
-    this.#place = new Place(assignment)
-    this.#place.onIdle = () => say({ idle: true })
+    this.#context = new WorkerContext(assignment.number, localClusterOf(assignment))
+    this.#context.onIdle = () => say({ idle: true })
     this.#app = this.#newApp()
     memory.sharedBy = assignment.workers
     shareCores(assignment.workers)
@@ -64,18 +76,18 @@ class Worker {
   }
 
   hear(message: Exclude<ToWorker, { start: unknown }>): void {
-    if ('others' in message) this.#place.hears(message.others)
+    if ('others' in message) this.#context.updatePeers(message.others)
     else if ('store' in message) this.#store.resolve()
     else if ('stop' in message) void this.#stop()
-    else if ('leave' in message) this.#place.areAllIdle = true
+    else if ('leave' in message) this.#context.areAllIdle = true
     else void this.#end()
   }
 
   async run(): Promise<void> {
     const app = this.#app
     try {
-      const { command } = this.#assignment
-      app.addHook('onClose', await startSdk(process.env, command, this.#place.name, VERSION, app.log))
+      const { command, name, number } = this.#assignment
+      app.addHook('onClose', await startSdk(process.env, command, `${name}-${number}`, VERSION, app.log))
       const line = await (command === 'start' ? this.#both() : command === 'node' ? this.#node() : this.#gateway())
       this.#tellNews()
       setInterval(() => this.#tellNews(), LOOK_MS).unref()
@@ -89,7 +101,7 @@ class Worker {
   }
 
   #tellNews(): void {
-    const { state } = this.#place
+    const { state } = this.#context
     const text = JSON.stringify(state)
     if (text === this.#said) return
     this.#said = text
@@ -104,14 +116,13 @@ class Worker {
 
   async #both(): Promise<string> {
     const app = (this.#nodeApp = this.#newApp())
-    const { config } = this.#assignment
     let gateway: Coordinator | undefined
     const listening = async (link: string) => {
-      gateway = await this.#openGateway(gatewayIn(config, this.#place, link))
+      gateway = await this.#openGateway(gatewayIn(this.#assignment, link))
       await this.#listens()
     }
-    const { node, store } = await startNode(localNode(config, this.#place), app, { place: this.#place, listening })
-    this.#place.together!.ownNode.node = node
+    const { node, store } = await startNode(localNode(this.#assignment), app, this.#context, listening)
+    this.#context.localCluster!.links.ownNode.node = node
     await this.#startGateway(gateway!)
     await this.#settled(node)
     return this.#line(store)
@@ -119,7 +130,7 @@ class Worker {
 
   async #gateway(): Promise<string> {
     const { config } = this.#assignment
-    const gateway = await this.#openGateway(gatewayIn(config, this.#place, config.nodes))
+    const gateway = await this.#openGateway(gatewayIn(this.#assignment, config.nodes))
     await this.#listens()
     await this.#startGateway(gateway)
     return this.#line(this.#app.seata.store)
@@ -128,17 +139,17 @@ class Worker {
   async #openGateway(config: Config): Promise<Coordinator> {
     // Loaded here because a node needs no gateway.
     const { mount } = await import('../server/coordinator.ts')
-    const place = this.#place
+    const context = this.#context
     const { config: given, number } = this.#assignment
     const { host, httpPort } = given
-    const gateway = await mount(this.#app, config, {}, place)
-    leadToConsole(this.#app)
+    const gateway = await mount(this.#app, config, { isCommand: true }, context)
+    leadToConsole(this.#app, config)
     await listen(this.#app, host, httpPort, gateway.tls)
-    const own = place.isWhole
-      ? await listenAlso(this.#app, { host: LOOPBACK, port: 0, isShared: false }, place.privateTls)
+    const own = context.localCluster
+      ? await listenAlso(this.#app, { host: LOOPBACK, port: 0, isShared: false }, context.localCluster.privateTls)
       : await listenAlso(this.#app, { host, port: ownHttpPort(given, number), isShared: false }, gateway.tls)
-    place.controlledAt(own, addressOf(this.#app))
-    place.answersAt(`http://${own}`)
+    context.setControl(own, addressOf(this.#app))
+    context.addUrl(`http://${own}`)
     return gateway
   }
 
@@ -170,8 +181,8 @@ class Worker {
       shared = await listenAlso(this.#app, { host: config.host, port: config.httpPort, isShared: true }, tls)
       await this.#listens()
     }
-    const node = clusterNode(config, this.#place)
-    const { link, store } = await startNode(node, this.#app, { place: this.#place, listening })
+    const node = clusterNode(this.#assignment)
+    const { link, store } = await startNode(node, this.#app, this.#context, listening)
     return `node, links on ${link}, HTTP on ${shared}, store ${store}`
   }
 

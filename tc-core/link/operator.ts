@@ -1,5 +1,6 @@
 // What operators ask the leader of a fragment, and what they can do to a transaction. Gateways send it as JSON in the message Operate, because it is
-// sent rarely, and fields can be added later. The HTTP API returns the same objects.
+// sent rarely, and fields can be added later. The HTTP API returns the same objects, and OpenAPI shows their schemas.
+import { flag, list, object, oneOf, orNull, type TypeOf, text, time, whole } from '../base/json-schema.ts'
 import { GlobalStatus } from '../wire/messages/codes.ts'
 
 /** Where a transaction is on its way. `failed`: phase two was given up, and somebody has to act. */
@@ -36,12 +37,6 @@ export function stageOf(status: number): Stage {
 export const ACTIONS = ['retry', 'pause', 'resume', 'rollback', 'mark', 'give-up', 'release'] as const
 export type ActionName = (typeof ACTIONS)[number]
 
-export interface RowName {
-  readonly resource: string
-  readonly table: string
-  readonly key: string
-}
-
 export interface Action {
   readonly action: ActionName
   readonly xid: string
@@ -61,197 +56,226 @@ export interface Actor {
   readonly from?: string
 }
 
-/** What stays in the database or service of a branch that no RM is asked about again. */
-export type Remains = 'undo-log' | 'prepared' | 'reserved' | 'changes' | 'nothing'
+const XID = text('Id of the transaction')
+const BRANCH = text('Id of a branch')
 
-/** What an action does, or why it is not possible. Texts for people are made from this. */
-export interface ActionPlan {
-  readonly xid: string
-  /** Null if the action is possible. `code` is stable, `text` is English. */
-  readonly refused: { readonly code: string; readonly text: string } | null
-  /** Data can become wrong, so the user has to type the XID. */
-  readonly dangerous: boolean
-  /** Seata's names. `after` is the status right after the action. */
-  readonly status: { readonly before: string; readonly after: string }
-  readonly branches: readonly {
-    readonly id: string
-    readonly mode: string
-    readonly resource: string
-    /** `called`: its RM is asked again. `forgotten`: it never will be. `kept`: nothing changes for now. */
-    readonly fate: 'called' | 'forgotten' | 'kept'
-    readonly remains: Remains
-  }[]
-  /**
-   * The first of the rows that become free, and how many there are. If the transaction has more than 5,000 rows, they are not compared: a row that several
-   * branches hold counts for each of them, and may stay locked.
-   */
-  readonly rows: readonly RowName[]
-  readonly rowCount: number
+const row = {
+  resource: text('Id of the resource, for AT the URL of the database'),
+  table: text('Name of the table'),
+  key: text('Primary key of the row; the parts of a composed one are separated by _')
+}
+export const ROW = object(row, 'A row')
+export type RowName = TypeOf<typeof ROW>
+
+const cause = object(
+  {
+    kind: oneOf(
+      ['requested', 'lock-conflict', 'branch-failed', 'timeout', 'refused-commit', 'engine', 'operator', 'unknown'],
+      'requested: by the TM. lock-conflict, branch-failed: by the TM, after a branch did not get a row or its work failed. timeout: nobody decided in time. refused-commit: a branch could not commit. engine: by the engine of a saga. operator: by a person. unknown: the leader of that time is gone'
+    )
+  },
+  'Why the transaction was decided as it was',
+  {
+    branch: text('The branch that caused it'),
+    row: text('The row that was locked, as table:key'),
+    holder: text('XID of the transaction that had the row'),
+    by: text('The operator'),
+    reason: text('The reason that the operator gave')
+  }
+)
+export type Cause = TypeOf<typeof cause>
+
+const summary = {
+  xid: XID,
+  application: text('Application that began it'),
+  group: text('Its transaction group'),
+  name: text('Name of the transaction, mostly the method that began it'),
+  status: text("Seata's name of the status"),
+  stage: oneOf(STAGES, 'Where it is on its way. failed: phase two was given up, and somebody has to act'),
+  begun: time('When it began'),
+  timeout: whole('Its timeout, counted from begun (ms)'),
+  ended: orNull(time('When it ended; null while it is live')),
+  cause: orNull(cause),
+  branches: whole('How many branches it has'),
+  attempts: whole('How often phase two was tried without success'),
+  trouble: text("The RM's last message, or why it could not be asked; empty if all is well")
 }
 
-/** Why a transaction was decided as it was. */
-export interface Cause {
-  /**
-   * `requested`: by the TM. `lock-conflict`: by the TM, after a branch did not get a row that `holder` had. `branch-failed`: by the TM, after a branch
-   * reported that its work failed. `timeout`: nobody decided in time. `refused-commit`: the TM wanted to commit, but a branch could not. `engine`: by the
-   * engine of a saga. `operator`: see `by` and `reason`. `unknown`: the leader of that time is gone.
-   */
-  readonly kind:
-    | 'requested'
-    | 'lock-conflict'
-    | 'branch-failed'
-    | 'timeout'
-    | 'refused-commit'
-    | 'engine'
-    | 'operator'
-    | 'unknown'
-  readonly branch?: string
-  /** `table:key`. */
-  readonly row?: string
-  readonly holder?: string
-  readonly by?: string
-  readonly reason?: string
+const server = {
+  server: text('The Java servers that serve it; missing if our own nodes do. It can only be shown here')
 }
 
-/** Something that happened to a transaction. */
-export interface TransactionEvent {
-  /** Unix ms. */
-  readonly at: number
-  /**
-   * `begin`; `register`, `refused` (a row was locked), `report`: requests of the RM; `decision`; `call`, `answer`, `no-answer`: phase two of a branch;
-   * `failed`: given up; `action`: by an operator; `leader`: another node took over, and knows no times from before; `end`.
-   */
-  readonly kind:
-    | 'begin'
-    | 'register'
-    | 'refused'
-    | 'report'
-    | 'decision'
-    | 'call'
-    | 'answer'
-    | 'no-answer'
-    | 'failed'
-    | 'action'
-    | 'leader'
-    | 'end'
-  readonly branch?: string
-  /** Seata's name of the new status, of the transaction or the branch. */
-  readonly status?: string
-  /** The RM's message, the XID of the transaction that holds the row, or the operator and the reason. */
-  readonly text?: string
-}
+export const SUMMARY = object(summary, 'A transaction in a list', server)
+export type TransactionSummary = TypeOf<typeof SUMMARY>
 
-/** A transaction in a list. Live and ended ones have the same fields. */
-export interface TransactionSummary {
-  readonly xid: string
-  /** The Java servers that serve it; missing if our own nodes do. */
-  readonly server?: string
-  readonly application: string
-  readonly group: string
-  readonly name: string
-  /** Seata's name. */
-  readonly status: string
-  readonly stage: Stage
-  /** Unix ms. */
-  readonly begun: number
-  /** In ms after `begun`. */
-  readonly timeout: number
-  /** Unix ms; null while it is live. */
-  readonly ended: number | null
-  readonly cause: Cause | null
-  readonly branches: number
-  /** How often phase two was tried without success. */
-  readonly attempts: number
-  /** The RM's last message, or why it could not be asked; empty if all is well. */
-  readonly trouble: string
-}
+const branch = object(
+  {
+    id: BRANCH,
+    mode: text('AT, TCC, SAGA, XA or SAGA_ANNOTATION'),
+    status: text("Seata's name of the status"),
+    resource: row.resource,
+    client: text('application:ip:port of the connection that registered it'),
+    rows: list(object({ table: row.table, key: row.key }, 'A row'), 'The first of its locked rows'),
+    rowCount: whole('How many rows it has locked'),
+    applicationData: text('The first part of its application data'),
+    done: flag('Phase two is complete for it'),
+    calls: whole('How often its RM was called'),
+    called: flag('The RM has the call and has not answered yet'),
+    lastAnswer: orNull(
+      object(
+        { at: time('When'), status: text("Seata's name of the status"), text: text('Message of the RM') },
+        'What the RM last answered, or why it could not be asked'
+      )
+    )
+  },
+  'A branch'
+)
+export type BranchDetail = TypeOf<typeof branch>
 
-export interface BranchDetail {
-  readonly id: string
-  /** `AT`, `TCC`, `SAGA`, `XA` or `SAGA_ANNOTATION`. */
-  readonly mode: string
-  /** Seata's name. */
-  readonly status: string
-  readonly resource: string
-  /** `application:ip:port` of the connection that registered it. */
-  readonly client: string
-  /** The first of its rows, and how many there are. */
-  readonly rows: readonly { readonly table: string; readonly key: string }[]
-  readonly rowCount: number
-  /** The first part of the application data. */
-  readonly applicationData: string
-  /** Phase two is complete for this branch. */
-  readonly done: boolean
-  /** How often its RM was called. */
-  readonly calls: number
-  /** The RM has the call and has not answered yet. */
-  readonly called: boolean
-  /** What the RM last answered, or why it could not be asked. */
-  readonly lastAnswer: { readonly at: number; readonly status: string; readonly text: string } | null
-}
+const event = object(
+  {
+    at: time('When'),
+    kind: oneOf(
+      [
+        'begin',
+        'register',
+        'refused',
+        'report',
+        'decision',
+        'call',
+        'answer',
+        'no-answer',
+        'failed',
+        'action',
+        'leader',
+        'end'
+      ],
+      'register, refused, report: requests of an RM. call, answer, no-answer: phase two of a branch. failed: given up. action: by an operator. leader: another node took over, and knows no times from before'
+    )
+  },
+  'Something that happened to the transaction',
+  {
+    branch: BRANCH,
+    status: text('New status, of the transaction or the branch'),
+    text: text('Message of the RM, XID of the transaction that held the row, or operator and reason')
+  }
+)
+export type TransactionEvent = TypeOf<typeof event>
 
-export interface TransactionDetail extends TransactionSummary {
-  /** The id of the client's trace; empty if there is none. */
-  readonly trace: string
-  readonly branchList: readonly BranchDetail[]
-  /** In the order of time. */
-  readonly events: readonly TransactionEvent[]
-  /** When phase two is tried again (Unix ms); null if it is not. */
-  readonly nextAttempt: number | null
-  /** Resources for which no RM is connected. */
-  readonly missing: readonly string[]
-  /** What an operator can do now. */
-  readonly actions: readonly ActionName[]
-}
+export const TRANSACTION = object(
+  {
+    ...summary,
+    trace: text("Id of the client's trace; empty if there is none"),
+    branchList: list(branch, 'Its branches'),
+    events: list(event, 'What happened, in the order of time'),
+    nextAttempt: orNull(time('When phase two is tried again; null if it is not')),
+    missing: list(text('Id of a resource'), 'Resources for which no RM is connected'),
+    actions: list(oneOf(ACTIONS, 'An action'), 'What an operator can do now')
+  },
+  'A transaction with its branches and events',
+  server
+)
+export type TransactionDetail = TypeOf<typeof TRANSACTION>
 
-export interface LockDetail extends RowName {
-  readonly xid: string
-  readonly branch: string
-  /** Refused requests for this row, the newest first. */
-  readonly waiting: readonly { readonly xid: string; readonly at: number; readonly count: number }[]
-}
+export const LOCK = object(
+  {
+    ...row,
+    xid: text('Transaction that holds the row'),
+    branch: text('Branch that holds it'),
+    waiting: list(
+      object(
+        { xid: XID, at: time('The last time'), count: whole('How often') },
+        'A transaction that was refused the row'
+      ),
+      'Refused requests for this row, the newest first'
+    )
+  },
+  'A locked row'
+)
+export type LockDetail = TypeOf<typeof LOCK>
 
-/** All fields are optional; a transaction has to fit all that are given. Texts match if they are contained, except `xid` and `row`. */
-export interface TransactionFilter {
-  readonly xid?: string
-  readonly application?: string
-  readonly group?: string
-  readonly name?: string
-  readonly stage?: Stage
-  /** Seata's name. */
-  readonly status?: string
-  readonly resource?: string
-  /** A primary key, or `table:key`. */
-  readonly row?: string
-  /** Begun at this time or later, and before that time (Unix ms). */
-  readonly from?: number
-  readonly to?: number
-  /** Open or undecided for at least this long (ms). */
-  readonly olderThan?: number
-}
+export const FRAGMENT_OVERVIEW = object(
+  {
+    stages: object(
+      {},
+      'Live transactions by stage',
+      Object.fromEntries(STAGES.map((s) => [s, whole(`In stage ${s}`)])) as Record<Stage, ReturnType<typeof whole>>
+    ),
+    locks: whole('Locked rows'),
+    failed: list(SUMMARY, 'Transactions that need a person, the oldest first, at most 100'),
+    retrying: list(SUMMARY, 'Phase two has been tried for long, the oldest first, at most 100'),
+    oldest: orNull(SUMMARY)
+  },
+  'The state of the transactions of a fragment'
+)
+export type FragmentOverview = TypeOf<typeof FRAGMENT_OVERVIEW>
+
+/** With more than 5,000 rows, they are not compared: a row that several branches hold counts for each of them, and may stay locked. */
+export const PLAN = object(
+  {
+    xid: XID,
+    refused: orNull(
+      object({ code: text('Stable code'), text: text('The reason in English') }, 'Why the action is not possible')
+    ),
+    dangerous: flag('Data can become wrong: the XID has to be sent as `confirm`'),
+    status: object({ before: text('Status now'), after: text('Status right after the action') }, "Seata's names"),
+    branches: list(
+      object(
+        {
+          id: BRANCH,
+          mode: text('AT, TCC, SAGA, XA or SAGA_ANNOTATION'),
+          resource: row.resource,
+          fate: oneOf(
+            ['called', 'forgotten', 'kept'],
+            'called: its RM is asked again. forgotten: it never will be. kept: nothing changes for now'
+          ),
+          remains: oneOf(
+            ['undo-log', 'prepared', 'reserved', 'changes', 'nothing'],
+            'What stays in its database or service: a record of undo_log, a prepared XA transaction, a TCC reservation, or changes'
+          )
+        },
+        'What happens to a branch'
+      ),
+      'Branches that the action is about'
+    ),
+    rows: list(ROW, 'The first of the rows that become free'),
+    rowCount: whole('How many rows become free')
+  },
+  'What the action does'
+)
+export type ActionPlan = TypeOf<typeof PLAN>
+export type Remains = ActionPlan['branches'][number]['remains']
+
+/** Larger numbers, such as 1e999, would not arrive as they are. */
+const SAFE = { maximum: Number.MAX_SAFE_INTEGER }
+
+export const TRANSACTION_FILTER = object({}, 'A transaction has to fit all fields that are given', {
+  xid: text('The whole XID'),
+  application: text('Part of the name of the application'),
+  group: text('Part of the transaction group'),
+  name: text('Part of the name of the transaction'),
+  stage: oneOf(STAGES, 'Where it is on its way'),
+  status: text("Seata's name of the status, for example RollbackFailed"),
+  resource: text('Part of the id of a resource of its branches'),
+  row: text('A locked row: the whole primary key, or table:key'),
+  from: time('Begun at this time or later', SAFE),
+  to: time('Begun before this time', SAFE),
+  olderThan: whole('Open or undecided for at least this long (ms)', SAFE)
+})
+export type TransactionFilter = TypeOf<typeof TRANSACTION_FILTER>
+
+export const LOCK_FILTER = object({}, 'Which rows', {
+  xid: text('XID of the transaction that holds them'),
+  resource: text('Part of the id of the resource'),
+  table: text('Part of the name of the table'),
+  key: text('The whole primary key')
+})
+export type LockFilter = TypeOf<typeof LOCK_FILTER>
 
 /** Where a list continues: after this transaction. Lists begin with the newest one. */
 export interface Cursor {
   readonly begun: number
   readonly xid: string
-}
-
-export interface LockFilter {
-  readonly xid?: string
-  readonly resource?: string
-  readonly table?: string
-  readonly key?: string
-}
-
-/** Numbers of one fragment for the overview. */
-export interface FragmentOverview {
-  readonly stages: Readonly<Partial<Record<Stage, number>>>
-  readonly locks: number
-  /** The transactions that need a person, the oldest first, at most 100. */
-  readonly failed: readonly TransactionSummary[]
-  /** Phase two has been tried for long, the oldest first, at most 100. */
-  readonly retrying: readonly TransactionSummary[]
-  readonly oldest: TransactionSummary | null
 }
 
 /** What the leader of a fragment can be asked, by `ask`. */

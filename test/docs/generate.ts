@@ -34,8 +34,7 @@ function optionRow(option: Option): string[] {
   const where = [...commands, ...(hasOption('plugin', option) ? ['plugin'] : [])].join(', ')
   return [
     `\`${option.key}\``,
-    `\`${flagOf(option)}\``,
-    `\`${variableOf(option)}\``,
+    ...[flagOf(option), variableOf(option)].map((name) => (commands.length === 0 ? '' : `\`${name}\``)),
     standard,
     allowedOf(option),
     option.doc,

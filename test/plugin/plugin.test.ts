@@ -104,7 +104,7 @@ test('every option has one flag, one variable, a valid default and a description
 })
 
 test('every option is read from its flag and from its variable', (t) => {
-  for (const option of OPTIONS) {
+  for (const option of OPTIONS.filter(({ of }) => of?.length !== 0)) {
     const command = option.of?.[0] ?? 'start'
     const needed = option.key === 'join' ? ['--kv', 'etcd:/var/lib/seata'] : []
     const others = command === 'gateway' && option.key !== 'nodes' ? ['--nodes', 'n:1'] : needed
@@ -149,6 +149,7 @@ function sample(key: string): string {
     clusterKey: 'only we know',
     name: 'n1',
     link: 'n1:9091',
+    routes: 'health,api',
     traceKeep: 'rollback,slow',
     traceUrl: 'https://traces.example/trace/{trace}',
     workers: '2',

@@ -1,6 +1,6 @@
 // Transactions, locks, clients and a cluster for the fake server: every kind of trouble, and texts that try to break the pages.
 import type { ClientView } from '../../gateway/operations/operations.ts'
-import type { ClusterAnswer } from '../../plugin/admin/api/cluster.ts'
+import type { ClusterAnswer } from '../../plugin/admin/api/cluster-view.ts'
 import type { RecentEvent } from '../../plugin/admin/events/event-log.ts'
 import type { EventKind } from '../../plugin/backend/change.ts'
 import {
@@ -292,7 +292,7 @@ export function cluster(): ClusterAnswer {
   const member = (name: string, i: number, leads: number) => ({
     name,
     address: `10.0.0.1${i}:9091`,
-    role: 'member',
+    role: 'member' as const,
     up: true,
     version: '0.3.0',
     trouble: null,

@@ -46,7 +46,7 @@ export async function startFake(t: TestContext, prefix = '', traceUrl = '', agai
   }
   await app.register(
     async (scope) => {
-      uiRoutes(scope, { traceUrl })
+      await uiRoutes(scope, { config: { traceUrl } })
       scope.addHook('onRequest', async (request, reply) => {
         if (fake.broken !== 0 && request.url.includes('/api/'))
           return reply.code(fake.broken).send({ error: 'no leader' })

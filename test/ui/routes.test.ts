@@ -7,7 +7,7 @@ import { type UiOptions, uiRoutes } from '../../plugin/ui/routes.ts'
 
 async function serve(prefix = '', options: UiOptions = {}) {
   const app = Fastify()
-  await app.register(async (scope) => uiRoutes(scope, options), { prefix })
+  await app.register(async (scope) => uiRoutes(scope, { config: options }), { prefix })
   return (path: string, headers = {}) => app.inject({ url: `${prefix}${path}`, headers })
 }
 
@@ -99,7 +99,7 @@ test('traces are linked only to a web address', async (t) => {
 test('apps that ignore a slash at the end start, and their page has one', async (t) => {
   for (const options of [{ ignoreTrailingSlash: true }, { routerOptions: { ignoreTrailingSlash: true } }]) {
     const app = Fastify(options)
-    await app.register(async (scope) => uiRoutes(scope))
+    await app.register(async (scope) => uiRoutes(scope, { config: {} }))
     t.is((await app.inject('/ui?x')).headers.location, 'ui/')
     t.is((await app.inject('/ui/')).statusCode, 200)
   }

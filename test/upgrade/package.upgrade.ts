@@ -74,10 +74,16 @@ test('npm pack gives a package that works in an empty project: import, types and
   t.is(checked.status, 0, checked.stdout)
 
   const [, readme] = /```ts\n([\s\S]*?)```/.exec(readFileSync(join(root, 'README.md'), 'utf8'))!
-  writeFileSync(join(project, 'readme.ts'), readme!.replace('port: 8091', 'port: 0').replace('port: 3000', 'port: 0'))
+  writeFileSync(join(project, 'readme.ts'), readme!.replace(/8091|7091|3000/g, '0'))
   t.is(await firstLine(t, ['readme.ts'], project), 'true')
   cpSync(join(root, 'examples/plugin/app.ts'), join(project, 'app.ts'))
-  const said = await firstLine(t, ['app.ts'], project, { PORT: '0', TC_PORT: '0' }, (line) => !line.startsWith('{'))
+  const said = await firstLine(
+    t,
+    ['app.ts'],
+    project,
+    { PORT: '0', TC_PORT: '0', ROUTES_PORT: '0' },
+    (line) => !line.startsWith('{')
+  )
   t.regex(said, /^Seata on port \d+$/)
 
   const command = spawn(

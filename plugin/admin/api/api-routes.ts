@@ -1,27 +1,29 @@
 // The HTTP API for operators, below /api/v1: shows the transactions, locks and clients of the whole cluster, and acts on transactions.
-import type { FastifyInstance, FastifyReply } from 'fastify'
+
+import type { FastifyInstance, FastifyReply, FastifySchema } from 'fastify'
 import { CLIENTS_PATH } from '../../../gateway/operations/clients.ts'
 import type { ClientView, Operations } from '../../../gateway/operations/operations.ts'
+import { CLIENTS, LOCKS, OVERVIEW, PAGE } from '../../../gateway/operations/operations.ts'
 import type { Action, ActionPlan, LockFilter, TransactionFilter } from '../../../tc-core/link/operator.ts'
+import { PLAN, TRANSACTION } from '../../../tc-core/link/operator.ts'
 import { actorOf, addressOf, requireKey } from '../../http/caller.ts'
-import { about } from '../../http/schema.ts'
+import { about, needs } from '../../http/route-options.ts'
 import { Refused, useValidation } from '../../http/validation.ts'
-import { manyRoute } from './bulk-action.ts'
+import type { Shutdown } from '../../system/shutdown.ts'
+import { bulkActionRoute } from './bulk-action.ts'
 import { type ClusterReport, reportCluster } from './cluster.ts'
 import { CLUSTER } from './cluster-view.ts'
 import { cursorText, parseCursor } from './cursor.ts'
 import { ACT_BODY, actionOptions, CLIENT_QUERY, LIST_QUERY, LOCK_QUERY, PLAN_BODY, XID_PARAM } from './inputs.ts'
 import { streamRoute } from './stream.ts'
-import type { Streams } from './streams.ts'
-import { CLIENTS, LOCKS, OVERVIEW, PAGE, PLAN, TRANSACTION } from './views.ts'
 
 const API = '/api/v1'
 
 export interface ApiOptions {
   readonly operations: Operations
   readonly ownClients: () => Promise<readonly ClientView[]>
-  readonly cluster: ClusterReport
-  readonly streams: Streams
+  readonly backend: ClusterReport
+  readonly shutdown: Shutdown
   /** The key of the cluster; empty if it has none. */
   readonly key: string
 }
@@ -40,26 +42,25 @@ interface ActBody extends Omit<Action, 'xid'> {
 
 type WithXid = { Params: { xid: string } }
 
-export function apiRoutes(app: FastifyInstance, options: ApiOptions): void {
-  app.register(async (scope) => {
-    useValidation(scope)
-    scope.addHook('onRequest', async (_request, reply) => void reply.header('cache-control', 'no-store'))
-    questions(scope, options)
-    streamRoute(scope, options.streams)
-    scope.register(async (posts) => {
-      posts.addHook('onRequest', requireKey(options.key))
-      actions(posts, options.operations)
-      manyRoute(posts, options.operations)
-    })
+export async function apiRoutes(scope: FastifyInstance, options: ApiOptions): Promise<void> {
+  useValidation(scope)
+  questions(scope, options)
+  scope.register(streamRoute, options)
+  scope.register(async (posts) => {
+    posts.addHook('onRequest', requireKey(options.key))
+    actions(posts, options.operations)
+    bulkActionRoute(posts, options.operations)
   })
 }
 
-function questions(scope: FastifyInstance, { operations, ownClients, cluster, key }: ApiOptions): void {
+const viewing = (schema: FastifySchema) => ({ ...needs('viewer'), schema })
+
+function questions(scope: FastifyInstance, { operations, ownClients, backend, key }: ApiOptions): void {
   const overview = about('The state of all transactions, and those that need attention', OVERVIEW)
-  scope.get(`${API}/overview`, { schema: overview }, () => operations.overview())
+  scope.get(`${API}/overview`, viewing(overview), () => operations.overview())
 
   const list = { ...about('Live or ended transactions, the newest first', PAGE), querystring: LIST_QUERY }
-  scope.get<{ Querystring: ListQuery }>(`${API}/transactions`, { schema: list }, async ({ query }) => {
+  scope.get<{ Querystring: ListQuery }>(`${API}/transactions`, viewing(list), async ({ query }) => {
     const { ended, limit, after, ...filter } = query
     const cursor = after === undefined ? {} : { after: parseCursor(after) }
     const { next, ...page } = await operations.transactions(filter, { ended, limit, ...cursor })
@@ -67,25 +68,25 @@ function questions(scope: FastifyInstance, { operations, ownClients, cluster, ke
   })
 
   const one = { ...about('A transaction with its branches and events', TRANSACTION), params: XID_PARAM }
-  scope.get<WithXid>(`${API}/transactions/:xid`, { schema: one }, async ({ params: { xid } }) => {
+  scope.get<WithXid>(`${API}/transactions/:xid`, viewing(one), async ({ params: { xid } }) => {
     const transaction = await operations.transaction(xid)
     if (!transaction) throw new Refused(404, `there is no transaction ${xid}, and none is remembered`)
     return transaction
   })
 
   const locks = { ...about('Locked rows, and who waits for them', LOCKS), querystring: LOCK_QUERY }
-  scope.get<{ Querystring: LockFilter & { limit: number } }>(`${API}/locks`, { schema: locks }, ({ query }) => {
+  scope.get<{ Querystring: LockFilter & { limit: number } }>(`${API}/locks`, viewing(locks), ({ query }) => {
     const { limit, ...filter } = query
     return operations.locks(filter, limit)
   })
 
   const clients = { ...about('Connected clients of all gateways', CLIENTS), querystring: CLIENT_QUERY }
-  scope.get<{ Querystring: { local: boolean } }>(CLIENTS_PATH, { schema: clients }, async ({ query: { local } }) =>
+  scope.get<{ Querystring: { local: boolean } }>(CLIENTS_PATH, viewing(clients), async ({ query: { local } }) =>
     local ? { items: await ownClients(), unavailable: [] } : operations.clients()
   )
 
   const members = about('Nodes, fragments with their leaders, gateways and the store', CLUSTER)
-  scope.get(`${API}/cluster`, { schema: members }, () => reportCluster(cluster, key))
+  scope.get(`${API}/cluster`, viewing(members), () => reportCluster(backend, key))
 }
 
 function actions(scope: FastifyInstance, operations: Operations): void {

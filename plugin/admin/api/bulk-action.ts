@@ -3,10 +3,10 @@
 import { Readable } from 'node:stream'
 import type { FastifyInstance } from 'fastify'
 import type { Operations } from '../../../gateway/operations/operations.ts'
+import { list, object, orNull, type TypeOf, text, whole } from '../../../tc-core/base/json-schema.ts'
 import { safeJson } from '../../../tc-core/base/one-line.ts'
 import type { Action, ActionPlan, Actor, Cursor, TransactionFilter } from '../../../tc-core/link/operator.ts'
 import { actorOf, addressOf } from '../../http/caller.ts'
-import { list, object, orNull, text, whole } from '../../http/schema.ts'
 import { Refused } from '../../http/validation.ts'
 import { actionOptions, MANY_BODY } from './inputs.ts'
 
@@ -22,15 +22,6 @@ export interface ManyRequest extends Pick<Action, 'action' | 'outcome'> {
   readonly reason?: string
   readonly by?: string
   readonly confirm?: string
-}
-
-export interface DryRun {
-  readonly matches: number
-  /** How many of them cannot be acted on, with a reason each. */
-  readonly refused: readonly { readonly xid: string; readonly text: string }[]
-  readonly dangerous: number
-  readonly confirm: string | null
-  readonly unavailable: readonly number[]
 }
 
 /** A line of the answer. */
@@ -56,8 +47,9 @@ const DRY_RUN = object(
   },
   'With `dryRun`. Otherwise the answer has one line of JSON for each transaction, {"xid":…,"refused":null}, where `refused` is the reason if the action was not carried out'
 )
+export type DryRun = TypeOf<typeof DRY_RUN>
 
-export function manyRoute(scope: FastifyInstance, operations: Operations): void {
+export function bulkActionRoute(scope: FastifyInstance, operations: Operations): void {
   const schema = {
     summary: `Acts on all live transactions that fit, at most ${MAX_AT_ONCE}`,
     tags: ['operators'],

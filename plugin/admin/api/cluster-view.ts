@@ -1,29 +1,9 @@
 // What GET /api/v1/cluster answers, as a JSON schema.
-import { flag, list, object, oneOf, orNull, text, whole } from '../../http/schema.ts'
+
+import { flag, list, object, oneOf, orNull, type TypeOf, text, whole } from '../../../tc-core/base/json-schema.ts'
+import { REPLICA } from '../../../tc-core/replica/common/fragment-health.ts'
 
 const FRAGMENT = whole('Number of the fragment')
-
-export const REPLICA = object(
-  {
-    fragment: FRAGMENT,
-    role: oneOf(
-      ['starting', 'follower', 'candidate', 'leader', 'stopped'],
-      'starting: it reads the log. stopped: see trouble'
-    ),
-    term: whole('Grows with each change of leader'),
-    index: whole('Last record that it has read. The lag of a follower is the difference to its leader'),
-    trouble: orNull(text('Why it does not do its work; null if it does')),
-    progress: orNull(text('How far it has read its log, while that takes long')),
-    transactions: whole('Live transactions'),
-    maxTransactions: whole('The most live transactions that it may have'),
-    locks: whole('Locked rows'),
-    requests: whole('Requests since the process leads'),
-    appends: whole('Records written since the process leads'),
-    inflight: whole('Records that the store has not confirmed yet'),
-    snapshotIndex: whole('Record of the last snapshot')
-  },
-  'The copy of a fragment on this node'
-)
 
 const member = object(
   {
@@ -65,3 +45,5 @@ export const CLUSTER = object(
   },
   'The cluster'
 )
+export type ClusterAnswer = TypeOf<typeof CLUSTER>
+export type MemberView = ClusterAnswer['members'][number]

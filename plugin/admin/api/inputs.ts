@@ -1,30 +1,14 @@
 // What the HTTP API is asked, as JSON schemas.
 
 import { MAX_REASON } from '../../../tc-core/base/audit.ts'
-import { ACTIONS, STAGES } from '../../../tc-core/link/operator.ts'
+import { flag, object, oneOf, text, whole } from '../../../tc-core/base/json-schema.ts'
+import { ACTIONS, LOCK_FILTER, ROW, TRANSACTION_FILTER } from '../../../tc-core/link/operator.ts'
 import { withBody } from '../../http/body.ts'
-import { flag, object, oneOf, text, time, whole } from '../../http/schema.ts'
+import { needs } from '../../http/route-options.ts'
 
 export const MAX_LIMIT = 1_000
 
-/** Larger numbers, such as 1e999, would not arrive as they are. */
-const SAFE = { maximum: Number.MAX_SAFE_INTEGER }
-
-/** A TransactionFilter. */
-const filter = {
-  xid: text('The whole XID'),
-  application: text('Part of the name of the application'),
-  group: text('Part of the transaction group'),
-  name: text('Part of the name of the transaction'),
-  stage: oneOf(STAGES, 'Where it is on its way'),
-  status: text("Seata's name of the status, for example RollbackFailed"),
-  resource: text('Part of the id of a resource of its branches'),
-  row: text('A locked row: the whole primary key, or table:key'),
-  from: time('Begun at this time or later', SAFE),
-  to: time('Begun before this time', SAFE),
-  olderThan: whole('Open or undecided for at least this long (ms)', SAFE)
-}
-
+const filter = TRANSACTION_FILTER.properties
 const limit = whole('How many items at most', { minimum: 1, maximum: MAX_LIMIT, default: 100 })
 
 export const LIST_QUERY = object({}, 'Which transactions', {
@@ -34,13 +18,7 @@ export const LIST_QUERY = object({}, 'Which transactions', {
   after: text('`next` of the page before')
 })
 
-export const LOCK_QUERY = object({}, 'Which rows', {
-  xid: text('XID of the transaction that holds them'),
-  resource: text('Part of the id of the resource'),
-  table: text('Part of the name of the table'),
-  key: text('The whole primary key'),
-  limit
-})
+export const LOCK_QUERY = object({}, 'Which rows', { ...LOCK_FILTER.properties, limit })
 
 export const CLIENT_QUERY = object({}, 'Which clients', {
   local: flag('Only those of this gateway', { default: false })
@@ -61,7 +39,7 @@ const ACTION_BYTES = 1024 * 1024
 
 /** The options of a route that acts on transactions. */
 export function actionOptions<S extends { readonly body: object }>(schema: S) {
-  return { ...withBody({ schema: schema.body, bytes: ACTION_BYTES, needsType: true }), schema }
+  return { ...needs('operator'), ...withBody({ schema: schema.body, bytes: ACTION_BYTES, needsType: true }), schema }
 }
 
 const OUTCOMES = ['committed', 'rolled-back'] as const
@@ -72,10 +50,7 @@ const by = text('Who acts; the IP address of the caller if it is missing', { min
 const planned = {
   branch: text('For mark: only this branch'),
   outcome,
-  row: object(
-    { resource: text('Id of the resource'), table: text('Name of the table'), key: text('Primary key') },
-    'For release: the row'
-  )
+  row: { ...ROW, description: 'For release: the row' }
 }
 const action = oneOf(
   ACTIONS,

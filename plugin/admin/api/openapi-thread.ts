@@ -4,7 +4,6 @@ import swagger from '@fastify/swagger'
 import Fastify from 'fastify'
 import { VERSION } from '../../system/version.ts'
 import type { Route } from './openapi.ts'
-import { OTHER_ROUTES } from './other-routes.ts'
 
 const ABOUT = `State of the coordinator and of all its transactions, and actions on them. Errors have a JSON body with \`error\`. If the cluster has a key,
 the POST requests of operators are signed with it, as docs/http-api.md shows.`
@@ -14,9 +13,6 @@ app.setValidatorCompiler(() => () => true)
 app.setSerializerCompiler(() => JSON.stringify)
 const info = { title: 'fastify-seata', version: VERSION, description: ABOUT }
 await app.register(swagger, { openapi: { openapi: '3.1.0', info }, hideUntagged: true })
-for (const { method, path, url, schema } of workerData as readonly Route[]) {
-  const described = OTHER_ROUTES[`${method} ${path}`] ?? schema
-  if (described) app.route({ method, url, schema: described, handler: async () => {} })
-}
+for (const route of workerData as readonly Route[]) app.route({ ...route, handler: async () => {} })
 await app.ready()
 parentPort!.postMessage(JSON.stringify(app.swagger()))

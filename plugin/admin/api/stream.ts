@@ -1,11 +1,21 @@
 // GET /api/v1/stream: the overview whenever it changes, and one transaction.
-import type { FastifyInstance } from 'fastify'
-import { text } from '../../http/schema.ts'
-import { Refused } from '../../http/validation.ts'
-import { STREAM_QUERY } from './inputs.ts'
-import { MAX_STREAMS, type Streams } from './streams.ts'
 
-export function streamRoute(scope: FastifyInstance, streams: Streams): void {
+import type { FastifyInstance } from 'fastify'
+import type { Operations } from '../../../gateway/operations/operations.ts'
+import { text } from '../../../tc-core/base/json-schema.ts'
+import { systemRuntime } from '../../../tc-core/base/runtime.ts'
+import { needs } from '../../http/route-options.ts'
+import { Refused } from '../../http/validation.ts'
+import type { Shutdown } from '../../system/shutdown.ts'
+import { STREAM_QUERY } from './inputs.ts'
+import { MAX_STREAMS, Streams } from './streams.ts'
+
+export async function streamRoute(
+  scope: FastifyInstance,
+  { operations, shutdown }: { operations: Operations; shutdown: Shutdown }
+): Promise<void> {
+  const streams = new Streams(operations, systemRuntime)
+  shutdown.add('withdraw', () => streams.close())
   const schema = {
     summary: `Server-sent events, for at most ${MAX_STREAMS} readers`,
     tags: ['operators'],
@@ -18,7 +28,7 @@ export function streamRoute(scope: FastifyInstance, streams: Streams): void {
     }
   }
   // An answer to HEAD would never end its stream.
-  const options = { schema, exposeHeadRoute: false }
+  const options = { ...needs('viewer'), schema, exposeHeadRoute: false }
   scope.get<{ Querystring: { xid?: string } }>('/api/v1/stream', options, async ({ query }, reply) => {
     const stream = streams.open(query.xid)
     if (!stream) throw new Refused(503, `${MAX_STREAMS} readers are connected, and that is the limit`)

@@ -1,15 +1,17 @@
 // Routes of every node for the cluster as a whole: its state and events, and changes of its settings and members.
 
 import type { FastifyInstance, FastifyRequest } from 'fastify'
-import { type Audit, failed } from '../../../tc-core/base/audit.ts'
+import { failed } from '../../../tc-core/base/audit.ts'
 import { systemRuntime } from '../../../tc-core/base/runtime.ts'
 import { type Adapted, adaptMembers } from '../../../tc-core/cluster/admin/adapt-members.ts'
 import type { ClusterNode } from '../../../tc-core/node/cluster-node.ts'
-import type { NoteChange } from '../../backend/change.ts'
+import type { RouteRecorders } from '../../backend/change.ts'
 import { withBody } from '../../http/body.ts'
 import { addressOf, requireKey } from '../../http/caller.ts'
+import { needs } from '../../http/route-options.ts'
 import { CHANGE_CLUSTER, CLUSTER, CLUSTER_EVENTS, CLUSTER_SETTINGS } from './cluster-paths.ts'
 import { readMembers } from './member-list.ts'
+import { CLUSTER_EVENTS_ROUTE, CLUSTER_ROUTE } from './node-roles.ts'
 import { refusal, single } from './results.ts'
 import { ACTOR_BODY, ACTOR_FIELDS, CHANGE_CLUSTER_QUERY, whoActs, whyActs } from './who-acts.ts'
 
@@ -26,23 +28,21 @@ interface Settings {
   readonly settings: Readonly<Record<string, number>>
 }
 
-/**
- * @param key the key of the cluster; if it is empty, everybody who reaches this port may call
- * @param note is told who has changed what
- * @param audit is told what anybody has done or tried
- */
-export function clusterRoutes(
+export interface NodeRoutesOptions extends RouteRecorders {
+  readonly node: ClusterNode
+  /** The key of the cluster; if it is empty, everybody who reaches this port may call. */
+  readonly key: string
+}
+
+export async function clusterRoutes(
   app: FastifyInstance,
-  node: ClusterNode,
-  { key, note, audit }: { readonly key: string; readonly note: NoteChange; readonly audit: Audit }
-): void {
-  app.get(CLUSTER, (_request, reply) => reply.header('cache-control', 'no-store').send(node.status))
-  app.get(CLUSTER_EVENTS, (_request, reply) =>
-    reply.header('cache-control', 'no-store').send({ items: node.events.toReversed() })
-  )
+  { node, key, note, audit }: NodeRoutesOptions
+): Promise<void> {
+  app.get(CLUSTER, CLUSTER_ROUTE, () => node.status)
+  app.get(CLUSTER_EVENTS, CLUSTER_EVENTS_ROUTE, () => ({ items: node.events.toReversed() }))
   const callerOf = (request: FastifyRequest) => ({ who: whoActs(request), from: addressOf(request) })
-  const onRequest = requireKey(key)
-  app.post(CLUSTER_SETTINGS, { ...withBody({ schema: SETTINGS }), onRequest }, async (request, reply) => {
+  const admin = { ...needs('admin'), onRequest: requireKey(key) }
+  app.post(CLUSTER_SETTINGS, { ...admin, ...withBody({ schema: SETTINGS }) }, async (request, reply) => {
     const caller = callerOf(request)
     const reason = whyActs(request)
     const answer = await node.changeSettings((request.body as Settings).settings, caller.who)
@@ -59,7 +59,7 @@ export function clusterRoutes(
     return answer
   })
   const schema = { ...ACTOR_BODY.schema, querystring: CHANGE_CLUSTER_QUERY }
-  app.post(CHANGE_CLUSTER, { ...ACTOR_BODY, schema, onRequest }, async (request) => {
+  app.post(CHANGE_CLUSTER, { ...admin, ...ACTOR_BODY, schema }, async (request) => {
     const caller = callerOf(request)
     const reason = whyActs(request)
     const { raftClusterStr = '' } = request.query as { raftClusterStr?: string }

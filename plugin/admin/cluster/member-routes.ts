@@ -1,18 +1,18 @@
 // Routes with which an operator changes the cluster, on the HTTP server of every node: `POST /members/<name>/drain`, `leave` and `promote`, and
-// `POST /cluster/confirm-upgrade`. admin/cluster/cluster-routes.ts has those for its settings.
+// `POST /cluster/confirm-upgrade`. cluster-routes.ts has those for its settings.
 
 import type { FastifyInstance } from 'fastify'
 import { CHANGE_PATH, OPEN_PATH } from '../../../gateway/migration/node-record.ts'
-import { type AuditRecord, failed, NO_AUDIT } from '../../../tc-core/base/audit.ts'
+import { type AuditRecord, failed } from '../../../tc-core/base/audit.ts'
 import type { UpgradeAnswer } from '../../../tc-core/cluster/admin/confirm-upgrade.ts'
 import type { MemberAnswer } from '../../../tc-core/cluster/admin/membership.ts'
 import { GROUP_CHANGES, type GroupChange } from '../../../tc-core/link/group-state.ts'
-import type { ClusterNode } from '../../../tc-core/node/cluster-node.ts'
-import type { Change, NoteChange } from '../../backend/change.ts'
+import type { Change } from '../../backend/change.ts'
 import { withBody } from '../../http/body.ts'
 import { addressOf, requireKey } from '../../http/caller.ts'
+import { needs } from '../../http/route-options.ts'
 import { CONFIRM_UPGRADE, MEMBER_ACTIONS } from './cluster-paths.ts'
-import { clusterRoutes } from './cluster-routes.ts'
+import type { NodeRoutesOptions } from './cluster-routes.ts'
 import { ACTOR_BODY, whoActs, whyActs } from './who-acts.ts'
 
 /** A move may name thousands of groups. */
@@ -49,21 +49,10 @@ const GROUPS = {
   properties: { groups: { type: 'array', items: { type: 'string' } } }
 } as const
 
-/**
- * @param key the key of the cluster; if it is empty, everybody who reaches this port may call
- * @param note is told who has changed what
- * @param audit is told what anybody has done or tried
- */
-export function operatorRoutes(
-  app: FastifyInstance,
-  node: ClusterNode,
-  key: string,
-  note: NoteChange,
-  audit = NO_AUDIT
-): void {
-  const onRequest = requireKey(key)
+export async function memberRoutes(app: FastifyInstance, { node, key, note, audit }: NodeRoutesOptions): Promise<void> {
+  const admin = { ...needs('admin'), onRequest: requireKey(key) }
   const post = (path: string, act: (name: string, by: string) => Promise<MemberAnswer | UpgradeAnswer>) =>
-    app.post<{ Params: { name?: string } }>(path, { ...ACTOR_BODY, onRequest }, async (request, reply) => {
+    app.post<{ Params: { name?: string } }>(path, { ...admin, ...ACTOR_BODY }, async (request, reply) => {
       const { name = '' } = request.params
       // A drain is repeated until it is complete, but begins only once.
       const before = node.health.members.find((member) => member.name === name)?.role
@@ -83,8 +72,7 @@ export function operatorRoutes(
     })
   for (const action of MEMBER_ACTIONS) post(`/members/:name/${action}`, (name, by) => node.membership[action](name, by))
   post(CONFIRM_UPGRADE, (_name, by) => node.confirmUpgrade(by))
-  clusterRoutes(app, node, { key, note, audit })
-  const withGroups = (schema: object) => ({ ...withBody({ schema, bytes: GROUPS_BYTES }), onRequest })
+  const withGroups = (schema: object) => ({ ...admin, ...withBody({ schema, bytes: GROUPS_BYTES }) })
   app.post(CHANGE_PATH, withGroups(CHANGE), ({ body }) => node.groups.change(body as GroupChange))
   app.post(OPEN_PATH, withGroups(GROUPS), ({ body }) =>
     node.groups.openTransactions((body as { groups: string[] }).groups)

@@ -1,16 +1,20 @@
 // Forwards HTTP requests to the nodes.
+
 import { Readable } from 'node:stream'
 import httpProxy from '@fastify/http-proxy'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { peerConnector } from '../../../gateway/http/peer-fetch.ts'
 import { authorization } from '../../../gateway/http/signature.ts'
+import { text } from '../../../tc-core/base/json-schema.ts'
 import { SMALL_BODY_BYTES } from '../../http/body.ts'
 import { callerOf, decoded, pathAtNode, requireKey, USER_HEADER } from '../../http/caller.ts'
+import { ERROR } from '../../http/route-options.ts'
+import { needAtNode } from './node-roles.ts'
 
 /** How long a node may take to accept a connection (ms). */
-const CONNECT_MS = 2_000
+const CONNECT_TIMEOUT_MS = 2_000
 /** How long it may take to answer (ms): longer than it tries to write a change of the cluster. */
-const ANSWER_MS = 4_000
+const REQUEST_TIMEOUT_MS = 4_000
 
 /**
  * Without headers that concern only the connection of the client, which the HTTP client refuses to send, and without the origin, which only this
@@ -31,41 +35,57 @@ function signed(request: FastifyRequest, key: string): object {
   return { authorization: authorized, cookie: undefined, [USER_HEADER]: encodeURIComponent(caller.name.toWellFormed()) }
 }
 
-/**
- * `/nodes/<name>/…` answers what `/…` answers on that node's HTTP server.
- * @param key the key of the cluster; empty if it has none
- */
-export function nodeRoutes(app: FastifyInstance, httpOf: (node: string) => string | undefined, key = ''): void {
-  const checkKey = requireKey(key)
-  // The proxy would log every request, including those of anonymous callers.
-  const options = { logLevel: 'error' } as const
-  app.register(async (scope) => {
-    scope.addHook('onRoute', (route) => {
-      route.bodyLimit = SMALL_BODY_BYTES
-    })
-    // All routes of a node that have a body need the key, so it is checked before the body is read.
-    scope.addHook('onRequest', async (request, reply) =>
-      request.method === 'GET' || request.method === 'HEAD' ? undefined : checkKey(request, reply)
-    )
-    scope.removeAllContentTypeParsers()
-    // The proxy passes streams on unchanged. The node checks the content type and the schema.
-    scope.addContentTypeParser('*', { parseAs: 'buffer' }, (_request, bytes, done) =>
-      done(null, bytes.length === 0 ? undefined : Readable.from([bytes], { objectMode: false }))
-    )
-    proxy(scope, httpOf, key)
-  }, options)
+const SCHEMA = {
+  summary: 'What the HTTP API of a node answers, through this gateway; POST works as well',
+  tags: ['health'],
+  // The prefix of our routes may have further parameters.
+  params: {
+    type: 'object',
+    properties: { node: text('Name of the node'), '*': text('Path at the node, for example health') }
+  },
+  response: { 200: { description: 'The answer of the node' }, 404: ERROR, 502: ERROR, 504: ERROR }
 }
 
-function proxy(scope: FastifyInstance, httpOf: (node: string) => string | undefined, key: string): void {
+export interface NodeProxyOptions {
+  readonly httpOf: (node: string) => string | undefined
+  /** The key of the cluster; empty if it has none. */
+  readonly key: string
+}
+
+/** `/nodes/<name>/…` answers what `/…` answers on that node's HTTP server. */
+export async function nodeProxy(scope: FastifyInstance, { httpOf, key }: NodeProxyOptions): Promise<void> {
+  const checkKey = requireKey(key)
+  scope.addHook('onRoute', (route) => {
+    route.bodyLimit = SMALL_BODY_BYTES
+    // The proxy would log every request, including those of anonymous callers.
+    route.logLevel = 'error'
+    if (route.url.endsWith('*')) route.schema = { ...route.schema, ...SCHEMA }
+  })
+  // All routes of a node that have a body need the key, so it is checked before the body is read.
+  scope.addHook('onRequest', async (request, reply) =>
+    request.method === 'GET' || request.method === 'HEAD' ? undefined : checkKey(request, reply)
+  )
+  scope.removeAllContentTypeParsers()
+  // The proxy passes streams on unchanged. The node checks the content type and the schema.
+  scope.addContentTypeParser('*', { parseAs: 'buffer' }, (_request, bytes, done) =>
+    done(null, bytes.length === 0 ? undefined : Readable.from([bytes], { objectMode: false }))
+  )
   const nodeOf = (request: FastifyRequest) => (request.params as { node: string }).node
   scope.register(httpProxy, {
     upstream: '',
     prefix: '/nodes/:node',
     rewritePrefix: '/',
-    config: { isForwardedToNode: true },
+    config: {
+      seataForwarded: true,
+      seataRole: (request: FastifyRequest) => needAtNode(request.method, pathAtNode(request)!)
+    },
     proxyPayloads: false,
     handler: (request, reply, _path, options) => reply.from(pathAtNode(request)!, options),
-    undici: { connect: peerConnector(CONNECT_MS), headersTimeout: ANSWER_MS, bodyTimeout: ANSWER_MS },
+    undici: {
+      connect: peerConnector(CONNECT_TIMEOUT_MS),
+      headersTimeout: REQUEST_TIMEOUT_MS,
+      bodyTimeout: REQUEST_TIMEOUT_MS
+    },
     replyOptions: {
       rewriteRequestHeaders: (request, headers) => ({
         ...forwarded(headers, request.ip),

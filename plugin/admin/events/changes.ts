@@ -1,7 +1,7 @@
 // What has changed in a cluster between two looks at it: leaders, nodes, troubles, the protocol, and where transaction groups belong.
 
 import type { Change } from '../../backend/change.ts'
-import type { ClusterAnswer, MemberView } from '../api/cluster.ts'
+import type { ClusterAnswer, MemberView } from '../api/cluster-view.ts'
 
 export interface Look {
   readonly leaders: ReadonlyMap<number, string | null>

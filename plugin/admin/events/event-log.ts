@@ -2,8 +2,6 @@
 import type { Clock } from '../../../tc-core/base/runtime.ts'
 import type { Change } from '../../backend/change.ts'
 
-/** The path on every gateway, below the prefix of its routes, and on every node. */
-export const EVENTS_PATH = '/api/v1/events'
 export const MAX_EVENTS = 1_000
 /** All gateways notice the same changes, up to this much later than each other, and than whoever made them (ms). */
 const SAME_MS = 20_000

@@ -5,9 +5,10 @@ import { askGateways, type OtherGateway } from '../../../gateway/operations/clie
 import { type Operations, withAct } from '../../../gateway/operations/operations.ts'
 import { type Clock, every } from '../../../tc-core/base/runtime.ts'
 import type { Change } from '../../backend/change.ts'
-import type { ClusterAnswer } from '../api/cluster.ts'
+import { EVENTS_PATH } from '../../backend/change.ts'
+import type { ClusterAnswer } from '../api/cluster-view.ts'
 import { changesBetween, isComplete, type Look, lookAt } from './changes.ts'
-import { EVENTS_PATH, EventLog, merged, type RecentEvent } from './event-log.ts'
+import { EventLog, merged, type RecentEvent } from './event-log.ts'
 
 export const LOOK_MS = 5_000
 /** A gateway that starts learns of nodes and leaders one by one, which is no news. After so many looks, what is missing is really missing. */

@@ -1,14 +1,17 @@
 // GET /api/v1/rates and /api/v1/events: what this gateway remembers of the last hour, and what all gateways have noticed.
-import type { FastifyInstance } from 'fastify'
-import { EVENTS, type EventKind } from '../../backend/change.ts'
-import { about, list, object, oneOf, orNull, type Schema, text, time, whole } from '../../http/schema.ts'
-import { useValidation } from '../../http/validation.ts'
-import { CLIENT_QUERY } from '../api/inputs.ts'
-import { EVENTS_PATH, MAX_EVENTS } from './event-log.ts'
-import { MAX_RATES } from './rates.ts'
-import type { Recent } from './recent.ts'
 
-const number = (description: string): Schema => ({ type: 'number', minimum: 0, description })
+import type { FastifyInstance } from 'fastify'
+import { list, number, object, oneOf, orNull, text, time, whole } from '../../../tc-core/base/json-schema.ts'
+import { systemRuntime } from '../../../tc-core/base/runtime.ts'
+import type { Family } from '../../../tc-core/telemetry/metrics.ts'
+import { EVENTS, EVENTS_PATH, type EventKind } from '../../backend/change.ts'
+import { about, needs } from '../../http/route-options.ts'
+import { useValidation } from '../../http/validation.ts'
+import type { Shutdown } from '../../system/shutdown.ts'
+import { CLIENT_QUERY } from '../api/inputs.ts'
+import { MAX_EVENTS } from './event-log.ts'
+import type { Events } from './events.ts'
+import { MAX_RATES, Rates } from './rates.ts'
 
 const RATE = object(
   {
@@ -52,16 +55,24 @@ const ANSWER = object(
   'What has happened'
 )
 
-export function recentRoutes(app: FastifyInstance, { rates, events }: Recent): void {
-  app.register(async (scope) => {
-    useValidation(scope)
-    scope.addHook('onRequest', async (_request, reply) => void reply.header('cache-control', 'no-store'))
-    const hour = about('Rates, failures and answer times of this gateway in the last hour', RATES)
-    scope.get('/api/v1/rates', { schema: hour }, () => ({ items: rates.items }))
+export interface RecentOptions {
+  readonly events: Events
+  readonly gateway: { readonly families: readonly Family[] }
+  readonly shutdown: Shutdown
+}
 
-    const log = { ...about('What happened in the cluster lately, and who acted', ANSWER), querystring: CLIENT_QUERY }
-    scope.get<{ Querystring: { local: boolean } }>(EVENTS_PATH, { schema: log }, async ({ query: { local } }) =>
-      local ? { items: events.own, unavailable: [] } : events.all()
-    )
-  })
+export async function recentRoutes(
+  scope: FastifyInstance,
+  { events, gateway, shutdown }: RecentOptions
+): Promise<void> {
+  const rates = new Rates(gateway.families, systemRuntime)
+  shutdown.add('background', () => rates.close())
+  useValidation(scope)
+  const hour = about('Rates, failures and answer times of this gateway in the last hour', RATES)
+  scope.get('/api/v1/rates', { ...needs('viewer'), schema: hour }, () => ({ items: rates.items }))
+
+  const schema = { ...about('What happened in the cluster lately, and who acted', ANSWER), querystring: CLIENT_QUERY }
+  scope.get<{ Querystring: { local: boolean } }>(EVENTS_PATH, { ...needs('viewer'), schema }, async ({ query }) =>
+    query.local ? { items: events.own, unavailable: [] } : events.all()
+  )
 }

@@ -7,6 +7,7 @@ import { type Audit, NO_AUDIT } from '../../../tc-core/base/audit.ts'
 import { type Action, STAGES } from '../../../tc-core/link/operator.ts'
 import { ignoreBodies, WITHOUT_BODY } from '../../http/body.ts'
 import { addressOf, callerOf as provenCaller } from '../../http/caller.ts'
+import { needs } from '../../http/route-options.ts'
 import { checkOfTexts } from '../../http/validation.ts'
 import { callerOf, namingServerUser } from '../../security/access/naming-server-token.ts'
 import type { ChangeMembers } from '../cluster/change-members.ts'
@@ -38,11 +39,13 @@ const GROUPS =
 const KEY =
   'the cluster has a key, so actions need a token that is signed with it: set seata.security.secretKey of the naming server to the key. Its MCP tools send no token; use the commands of fastify-seata instead'
 
+const VIEWER = needs('viewer')
+const OPERATOR = { ...needs('operator'), ...WITHOUT_BODY }
+
 export interface SeataConsoleOptions {
+  readonly operations: Operations
   /** The key of the cluster; empty if it has none. Actions need it then. */
   readonly key: string
-  /** There are users, and a login for them. */
-  readonly hasLogin?: boolean
   /** Another key that is accepted too; empty if there is none. */
   readonly acceptedKey?: string
   /** Adapts the nodes of the cluster to a list; null if there are none. */
@@ -51,14 +54,11 @@ export interface SeataConsoleOptions {
   readonly audit?: Audit
 }
 
-export function seataConsoleRoutes(scope: FastifyInstance, operations: Operations, options: SeataConsoleOptions): void {
-  scope.register(async (app) => {
-    prepare(app)
-    lists(app, operations)
-    actions(app, operations, options)
-    others(app, operations, options)
-    if (!options.hasLogin) loginOfNobody(app)
-  })
+export async function seataConsoleRoutes(scope: FastifyInstance, options: SeataConsoleOptions): Promise<void> {
+  prepare(scope)
+  lists(scope, options.operations)
+  actions(scope, options.operations, options)
+  others(scope, options.operations, options)
 }
 
 /** Everything but a body that is too large is answered with the HTTP status 200, because Seata's page does not show the reason otherwise. */
@@ -78,14 +78,14 @@ function prepare(app: FastifyInstance): void {
 }
 
 function lists(app: FastifyInstance, operations: Operations): void {
-  app.get(`${CONSOLE}/globalSession/query`, { schema: SESSION_QUERY }, ({ query }) =>
+  app.get(`${CONSOLE}/globalSession/query`, { ...VIEWER, schema: SESSION_QUERY }, ({ query }) =>
     listSessions(operations, query as SessionQuery)
   )
-  app.get(`${CONSOLE}/globalLock/query`, { schema: LOCK_QUERY }, ({ query }) =>
+  app.get(`${CONSOLE}/globalLock/query`, { ...VIEWER, schema: LOCK_QUERY }, ({ query }) =>
     listLocks(operations, query as LockQuery)
   )
   // The page asks this before it deletes a lock, to warn that a branch may still need it.
-  app.get(`${CONSOLE}/globalLock/check`, { schema: BRANCH }, async ({ query }) => {
+  app.get(`${CONSOLE}/globalLock/check`, { ...VIEWER, schema: BRANCH }, async ({ query }) => {
     const { xid, branchId } = query as BranchQuery
     const transaction = await operations.transaction(xid)
     return single(transaction?.branchList.some(({ id, done }) => id === branchId && !done) ?? false)
@@ -94,7 +94,7 @@ function lists(app: FastifyInstance, operations: Operations): void {
 
 function actions(app: FastifyInstance, operations: Operations, options: SeataConsoleOptions): void {
   const proving = (action: string) => ({
-    ...WITHOUT_BODY,
+    ...OPERATOR,
     onRequest: async (request: FastifyRequest) =>
       requireProof(request, options, action, String((request.query as Partial<TransactionQuery>).xid ?? '').trim())
   })
@@ -117,7 +117,7 @@ function actions(app: FastifyInstance, operations: Operations, options: SeataCon
   }
   for (const [method, path, reason] of BRANCH_ACTIONS) {
     app.route({
-      ...WITHOUT_BODY,
+      ...OPERATOR,
       method,
       url: `${CONSOLE}/branchSession/${path}`,
       schema: BRANCH,
@@ -145,7 +145,7 @@ function requireProof(
 
 function others(app: FastifyInstance, operations: Operations, options: SeataConsoleOptions): void {
   // Seata answers ten rows of sample data with these fields.
-  app.get('/api/v1/overview/getData', async () => {
+  app.get('/api/v1/overview/getData', VIEWER, async () => {
     const { stages } = await operations.overview()
     return single(STAGES.map((stage, id) => ({ id, name: `${stage}: ${stages[stage] ?? 0}` })))
   })
@@ -154,19 +154,20 @@ function others(app: FastifyInstance, operations: Operations, options: SeataCons
     if (options.changeMembers) requireProof(request, options, 'members', '')
   }
   const schema = { querystring: CHANGE_CLUSTER_QUERY }
-  app.post(CHANGE_CLUSTER, { ...WITHOUT_BODY, schema, onRequest }, async (request) => {
+  app.post(CHANGE_CLUSTER, { ...needs('admin'), ...WITHOUT_BODY, schema, onRequest }, async (request) => {
     if (!options.changeMembers) return single(null, NO_RAFT)
     const { raftClusterStr = '' } = request.query as { raftClusterStr?: string }
     return options.changeMembers(raftClusterStr, callerOf(request), whyActs(request))
   })
   // The naming server takes every answer with the HTTP status 200 for a success.
   for (const path of ['addVGroup', 'removeVGroup'])
-    app.get(`/vgroup/v1/${path}`, async (_request, reply) => reply.code(409).send(refusal(GROUPS)))
+    app.get(`/vgroup/v1/${path}`, VIEWER, async (_request, reply) => reply.code(409).send(refusal(GROUPS)))
 }
 
-/** Seata clients and seata-k8s log in if they are configured to. */
-function loginOfNobody(app: FastifyInstance): void {
-  app.post('/api/v1/auth/login', WITHOUT_BODY, async (_request, reply) => {
+/** For a process without users: Seata clients and seata-k8s log in if they are configured to. */
+export async function loginOfNobody(app: FastifyInstance): Promise<void> {
+  prepare(app)
+  app.post('/api/v1/auth/login', { ...needs('nobody'), ...WITHOUT_BODY }, async (_request, reply) => {
     const token = 'Bearer none'
     reply.header('authorization', token)
     return single(token, NO_USERS)

@@ -27,7 +27,7 @@ interface OptionBase {
   readonly doc: string
   /** Only for commands: in a Fastify app, this is up to the app. */
   readonly commandOnly?: true
-  /** The commands that have this option. Default: all. */
+  /** The commands that have this option. Default: all. With none, only the plugin has it. */
   readonly of?: readonly Command[]
   /** Accepted for programs that still pass it, but not in the docs or --help. */
   readonly isObsolete?: true
@@ -89,7 +89,7 @@ export function allowedOf(option: Option): string {
 /** Whether a command or the plugin has an option. The plugin has the options of `start` and `gateway`, except for those that only commands have. */
 export function hasOption(kind: Command | 'plugin', option: Option): boolean {
   const { of, commandOnly } = option
-  if (kind === 'plugin') return !commandOnly && (of === undefined || of.includes('start') || of.includes('gateway'))
+  if (kind === 'plugin') return !commandOnly && String(of) !== 'node'
   return of === undefined || of.includes(kind)
 }
 

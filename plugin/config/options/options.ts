@@ -9,6 +9,7 @@ import { MAX_XID_BYTES } from '../../../tc-core/wire/xid.ts'
 import { ALERT_OPTIONS } from './alerts.ts'
 import { ETCD_OPTIONS } from './managed-etcd.ts'
 import { type Command, hasOption, type Option } from './option.ts'
+import { ROUTES_OPTION } from './routes.ts'
 import { SECURITY_OPTIONS } from './security.ts'
 import { TRACE_OPTIONS } from './tracing.ts'
 import type { Unit } from './units.ts'
@@ -68,6 +69,17 @@ const TABLE = [
     ...integer('httpPort', 7091, 0, 65535, 'Port for HTTP (health, metrics, discovery). 0 takes a free port.'),
     defaults: { node: 7191 },
     commandOnly: true
+  },
+  ROUTES_OPTION,
+  {
+    key: 'routesAddress',
+    type: 'string',
+    holds: 'address',
+    default: '',
+    pattern: `^(${HOST}:(0|${PORT}))?$`,
+    form: 'HOST:PORT',
+    doc: 'Serves the HTTP routes at an address of their own, and adds none to the app. The port 0 takes a free one.',
+    of: []
   },
   {
     key: 'name',

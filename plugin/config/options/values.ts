@@ -18,6 +18,8 @@ function normalized(name: string): string {
 export function parseValue(option: Option, written: unknown): unknown {
   // A secret is used exactly as given, including spaces.
   if (option.type === 'string' && option.holds === 'secret') return written ?? undefined
+  // An empty list would count as not given, which means all routes.
+  if (option.key === 'routes' && Array.isArray(written) && written.length === 0) return 'none'
   const value = Array.isArray(written) ? written.join(',') : written
   if (value === null || value === undefined) return undefined
   if (option.type === 'string' && typeof value === 'number') return String(value)

@@ -2,18 +2,17 @@
 
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { Audit } from '../../../tc-core/base/audit.ts'
-import { addressOf, type Caller, ROLES, setCaller } from '../../http/caller.ts'
+import { addressOf, type Caller, PAGE_HEADER, ROLES, setCaller } from '../../http/caller.ts'
 import { routeOf } from '../../http/route-name.ts'
+import type { Openable } from '../../http/route-options.ts'
+import { type Need, needOf } from '../../http/route-options.ts'
 import type { Access } from './access.ts'
 import { Identities, type Identity } from './identity.ts'
 import { loginRoutes } from './login-routes.ts'
-import { type Need, needOf } from './needs.ts'
-import type { HttpRules, Openable } from './schema.ts'
+import type { HttpRules } from './schema.ts'
 
 /** How often it is checked whether the reader of an event stream may still read it (ms). */
 const RECHECK_MS = 5_000
-/** Only pages of this server can send it: for others, browsers ask first, and get no permission. */
-export const PAGE_HEADER = 'x-seata-page'
 
 export interface HttpAccessOptions {
   readonly rules: () => HttpRules
@@ -45,13 +44,14 @@ export class HttpAccess implements Access {
 
   guard(scope: FastifyInstance): void {
     scope.addHook('onRequest', (request, reply) => this.#check(request, reply, scope.prefix))
-    loginRoutes(scope, { ...this.#options, identities: this.#identities })
   }
+
+  readonly routes = (scope: FastifyInstance) => loginRoutes(scope, { ...this.#options, identities: this.#identities })
 
   async #check(request: FastifyRequest, reply: FastifyReply, prefix: string): Promise<FastifyReply | undefined> {
     const { rules, audit } = this.#options
     const path = routeOf(request, prefix)
-    const need = needOf(request.method, path)
+    const need = needOf(request)
     const identify = () => this.#identities.find(request)
     const caller = await identify()
     const refusal = refusalOf(request, need, caller, rules())

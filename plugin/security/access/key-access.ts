@@ -2,8 +2,11 @@
 
 import type { FastifyInstance, FastifyRequest } from 'fastify'
 import type { Audit } from '../../../tc-core/base/audit.ts'
+import { spellingsOf } from '../../../tc-core/base/secrets.ts'
+import type { Config } from '../../config/config.ts'
 import { addressOf, setCaller, signedCaller } from '../../http/caller.ts'
 import { actionOf } from '../../http/route-name.ts'
+import { invalid } from '../../system/invalid.ts'
 import type { Access } from './access.ts'
 
 export class KeyAccess implements Access {
@@ -38,4 +41,12 @@ function refusalOf(request: FastifyRequest, prefix: string, from: string) {
   const reason = 'it is not signed with the cluster key'
   const action = actionOf(request, prefix)
   return { result: 'refused', action, subject: xid ?? name ?? '', who: '', from, reason } as const
+}
+
+/** The keys of the cluster with which requests may be signed. Throws SEATA_OPTION_INVALID. */
+export function acceptedKeys({ clusterKey, acceptedClusterKey }: Config): string[] {
+  // Everybody would be accepted, although there seems to be a key.
+  if (clusterKey === '' && acceptedClusterKey !== '')
+    throw invalid('acceptedClusterKey is accepted beside clusterKey, which is missing')
+  return [clusterKey, acceptedClusterKey].filter((key) => key).flatMap(spellingsOf)
 }

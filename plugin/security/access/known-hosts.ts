@@ -7,9 +7,8 @@ import type { FastifyInstance, FastifyRequest } from 'fastify'
 import { parseAddress } from '../../../tc-core/base/address.ts'
 import type { Audit } from '../../../tc-core/base/audit.ts'
 import type { Config } from '../../config/config.ts'
-import { addressOf } from '../../http/caller.ts'
+import { addressOf, PAGE_HEADER } from '../../http/caller.ts'
 import { actionOf } from '../../http/route-name.ts'
-import { PAGE_HEADER } from './http-access.ts'
 
 type HostOptions = Pick<Config, 'allowedHosts' | 'checkHost' | 'consoleUrl' | 'host' | 'advertise' | 'link'>
 
@@ -69,7 +68,7 @@ export class KnownHosts {
     const { origin } = request.headers
     const host = hostOf(request)
     if (this.#checksHost && host !== '' && !this.#isKnownHost(siteOf(host))) return { header: 'host', value: host }
-    if (!this.#checksOrigin || origin === undefined || request.routeOptions.config.isForAnyOrigin) return null
+    if (!this.#checksOrigin || origin === undefined || request.routeOptions.config.seataAnyOrigin) return null
     if (this.#isNode && isPageBehindGateway(request) && this.#isKnownHost(siteOf(host))) return null
     return this.#isKnownOrigin(originOf(origin), request) ? null : { header: 'origin', value: origin }
   }
@@ -96,7 +95,7 @@ export class KnownHosts {
 declare module 'fastify' {
   interface FastifyContextConfig {
     /** The route has no data and changes nothing, so its origin is not checked. */
-    isForAnyOrigin?: boolean
+    seataAnyOrigin?: boolean
   }
 }
 

@@ -5,6 +5,7 @@ import type { Audit, AuditRecord } from '../../../tc-core/base/audit.ts'
 import { RateLimited } from '../../../tc-core/base/logger.ts'
 import { FORM_TYPE, JSON_TYPE, WITHOUT_BODY, withBody } from '../../http/body.ts'
 import { addressOf } from '../../http/caller.ts'
+import { needs } from '../../http/route-options.ts'
 import { useValidation } from '../../http/validation.ts'
 import { basePathOf, cookieName, cookiesOf, PENDING_COOKIE, SESSION_COOKIE, setCookie } from './cookies.ts'
 import type { Identities } from './identity.ts'
@@ -16,6 +17,7 @@ import { SESSION_MS, type Sessions } from './sessions.ts'
 const AUTH = '/api/v1/auth'
 const CALLBACK = `${AUTH}/callback`
 const PENDING_MS = 600_000
+const OPEN = needs('nobody')
 
 const TEXT = { type: 'string', maxLength: 10_000 } as const
 const PASSWORD_BODY = {
@@ -44,16 +46,13 @@ interface Denied {
 
 type PasswordBody = { Body: { username: string; password: string } }
 
-export function loginRoutes(scope: FastifyInstance, options: LoginOptions): void {
+export async function loginRoutes(scope: FastifyInstance, options: LoginOptions): Promise<void> {
   const passwords = new Passwords(() => options.rules().users ?? [])
   const logIn = (request: FastifyRequest) => checkPassword(request, passwords, options.audit)
-  scope.register(async (app) => {
-    useValidation(app)
-    app.addHook('onRequest', async (_request, reply) => void reply.header('cache-control', 'no-store'))
-    seataLogin(app, options, logIn)
-    pageLogin(app, options, logIn)
-    oidcLogin(app, options)
-  })
+  useValidation(scope)
+  seataLogin(scope, options, logIn)
+  pageLogin(scope, options, logIn)
+  oidcLogin(scope, options)
 }
 
 type LogIn = (request: FastifyRequest) => Promise<User | Denied>
@@ -82,7 +81,7 @@ function loginOf(request: FastifyRequest, result: AuditRecord['result'], who: st
 /** As Seata's console answers it: Java clients with a user in their registry settings, seata-k8s and seata-ctl log in here. */
 function seataLogin(app: FastifyInstance, { identities }: LoginOptions, logIn: LogIn): void {
   // Pages of other sites can send forms too, but this route sets no cookie, and they cannot read its answer.
-  const options = withBody({ schema: PASSWORD_BODY, types: [JSON_TYPE, FORM_TYPE] })
+  const options = { ...OPEN, ...withBody({ schema: PASSWORD_BODY, types: [JSON_TYPE, FORM_TYPE] }) }
   app.post<PasswordBody>(`${AUTH}/login`, options, async (request, reply) => {
     const user = await logIn(request)
     if ('error' in user) return { code: '401', message: user.error, success: false, data: null }
@@ -93,7 +92,8 @@ function seataLogin(app: FastifyInstance, { identities }: LoginOptions, logIn: L
 }
 
 function pageLogin(app: FastifyInstance, { identities }: LoginOptions, logIn: LogIn): void {
-  app.post<PasswordBody>(`${AUTH}/session`, withBody({ schema: PASSWORD_BODY }), async (request, reply) => {
+  const options = { ...OPEN, ...withBody({ schema: PASSWORD_BODY }) }
+  app.post<PasswordBody>(`${AUTH}/session`, options, async (request, reply) => {
     const user = await logIn(request)
     if ('error' in user) {
       if (user.wait !== undefined) reply.header('retry-after', user.wait)
@@ -102,7 +102,7 @@ function pageLogin(app: FastifyInstance, { identities }: LoginOptions, logIn: Lo
     setSession(reply, identities.sessions.issue('session', identities.claimsOf(user)), basePathOf(request))
     return { name: user.name, role: user.role }
   })
-  app.delete(`${AUTH}/session`, WITHOUT_BODY, async (request, reply) => {
+  app.delete(`${AUTH}/session`, { ...OPEN, ...WITHOUT_BODY }, async (request, reply) => {
     const path = basePathOf(request)
     setCookie(reply, { name: cookieName(request, SESSION_COOKIE), value: '' }, path, 0)
     // Logins at other gateways of this cluster on the same host. Version 0.2 named no cluster, and set its cookie for all paths.
@@ -119,7 +119,8 @@ function oidcLogin(app: FastifyInstance, { identities, audit }: LoginOptions): v
   const { sessions } = identities
   // Anonymous callers can cause these lines.
   const [providerLog, failureLog] = [new RateLimited(), new RateLimited()]
-  app.post<{ Body: { base: string } }>(`${AUTH}/oidc`, withBody({ schema: OIDC_BODY }), async (request, reply) => {
+  const options = { ...OPEN, ...withBody({ schema: OIDC_BODY }) }
+  app.post<{ Body: { base: string } }>(`${AUTH}/oidc`, options, async (request, reply) => {
     const { provider } = identities
     if (!provider) return reply.code(404).send({ error: 'no provider is configured' })
     try {
@@ -135,7 +136,7 @@ function oidcLogin(app: FastifyInstance, { identities, audit }: LoginOptions): v
       return reply.code(502).send({ error: 'the provider does not answer as it should: see the log of this server' })
     }
   })
-  app.get(CALLBACK, async (request, reply) => {
+  app.get(CALLBACK, OPEN, async (request, reply) => {
     const back = (problem = '') => reply.redirect(`../../../ui/${problem && `#/overview?login=${problem}`}`, 303)
     const { provider } = identities
     const found = pendingLoginOf(request, sessions)

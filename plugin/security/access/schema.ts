@@ -1,5 +1,7 @@
 // The parts of the access file that are about HTTP. docs/access.md explains them.
+
 import { ROLES, type Role } from '../../http/caller.ts'
+import { OPENABLE, type Openable } from '../../http/route-options.ts'
 import { isPasswordHash } from './password-hash.ts'
 import { isTokenHash } from './tokens.ts'
 
@@ -33,10 +35,6 @@ export interface Oidc {
   /** For whom access tokens have to be made that programs send. */
   readonly audience?: string
 }
-
-/** What needs no login if the file says so. */
-export const OPENABLE = ['health', 'metrics', 'discovery'] as const
-export type Openable = (typeof OPENABLE)[number]
 
 export interface HttpRules {
   readonly users?: readonly User[]

@@ -3,7 +3,7 @@ import { t, visible } from './text.js'
 
 /**
  * @import { FragmentOverview, TransactionSummary } from '../../../tc-core/link/operator.ts'
- * @import { ClusterAnswer } from './cluster-answer.js'
+ * @import { ClusterAnswer } from '../../admin/api/cluster-view.ts'
  * @typedef {{ tone: 'bad' | 'warn', text: string }} Problem
  * @typedef {{ key: string, count: number, first: TransactionSummary }} Group transactions with the same trouble; `first` is the oldest
  */

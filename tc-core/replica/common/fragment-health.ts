@@ -1,23 +1,26 @@
 // What a replica reports about itself, for health checks, metrics and operators.
+import { object, oneOf, orNull, type TypeOf, text, whole } from '../../base/json-schema.ts'
 
-export type Role = 'starting' | 'follower' | 'candidate' | 'leader' | 'stopped'
-
-export interface FragmentHealth {
-  readonly fragment: number
-  readonly role: Role
-  readonly term: number
-  readonly index: number
-  /** Why the replica does not work; null when it does. */
-  readonly trouble: string | null
-  /** Progress of reading the log; null unless it takes noticeable time. */
-  readonly progress: string | null
-  readonly transactions: number
-  /** The most live transactions that it may have. */
-  readonly maxTransactions: number
-  readonly locks: number
-  readonly requests: number
-  readonly appends: number
-  /** Unconfirmed appends. */
-  readonly inflight: number
-  readonly snapshotIndex: number
-}
+export const REPLICA = object(
+  {
+    fragment: whole('Number of the fragment'),
+    role: oneOf(
+      ['starting', 'follower', 'candidate', 'leader', 'stopped'],
+      'starting: it reads the log. stopped: see trouble'
+    ),
+    term: whole('Grows with each change of leader'),
+    index: whole('Last record that it has read. The lag of a follower is the difference to its leader'),
+    trouble: orNull(text('Why it does not do its work; null if it does')),
+    progress: orNull(text('How far it has read its log, while that takes long')),
+    transactions: whole('Live transactions'),
+    maxTransactions: whole('The most live transactions that it may have'),
+    locks: whole('Locked rows'),
+    requests: whole('Requests since the process leads'),
+    appends: whole('Records written since the process leads'),
+    inflight: whole('Records that the store has not confirmed yet'),
+    snapshotIndex: whole('Record of the last snapshot')
+  },
+  'The copy of a fragment on this node'
+)
+export type FragmentHealth = TypeOf<typeof REPLICA>
+export type Role = FragmentHealth['role']

@@ -5,12 +5,14 @@ import test from 'ava'
 import Fastify from 'fastify'
 import { DiscoveryGroups } from '../../../gateway/discovery/groups.ts'
 import { Metadata } from '../../../gateway/discovery/metadata.ts'
-import { metadataRoutes } from '../../../plugin/discovery/routes.ts'
+import { discoveryRoutes } from '../../../plugin/discovery/routes.ts'
+import { Shutdown } from '../../../plugin/system/shutdown.ts'
 import { systemRuntime } from '../../../tc-core/base/runtime.ts'
 import { captures } from '../../golden/golden.ts'
 import { startApp } from '../../support/app.ts'
 import type { TestContext } from '../../support/context.ts'
 import { eventually } from '../../support/eventually.ts'
+import { addFeature } from '../../support/feature.ts'
 import { recordingLog } from '../../support/log.ts'
 import { stopwatch } from '../../support/measuring.ts'
 import { silentServer } from '../../support/ports.ts'
@@ -22,11 +24,13 @@ const FORM = { 'content-type': 'application/x-www-form-urlencoded' }
 async function start(t: TestContext, metadata = new Metadata(), served: readonly string[] = []) {
   const app = Fastify()
   const logger = recordingLog()
-  metadataRoutes(
-    app,
-    metadata,
-    new DiscoveryGroups({ served, logger, clock: systemRuntime, transactionGroups: () => ['shop_tx_group'] })
-  )
+  const groups = new DiscoveryGroups({
+    served,
+    logger,
+    clock: systemRuntime,
+    transactionGroups: () => ['shop_tx_group']
+  })
+  addFeature(app, discoveryRoutes, { metadata, groups, shutdown: new Shutdown() })
   const url = await app.listen({ host: '127.0.0.1', port: 0 })
   t.teardown(() => {
     metadata.close()

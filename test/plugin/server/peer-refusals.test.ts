@@ -7,8 +7,8 @@ import type { FastifyRequest } from 'fastify'
 import { refusalLog } from '../../../gateway/http/refusal-log.ts'
 import { askGateways, CLIENTS_PATH } from '../../../gateway/operations/clients.ts'
 import { type ClusterReport, reportCluster } from '../../../plugin/admin/api/cluster.ts'
-import type { Place } from '../../../plugin/server/worker-context.ts'
-import { pagesOf } from '../../../plugin/server/worker-metrics.ts'
+import type { WorkerContext } from '../../../plugin/server/worker-context.ts'
+import { otherWorkersOf } from '../../../plugin/server/worker-metrics.ts'
 import { recordingLog } from '../../support/log.ts'
 
 async function refusing(t: ExecutionContext, status: number) {
@@ -34,8 +34,8 @@ test('a list: once, and not if the other process is too old to have it', async (
 test('the health of a node, which may also have troubles', async (t) => {
   for (const status of [403, 503]) {
     const { host, url, logger, reasons } = await refusing(t, status)
-    const health = () => ({ nodes: [{ node: 'n1', address: '', up: true }], fragments: [] })
-    const backend = { health, troubles: () => [], gateways: () => [], httpOf: () => host }
+    const nodes = () => [{ node: 'n1', address: '', up: true, http: host }]
+    const backend = { nodes, leaders: () => [], troubles: () => [], gateways: () => [] }
     await reportCluster(backend as unknown as ClusterReport, '', refusalLog(logger))
     t.deepEqual(reasons(), status === 503 ? [] : [`${url}/health/detail 403 another key`])
   }
@@ -43,7 +43,7 @@ test('the health of a node, which may also have troubles', async (t) => {
 
 test('the metrics of a worker', async (t) => {
   const { url, logger, reasons } = await refusing(t, 401)
-  const pages = pagesOf({ number: 1, urls: [url] } as unknown as Place, { clusterKey: 'key' }, logger)
+  const pages = otherWorkersOf({ number: 1, urls: [url] } as unknown as WorkerContext, { clusterKey: 'key' }, logger)
   await pages.complete('', { headers: {} } as FastifyRequest)
   t.deepEqual(reasons(), [`${url}/metrics 401 another key`])
 })

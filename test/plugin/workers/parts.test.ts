@@ -2,10 +2,10 @@
 import { mkdirSync } from 'node:fs'
 import { join as joinPath } from 'node:path'
 import test from 'ava'
-import { configure } from '../../../plugin/config/config.ts'
+import { type Config, configure } from '../../../plugin/config/config.ts'
 import { workersOf } from '../../../plugin/config/options/workers.ts'
-import { Place } from '../../../plugin/server/worker-context.ts'
-import type { ClientsHealth } from '../../../plugin/server/worker-messages.ts'
+import { type LocalCluster, WorkerContext } from '../../../plugin/server/worker-context.ts'
+import type { Assignment, ClientsHealth } from '../../../plugin/server/worker-messages.ts'
 import { mergePages } from '../../../plugin/telemetry/merge-pages.ts'
 import { clusterNode, gatewayIn, localNode, nameOf } from '../../../plugin/workers/configs.ts'
 import { WorkersStore } from '../../../plugin/workers/store.ts'
@@ -15,7 +15,8 @@ import { become, join } from '../../../tc-core/cluster/metadata/placement.ts'
 import { lockFolder } from '../../../tc-core/storage/shared/folder-lock.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 
-const place = (number: number, linkKey = '', name = 'n') => new Place({ name, number, kv: 'shared:/x', linkKey })
+const assigned = (config: Config, number: number, name = 'n') =>
+  ({ config, name, number, kv: 'shared:/x' }) as Assignment
 
 test('auto leaves a core for the store, and a machine with one or two cores has a single process', (t) => {
   const auto = [1, 2, 3, 4, 8, 64].map((cores) => workersOf('auto', cores))
@@ -30,7 +31,7 @@ test('auto leaves a core for the store, and a machine with one or two cores has 
 test('the ports of nodes follow one another, and every name is unique', (t) => {
   const config = configure({ name: 'n1', httpPort: 7191, link: '10.0.0.1:9091', advertise: 'host:9191' }, 'node')
   const name = nameOf('node', config)
-  const both = [1, 2].map((number) => clusterNode(config, place(number, '', name)))
+  const both = [1, 2].map((number) => clusterNode(assigned(config, number, name)))
   t.deepEqual(
     both.map(({ name, httpPort, link, advertise }) => [name, httpPort, link, advertise]),
     [
@@ -52,21 +53,21 @@ test('the node in a worker of start is reached by other workers only, and the ga
     name: undefined
   }
   const config = configure(options, 'start')
-  const node = localNode(config, place(2, 'key'))
+  const node = localNode(assigned(config, 2))
   t.like(node, { name: 'worker:2', host: '127.0.0.1', link: '127.0.0.1:0', httpPort: 0, kv: 'shared:/x' })
   t.like(node, { maxBranches: 7, tls: 'optional', tlsCert: '', replicas: 2 })
   t.regex(node.consoleUrl, /^http:\/\/[\d.]+:7091\/ui\/$/)
-  const gateway = gatewayIn(config, place(2, 'key'), '127.0.0.1:1')
+  const gateway = gatewayIn(assigned(config, 2), '127.0.0.1:1')
   t.like(gateway, { name: 'n-2', host: '0.0.0.0', port: 8091, nodes: '127.0.0.1:1', maxBranches: 7, tls: 'required' })
 })
 
 test('any worker tells of all: troubles once, clients together, and one gateway', (t) => {
-  const one = place(1, 'key')
+  const one = new WorkerContext(1, {} as LocalCluster)
   const clients = (connections: number): ClientsHealth => ({ connections, parked: 1, registries: [] })
-  one.answersAt('http://a')
-  one.hasNode(() => ['the disk is full'])
-  one.hasClients(() => clients(2))
-  one.hasAuditLog({ health: { trouble: null, waiting: 1, lost: 0 } })
+  one.addUrl('http://a')
+  one.setNodeHealth(() => ['the disk is full'])
+  one.setClientHealth(() => clients(2))
+  one.addAuditLog({ health: { trouble: null, waiting: 1, lost: 0 } })
   const auditLogs = ['ENOSPC', 'ENOSPC', 'EIO'].map((trouble) => ({ trouble, waiting: 2, lost: 3 }))
   const troubles = ['the disk is full', 'fragment 1']
   one.others = [{ keys: [], urls: ['http://b'], troubles, clients: clients(3), auditLogs }]
@@ -74,13 +75,13 @@ test('any worker tells of all: troubles once, clients together, and one gateway'
   t.deepEqual(one.urls, ['http://a', 'http://b'])
   t.deepEqual(one.troubles, ['the disk is full', 'fragment 1'])
   t.deepEqual(one.clients, { connections: 5, parked: 2, registries: [] })
-  one.controlledAt('own', 'shared')
+  one.setControl('own', 'shared')
   const gateways = ['own', 'b'].map((control) => ({ name: control, transaction: 'seata:1', control }))
   t.deepEqual(one.shown(gateways), [{ name: 'own', transaction: 'seata:1', control: 'shared' }])
 
   // In a cluster, there are gateways of other machines, which have other addresses.
-  const gateway = place(1)
-  gateway.controlledAt('own', 'shared')
+  const gateway = new WorkerContext(1)
+  gateway.setControl('own', 'shared')
   const other = { name: 'c', transaction: 'elsewhere:1', control: 'c' }
   t.deepEqual(
     gateway.shown([...gateways, other]).map(({ control }) => control),

@@ -11,7 +11,7 @@ import { clusterProblems } from '../problems.js'
 import { named, t, visible } from '../text.js'
 
 /**
- * @import { ClusterAnswer, MemberView } from '../cluster-answer.js'
+ * @import { ClusterAnswer, MemberView } from '../../../admin/api/cluster-view.ts'
  * @import { MemberAction } from '../parts/member-dialog.js'
  * @typedef {ClusterAnswer['fragments'][number]} Fragment
  * @typedef {ClusterAnswer['gateways'][number]} Gateway

@@ -14,7 +14,7 @@ import { useTroubled } from '../troubled.js'
 
 /**
  * @import { FragmentOverview, Stage, TransactionSummary } from '../../../../tc-core/link/operator.ts'
- * @import { ClusterAnswer } from '../cluster-answer.js'
+ * @import { ClusterAnswer } from '../../../admin/api/cluster-view.ts'
  * @import { Group } from '../problems.js'
  */
 

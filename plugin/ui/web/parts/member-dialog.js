@@ -9,7 +9,7 @@ import { useName } from './use-name.js'
 import { useRequest } from './use-request.js'
 
 /**
- * @import { MemberView } from '../cluster-answer.js'
+ * @import { MemberView } from '../../../admin/api/cluster-view.ts'
  * @typedef {'drain' | 'leave' | 'promote'} MemberAction
  */
 

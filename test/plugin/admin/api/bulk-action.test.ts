@@ -2,7 +2,7 @@
 import test from 'ava'
 import Fastify from 'fastify'
 import type { Operations } from '../../../../gateway/operations/operations.ts'
-import { MANY_PATH, manyRoute } from '../../../../plugin/admin/api/bulk-action.ts'
+import { bulkActionRoute, MANY_PATH } from '../../../../plugin/admin/api/bulk-action.ts'
 import { plan, summary } from '../../../gateway/operations/fake-fragments.ts'
 import { turns } from '../../../support/eventually.ts'
 
@@ -21,7 +21,7 @@ test('when the app ends, the rest is not done, and the client notices', async (t
     }
   } as unknown as Operations
   const app = Fastify()
-  manyRoute(app, operations)
+  bulkActionRoute(app, operations)
   app.addHook('preClose', async () => closing.resolve())
   const url = await app.listen({ host: '127.0.0.1', port: 0 })
   const body = JSON.stringify({ action: 'retry', filter: { name: 'x' }, expected: items.length, reason: 'test' })

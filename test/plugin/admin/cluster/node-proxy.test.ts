@@ -5,8 +5,9 @@ import { createServer, type RequestListener, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import test from 'ava'
 import Fastify from 'fastify'
-import { nodeRoutes } from '../../../../plugin/admin/cluster/node-proxy.ts'
+import { nodeProxy } from '../../../../plugin/admin/cluster/node-proxy.ts'
 import type { TestContext } from '../../../support/context.ts'
+import { addFeature } from '../../../support/feature.ts'
 import { stopwatch } from '../../../support/measuring.ts'
 
 /** How long people would wait for a node that does not answer (ms). */
@@ -25,7 +26,7 @@ async function listen(t: TestContext, handler: RequestListener): Promise<{ serve
 /** The HTTP server of a gateway in front of nodes at these addresses. */
 async function start(t: TestContext, nodes: Readonly<Record<string, string>>, prefix = '') {
   const app = Fastify({ forceCloseConnections: true })
-  app.register(async (scope) => nodeRoutes(scope, (node) => nodes[node]), { prefix })
+  addFeature(app, nodeProxy, { httpOf: (node) => nodes[node], key: '' }, prefix)
   const url = await app.listen({ host: '127.0.0.1', port: 0 })
   t.teardown(() => app.close())
   return async (path: string) => {
@@ -59,7 +60,7 @@ test('each name leads to its own node, also under the prefix of the plugin', asy
 test('headers that concern only the connection to the gateway do not reach the node', async (t) => {
   const node = await listen(t, (request, response) => response.end(JSON.stringify(request.headers)))
   const app = Fastify({ forceCloseConnections: true })
-  nodeRoutes(app, () => node.address)
+  addFeature(app, nodeProxy, { httpOf: () => node.address, key: '' })
   t.teardown(() => app.close())
   const headers = { expect: '100-continue', 'keep-alive': 'timeout=5', upgrade: 'h2c', 'x-mine': 'stays' }
   const { statusCode, json } = await app.inject({ url: '/nodes/n1/health', headers })

@@ -1,6 +1,6 @@
 // The log of events: what is noticed, what is kept, and how the lists of several gateways become one.
 import test from 'ava'
-import type { ClusterAnswer, MemberView } from '../../../../plugin/admin/api/cluster.ts'
+import type { ClusterAnswer, MemberView } from '../../../../plugin/admin/api/cluster-view.ts'
 import { EventLog, MAX_EVENTS, merged } from '../../../../plugin/admin/events/event-log.ts'
 import { Events, LOOK_MS } from '../../../../plugin/admin/events/events.ts'
 import { TestClock } from '../../../support/clock.ts'

@@ -1,7 +1,9 @@
 // An app with the endpoints of Seata's console.
+
 import type { ExecutionContext } from 'ava'
 import Fastify from 'fastify'
-import { seataConsoleRoutes } from '../../../../plugin/admin/seata-console/routes.ts'
+import { loginOfNobody, seataConsoleRoutes } from '../../../../plugin/admin/seata-console/routes.ts'
+import { addFeature } from '../../../support/feature.ts'
 import { FakeOperations } from './fake-operations.ts'
 
 type Method = 'GET' | 'PUT' | 'DELETE' | 'POST'
@@ -19,7 +21,8 @@ export function openConsole(t: ExecutionContext, key = '') {
   const app = Fastify()
   t.teardown(() => app.close())
   const operations = new FakeOperations()
-  seataConsoleRoutes(app, operations, { key })
+  addFeature(app, seataConsoleRoutes, { operations, key })
+  addFeature(app, loginOfNobody, {})
   const ask = async (
     method: Method,
     path: string,

@@ -3,11 +3,7 @@ import { writeFileSync } from 'node:fs'
 import test, { type ExecutionContext } from 'ava'
 import Fastify, { type FastifyInstance, type InjectOptions } from 'fastify'
 import { authorization } from '../../../../gateway/http/signature.ts'
-import { operatorRoutes } from '../../../../plugin/admin/cluster/member-routes.ts'
-import { nodeEvents } from '../../../../plugin/admin/events/node-events.ts'
-import { groupRoutes } from '../../../../plugin/backend/group-routes.ts'
 import seata from '../../../../plugin/index.ts'
-import { isInTable, needOf } from '../../../../plugin/security/access/needs.ts'
 import type { HttpRules } from '../../../../plugin/security/access/schema.ts'
 import { connect, startApp } from '../../../support/app.ts'
 import { eventually } from '../../../support/eventually.ts'
@@ -37,28 +33,6 @@ async function logIn(app: FastifyInstance, username: string, password = PASSWORD
 
 const READ = { method: 'GET', url: '/api/v1/overview' } as const
 const ACT = { method: 'POST', url: '/api/v1/transactions/a:1:2/plan', payload: { action: 'retry' } } as const
-
-test('every route is in the table', async (t) => {
-  const missing: string[] = []
-  const collect = (app: FastifyInstance) => {
-    t.teardown(() => app.close())
-    return app.addHook('onRoute', ({ method, url }) => {
-      const isAtNode = url.startsWith('/nodes/')
-      for (const one of [method].flat()) if (!isAtNode && !isInTable(one, url)) missing.push(`${one} ${url}`)
-    })
-  }
-  const coordinator = collect(Fastify())
-  await coordinator.register(seata, { port: 0, kv: 'memory:', access: accessFile(t) })
-  await coordinator.ready()
-  const node = collect(Fastify())
-  operatorRoutes(node, {} as Parameters<typeof operatorRoutes>[1], '', () => {})
-  nodeEvents(node, 'n1', { now: Date.now })
-  groupRoutes(node, { key: '' } as Parameters<typeof groupRoutes>[1])
-  await node.ready()
-  t.deepEqual(missing, [])
-  // What nobody has thought of is only for those who may do everything.
-  t.is(needOf('POST', '/something/new'), 'admin')
-})
 
 test('each role may do what is meant for it, with a token or a login', async (t) => {
   const { app } = await start(t)

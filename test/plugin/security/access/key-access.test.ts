@@ -1,13 +1,15 @@
 // A request without the cluster key is recorded at the gateway too that has passed it on, because only that one knows who has sent it.
+
 import type { AddressInfo } from 'node:net'
 import test from 'ava'
 import Fastify from 'fastify'
 import { authorization } from '../../../../gateway/http/signature.ts'
-import { nodeRoutes } from '../../../../plugin/admin/cluster/node-proxy.ts'
+import { nodeProxy } from '../../../../plugin/admin/cluster/node-proxy.ts'
 import { requireKey } from '../../../../plugin/http/caller.ts'
 import { KeyAccess } from '../../../../plugin/security/access/key-access.ts'
 import type { AuditRecord } from '../../../../tc-core/base/audit.ts'
 import { eventually } from '../../../support/eventually.ts'
+import { addFeature } from '../../../support/feature.ts'
 
 const PATH = '/members/n2/drain'
 
@@ -25,10 +27,7 @@ test('what a node refuses is recorded by the gateway, with the address of the cl
   gateway.register(
     async (scope) => {
       new KeyAccess(['a key'], { record: (what) => void refused.push(what) }).guard(scope)
-      scope.register(async (nodes) => {
-        nodes.removeAllContentTypeParsers()
-        nodeRoutes(nodes, () => atNode, 'a key')
-      })
+      addFeature(scope, nodeProxy, { httpOf: () => atNode, key: 'a key' })
     },
     { prefix: '/seata' }
   )

@@ -2,11 +2,12 @@
 
 import test from 'ava'
 import Fastify, { type FastifyInstance } from 'fastify'
-import { operatorRoutes } from '../../../../plugin/admin/cluster/member-routes.ts'
+import { memberRoutes } from '../../../../plugin/admin/cluster/member-routes.ts'
 import { type GroupRoutesOptions, groupRoutes } from '../../../../plugin/backend/group-routes.ts'
 import type { AuditRecord } from '../../../../tc-core/base/audit.ts'
 import type { ClusterNode } from '../../../../tc-core/node/cluster-node.ts'
 import type { TestContext } from '../../../support/context.ts'
+import { addFeature } from '../../../support/feature.ts'
 
 function start(t: TestContext, add: (app: FastifyInstance, audit: { record(what: AuditRecord): void }) => void) {
   const app = Fastify()
@@ -29,7 +30,9 @@ test('a drain is recorded once, however often the command asks how far it is, an
       }
     }
   } as unknown as ClusterNode
-  const { post, records } = start(t, (app, audit) => operatorRoutes(app, node, '', () => {}, audit))
+  const { post, records } = start(t, (app, audit) =>
+    addFeature(app, memberRoutes, { node, key: '', note: () => {}, audit })
+  )
   for (const name of ['n2', 'n2', 'n2', 'n9']) await post(`/members/${name}/drain`, { by: 'Kim' })
   const common = { action: 'drain', who: 'Kim', from: '127.0.0.1:0' }
   t.deepEqual(records, [
@@ -46,7 +49,7 @@ test('a move of groups that is refused is recorded with the reason, and a dry ru
     }
   }
   const { post, records } = start(t, (app, audit) =>
-    groupRoutes(app, { key: '', audit, mover } as unknown as GroupRoutesOptions)
+    addFeature(app, groupRoutes, { key: '', audit, mover } as unknown as GroupRoutesOptions)
   )
   const move = { groups: ['a', 'b'], to: 'nodes', by: 'Kim' }
   await post('/groups/move', { ...move, dryRun: true })

@@ -4,13 +4,14 @@ import test, { type ExecutionContext } from 'ava'
 import Fastify from 'fastify'
 import type { Operations } from '../../../../gateway/operations/operations.ts'
 import { changeMembersOf } from '../../../../plugin/admin/cluster/change-members.ts'
-import { operatorRoutes } from '../../../../plugin/admin/cluster/member-routes.ts'
-import { nodeRoutes } from '../../../../plugin/admin/cluster/node-proxy.ts'
+import { nodeProxy } from '../../../../plugin/admin/cluster/node-proxy.ts'
+import { nodeApi } from '../../../../plugin/admin/node-api.ts'
 import { seataConsoleRoutes } from '../../../../plugin/admin/seata-console/routes.ts'
 import { type GroupRoutesOptions, groupRoutes } from '../../../../plugin/backend/group-routes.ts'
 import type { AuditRecord } from '../../../../tc-core/base/audit.ts'
 import type { ClusterNode } from '../../../../tc-core/node/cluster-node.ts'
 import { runCommand } from '../../../support/command.ts'
+import { addFeature } from '../../../support/feature.ts'
 
 const KEY = 'the key of the cluster'
 const ENV = { SEATA_CLUSTER_KEY: KEY }
@@ -41,13 +42,17 @@ async function start(t: ExecutionContext) {
   }
   const [node, gateway] = [Fastify(), Fastify()]
   t.teardown(() => Promise.all([gateway.close(), node.close()]))
-  operatorRoutes(node, clusterNode, KEY, () => {}, audit)
+  addFeature(node, nodeApi, { name: 'n1', node: clusterNode, config: { clusterKey: KEY }, audit })
   const http = new URL(await node.listen({ host: '127.0.0.1', port: 0 })).host
-  const backend = { httpOf: () => http, health: () => ({ nodes: [{ node: 'n1', up: true }] }) }
-  gateway.get('/health/detail', async () => backend.health())
-  gateway.register(async (scope) => nodeRoutes(scope, backend.httpOf, KEY))
-  groupRoutes(gateway, { key: KEY, audit, mover } as unknown as GroupRoutesOptions)
-  seataConsoleRoutes(gateway, {} as Operations, { key: '', changeMembers: changeMembersOf(backend as never, KEY) })
+  const backend = { httpOf: () => http, nodes: () => [{ node: 'n1', up: true, http }] }
+  gateway.get('/health/detail', async () => ({ nodes: backend.nodes() }))
+  addFeature(gateway, nodeProxy, { httpOf: backend.httpOf, key: KEY })
+  addFeature(gateway, groupRoutes, { key: KEY, audit, mover } as unknown as GroupRoutesOptions)
+  addFeature(gateway, seataConsoleRoutes, {
+    operations: {} as Operations,
+    key: '',
+    changeMembers: changeMembersOf(backend as never, KEY)
+  })
   const at = new URL(await gateway.listen({ host: '127.0.0.1', port: 0 })).host
   const why = (reason: string) => ['--at', at, '--reason', reason]
   const announce = async (reason: string) => {

@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
-import type { ClusterAnswer } from '../../../../plugin/admin/api/cluster.ts'
+import type { ClusterAnswer } from '../../../../plugin/admin/api/cluster-view.ts'
 import { Cluster } from '../../../e2e/cluster.ts'
 import { Judge } from '../../../e2e/judge.ts'
 import { Load } from '../../../e2e/load.ts'

@@ -1,0 +1,68 @@
+// The API of a gateway for operators: puts together what they can see and do, and registers the routes that offer it.
+import type { FastifyInstance, RouteOptions } from 'fastify'
+import type { Gateway } from '../../gateway/gateway.ts'
+import { refusalLog } from '../../gateway/http/refusal-log.ts'
+import { clientsOf, type OtherGateway } from '../../gateway/operations/clients.ts'
+import { ClusterOperations } from '../../gateway/operations/cluster-operations.ts'
+import type { Audit } from '../../tc-core/base/audit.ts'
+import type { Logger } from '../../tc-core/base/logger.ts'
+import { systemRuntime } from '../../tc-core/base/runtime.ts'
+import { type Backend, reachableNodes } from '../backend/backend-port.ts'
+import type { NoteChange } from '../backend/change.ts'
+import type { Config } from '../config/config.ts'
+import { audited } from '../security/audit/audited-operations.ts'
+import type { Shutdown } from '../system/shutdown.ts'
+import { apiRoutes } from './api/api-routes.ts'
+import { reportCluster } from './api/cluster.ts'
+import { openapiRoute } from './api/openapi.ts'
+import { changeMembersOf } from './cluster/change-members.ts'
+import { Events } from './events/events.ts'
+import { recentRoutes } from './events/routes.ts'
+import { seataConsoleRoutes } from './seata-console/routes.ts'
+
+export interface GatewayApiContext {
+  readonly config: Config
+  readonly logger: Logger
+  readonly audit: Audit
+  readonly shutdown: Shutdown
+  readonly gateway: Gateway
+  readonly backend: Backend
+  readonly others: () => readonly OtherGateway[]
+  readonly routes: readonly RouteOptions[]
+}
+
+export async function gatewayApi(scope: FastifyInstance, context: GatewayApiContext): Promise<void> {
+  const { config, audit, shutdown, gateway, backend, others } = context
+  const { clusterKey: key, acceptedClusterKey: acceptedKey } = config
+  const logRefusal = refusalLog(context.logger)
+  const events = new Events({
+    name: backend.name,
+    clock: systemRuntime,
+    cluster: () => reportCluster(backend, key, logRefusal),
+    more: () => ({ protocol: backend.protocol(), groups: backend.movedGroups?.() ?? null }),
+    others: () => [
+      ...others(),
+      ...reachableNodes(backend).map(({ name, http }) => ({ name, url: `http://${http}`, key }))
+    ],
+    logRefusal
+  })
+  shutdown.add('background', () => events.close())
+  const note: NoteChange = (change, by) => events.note(change, by)
+  const ownClients = () => clientsOf(gateway.sessions, backend.name, systemRuntime)
+  const options = { upstream: backend.upstream, runtime: systemRuntime, ownClients, others, logRefusal }
+  const operations = audited(events.noting(backend.operations?.(options) ?? new ClusterOperations(options)), audit)
+
+  scope.register(apiRoutes, { operations, ownClients, backend, shutdown, key })
+  scope.register(recentRoutes, { events, gateway, shutdown })
+  scope.register(openapiRoute, context)
+  scope.register(seataConsoleRoutes, {
+    operations,
+    key,
+    acceptedKey,
+    changeMembers: changeMembersOf(backend, key),
+    audit
+  })
+  if (backend.routes) scope.register(backend.routes, { note, audit })
+  if (backend.httpOf)
+    scope.register((await import('./cluster/node-proxy.ts')).nodeProxy, { httpOf: backend.httpOf, key })
+}

@@ -1,0 +1,72 @@
+// The nodes of a cluster, which the gateway reaches over links.
+import { randomBytes } from 'node:crypto'
+import { hostname } from 'node:os'
+import { routeFamily } from '../../gateway/clients/metrics.ts'
+import type { Metadata } from '../../gateway/discovery/metadata.ts'
+import { NodeRecord } from '../../gateway/migration/node-record.ts'
+import { Links, type LinksOptions } from '../../gateway/nodes/links.ts'
+import type { Logger } from '../../tc-core/base/logger.ts'
+import type { GatewayAddress } from '../../tc-core/link/contract.ts'
+import { storeIdOf } from '../../tc-core/link/store-id.ts'
+import type { Config } from '../config/config.ts'
+import type { NodesBackend } from './backend-port.ts'
+
+export interface ClusterOptions {
+  readonly config: Config
+  readonly logger: Logger
+  readonly metadata: Metadata
+  /** For links that are encrypted, or that stay among the workers of one command. */
+  readonly transport: Partial<Pick<LinksOptions, 'key' | 'runtime' | 'ownNode'>>
+  /** What discovery says of these gateways. */
+  readonly shown: (gateways: readonly GatewayAddress[]) => readonly GatewayAddress[]
+}
+
+export function clusterBackend({ config, logger, metadata, transport, shown }: ClusterOptions): NodesBackend {
+  // In containers, all processes may have the same pid, and on one network the same host name.
+  const name = config.name || `${hostname()}:${randomBytes(3).toString('hex')}`
+  const links = new Links({
+    nodes: config.nodes.split(','),
+    cluster: config.cluster,
+    storeId: config.storeId,
+    key: config.clusterKey,
+    acceptedKey: config.acceptedClusterKey,
+    name,
+    logger,
+    ...transport
+  })
+  links.onGateways = () => metadata.set(shown(links.gateways), links.learners)
+  const troubles = () => links.troubles()
+  const nodes = () =>
+    links.state.flatMap(({ node, up, leads }) => {
+      const http = up && links.httpOf(node)
+      return http ? { http, leads: leads.length > 0 } : []
+    })
+  return {
+    name,
+    upstream: links,
+    record: new NodeRecord(nodes, config.clusterKey),
+    gateways: () => links.gateways,
+    store: `nodes ${config.nodes}`,
+    httpOf: (node) => links.httpOf(node),
+    local: null,
+    nodes: () => links.state.map((link) => ({ ...link, http: links.httpOf(link.node) })),
+    leaders: () => links.leaders,
+    protocol: () => links.identity.protocol.inUse,
+    families: [routeFamily(() => links.mismatches)],
+    open: async () => {},
+    start: async () => links.start(),
+    announce: (transaction, control) => links.announce(transaction, control),
+    withdraw: () => links.withdraw(),
+    stop: async () => links.close(),
+    troubles,
+    health: () => ({
+      ok: troubles().length === 0,
+      storeId: storeIdOf(links.view.born),
+      protocol: { inUse: links.identity.protocol.inUse, newest: links.identity.protocol.newest },
+      nodes: links.state,
+      fragments: links.leaders,
+      missingReplicas: links.missingReplicas,
+      routesCorrected: links.mismatches
+    })
+  }
+}

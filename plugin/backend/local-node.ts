@@ -1,0 +1,69 @@
+// A node in the process of the gateway.
+import type { Metadata } from '../../gateway/discovery/metadata.ts'
+import type { Audit } from '../../tc-core/base/audit.ts'
+import type { Logger } from '../../tc-core/base/logger.ts'
+import type { GatewayAddress } from '../../tc-core/link/contract.ts'
+import { DeferredNode } from '../../tc-core/node/deferred-node.ts'
+import { fragmentSettingsOf } from '../../tc-core/node/settings.ts'
+import { NodeMetrics } from '../../tc-core/replica/common/metrics.ts'
+import type { Tracing } from '../../tc-core/telemetry/tracing.ts'
+import type { Config } from '../config/config.ts'
+import type { NodesBackend } from './backend-port.ts'
+
+export interface LocalOptions {
+  readonly config: Config
+  readonly logger: Logger
+  readonly metadata: Metadata
+  readonly tracing: Tracing
+  readonly audit: Audit
+}
+
+export function localBackend({ config, logger, metadata, tracing, audit }: LocalOptions): NodesBackend {
+  const gateways: GatewayAddress[] = []
+  const metrics = new NodeMetrics()
+  const node = new DeferredNode({
+    kv: config.kv,
+    storeId: config.storeId,
+    cluster: config.cluster,
+    name: 'local',
+    fragments: config.fragments,
+    lockParts: config.lockParts,
+    ...fragmentSettingsOf(config),
+    history: { days: config.historyDays, bytes: config.historyBytes },
+    logger,
+    audit,
+    metrics,
+    tracing
+  })
+  return {
+    name: 'local',
+    upstream: node,
+    record: node.groups,
+    gateways: () => gateways,
+    get store() {
+      return node.store
+    },
+    httpOf: null,
+    local: {
+      get health() {
+        return node.health
+      },
+      storeAnswers: metrics.storeAnswers
+    },
+    nodes: () => [],
+    leaders: () =>
+      node.health.fragments.map(({ fragment, role }) => ({ fragment, leader: role === 'leader' ? 'local' : null })),
+    protocol: () => null,
+    families: metrics.families('local', () => node.health.fragments),
+    open: () => node.open(),
+    start: () => node.start(),
+    announce: (transaction, control) => {
+      gateways[0] = { name: 'local', transaction, control }
+      metadata.set(gateways)
+    },
+    withdraw: () => {},
+    stop: (ms) => node.stop(ms),
+    troubles: () => node.troubles,
+    health: () => node.health
+  }
+}

@@ -1,0 +1,23 @@
+// The options that say which HTTP routes are served, and where; see docs/plugin.md.
+import type { Option } from './option.ts'
+
+export const ROUTE_GROUPS = ['health', 'metrics', 'discovery', 'api', 'console'] as const
+export type RouteGroup = (typeof ROUTE_GROUPS)[number]
+
+const GROUP = `(${ROUTE_GROUPS.join('|')})`
+
+export const ROUTES_OPTION = {
+  key: 'routes',
+  type: 'string',
+  holds: 'words',
+  default: 'all',
+  pattern: `^(all|none|${GROUP}(,${GROUP})*)$`,
+  form: `all, none, or some of ${ROUTE_GROUPS}`,
+  doc: 'The groups of HTTP routes that are served. `console` includes `api`. See [the plugin](plugin.md#routes).',
+  of: ['start', 'gateway']
+} as const satisfies Option
+
+export function routeGroupsOf(routes: string): ReadonlySet<RouteGroup> {
+  const named = routes.replace('console', 'console,api').split(',')
+  return new Set(ROUTE_GROUPS.filter((group) => routes === 'all' || named.includes(group)))
+}

@@ -1,0 +1,40 @@
+// What a route says of itself in its options: the role that it needs, and its description for OpenAPI.
+import type { FastifyInstance, FastifyRequest } from 'fastify'
+import { object, type Schema, text } from '../../tc-core/base/json-schema.ts'
+import type { Role } from './caller.ts'
+
+/** Kinds of routes that the access file can open to everybody. Otherwise they need a viewer. */
+export const OPENABLE = ['health', 'metrics', 'discovery'] as const
+export type Openable = (typeof OPENABLE)[number]
+
+export type Need = 'nobody' | Openable | Role
+
+// The names begin with "seata", because the routes of an app share this type, and its hooks see our routes.
+declare module 'fastify' {
+  interface FastifyContextConfig {
+    seataRole?: Need | ((request: FastifyRequest) => Need)
+  }
+}
+
+/** The options of a route that needs this role if there are logins. */
+export function needs(seataRole: Need) {
+  return { config: { seataRole } }
+}
+
+/** A route whose role was forgotten is only for those who may do everything. */
+export function needOf(request: FastifyRequest): Need {
+  const { seataRole = 'admin' } = request.routeOptions.config
+  return typeof seataRole === 'function' ? seataRole(request) : seataRole
+}
+
+/** OpenAPI shows the routes that have a tag. */
+export function about(summary: string, answer: Schema, tag = 'operators') {
+  return { summary, tags: [tag], response: { 200: answer } }
+}
+
+export const ERROR = object({ error: text('The reason') }, 'Not possible')
+
+/** No answer of a route in this scope may be cached. */
+export function neverCache(scope: FastifyInstance): void {
+  scope.addHook('onRequest', async (_request, reply) => void reply.header('cache-control', 'no-store'))
+}

@@ -1,0 +1,32 @@
+// `app.seata`: what the plugin offers to the code of the app.
+import type { AddressInfo } from 'node:net'
+import type { NodeHealth } from '../../tc-core/node/single-node.ts'
+import type { ClusterHealth, JavaHealth } from '../backend/backend-port.ts'
+import type { ClientsHealth } from './worker-messages.ts'
+
+interface Clients extends ClientsHealth {
+  /** The Java servers of the option `upstream`. */
+  readonly upstreams?: readonly JavaHealth[]
+}
+
+/** The health of a coordinator in one process. */
+export interface CoordinatorHealth extends NodeHealth, Clients {}
+/** The health of a gateway. */
+export interface GatewayHealth extends ClusterHealth, Clients {}
+export type SeataHealth = CoordinatorHealth | GatewayHealth
+
+export interface Seata {
+  /** The address for Seata clients; null until the app is ready. */
+  readonly address: AddressInfo | null
+  /** The URL of the HTTP routes, without a slash at its end. Empty until their server listens, and if there are none. */
+  readonly routesUrl: string
+  /** URL of the store; for a gateway, the configured nodes. */
+  readonly store: string
+  health(): SeataHealth
+}
+
+declare module 'fastify' {
+  interface FastifyInstance {
+    seata: Seata
+  }
+}

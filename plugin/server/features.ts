@@ -1,0 +1,69 @@
+// Registers the features of a process. Each is a Fastify plugin, which takes what it needs from one context and adds its own steps to the shutdown.
+import type { FastifyInstance, RegisterOptions, RouteOptions } from 'fastify'
+import type { Audit } from '../../tc-core/base/audit.ts'
+import type { Logger } from '../../tc-core/base/logger.ts'
+import { memory } from '../../tc-core/telemetry/memory.ts'
+import type { Family } from '../../tc-core/telemetry/metrics.ts'
+import type { Config } from '../config/config.ts'
+import { useOwnFormats } from '../http/own-formats.ts'
+import { yieldToApp } from '../http/yielding-routes.ts'
+import { Shutdown } from '../system/shutdown.ts'
+import type { OtherWorkers } from '../telemetry/metrics.ts'
+import { openSecurity, type Security } from './security.ts'
+import type { WorkerContext } from './worker-context.ts'
+
+/** What gateways and nodes have in common. */
+export interface Context {
+  readonly config: Config
+  readonly logger: Logger
+  readonly worker: WorkerContext
+  readonly security: Security
+  readonly audit: Audit
+  readonly shutdown: Shutdown
+  /** The metrics. Features add theirs. */
+  readonly families: Family[]
+  readonly otherWorkers: OtherWorkers | undefined
+  /** All routes that the features have added. */
+  readonly routes: RouteOptions[]
+}
+
+export type Feature<Needs> = (scope: FastifyInstance, context: Needs) => Promise<void>
+
+export async function openContext(config: Config, logger: Logger, worker: WorkerContext): Promise<Context> {
+  const shutdown = new Shutdown()
+  const security = await openSecurity(config, logger, worker, shutdown)
+  const otherWorkers =
+    worker.number > 0 ? (await import('./worker-metrics.ts')).otherWorkersOf(worker, config, logger) : undefined
+  const families = [...memory.families]
+  return { config, logger, worker, security, audit: security.audit, shutdown, families, otherWorkers, routes: [] }
+}
+
+/** All features share one scope, which has the guard and keeps the settings of the app out. */
+export function registerFeatures<C extends Context>(
+  app: FastifyInstance,
+  context: C,
+  features: readonly Feature<C>[],
+  options: RegisterOptions = {}
+): void {
+  app.register(async (scope) => {
+    useOwnFormats(scope)
+    context.security.guard(scope)
+    yieldToApp(scope, context.logger)
+    scope.addHook('onRoute', (route) => void context.routes.push(route))
+    for (const feature of features) scope.register<Context>(feature as Feature<Context>, context)
+  }, options)
+}
+
+/**
+ * An access file without users has a warning of its own.
+ * @param host of our own HTTP server; null if the routes are in an app, which a proxy may publish whatever it listens on
+ */
+export function warnIfOpen({ config, logger }: Context, host: string | null): void {
+  if (config.access !== '' || (host !== null && /^(127\.|::1$|localhost$)/i.test(host))) return
+  const may = config.clusterKey === '' ? 'see and change' : 'see'
+  const advice = host === null ? '`access`, `routes` or `routesAddress`' : '`access`'
+  logger.warn(
+    {},
+    `the routes for operators have no login, so everybody who reaches them can ${may} all transactions: set ${advice}`
+  )
+}

@@ -1,0 +1,30 @@
+// The order of a stop. Each part of a process adds its steps to a phase.
+
+/**
+ * `background`: timers and alerts end. `withdraw`: clients are sent elsewhere. `drain`: requests in flight are answered. `store`: it is closed.
+ * `audit`: last, because everything else may still record something.
+ */
+export const STOP_PHASES = ['background', 'withdraw', 'drain', 'store', 'audit'] as const
+export type StopPhase = (typeof STOP_PHASES)[number]
+
+/** How long a stop waits for requests in flight (ms). */
+export const DRAIN_TIMEOUT_MS = 5_000
+/** How much longer it waits for other nodes and the store (ms). */
+export const CLOSE_TIMEOUT_MS = 1_000
+
+export class Shutdown {
+  readonly #steps = new Map(STOP_PHASES.map((phase) => [phase, [] as (() => unknown)[]]))
+
+  /** The steps of a phase run one after the other, in the order in which they were added. */
+  add(phase: StopPhase, step: () => unknown): void {
+    this.#steps.get(phase)!.push(step)
+  }
+
+  /** Runs the phases up to this one. Each step runs only once. */
+  async run(last: StopPhase = 'audit'): Promise<void> {
+    for (const [phase, steps] of this.#steps) {
+      for (const step of steps.splice(0)) await step()
+      if (phase === last) return
+    }
+  }
+}
