@@ -1,5 +1,5 @@
 // The docs tell the truth: generated pages are fresh, links lead somewhere, commands exist, and what they show is what happens.
-import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { existsSync, globSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import test from 'ava'
 import { OPTIONS } from '../../plugin/config/options/options.ts'
@@ -13,7 +13,6 @@ const root = join(import.meta.dirname, '../..')
 const read = (path: string) => readFileSync(join(root, path), 'utf8')
 const examples = readdirSync(join(root, 'examples')).map((name) => `examples/${name}/README.md`)
 /** Where a file may be that ARCHITECTURE names without its room. */
-const ROOMS = ['tc-core', 'gateway', 'test', ...readdirSync(join(root, 'tc-core')).map((room) => `tc-core/${room}`)]
 const docs = readdirSync(join(root, 'docs')).filter((name) => !name.endsWith('.png'))
 const pages = ['README.md', ...docs.map((name) => `docs/${name}`), ...examples]
 
@@ -72,13 +71,12 @@ test('every npm script that a page names exists', (t) => {
 })
 
 test('every file and folder that ARCHITECTURE names exists', (t) => {
-  for (const [, name] of read('docs/ARCHITECTURE.md').matchAll(/`((?:[\w-]+\/)+[\w.-]*|[\w-]+\.ts)`/g)) {
-    const places = [name!, ...ROOMS.map((room) => `${room}/${name}`)]
+  const paths = globSync('{plugin,gateway,tc-core,test}/**', { cwd: root }).map((path) => `/${path}`)
+  for (const [, name] of read('docs/ARCHITECTURE.md').matchAll(/`((?:[\w-]+\/)+[\w.-]*|[\w-]+\.ts)`/g))
     t.true(
-      places.some((place) => existsSync(join(root, place))),
-      `${name}`
+      paths.some((path) => path.endsWith(`/${name!.replace(/\/$/, '')}`)),
+      name
     )
-  }
 })
 
 test('every limit and error has a test that names it', (t) => {

@@ -108,6 +108,23 @@ test('every import stays within what its folder may import', (t) => {
   }
 })
 
+test('the picture in ARCHITECTURE has every folder, above all that it imports', (t) => {
+  const picture = /```text\n(.*?)```/s.exec(textOf('docs/ARCHITECTURE.md'))![1]!
+  const rows = new Map<string, number>()
+  let top = ''
+  for (const [row, line] of picture.split('\n').entries()) {
+    const names = line.slice(0, 40).match(/\S+/g) ?? []
+    if (/^\S/.test(line)) top = names[0]!
+    else for (const name of names) rows.set(top + name, row)
+  }
+  const layerOf = (file: string) => /^[^/]+\/[^/]+\//.exec(file)?.[0]
+  t.deepEqual([...rows.keys()].sort(), [...new Set(shipped.flatMap((file) => layerOf(file) ?? []))].sort())
+  for (const file of shipped) {
+    for (const [from, to] of importedFiles(file).map((target) => [layerOf(file), layerOf(target)]))
+      if (from && to && from !== to) t.true(rows.get(from)! < rows.get(to)!, `${file} imports ${to}`)
+  }
+})
+
 test('packages are imported only by the folders that need them', (t) => {
   for (const file of shipped) {
     for (const name of importedPackages(file)) {

@@ -21,7 +21,15 @@ export function lineOf(what: AuditRecord, process: string, now: number, times = 
     log: 'audit',
     time: new Date(now).toISOString(),
     process,
-    ...{ result, action, subject, who, from, reason, callerReason, before, after },
+    result,
+    action,
+    subject,
+    who,
+    from,
+    reason,
+    callerReason,
+    before,
+    after,
     ...(times > 1 && { times })
   }
   return `${safeJson(JSON.stringify(line))}\n`

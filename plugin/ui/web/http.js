@@ -80,7 +80,7 @@ async function send(path, options) {
 }
 
 /** A lost network says nothing. The server itself answers within 10 s, if only that it cannot. */
-const PATIENCE_MS = 20_000
+const REQUEST_TIMEOUT_MS = 20_000
 
 /**
  * @param {string} path
@@ -89,7 +89,7 @@ const PATIENCE_MS = 20_000
 export async function get(path, abort) {
   // Whoever sees the login needs no data that are asked for again and again.
   if (loginWanted.value !== null) throw new Failure(401, '')
-  const late = AbortSignal.timeout(PATIENCE_MS)
+  const late = AbortSignal.timeout(REQUEST_TIMEOUT_MS)
   return answerOf(await send(path, { cache: 'no-store', signal: abort ? AbortSignal.any([abort, late]) : late }), [])
 }
 
@@ -121,20 +121,20 @@ function askKey(wasWrong) {
  * Signs the request if the cluster has a key, and asks for the key if it is needed. The key stays in this tab.
  * @param {string} path
  * @param {unknown} [body]
- * @param {{ signed?: string, good?: readonly number[], patience?: number }} [options] signed: the path that the checking server sees.
- * good: further status codes with a normal body. patience: how long the whole answer may take (ms)
+ * @param {{ signed?: string, good?: readonly number[], timeoutMs?: number }} [options] signed: the path that the checking server sees.
+ * good: further status codes with a normal body. timeoutMs: how long the whole answer may take (ms)
  */
 export async function post(
   path,
   body,
-  { signed = `${settings.value.path}/${path}`, good = [], patience = PATIENCE_MS } = {}
+  { signed = `${settings.value.path}/${path}`, good = [], timeoutMs = REQUEST_TIMEOUT_MS } = {}
 ) {
   for (;;) {
     // Who has logged in acts under the own name and role, also if this tab still has the key.
     const key = settings.value.user === null ? clusterKey : ''
     const response = await send(path, {
       method: 'POST',
-      signal: AbortSignal.timeout(patience),
+      signal: AbortSignal.timeout(timeoutMs),
       headers: {
         ...PAGE_HEADERS,
         ...(body !== undefined && { 'content-type': 'application/json' }),

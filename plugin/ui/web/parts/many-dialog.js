@@ -62,7 +62,7 @@ export function ManyDialog({ query, onClose }) {
       const confirm = dryRun.confirm === null ? {} : { confirm: dryRun.confirm }
       const who = { by, reason: reason.trim() }
       const body = { action, filter: filterOf(query), expected: dryRun.matches, ...who, ...confirm }
-      setResult(linesOf(await post('api/v1/act', body, { patience: MANY_MS })))
+      setResult(linesOf(await post('api/v1/act', body, { timeoutMs: MANY_MS })))
     }, true)
   if (result !== null) {
     const refused = result.flatMap(({ xid, refused: text }) => (text === null ? [] : [{ xid, text }]))

@@ -1,0 +1,36 @@
+// What the plugin loads with default options. This file needs a process of its own.
+import { registerHooks } from 'node:module'
+import test from 'ava'
+import Fastify from 'fastify'
+import { temporaryDirectory } from '../support/directory.ts'
+
+const UNUSED = [
+  /node_modules\/(undici|@fastify|@opentelemetry|prom-client|protobufjs|seek-bzip|jose|yaml|redis|lmdb|typebox|commander)\//,
+  /gateway\/(nodes|migration|java\/(?!java-url)|discovery\/registry\/(?!url|kinds))/,
+  /tc-core\/(node\/cluster-|cluster\/(?!metadata))/,
+  /plugin\/(commands|workers|managed-etcd|security\/(tls|clients))\//
+]
+
+test('with default options, at most 400 modules are loaded, and nothing of a cluster', async (t) => {
+  // Fastify loads its own compilers now.
+  const app = Fastify()
+  t.teardown(() => app.close())
+  const loaded: string[] = []
+  registerHooks({
+    load(url, context, next) {
+      if (!url.startsWith('node:')) loaded.push(url)
+      return next(url, context)
+    }
+  })
+  const { default: seata } = await import('../../plugin/index.ts')
+  t.true(loaded.length <= 50, `the import loads ${loaded.length}`)
+  const kv = `sqlite:${temporaryDirectory(t)}`
+  await app.register(seata, { port: 0, kv })
+  await app.listen({ host: '127.0.0.1', port: 0 })
+  t.true(app.seata.health().ok)
+  t.true(loaded.length > 200 && loaded.length <= 400, `${loaded.length} modules`)
+  t.deepEqual(
+    loaded.filter((url) => UNUSED.some((pattern) => pattern.test(url))),
+    []
+  )
+})
