@@ -2,7 +2,7 @@
 
 import { createHmac } from 'node:crypto'
 import { bareSecret } from '../../tc-core/base/secrets.ts'
-import { FORMAT_NAMES, type FormatName } from '../config/options/alerts.ts'
+import { FORMAT_NAMES, type FormatName } from '../config/options/options.ts'
 import type { Alert } from './alert.ts'
 import { chatText, withoutMarkup } from './chat-text.ts'
 

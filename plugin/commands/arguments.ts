@@ -26,7 +26,7 @@ import { invalid } from '../system/invalid.ts'
 export interface Arguments {
   readonly help: boolean
   readonly config: Config
-  /** The options that were given, as parsed, and the folder of the store. For people. */
+  /** The options that were given, as parsed, and the folder of the store. For the log, so without secrets. */
   readonly given: Readonly<Record<string, unknown>>
   /** SEATA_ variables that are not options, perhaps misspelt. */
   readonly unknownVariables: readonly string[]
@@ -107,7 +107,7 @@ function secretNotes(
   return options.filter(isSecret).flatMap((option) => {
     const name = names.get(option.key) ?? (variableOf(option) in env ? variableOf(option) : undefined)
     const secret = String(config[option.key as keyof Config])
-    // Only without the cluster key is something open. The others are often left empty in templates.
+    // An empty cluster key leaves the cluster open. Other secrets are often left empty in templates, which is harmless.
     const text = name && (secret !== '' || option.key === 'clusterKey') && warningOf(name, secret)
     return text ? [{ level: 'warn', text }] : []
   })
@@ -179,7 +179,7 @@ function afterSecret(flag: string): Error {
   return invalid(`what follows the value of --${flag} is not an option: put a value with spaces in quotes`)
 }
 
-/** The second URL of a list without quotes is such an argument, and may have a login. The value of a misspelled flag may be a secret. */
+/** Hides what may be secret: the value of a misspelt flag, or the login in the second URL of a list without quotes. */
 function notAnOption(arg: string, options: readonly Option[]): Error {
   const meant = nearest(nameIn(arg), OPTIONS)
   const isHarmless = arg.includes('://') ? !/^[^:]*=/.test(arg) : meant !== undefined && !isSecret(meant)

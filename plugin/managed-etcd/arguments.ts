@@ -1,21 +1,27 @@
 // The command line of a managed etcd, with the settings that docs/kv.md recommends.
 import { formatAddress, parseAddress } from '../../tc-core/base/address.ts'
 import type { Config } from '../config/config.ts'
-import type { Place } from './topology.ts'
+import type { EtcdTopology } from './topology.ts'
+
+const schemeOf = ({ tlsCert }: Config) => (tlsCert === '' ? 'http' : 'https')
+
+export function peerUrlOf(config: Config, { own }: EtcdTopology): string {
+  return `${schemeOf(config)}://${own.peer}`
+}
 
 /**
- * Without what matters only for a member that begins.
+ * All arguments except `--initial-cluster…`, which count only at the first start.
  * @param certificateName only certificates with this name are accepted
  */
 export function argumentsOf(
   config: Config,
   name: string,
-  { ip, own }: Place,
+  { ip, own }: EtcdTopology,
   folder: string,
   certificateName?: string
 ): string[] {
   const { tlsCert, tlsKey, tlsCa } = config
-  const scheme = tlsCert === '' ? 'http' : 'https'
+  const scheme = schemeOf(config)
   const listen = (address: string) => `${scheme}://${formatAddress({ address: ip, port: parseAddress(address)!.port })}`
   const settings = {
     name,
@@ -41,13 +47,13 @@ export function argumentsOf(
   return Object.entries(settings).map(([flag, value]) => `--${flag}=${value}`)
 }
 
-/** Both kinds of ports take only clients with a certificate, if it is known which ones are trusted. */
+/** With a CA, the port requires a client certificate. */
 function tlsOf(port: '' | 'peer-', cert: string, key: string, ca: string) {
   const own = { [`${port}cert-file`]: cert, [`${port}key-file`]: key || cert }
   return ca === '' ? own : { ...own, [`${port}trusted-ca-file`]: ca, [`${port}client-cert-auth`]: true }
 }
 
-/** These decide where the data is and how a member begins, which the node has to know. */
+/** The node must control where the data is and how a member joins, so variables cannot set these. */
 const OWN = ['initial-cluster', 'initial-cluster-state', 'initial-cluster-token', 'wal-dir', 'config-file']
 const NEVER = ['force-new-cluster', 'strict-reconfig-check', 'discovery', 'discovery-srv']
 

@@ -1,4 +1,5 @@
-// How a member without data begins. Exactly one node may create the cluster of etcd, and only if none of the others has data: a node that has lost its
+// Decides whether an etcd member without data creates a cluster or joins one.
+// Exactly one node may create the cluster of etcd, and only if none of the others has data: a node that has lost its
 // disk must never vote as if it had none, or confirmed writes could be lost. All others are added to the cluster, one at a time.
 import { randomUUID } from 'node:crypto'
 import { createServer, type Server } from 'node:http'
@@ -14,9 +15,9 @@ import {
   type MemberClient,
   WAITING_PATH
 } from './members.ts'
-import type { Place } from './topology.ts'
+import type { EtcdTopology } from './topology.ts'
 
-export interface Beginning {
+export interface InitialCluster {
   readonly state: 'new' | 'existing'
   /** NAME=URL of every member. */
   readonly cluster: string
@@ -26,9 +27,9 @@ export interface Beginning {
   readonly member?: { readonly cluster: string; readonly id: string }
 }
 
-export interface FoundOptions {
+export interface BootstrapOptions {
   readonly name: string
-  readonly place: Place
+  readonly topology: EtcdTopology
   readonly peerUrl: string
   readonly etcd: MemberClient
   /** The client ports of the members that this node knew before, if it has been in a cluster. */
@@ -39,8 +40,8 @@ export interface FoundOptions {
   protect(server: Server): () => void
   /** Whether the cluster has replaced a node, because it was silent for too long. */
   isReplaced(node: string): boolean
-  /** Is told what the node waits for. `isLeftOut`: it gets no member until another one is gone or back, so it should begin without one. */
-  waits(reason: string, isLeftOut?: boolean): void
+  /** Reports why the node waits. `isLeftOut`: etcd cannot add a member until another one leaves or returns, so the node should start without one. */
+  onWait(reason: string, isLeftOut?: boolean): void
 }
 
 const POLL_MS = 500
@@ -50,21 +51,22 @@ export const MAX_MEMBERS = 7
 const STALE_LEARNER_MS = 60_000
 
 /** Resolves when this member may start. Rejects when `signal` aborts, or if the port is taken. */
-export async function begin(options: FoundOptions): Promise<Beginning> {
-  const { name, place, peerUrl, former, signal, etcd } = options
+export async function bootstrapMember(options: BootstrapOptions): Promise<InitialCluster> {
+  const { name, topology, peerUrl, former, signal, etcd } = options
   const closePort = await openPort(options)
   const blocked = { ID: '', since: 0 }
   try {
     for (;;) {
-      const answers = await Promise.all(place.others.map(({ client }) => etcd.look(client)))
+      const answers = await Promise.all(topology.others.map(({ client }) => etcd.probe(client)))
       signal.throwIfAborted()
-      const clusters = [...answers, ...(await Promise.all(former.map((client) => etcd.look(client))))].filter(
+      const clusters = [...answers, ...(await Promise.all(former.map((client) => etcd.probe(client))))].filter(
         (answer) => answer !== null && 'list' in answer
       )
       if (clusters.length > 0) {
         const joined = await joinCluster(options, clusters, blocked)
         if (joined) return joined
-      } else if (mayFound(options, answers)) return { state: 'new', cluster: `${name}=${peerUrl}`, token: randomUUID() }
+      } else if (mayCreateCluster(options, answers))
+        return { state: 'new', cluster: `${name}=${peerUrl}`, token: randomUUID() }
       await sleep(POLL_MS, undefined, { signal })
     }
   } finally {
@@ -72,20 +74,19 @@ export async function begin(options: FoundOptions): Promise<Beginning> {
   }
 }
 
-/** Answers others on the port that etcd will have that this node waits and has no data. */
-async function openPort({ place, former, protect }: FoundOptions): Promise<() => void> {
-  const { port } = parseAddress(place.own.client)!
+/** Until etcd starts, a small server on its client port tells other nodes that this one has no data. */
+async function openPort({ topology, former, protect }: BootstrapOptions): Promise<() => void> {
+  const { port } = parseAddress(topology.own.client)!
   const server = createServer((request, response) => {
     request.resume()
     response.setHeader('connection', 'close')
-    // It can do nothing else that a member does.
     response.statusCode = request.url === WAITING_PATH ? 200 : 503
-    response.end(JSON.stringify({ waits: place.founders, returns: former.length > 0 }))
+    response.end(JSON.stringify({ waits: topology.founders, returns: former.length > 0 }))
   })
   await new Promise<void>((resolve, reject) => {
-    server.once('error', reject).listen(port, place.ip, resolve)
+    server.once('error', reject).listen(port, topology.ip, resolve)
   }).catch((error: Error) => {
-    throw new SeataError('SEATA_STORE_OPEN_FAILED', [`etcd on ${place.own.client}`, error.message], error)
+    throw new SeataError('SEATA_STORE_OPEN_FAILED', [`etcd on ${topology.own.client}`, error.message], error)
   })
   const unprotect = protect(server)
   return () => {
@@ -99,16 +100,16 @@ async function openPort({ place, former, protect }: FoundOptions): Promise<() =>
  * The first node in the common list creates the cluster, when all others have said that they have no data. A node that has been in a cluster never does:
  * the list may be older than the members.
  */
-function mayFound({ place, former, waits }: FoundOptions, answers: readonly Answer[]): boolean {
-  const { founders, own, others } = place
+function mayCreateCluster({ topology, former, onWait }: BootstrapOptions, answers: readonly Answer[]): boolean {
+  const { founders, own, others } = topology
   if (former.length > 0) {
-    waits(
+    onWait(
       `no member of its former cluster answers at ${former.join(', ')}: with an empty folder this node could begin anew`
     )
     return false
   }
   if (founders.length === 0) {
-    waits(`none of ${others.map(({ link }) => link).join(', ')} has an etcd cluster that can be joined`)
+    onWait(`none of ${others.map(({ link }) => link).join(', ')} has an etcd cluster that can be joined`)
     return false
   }
   const returning = others.filter((_, i) => {
@@ -121,35 +122,35 @@ function mayFound({ place, former, waits }: FoundOptions, answers: readonly Answ
     return answer && 'waits' in answer && answer.waits.join() !== founders.join()
   })
   if (silent.length > 0)
-    waits(`${silent.join(', ')} do not answer: a new cluster begins when all nodes in --join have been started`)
+    onWait(`${silent.join(', ')} do not answer: a new cluster begins when all nodes in --join have been started`)
   else if (different.length > 0)
-    waits(`${different.map(({ link }) => link).join(', ')} have another list in --join: give all nodes the same`)
+    onWait(`${different.map(({ link }) => link).join(', ')} have another list in --join: give all nodes the same`)
   else if (returning.length > 0)
-    waits(`${returning.map(({ link }) => link).join(', ')} have been in a cluster before, and look for its members`)
+    onWait(`${returning.map(({ link }) => link).join(', ')} have been in a cluster before, and look for its members`)
   else if (founders[0] === own.link) return true
-  else waits(`${founders[0]} creates the etcd cluster`)
+  else onWait(`${founders[0]} creates the etcd cluster`)
   return false
 }
 
 type Blocked = { ID: string; since: number }
 
-/** Null: not now. */
+/** Null if the cluster cannot add this member yet. */
 async function joinCluster(
-  options: FoundOptions,
+  options: BootstrapOptions,
   clusters: readonly EtcdMembers[],
   blocked: Blocked
-): Promise<Beginning | null> {
-  const { name, peerUrl, waits, logger, etcd } = options
+): Promise<InitialCluster | null> {
+  const { name, peerUrl, onWait, logger, etcd } = options
   if (new Set(clusters.map(({ cluster }) => cluster)).size > 1) {
     const found = clusters.map(({ cluster, list }) => `${cluster} of ${list.map((member) => member.name).join(', ')}`)
-    waits(`the nodes belong to different etcd clusters, and only people know the right one: ${found.join('; ')}`)
+    onWait(`the nodes belong to different etcd clusters, and only people know the right one: ${found.join('; ')}`)
     return null
   }
   const voters = clusters.flatMap(({ list }) => list).filter(({ isLearner }) => !isLearner)
   const addresses = [...new Set(clientsOf(voters))]
   const members = await etcd.readMembers(addresses)
   if (!members) {
-    waits('the etcd cluster has no leader, so it cannot take in this member')
+    onWait('the etcd cluster has no leader, so it cannot take in this member')
     return null
   }
   let { list } = members
@@ -165,7 +166,7 @@ async function joinCluster(
       list = list.filter((member) => member !== lost)
     }
     if (list.length >= MAX_MEMBERS) {
-      waits(`the etcd cluster has ${list.length} members, which is enough: this node uses them`, true)
+      onWait(`the etcd cluster has ${list.length} members, which is enough: this node uses them`, true)
       return null
     }
     await removeStaleLearner(etcd, addresses, list, blocked)
@@ -179,13 +180,16 @@ async function joinCluster(
     const others = list.filter((member) => member.name !== name && !member.isLearner && member.clientURLs?.length)
     const [silent] = await withoutAnswer(etcd, others)
     const when = silent ? `while ${silent.name} does not answer` : 'yet'
-    waits(`the etcd cluster does not take in this member ${when}: ${(error as Error).message}`, silent !== undefined)
+    onWait(`the etcd cluster does not take in this member ${when}: ${(error as Error).message}`, silent !== undefined)
     return null
   }
 }
 
 /** The members that this node was before it lost its data: at the same address, or of the same name at another one where nobody answers. */
-async function formerSelves({ name, peerUrl, etcd }: FoundOptions, list: readonly EtcdMember[]): Promise<EtcdMember[]> {
+async function formerSelves(
+  { name, peerUrl, etcd }: BootstrapOptions,
+  list: readonly EtcdMember[]
+): Promise<EtcdMember[]> {
   const host = new URL(peerUrl).hostname
   const here = list.filter(({ peerURLs }) => peerURLs.includes(peerUrl))
   // Another port on this host belongs to another node.
@@ -201,7 +205,7 @@ async function withoutAnswer(etcd: MemberClient, list: readonly EtcdMember[]): P
 }
 
 async function answers(etcd: MemberClient, member: EtcdMember): Promise<boolean> {
-  const asked = clientsOf([member]).flatMap((client) => [etcd.look(client), etcd.isRunning(client)])
+  const asked = clientsOf([member]).flatMap((client) => [etcd.probe(client), etcd.isRunning(client)])
   return (await Promise.all(asked)).some(Boolean)
 }
 

@@ -1,21 +1,71 @@
 // Which certificates a managed etcd accepts. The authority in `tlsCa` also signs those of services, and etcd knows no cluster key. So etcd is told a name
 // that the certificates of all nodes have, and refuses all others.
+
 import { X509Certificate } from 'node:crypto'
 import { isIP } from 'node:net'
 import { connect } from 'node:tls'
 import { parseAddress } from '../../tc-core/base/address.ts'
+import type { Logger } from '../../tc-core/base/logger.ts'
 import { readTlsFiles, type TlsFiles } from '../../tc-core/storage/common/tls-files.ts'
+import type { Config } from '../config/config.ts'
+import { ANY_NAME } from '../config/options/managed-etcd.ts'
+import { invalid } from '../system/invalid.ts'
+import type { EtcdTopology } from './topology.ts'
 
-const ASK_MS = 2_000
+const REQUEST_TIMEOUT_MS = 2_000
 
 /** Another node, with its certificate if it answers. */
-export interface OtherNode {
+interface OtherNode {
   readonly host: string
   readonly certificate: X509Certificate | null
 }
 
+interface Node {
+  readonly config: Config
+  readonly topology: EtcdTopology
+  readonly logger: Logger
+}
+
+/**
+ * The name that etcd shall require in certificates, if any. Rejects with SEATA_OPTION_INVALID.
+ * @param others the client addresses of the other members
+ * @param former the name that was used last time
+ */
+export async function requiredName(node: Node, tls: TlsFiles | null, others: readonly string[], former?: string) {
+  const wanted = node.config.etcdCertName
+  if (!tls?.ca || wanted === ANY_NAME) return undefined
+  const own = new X509Certificate(readTlsFiles(tls).cert!)
+  if (wanted !== '' && !hasName(own, wanted))
+    throw invalid(`etcdCertName is ${wanted}, but the certificate of this node is only for ${own.subjectAltName}`)
+  if (wanted !== '') return wanted
+  const nodes = await Promise.all(others.map((client) => otherNodeAt(client, tls)))
+  return commonName(own, parseAddress(node.topology.own.client)!.host, nodes, former) ?? undefined
+}
+
+/** Logs who can use etcd, as a warning if that is probably more than the nodes. */
+export function logAccess({ config, topology, logger }: Node, certificateName: string | undefined): void {
+  const { host } = parseAddress(topology.own.client)!
+  const hasCa = config.tlsCert !== '' && config.tlsCa !== ''
+  if (certificateName && !identifiesNodes(certificateName, host))
+    logger.warn(
+      { certificateName },
+      'etcd accepts every certificate with this loopback name, probably also those of services: give the certificates of all nodes another common name, and restart the nodes'
+    )
+  else if (certificateName) logger.info({ certificateName }, 'etcd accepts only certificates with this name')
+  else if (hasCa && config.etcdCertName === '')
+    logger.warn(
+      {},
+      'etcd accepts every certificate of tlsCa, also those of services: give the certificates of all nodes a common name, and restart the nodes'
+    )
+  else if (!hasCa && config.clusterKey !== '')
+    logger.warn(
+      {},
+      'the cluster key does not protect etcd: without tlsCert and tlsCa, every program that reaches its ports can change all transactions'
+    )
+}
+
 /** As etcd checks it: only alternative names count. */
-export function hasName(certificate: X509Certificate, name: string): boolean {
+function hasName(certificate: X509Certificate, name: string): boolean {
   const found = isIP(name)
     ? certificate.checkIP(name)
     : certificate.checkHost(name, { subject: 'never', partialWildcards: false })
@@ -60,7 +110,7 @@ export function identifiesNodes(name: string, host: string): boolean {
 }
 
 /** Looks at the certificate of the etcd or the waiting node at `address`. One that is not trusted counts as no answer. */
-export function otherNodeAt(address: string, files: TlsFiles): Promise<OtherNode> {
+function otherNodeAt(address: string, files: TlsFiles): Promise<OtherNode> {
   const { host, port } = parseAddress(address)!
   return new Promise((resolve) => {
     const end = (certificate: X509Certificate | null) => {
@@ -68,11 +118,6 @@ export function otherNodeAt(address: string, files: TlsFiles): Promise<OtherNode
       socket.destroy()
     }
     const socket = connect({ host, port, ...readTlsFiles(files) }, () => end(socket.getPeerX509Certificate() ?? null))
-    socket.on('error', () => end(null)).setTimeout(ASK_MS, () => end(null))
+    socket.on('error', () => end(null)).setTimeout(REQUEST_TIMEOUT_MS, () => end(null))
   })
-}
-
-/** etcd needs it first in its file. */
-export function ownCertificate(files: TlsFiles): X509Certificate {
-  return new X509Certificate(readTlsFiles(files).cert!)
 }

@@ -81,12 +81,12 @@ export class Folder {
     return existsSync(wal) && readdirSync(wal).some((name) => name.endsWith('.wal'))
   }
 
-  /** Moves the data of a member that was removed out of the way. It is of no use, but deleting it is up to people. */
+  /** Moves the data of a member that was removed out of the way. It cannot be used again, but only an operator may delete it. */
   setAside(): void {
     const old = join(this.path, 'removed-member')
     rmSync(old, { recursive: true, force: true })
     renameSync(join(this.path, 'member'), old)
-    // The node and the other members are still of interest.
+    // The notes about the node and the other members stay valid.
     this.note({ member: undefined, etcd: undefined })
   }
 }

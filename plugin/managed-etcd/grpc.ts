@@ -1,7 +1,10 @@
 // The calls of etcd's gRPC API that show and change its members. They are rare, so each has a connection of its own, which ends with it.
+
 import { connect } from 'node:http2'
 import { createRequire } from 'node:module'
 import type { Root } from 'protobufjs'
+import { systemRuntime } from '../../tc-core/base/runtime.ts'
+import { withDeadline } from '../../tc-core/base/timing.ts'
 import { readTlsFiles, type TlsFiles } from '../../tc-core/storage/common/tls-files.ts'
 
 /** Loads packages that only few starts need. */
@@ -67,9 +70,7 @@ export async function callEtcd<T>(
   const [requestType, answerType] = CALLS[call]
   const body = encode(requestType, request)
   const session = tls ? connect(`https://${address}`, readTlsFiles(tls)) : connect(`http://${address}`)
-  let timer: NodeJS.Timeout | undefined
   const answer = new Promise<Buffer>((resolve, reject) => {
-    timer = setTimeout(() => reject(new Error(`${address} does not answer within ${ms} ms`)), ms)
     const headers = {
       ':method': 'POST',
       ':path': `/etcdserverpb.${call}`,
@@ -89,10 +90,8 @@ export async function callEtcd<T>(
     })
     stream.end(body)
   })
-  try {
-    return decode(answerType, await answer) as T
-  } finally {
-    clearTimeout(timer)
-    session.destroy()
-  }
+  const bytes = await withDeadline(systemRuntime, ms, answer, () => {
+    throw new Error(`${address} does not answer within ${ms} ms`)
+  }).finally(() => session.destroy())
+  return decode(answerType, bytes) as T
 }

@@ -1,29 +1,35 @@
 // The etcd member of a node, for `--kv etcd:DIR`: it is started, joins the members of the other nodes, is restarted when it ends, and leaves with its node.
-import { execFile } from 'node:child_process'
+
 import type { Server } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { promisify } from 'node:util'
-import { parseAddress } from '../../tc-core/base/address.ts'
-import { SeataError } from '../../tc-core/base/errors.ts'
 import type { Logger } from '../../tc-core/base/logger.ts'
+import { backoff } from '../../tc-core/base/timing.ts'
 import type { Member } from '../../tc-core/cluster/metadata/cluster-state.ts'
 import type { TlsFiles } from '../../tc-core/storage/common/tls-files.ts'
 import type { Config } from '../config/config.ts'
-import { ANY_NAME } from '../config/options/managed-etcd.ts'
-import { invalid } from '../system/invalid.ts'
-import { argumentsOf, environmentFor } from './arguments.ts'
-import { begin, MAX_MEMBERS } from './bootstrap.ts'
-import { commonName, hasName, identifiesNodes, otherNodeAt, ownCertificate } from './certificate-name.ts'
+import { argumentsOf, environmentFor, peerUrlOf } from './arguments.ts'
+import { bootstrapMember, MAX_MEMBERS } from './bootstrap.ts'
+import { logAccess, requiredName } from './certificate-name.ts'
 import { Folder } from './folder.ts'
-import { clientsOf, type EtcdMember, type EtcdMembers, MemberClient } from './members.ts'
-import { adopt, commandOf, type EtcdProcess, lastError, launch, limitLog, signal, stop } from './process.ts'
-import type { Place } from './topology.ts'
+import { clientsOf, type EtcdMembers, MemberClient } from './members.ts'
+import {
+  adopt,
+  checkVersion,
+  commandOf,
+  type EtcdProcess,
+  lastError,
+  launch,
+  limitLog,
+  signal,
+  stop
+} from './process.ts'
+import type { EtcdTopology } from './topology.ts'
 
 export interface ManagedEtcdOptions {
   readonly config: Config
   /** Name of the node, and of the member. */
   readonly name: string
-  readonly place: Place
+  readonly topology: EtcdTopology
   readonly logger: Logger
   /** Encrypts the port of a server, if the node has a certificate. */
   protect(server: Server): () => void
@@ -41,11 +47,10 @@ const LONGEST_PAUSE_MS = 30_000
 const STABLE_MS = 60_000
 const POLL_MS = 500
 const REMIND_MS = 30_000
-const OWN_MS = 30_000
-const OWN_POLL_MS = 100
+const OWN_MEMBER_TIMEOUT_MS = 30_000
+const OWN_MEMBER_POLL_MS = 100
 /** How often the nodes are compared with the members (ms). */
 const FOLLOW_MS = 2_000
-const OLDEST = [3, 4] as const
 const NO_VOTE = 'the etcd member does not vote yet, so stopping another node may stop the store'
 
 export class ManagedEtcd {
@@ -56,14 +61,14 @@ export class ManagedEtcd {
   #folder: Folder | null = null
   #process: EtcdProcess | null = null
   #trouble: string | null = 'etcd has not been started yet'
-  #remindedAt = Number.NEGATIVE_INFINITY
+  #reportedAt = Number.NEGATIVE_INFINITY
   #isRemoved = false
   /** Id of the etcd cluster that holds the data. */
   #cluster: string | null = null
   #hasEnded = false
   /** The running etcd is known to be a full member. */
   #votes = false
-  /** The others have no place for this member at present. */
+  /** The etcd cluster cannot add this member at present. */
   #isLeftOut = false
   /** The nodes that were silent for so long that the cluster has replaced them. */
   #replaced: readonly string[] = []
@@ -87,12 +92,12 @@ export class ManagedEtcd {
     const folder = (this.#folder = await Folder.open(this.#options.config.kv.slice('etcd:'.length)))
     this.#stopLog = limitLog(folder.log)
     process.once('exit', this.#onExit)
-    const hasData = await this.#continues(folder)
+    const hasData = await this.#hasUsableData(folder)
     const failed = this.#supervise(folder).then(() => new Promise<never>(() => {}))
     // After the start, a failure is only logged: the node has the other members.
     failed.catch((error: Error) => this.#closing.signal.aborted || this.#options.logger.error({}, error.message))
     await Promise.race([hasData ? this.#waitForOwn() : this.#waitForNew(), failed])
-    this.#solved()
+    this.#clearTrouble()
     return this.#url()
   }
 
@@ -122,17 +127,17 @@ export class ManagedEtcd {
         try {
           for (const { ID } of left) await this.#etcd.removeMember(this.#clients(), ID)
           known.delete(node)
-          this.#solved()
+          this.#clearTrouble()
           if (left.length > 0) logger.info({ node }, 'the etcd member of a removed node has left')
         } catch (error) {
-          this.#remind(`the etcd member of ${node} cannot be removed yet: ${(error as Error).message}`)
+          this.#reportTrouble(`the etcd member of ${node} cannot be removed yet: ${(error as Error).message}`)
         }
       }
     }
   }
 
-  /** Whether this member has data with which it can go on. What a removed member has is of no use. */
-  async #continues(folder: Folder): Promise<boolean> {
+  /** Whether etcd can continue from its data. If the member was removed meanwhile, the data is set aside. */
+  async #hasUsableData(folder: Folder): Promise<boolean> {
     if (!folder.hasData) return false
     const { member } = folder.notes
     const members = member && (await this.#etcd.readMembers(this.#others()))
@@ -144,91 +149,62 @@ export class ManagedEtcd {
   }
 
   /** Starts etcd, or adopts the one that an earlier process of this node has left behind. */
-  async #run(folder: Folder): Promise<void> {
-    const { config, name, place, logger, protect } = this.#options
-    let certificateName = await this.#certificateName(folder)
-    let args = argumentsOf(config, name, place, folder.path, certificateName)
-    const former = await this.#former(folder, args)
+  async #launch(folder: Folder): Promise<void> {
+    const { config, name, topology, logger } = this.#options
+    const findName = () => requiredName(this.#options, this.#tls, this.#others(), folder.notes.certificateName)
+    let certificateName = await findName()
+    let args = argumentsOf(config, name, topology, folder.path, certificateName)
+    const former = await this.#adoptRunning(folder, args)
     if (former) {
       logger.info({ etcd: former.pid }, 'etcd still runs: it is taken over')
       this.#process = former
     } else {
-      const peerUrl = args.find((arg) => arg.startsWith('--initial-advertise-peer-urls='))!.split('=')[1]!
-      const beginning = folder.hasData
+      const peerUrl = peerUrlOf(config, topology)
+      const initialCluster = folder.hasData
         ? null
-        : await begin({
-            ...{ name, place, peerUrl, logger, protect, etcd: this.#etcd, signal: this.#closing.signal },
-            former: (folder.notes.clients ?? []).filter((client) => client !== place.own.client),
+        : await bootstrapMember({
+            ...this.#options,
+            peerUrl,
+            etcd: this.#etcd,
+            signal: this.#closing.signal,
+            former: (folder.notes.clients ?? []).filter((client) => client !== topology.own.client),
             isReplaced: (name) => this.#replaced.includes(name),
-            waits: (reason, isLeftOut = false) => {
+            onWait: (reason, isLeftOut = false) => {
               this.#isLeftOut = isLeftOut
-              this.#remind(reason)
+              this.#reportTrouble(reason)
             }
           })
-      if (beginning) {
+      if (initialCluster) {
         // It will be another member than before.
-        folder.note({ member: beginning.member })
+        folder.note({ member: initialCluster.member })
         // The other nodes may have been started only now.
-        certificateName = await this.#certificateName(folder)
-        args = argumentsOf(config, name, place, folder.path, certificateName)
+        certificateName = await findName()
+        args = argumentsOf(config, name, topology, folder.path, certificateName)
       }
       this.#closing.signal.throwIfAborted()
-      const initial = beginning
+      const initial = initialCluster
         ? [
-            `--initial-cluster=${beginning.cluster}`,
-            `--initial-cluster-state=${beginning.state}`,
-            `--initial-cluster-token=${beginning.token}`
+            `--initial-cluster=${initialCluster.cluster}`,
+            `--initial-cluster-state=${initialCluster.state}`,
+            `--initial-cluster-token=${initialCluster.token}`
           ]
         : [`--initial-cluster=${name}=${peerUrl}`]
       this.#process = await launch([...args, ...initial], environmentFor(args), folder.log)
       logger.info(
-        { etcd: this.#process.pid, log: folder.log, client: place.own.client, peer: place.own.peer },
+        { etcd: this.#process.pid, log: folder.log, client: topology.own.client, peer: topology.own.peer },
         'etcd was started'
       )
     }
     this.#votes = false
     this.#isLeftOut = false
-    this.#solved()
+    this.#clearTrouble()
     folder.note({ etcd: { pid: this.#process.pid, args }, certificateName })
-    this.#logAccess(certificateName)
-    void this.#settle(folder, this.#process)
+    logAccess(this.#options, certificateName)
+    void this.#becomeVoter(folder, this.#process)
   }
 
-  /** The name that etcd requires in certificates, if any. Rejects with SEATA_OPTION_INVALID. */
-  async #certificateName(folder: Folder): Promise<string | undefined> {
-    const { config, place } = this.#options
-    const { etcdCertName: wanted } = config
-    const tls = this.#tls
-    if (!tls?.ca || wanted === ANY_NAME) return undefined
-    const own = ownCertificate(tls)
-    if (wanted !== '' && !hasName(own, wanted))
-      throw invalid(`etcdCertName is ${wanted}, but the certificate of this node is only for ${own.subjectAltName}`)
-    if (wanted !== '') return wanted
-    const others = await Promise.all(this.#others().map((client) => otherNodeAt(client, tls)))
-    return commonName(own, parseAddress(place.own.client)!.host, others, folder.notes.certificateName) ?? undefined
-  }
-
-  #logAccess(certificateName: string | undefined): void {
-    const { config, place, logger } = this.#options
-    if (certificateName && !identifiesNodes(certificateName, parseAddress(place.own.client)!.host))
-      logger.warn(
-        { certificateName },
-        'etcd accepts every certificate with this loopback name, probably also those of services: give the certificates of all nodes another common name, and restart the nodes'
-      )
-    else if (certificateName) logger.info({ certificateName }, 'etcd accepts only certificates with this name')
-    else if (this.#tls?.ca && config.etcdCertName === '')
-      logger.warn(
-        {},
-        'etcd accepts every certificate of tlsCa, also those of services: give the certificates of all nodes a common name, and restart the nodes'
-      )
-    else if (!this.#tls?.ca && config.clusterKey !== '')
-      logger.warn(
-        {},
-        'the cluster key does not protect etcd: without tlsCert and tlsCa, every program that reaches its ports can change all transactions'
-      )
-  }
-
-  async #former(folder: Folder, args: readonly string[]): Promise<EtcdProcess | null> {
+  /** The etcd that an earlier process of this node has left running, if it has the same arguments. */
+  async #adoptRunning(folder: Folder, args: readonly string[]): Promise<EtcdProcess | null> {
     const { etcd } = folder.notes
     if (!etcd) return null
     const command = await commandOf(etcd.pid)
@@ -236,15 +212,14 @@ export class ManagedEtcd {
     if (!`${command} `.includes(`--data-dir=${folder.path} `)) return null
     const former = adopt(etcd.pid, folder.log)
     if (etcd.args.join() === args.join()) return former
-    // It has other settings.
     await stop(former)
     return null
   }
 
-  /** Completes what makes a started process a full member: its address is known to the others, and it may vote. Then notes who is who. */
-  async #settle(folder: Folder, started: EtcdProcess): Promise<void> {
-    const { own } = this.#options.place
-    const peerUrl = `${schemeOf(this.#options.config)}://${own.peer}`
+  /** Updates the address of this member at the others, and promotes it if it is a learner. Then saves the ids and addresses of the members. */
+  async #becomeVoter(folder: Folder, started: EtcdProcess): Promise<void> {
+    const { own } = this.#options.topology
+    const peerUrl = peerUrlOf(this.#options.config, this.#options.topology)
     for (; this.#process === started && !this.#closing.signal.aborted; await this.#pause(POLL_MS)) {
       const others = this.#others()
       const members = await this.#etcd.readMembers([...others, own.client])
@@ -258,7 +233,7 @@ export class ManagedEtcd {
         else if (self.clientURLs?.length) {
           folder.note({ member: { cluster: members.cluster, id: self.ID }, clients: clientsOf(members.list) })
           this.#votes = true
-          this.#solved()
+          this.#clearTrouble()
           return
         }
       } catch {
@@ -269,8 +244,8 @@ export class ManagedEtcd {
 
   async #supervise(folder: Folder): Promise<void> {
     const { logger } = this.#options
-    for (let pause = FIRST_PAUSE_MS; ; pause = Math.min(2 * pause, LONGEST_PAUSE_MS)) {
-      await this.#run(folder)
+    for (let failures = 1; ; failures++) {
+      await this.#launch(folder)
       if (this.#closing.signal.aborted) return void (await stop(this.#process!))
       const since = performance.now()
       const ended = this.#process!
@@ -282,17 +257,18 @@ export class ManagedEtcd {
         this.#trouble = 'the node was removed from the cluster, and its etcd member with it'
         return logger.info({}, this.#trouble)
       }
-      if (performance.now() - since > STABLE_MS) pause = FIRST_PAUSE_MS
+      if (performance.now() - since > STABLE_MS) failures = 1
+      const pause = backoff(failures, FIRST_PAUSE_MS, LONGEST_PAUSE_MS)
       this.#trouble = `etcd ended with ${reason}: ${lastError(ended, folder.log)}`
       logger.error({ log: folder.log, againInMs: pause }, this.#trouble)
       if (!(await this.#pause(pause))) return
-      await this.#continues(folder)
+      await this.#hasUsableData(folder)
     }
   }
 
   /** A new cluster is used when most of the nodes in `join` have a copy, so that nothing is lost with one disk. */
   async #waitForCopies(): Promise<void> {
-    const { founders, others } = this.#options.place
+    const { founders, others } = this.#options.topology
     const needed = Math.floor(Math.min(founders.length || others.length, MAX_MEMBERS) / 2) + 1
     for (;;) {
       const members = await this.#etcd.readMembers(this.#clients())
@@ -303,47 +279,48 @@ export class ManagedEtcd {
         this.#cluster = members.cluster
         return
       }
-      if (this.#process) this.#remind(`the etcd cluster has ${copies} of the ${needed} members that it needs to begin`)
+      if (this.#process)
+        this.#reportTrouble(`the etcd cluster has ${copies} of the ${needed} members that it needs to begin`)
       if (!(await this.#pause(POLL_MS))) this.#closing.signal.throwIfAborted()
     }
   }
 
-  /** When all nodes in `join` are ready, people rely on the cluster outliving one of them, so their members have to vote by then. */
+  /** Once all nodes in `join` are ready, the cluster must survive the loss of one. So each waits until its member votes. */
   async #waitForNew(): Promise<void> {
     await this.#waitForCopies()
-    if (this.#options.place.founders.length > 0) await this.#waitForOwn()
+    if (this.#options.topology.founders.length > 0) await this.#waitForOwn()
   }
 
   /**
-   * Whoever restarts one node after the other may stop the next one when this one is ready, so its member has to answer and vote by then. If that takes
-   * long, the node begins without it. One that is left out does not wait: only a running node learns that it may take the place of a lost member.
+   * A rolling restart stops the next node as soon as this one is ready, so this member must vote by then. After a timeout, the node starts without
+   * it. If etcd cannot add the member, the node does not wait: only a running node learns that it may replace a lost member.
    */
   async #waitForOwn(): Promise<void> {
-    const { place, logger } = this.#options
+    const { topology, logger } = this.#options
     this.#cluster ??= this.#folder!.notes.member?.cluster ?? null
-    for (const until = performance.now() + OWN_MS; !this.#hasEnded && !this.#isLeftOut; ) {
-      const answer = await this.#etcd.look(place.own.client)
+    for (const until = performance.now() + OWN_MEMBER_TIMEOUT_MS; !this.#hasEnded && !this.#isLeftOut; ) {
+      const answer = await this.#etcd.probe(topology.own.client)
       if (answer && 'cluster' in answer) {
         this.#cluster = answer.cluster
         if (this.#votes) return
       }
       if (performance.now() >= until)
         return logger.warn(
-          { waitedMs: OWN_MS },
+          { waitedMs: OWN_MEMBER_TIMEOUT_MS },
           `the node begins without its etcd member: ${this.#trouble ?? 'it does not answer'}`
         )
-      if (!(await this.#pause(OWN_POLL_MS))) this.#closing.signal.throwIfAborted()
+      if (!(await this.#pause(OWN_MEMBER_POLL_MS))) this.#closing.signal.throwIfAborted()
     }
   }
 
   #others(): string[] {
-    const { own, others } = this.#options.place
+    const { own, others } = this.#options.topology
     const all = new Set([...others.map(({ client }) => client), ...(this.#folder?.notes.clients ?? [])])
     return [...all].filter((client) => client !== own.client)
   }
 
   #clients(): string[] {
-    return [this.#options.place.own.client, ...this.#others()]
+    return [this.#options.topology.own.client, ...this.#others()]
   }
 
   #url(): string {
@@ -360,46 +337,29 @@ export class ManagedEtcd {
     )
   }
 
-  #solved(): void {
+  #clearTrouble(): void {
     if (this.#process) this.#trouble = this.#votes ? null : NO_VOTE
   }
 
-  /** Says what is waited for, at once when it changes and now and then while it lasts. */
-  #remind(reason: string): void {
+  /** Logs a new reason at once, and repeats an unchanged one every REMIND_MS. */
+  #reportTrouble(reason: string): void {
     const now = performance.now()
-    if (reason === this.#trouble && now - this.#remindedAt < REMIND_MS) return
+    if (reason === this.#trouble && now - this.#reportedAt < REMIND_MS) return
     this.#trouble = reason
-    this.#remindedAt = now
+    this.#reportedAt = now
     this.#options.logger.warn({}, reason)
   }
 }
 
-export const schemeOf = ({ tlsCert }: Pick<Config, 'tlsCert'>) => (tlsCert === '' ? 'http' : 'https')
-
-/** The id of the own member. Data that was made by hand has no notes. */
+/** Finds the id of this member if the folder has no notes, because etcd was first run by hand. */
 async function ownId(
   etcd: MemberClient,
   { list }: EtcdMembers,
   client: string,
   peerUrl: string
 ): Promise<string | undefined> {
-  const here: EtcdMember | undefined = list.find(({ peerURLs }) => peerURLs.includes(peerUrl))
+  const here = list.find(({ peerURLs }) => peerURLs.includes(peerUrl))
   if (here) return here.ID
-  const answer = await etcd.look(client)
+  const answer = await etcd.probe(client)
   return answer && 'asked' in answer ? answer.asked : undefined
-}
-
-/** Rejects with SEATA_STORE_OPEN_FAILED if etcd is missing or too old. */
-async function checkVersion(): Promise<void> {
-  const installed = await promisify(execFile)('etcd', ['--version']).catch((error: NodeJS.ErrnoException) => error)
-  const refuse = (why: string) => new SeataError('SEATA_STORE_OPEN_FAILED', ['etcd:DIR', why])
-  if (installed instanceof Error) {
-    if (installed.code !== 'ENOENT') throw refuse(`etcd --version fails: ${installed.message}`)
-    throw refuse(
-      'there is no etcd on the PATH. Install a version from 3.4 to 3.6 (Debian: apt-get install etcd-server; macOS: brew install etcd), or name a running one with --kv etcd://HOST:PORT'
-    )
-  }
-  const [, major, minor] = /etcd Version: (\d+)\.(\d+)/.exec(installed.stdout) ?? []
-  if (Number(major) !== OLDEST[0] || Number(minor) < OLDEST[1])
-    throw refuse(`etcd ${major}.${minor} is installed, but a version from 3.4 to 3.6 is needed`)
 }

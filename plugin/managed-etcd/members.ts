@@ -1,5 +1,6 @@
 // Shows and changes the members of etcd. The addresses are `host:port` of members' client ports.
-import { peerFetch } from '../../gateway/http/peer-fetch.ts'
+import { requestPeer } from '../../gateway/http/peer-fetch.ts'
+import { fieldsOf } from '../../tc-core/base/http-client.ts'
 import type { TlsFiles } from '../../tc-core/storage/common/tls-files.ts'
 import { type Call, callEtcd } from './grpc.ts'
 
@@ -34,17 +35,17 @@ interface Header {
   readonly member_id: string
 }
 
-const ASK_MS = 2_000
+const REQUEST_TIMEOUT_MS = 2_000
 /** Where a node without data says that it waits. Version 0.2 asks there, because it is the path of etcd's HTTP gateway. */
 export const WAITING_PATH = '/v3/cluster/member/list'
 
 /** What a node without data says at this address; `other` if something else answers, which may be etcd. */
 async function waitingAt(address: string): Promise<Waiting | 'other' | null> {
-  const init = { method: 'POST', body: '{}', signal: AbortSignal.timeout(ASK_MS) }
-  const response = await peerFetch(`http://${address}${WAITING_PATH}`, init).catch(() => null)
-  if (!response) return null
-  const answer = (await response.json().catch(() => null)) as Partial<Waiting> | null
-  return answer?.waits ? { waits: answer.waits, returns: answer.returns === true } : 'other'
+  const request = { method: 'POST', body: '{}', timeoutMs: REQUEST_TIMEOUT_MS, allowPartial: true }
+  const answer = await requestPeer(`http://${address}${WAITING_PATH}`, request).catch(() => null)
+  if (!answer) return null
+  const { waits, returns } = fieldsOf<Waiting>(answer.text)
+  return waits ? { waits, returns: returns === true } : 'other'
 }
 
 export class MemberClient {
@@ -55,12 +56,12 @@ export class MemberClient {
     this.#tls = tls
   }
 
-  #ask<T>(address: string, call: Call, request: object = {}, ms = ASK_MS): Promise<T> {
+  #call<T>(address: string, call: Call, request: object = {}, ms = REQUEST_TIMEOUT_MS): Promise<T> {
     return callEtcd<T>(address, this.#tls, call, request, ms)
   }
 
   async #list(address: string): Promise<EtcdMembers> {
-    const { header, members } = await this.#ask<{ header: Header; members: EtcdMember[] }>(
+    const { header, members } = await this.#call<{ header: Header; members: EtcdMember[] }>(
       address,
       'Cluster/MemberList'
     )
@@ -68,14 +69,14 @@ export class MemberClient {
   }
 
   /** Who answers at this address. The list may be older than that of other members. */
-  async look(address: string): Promise<Answer> {
+  async probe(address: string): Promise<Answer> {
     const answer = await waitingAt(address)
     return answer === 'other' ? this.#list(address).catch(() => null) : answer
   }
 
   /** Whether etcd runs at this address. A learner refuses to list the members, but tells its status. */
   isRunning(address: string): Promise<boolean> {
-    return this.#ask(address, 'Maintenance/Status').then(
+    return this.#call(address, 'Maintenance/Status').then(
       () => true,
       () => false
     )
@@ -85,7 +86,7 @@ export class MemberClient {
   readMembers(addresses: readonly string[]): Promise<EtcdMembers | null> {
     const lists = addresses.map(async (address) => {
       if ((await waitingAt(address)) !== 'other') throw new Error('not a member')
-      await this.#ask(address, 'KV/Range', { key: Buffer.of(0) })
+      await this.#call(address, 'KV/Range', { key: Buffer.of(0) })
       return this.#list(address)
     })
     return Promise.any(lists).catch(() => null)
@@ -96,7 +97,7 @@ export class MemberClient {
     let reason = new Error('no member of etcd answers')
     for (const address of addresses) {
       try {
-        return await this.#ask<T>(address, call, request, 2 * ASK_MS)
+        return await this.#call<T>(address, call, request, 2 * REQUEST_TIMEOUT_MS)
       } catch (error) {
         reason = error as Error
       }

@@ -5,15 +5,16 @@ import { closeSync, copyFileSync, openSync, readFileSync, statfsSync, statSync, 
 import { dirname } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
+import { SeataError } from '../../tc-core/base/errors.ts'
 import { PRIVATE_FILE } from '../../tc-core/storage/common/directory.ts'
 
-/** How often a process is looked at that is not our child, and how often the size of the log is checked (ms). */
-const LOOK_MS = 250
+/** How often an adopted process is checked for its end, and the log for its size (ms). */
+const POLL_MS = 250
 const LOG_CHECK_MS = 10_000
 const MAX_LOG_BYTES = 10 * 1024 * 1024
 /** How long etcd may take to stop (ms). */
 const STOP_MS = 5_000
-/** A little is left when etcd gives up. */
+/** A disk with less free space counts as full: etcd fails before the last byte is used. */
 const FULL_BYTES = 1024 * 1024
 
 export interface EtcdProcess {
@@ -22,6 +23,21 @@ export interface EtcdProcess {
   readonly ended: Promise<string>
   /** Size of the log when it was started, or taken over. */
   readonly logFrom: number
+}
+
+/** Rejects with SEATA_STORE_OPEN_FAILED if etcd is missing or too old. */
+export async function checkVersion(): Promise<void> {
+  const installed = await promisify(execFile)('etcd', ['--version']).catch((error: NodeJS.ErrnoException) => error)
+  const refuse = (why: string) => new SeataError('SEATA_STORE_OPEN_FAILED', ['etcd:DIR', why])
+  if (installed instanceof Error) {
+    if (installed.code !== 'ENOENT') throw refuse(`etcd --version fails: ${installed.message}`)
+    throw refuse(
+      'there is no etcd on the PATH. Install a version from 3.4 to 3.6 (Debian: apt-get install etcd-server; macOS: brew install etcd), or name a running one with --kv etcd://HOST:PORT'
+    )
+  }
+  const [, major, minor] = /etcd Version: (\d+)\.(\d+)/.exec(installed.stdout) ?? []
+  if (Number(major) !== 3 || Number(minor) < 4)
+    throw refuse(`etcd ${major}.${minor} is installed, but a version from 3.4 to 3.6 is needed`)
 }
 
 /** Starts etcd. Its output is appended to the file `log`. Rejects if it cannot be started. */
@@ -44,7 +60,7 @@ export async function launch(args: readonly string[], env: NodeJS.ProcessEnv, lo
 /** Takes over a running process that is not a child of this one. */
 export function adopt(pid: number, log: string): EtcdProcess {
   const gone = async () => {
-    while (isAlive(pid)) await sleep(LOOK_MS, undefined, { ref: false })
+    while (isAlive(pid)) await sleep(POLL_MS, undefined, { ref: false })
     return 'an unknown reason'
   }
   return { pid, ended: gone(), logFrom: sizeOf(log) }

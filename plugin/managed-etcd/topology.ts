@@ -14,7 +14,7 @@ export interface EtcdPorts {
   readonly peer: string
 }
 
-export interface Place {
+export interface EtcdTopology {
   /** The address on which this machine listens. */
   readonly ip: string
   /** What others connect to. */
@@ -30,7 +30,7 @@ export interface Place {
 type Ports = Pick<Config, 'etcdPort'>
 
 /** Finds the own address among those in `join`: one that belongs to this machine and has the port of the own link. */
-export async function findPlace(config: Pick<Config, 'join' | 'link'> & Ports): Promise<Place> {
+export async function findTopology(config: Pick<Config, 'join' | 'link'> & Ports): Promise<EtcdTopology> {
   const own = splitAddress(config.link, 0)
   const listed = config.join === '' ? [] : config.join.split(',').map((text) => splitAddress(text, own.port))
   const known = await Promise.all(listed.map(async (entry) => ({ ...entry, ips: await addressesOf(entry.host) })))
@@ -52,8 +52,8 @@ export async function findPlace(config: Pick<Config, 'join' | 'link'> & Ports): 
   }
 }
 
-/** The configuration of a node that listens there, unless it says where. */
-export function settledAt({ ip }: Place, config: Config): Config {
+/** Fills in the hosts of `link` and `host` that were left empty because of `join`. */
+export function withListenAddress({ ip }: EtcdTopology, config: Config): Config {
   const { host, port } = splitAddress(config.link, 0)
   return { ...config, link: host === '' ? formatAddress({ address: ip, port }) : config.link, host: config.host || ip }
 }

@@ -20,7 +20,7 @@ import type { LedFragments } from '../backend/led-overviews.ts'
 import type { Config } from '../config/config.ts'
 import { isManagedEtcd } from '../config/options/values.ts'
 import { ManagedEtcd } from '../managed-etcd/managed-etcd.ts'
-import { findPlace, settledAt } from '../managed-etcd/topology.ts'
+import { findTopology, withListenAddress } from '../managed-etcd/topology.ts'
 import { withTimeout } from '../system/in-time.ts'
 import { CLOSE_TIMEOUT_MS, DRAIN_TIMEOUT_MS } from '../system/shutdown.ts'
 import { VERSION } from '../system/version.ts'
@@ -55,19 +55,19 @@ export async function startNode(
   worker = new WorkerContext(),
   listening?: (link: string, tls: Tls | null) => Promise<void>
 ): Promise<NodeCommand> {
-  const place = isManagedEtcd(given.kv) ? await findPlace(given) : null
-  const config = place ? settledAt(place, given) : given
+  const topology = isManagedEtcd(given.kv) ? await findTopology(given) : null
+  const config = topology ? withListenAddress(topology, given) : given
   const storage = new DeferredStorage(config.kv)
   const { host, port } = parseAddress(config.link)!
   const metrics = new NodeMetrics()
-  const name = config.name || (place?.isShared ? nameWithPort(hostname(), port) : hostname())
+  const name = config.name || (topology?.isShared ? nameWithPort(hostname(), port) : hostname())
   const common = await openContext(config, app.log, worker)
   const { security, shutdown, families } = common
   const { tls } = security
   const runtime = worker.localCluster?.links.runtime ?? tls?.links
   const etcd =
-    place &&
-    new ManagedEtcd({ config, name, place, logger: app.log, protect: (server) => tls?.protect(server) ?? NOTHING })
+    topology &&
+    new ManagedEtcd({ config, name, topology, logger: app.log, protect: (server) => tls?.protect(server) ?? NOTHING })
   const node = new ClusterNode({
     cluster: config.cluster,
     name,

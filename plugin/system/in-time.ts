@@ -1,15 +1,11 @@
 // Limits the time that a step of a stop may take.
+
 import type { Logger } from '../../tc-core/base/logger.ts'
+import { systemRuntime } from '../../tc-core/base/runtime.ts'
+import { withDeadline } from '../../tc-core/base/timing.ts'
 
 /** Resolves when `work` has ended, with or without an error, and after `ms` at the latest. */
 export async function withTimeout(ms: number, what: string, work: Promise<unknown>, logger: Logger): Promise<void> {
-  let timer: NodeJS.Timeout | undefined
-  const late = new Promise<void>((resolve) => {
-    timer = setTimeout(() => {
-      logger.warn({ ms }, `${what} took too long and was abandoned`)
-      resolve()
-    }, ms)
-  })
   const done = work.catch((error: unknown) => logger.warn({ err: error }, `${what} failed`))
-  await Promise.race([done, late]).finally(() => clearTimeout(timer))
+  await withDeadline(systemRuntime, ms, done, () => logger.warn({ ms }, `${what} took too long and was abandoned`))
 }

@@ -1,4 +1,4 @@
-// Divides the files that this process may open, because each connection takes one. If none are left, the system drops new connections silently. With
+// Divides the limit on open files among the kinds of connections. If none are left, the system drops new connections silently. With
 // limits of our own, refused connections are logged.
 import { readFileSync } from 'node:fs'
 import type { FastifyInstance } from 'fastify'
@@ -31,7 +31,7 @@ export function limitClients(wanted: number, logger: Logger, files = openFiles()
   return clients
 }
 
-/** Connections of one port that cannot be used yet: see security/tls/acceptor.ts. They are few, so they come out of what is left for everything else. */
+/** Limits the connections of one port that have not finished their handshake; see security/tls/acceptor.ts. */
 export function limitUnfinished(files = openFiles()): { readonly places: number; readonly placesInRush: number } {
   const atMost = (max: number) => Math.max(1, Math.min(max, Math.floor(files * UNFINISHED_SHARE)))
   return { places: atMost(MAX_UNFINISHED), placesInRush: atMost(MAX_UNFINISHED_IN_RUSH) }

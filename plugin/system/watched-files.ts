@@ -1,4 +1,4 @@
-// Files that are read again when they change, such as certificates. What cannot be read later leaves everything as it was.
+// Files that are read again when they change, such as certificates. If a changed file is invalid, the earlier content stays in use.
 import { readFileSync } from 'node:fs'
 import { isDeepStrictEqual } from 'node:util'
 import type { Logger } from '../../tc-core/base/logger.ts'
@@ -19,7 +19,7 @@ export class WatchedFiles<Content> {
   #content: Content
   #trouble = ''
   readonly #listeners: ((content: Content) => void)[] = []
-  /** What the files contain that the content names; null if a file cannot be read. */
+  /** The text of each file given to `alsoWatch`; null if a file cannot be read. */
   #named: ReadonlyMap<string, string | null> = new Map()
 
   /** @param parse throws an error that says what is wrong. Throws SEATA_OPTION_INVALID if the files cannot be used now. */
@@ -58,7 +58,7 @@ export class WatchedFiles<Content> {
     try {
       const bytes = this.#read()
       const found = [bytes, [...this.#named.keys()].map(readIfPossible)]
-      if (isDeepStrictEqual(found, [this.#bytes, [...this.#named.values()]])) return this.#tell('')
+      if (isDeepStrictEqual(found, [this.#bytes, [...this.#named.values()]])) return this.#reportTrouble('')
       if (!isDeepStrictEqual(found, seen)) {
         clearTimeout(this.#settling)
         this.#settling = setTimeout(() => this.#check(found), SETTLE_MS).unref()
@@ -68,16 +68,16 @@ export class WatchedFiles<Content> {
       const content = this.#parse(bytes)
       this.#bytes = bytes
       this.#content = content
-      this.#tell('')
+      this.#reportTrouble('')
       this.#logger.info({ files: this.#paths }, 'files have changed and are used from now on')
       for (const then of this.#listeners) then(content)
     } catch (error) {
-      this.#tell((error as Error).message)
+      this.#reportTrouble((error as Error).message)
     }
   }
 
-  /** Says once what is wrong. */
-  #tell(trouble: string): void {
+  /** Logs each new error once. */
+  #reportTrouble(trouble: string): void {
     if (trouble === this.#trouble) return
     this.#trouble = trouble
     if (trouble !== '')

@@ -44,8 +44,14 @@ export function localNode({ config, number, kv }: Assignment): Config {
     ...configure({}, 'node'),
     ...(Object.fromEntries(values) as Config),
     ...PLAIN,
-    ...{ name: workerName(number), kv, replicas: LOCAL_REPLICAS, advertise: '', consoleUrl: consoleOf(config) },
-    ...{ host: LOOPBACK, httpPort: 0, link: `${LOOPBACK}:0` }
+    name: workerName(number),
+    kv,
+    replicas: LOCAL_REPLICAS,
+    advertise: '',
+    consoleUrl: consoleOf(config),
+    host: LOOPBACK,
+    httpPort: 0,
+    link: `${LOOPBACK}:0`
   }
 }
 
@@ -70,12 +76,10 @@ export function gatewayIn({ config, name, number }: Assignment, nodes: string): 
 export function clusterNode({ config, name, number, kv }: Assignment): Config {
   return {
     ...config,
-    ...{
-      kv,
-      name: `${name}-${number}`,
-      httpPort: ownHttpPort(config, number),
-      link: nextPort(config.link, number - 1)
-    },
+    kv,
+    name: `${name}-${number}`,
+    httpPort: ownHttpPort(config, number),
+    link: nextPort(config.link, number - 1),
     advertise: config.advertise && nextPort(config.advertise, number - 1)
   }
 }

@@ -13,11 +13,11 @@ import { commonKey, nameOf } from './configs.ts'
 import { WorkersStore } from './store.ts'
 
 /** A worker that dies sooner than this after its start (ms) is replaced after a pause, because the next one may die as well. */
-const SETTLED_MS = 10_000
+const STABLE_MS = 10_000
 const PAUSE_MS = 1_000
 /** How long the gateways of the workers may take to stop, and then their nodes (ms). */
-const QUIET_MS = 8_000
-const END_MS = 8_000
+const GATEWAYS_STOP_MS = 8_000
+const NODES_STOP_MS = 8_000
 
 export interface PrimaryOptions {
   readonly command: Command
@@ -62,16 +62,18 @@ export class Primary {
     const { command, config, workers, logger } = options
     this.#store = command === 'gateway' ? null : new WorkersStore()
     const key = randomBytes(32).toString('hex')
-    const isWhole = command === 'start'
+    const isStart = command === 'start'
     this.#assignment = {
-      ...{ command, workers, name: nameOf(command, config) },
-      config: isWhole ? { ...config, clusterKey: commonKey(config, key, logger) } : config,
+      command,
+      workers,
+      name: nameOf(command, config),
+      config: isStart ? { ...config, clusterKey: commonKey(config, key, logger) } : config,
       // The nodes of a cluster have links to other machines, and so the key of the cluster.
-      linkKey: isWhole ? key : ''
+      linkKey: isStart ? key : ''
     }
   }
 
-  /** Resolves when all workers serve, with what one of them says. Rejects with WorkerFailed, or with SEATA_STORE_OPEN_FAILED. */
+  /** Resolves when all workers serve, with the line that the command prints. Rejects with WorkerFailed, or with SEATA_STORE_OPEN_FAILED. */
   start(): Promise<string> {
     const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
     cluster.setupPrimary({ exec: fileURLToPath(new URL(`../cli.${extension}`, import.meta.url)), args: ['worker'] })
@@ -90,7 +92,7 @@ export class Primary {
       ended: Promise.withResolvers()
     }
     this.#workers.set(number, running)
-    worker.on('message', (message: FromWorker) => this.#hear(number, running, message))
+    worker.on('message', (message: FromWorker) => this.#receive(number, running, message))
     const ended = (reason: string) => {
       if (this.#workers.get(number) !== running) return
       running.idle.resolve()
@@ -98,11 +100,11 @@ export class Primary {
       running.ended.resolve()
       this.#workers.delete(number)
       if (this.#stopping.signal.aborted) return
-      this.#tellOthers()
+      this.#broadcastStates()
       if (!this.#ready.has(number))
         return this.#started.reject(new Error(`worker ${number} ended before it was ready: ${reason}`))
       logger.error({ worker: number, reason }, 'a worker has ended, and is replaced')
-      void this.#replace(number, performance.now() - since < SETTLED_MS ? PAUSE_MS : 0)
+      void this.#replace(number, performance.now() - since < STABLE_MS ? PAUSE_MS : 0)
     }
     worker.once('exit', (code, signal) => ended(signal || `exit code ${code}`))
     worker.on('error', (error) => {
@@ -126,19 +128,19 @@ export class Primary {
     }
   }
 
-  #hear(number: number, running: Running, message: FromWorker): void {
+  #receive(number: number, running: Running, message: FromWorker): void {
     if ('hears' in message) send(running.process, { start: this.#assign(number) })
     else if ('listening' in message)
       void this.#openStore().then(() => send(running.process, { store: true }), this.#started.reject)
     else if ('state' in message) {
       running.state = message.state
-      this.#tellOthers()
-    } else if ('ready' in message) this.#serves(number, message.ready)
+      this.#broadcastStates()
+    } else if ('ready' in message) this.#onReady(number, message.ready)
     else if ('idle' in message) running.idle.resolve()
     else if ('quiet' in message) {
       running.idle.resolve()
       running.quiet.resolve()
-    } else this.#failed(number, running, new WorkerFailed(message.failed))
+    } else this.#onFailed(number, running, new WorkerFailed(message.failed))
   }
 
   /** A worker that replaces another must not take an emptied store for a new one. */
@@ -148,33 +150,33 @@ export class Primary {
     return { ...this.#assignment, config: { ...config, storeId }, number, kv: this.#store?.kv ?? '' }
   }
 
-  /** When the first worker has the ports: otherwise another process that has them would lose its store. */
+  /** Called once a worker listens. If the ports belong to another running coordinator, its store must not be touched. */
   #openStore(): Promise<void> {
     const { command, config, workers, logger } = this.#options
     const nodes = command === 'start' ? workers : null
     return (this.#opening ??= this.#store?.open(config, nodes, logger, this.#stopping.signal) ?? Promise.resolve())
   }
 
-  #serves(number: number, line: string): void {
+  #onReady(number: number, line: string): void {
     this.#ready.add(number)
     if (this.#ready.size === this.#options.workers) this.#started.resolve(line)
   }
 
-  /** At the first start, nothing else may succeed either. Later, the store may just be away. */
-  #failed(number: number, { process }: Running, error: WorkerFailed): void {
+  /** At the first start, this fails the command. Later, the worker is replaced, because the store may only be unreachable for a while. */
+  #onFailed(number: number, { process }: Running, error: WorkerFailed): void {
     this.#started.reject(error)
     if (this.#ready.size > 0) this.#options.logger.error({ worker: number, err: error }, 'a worker could not start')
     process.kill('SIGKILL')
   }
 
-  #tellOthers(): void {
+  #broadcastStates(): void {
     for (const worker of this.#workers.values()) {
       const others = [...this.#workers.values()].flatMap((other) => (other === worker ? [] : (other.state ?? [])))
       send(worker.process, { others })
     }
   }
 
-  /** First all gateways complete their requests, and then the nodes end, which they need for that. */
+  /** Stops the gateways first, because they need the nodes to complete their requests. */
   async stop(): Promise<void> {
     this.#stopping.abort()
     const workers = [...this.#workers.values()]
@@ -188,17 +190,17 @@ export class Primary {
       for (const { process } of workers) send(process, { leave: true })
     })
     const quiet = Promise.all(workers.map((worker) => worker.quiet.promise))
-    await withTimeout(QUIET_MS, 'stopping the gateways of the workers', quiet, logger)
+    await withTimeout(GATEWAYS_STOP_MS, 'stopping the gateways of the workers', quiet, logger)
     for (const { process } of workers) send(process, { end: true })
     const ended = Promise.all(workers.map((worker) => worker.ended.promise))
-    await withTimeout(END_MS, 'stopping the workers', ended, logger)
+    await withTimeout(NODES_STOP_MS, 'stopping the workers', ended, logger)
     for (const { process } of this.#workers.values()) process.kill('SIGKILL')
     await this.#opening?.catch(() => {})
     await this.#store?.close()
   }
 }
 
-/** A worker that has just died gets nothing any more. */
+/** Does nothing if the worker has just died. */
 function send(worker: Worker, message: ToWorker): void {
   if (worker.isConnected()) worker.send(message, () => {})
 }

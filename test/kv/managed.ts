@@ -101,7 +101,7 @@ export class ManagedNodes {
 
   /** The names of all members that vote, as a member tells; learners are marked with a question mark. */
   async members(at: string): Promise<string[]> {
-    const answer = await new MemberClient(null).look(this.client(at))
+    const answer = await new MemberClient(null).probe(this.client(at))
     // A node that waits until it can begin answers too.
     const members = answer && 'list' in answer ? answer.list : []
     return members.map(({ name = '', isLearner }) => `${name}${isLearner ? '?' : ''}`).sort()

@@ -15,39 +15,39 @@ export interface Call {
   readonly values: Readonly<Record<string, string | boolean | undefined>>
 }
 
-type Rest = Pick<Action, 'branch' | 'outcome' | 'row'>
+type ActionDetails = Pick<Action, 'branch' | 'outcome' | 'row'>
 
 export async function act(action: ActionName, call: Call): Promise<void> {
   const filter = filterOf(call.values, Date.now())
   const isMany = Object.keys(filter).length > 0
-  // The options of a release are those of its row.
+  // For a release, --resource names the row, and is no filter.
   if (action === 'release') return actOnOne({ action, row: await rowOf(call) }, call)
   const { branch, outcome } = call.values as { branch?: string; outcome?: 'committed' | 'rolled-back' }
   if (action === 'mark' && !outcome) throw invalid('say what the data are now, with --outcome committed or rolled-back')
-  const rest = { action, ...(outcome && { outcome }), ...(branch && { branch }) }
+  const details = { action, ...(outcome && { outcome }), ...(branch && { branch }) }
   if (isMany === (call.xid !== undefined)) throw invalid('give either the XID of one transaction, or filters')
-  if (!isMany) return actOnOne(rest, call)
+  if (!isMany) return actOnOne(details, call)
   if (branch) throw invalid('--branch needs the XID of its transaction')
-  return actOnMany({ ...rest, filter }, call)
+  return actOnMany({ ...details, filter }, call)
 }
 
-async function actOnOne(rest: Rest & { action: ActionName }, call: Call): Promise<void> {
+async function actOnOne(details: ActionDetails & { action: ActionName }, call: Call): Promise<void> {
   const { client, terminal, values } = call
   const xid = call.xid!
   const path = `/transactions/${encodeURIComponent(xid)}`
-  const plan = await client.post<ActionPlan>(`${path}/plan`, rest)
+  const plan = await client.post<ActionPlan>(`${path}/plan`, details)
   if (plan.refused) throw new Error(plan.refused.text)
   if (values.json && values.dryRun) return terminal.print(JSON.stringify(plan))
   if (!values.json) for (const line of planText(plan)) terminal.print(line)
   if (values.dryRun) return
-  const confirm = await agreement(call, plan.dangerous ? xid : null)
-  const body = { ...rest, ...(await actorOf(call)), ...confirm }
+  const confirm = await confirmation(call, plan.dangerous ? xid : null)
+  const body = { ...details, ...(await actorOf(call)), ...confirm }
   const done = await client.post<ActionPlan>(`${path}/act`, body)
   if (done.refused) throw new Error(done.refused.text)
-  terminal.print(values.json ? JSON.stringify(done) : `Done: ${rest.action} ${plain(xid)}`)
+  terminal.print(values.json ? JSON.stringify(done) : `Done: ${details.action} ${plain(xid)}`)
 }
 
-async function actOnMany(request: Rest & { action: ActionName; filter: object }, call: Call): Promise<void> {
+async function actOnMany(request: ActionDetails & { action: ActionName; filter: object }, call: Call): Promise<void> {
   const { client, terminal, values } = call
   const counted = await client.post<DryRun>('/act', { ...request, dryRun: true })
   if (values.json && values.dryRun) return terminal.print(JSON.stringify(counted))
@@ -59,7 +59,7 @@ async function actOnMany(request: Rest & { action: ActionName; filter: object },
     if (values.json) for (const { xid, text } of refused) terminal.print(JSON.stringify({ xid, refused: text }))
     throw left(matches)
   }
-  const confirm = await agreement(call, dangerous > 0 ? counted.confirm : null)
+  const confirm = await confirmation(call, dangerous > 0 ? counted.confirm : null)
   const body = { ...request, expected: matches, ...(await actorOf(call)), ...confirm }
   let failures = 0
   for await (const line of client.lines<ManyLine>('/act', body)) {
@@ -81,7 +81,7 @@ function countText(action: ActionName, { matches, refused, dangerous, unavailabl
 }
 
 /** @param phrase has to be typed if data can become wrong */
-async function agreement({ terminal, values }: Call, phrase: string | null): Promise<{ confirm?: string }> {
+async function confirmation({ terminal, values }: Call, phrase: string | null): Promise<{ confirm?: string }> {
   if (phrase === null) {
     if (values.yes) return {}
     if (!terminal.ask) throw invalid('add --yes to do this without a question')
@@ -100,7 +100,7 @@ async function actorOf({ terminal, values }: Call): Promise<{ by: string; reason
   return { by: String(values.by), reason: String(reason) }
 }
 
-/** The resource is found if it is not given, because its id is long. */
+/** Looks the resource up unless it is given, because its id is too long to type. */
 async function rowOf({ client, xid, values }: Call): Promise<RowName> {
   const { table, key, resource } = values as Partial<RowName>
   if (table === undefined || key === undefined) throw invalid('name the row with --table and --key')

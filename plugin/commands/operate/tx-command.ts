@@ -92,7 +92,7 @@ async function list(call: Call): Promise<void> {
   const limit = limitOf(call)
   const query = { ...filterOf(values, Date.now()), ...(values.ended && { ended: true }) }
   const items: TransactionPage['items'][number][] = []
-  /** Of all pages: what was missing in one does not come later. */
+  // Collected over all pages: a later page does not make up for a fragment that was unavailable.
   const unavailable = new Set<number>()
   const reasons = new Set<string>()
   let page: Omit<TransactionPage, 'next'> & { next: string | null }

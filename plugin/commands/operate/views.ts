@@ -3,7 +3,6 @@ import type { ClientView, Incomplete, LockPage } from '../../../gateway/operatio
 import type { Cause, TransactionDetail, TransactionSummary } from '../../../tc-core/link/operator.ts'
 import { duration, plain, short, table } from '../common/terminal.ts'
 
-/** Statuses that need a person come first to the eye in this column. */
 const HEAD = ['XID', 'STATUS', 'AGE', 'APPLICATION', 'NAME', 'BRANCHES', 'PROBLEM']
 
 export function transactionTable(items: readonly TransactionSummary[], now: number): string[] {

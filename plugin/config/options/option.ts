@@ -1,4 +1,4 @@
-// What an option of the commands and the plugin is: its type, how it is written, and who has it.
+// What an option of the commands and the plugin is: its type, how it is written, and which commands have it.
 import type { Unit } from './units.ts'
 
 /**
@@ -25,7 +25,7 @@ interface OptionBase {
   /** The key in YAML and in the plugin's options. The flag is the same in kebab case after `--`, the variable in capitals after SEATA_. */
   readonly key: string
   readonly doc: string
-  /** Only for commands: in a Fastify app, this is up to the app. */
+  /** The plugin does not have it, although `start` or `gateway` does. */
   readonly commandOnly?: true
   /** The commands that have this option. Default: all. With none, only the plugin has it. */
   readonly of?: readonly Command[]

@@ -6,14 +6,9 @@ import { DEFAULT_LIMITS, MAX_LOCK_PARTS } from '../../../tc-core/base/limits.ts'
 import { DEFAULT_HISTORY } from '../../../tc-core/history/settings.ts'
 import { STORAGE_URLS } from '../../../tc-core/storage/common/port.ts'
 import { MAX_XID_BYTES } from '../../../tc-core/wire/xid.ts'
-import { ALERT_OPTIONS } from './alerts.ts'
-import { ETCD_OPTIONS } from './managed-etcd.ts'
 import { type Command, hasOption, type Option } from './option.ts'
 import { ROUTES_OPTION } from './routes.ts'
-import { SECURITY_OPTIONS } from './security.ts'
-import { TRACE_OPTIONS } from './tracing.ts'
 import type { Unit } from './units.ts'
-import { WORKERS_OPTIONS } from './workers.ts'
 
 export * from './option.ts'
 
@@ -25,10 +20,24 @@ const MAX = Number.MAX_SAFE_INTEGER
 const MAX_DAYS = 36_500
 const PORT = '([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5])'
 const HOST = '[^\\s,/|]+'
+const WEB_HOST = '(\\[[0-9A-Fa-f:.]+\\]|[A-Za-z0-9_.-]+)(:[0-9]{1,5})?'
+const URL_PATTERN = '^(https?://.+)?$'
+const TLS_MODES = ['optional', 'required', 'verified'] as const
+export const FORMAT_NAMES = ['json', 'dingtalk', 'wecom', 'feishu', 'slack', 'alertmanager'] as const
+export type FormatName = (typeof FORMAT_NAMES)[number]
 
 /** The commands that hold fragments, and those that accept clients. */
 const CORE = ['start', 'node'] as const
 const FRONT = ['start', 'gateway'] as const
+
+/** A text that is empty unless it is given. */
+function text<const Row extends Partial<Option> & Pick<Option, 'key' | 'doc'>>(row: Row) {
+  return { ...row, type: 'string', default: '' } as const
+}
+
+function file<Key extends string>(key: Key, doc: string) {
+  return text({ key, form: 'the path of a file', doc })
+}
 
 function integer<Key extends string>(
   key: Key,
@@ -71,25 +80,21 @@ const TABLE = [
     commandOnly: true
   },
   ROUTES_OPTION,
-  {
+  text({
     key: 'routesAddress',
-    type: 'string',
     holds: 'address',
-    default: '',
     pattern: `^(${HOST}:(0|${PORT}))?$`,
     form: 'HOST:PORT',
     doc: 'Serves the HTTP routes at an address of their own, and adds none to the app. The port 0 takes a free one.',
     of: []
-  },
-  {
+  }),
+  text({
     key: 'name',
-    type: 'string',
-    default: '',
     pattern: '^[A-Za-z0-9_.-]{0,64}$',
     form: 'up to 64 letters, digits, dots, dashes and underscores',
     doc: 'Name of this process. The name of a node must be unique in the cluster and stay the same after a restart. Default: the host name.',
     of: ['node', 'gateway']
-  },
+  }),
   {
     key: 'link',
     type: 'string',
@@ -98,64 +103,51 @@ const TABLE = [
     pattern: `^${HOST}:(0|${PORT})$`,
     form: 'HOST:PORT',
     doc: 'Address on which a node listens for gateways and other nodes. Default: 127.0.0.1, with the HTTP port plus 1,900.',
-    commandOnly: true,
     of: ['node']
   },
-  {
+  text({
     key: 'nodes',
-    type: 'string',
     holds: 'addresses',
-    default: '',
     pattern: `^(${HOST}:${PORT}(,${HOST}:${PORT})*)?$`,
     form: 'HOST:PORT,HOST:PORT,…',
     doc: 'Link addresses of one or more nodes; the gateway learns the others from them. With this option the plugin is a gateway and has no store.',
     of: ['gateway']
-  },
-  {
+  }),
+  text({
     key: 'upstream',
-    type: 'string',
     holds: 'urls',
-    default: '',
     doc: 'Java servers that serve transactions behind this gateway: `java:MODE://HOST:PORT,…` with MODE file, raft, db or redis. Several URLs are separated by spaces. See [Java servers](java-servers.md).',
     of: FRONT
-  },
-  {
+  }),
+  text({
     key: 'registry',
-    type: 'string',
     holds: 'urls',
-    default: '',
     form: 'nacos://HOST:PORT and other URLs',
     doc: 'Service registries in which the gateway registers as a Seata server does: URLs, separated by spaces. See [registries](registries.md).',
     of: FRONT
-  },
-  {
+  }),
+  text({
     key: 'discoveryGroups',
-    type: 'string',
     holds: 'names',
-    default: '',
     pattern: '^([^\\s,]{1,100}(,[^\\s,]{1,100})*)?$',
     form: 'NAME,NAME,…',
     doc: 'The groups that clients with `registry.type = "raft"` may ask for, separated by commas. Others get an error, and the log names them. `default` is always one of them. Without this option, every name is served.',
     of: FRONT
-  },
-  {
+  }),
+  text({
     key: 'traceUrl',
-    type: 'string',
-    default: '',
     pattern: '^(https?://.*\\{trace\\}.*)?$',
     form: 'a URL with {trace}',
     doc: 'URL of a trace in your tracing system, with `{trace}` in place of its id. The web pages link to it.',
     of: FRONT
-  },
-  {
+  }),
+  text({
     key: 'advertise',
-    type: 'string',
     holds: 'place',
-    default: '',
     pattern: `^(${HOST}:(0|${PORT}))?$`,
     form: 'HOST:PORT of at most 44 characters',
     doc: 'Address that clients use to reach the coordinator; it is part of every XID. The port 0 stands for the one that it listens on. For a node: the link address that others use. Default: the address on which it listens, or the first address of the machine if it listens on all.'
-  },
+  }),
   {
     key: 'kv',
     type: 'string',
@@ -166,15 +158,33 @@ const TABLE = [
     doc: 'The store that holds the log.',
     of: CORE
   },
-  {
+  text({
     key: 'storeId',
-    type: 'string',
-    default: '',
     pattern: '^([0-9a-f]{4}(-[0-9a-f]{4}){3})?$',
     form: 'four groups of four hex digits, such as 3f9a-07c2-e415-b86d',
     doc: 'The id that the store must have, as `storeId` in /health/detail shows it. An emptied or wrong store is then refused at the start.'
-  },
-  ...ETCD_OPTIONS,
+  }),
+  text({
+    key: 'join',
+    holds: 'addresses',
+    pattern: `^(${HOST}(,${HOST})*)?$`,
+    form: 'HOST,HOST,… or HOST:PORT,HOST:PORT,…',
+    doc: 'With the store `etcd:DIR`: the nodes with which the cluster begins, this one too, by host or by link address. The node listens on its own address in this list unless `host` and `link` are set. See [stores](kv.md#etcd-started-by-the-nodes).',
+    of: ['node']
+  }),
+  integer(
+    'etcdPort',
+    0,
+    0,
+    65_534,
+    'With the store `etcd:DIR`: port on which every member of etcd serves nodes; the next one is for other members. 0: the port of the link plus 1,000, and plus 2,000.',
+    ['node']
+  ),
+  text({
+    key: 'etcdCertName',
+    doc: 'With the store `etcd:DIR` and `tlsCa`: etcd accepts only certificates with this DNS name or IP address. Empty: the node finds one that the certificates of all nodes have. `*`: every certificate of `tlsCa`. See [stores](kv.md#who-may-use-this-etcd).',
+    of: ['node']
+  }),
   {
     key: 'cluster',
     type: 'string',
@@ -183,22 +193,100 @@ const TABLE = [
     form: 'up to 64 letters, digits, dots, dashes and underscores',
     doc: 'Name of the cluster. It is part of every key in the store.'
   },
-  {
+  text({
     key: 'clusterKey',
-    type: 'string',
     holds: 'secret',
-    default: '',
     doc: 'Secret that operators need to change anything over HTTP, and shared by all nodes and gateways: links without it are refused. If it is empty, everybody is accepted. Prefer the variable, because other users of the machine can see flags.'
+  }),
+  {
+    key: 'workers',
+    type: 'string',
+    default: '1',
+    pattern: '^(auto|[1-9][0-9]?)$',
+    form: 'auto, or a whole number, 1 to 99',
+    commandOnly: true,
+    doc: 'Number of processes that share the ports, the store and the work of this one. auto: one less than there are cores, and a single process on one or two cores. See [workers](workers.md).'
   },
-  ...WORKERS_OPTIONS,
-  ...SECURITY_OPTIONS,
-  ...ALERT_OPTIONS,
+  {
+    key: 'tls',
+    type: 'string',
+    default: 'optional',
+    values: TLS_MODES,
+    doc: 'With a certificate: `optional` accepts plain connections as well, `required` only encrypted ones, and `verified` only those with a certificate of `tlsCa`.'
+  },
+  text({
+    key: 'tlsClients',
+    values: [...TLS_MODES, ''],
+    form: `one of ${TLS_MODES.join(', ')}`,
+    doc: 'The same for Seata clients alone: those in Java and Go do not speak TLS, and need `optional` or a tunnel. Default: as `tls`.',
+    of: ['start', 'gateway']
+  }),
+  file(
+    'tlsCert',
+    'Certificate of this process, with its chain (PEM). All ports accept encrypted connections then. Read again when it changes.'
+  ),
+  file('tlsKey', 'Private key of the certificate (PEM). Default: it is in the file of the certificate.'),
+  file(
+    'tlsCa',
+    'Certificates of the authorities that sign those of other processes and of clients (PEM). Default: those that Node.js trusts.'
+  ),
+  file(
+    'access',
+    'Users, tokens and rules for clients (YAML or JSON). Without it, everybody who reaches a port may use it. Read again when it changes.'
+  ),
+  file(
+    'auditLog',
+    'Records every action and every refused access here, as lines of JSON. `-` writes them to the standard output.'
+  ),
+  text({
+    key: 'allowedHosts',
+    holds: 'addresses',
+    pattern: `^(${WEB_HOST}(,${WEB_HOST})*)?$`,
+    form: 'NAME,NAME:PORT,…',
+    doc: 'Further names under which browsers reach this server, such as that of a proxy. Without logins, requests from pages of other origins are refused.'
+  }),
+  {
+    key: 'checkHost',
+    type: 'boolean',
+    default: false,
+    doc: 'Also refuses requests whose `Host` is neither an IP address, nor a name of this machine, nor in `allowedHosts`. This applies to programs too.'
+  },
+  text({
+    key: 'acceptedClusterKey',
+    holds: 'secret',
+    doc: 'Another cluster key that is accepted too, to change the key while the cluster runs.'
+  }),
+  text({
+    key: 'alertUrl',
+    // It may contain a token.
+    holds: 'secret-url',
+    pattern: URL_PATTERN,
+    form: 'http://… or https://…',
+    doc: 'Sends [alerts](alerts.md) there: to a webhook, a chat robot or Alertmanager. Set it on all nodes and gateways of a cluster: only one of them sends.'
+  }),
+  {
+    key: 'alertFormat',
+    type: 'string',
+    default: 'auto',
+    values: ['auto', ...FORMAT_NAMES],
+    doc: 'The [format of alerts](alerts.md#receivers). auto: that of DingTalk, WeCom, Feishu or Slack if `alertUrl` is one of their addresses, otherwise json.'
+  },
+  text({
+    key: 'alertSecret',
+    holds: 'secret',
+    doc: 'Secret that signs alerts, so that the receiver knows who has sent them. For DingTalk and Feishu, the signing secret of the robot. Prefer the variable, because other users of the machine can see flags.'
+  }),
+  text({
+    key: 'consoleUrl',
+    pattern: URL_PATTERN,
+    form: 'http://… or https://…',
+    doc: 'Address at which people open the web console, such as `https://seata.example.com/ui/`. Alerts link to it. Default: that of this process, if it has one.'
+  }),
   {
     key: 'learner',
     type: 'boolean',
     default: false,
     doc: 'Makes the node a learner: it follows every fragment and never leads, until it is promoted or started without this option.',
-    commandOnly: true,
     of: ['node']
   },
   {
@@ -220,17 +308,14 @@ const TABLE = [
     'Number of parts into which the row locks of a table are divided, in a new cluster. One fragment holds the locks of a part.',
     CORE
   ),
-  {
-    ...integer(
-      'replicas',
-      3,
-      1,
-      9,
-      'Number of nodes that hold a copy of each fragment, if there are as many. Counts for a new cluster only: see [settings](cluster.md#settings).',
-      ['node']
-    ),
-    commandOnly: true
-  },
+  integer(
+    'replicas',
+    3,
+    1,
+    9,
+    'Number of nodes that hold a copy of each fragment, if there are as many. Counts for a new cluster only: see [settings](cluster.md#settings).',
+    ['node']
+  ),
   {
     key: 'shardingStrategy',
     type: 'string',
@@ -257,7 +342,31 @@ const TABLE = [
     commandOnly: true,
     doc: 'Minimum level of log lines (JSON on stderr).'
   },
-  ...TRACE_OPTIONS,
+  {
+    key: 'traceKeep',
+    type: 'string',
+    holds: 'words',
+    default: 'rollback,timeout,slow',
+    pattern: '^(none|(rollback|timeout|slow)(,(rollback|timeout|slow))*)$',
+    form: 'none, or some of rollback,timeout,slow',
+    doc: 'Transactions that are traced even if sampling leaves them out, from the moment at which they roll back, time out or turn out to be slow.'
+  },
+  integer(
+    'traceLimit',
+    100,
+    0,
+    MAX,
+    'Maximum number of traced transactions for each second and process. Further transactions are not traced at all. The same limit applies separately to traceKeep.'
+  ),
+  integer(
+    'traceSlow',
+    10_000,
+    1,
+    MAX,
+    'Duration in ms from which traceKeep treats a transaction as slow.',
+    undefined,
+    'ms'
+  ),
   integer(
     'retryPeriod',
     DEFAULT_POLICY.retryPeriod,

@@ -1,7 +1,10 @@
 // Reads the settings that Seata's server keeps in Nacos (`config.type: nacos`), once at the start.
+
 import { openNacosConfig } from '../../../gateway/discovery/registry/nacos-config.ts'
 import { withoutSecrets } from '../../../gateway/discovery/registry/registry.ts'
 import { parseRegistryUrl } from '../../../gateway/discovery/registry/url.ts'
+import { systemRuntime } from '../../../tc-core/base/runtime.ts'
+import { withDeadline } from '../../../tc-core/base/timing.ts'
 import { invalid } from '../../system/invalid.ts'
 import { type Entry, parseConfigText } from '../files/config-file.ts'
 import { PATTERNS } from './patterns.ts'
@@ -70,12 +73,7 @@ interface Download {
 
 async function download(settings: Settings, dataId: string, timeoutMs: number): Promise<Download> {
   const result: Download = { texts: new Map(), place: '' }
-  let timer: NodeJS.Timeout | undefined
-  // The timer also keeps the process alive, which requests to registries do not.
-  const late = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => reject(new Error(`no end within ${timeoutMs} ms`)), timeoutMs)
-  })
-  try {
+  const fetchAll = async () => {
     if (settings.text('config.nacos.serverAddr') === undefined) throw new Error('config.nacos.serverAddr is missing')
     const url = parseRegistryUrl(urlsOf('nacos', settings, 'config')[0]!)[0]!
     result.place = `the group ${url.options.group} of the namespace ${url.options.namespace || 'public'}`
@@ -85,13 +83,14 @@ async function download(settings: Settings, dataId: string, timeoutMs: number): 
       const text = await get(id).catch((error) => Promise.reject(new Error(withoutSecrets(error.message, url))))
       if (text?.trim()) result.texts.set(id, text)
     }
-    await Promise.race([fetch(dataId), late])
-    for (let at = 0; at < SINGLE_KEYS.length; at += PARALLEL_REQUESTS)
-      await Promise.race([Promise.all(SINGLE_KEYS.slice(at, at + PARALLEL_REQUESTS).map(fetch)), late])
-  } catch (error) {
-    result.trouble = (error as Error).message
-  } finally {
-    clearTimeout(timer)
+    await fetch(dataId)
+    for (let at = 0; at < SINGLE_KEYS.length && result.trouble === undefined; at += PARALLEL_REQUESTS)
+      await Promise.all(SINGLE_KEYS.slice(at, at + PARALLEL_REQUESTS).map(fetch))
   }
+  const fail = (trouble: string) => (result.trouble = trouble)
+  // The timer of the deadline also keeps the process alive, which requests to registries do not.
+  await withDeadline(systemRuntime, timeoutMs, fetchAll(), () => fail(`no end within ${timeoutMs} ms`)).catch(
+    (error: Error) => fail(error.message)
+  )
   return result
 }

@@ -32,7 +32,7 @@ export interface Context {
 }
 
 /** How a file was reached. */
-export interface Way {
+export interface Provenance {
   readonly rank: number
   readonly origin: 'named' | 'found'
   /** Whether it is one of Seata's files in any case, because such a file leads to it. */
@@ -44,7 +44,7 @@ export interface Way {
 }
 
 /** Files whose profile variants are read together. */
-type Group = readonly { readonly path: string; readonly way: Way }[]
+type Group = readonly { readonly path: string; readonly via: Provenance }[]
 
 export class Reading {
   readonly layers: FileLayer[] = []
@@ -65,27 +65,27 @@ export class Reading {
   }
 
   /** Reads a file that has to exist, even if it was read before. */
-  named(path: string, way: Way): void {
-    const groups = this.#file(path, way)
+  named(path: string, via: Provenance): void {
+    const groups = this.#file(path, via)
     if (!this.layers.some((layer) => layer.file === path && layer.isSeatas)) return
     // Seata's server names no file, so it finds those of a profile with any extension.
     const stem = path.slice(0, path.length - extname(path).length)
     const others = EXTENSIONS.includes(extname(path)) ? EXTENSIONS.map((extension) => stem + extension) : [path]
-    const own: Group = others.map((one) => ({ path: one, way }))
+    const own: Group = others.map((one) => ({ path: one, via }))
     this.#variants([own, ...groups])
   }
 
   /** Reads those of the files that exist, and were not read before. */
-  files(paths: readonly string[], way: Way): void {
-    this.#withVariants([paths.map((path) => ({ path, way }))])
+  files(paths: readonly string[], via: Provenance): void {
+    this.#withVariants([paths.map((path) => ({ path, via }))])
   }
 
   /** Reads the locations in a setting. */
-  locations(key: string, way: Way): void {
-    this.#withVariants(this.#locations(this.settings, key, way))
+  locations(key: string, via: Provenance): void {
+    this.#withVariants(this.#locations(this.settings, key, via))
   }
 
-  #locations(settings: Settings, key: string, way: Way): Group[] {
+  #locations(settings: Settings, key: string, via: Provenance): Group[] {
     const setting = settings.find(key)
     if (!setting) return []
     settings.markRead(key)
@@ -103,7 +103,7 @@ export class Reading {
         else if (!isOptional && !paths.some(existsSync)) this.#warn(`${refers} ${text}, which does not exist`)
       }
       return locations.flatMap(({ paths, hint }) =>
-        paths.map((path) => ({ path, way: { ...way, hint, isImported: true } }))
+        paths.map((path) => ({ path, via: { ...via, hint, isImported: true } }))
       )
     })
   }
@@ -123,33 +123,33 @@ export class Reading {
   }
 
   #groups(groups: readonly Group[]): Group[] {
-    return groups.flat().flatMap(({ path, way }) => this.#once(path, way))
+    return groups.flat().flatMap(({ path, via }) => this.#once(path, via))
   }
 
-  #once(path: string, way: Way): Group[] {
+  #once(path: string, via: Provenance): Group[] {
     if (this.#seen.has(resolve(path)) || !existsSync(path)) return []
-    if (!isFolder(path)) return this.#file(path, way)
-    this.#tree(path, way)
+    if (!isFolder(path)) return this.#file(path, via)
+    this.#tree(path, via)
     return []
   }
 
   #variants(groups: readonly Group[]): void {
     for (const group of groups)
       for (const profile of this.#profiles ?? [])
-        for (const { path, way } of group.filter(({ path }) => !isFolder(path)))
-          this.#variants(this.#once(variantOf(path, profile), { ...way, ...OF_PROFILE }))
+        for (const { path, via } of group.filter(({ path }) => !isFolder(path)))
+          this.#variants(this.#once(variantOf(path, profile), { ...via, ...OF_PROFILE }))
   }
 
   /** Returns what the file imports. Spring ranks the profile variants of those one level further out, so the caller reads them. */
-  #file(file: string, way: Way): Group[] {
+  #file(file: string, via: Provenance): Group[] {
     const { parsed } = this.#context
     this.#seen.add(resolve(file))
-    if (!parsed.has(file)) parsed.set(file, readConfigFile(file, way.hint))
+    if (!parsed.has(file)) parsed.set(file, readConfigFile(file, via.hint))
     const documents = parsed.get(file)!.filter((document) => this.#isActive(document, file))
     if (documents.flat().length === 0) this.#warn(`${file} contains no settings`)
-    const isOfSeata = way.isReferred === true || documents.some(isSeatas)
+    const isOfSeata = via.isReferred === true || documents.some(isSeatas)
     return documents.flatMap((document) => {
-      const here = conditionsOf(document).profile === undefined ? way : { ...way, isOfProfile: true }
+      const here = conditionsOf(document).profile === undefined ? via : { ...via, isOfProfile: true }
       const layer = this.#add(document, file, here, isOfSeata)
       const imports = new Settings({}, undefined, [layer])
       const groups = this.#locations(imports, IMPORT, { ...here, origin: 'found', isReferred: true })
@@ -158,17 +158,17 @@ export class Reading {
     })
   }
 
-  #tree(folder: string, way: Way): void {
+  #tree(folder: string, via: Provenance): void {
     this.#seen.add(resolve(folder))
     try {
-      this.#add(readTree(folder), folder, way, true)
+      this.#add(readTree(folder), folder, via, true)
     } catch (error) {
       throw invalid(`the folder ${folder} cannot be read: ${(error as Error).message}`)
     }
   }
 
-  #add(document: readonly Entry[], file: string, way: Way, isOfSeata: boolean): FileLayer {
-    const { rank, origin, isImported, isOfProfile } = way
+  #add(document: readonly Entry[], file: string, via: Provenance, isOfSeata: boolean): FileLayer {
+    const { rank, origin, isImported, isOfProfile } = via
     const mayBeOurs = ([key]: Entry) => !isImported || /^seata(\.|$)/i.test(key)
     const entries = isOfSeata ? document.flatMap((entry) => (mayBeOurs(entry) ? othersOf(entry) : [entry])) : []
     const own = byOptionKey(isOfSeata ? document.filter(mayBeOurs).flatMap(ownOf) : document, file)

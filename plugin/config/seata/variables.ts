@@ -50,8 +50,11 @@ export function readVariables(env: NodeJS.ProcessEnv): Variables {
   const notJson: Note = { level: 'warn', text: `${JSON_VARIABLE} is ignored, because it is not a JSON object` }
   return {
     layers: found.map(({ written, file, path, text }) => ({
-      ...{ entries: [[path, text]], file, written },
-      ...{ origin: 'variable', rank: Number.POSITIVE_INFINITY }
+      entries: [[path, text]],
+      file,
+      written,
+      origin: 'variable',
+      rank: Number.POSITIVE_INFINITY
     })),
     areSeatas: found.some(isSeatas),
     env: { ...env, ...Object.fromEntries(properties.map(({ path, text }) => [path, text])) },

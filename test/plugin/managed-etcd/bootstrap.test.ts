@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net'
 import test, { type ExecutionContext } from 'ava'
 import { configure } from '../../../plugin/config/config.ts'
 import { argumentsOf, environmentFor } from '../../../plugin/managed-etcd/arguments.ts'
-import { begin } from '../../../plugin/managed-etcd/bootstrap.ts'
+import { bootstrapMember } from '../../../plugin/managed-etcd/bootstrap.ts'
 import { MemberClient } from '../../../plugin/managed-etcd/members.ts'
 import { silentLog } from '../../support/log.ts'
 import { standInMember } from './stand-in.ts'
@@ -33,13 +33,18 @@ async function beginning(t: ExecutionContext, answers: readonly object[]) {
   const own = { link: OWN, client: '127.0.0.1:0', peer: '127.0.0.1:0' }
   const stop = new AbortController()
   return new Promise<{ state?: string; token?: string; reason?: string }>((resolve, reject) => {
-    const waits = (reason: string) => {
+    const onWait = (reason: string) => {
       stop.abort()
       resolve({ reason })
     }
-    begin({
-      ...{ name: 'a', peerUrl: 'http://127.0.0.1:1', former: [], logger, signal: stop.signal, waits },
-      place: { ip: '127.0.0.1', own, others, isShared: false, founders: FOUNDERS },
+    bootstrapMember({
+      name: 'a',
+      peerUrl: 'http://127.0.0.1:1',
+      former: [],
+      logger,
+      signal: stop.signal,
+      onWait,
+      topology: { ip: '127.0.0.1', own, others, isShared: false, founders: FOUNDERS },
       etcd: new MemberClient(null),
       protect: () => () => {},
       isReplaced: () => false
@@ -86,8 +91,8 @@ test.serial('variables of etcd cannot move its data or change how it begins', (t
   })
   for (const name of all) process.env[name] = '1'
   const own = { link: OWN, client: 'a:2', peer: 'a:3' }
-  const place = { ip: '127.0.0.1', own, others: [], isShared: false, founders: FOUNDERS }
-  const environment = environmentFor(argumentsOf(configure({ kv: 'etcd:./data' }, 'node'), 'a', place, '/data'))
+  const topology = { ip: '127.0.0.1', own, others: [], isShared: false, founders: FOUNDERS }
+  const environment = environmentFor(argumentsOf(configure({ kv: 'etcd:./data' }, 'node'), 'a', topology, '/data'))
   t.deepEqual(
     all.filter((name) => name in environment),
     ['ETCD_HEARTBEAT_INTERVAL']

@@ -72,7 +72,7 @@ async function starting(t: ExecutionContext, client: string, { founders = 3, res
   const etcd = new ManagedEtcd({
     config: configure({ kv: `etcd:${folder}` }, 'node'),
     name: 'own',
-    place: {
+    topology: {
       ip: '127.0.0.1',
       own: { link: 'own:1', client: restartedAt || (await unusedAddress()), peer: 'own:2' },
       others: [{ link: 'n0:1', client, peer: 'n0:2' }],

@@ -2,15 +2,15 @@
 import { networkInterfaces } from 'node:os'
 import test from 'ava'
 import { configure } from '../../../plugin/config/config.ts'
-import { findPlace, settledAt } from '../../../plugin/managed-etcd/topology.ts'
+import { findTopology, withListenAddress } from '../../../plugin/managed-etcd/topology.ts'
 
 const nodeWith = (given: object) => configure({ kv: 'etcd:./data', ...given }, 'node')
 
 async function placed(given: object) {
   const config = nodeWith(given)
-  const place = await findPlace(config)
-  const { host, link } = settledAt(place, config)
-  return { ...place, host, link }
+  const topology = await findTopology(config)
+  const { host, link } = withListenAddress(topology, config)
+  return { ...topology, host, link }
 }
 
 test('nodes on one machine find themselves by the port of their link, and agree on the list', async (t) => {
