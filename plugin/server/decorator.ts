@@ -1,7 +1,10 @@
 // `app.seata`: what the plugin offers to the code of the app.
+
 import type { AddressInfo } from 'node:net'
+import type { FastifyInstance } from 'fastify'
 import type { NodeHealth } from '../../tc-core/node/single-node.ts'
 import type { ClusterHealth, JavaHealth } from '../backend/backend-port.ts'
+import type { GatewayContext } from './gateway-context.ts'
 import type { ClientsHealth } from './worker-messages.ts'
 
 interface Clients extends ClientsHealth {
@@ -29,4 +32,26 @@ declare module 'fastify' {
   interface FastifyInstance {
     seata: Seata
   }
+}
+
+export function decorate(
+  app: FastifyInstance,
+  { address, served, routesAddress, backend, state }: GatewayContext
+): void {
+  let isReady = false
+  app.addHook('onReady', async () => {
+    isReady = true
+  })
+  app.decorate('seata', {
+    get address() {
+      return isReady ? address : null
+    },
+    get routesUrl() {
+      return served.size > 0 ? routesAddress.urls.localUrl : ''
+    },
+    get store() {
+      return backend.store
+    },
+    health: state
+  })
 }

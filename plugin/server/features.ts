@@ -1,7 +1,6 @@
 // Registers the features of a process. Each is a Fastify plugin, which takes what it needs from one context and adds its own steps to the shutdown.
-import type { FastifyInstance, RegisterOptions, RouteOptions } from 'fastify'
+import type { FastifyBaseLogger, FastifyInstance, RegisterOptions, RouteOptions } from 'fastify'
 import type { Audit } from '../../tc-core/base/audit.ts'
-import type { Logger } from '../../tc-core/base/logger.ts'
 import { memory } from '../../tc-core/telemetry/memory.ts'
 import type { Family } from '../../tc-core/telemetry/metrics.ts'
 import type { Config } from '../config/config.ts'
@@ -15,7 +14,7 @@ import type { WorkerContext } from './worker-context.ts'
 /** What gateways and nodes have in common. */
 export interface Context {
   readonly config: Config
-  readonly logger: Logger
+  readonly logger: FastifyBaseLogger
   readonly worker: WorkerContext
   readonly security: Security
   readonly audit: Audit
@@ -29,8 +28,8 @@ export interface Context {
 
 export type Feature<Needs> = (scope: FastifyInstance, context: Needs) => Promise<void>
 
-export async function openContext(config: Config, logger: Logger, worker: WorkerContext): Promise<Context> {
-  const shutdown = new Shutdown()
+export async function openContext(config: Config, logger: FastifyBaseLogger, worker: WorkerContext): Promise<Context> {
+  const shutdown = new Shutdown(logger)
   const security = await openSecurity(config, logger, worker, shutdown)
   const otherWorkers =
     worker.number > 0 ? (await import('./worker-metrics.ts')).otherWorkersOf(worker, config, logger) : undefined
@@ -55,11 +54,11 @@ export function registerFeatures<C extends Context>(
 }
 
 /**
- * An access file without users has a warning of its own.
+ * The first worker warns for all. An access file without users has a warning of its own.
  * @param host of our own HTTP server; null if the routes are in an app, which a proxy may publish whatever it listens on
  */
-export function warnIfOpen({ config, logger }: Context, host: string | null): void {
-  if (config.access !== '' || (host !== null && /^(127\.|::1$|localhost$)/i.test(host))) return
+export function warnIfOpen({ config, logger, worker }: Context, host: string | null): void {
+  if (worker.number > 1 || config.access !== '' || (host !== null && /^(127\.|::1$|localhost$)/i.test(host))) return
   const may = config.clusterKey === '' ? 'see and change' : 'see'
   const advice = host === null ? '`access`, `routes` or `routesAddress`' : '`access`'
   logger.warn(

@@ -21,7 +21,6 @@ import type { Config } from '../config/config.ts'
 import { isManagedEtcd } from '../config/options/values.ts'
 import { ManagedEtcd } from '../managed-etcd/managed-etcd.ts'
 import { findTopology, withListenAddress } from '../managed-etcd/topology.ts'
-import { withTimeout } from '../system/in-time.ts'
 import { CLOSE_TIMEOUT_MS, DRAIN_TIMEOUT_MS } from '../system/shutdown.ts'
 import { VERSION } from '../system/version.ts'
 import { healthRoutes } from '../telemetry/health.ts'
@@ -120,16 +119,11 @@ export async function startNode(
   const context = { ...common, name, node, health, led, storeAnswers: metrics.storeAnswers }
   registerFeatures(app, context, [healthRoutes, metricsRoutes, nodeApi, nodeAlerts, security.loginRoutes ?? []].flat())
   warnIfOpen(context, config.host)
-  shutdown.add('drain', () =>
-    withTimeout(
-      DRAIN_TIMEOUT_MS + CLOSE_TIMEOUT_MS,
-      'transferring the leaderships',
-      node.stop(DRAIN_TIMEOUT_MS),
-      app.log
-    )
+  shutdown.addLimited('drain', 'transferring the leaderships', DRAIN_TIMEOUT_MS + CLOSE_TIMEOUT_MS, () =>
+    node.stop(DRAIN_TIMEOUT_MS)
   )
-  shutdown.add('store', () => withTimeout(CLOSE_TIMEOUT_MS, 'closing the store', storage.close(), app.log))
-  if (etcd) shutdown.add('store', () => withTimeout(ETCD_STOP_MS, 'stopping etcd', etcd.stop(), app.log))
+  shutdown.addLimited('store', 'closing the store', CLOSE_TIMEOUT_MS, () => storage.close())
+  if (etcd) shutdown.addLimited('store', 'stopping etcd', ETCD_STOP_MS, () => etcd.stop())
   app.addHook('preClose', () => shutdown.run())
   await warmUp(app.log).catch((error: unknown) => app.log.warn({ err: error }, 'the warm-up failed'))
   // Open both ports first: if another node has them, nothing of it has been touched.

@@ -1,11 +1,13 @@
 // The order of a stop. Each part of a process adds its steps to a phase.
+import type { Logger } from '../../tc-core/base/logger.ts'
+import { withTimeout } from './in-time.ts'
 
 /**
  * `background`: timers and alerts end. `withdraw`: clients are sent elsewhere. `drain`: requests in flight are answered. `store`: it is closed.
  * `audit`: last, because everything else may still record something.
  */
-export const STOP_PHASES = ['background', 'withdraw', 'drain', 'store', 'audit'] as const
-export type StopPhase = (typeof STOP_PHASES)[number]
+const STOP_PHASES = ['background', 'withdraw', 'drain', 'store', 'audit'] as const
+type StopPhase = (typeof STOP_PHASES)[number]
 
 /** How long a stop waits for requests in flight (ms). */
 export const DRAIN_TIMEOUT_MS = 5_000
@@ -14,10 +16,20 @@ export const CLOSE_TIMEOUT_MS = 1_000
 
 export class Shutdown {
   readonly #steps = new Map(STOP_PHASES.map((phase) => [phase, [] as (() => unknown)[]]))
+  readonly #logger: Logger
+
+  constructor(logger: Logger) {
+    this.#logger = logger
+  }
 
   /** The steps of a phase run one after the other, in the order in which they were added. */
   add(phase: StopPhase, step: () => unknown): void {
     this.#steps.get(phase)!.push(step)
+  }
+
+  /** If the step fails or takes longer than `ms`, that is logged, and the stop goes on. */
+  addLimited(phase: StopPhase, what: string, ms: number, step: () => Promise<unknown>): void {
+    this.add(phase, () => withTimeout(ms, what, step(), this.#logger))
   }
 
   /** Runs the phases up to this one. Each step runs only once. */

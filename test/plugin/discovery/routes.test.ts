@@ -30,7 +30,7 @@ async function start(t: TestContext, metadata = new Metadata(), served: readonly
     clock: systemRuntime,
     transactionGroups: () => ['shop_tx_group']
   })
-  addFeature(app, discoveryRoutes, { metadata, groups, shutdown: new Shutdown() })
+  addFeature(app, discoveryRoutes, { metadata, groups, shutdown: new Shutdown(logger) })
   const url = await app.listen({ host: '127.0.0.1', port: 0 })
   t.teardown(() => {
     metadata.close()

@@ -1,0 +1,96 @@
+// Builds a gateway with its backend and its HTTP server, as the context of its features.
+import type { FastifyInstance } from 'fastify'
+import { DiscoveryGroups, transactionGroupsOf } from '../../gateway/discovery/groups.ts'
+import { Metadata } from '../../gateway/discovery/metadata.ts'
+import { Gateway, type GatewayOptions } from '../../gateway/gateway.ts'
+import { connectPeersWith } from '../../gateway/http/peer-fetch.ts'
+import { systemRuntime } from '../../tc-core/base/runtime.ts'
+import { memory } from '../../tc-core/telemetry/memory.ts'
+import type { LedFragments } from '../backend/led-overviews.ts'
+import { routeGroupsOf } from '../config/options/routes.ts'
+import { RoutesAddress } from '../http/http-address.ts'
+import { httpOnSeataPort } from '../http/seata-port-http.ts'
+import { limitClients } from '../system/open-files.ts'
+import { CLOSE_TIMEOUT_MS, DRAIN_TIMEOUT_MS } from '../system/shutdown.ts'
+import { VERSION } from '../system/version.ts'
+import { joinTracing } from '../telemetry/telemetry.ts'
+import { backendOf } from './backend.ts'
+import type { Context } from './features.ts'
+
+/** How long a stopping gateway of a cluster still serves its clients (ms). Clients that use discovery leave it meanwhile. */
+const LINGER_MS = 1_000
+
+export type GatewayContext = Awaited<ReturnType<typeof openGateway>>
+
+/** Listens for Seata clients, whose requests are parked until there is a leader. */
+export async function openGateway(app: FastifyInstance, common: Context, prefix: string) {
+  const { config, logger, worker, security, audit, shutdown } = common
+  const { tls } = security
+  if (worker.localCluster) connectPeersWith(worker.localCluster.privateTls.connect)
+  // Before the log is read: it may contain more than fits.
+  memory.watch(logger)
+  const metadata = new Metadata()
+  const tracing = joinTracing(config, process.env)
+  const backend = await backendOf({ config, logger, metadata, tracing, audit, tls, worker })
+  const served = routeGroupsOf(config.routes)
+  // With a Fastify instance of their own, nothing of the app applies to the routes.
+  const hasOwnServer = served.size > 0 && config.routesAddress !== ''
+  const server = hasOwnServer ? (await import('./http.ts')).createServer({ loggerInstance: logger }) : app
+  const http = served.size > 0 ? httpOnSeataPort(server) : null
+  const gateway = gatewayOf(common, { upstream: backend.upstream, tracing, http: http?.accept })
+  const address = await gateway.listen()
+  const routesAddress = new RoutesAddress(server, prefix, gateway.advertised)
+
+  worker.setAdmission(security.admission)
+  common.families.push(...gateway.families, ...backend.families)
+  shutdown.add('drain', () => Promise.all([gateway.stop(DRAIN_TIMEOUT_MS), http?.close()]))
+  shutdown.addLimited('store', 'closing the store', DRAIN_TIMEOUT_MS + CLOSE_TIMEOUT_MS, () =>
+    backend.stop(DRAIN_TIMEOUT_MS)
+  )
+
+  const state = () => ({ ...backend.health(), ...worker.clients })
+  const health = {
+    troubles: () => [...backend.troubles(), ...worker.troubles],
+    detail: () => ({ version: VERSION, ...state(), ...security.health() })
+  }
+  const led: LedFragments = {
+    fragments: () => backend.local?.health.fragments ?? [],
+    request: (request) => backend.upstream.request(request)
+  }
+  const others = () =>
+    backend
+      .gateways()
+      .filter(({ name }) => name !== backend.name)
+      .map(({ name, control }) => ({ name, url: routesAddress.urlAt(control), key: config.clusterKey }))
+  const groups = new DiscoveryGroups({
+    served: config.discoveryGroups.split(',').filter(Boolean),
+    logger,
+    clock: systemRuntime,
+    transactionGroups: () => transactionGroupsOf(gateway.sessions)
+  })
+  const consoleUrl = () => (served.has('console') ? routesAddress.urls.url && `${routesAddress.urls.url}/ui/` : '')
+  const parts = { name: backend.name, gateway, backend, metadata, groups, led, others, state, health }
+  return { ...common, ...parts, served, server, address, seataPort: address.port, routesAddress, consoleUrl }
+}
+
+function gatewayOf(
+  { config, logger, security, worker }: Context,
+  more: Pick<GatewayOptions, 'upstream' | 'tracing' | 'http'>
+): Gateway {
+  const isOnlyGateway = (config.nodes === '' && config.kv !== '') || worker.localCluster !== null
+  return new Gateway({
+    ...more,
+    host: config.host,
+    port: config.port,
+    nearRows: config.beginAffinity === 'rows',
+    limits: { ...config, maxClients: limitClients(config.maxClients, logger) },
+    drain: isOnlyGateway ? 0 : LINGER_MS,
+    ...(worker.localCluster && { mayLeave: () => worker.mayLeave() }),
+    admission: security.admission,
+    ...(security.tls && { runtime: security.tls.clients }),
+    logger,
+    undoLogSaveDays: config.undoLogSaveDays,
+    undoLogDeletePeriod: config.undoLogDeletePeriod,
+    ...(config.advertise !== '' && { advertise: config.advertise })
+  })
+}
