@@ -24,10 +24,10 @@ import { startSdk } from '../telemetry/telemetry.ts'
 import { clusterNode, gatewayIn, LOOPBACK, localNode, ownHttpPort } from './configs.ts'
 import { listenAlso } from './second-server.ts'
 
-/** How often a worker looks whether there is something new to say of it (ms). */
-const LOOK_MS = 100
+/** How often a worker checks whether its state has changed (ms). */
+const REPORT_INTERVAL_MS = 100
 /** How long a worker that starts waits until all others are there and lead their fragments (ms). */
-const SETTLED_MS = 30_000
+const BALANCE_TIMEOUT_MS = 30_000
 
 /** Takes an assignment from the primary, and runs until it has ended. */
 export async function runWorker(): Promise<void> {
@@ -35,14 +35,14 @@ export async function runWorker(): Promise<void> {
   let worker: Worker | undefined
   process.on('message', (message: ToWorker) => {
     if ('start' in message) void (worker = new Worker(message.start)).run()
-    else worker?.hear(message)
+    else worker?.receive(message)
   })
-  // A terminal or a service manager also sends them to the workers. When they stop is up to the primary, which gets them as well.
+  // Terminals and service managers signal the whole process group. The primary gets the signal too, and stops the workers in order.
   for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP'] as const) process.on(signal, () => {})
-  say({ hears: true })
+  sendToPrimary({ hears: true })
 }
 
-const say = (message: FromWorker) => void process.send!(message)
+const sendToPrimary = (message: FromWorker) => void process.send!(message)
 
 function localClusterOf({ number, linkKey }: Assignment): LocalCluster | null {
   if (linkKey === '') return null
@@ -53,18 +53,18 @@ function localClusterOf({ number, linkKey }: Assignment): LocalCluster | null {
 class Worker {
   readonly #context: WorkerContext
   readonly #assignment: Assignment
-  /** With the gateway, if there is one. */
+  /** Holds the gateway, or under `node` the node. */
   readonly #app: FastifyInstance
-  /** With the node beside it. */
+  /** Holds the node under `start`. */
   #nodeApp: FastifyInstance | null = null
   readonly #store = Promise.withResolvers<void>()
   #isStopping = false
-  #said = ''
+  #reportedState = ''
 
   constructor(assignment: Assignment) {
     this.#assignment = assignment
     this.#context = new WorkerContext(assignment.number, localClusterOf(assignment))
-    this.#context.onIdle = () => say({ idle: true })
+    this.#context.onIdle = () => sendToPrimary({ idle: true })
     this.#app = this.#newApp()
     memory.sharedBy = assignment.workers
     shareCores(assignment.workers)
@@ -75,7 +75,7 @@ class Worker {
     return createApp(config.logLevel, logTo(process.stderr), { worker: number })
   }
 
-  hear(message: Exclude<ToWorker, { start: unknown }>): void {
+  receive(message: Exclude<ToWorker, { start: unknown }>): void {
     if ('others' in message) this.#context.updatePeers(message.others)
     else if ('store' in message) this.#store.resolve()
     else if ('stop' in message) void this.#stop()
@@ -88,52 +88,56 @@ class Worker {
     try {
       const { command, name, number } = this.#assignment
       app.addHook('onClose', await startSdk(process.env, command, `${name}-${number}`, VERSION, app.log))
-      const line = await (command === 'start' ? this.#both() : command === 'node' ? this.#node() : this.#gateway())
-      this.#tellNews()
-      setInterval(() => this.#tellNews(), LOOK_MS).unref()
-      say({ ready: line })
+      const line = await (command === 'start'
+        ? this.#runNodeAndGateway()
+        : command === 'node'
+          ? this.#runNode()
+          : this.#runGateway())
+      this.#reportState()
+      setInterval(() => this.#reportState(), REPORT_INTERVAL_MS).unref()
+      sendToPrimary({ ready: line })
     } catch (error) {
       const { code = '', message } = error as NodeJS.ErrnoException
-      // Node.js does not explain it if the primary opens the port.
+      // In a worker, Node.js gives only the code of this error.
       const why = code === 'EADDRINUSE' ? `${message}: another process uses this port` : message
-      if (!this.#isStopping) say({ failed: { code, message: why } })
+      if (!this.#isStopping) sendToPrimary({ failed: { code, message: why } })
     }
   }
 
-  #tellNews(): void {
+  #reportState(): void {
     const { state } = this.#context
     const text = JSON.stringify(state)
-    if (text === this.#said) return
-    this.#said = text
-    say({ state })
+    if (text === this.#reportedState) return
+    this.#reportedState = text
+    sendToPrimary({ state })
   }
 
-  /** Tells the primary that all ports are open. Only then may it touch the store, which another process may use that has the ports. */
-  #listens(): Promise<void> {
-    say({ listening: true })
+  /** Reports that all ports are open. The primary opens the store only then: if the ports were taken, another coordinator may be using it. */
+  #waitForStore(): Promise<void> {
+    sendToPrimary({ listening: true })
     return this.#store.promise
   }
 
-  async #both(): Promise<string> {
+  async #runNodeAndGateway(): Promise<string> {
     const app = (this.#nodeApp = this.#newApp())
     let gateway: Coordinator | undefined
     const listening = async (link: string) => {
       gateway = await this.#openGateway(gatewayIn(this.#assignment, link))
-      await this.#listens()
+      await this.#waitForStore()
     }
     const { node, store } = await startNode(localNode(this.#assignment), app, this.#context, listening)
     this.#context.localCluster!.links.ownNode.node = node
     await this.#startGateway(gateway!)
-    await this.#settled(node)
-    return this.#line(store)
+    await this.#waitForBalance(node)
+    return this.#readyLine(store)
   }
 
-  async #gateway(): Promise<string> {
+  async #runGateway(): Promise<string> {
     const { config } = this.#assignment
     const gateway = await this.#openGateway(gatewayIn(this.#assignment, config.nodes))
-    await this.#listens()
+    await this.#waitForStore()
     await this.#startGateway(gateway)
-    return this.#line(this.#app.seata.store)
+    return this.#readyLine(this.#app.seata.store)
   }
 
   async #openGateway(config: Config): Promise<Coordinator> {
@@ -158,28 +162,28 @@ class Worker {
     await start()
   }
 
-  /** Waits until each worker leads its share. Otherwise the first requests could find a coordinator that says it is not well. */
-  async #settled(node: ClusterNode): Promise<void> {
-    const isSettled = () => {
+  /** Waits until each worker leads its share. Otherwise the first requests could find an unhealthy coordinator. */
+  async #waitForBalance(node: ClusterNode): Promise<void> {
+    const isBalanced = () => {
       const { members, fragments } = node.status
       const isPlaced = fragments.every(({ leader, nodes }) => leader === nodes[0])
       return members.length === this.#assignment.workers && isPlaced && this.#app.seata.health().ok
     }
-    const until = performance.now() + SETTLED_MS
-    while (!this.#isStopping && !isSettled() && performance.now() < until)
+    const until = performance.now() + BALANCE_TIMEOUT_MS
+    while (!this.#isStopping && !isBalanced() && performance.now() < until)
       await new Promise((resolve) => setTimeout(resolve, 10))
   }
 
-  #line(store: string): string {
+  #readyLine(store: string): string {
     return `Seata on ${formatAddress(this.#app.seata.address!)}, HTTP on ${addressOf(this.#app)}, store ${store}`
   }
 
-  async #node(): Promise<string> {
+  async #runNode(): Promise<string> {
     const { config } = this.#assignment
     let shared = ''
     const listening = async (_link: string, tls: Tls | null) => {
       shared = await listenAlso(this.#app, { host: config.host, port: config.httpPort, isShared: true }, tls)
-      await this.#listens()
+      await this.#waitForStore()
     }
     const node = clusterNode(this.#assignment)
     const { link, store } = await startNode(node, this.#app, this.#context, listening)
@@ -189,10 +193,10 @@ class Worker {
   /** The gateway first: requests that other workers still have may need this node. */
   async #stop(): Promise<void> {
     this.#isStopping = true
-    // All links between the workers end now, and that means nothing.
+    // The links between the workers close now. That is expected, so it needs no warnings.
     for (const app of [this.#app, this.#nodeApp]) if (app) app.log.level = 'error'
     if (this.#assignment.command !== 'node') await this.#close(this.#app)
-    say({ quiet: true })
+    sendToPrimary({ quiet: true })
   }
 
   async #end(): Promise<void> {
