@@ -257,7 +257,7 @@ export class Replica {
     const recorder = this.#history?.lead(view.log, fragment)
     const leader = new Leader({
       ...this.#options,
-      recorder,
+      ...(recorder && { recorder, history: recorder }),
       fragment,
       log: view.log,
       admission,

@@ -13,7 +13,7 @@ export interface History {
   transaction(xid: string): Promise<FragmentAnswers['transaction']['transaction']>
 }
 
-export interface QuestionsOptions {
+export interface AdminQueriesOptions {
   readonly fragment: Fragment
   readonly clock: Clock
   readonly history?: History | undefined
@@ -22,11 +22,11 @@ export interface QuestionsOptions {
 }
 
 export class AdminQueries {
-  readonly #options: QuestionsOptions
+  readonly #options: AdminQueriesOptions
   readonly #view: LeaderView
 
   /** Create it when the leader begins. */
-  constructor(options: QuestionsOptions) {
+  constructor(options: AdminQueriesOptions) {
     this.#options = options
     const { fragment, clock } = options
     const { state, settings, conflicts } = fragment

@@ -19,7 +19,7 @@ import { traceTime } from '../../telemetry/tracing.ts'
 import { GlobalBegin, isBadBody, Operate, OperateResult, readBody, writeBody } from '../../wire/messages/index.ts'
 import { Alarm } from '../common/alarm.ts'
 import type { ReplicaOptions } from '../common/replica-options.ts'
-import { AdminQueries } from './admin-queries.ts'
+import { AdminQueries, type History } from './admin-queries.ts'
 import type { Admission } from './admission.ts'
 import { AppendRounds } from './append-rounds.ts'
 import { LeadershipProof } from './leadership-proof.ts'
@@ -40,6 +40,8 @@ export interface LeaderOptions extends Omit<ReplicaOptions, 'fragment' | 'tracin
   readonly tracing: LeaderTracing | null
   /** Writes and searches the history. Default: ended transactions are forgotten. */
   readonly recorder?: Recorder | undefined
+  /** Answers queries about ended transactions. */
+  readonly history?: History
   /** Called after each step, when nobody is changing the state. */
   changedState(): void
   onDeposed(): void
@@ -85,7 +87,7 @@ export class Leader {
     const failed = (error: unknown) => this.#failed(error)
     this.#appender = new Appender(options.log, deposed)
     this.proof = new LeadershipProof({ ...options, appender: this.#appender, deposed, failed })
-    this.#adminQueries = new AdminQueries({ ...options, history: options.recorder, isOver: () => this.#stopped })
+    this.#adminQueries = new AdminQueries({ ...options, isOver: () => this.#stopped })
     this.#snapshots = new Snapshotter({
       ...options,
       policy: options.snapshots,
