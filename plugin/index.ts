@@ -4,6 +4,8 @@ import './system/node-version.ts'
 import type { FastifyInstance, RegisterOptions } from 'fastify'
 import fp from 'fastify-plugin'
 import type { Logger } from '../tc-core/base/logger.ts'
+import { systemRuntime } from '../tc-core/base/runtime.ts'
+import { withDeadline } from '../tc-core/base/timing.ts'
 import { configure } from './config/config.ts'
 import type { PluginOptions } from './config/plugin-options.ts'
 import { VERSION } from './system/version.ts'
@@ -52,17 +54,13 @@ async function seata(app: FastifyInstance, options: SeataOptions): Promise<void>
 /** Waits for `work`, but at most `ms`. */
 async function within(ms: number, work: Promise<void>, logger: Logger): Promise<void> {
   if (ms === Number.POSITIVE_INFINITY) return work
-  let timer: NodeJS.Timeout | undefined
-  const late = new Promise<void>((resolve) => {
-    timer = setTimeout(resolve, Math.max(0, ms))
-  }).then(() => {
+  await withDeadline(systemRuntime, Math.max(0, ms), work, () => {
     logger.warn(
       {},
       'the coordinator is still starting: the app starts without it, and app.seata.health() reports the progress'
     )
     work.catch((error: unknown) => logger.error({ err: error }, 'the coordinator cannot start'))
   })
-  await Promise.race([work, late]).finally(() => clearTimeout(timer))
 }
 
 export default fp(seata, { name: 'fastify-seata', fastify: '5.x' })

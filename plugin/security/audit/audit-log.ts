@@ -1,8 +1,11 @@
 // The audit log: lines of JSON in a file, or on the standard output. Whatever happens to it, the work goes on: lines wait in memory while they cannot be
 // written, and are counted when they are lost.
+
 import { hostname } from 'node:os'
 import type { Audit, AuditRecord } from '../../../tc-core/base/audit.ts'
 import type { Logger } from '../../../tc-core/base/logger.ts'
+import { systemRuntime } from '../../../tc-core/base/runtime.ts'
+import { withDeadline } from '../../../tc-core/base/timing.ts'
 import { lineOf, shortened } from './line.ts'
 import { Refusals, TOGETHER_MS } from './refusals.ts'
 import { FileSink, type Sink, StreamSink } from './sinks.ts'
@@ -137,12 +140,7 @@ export class AuditLog implements Audit {
     this.#writeRefusals()
     this.#isClosing = true
     this.#wake()
-    let timer: NodeJS.Timeout | undefined
-    const late = new Promise<void>((resolve) => {
-      timer = setTimeout(resolve, this.#options.closeMs ?? CLOSE_MS)
-    })
-    await Promise.race([this.#writing, late])
-    clearTimeout(timer)
+    if (this.#writing) await withDeadline(systemRuntime, this.#options.closeMs ?? CLOSE_MS, this.#writing)
     const lost = this.#lost + this.#lines.length
     if (lost > 0) this.#options.logger.error({ lost }, 'lines of the audit log are lost')
   }
