@@ -1,4 +1,5 @@
 // A node of a cluster: joins it, holds its replicas, and talks to gateways and other nodes over links.
+
 import type { AddressInfo } from 'node:net'
 import { formatAddress, reachable } from '../base/address.ts'
 import { Writer } from '../base/bytes.ts'
@@ -17,7 +18,8 @@ import type { ClusterEvent, ClusterState, Member } from '../cluster/metadata/clu
 import type { PlacementRules } from '../cluster/metadata/placement.ts'
 import { viewFrame } from '../cluster/metadata/view-frame.ts'
 import { Announcement } from '../cluster/peers/announcement.ts'
-import { GatewayLink } from '../cluster/peers/gateway-link.ts'
+import { Gateways } from '../cluster/peers/gateways.ts'
+import type { NodeParts } from '../cluster/peers/node-parts.ts'
 import { Notices } from '../cluster/peers/notices.ts'
 import { Peers } from '../cluster/peers/peers.ts'
 import { Reachability } from '../cluster/peers/reachability.ts'
@@ -99,11 +101,10 @@ export class ClusterNode {
   readonly #directory: RmDirectory
   readonly #server: LinkServer
   readonly #peers: Peers
-  readonly #gateways = new Set<GatewayLink>()
+  readonly #gateways: Gateways
   readonly #cluster: ClusterFollower
   readonly #heartbeats: StoreHeartbeat
   readonly #replicas: Replicas
-  readonly #strays: StrayRequests
   readonly #later: (then: () => void) => void
   readonly #scratch = new Writer(1024)
   #homes: LockHomes | null = null
@@ -111,9 +112,7 @@ export class ClusterNode {
   /** What this node announces: `serves` tells gateways, and `leads` other nodes, what it leads; `follows` tells other nodes how far it has read. */
   readonly #announcements = {
     leads: new Announcement((frame) => this.#peers.sendAll(frame)),
-    serves: new Announcement((frame) => {
-      for (const gateway of this.#gateways) gateway.send(frame)
-    }),
+    serves: new Announcement((frame) => this.#gateways.sendAll(frame)),
     follows: new Announcement((frame) => this.#peers.sendAll(frame))
   }
   #clusterReadAt = 0
@@ -160,7 +159,7 @@ export class ClusterNode {
       heartbeats: this.#heartbeats,
       clock: runtime,
       logger,
-      gateways: () => this.#gateways.size
+      gateways: () => this.#gateways.all.size
     })
     this.#replicas = new Replicas({
       name,
@@ -175,11 +174,18 @@ export class ClusterNode {
     })
     const countFragments = () =>
       this.#cluster.look(true).then(() => (this.#cluster.trouble === null ? state.total : null))
-    this.#strays = new StrayRequests(
+    const strays = new StrayRequests(
       keeps(options, 'proven-finished') ? countFragments : async () => 0,
       this.#replicas,
       runtime
     )
+    this.#gateways = new Gateways({
+      logger,
+      directory: this.#directory,
+      request: (request) => strays.request(request),
+      resources: (resourceIds) => this.#replicas.resources(resourceIds),
+      up: (gateway) => this.#introduce(gateway)
+    })
     this.groups = new GroupKeeper({
       ...shared,
       replicas: () => this.#replicas.all(),
@@ -202,7 +208,7 @@ export class ClusterNode {
       isUnreachable: () => this.#reachability.isUnreachable,
       announce: (frame) => {
         this.#peers.sendAll(frame)
-        for (const gateway of this.#gateways) gateway.send(frame)
+        this.#gateways.sendAll(frame)
       },
       ...(options.automationRules && { automationRules: options.automationRules })
     })
@@ -212,7 +218,7 @@ export class ClusterNode {
       audit: options.audit,
       runtime,
       isMember: (link) => [...state.members.values()].some((member) => member.link === link),
-      gateway: (connection, hello) => this.#addGateway(new GatewayLink(hello, connection, this.#gatewayOwner())),
+      gateway: (connection, hello) => this.#gateways.add(connection, hello),
       node: (connection, hello) => this.#addNode(connection, hello.name, hello.writer)
     })
   }
@@ -248,33 +254,6 @@ export class ClusterNode {
     writeHomeMessage(this.#scratch, message)
     const frame = { type: f.HomeMessageFrame.code, from, to, term, trace, body: this.#scratch.written }
     leader.peer.send(frame, message.type === RowsFreed.code)
-  }
-
-  #gatewayOwner() {
-    return {
-      directory: this.#directory,
-      request: this.#strays.request.bind(this.#strays),
-      resources: (resourceIds: readonly string[]) => this.#replicas.resources(resourceIds),
-      placeChanged: () => this.#sendGateways(),
-      used: (gateway: GatewayLink) => {
-        for (const other of this.#gateways) if (other !== gateway && other.writer === gateway.writer) other.replaced()
-      }
-    }
-  }
-
-  #addGateway(gateway: GatewayLink): LinkEnd {
-    this.#gateways.add(gateway)
-    this.#options.logger.info({ gateway: gateway.name }, 'a gateway connected')
-    this.#introduce(gateway)
-    return {
-      frame: (frame) => gateway.frame(frame),
-      closed: () => {
-        this.#gateways.delete(gateway)
-        gateway.closed()
-        this.#sendGateways()
-        this.#options.logger.info({ gateway: gateway.name }, 'a gateway disconnected')
-      }
-    }
   }
 
   /** Another node has dialled this one. If its store has another id, its records and marks are those of other logs. */
@@ -313,12 +292,6 @@ export class ClusterNode {
     other.send({ type: f.Leads.code, list: this.#replicas.ledFragments() })
   }
 
-  /** Gateways do not know each other: the nodes tell each of them about the others. */
-  #sendGateways(): void {
-    const places = [...this.#gateways].flatMap(({ place }) => place ?? [])
-    for (const gateway of this.#gateways) gateway.send({ type: f.Gateways.code, json: JSON.stringify(places) })
-  }
-
   /** Handles a frame from another node, on the link that the other node dialled. */
   #onFrame(name: string, frame: f.LinkFrame): void {
     switch (frame.type) {
@@ -341,14 +314,14 @@ export class ClusterNode {
 
   /** Lets the cluster use the newest protocol, if all its processes support it. `by` wants it. */
   confirmUpgrade(by = ''): Promise<UpgradeAnswer> {
-    return confirmUpgrade({ ...this.#parts, protocol: this.#protocol, gateways: this.#gateways, by })
+    return confirmUpgrade({ ...this.#parts, protocol: this.#protocol, gateways: this.#gateways.all, by })
   }
 
   changeSettings(wanted: Readonly<Record<string, number>>, by = ''): Promise<SettingsAnswer> {
     return changeSettings(this.#parts, wanted, by)
   }
 
-  get #parts() {
+  get #parts(): NodeParts {
     const { name, rules } = this.#options
     return {
       name,
@@ -429,7 +402,7 @@ export class ClusterNode {
     this.#options.logger.info({ members: list, version }, 'the cluster has changed')
     this.#peers.set(members)
     const view = viewFrame(this.#cluster.log)
-    for (const gateway of this.#gateways) gateway.send(view)
+    this.#gateways.sendAll(view)
     this.#peers.sendAll(view)
     this.#options.historySettings?.share(state.total)
     this.#replicas.placementChanged()
@@ -506,7 +479,7 @@ export class ClusterNode {
       trouble: this.#reachability.trouble ?? this.#cluster.trouble,
       protocol: { inUse: this.#protocol.inUse, newest: this.#protocol.newest },
       members,
-      gateways: [...this.#gateways].map((gateway) => gateway.name),
+      gateways: [...this.#gateways.all].map((gateway) => gateway.name),
       fragments: this.#replicas.health,
       missingReplicas: this.#replicas.missing
     }

@@ -2,16 +2,23 @@
 
 import type { Logger } from '../base/logger.ts'
 import { withoutLogin } from '../base/secrets.ts'
-import { type Lane, type Storage, StorageError } from '../storage/common/port.ts'
+import {
+  type Lane,
+  type Storage,
+  StorageError,
+  type StorageProperties,
+  StorageWrapper
+} from '../storage/common/port.ts'
 import { openStorage } from '../storage/open.ts'
 import { whenStoreAnswers } from './open-store.ts'
 
-export class DeferredStorage implements Storage {
+export class DeferredStorage extends StorageWrapper {
   #address: string
   readonly #closing = new AbortController()
   #storage: Storage | null = null
 
   constructor(address: string) {
+    super()
     this.#address = address
   }
 
@@ -27,24 +34,8 @@ export class DeferredStorage implements Storage {
     else this.#storage = storage
   }
 
-  get url(): string {
-    return this.#storage?.url ?? withoutLogin(this.#address)
-  }
-
-  get linearizableReads(): boolean {
-    return this.#storage?.linearizableReads ?? false
-  }
-
-  get maxValueBytes(): number {
-    return this.#storage?.maxValueBytes ?? 0
-  }
-
-  get embedded(): boolean {
-    return this.#storage?.embedded ?? false
-  }
-
-  get flushes(): number {
-    return this.#storage?.flushes as number
+  protected get inner(): StorageProperties {
+    return this.#storage ?? { url: withoutLogin(this.#address), linearizableReads: false, maxValueBytes: 0 }
   }
 
   lane(name: string): Lane {

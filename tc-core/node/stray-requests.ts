@@ -1,7 +1,9 @@
 // Requests whose XID names another fragment than the one that they are sent to. The gateway does not know that fragment: either the XID is from another
 // server, or the fragment was added lately. The answer would be `Finished`, which a client takes for a success. So they wait until the node has read the
 // cluster log to its end and sent any news to its gateways, and are answered only if that fragment does not exist (the rule `proven-finished`).
+
 import type { Clock } from '../base/runtime.ts'
+import { withDeadline } from '../base/timing.ts'
 import type { LinkRequest } from '../link/contract.ts'
 import * as m from '../wire/messages/index.ts'
 import { fragmentIn } from '../wire/xid.ts'
@@ -66,7 +68,7 @@ export class StrayRequests {
     while (this.#waiting.length > 0) {
       const requests = this.#waiting.splice(0)
       this.#bytes = 0
-      const total = await this.#read()
+      const total = await withDeadline(this.#clock, READING_MS, this.#countFragments(), () => null)
       for (const request of requests) {
         if (total === null) request.refuse('unavailable')
         else if (fragmentNamedBy(request) < total) request.refuse('moved')
@@ -74,15 +76,5 @@ export class StrayRequests {
       }
     }
     this.#isReading = false
-  }
-
-  #read(): Promise<number | null> {
-    return new Promise((resolve) => {
-      const cancel = this.#clock.timer(READING_MS, () => resolve(null))
-      void this.#countFragments().then((total) => {
-        cancel()
-        resolve(total)
-      })
-    })
   }
 }

@@ -1,15 +1,18 @@
 // A store that its process stops using once it has lost confirmed data. From then on every call fails with the reason, so nothing more is
 // acknowledged, written or deleted, and whatever reports a failing store says why.
+
 import type { Logger } from '../base/logger.ts'
 import type { Lane, Storage, StorageError } from './common/port.ts'
+import { StorageWrapper } from './common/port.ts'
 
-export class FencedStorage implements Storage {
-  readonly #storage: Storage
+export class FencedStorage extends StorageWrapper {
+  protected readonly inner: Storage
   readonly #logger: Logger
   #error: StorageError | null = null
 
   constructor(storage: Storage, logger: Logger) {
-    this.#storage = storage
+    super()
+    this.inner = storage
     this.#logger = logger
   }
 
@@ -23,28 +26,8 @@ export class FencedStorage implements Storage {
     )
   }
 
-  get url(): string {
-    return this.#storage.url
-  }
-
-  get linearizableReads(): boolean {
-    return this.#storage.linearizableReads
-  }
-
-  get maxValueBytes(): number {
-    return this.#storage.maxValueBytes
-  }
-
-  get embedded(): boolean {
-    return this.#storage.embedded ?? false
-  }
-
-  get flushes(): number {
-    return this.#storage.flushes as number
-  }
-
   lane(name: string): Lane {
-    const lane = this.#storage.lane(name)
+    const lane = this.inner.lane(name)
     const refusal = () => this.#error && Promise.reject(this.#error)
     return {
       setIfAbsent: (key, value, after) => refusal() ?? lane.setIfAbsent(key, value, after),
@@ -56,6 +39,6 @@ export class FencedStorage implements Storage {
   }
 
   close(): Promise<void> {
-    return this.#storage.close()
+    return this.inner.close()
   }
 }

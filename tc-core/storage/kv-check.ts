@@ -1,5 +1,8 @@
 // `kv-check`: tests a store before it is used, with the conformance suite and a short benchmark. It uses its own keys and deletes them afterwards.
+
 import { randomBytes } from 'node:crypto'
+import { systemRuntime } from '../base/runtime.ts'
+import { withDeadline } from '../base/timing.ts'
 import { type Lane, type Storage, StorageError } from './common/port.ts'
 import { CHECKS } from './conformance.ts'
 import { openStorage } from './open.ts'
@@ -119,17 +122,13 @@ export class KvCheck {
 }
 
 async function failureOf(check: Promise<void>): Promise<string | null> {
-  let timer: NodeJS.Timeout | undefined
-  const timeout = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => reject(new Error(`it did not end within ${CHECK_MS / 1000} s`)), CHECK_MS)
-  })
   try {
-    await Promise.race([check, timeout])
+    await withDeadline(systemRuntime, CHECK_MS, check, () => {
+      throw new Error(`it did not end within ${CHECK_MS / 1000} s`)
+    })
     return null
   } catch (error) {
     const prefix = error instanceof StorageError ? 'the store failed: ' : ''
     return prefix + (error as Error).message
-  } finally {
-    clearTimeout(timer)
   }
 }

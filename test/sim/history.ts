@@ -8,7 +8,6 @@ import {
   type Effect,
   RowReleased,
   RowsUnlocked,
-  readEffects,
   SessionBegun,
   SessionEnded,
   SessionNoted,
@@ -18,6 +17,7 @@ import { loggedKey } from '../../tc-core/core/model/lock-key.ts'
 import { stageOf } from '../../tc-core/link/operator.ts'
 import { decodeRecord, RecordKind } from '../../tc-core/replication/record.ts'
 import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
+import { readEffects } from '../support/state.ts'
 import { Breach } from '../tc-core/core/judge.ts'
 import { rowOf, SAGA } from './names.ts'
 

@@ -1,24 +1,26 @@
 // A released version and this one follow the same log and read each other's snapshots: the rows that are locked are the same in all of them.
+
 import { join } from 'node:path'
 import test from 'ava'
 import { Writer } from '../../tc-core/base/bytes.ts'
 import { DEFAULT_LIMITS } from '../../tc-core/base/limits.ts'
 import { writeEffect } from '../../tc-core/core/model/effects.ts'
-import * as snapshots from '../../tc-core/core/snapshot/snapshot.ts'
+import { Snapshot } from '../../tc-core/core/snapshot/snapshot.ts'
 import { State } from '../../tc-core/core/state/state.ts'
 import { OLDEST_PROTOCOL } from '../../tc-core/link/protocol.ts'
 import { BranchType } from '../../tc-core/wire/messages/codes.ts'
+import { restore } from '../support/state.ts'
 import { Harness } from '../tc-core/core/harness.ts'
 import { Walk } from '../tc-core/core/walk.ts'
 import { checkout, TESTED } from './released.ts'
 
 interface Core {
   readonly State: typeof State
-  readonly Snapshot: typeof snapshots.Snapshot
+  readonly Snapshot: typeof Snapshot
   readonly restore: (state: State, chunks: readonly Buffer[]) => void
 }
 
-const OURS: Core = { State, ...snapshots }
+const OURS: Core = { State, Snapshot, restore }
 
 function chunksOf(core: Core, state: State): Buffer[] {
   const snapshot = new core.Snapshot(state)

@@ -1,5 +1,7 @@
 // A change of the cluster log with a time limit. If the store fails, it must not be written later, when whoever asked for it may have given up.
+
 import type { Clock } from '../../base/runtime.ts'
+import { withDeadline } from '../../base/timing.ts'
 import { notNow, type Refused } from './refused.ts'
 
 /** Shorter than the time limit of the operator's command (ms). */
@@ -15,13 +17,9 @@ export function changeInTime<Answer>(
   change: (expired: () => boolean) => Promise<Answer>
 ): Promise<Answer | Refused> {
   let hasExpired = false
-  return new Promise((resolve, reject) => {
-    const stopTimer = clock.timer(LIMIT_MS, () => {
-      hasExpired = true
-      resolve(notNow(`the store does not answer, so it is unknown whether ${what}: repeat the command`))
-    })
-    change(() => hasExpired)
-      .then(resolve, reject)
-      .finally(stopTimer)
+  const changed = change(() => hasExpired)
+  return withDeadline(clock, LIMIT_MS, changed, () => {
+    hasExpired = true
+    return notNow(`the store does not answer, so it is unknown whether ${what}: repeat the command`)
   })
 }

@@ -1,23 +1,13 @@
 // Changes settings of the cluster while it runs: all that were given, or none.
-import type { Clock } from '../../base/runtime.ts'
+
 import { AUTOMATION_PROTOCOL } from '../../link/protocol.ts'
-import type { ClusterFollower } from '../metadata/cluster-follower.ts'
 import { type ClusterSettings, refuseSetting, type SettingName } from '../metadata/cluster-settings.ts'
 import { type ClusterEffect, type ClusterState, SettingChanged } from '../metadata/cluster-state.ts'
 import { effectiveSettings, type PlacementRules, placementChanges } from '../metadata/placement.ts'
 import { withEvent } from '../metadata/with-event.ts'
-import type { Peers } from '../peers/peers.ts'
+import type { NodeParts } from '../peers/node-parts.ts'
 import { changeInTime } from './change-in-time.ts'
 import { NOT_A_MEMBER, notNow, type Refused } from './refused.ts'
-
-export interface ChangeSettingsOptions {
-  /** Name of the node that carries out the command. */
-  readonly name: string
-  readonly rules: PlacementRules
-  readonly clock: Clock
-  readonly cluster: ClusterFollower
-  readonly peers: Peers
-}
 
 export interface SettingChange {
   readonly name: SettingName
@@ -30,7 +20,7 @@ export type SettingsAnswer = { readonly changed: readonly SettingChange[] } | Re
 
 /** @param by who wants it, for the events */
 export async function changeSettings(
-  options: ChangeSettingsOptions,
+  options: NodeParts,
   wanted: Readonly<Record<string, number>>,
   by: string
 ): Promise<SettingsAnswer> {
@@ -69,7 +59,7 @@ function effectsOf(state: ClusterState, changed: readonly SettingChange[], rules
 function refusalOf(
   state: ClusterState,
   changed: readonly SettingChange[],
-  { name: me, peers }: ChangeSettingsOptions
+  { name: me, peers }: NodeParts
 ): Refused | null {
   if (state.protocol < AUTOMATION_PROTOCOL)
     return notNow('settings can be changed once the upgrade of the cluster is confirmed: fastify-seata confirm-upgrade')

@@ -1,25 +1,18 @@
 // Lets a cluster use the newest protocol, once all its processes support it. Until an operator confirms this, every process can go back to the version
 // before: see link/protocol.ts.
-import type { Clock } from '../../base/runtime.ts'
+
 import { AUTOMATION_PROTOCOL, type Protocol } from '../../link/protocol.ts'
-import type { ClusterFollower } from '../metadata/cluster-follower.ts'
 import { type ClusterState, ProtocolConfirmed } from '../metadata/cluster-state.ts'
-import { type PlacementRules, placementChanges, recordSettings } from '../metadata/placement.ts'
+import { placementChanges, recordSettings } from '../metadata/placement.ts'
 import { withEvent } from '../metadata/with-event.ts'
 import type { GatewayLink } from '../peers/gateway-link.ts'
-import type { Peers } from '../peers/peers.ts'
+import type { NodeParts } from '../peers/node-parts.ts'
 import { changeInTime } from './change-in-time.ts'
 import { NOT_A_MEMBER, notNow, type Refused } from './refused.ts'
 
-export interface UpgradeOptions {
-  /** Name of the node that carries out the command. */
-  readonly name: string
+export interface UpgradeOptions extends NodeParts {
   readonly protocol: Protocol
-  readonly clock: Clock
-  readonly cluster: ClusterFollower
-  readonly peers: Peers
   readonly gateways: Iterable<GatewayLink>
-  readonly rules: PlacementRules
   /** Who wants it, for the events. */
   readonly by: string
 }

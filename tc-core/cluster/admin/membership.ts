@@ -1,22 +1,12 @@
 // Operator commands for members of the cluster: drain, remove and promote. Any node can carry them out.
 
-import type { Clock } from '../../base/runtime.ts'
-import type { ClusterFollower } from '../metadata/cluster-follower.ts'
 import type { ClusterEffect, ClusterState, Role } from '../metadata/cluster-state.ts'
-import { become, leave, type PlacementRules } from '../metadata/placement.ts'
+import { become, leave } from '../metadata/placement.ts'
 import { type HumanEvent, withEvent } from '../metadata/with-event.ts'
-import type { Peers } from '../peers/peers.ts'
-import type { StoreHeartbeat } from '../peers/store-heartbeat.ts'
+import type { NodeParts } from '../peers/node-parts.ts'
 import { NOT_A_MEMBER, notNow, type Refused } from './refused.ts'
 
-export interface MembershipOptions {
-  /** Name of the node that carries out the command. */
-  readonly name: string
-  readonly rules: PlacementRules
-  readonly cluster: ClusterFollower
-  readonly peers: Peers
-  readonly heartbeats: StoreHeartbeat
-  readonly clock: Clock
+export interface MembershipOptions extends NodeParts {
   /** The number of replicas on this node, and the fragments that it leads. */
   holds(): { readonly replicas: number; readonly leads: readonly number[] }
 }

@@ -1,16 +1,14 @@
 // Changes the cluster without an operator: samples the load and the silence of all nodes, asks the rules, and writes what they propose to the cluster log.
 // Every node does this, so no node has a special role.
+
 import type { Logger } from '../../base/logger.ts'
 import type { Runtime } from '../../base/runtime.ts'
 import { type FragmentLoad, type LinkFrame, Loads, type MissingReplicas } from '../../link/link-frames.ts'
 import { AUTOMATION_PROTOCOL } from '../../link/protocol.ts'
 import { Abandoned } from '../../replication/slot.ts'
-import type { ClusterFollower } from '../metadata/cluster-follower.ts'
 import { settingsOf } from '../metadata/cluster-settings.ts'
 import { type ClusterEffect, EventNoted } from '../metadata/cluster-state.ts'
-import type { PlacementRules } from '../metadata/placement.ts'
-import type { Peers } from '../peers/peers.ts'
-import type { StoreHeartbeat } from '../peers/store-heartbeat.ts'
+import type { NodeParts } from '../peers/node-parts.ts'
 import type { FragmentCounters } from './counters.ts'
 import type { AutomationRule, Proposal, Sample } from './rule.ts'
 import { automationRules } from './rules.ts'
@@ -23,13 +21,8 @@ const SILENT_MS = 1_000
 /** How often urgent rules are asked (ms). */
 const URGENT_MS = 1_000
 
-export interface AutomationOptions {
-  readonly name: string
-  readonly rules: PlacementRules
+export interface AutomationOptions extends NodeParts {
   readonly runtime: Runtime
-  readonly cluster: ClusterFollower
-  readonly peers: Peers
-  readonly heartbeats: StoreHeartbeat
   readonly logger: Logger
   /** The fragments that this node leads. */
   led(): readonly FragmentCounters[]

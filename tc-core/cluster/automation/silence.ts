@@ -1,21 +1,12 @@
 // How long members have given no sign of life. A dead node is told from one that only this node cannot reach: that one lets its counter in the store move.
-import type { ClusterFollower } from '../metadata/cluster-follower.ts'
-import type { Peers } from '../peers/peers.ts'
-import type { StoreHeartbeat } from '../peers/store-heartbeat.ts'
-
-export interface SilenceSources {
-  readonly name: string
-  readonly cluster: ClusterFollower
-  readonly peers: Peers
-  readonly heartbeats: StoreHeartbeat
-}
+import type { NodeParts } from '../peers/node-parts.ts'
 
 export class Silence {
-  readonly #sources: SilenceSources
+  readonly #sources: NodeParts
   /** When each silent member was heard last, on this node's clock. */
   readonly #since = new Map<string, number>()
 
-  constructor(sources: SilenceSources) {
+  constructor(sources: NodeParts) {
     this.#sources = sources
   }
 

@@ -16,7 +16,7 @@ export interface GatewayLinkOwner {
   /** The gateway has announced where clients reach it. */
   placeChanged(): void
   /** The gateway has sent its first frame: it did not only test this path, but uses it. */
-  used(gateway: GatewayLink): void
+  used(): void
 }
 
 export class GatewayLink {
@@ -51,7 +51,7 @@ export class GatewayLink {
 
   frame(frame: f.LinkFrame): void {
     const { directory } = this.#owner
-    if (!this.#isUsed) this.#owner.used(this)
+    if (!this.#isUsed) this.#owner.used()
     this.#isUsed = true
     switch (frame.type) {
       case f.Request.code:

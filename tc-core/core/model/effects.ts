@@ -1,6 +1,6 @@
 // Effects are what the log holds. A fragment's state is its effects applied in order, and nothing else changes it.
 // Each effect has a schema, as messages have. Codes never change. The first field is always the XID.
-import { Reader, type Writer } from '../../base/bytes.ts'
+import type { Reader, Writer } from '../../base/bytes.ts'
 import { bool8, type Dialect, i32, i64, str32, text16, u8, u16, u53 } from '../../base/fields.ts'
 import {
   type MessageOf,
@@ -182,9 +182,4 @@ export function readEffect(r: Reader): Effect {
 
 export function skipEffect(r: Reader): void {
   skipFields(readSchema(r), r)
-}
-
-/** Reads the effects of a record in order. */
-export function readEffects(payload: Buffer, take: (effect: Effect) => void): void {
-  for (const r = new Reader(payload); r.left > 0; ) take(readEffect(r))
 }

@@ -222,10 +222,3 @@ function whole(rows: Row[], branch: Branch | undefined): Row[] {
   const all = new Map(rowsHere(branch.lockKey, branch.homes).map((row) => [rowName(row), row]))
   return all.size === rows.length ? [...all.values()] : rows
 }
-
-/** Fills an empty state from the chunks of a snapshot. */
-export function restore(state: State, chunks: Iterable<Buffer>): void {
-  const restoration = new Restoration(state)
-  for (const chunk of chunks) restoration.take(chunk)
-  restoration.end()
-}

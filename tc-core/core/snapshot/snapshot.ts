@@ -23,8 +23,6 @@ import type { SnapshotWatch, State } from '../state/state.ts'
 import { Capture } from './capture.ts'
 import type { Reuse } from './reuse.ts'
 
-export { Restoration, restore } from './restoration.ts'
-
 /** Bytes of outcomes that are written at a time. */
 const OUTCOMES_PIECE = 64 * 1024
 /** The most that is written in one go to reach a share. A chunk is no limit, because a delta may leave out a million items within one. */

@@ -57,12 +57,6 @@ export class Outcomes {
     return [this.#old, this.#young].filter((g): g is Generation => g !== null).map((g) => g.entries)
   }
 
-  /** Restores what `freeze` returned. */
-  restore(frozen: FrozenOutcomes): void {
-    this.expect(frozen.map((entries) => entries.length / OUTCOME_BYTES))
-    for (const [i, entries] of frozen.entries()) this.load(i, entries)
-  }
-
   /** Makes room for what `freeze` returned, given the number of transactions in each generation. {@link load} fills it. */
   expect(sizes: readonly number[]): void {
     const generations = sizes.map((size) => new Generation(this.#half, size))

@@ -1,9 +1,10 @@
 // A node's metrics: transactions as in Seata's own meters, fragments, their logs, and the store.
+
 import { SessionBegun, StatusChanged } from '../../core/model/effects.ts'
 import type { Session } from '../../core/model/global-session.ts'
 import type { State } from '../../core/state/state.ts'
 import type { Outputs } from '../../core/step/outputs.ts'
-import { type Lane, type Storage, ValueMissing, ValueTooLarge } from '../../storage/common/port.ts'
+import { type Lane, type Storage, StorageWrapper, ValueMissing, ValueTooLarge } from '../../storage/common/port.ts'
 import {
   Counters,
   counter,
@@ -174,120 +175,58 @@ export class NodeMetrics {
 
   /** Wraps the store and measures its calls. */
   measured(storage: Storage): Storage {
-    const time = async <T>(operation: string, call: () => Promise<T>): Promise<T> => {
-      const start = performance.now()
-      this.storeAnswers.called(start)
-      try {
-        const result = await call()
+    return new MeasuredStorage(storage, (operation, call) => this.#time(operation, call))
+  }
+
+  async #time<T>(operation: string, call: () => Promise<T>): Promise<T> {
+    const start = performance.now()
+    this.storeAnswers.called(start)
+    try {
+      const result = await call()
+      this.storeAnswers.answered(performance.now())
+      return result
+    } catch (error) {
+      // Usually the earlier record was trimmed: that is an answer, and no error.
+      if (error instanceof ValueMissing) {
         this.storeAnswers.answered(performance.now())
-        return result
-      } catch (error) {
-        // Usually the earlier record was trimmed: that is an answer, and no error.
-        if (error instanceof ValueMissing) {
-          this.storeAnswers.answered(performance.now())
-          throw error
-        }
-        if (error instanceof ValueTooLarge) this.storeAnswers.answered(performance.now())
-        else this.storeAnswers.failed((error as Error).message)
-        this.#storeErrors.add(`${operation} ${kindOf(error)}`)
         throw error
-      } finally {
-        this.#store.add(operation, (performance.now() - start) / 1000)
       }
-    }
-    const lane = (name: string): Lane => {
-      const inner = storage.lane(name)
-      return {
-        setIfAbsent: (key, value, after) => time('setIfAbsent', () => inner.setIfAbsent(key, value, after)),
-        get: (key) => time('get', () => inner.get(key)),
-        getMany: (keys) => time('getMany', () => inner.getMany(keys)),
-        set: (key, value) => time('set', () => inner.set(key, value)),
-        delete: (keys) => time('delete', () => inner.delete(keys))
-      }
-    }
-    return {
-      get url() {
-        return storage.url
-      },
-      get linearizableReads() {
-        return storage.linearizableReads
-      },
-      get maxValueBytes() {
-        return storage.maxValueBytes
-      },
-      get embedded() {
-        return storage.embedded ?? false
-      },
-      get flushes() {
-        return storage.flushes as number
-      },
-      lane,
-      close: () => storage.close()
+      if (error instanceof ValueTooLarge) this.storeAnswers.answered(performance.now())
+      else this.storeAnswers.failed((error as Error).message)
+      this.#storeErrors.add(`${operation} ${kindOf(error)}`)
+      throw error
+    } finally {
+      this.#store.add(operation, (performance.now() - start) / 1000)
     }
   }
 
   families(node: string, fragments: () => readonly FragmentHealth[]): Family[] {
-    const each = (value: (f: FragmentHealth) => number) => () =>
-      fragments().map((f) => ({ labels: { node, fragment: f.fragment }, value: value(f) }))
-    const leads = (value: (f: FragmentHealth) => number) => () =>
-      fragments()
-        .filter((f) => f.role === 'leader')
-        .map((f) => ({ labels: { node, fragment: f.fragment }, value: value(f) }))
+    type Value = (f: FragmentHealth) => number
+    const perFragment = (which: typeof fragments, family: typeof gauge) => (name: string, help: string, value: Value) =>
+      family(name, help, () => which().map((f) => ({ labels: { node, fragment: f.fragment }, value: value(f) })))
+    const leaders = () => fragments().filter((f) => f.role === 'leader')
+    const replicaGauge = perFragment(fragments, gauge)
+    const leaderGauge = perFragment(leaders, gauge)
+    const leaderCounter = perFragment(leaders, counter)
     return [
       gauge('seata_transaction', "Transactions, as in Seata's own metrics.", () => this.#seata()),
       gauge('seata_fragment_role', '1, with the role of the replica as a label.', () =>
         fragments().map((f) => ({ labels: { node, fragment: f.fragment, role: f.role }, value: 1 }))
       ),
-      gauge(
-        'seata_fragment_up',
-        '0 if the replica fails.',
-        each((f) => (f.trouble === null ? 1 : 0))
-      ),
-      gauge(
-        'seata_fragment_term',
-        'Term: grows with each change of leader.',
-        each((f) => f.term)
-      ),
-      gauge(
-        'seata_fragment_index',
-        'Last record that the replica has read.',
-        each((f) => f.index)
-      ),
-      gauge(
-        'seata_fragment_snapshot_index',
-        'Record of the last snapshot.',
-        each((f) => f.snapshotIndex)
-      ),
-      gauge(
-        'seata_fragment_transactions',
-        'Live transactions, at the leader.',
-        leads((f) => f.transactions)
-      ),
-      gauge(
+      replicaGauge('seata_fragment_up', '0 if the replica fails.', (f) => (f.trouble === null ? 1 : 0)),
+      replicaGauge('seata_fragment_term', 'Term: grows with each change of leader.', (f) => f.term),
+      replicaGauge('seata_fragment_index', 'Last record that the replica has read.', (f) => f.index),
+      replicaGauge('seata_fragment_snapshot_index', 'Record of the last snapshot.', (f) => f.snapshotIndex),
+      leaderGauge('seata_fragment_transactions', 'Live transactions, at the leader.', (f) => f.transactions),
+      leaderGauge(
         'seata_fragment_saturation',
         'Live transactions as a share of maxTransactions, 0 to 1.',
-        leads((f) => f.transactions / f.maxTransactions)
+        (f) => f.transactions / f.maxTransactions
       ),
-      gauge(
-        'seata_fragment_locks',
-        'Locked rows, at the leader.',
-        leads((f) => f.locks)
-      ),
-      counter(
-        'seata_fragment_requests_total',
-        'Requests since this node leads.',
-        leads((f) => f.requests)
-      ),
-      counter(
-        'seata_log_appends_total',
-        'Records appended since this node leads.',
-        leads((f) => f.appends)
-      ),
-      gauge(
-        'seata_log_inflight',
-        'Records that are not confirmed yet.',
-        leads((f) => f.inflight)
-      ),
+      leaderGauge('seata_fragment_locks', 'Locked rows, at the leader.', (f) => f.locks),
+      leaderCounter('seata_fragment_requests_total', 'Requests since this node leads.', (f) => f.requests),
+      leaderCounter('seata_log_appends_total', 'Records appended since this node leads.', (f) => f.appends),
+      leaderGauge('seata_log_inflight', 'Records that are not confirmed yet.', (f) => f.inflight),
       histogram('seata_log_append_duration_seconds', 'Time from an append to its confirmation.', () =>
         this.#append.samples({ node })
       ),
@@ -360,4 +299,33 @@ function kindOf(error: unknown): string {
   if (typeof code === 'string') return /^[A-Z_]{1,30}$/.test(code) ? code : OTHER
   if (typeof code === 'number') return `status-${code}`
   return /time|within/.test((error as Error).message) ? 'timeout' : OTHER
+}
+
+type Timer = <T>(operation: string, call: () => Promise<T>) => Promise<T>
+
+class MeasuredStorage extends StorageWrapper {
+  protected readonly inner: Storage
+  readonly #time: Timer
+
+  constructor(inner: Storage, time: Timer) {
+    super()
+    this.inner = inner
+    this.#time = time
+  }
+
+  lane(name: string): Lane {
+    const lane = this.inner.lane(name)
+    const time = this.#time
+    return {
+      setIfAbsent: (key, value, after) => time('setIfAbsent', () => lane.setIfAbsent(key, value, after)),
+      get: (key) => time('get', () => lane.get(key)),
+      getMany: (keys) => time('getMany', () => lane.getMany(keys)),
+      set: (key, value) => time('set', () => lane.set(key, value)),
+      delete: (keys) => time('delete', () => lane.delete(keys))
+    }
+  }
+
+  close(): Promise<void> {
+    return this.inner.close()
+  }
 }

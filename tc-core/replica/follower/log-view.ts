@@ -3,7 +3,7 @@
 
 import { lastingCopy } from '../../base/lasting-copy.ts'
 import type { Clock } from '../../base/runtime.ts'
-import { Restoration } from '../../core/snapshot/snapshot.ts'
+import { Restoration } from '../../core/snapshot/restoration.ts'
 import { State } from '../../core/state/state.ts'
 import type { FragmentHistory } from '../../history/fragment-history.ts'
 import {

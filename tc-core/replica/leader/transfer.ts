@@ -1,6 +1,7 @@
 // The end of an orderly leadership: wait until nothing is in flight, then write a last record that names the next leader.
 
 import type { Clock } from '../../base/runtime.ts'
+import { withDeadline } from '../../base/timing.ts'
 import { appendTransfer } from '../../replication/claim.ts'
 import type { LogContext } from '../../replication/context.ts'
 import type { TransferTarget } from '../common/replica-options.ts'
@@ -24,19 +25,6 @@ export async function waitUntilDrained(
 }
 
 /** Writes the record that names the transfer target. False: another node took the lead, or the time is over. */
-export async function writeTransfer(
-  log: LogContext,
-  target: TransferTarget,
-  clock: Clock,
-  until: number
-): Promise<boolean> {
-  let cancel = () => {}
-  const late = new Promise<boolean>((resolve) => {
-    cancel = clock.timer(until - clock.steady(), () => resolve(false))
-  })
-  try {
-    return await Promise.race([appendTransfer(log, target), late])
-  } finally {
-    cancel()
-  }
+export function writeTransfer(log: LogContext, target: TransferTarget, clock: Clock, until: number): Promise<boolean> {
+  return withDeadline(clock, until - clock.steady(), appendTransfer(log, target), () => false)
 }

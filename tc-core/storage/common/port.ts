@@ -41,6 +41,36 @@ export interface Storage {
   close(): Promise<void>
 }
 
+export type StorageProperties = Omit<Storage, 'lane' | 'close' | 'flushes'> & { flushes?: number | undefined }
+
+/** The base of stores that pass their calls on to another one, and have its properties. */
+export abstract class StorageWrapper implements Storage {
+  /** Read at each use, because the other store may be opened later, or be replaced. */
+  protected abstract readonly inner: StorageProperties
+  abstract lane(name: string): Lane
+  abstract close(): Promise<void>
+
+  get url(): string {
+    return this.inner.url
+  }
+
+  get linearizableReads(): boolean {
+    return this.inner.linearizableReads
+  }
+
+  get maxValueBytes(): number {
+    return this.inner.maxValueBytes
+  }
+
+  get embedded(): boolean {
+    return this.inner.embedded ?? false
+  }
+
+  get flushes(): number {
+    return this.inner.flushes as number
+  }
+}
+
 /** A call failed. Whether a rejected write took effect is unknown, whatever the cause; {@link ValueTooLarge} is the exception. */
 export class StorageError extends Error {
   override readonly name: string = 'StorageError'
@@ -88,3 +118,8 @@ export const STORAGE_URLS = [
   'etcd[s]://[USER:PASSWORD@]HOST:PORT[,HOST:PORT…]',
   'redis[s]://[USER:PASSWORD@]HOST:PORT[,HOST:PORT…][?reads=linearizable]'
 ] as const
+
+/** Splits keys into groups of at most `size`, one for each request. */
+export function chunked(keys: readonly string[], size: number): string[][] {
+  return Array.from({ length: Math.ceil(keys.length / size) }, (_, i) => keys.slice(i * size, (i + 1) * size))
+}

@@ -1,6 +1,9 @@
 // Chooses the member of an etcd cluster that is asked, and changes it when it fails. The leader is preferred: other members forward every write to it
 // and learn later that it is done.
+
 import { Metadata } from '@grpc/grpc-js'
+import { systemRuntime } from '../../base/runtime.ts'
+import { withDeadline } from '../../base/timing.ts'
 import { StorageError, StoreUnavailable, ValueTooLarge } from '../common/port.ts'
 import type { EtcdAddress } from './address.ts'
 import { EtcdFailure, EtcdMember } from './member.ts'
@@ -166,9 +169,7 @@ function preferLeader(ready: readonly Promise<EtcdMember>[], other: EtcdMember):
 }
 
 function withTimeout<T>(promise: Promise<T>, ms: number): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const onTimeout = () => reject(new StoreUnavailable('etcd: no member answered in time'))
-    const timer = setTimeout(onTimeout, Math.max(0, ms))
-    promise.then(resolve, reject).finally(() => clearTimeout(timer))
+  return withDeadline(systemRuntime, Math.max(0, ms), promise, () => {
+    throw new StoreUnavailable('etcd: no member answered in time')
   })
 }

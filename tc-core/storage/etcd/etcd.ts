@@ -1,10 +1,12 @@
 // The etcd engine, for clusters: etcd's v3 API over gRPC. Writes go through its consensus and reads ask its leader, so everything is linearizable.
+
 import { SeataError } from '../../base/errors.ts'
 import { SIZES } from '../../base/limits.ts'
 import { LaneQueue } from '../common/lane-queue.ts'
 import {
   checkExpected,
   checkSize,
+  chunked,
   type Expected,
   type Lane,
   type Storage,
@@ -176,8 +178,4 @@ class EtcdLane implements Lane {
       return values
     })
   }
-}
-
-function chunked(keys: readonly string[], size: number): string[][] {
-  return Array.from({ length: Math.ceil(keys.length / size) }, (_, i) => keys.slice(i * size, (i + 1) * size))
 }

@@ -3,6 +3,7 @@
 // Calls are pipelined. When the node refuses one, the channel sends nothing more until all calls in flight are answered. If no later call was
 // executed, all refused calls go to the next node in their original order. If a later call was executed, it has overtaken the refused ones, and these
 // reject: the caller repeats them, and order is not guaranteed for a rejected call.
+import { backoff } from '../../base/timing.ts'
 import { StorageError, ValueTooLarge } from '../common/port.ts'
 import { type Connection, NodeError, type Reply } from './connection.ts'
 import type { Leader } from './leader.ts'
@@ -139,7 +140,7 @@ export class Channel {
   #pause(): void {
     const { pauseMinMs, pauseMaxMs } = this.#tuning
     this.#suspended = true
-    const ms = this.#failuresInRow === 0 ? 0 : Math.min(pauseMaxMs, pauseMinMs * 2 ** (this.#failuresInRow - 1))
+    const ms = backoff(this.#failuresInRow, pauseMinMs, pauseMaxMs)
     this.#failuresInRow++
     setTimeout(() => {
       this.#suspended = false

@@ -1,6 +1,9 @@
 // A connection to one node through node-redis. Its own reconnecting, offline queue, RESP 3 and automatic commands (except AUTH) are off, because they
 // are unsafe here or done better by the channel. A connection is closed at its first fault.
+
 import { createClient, ErrorReply, RESP_TYPES } from 'redis'
+import { systemRuntime } from '../../base/runtime.ts'
+import { withDeadline } from '../../base/timing.ts'
 import { readTlsFiles } from '../common/tls-files.ts'
 import type { RedisTuning } from './tuning.ts'
 import { type RedisAddress, splitNode } from './url.ts'
@@ -69,17 +72,13 @@ export class Connection {
   static async open(node: string, address: Login, tuning: Limits): Promise<Connection> {
     const client = clientTo(node, address, tuning)
     client.on('error', ignore)
-    let timer: NodeJS.Timeout | undefined
     let timedOut = false
-    const timeout = new Promise<never>((_, reject) => {
-      timer = setTimeout(() => {
-        timedOut = true
-        reject(new Error(`no connection within ${tuning.connectMs} ms`))
-      }, tuning.connectMs)
-    })
     const connecting = client.connect()
     try {
-      await Promise.race([connecting, timeout])
+      await withDeadline(systemRuntime, tuning.connectMs, connecting, () => {
+        timedOut = true
+        throw new Error(`no connection within ${tuning.connectMs} ms`)
+      })
     } catch (error) {
       client.destroy()
       // A client that is destroyed while it connects still finishes connecting, so destroy it again afterwards.
@@ -87,8 +86,6 @@ export class Connection {
       if (error instanceof ErrorReply && CREDENTIALS_ERROR.test(error.message))
         throw new CredentialsRefused(error.message)
       throw new Error(messageOf(error as Error))
-    } finally {
-      clearTimeout(timer)
     }
     return new Connection(node, client, tuning.commandMs)
   }

@@ -7,10 +7,12 @@
 // MemoryDB and ElastiCache. Or there is only one copy: the URL has one node, and that node has no CLUSTER SLOTS. (A user without permission for that
 // command cannot know.) Otherwise reads count as possibly stale, because these commands do not tell whether a leader asks a quorum before it reads. A
 // store that was taken for a single copy is never left for another node, whatever it replies.
+
 import { SeataError } from '../../base/errors.ts'
 import {
   checkExpected,
   checkSize,
+  chunked,
   type Expected,
   type Lane,
   MAX_VALUE_BYTES,
@@ -159,10 +161,6 @@ class RedisLane implements Lane {
   async delete(keys: readonly string[]): Promise<void> {
     await Promise.all(chunked(keys, KEYS_PER_DELETE).map((part) => this.#channel.call(false, ['DEL', ...part])))
   }
-}
-
-function chunked(keys: readonly string[], size: number): string[][] {
-  return Array.from({ length: Math.ceil(keys.length / size) }, (_, i) => keys.slice(i * size, (i + 1) * size))
 }
 
 function bytesIn(command: string, reply: Reply): Buffer | null {

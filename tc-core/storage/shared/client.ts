@@ -1,10 +1,20 @@
 // The store of another process of this machine, used like one that was opened here.
+
 import { connect } from 'node:net'
 import { SeataError } from '../../base/errors.ts'
-import { checkSize, type Expected, type Lane, type Storage, StorageError, StoreUnavailable } from '../common/port.ts'
+import {
+  checkSize,
+  type Expected,
+  type Lane,
+  type Storage,
+  StorageError,
+  type StorageProperties,
+  StorageWrapper,
+  StoreUnavailable
+} from '../common/port.ts'
 import { addressOf } from './address.ts'
 import { Connection } from './connection.ts'
-import { type Hello, Request, writeKey } from './frames.ts'
+import { Request, writeKey } from './frames.ts'
 
 const RECONNECT_MS = 50
 /** Opens the store that another process serves at `path`. Rejects with SEATA_STORE_OPEN_FAILED. */
@@ -19,51 +29,30 @@ export async function openShared(path: string): Promise<Storage> {
 }
 
 /** Connects again when the other process has ended and its successor listens. Until then all calls fail. */
-class SharedStorage implements Storage {
+class SharedStorage extends StorageWrapper {
   readonly #path: string
-  #hello!: Hello
-  #flushes: number | undefined
+  /** From the hello of the other process; `flushes` as of its latest answer. */
+  protected inner!: StorageProperties
   #connection: Connection | null = null
   #lanes = 0
   #closing = false
 
   constructor(path: string) {
+    super()
     this.#path = path
-  }
-
-  get url(): string {
-    return this.#hello.url
-  }
-
-  get linearizableReads(): boolean {
-    return this.#hello.linearizableReads
-  }
-
-  get maxValueBytes(): number {
-    return this.#hello.maxValueBytes
-  }
-
-  get embedded(): boolean {
-    return this.#hello.embedded
-  }
-
-  /** As of the latest answer. */
-  get flushes(): number {
-    return this.#flushes as number
   }
 
   connect(): Promise<void> {
     return new Promise((resolve, reject) => {
       const connection: Connection = new Connection(connect(addressOf(this.#path)), {
         opened: (hello) => {
-          this.#hello = hello
-          this.#flushes = hello.flushes ?? undefined
+          this.inner = { ...hello, flushes: hello.flushes ?? undefined }
           this.#connection = connection
           resolve()
           if (this.#closing) void connection.close()
         },
         flushed: (flushes) => {
-          this.#flushes = flushes
+          this.inner.flushes = flushes
         },
         closed: (reason) => {
           reject(new StoreUnavailable(reason))

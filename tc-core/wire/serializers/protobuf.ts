@@ -25,14 +25,17 @@ export interface Node {
 /** Fields by their number. */
 export type Shape = Readonly<Record<number, Node>>
 
-function scalar<T>(
-  wire: 0 | 2,
-  name: string,
-  absent: T,
-  read: (r: PbReader) => T,
-  write: (w: PbWriter, value: T) => void
-): Node {
-  return {
+/** How values of one type are encoded. */
+interface Scalar<T> {
+  readonly wire: 0 | 2
+  readonly absent: T
+  read(r: PbReader): T
+  write(w: PbWriter, value: T): void
+}
+
+/** Returns a function that makes a field of this type from its name. */
+function scalar<T>({ wire, absent, read, write }: Scalar<T>): (name: string) => Node {
+  return (name) => ({
     wire,
     read(r, values) {
       values[name] = read(r)
@@ -41,56 +44,33 @@ function scalar<T>(
       const value = (values[name] ?? absent) as T
       if (value !== absent) write(w.uint32(tag), value)
     }
-  }
+  })
 }
 
-export const text = (name: string) =>
-  scalar(
-    2,
-    name,
-    '',
-    (r) => r.string(),
-    (w, v) => w.string(v)
-  )
-export const int32 = (name: string) =>
-  scalar(
-    0,
-    name,
-    0,
-    (r) => r.int32(),
-    (w, v) => w.int32(v)
-  )
-export const bool = (name: string) =>
-  scalar(
-    0,
-    name,
-    false,
-    (r) => r.bool(),
-    (w, v) => w.bool(v)
-  )
-export const int64 = (name: string) =>
-  scalar(
-    0,
-    name,
-    0n,
-    (r) => {
-      const { high, low } = r.int64() as { high: number; low: number }
-      return (BigInt(high) << 32n) | BigInt(low >>> 0)
-    },
-    (w, v) => {
-      const [low, high] = [Number(BigInt.asIntN(32, v)), Number(BigInt.asIntN(32, v >> 32n))]
-      w.int64({ low, high, unsigned: false } as protobuf.Long)
-    }
-  )
+export const text = scalar({ wire: 2, absent: '', read: (r) => r.string(), write: (w, v) => w.string(v) })
+export const int32 = scalar({ wire: 0, absent: 0, read: (r) => r.int32(), write: (w, v) => w.int32(v) })
+export const bool = scalar({ wire: 0, absent: false, read: (r) => r.bool(), write: (w, v) => w.bool(v) })
+const blob = scalar<Uint8Array>({
+  wire: 2,
+  absent: Uint8Array.of(),
+  read: (r) => r.bytes(),
+  write: (w, v) => w.bytes(v)
+})
+export const int64 = scalar({
+  wire: 0,
+  absent: 0n,
+  read(r) {
+    const { high, low } = r.int64() as { high: number; low: number }
+    return (BigInt(high) << 32n) | BigInt(low >>> 0)
+  },
+  write(w, v) {
+    const [low, high] = [Number(BigInt.asIntN(32, v)), Number(BigInt.asIntN(32, v >> 32n))]
+    w.int64({ low, high, unsigned: false } as protobuf.Long)
+  }
+})
 /** A number that has another value in protobuf. Both functions accept any number. */
 export const enumeration = (name: string, ofProtobuf: (n: number) => number, toProtobuf: (n: number) => number) =>
-  scalar(
-    0,
-    name,
-    0,
-    (r) => ofProtobuf(r.int32()),
-    (w, v) => w.int32(toProtobuf(v))
-  )
+  scalar({ wire: 0, absent: 0, read: (r) => ofProtobuf(r.int32()), write: (w, v) => w.int32(toProtobuf(v)) })(name)
 /** The type code of a message. It is written, but ignored when it is read, because the name already defines the type. */
 export const typeCode: Node = {
   wire: 0,
@@ -163,16 +143,7 @@ export function anys(name: string, shapes: Shapes): Node {
   }
 }
 
-const ANY_SHAPE: Shape = {
-  1: text('url'),
-  2: scalar<Uint8Array>(
-    2,
-    'value',
-    new Uint8Array(),
-    (r) => r.bytes(),
-    (w, v) => w.bytes(v)
-  )
-}
+const ANY_SHAPE: Shape = { 1: text('url'), 2: blob('value') }
 
 function listOf<T>(values: Values, name: string): T[] {
   return (values[name] ??= []) as T[]

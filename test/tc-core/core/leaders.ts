@@ -5,13 +5,14 @@
 import { Writer } from '../../../tc-core/base/bytes.ts'
 import { DEFAULT_LIMITS, type Limits } from '../../../tc-core/base/limits.ts'
 import { Fragment } from '../../../tc-core/core/fragment.ts'
-import { readEffects, writeEffect } from '../../../tc-core/core/model/effects.ts'
+import { writeEffect } from '../../../tc-core/core/model/effects.ts'
 import type { Input } from '../../../tc-core/core/model/inputs.ts'
 import type { Release } from '../../../tc-core/core/model/release.ts'
-import { restore, Snapshot } from '../../../tc-core/core/snapshot/snapshot.ts'
+import { Snapshot } from '../../../tc-core/core/snapshot/snapshot.ts'
 import { State } from '../../../tc-core/core/state/state.ts'
 import { Outputs } from '../../../tc-core/core/step/outputs.ts'
 import { DEFAULT_SETTINGS, type Settings } from '../../../tc-core/core/step/settings.ts'
+import { readEffects, restore } from '../../support/state.ts'
 
 /** Remembers few outcomes, because their tables are the largest part of an empty state. */
 const LIMITS: Limits = { ...DEFAULT_LIMITS, maxOutcomes: 100 }

@@ -1,7 +1,6 @@
 // Segments are merged and deleted while a search is about to read them. It finds their transactions all the same.
 import test from 'ava'
 import { FragmentHistory } from '../../../tc-core/history/fragment-history.ts'
-import { syncPacker } from '../../../tc-core/history/packer.ts'
 import { HistorySettings } from '../../../tc-core/history/settings.ts'
 import { Keys } from '../../../tc-core/replication/keys.ts'
 import type { Lane } from '../../../tc-core/storage/common/port.ts'
@@ -11,6 +10,7 @@ import { Machine } from '../../sim/machine.ts'
 import { Network } from '../../sim/network.ts'
 import { Time } from '../../sim/time.ts'
 import { silentLog } from '../../support/log.ts'
+import { syncPacker } from '../../support/sync-packer.ts'
 import { random } from '../core/random.ts'
 import { led, session } from './sessions.ts'
 

@@ -1,10 +1,11 @@
 // The segments in the store: the newest one is found however many there were, and data of a later version are left alone.
 import test from 'ava'
 import { type Catalog, ORDINARY, type Row, withSegment } from '../../../tc-core/history/catalog.ts'
-import { syncPacker, threadPoolPacker } from '../../../tc-core/history/packer.ts'
+import { threadPoolPacker } from '../../../tc-core/history/packer.ts'
 import { decodeCatalog, encodeSegment, linesIn, TAKEN, Unreadable } from '../../../tc-core/history/segment.ts'
 import { Segments } from '../../../tc-core/history/segments.ts'
 import { MemoryData, openMemory } from '../../../tc-core/storage/memory.ts'
+import { syncPacker } from '../../support/sync-packer.ts'
 import { HistoryWorld, KEYS } from './world.ts'
 
 const row = (n: number): Row => ({ n, kind: ORDINARY, level: 0, count: 1, from: n, to: n, bytes: 1, unpacked: 1 })

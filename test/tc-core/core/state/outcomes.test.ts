@@ -1,8 +1,15 @@
 // Outcomes of ended transactions, compared with a Map: while the table grows, over generations, and through snapshots.
+
 import test from 'ava'
-import { Outcomes } from '../../../../tc-core/core/state/outcomes.ts'
+import { type FrozenOutcomes, OUTCOME_BYTES, Outcomes } from '../../../../tc-core/core/state/outcomes.ts'
 import { GlobalStatus } from '../../../../tc-core/wire/messages/codes.ts'
 import { random } from '../random.ts'
+
+/** Restores what `freeze` returned. */
+function restore(outcomes: Outcomes, frozen: FrozenOutcomes): void {
+  outcomes.expect(frozen.map((entries) => entries.length / OUTCOME_BYTES))
+  for (const [i, entries] of frozen.entries()) outcomes.load(i, entries)
+}
 
 test('every outcome is found again while the table grows, and after a snapshot at any moment', (t) => {
   const r = random(11)
@@ -27,7 +34,7 @@ test('every outcome is found again while the table grows, and after a snapshot a
     if (i % 1111 === 0) {
       const frozen = outcomes.freeze().map((entries) => Buffer.from(entries))
       outcomes = new Outcomes(100_000)
-      outcomes.restore(frozen)
+      restore(outcomes, frozen)
       t.is(outcomes.size, known.size)
     }
   }
@@ -43,7 +50,7 @@ test('between half of the limit and the limit is remembered, the newest, also th
     if (i % 1234 === 0) {
       const frozen = outcomes.freeze().map((entries) => Buffer.from(entries))
       outcomes = new Outcomes(5000)
-      outcomes.restore(frozen)
+      restore(outcomes, frozen)
     }
     if (i >= 2500 && i % 100 === 0) {
       t.true(outcomes.size >= 2500 && outcomes.size <= 5000)
@@ -88,7 +95,7 @@ test('two gateways chose one id: each transaction has its own outcome, also afte
     t.is(outcomes.get(`10.0.0.2:8092:${id}`), 0)
     const frozen = outcomes.freeze().map((entries) => Buffer.from(entries))
     outcomes = new Outcomes(1000)
-    outcomes.restore(frozen)
+    restore(outcomes, frozen)
   }
 })
 
@@ -102,7 +109,10 @@ test('addresses that cannot be told apart: nobody gets the outcome of another, a
   outcomes.add(twin, GlobalStatus.Rollbacked)
   t.deepEqual(frozen, before)
   const restored = new Outcomes(1000)
-  restored.restore(outcomes.freeze().map((entries) => Buffer.from(entries)))
+  restore(
+    restored,
+    outcomes.freeze().map((entries) => Buffer.from(entries))
+  )
   for (const known of [outcomes, restored]) {
     t.is(known.get('10.0.0.1:8091:4711'), GlobalStatus.Finished)
     t.is(known.get(twin), GlobalStatus.Finished)
@@ -111,7 +121,7 @@ test('addresses that cannot be told apart: nobody gets the outcome of another, a
 
 test('outcomes of the version before are known under any address, and new ones beside them under their own', (t) => {
   const outcomes = new Outcomes(1000)
-  outcomes.restore([unnamed([4711n, 9], [9223372036854775807n, 11])])
+  restore(outcomes, [unnamed([4711n, 9], [9223372036854775807n, 11])])
   t.is(outcomes.get('10.0.0.1:8091:4711'), 9)
   t.is(outcomes.get('10.0.0.2:8091:9223372036854775807'), 11)
   outcomes.add('10.0.0.3:8091:4711', 13)

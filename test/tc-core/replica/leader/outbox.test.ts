@@ -5,7 +5,6 @@ import {
   BranchRemoved,
   type Effect,
   RowsUnlocked,
-  readEffects,
   SessionEnded,
   StatusChanged
 } from '../../../../tc-core/core/model/effects.ts'
@@ -15,6 +14,7 @@ import { Outputs } from '../../../../tc-core/core/step/outputs.ts'
 import { type Batch, Outbox, type Parcel } from '../../../../tc-core/replica/leader/outbox.ts'
 import { GlobalStatus } from '../../../../tc-core/wire/messages/codes.ts'
 import { longTest } from '../../../support/long-test.ts'
+import { readEffects } from '../../../support/state.ts'
 
 const XID = '127.0.0.1:8091:1'
 

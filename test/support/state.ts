@@ -1,0 +1,17 @@
+// Reads a whole snapshot or record at once. The product does so piece by piece.
+import { Reader } from '../../tc-core/base/bytes.ts'
+import { type Effect, readEffect } from '../../tc-core/core/model/effects.ts'
+import { Restoration } from '../../tc-core/core/snapshot/restoration.ts'
+import type { State } from '../../tc-core/core/state/state.ts'
+
+/** Fills an empty state from the chunks of a snapshot. */
+export function restore(state: State, chunks: Iterable<Buffer>): void {
+  const restoration = new Restoration(state)
+  for (const chunk of chunks) restoration.take(chunk)
+  restoration.end()
+}
+
+/** Reads the effects of a record in order. */
+export function readEffects(payload: Buffer, take: (effect: Effect) => void): void {
+  for (const r = new Reader(payload); r.left > 0; ) take(readEffect(r))
+}
