@@ -10,6 +10,9 @@ export interface Dialect {
   readonly shortMsg: boolean
 }
 
+/** The encoding of everything that we store or send between our own processes. It must never change. */
+export const OWN_DIALECT: Dialect = { version: 1, shortMsg: false }
+
 export interface Field<T> {
   /** The value of a field that is not given, or that is absent because of `when`. */
   readonly initial: T

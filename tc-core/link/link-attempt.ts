@@ -57,12 +57,12 @@ const UP_MS = 1_500
 
 export class Attempt {
   readonly relay: string | undefined
+  readonly connection: LinkConnection
   isUp = false
   readonly #identity: LinkIdentity
   readonly #node: string | undefined
   readonly #handler: AttemptHandler
   readonly #key: LinkKey
-  readonly #connection: LinkConnection
   #hello: MessageOf<typeof Hello> | null = null
 
   constructor({ identity, runtime, address, link, node, relay }: AttemptOptions, handler: AttemptHandler) {
@@ -95,15 +95,15 @@ export class Attempt {
         handler.closed(reason)
       }
     }
-    this.#connection = new LinkConnection(stream, runtime, linkHandler, identity.protocol)
-    if (relay !== undefined) this.#connection.send({ type: Relay.code, link })
+    this.connection = new LinkConnection(stream, runtime, linkHandler, identity.protocol)
+    if (relay !== undefined) this.connection.send({ type: Relay.code, link })
     if (node === undefined) this.#sendHello()
   }
 
   #sendHello(): void {
     const { role, cluster, name, writer, protocol } = this.#identity
     const { challenge } = this.#key
-    this.#connection.sendHello({ protocol: protocol.inUse, role, cluster, name, writer, challenge })
+    this.connection.sendHello({ protocol: protocol.inUse, role, cluster, name, writer, challenge })
   }
 
   #receiveHello(hello: MessageOf<typeof Hello>): void {
@@ -117,7 +117,7 @@ export class Attempt {
     }
     const refusal =
       protocol.refusal(hello.protocol) ??
-      protocol.refusalOfOther(this.#connection.supports) ??
+      protocol.refusalOfOther(this.connection.supports) ??
       this.#key.receiveChallenge(hello.challenge)
     if (refusal !== null) return this.#reject(refusal)
     this.#hello = hello
@@ -127,7 +127,7 @@ export class Attempt {
   #receiveProof(mac: Buffer): void {
     const isRight = this.#key.verify(mac)
     // Also if it is wrong: then the other side learns why there is no link.
-    this.#connection.send({ type: Proof.code, mac: this.#key.proof })
+    this.connection.send({ type: Proof.code, mac: this.#key.proof })
     if (!this.#hello || !isRight) return this.#reject(WRONG_KEY)
     this.#markUp(this.#hello)
   }
@@ -139,35 +139,7 @@ export class Attempt {
 
   #reject(reason: string): void {
     this.#hello = null
-    this.#connection.close(reason)
+    this.connection.close(reason)
     this.#handler.foreign(reason)
-  }
-
-  /** Nothing has arrived for longer than a healthy node stays silent. */
-  get isQuiet(): boolean {
-    return this.#connection.isQuiet
-  }
-
-  /** The newest protocol that the other side supports. */
-  get supports(): number {
-    return this.#connection.supports
-  }
-
-  get unsent(): number {
-    return this.#connection.unsent
-  }
-
-  /** Time since the last data from the other side (ms). */
-  get silence(): number {
-    return this.#connection.silence
-  }
-
-  /** @param canWait the frame is not urgent and may be sent together with later ones */
-  send(frame: LinkFrame, canWait = false): void {
-    this.#connection.send(frame, canWait)
-  }
-
-  close(reason: string): void {
-    this.#connection.close(reason)
   }
 }

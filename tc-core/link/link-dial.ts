@@ -68,22 +68,22 @@ export class DialledLink {
 
   /** Time since the last data from the other side (ms); Infinity while the link is down. */
   get silence(): number {
-    return this.#up ? this.#attempt!.silence : Number.POSITIVE_INFINITY
+    return this.#up ? this.#attempt!.connection.silence : Number.POSITIVE_INFINITY
   }
 
   /** The newest protocol that the other side supports; 0 while the link is down. */
   get supports(): number {
-    return this.#up ? this.#attempt!.supports : 0
+    return this.#up ? this.#attempt!.connection.supports : 0
   }
 
   /** Bytes that the other side has not accepted yet. */
   get unsent(): number {
-    return this.#attempt?.unsent ?? 0
+    return this.#attempt?.connection.unsent ?? 0
   }
 
   /** The link is up, but nothing arrives. */
   get isQuiet(): boolean {
-    return this.#up && this.#attempt!.isQuiet
+    return this.#up && this.#attempt!.connection.isQuiet
   }
 
   /** `host:port` of the relay; undefined if the link is direct or down. */
@@ -146,13 +146,13 @@ export class DialledLink {
   #switchTo(other: Attempt): boolean {
     const former = this.#attempt!
     this.#alternative = null
-    if (other.relay !== undefined && !former.isQuiet) {
-      other.close('the direct connection works again')
+    if (other.relay !== undefined && !former.connection.isQuiet) {
+      other.connection.close('the direct connection works again')
       return false
     }
     this.#attempt = other
     const reason = other.relay === undefined ? 'it can be reached directly' : 'nothing arrives, and a relay works'
-    former.close(reason)
+    former.connection.close(reason)
     this.#markDown(reason)
     return true
   }
@@ -171,14 +171,14 @@ export class DialledLink {
 
   /** @param canWait the frame is not urgent and may be sent together with later ones */
   send(frame: LinkFrame, canWait = false): void {
-    if (this.#up) this.#attempt!.send(frame, canWait)
+    if (this.#up) this.#attempt!.connection.send(frame, canWait)
   }
 
   #attemptClosed(attempt: Attempt, reason: string): void {
     if (attempt === this.#alternative) this.#alternative = null
     if (attempt !== this.#attempt) return
     const wasUp = this.#up
-    this.#useRelayNext = wasUp ? attempt.isQuiet : !this.#useRelayNext
+    this.#useRelayNext = wasUp ? attempt.connection.isQuiet : !this.#useRelayNext
     this.#timer?.()
     // The alternative attempt may be up in a moment, so wait for it before dialling again.
     this.#attempt = this.#alternative
@@ -198,7 +198,7 @@ export class DialledLink {
   close(): void {
     this.#closing = true
     this.#timer?.()
-    this.#alternative?.close('this side stops')
-    this.#attempt?.close('this side stops')
+    this.#alternative?.connection.close('this side stops')
+    this.#attempt?.connection.close('this side stops')
   }
 }

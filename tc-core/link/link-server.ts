@@ -1,15 +1,16 @@
 // The listening end of links: accepts connections from gateways and other nodes, and requires a hello first. A gateway that cannot reach another node
 // directly may ask this node to relay the connection.
+
 import type { AddressInfo } from 'node:net'
 import { formatAddress, parseAddress } from '../base/address.ts'
 import { type Audit, NO_AUDIT } from '../base/audit.ts'
 import { type Logger, RateLimited } from '../base/logger.ts'
 import type { ByteServer, ByteStream, Runtime } from '../base/runtime.ts'
 import type { MessageOf } from '../base/schema.ts'
+import type { LinkIdentity } from './link-attempt.ts'
 import { CLOSED_BY_OTHER, LinkConnection, type LinkHandler } from './link-connection.ts'
 import { Hello, type LinkFrame, LinkRole, Proof, Relay } from './link-frames.ts'
 import { LinkKey, WRONG_KEY } from './link-key.ts'
-import type { Protocol } from './protocol.ts'
 
 /** Handles a link after its hello. */
 export interface LinkEnd {
@@ -17,15 +18,9 @@ export interface LinkEnd {
   closed(): void
 }
 
-export interface LinkServerOptions {
-  readonly cluster: string
-  readonly name: string
-  readonly writer: bigint
+export interface LinkServerOptions extends Omit<LinkIdentity, 'role'> {
   /** The cluster key; empty: links need none. */
   readonly key: string
-  /** Another key that is accepted too; empty or undefined if there is none. */
-  readonly acceptedKey?: string
-  readonly protocol: Protocol
   readonly logger: Logger
   /** Default: refusals are only logged. */
   readonly audit?: Audit | undefined

@@ -3,11 +3,12 @@
 import { lazy } from '../base/lazy.ts'
 import type { Clock } from '../base/runtime.ts'
 import type { GroupLog } from '../cluster/metadata/group-log.ts'
+import { openTransactions } from '../core/inspect/open-transactions.ts'
 import type { GroupAnswer, GroupChange, GroupRecord, OpenInFragment } from '../link/group-state.ts'
+import { expectedWait } from '../link/group-state.ts'
 import type { Replica } from '../replica/replica.ts'
 import { Abandoned } from '../replication/slot.ts'
 import type { Storage, StorageError } from '../storage/common/port.ts'
-import { openInFragments } from './open-transactions.ts'
 
 const groupLog = lazy<typeof import('../cluster/metadata/group-log.ts')>(
   import.meta,
@@ -67,4 +68,38 @@ export class GroupKeeper implements GroupRecord {
   openTransactions(groups: readonly string[]): Promise<OpenInFragment[]> {
     return openInFragments(this.#options.replicas(), groups, this.#options.clock)
   }
+}
+
+/** Transactions that are named, for people. */
+const MAX_NAMED = 5
+
+/** Leaves out fragments that are not led here, or no longer. */
+async function openInFragments(
+  replicas: Iterable<readonly [fragment: number, replica: Replica]>,
+  groups: readonly string[],
+  clock: Clock
+): Promise<OpenInFragment[]> {
+  const found: OpenInFragment[] = []
+  for (const [fragment, replica] of replicas) {
+    const { led } = replica
+    if (!led) continue
+    let open = 0
+    let oldest = 0
+    let wait = 0
+    const xids: string[] = []
+    for (const session of openTransactions(led.state, new Set(groups))) {
+      if (!session) {
+        await clock.sleep(0)
+        continue
+      }
+      open++
+      const now = clock.now()
+      const age = now - session.beginTime
+      oldest = Math.max(oldest, age)
+      wait = Math.max(wait, expectedWait(age, session.deadline - now))
+      if (xids.length < MAX_NAMED) xids.push(session.xid)
+    }
+    if (replica.led?.state === led.state) found.push({ fragment, term: led.term, open, oldest, wait, xids })
+  }
+  return found
 }

@@ -12,7 +12,7 @@ import { fragmentIn } from '../wire/xid.ts'
 export const MAX_STRAYS = 10_000
 export const MAX_STRAY_BYTES = 16 * 1024 * 1024
 /** How long they wait for it (ms). */
-export const READING_MS = 2_000
+const READING_MS = 2_000
 
 /** Their bodies begin with the type, the length of the XID, and the XID. */
 const WITH_XID: ReadonlySet<number> = new Set(

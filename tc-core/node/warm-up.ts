@@ -3,6 +3,7 @@
 // memory.
 
 import { Reader, Writer } from '../base/bytes.ts'
+import { OWN_DIALECT } from '../base/fields.ts'
 import type { Logger } from '../base/logger.ts'
 import type { AnyMessage, MessageOf } from '../base/schema.ts'
 import type { Client, LinkRequest } from '../link/contract.ts'
@@ -27,7 +28,6 @@ const TOGETHER = 16
 const ROUNDS = 24
 const STOP_MS = 1_000
 
-const DIALECT = { version: 1, shortMsg: false } as const
 const NAME = 'warm-up'
 const CLIENT: Client = {
   applicationId: NAME,
@@ -86,12 +86,12 @@ async function transaction(
 /** Resolves with the answer that a gateway would get. */
 function send(node: SingleNode, message: AnyMessage, n: number): Promise<AnyMessage> {
   const w = new Writer(256)
-  writeBody(w, message, DIALECT)
+  writeBody(w, message, OWN_DIALECT)
   return new Promise((resolve, reject) => {
     const request: LinkRequest = {
       client: CLIENT,
       fragment: 0,
-      dialect: DIALECT,
+      dialect: OWN_DIALECT,
       codec: 1,
       bytes: w.bytes,
       start: 0,
@@ -101,7 +101,7 @@ function send(node: SingleNode, message: AnyMessage, n: number): Promise<AnyMess
       isRetry: false,
       waited: 0,
       keep: () => {},
-      answer: (body) => resolve(readBody(new Reader(body), DIALECT)),
+      answer: (body) => resolve(readBody(new Reader(body), OWN_DIALECT)),
       refuse: (reason) => reject(new Error(reason))
     }
     node.request(request)

@@ -98,8 +98,23 @@ export interface LogContext extends LogAccess {
 /** The position before the first record. */
 export function startPosition(): Position {
   return {
-    ...{ index: 0, last: null, term: 0, manifest: 0, snapshot: 0, records: 0, bytes: 0, trimmed: 0, leads: [] },
-    ...{ batch: MAX_BATCH, chunks: 0, base: 0, bases: [], from: 0, barriers: [], deleted: new Map(), swept: null },
+    index: 0,
+    last: null,
+    term: 0,
+    manifest: 0,
+    snapshot: 0,
+    records: 0,
+    bytes: 0,
+    trimmed: 0,
+    leads: [],
+    batch: MAX_BATCH,
+    chunks: 0,
+    base: 0,
+    bases: [],
+    from: 0,
+    barriers: [],
+    deleted: new Map(),
+    swept: null,
     dropped: { index: 0, term: 0 },
     mayHaveRetried: false
   }

@@ -1,8 +1,9 @@
 // Checks what the automation of the nodes proposes, at the moment when it does: a node that lives must not be replaced. Also plants bugs in its rules.
+
+import { automationRules } from '../../tc-core/cluster/automation/automation.ts'
 import { Balance } from '../../tc-core/cluster/automation/balance.ts'
 import { Growth } from '../../tc-core/cluster/automation/growth.ts'
 import type { AutomationRule, Proposal, Sample } from '../../tc-core/cluster/automation/rule.ts'
-import { automationRules } from '../../tc-core/cluster/automation/rules.ts'
 import { CRASH_LOOP } from '../../tc-core/cluster/metadata/crashes.ts'
 import { StoreHeartbeat } from '../../tc-core/cluster/peers/store-heartbeat.ts'
 import { Breach } from '../tc-core/core/judge.ts'

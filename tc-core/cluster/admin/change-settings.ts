@@ -6,8 +6,7 @@ import { type ClusterEffect, type ClusterState, SettingChanged } from '../metada
 import { effectiveSettings, type PlacementRules, placementChanges } from '../metadata/placement.ts'
 import { withEvent } from '../metadata/with-event.ts'
 import type { NodeParts } from '../peers/node-parts.ts'
-import { changeInTime } from './change-in-time.ts'
-import { NOT_A_MEMBER, notNow, type Refused } from './refused.ts'
+import { changeInTime, NOT_A_MEMBER, notNow, type Refused } from './refused.ts'
 
 export interface SettingChange {
   readonly name: SettingName

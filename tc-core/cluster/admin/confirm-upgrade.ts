@@ -7,8 +7,7 @@ import { placementChanges, recordSettings } from '../metadata/placement.ts'
 import { withEvent } from '../metadata/with-event.ts'
 import type { GatewayLink } from '../peers/gateway-link.ts'
 import type { NodeParts } from '../peers/node-parts.ts'
-import { changeInTime } from './change-in-time.ts'
-import { NOT_A_MEMBER, notNow, type Refused } from './refused.ts'
+import { changeInTime, NOT_A_MEMBER, notNow, type Refused } from './refused.ts'
 
 export interface UpgradeOptions extends NodeParts {
   readonly protocol: Protocol

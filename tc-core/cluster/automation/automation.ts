@@ -9,9 +9,11 @@ import { Abandoned } from '../../replication/slot.ts'
 import { settingsOf } from '../metadata/cluster-settings.ts'
 import { type ClusterEffect, EventNoted } from '../metadata/cluster-state.ts'
 import type { NodeParts } from '../peers/node-parts.ts'
+import { Balance } from './balance.ts'
 import type { FragmentCounters } from './counters.ts'
+import { Growth } from './growth.ts'
+import { Repair } from './repair.ts'
 import type { AutomationRule, Proposal, Sample } from './rule.ts'
-import { automationRules } from './rules.ts'
 import { Silence } from './silence.ts'
 
 /** A change that could not be written for this long is decided anew (ms). */
@@ -164,4 +166,9 @@ export class Automation {
     const { name, runtime } = this.#options
     return [...effects, { type: EventNoted.code, at: runtime.now(), by: `node ${name}`, ...event }]
   }
+}
+
+/** All rules, in the order in which they are asked. A rule remembers what it has observed, so each node has its own. */
+export function automationRules(): readonly AutomationRule[] {
+  return [new Repair(), new Growth(), new Balance()]
 }

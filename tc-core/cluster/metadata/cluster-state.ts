@@ -1,6 +1,7 @@
 // The cluster's data as a state machine: its members, its fragments, and the placement of each fragment.
+
 import { Reader, type Writer } from '../../base/bytes.ts'
-import { bool8, type Dialect, str16, u8, u16, u53 } from '../../base/fields.ts'
+import { bool8, OWN_DIALECT, str16, u8, u16, u53 } from '../../base/fields.ts'
 import { type MessageOf, Registry, readFields, schema, writeFields } from '../../base/schema.ts'
 import type { InitialLayout } from '../../link/lock-homes.ts'
 import { NEWEST_PROTOCOL, OLDEST_PROTOCOL } from '../../link/protocol.ts'
@@ -68,8 +69,6 @@ const effects = new Registry([
   EventNoted
 ])
 export type ClusterEffect = MessageOf<(typeof effects.schemas)[number]>
-
-const DIALECT: Dialect = { version: 1, shortMsg: false }
 
 export interface Member {
   readonly name: string
@@ -193,7 +192,7 @@ export function initialLayout({ fragments, lockParts }: InitialLayout, newest = 
 export function writeClusterEffects(w: Writer, list: readonly ClusterEffect[]): void {
   for (const effect of list) {
     w.u8(effect.type)
-    writeFields(effects.find(effect.type)!, w, effect, DIALECT)
+    writeFields(effects.find(effect.type)!, w, effect, OWN_DIALECT)
   }
 }
 
@@ -204,6 +203,6 @@ export function readClusterEffects(payload: Buffer, take: (effect: ClusterEffect
     const code = r.u8()
     const t = effects.find(code)
     if (!t) throw new Error(`meta effect ${code} is not known to this version`)
-    take(readFields(t, r, DIALECT) as ClusterEffect)
+    take(readFields(t, r, OWN_DIALECT) as ClusterEffect)
   }
 }

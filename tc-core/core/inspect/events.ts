@@ -1,10 +1,11 @@
 // What happened to a transaction, in the order of time. Made from the leader's notes and the times at the branches.
+
 import type { TransactionEvent } from '../../link/operator.ts'
 import { GlobalStatus, statusName } from '../../wire/messages/codes.ts'
 import type { Branch, Call, Session } from '../model/global-session.ts'
 import type { Note } from '../model/notes.ts'
 import { outcomeOf } from '../step/branches.ts'
-import { DONE } from '../step/direction.ts'
+import { DECISIONS, DONE } from '../step/direction.ts'
 import { branchStatusName, cut } from '../step/texts.ts'
 import type { LeaderView } from './leader-view.ts'
 import type { End } from './summary.ts'
@@ -68,13 +69,6 @@ function decisionTime({ notes, status, previousStatus }: Session, end: End | nul
   // It was decided and ended in one step.
   return end && (previousStatus || status) === GlobalStatus.Begin ? end.at : 0
 }
-
-const DECISIONS: ReadonlySet<number> = new Set([
-  GlobalStatus.Committing,
-  GlobalStatus.AsyncCommitting,
-  GlobalStatus.Rollbacking,
-  GlobalStatus.TimeoutRollbacking
-])
 
 /** The status that the decision led to, as far as later ones show it. */
 function decisionStatus({ status, notes }: Session, end: End | null): number {

@@ -1,7 +1,8 @@
 // Effects are what the log holds. A fragment's state is its effects applied in order, and nothing else changes it.
 // Each effect has a schema, as messages have. Codes never change. The first field is always the XID.
+
 import type { Reader, Writer } from '../../base/bytes.ts'
-import { bool8, type Dialect, i32, i64, str32, text16, u8, u16, u53 } from '../../base/fields.ts'
+import { bool8, i32, i64, OWN_DIALECT, str32, text16, u8, u16, u53 } from '../../base/fields.ts'
 import {
   type MessageOf,
   Registry,
@@ -161,11 +162,9 @@ export function canSplitBetween(first: Effect, second: Effect): boolean {
   return first.type !== SessionNoted.code && !TOGETHER.has(pair(first.type, second.type))
 }
 
-const DIALECT: Dialect = { version: 1, shortMsg: false }
-
 export function writeEffect(w: Writer, effect: Effect): void {
   w.u8(effect.type)
-  writeFields(effects.find(effect.type)!, w, effect, DIALECT)
+  writeFields(effects.find(effect.type)!, w, effect, OWN_DIALECT)
 }
 
 /** Throws on an unknown effect, which a newer version wrote: skipping it would let the replicas diverge. */
@@ -177,7 +176,7 @@ function readSchema(r: Reader): Schema {
 }
 
 export function readEffect(r: Reader): Effect {
-  return readFields(readSchema(r), r, DIALECT) as Effect
+  return readFields(readSchema(r), r, OWN_DIALECT) as Effect
 }
 
 export function skipEffect(r: Reader): void {

@@ -210,20 +210,7 @@ export class Session implements Timed {
   /** Branches by idempotency key, if there are too many to search. */
   #byRequest: Map<bigint, Branch> | null = null
 
-  constructor(
-    begun: Pick<
-      Session,
-      | 'xid'
-      | 'applicationId'
-      | 'transactionServiceGroup'
-      | 'transactionName'
-      | 'timeout'
-      | 'beginTime'
-      | 'idempotencyKey'
-    >,
-    sequence: number,
-    texts: Pick<StringPool, 'intern'>
-  ) {
+  constructor(begun: BeginFields, sequence: number, texts: Pick<StringPool, 'intern'>) {
     this.xid = begun.xid
     this.applicationId = texts.intern(begun.applicationId)
     this.transactionServiceGroup = texts.intern(begun.transactionServiceGroup)
@@ -331,3 +318,9 @@ export class Session implements Timed {
 export function canCommitAsync(branch: Branch): boolean {
   return branch.branchType === BranchType.AT || branch.status === BranchStatus.PhaseOne_Failed
 }
+
+/** What is fixed when a transaction begins. */
+export type BeginFields = Pick<
+  Session,
+  'xid' | 'applicationId' | 'transactionServiceGroup' | 'transactionName' | 'timeout' | 'beginTime' | 'idempotencyKey'
+>

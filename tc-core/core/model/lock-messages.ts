@@ -1,7 +1,8 @@
 // Messages between fragments about row locks. The owner is the fragment of a transaction, a home the fragment that guards a row.
 // Messages may be lost, late, repeated or out of order. Each stays true, or has fields that tell that it is outdated.
+
 import { Reader, type Writer } from '../../base/bytes.ts'
-import { bool8, type Dialect, type Field, i32, i64, str32, text16, u8, u16, u53 } from '../../base/fields.ts'
+import { bool8, type Field, i32, i64, OWN_DIALECT, str32, text16, u8, u16, u53 } from '../../base/fields.ts'
 import { type MessageOf, Registry, readFields, schema, skipFields, writeFields } from '../../base/schema.ts'
 
 /** Shared by all empty lists: most lists of a branch are empty, and they live as long as it does. */
@@ -125,16 +126,14 @@ export const homeMessages = new Registry([
 
 export type HomeMessage = MessageOf<(typeof homeMessages.schemas)[number]>
 
-const DIALECT: Dialect = { version: 1, shortMsg: false }
-
 export function writeHomeMessage(w: Writer, message: HomeMessage): void {
   w.u8(message.type)
-  writeFields(homeMessages.find(message.type)!, w, message, DIALECT)
+  writeFields(homeMessages.find(message.type)!, w, message, OWN_DIALECT)
 }
 
 /** Reads a message. Returns null if a newer version added this kind: that is as if the message were lost. */
 export function readHomeMessage(bytes: Buffer): HomeMessage | null {
   const r = new Reader(bytes)
   const t = homeMessages.find(r.u8())
-  return t ? (readFields(t, r, DIALECT) as HomeMessage) : null
+  return t ? (readFields(t, r, OWN_DIALECT) as HomeMessage) : null
 }

@@ -1,10 +1,9 @@
 // The format of a snapshot: a header, then parts. The first byte of each part tells its kind.
-import { type Dialect, i32, i64, str32, text16, u8, u16, u53 } from '../../base/fields.ts'
+import { i32, i64, str32, text16, u8, u16, u53 } from '../../base/fields.ts'
 import { schema } from '../../base/schema.ts'
 import { list, share } from './lock-messages.ts'
 
 export const FORMAT = 3
-export const DIALECT: Dialect = { version: 1, shortMsg: false }
 
 /** Earlier versions do not know notes and closures, so they can read the snapshot if there are none. */
 export const Part = { End: 0, Session: 1, Owner: 2, Outcomes: 3, Note: 4, Closure: 5 } as const

@@ -1,15 +1,16 @@
 // How a snapshot contains one session or one lock owner. Packed ones are kept in the same form.
+
 import type { Reader, Writer } from '../../base/bytes.ts'
+import { OWN_DIALECT } from '../../base/fields.ts'
 import { CHUNK_BYTES } from '../../base/limits.ts'
 import { readFields, writeFields } from '../../base/schema.ts'
 import { SessionNoted } from './effects.ts'
-import { branchOf, Session } from './global-session.ts'
+import { type BeginFields, branchOf, Session } from './global-session.ts'
 import type { Row } from './lock-key.ts'
 import type { Owner } from './lock-owner.ts'
 import {
   BranchFields,
   DebtFields,
-  DIALECT,
   HoldingFields,
   MAX_HOLDINGS,
   OwnerFields,
@@ -20,22 +21,8 @@ import {
 import type { StringPool } from './string-pool.ts'
 
 /** The fields of a session that a snapshot needs. */
-export type SessionImage = Pick<
-  Session,
-  | 'xid'
-  | 'applicationId'
-  | 'transactionServiceGroup'
-  | 'transactionName'
-  | 'timeout'
-  | 'beginTime'
-  | 'idempotencyKey'
-  | 'status'
-  | 'origin'
-  | 'branches'
-  | 'debts'
-  | 'logged'
-  | 'sequence'
->
+export type SessionImage = BeginFields &
+  Pick<Session, 'status' | 'origin' | 'branches' | 'debts' | 'logged' | 'sequence'>
 
 /** The fields of an owner that a snapshot needs. */
 export type OwnerImage = Pick<Owner, 'xid' | 'fragment' | 'holdings' | 'rollbacking' | 'sequence'>
@@ -45,32 +32,32 @@ export function* writeSession(w: Writer, session: SessionImage, chunkBytes = CHU
   const { branches, debts, logged } = session
   const isLarge = sessionSize(session, chunkBytes) > chunkBytes
   w.u8(Part.Session)
-  writeFields(SessionFields, w, session as never, DIALECT)
+  writeFields(SessionFields, w, session as never, OWN_DIALECT)
   w.i32(branches.length)
   for (const branch of branches) {
-    writeFields(BranchFields, w, branch as never, DIALECT)
+    writeFields(BranchFields, w, branch as never, OWN_DIALECT)
     if (isLarge && w.pos >= chunkBytes) yield
   }
   w.i32(debts.length)
   for (const debt of debts) {
-    writeFields(DebtFields, w, debt as never, DIALECT)
+    writeFields(DebtFields, w, debt as never, OWN_DIALECT)
     if (isLarge && w.pos >= chunkBytes) yield
   }
   for (const note of logged) {
     w.u8(Part.Note)
-    writeFields(SessionNoted, w, note, DIALECT)
+    writeFields(SessionNoted, w, note, OWN_DIALECT)
   }
 }
 
 /** Reads a session without debts and notes. The reader is at its beginning. */
 export function readSession(r: Reader, sequence: number, texts: StringPool): Session {
   r.u8()
-  const fields = readFields(SessionFields, r, DIALECT)
+  const fields = readFields(SessionFields, r, OWN_DIALECT)
   const session = new Session(fields, sequence, texts)
   session.status = fields.status
   session.origin = fields.origin
   for (let left = r.i32(); left > 0; left--) {
-    const branch = readFields(BranchFields, r, DIALECT)
+    const branch = readFields(BranchFields, r, OWN_DIALECT)
     session.add(branchOf(branch, branch.status, texts))
   }
   return session
@@ -86,11 +73,11 @@ export function* writeOwner(w: Writer, owner: OwnerImage, isOwn: boolean, chunkB
     if (i % MAX_HOLDINGS === 0) {
       w.u8(Part.Owner)
       const head = { xid, fragment, rollbacking, holdings: Math.min(holdings.length - i, MAX_HOLDINGS) }
-      writeFields(OwnerFields, w, head as never, DIALECT)
+      writeFields(OwnerFields, w, head as never, OWN_DIALECT)
     }
-    writeFields(HoldingFields, w, { branchId, resourceId, rows: rows.length } as never, DIALECT)
+    writeFields(HoldingFields, w, { branchId, resourceId, rows: rows.length } as never, OWN_DIALECT)
     for (const row of rows) {
-      writeFields(RowFields, w, row as never, DIALECT)
+      writeFields(RowFields, w, row as never, OWN_DIALECT)
       if (isLarge && w.pos >= chunkBytes) yield
     }
   }
@@ -99,7 +86,7 @@ export function* writeOwner(w: Writer, owner: OwnerImage, isOwn: boolean, chunkB
 /** Reads an owner of one part. The reader is at its beginning. */
 export function readOwner(r: Reader, sequence: number, texts: StringPool): Owner {
   r.u8()
-  const { xid, fragment, rollbacking, holdings: count } = readFields(OwnerFields, r, DIALECT)
+  const { xid, fragment, rollbacking, holdings: count } = readFields(OwnerFields, r, OWN_DIALECT)
   const owner: Owner = {
     xid,
     fragment,
@@ -109,9 +96,9 @@ export function readOwner(r: Reader, sequence: number, texts: StringPool): Owner
     isIdle: false
   }
   owner.holdings = Array.from({ length: count }, () => {
-    const { branchId, resourceId, rows } = readFields(HoldingFields, r, DIALECT)
+    const { branchId, resourceId, rows } = readFields(HoldingFields, r, OWN_DIALECT)
     const readRow = (): Row => {
-      const { table, pk } = readFields(RowFields, r, DIALECT)
+      const { table, pk } = readFields(RowFields, r, OWN_DIALECT)
       return { table: texts.intern(table), pk }
     }
     return {

@@ -12,7 +12,7 @@ import { finishBranch, startPass } from '../transactions/phase-two.ts'
 import { isSaga } from '../transactions/saga.ts'
 import { rollBackUnasked } from '../transactions/tm.ts'
 import type { Change } from './plan.ts'
-import type { Refusal } from './refusal.ts'
+import type { Refusal } from './possible.ts'
 
 type Decide = (f: Context, session: Session, action: Action) => Change | Refusal
 

@@ -9,10 +9,10 @@ import type { Context } from '../step/context.ts'
 import { noteAction } from '../step/logged-notes.ts'
 import { DECIDE } from './actions.ts'
 import { planOf, refusedPlan } from './plan.ts'
+import type { Refusal } from './possible.ts'
 import { possibleActions } from './possible.ts'
 import { readOrder } from './read.ts'
 import { answerPlan, log } from './record.ts'
-import type { Refusal } from './refusal.ts'
 import { release } from './release.ts'
 
 export function operate(f: Context, request: Request, message: MessageOf<typeof Operate>): void {

@@ -10,7 +10,7 @@ import type { Context } from '../step/context.ts'
 import { decisionOf } from '../step/direction.ts'
 import { cut } from '../step/texts.ts'
 import { isSaga } from '../transactions/saga.ts'
-import type { Refusal } from './refusal.ts'
+import type { Refusal } from './possible.ts'
 import { rowsOf } from './rows.ts'
 
 /** What an action does to a transaction, and `carryOut` does it. */

@@ -1,6 +1,6 @@
 // Reads what an operator asks for. People and programs write it, so every field is checked.
 import { ACTIONS, type Action, type ActionName, type Actor, type RowName } from '../../link/operator.ts'
-import type { Refusal } from './refusal.ts'
+import type { Refusal } from './possible.ts'
 
 export interface Order {
   readonly action: Action

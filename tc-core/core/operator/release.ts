@@ -13,8 +13,8 @@ import type { Holding } from '../model/lock-owner.ts'
 import type { Context } from '../step/context.ts'
 import { describeAction, noteAction } from '../step/logged-notes.ts'
 import { modeName, refusedPlan } from './plan.ts'
+import type { Refusal } from './possible.ts'
 import { answerPlan, log } from './record.ts'
-import type { Refusal } from './refusal.ts'
 
 interface Release {
   readonly xid: string

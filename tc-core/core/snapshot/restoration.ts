@@ -1,5 +1,6 @@
 // Reads a state from the chunks of a snapshot, one after the other. Only one chunk need be in memory.
 import { Reader, ShortInput } from '../../base/bytes.ts'
+import { OWN_DIALECT } from '../../base/fields.ts'
 import { MAX_TEXT_BYTES } from '../../base/limits.ts'
 import { readFields } from '../../base/schema.ts'
 import { BeginsClosed, SessionNoted } from '../model/effects.ts'
@@ -8,7 +9,6 @@ import { type Row, rowName, rowsHere } from '../model/lock-key.ts'
 import {
   BranchFields,
   DebtFields,
-  DIALECT,
   FORMAT,
   HeaderFields,
   HoldingFields,
@@ -83,7 +83,7 @@ export class Restoration {
   }
 
   #header(): void {
-    const { format, lastBranch } = readFields(HeaderFields, this.#r, DIALECT)
+    const { format, lastBranch } = readFields(HeaderFields, this.#r, OWN_DIALECT)
     if (format !== FORMAT) throw new Error(`snapshot format ${format} is not known to this version`)
     this.#state.lastBranch = lastBranch
     this.#next = this.#part
@@ -95,7 +95,7 @@ export class Restoration {
     else if (part === Part.Owner) this.#owner()
     else if (part === Part.Outcomes) this.#outcomes()
     else if (part === Part.Note) this.#note()
-    else if (part === Part.Closure) this.#state.apply(readFields(BeginsClosed, this.#r, DIALECT))
+    else if (part === Part.Closure) this.#state.apply(readFields(BeginsClosed, this.#r, OWN_DIALECT))
     else if (part === Part.End) this.#isDone = true
     else throw new Error(`part ${part} of a snapshot is not known to this version`)
   }
@@ -103,7 +103,7 @@ export class Restoration {
   #session(): void {
     if (this.#adoption.session(this.#r)) return
     const { sessions, texts } = this.#state
-    const fields = readFields(SessionFields, this.#r, DIALECT)
+    const fields = readFields(SessionFields, this.#r, OWN_DIALECT)
     const branches = this.#r.i32()
     const session = new Session(fields, ++this.#state.lastSequence, texts)
     session.status = fields.status
@@ -112,7 +112,7 @@ export class Restoration {
     this.#times(
       branches,
       () => {
-        const fields = readFields(BranchFields, this.#r, DIALECT)
+        const fields = readFields(BranchFields, this.#r, OWN_DIALECT)
         sessions.addBranch(session, branchOf(fields, fields.status, texts))
       },
       () => this.#debts(session)
@@ -123,7 +123,7 @@ export class Restoration {
     this.#times(
       this.#r.i32(),
       () => {
-        const { branchId, home } = readFields(DebtFields, this.#r, DIALECT)
+        const { branchId, home } = readFields(DebtFields, this.#r, OWN_DIALECT)
         session.addDebt(branchId, home)
       },
       this.#part
@@ -131,14 +131,14 @@ export class Restoration {
   }
 
   #note(): void {
-    const note = readFields(SessionNoted, this.#r, DIALECT)
+    const note = readFields(SessionNoted, this.#r, OWN_DIALECT)
     const session = this.#state.sessions.get(note.xid)!
     session.logged = [...session.logged, note]
   }
 
   #owner(): void {
     if (this.#adoption.owner(this.#r, (fragment) => this.#isBranch(fragment))) return
-    const { xid: read, fragment, rollbacking, holdings } = readFields(OwnerFields, this.#r, DIALECT)
+    const { xid: read, fragment, rollbacking, holdings } = readFields(OwnerFields, this.#r, OWN_DIALECT)
     const { locks, sessions } = this.#state
     this.#adoption.continues = holdings === MAX_HOLDINGS
     // The session's own string, which is in memory anyway.
@@ -165,10 +165,10 @@ export class Restoration {
 
   #holding(xid: string, fragment: number): void {
     const after = this.#next
-    const { branchId, resourceId, rows: count } = readFields(HoldingFields, this.#r, DIALECT)
+    const { branchId, resourceId, rows: count } = readFields(HoldingFields, this.#r, OWN_DIALECT)
     const rows: Row[] = []
     const row = () => {
-      const { table, pk } = readFields(RowFields, this.#r, DIALECT)
+      const { table, pk } = readFields(RowFields, this.#r, OWN_DIALECT)
       rows.push({ table: this.#state.texts.intern(table), pk })
     }
     this.#times(count, row, () => {

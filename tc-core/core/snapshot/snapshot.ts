@@ -2,12 +2,13 @@
 // What has not been written is copied before it changes. The order is that of the log.
 import { createHash } from 'node:crypto'
 import { Writer } from '../../base/bytes.ts'
+import { OWN_DIALECT } from '../../base/fields.ts'
 import { CHUNK_BYTES } from '../../base/limits.ts'
 import { writeFields } from '../../base/schema.ts'
 import { BeginsClosed } from '../model/effects.ts'
 import type { Session } from '../model/global-session.ts'
 import type { Owner } from '../model/lock-owner.ts'
-import { DIALECT, FORMAT, HeaderFields, Part } from '../model/snapshot-format.ts'
+import { FORMAT, HeaderFields, Part } from '../model/snapshot-format.ts'
 import {
   type OwnerImage,
   ownerSize,
@@ -61,11 +62,16 @@ export class Snapshot implements SnapshotWatch {
     this.#owners = new Capture(state.locks.owners.line(), state.locks.lastSequence, copyOwner)
     this.#outcomes = state.outcomes.freeze()
     this.#items = state.sessions.size + state.locks.owners.size
-    writeFields(HeaderFields, this.#out, { type: 1, format: FORMAT, lastBranch: state.lastBranch } as never, DIALECT)
+    writeFields(
+      HeaderFields,
+      this.#out,
+      { type: 1, format: FORMAT, lastBranch: state.lastBranch } as never,
+      OWN_DIALECT
+    )
     const { decision, closed } = state.closure
     if (decision > 0) {
       this.#out.u8(Part.Closure)
-      writeFields(BeginsClosed, this.#out, { type: BeginsClosed.code, xid: '', decision, closed } as never, DIALECT)
+      writeFields(BeginsClosed, this.#out, { type: BeginsClosed.code, xid: '', decision, closed } as never, OWN_DIALECT)
     }
     state.watch = this
   }

@@ -26,6 +26,14 @@ const STOPPED: Readonly<Record<number, Direction | undefined>> = {
   [GlobalStatus.RollbackRetryTimeout]: 'rollback'
 }
 
+/** The statuses with which a transaction is decided. */
+export const DECISIONS: ReadonlySet<number> = new Set([
+  GlobalStatus.Committing,
+  GlobalStatus.AsyncCommitting,
+  GlobalStatus.Rollbacking,
+  GlobalStatus.TimeoutRollbacking
+])
+
 export const PAUSED = {
   commit: GlobalStatus.StopCommitOrCommitRetry,
   rollback: GlobalStatus.StopRollbackOrRollbackRetry

@@ -22,8 +22,15 @@ import { cut } from './texts.ts'
  * `attempts` counts how often phase two was tried without success until then.
  */
 const KINDS = [
-  ...['action', 'answer', 'no-answer', 'failed'],
-  ...['unknown', 'timeout', 'refused-commit', 'branch-failed', 'lock-conflict']
+  'action',
+  'answer',
+  'no-answer',
+  'failed',
+  'unknown',
+  'timeout',
+  'refused-commit',
+  'branch-failed',
+  'lock-conflict'
 ] as const satisfies readonly (Note['kind'] | Cause['kind'])[]
 const ROLLBACK: ActionName = 'rollback'
 type Kind = (typeof KINDS)[number]

@@ -7,6 +7,7 @@ import type { Session } from '../../core/model/global-session.ts'
 import type { Input } from '../../core/model/inputs.ts'
 import { type HomeMessage, homeMessages, LockRows } from '../../core/model/lock-messages.ts'
 import type { State } from '../../core/state/state.ts'
+import { DECISIONS } from '../../core/step/direction.ts'
 import type { Ended, Outputs } from '../../core/step/outputs.ts'
 import { XID_TAKEN } from '../../core/transactions/tm.ts'
 import type { BranchCall, LinkRequest } from '../../link/contract.ts'
@@ -374,14 +375,6 @@ export function logFields({ fragment, sessions }: State, xid: string, traced: bo
   const origin = sessions.get(xid)?.origin ?? ''
   return { xid, fragment, ...(traced && { trace_id: origin === '' ? traceIdOf(xid) : origin.slice(3, 35) }) }
 }
-
-/** The first of these statuses is the decision. */
-const DECISIONS: ReadonlySet<number> = new Set([
-  GlobalStatus.Committing,
-  GlobalStatus.AsyncCommitting,
-  GlobalStatus.Rollbacking,
-  GlobalStatus.TimeoutRollbacking
-])
 
 const TIMEOUTS: ReadonlySet<number> = new Set([
   GlobalStatus.TimeoutRollbacking,

@@ -1,14 +1,13 @@
 // Snapshots at the limits: the largest numbers and names, one huge transaction, and missing or surplus bytes.
 import test from 'ava'
 import { Writer } from '../../../../tc-core/base/bytes.ts'
-import { str16, str32 } from '../../../../tc-core/base/fields.ts'
+import { OWN_DIALECT, str16, str32 } from '../../../../tc-core/base/fields.ts'
 import { DEFAULT_LIMITS } from '../../../../tc-core/base/limits.ts'
 import { type Schema, writeFields } from '../../../../tc-core/base/schema.ts'
 import { BranchAdded, RowsLocked } from '../../../../tc-core/core/model/effects.ts'
 import type { Row } from '../../../../tc-core/core/model/lock-key.ts'
 import {
   BranchFields,
-  DIALECT,
   FORMAT,
   HeaderFields,
   HoldingFields,
@@ -60,7 +59,7 @@ longTest(
 /** Writes a snapshot as earlier versions did: holdings counted in 16 bits, and long table names cut. */
 function writtenBefore(state: State, tableOf = (row: Row) => row.table): Buffer {
   const w = new Writer()
-  const write = (t: Schema, fields: object) => writeFields(t, w, fields as never, DIALECT)
+  const write = (t: Schema, fields: object) => writeFields(t, w, fields as never, OWN_DIALECT)
   write(HeaderFields, { format: FORMAT, lastBranch: state.lastBranch })
   for (const session of state.sessions.values()) {
     w.u8(Part.Session)
@@ -75,8 +74,8 @@ function writtenBefore(state: State, tableOf = (row: Row) => row.table): Buffer 
     for (const { branchId, resourceId, rows } of holdings) {
       write(HoldingFields, { branchId, resourceId, rows: rows.length })
       for (const row of rows) {
-        str16.write(w, tableOf(row), DIALECT)
-        str32.write(w, row.pk, DIALECT)
+        str16.write(w, tableOf(row), OWN_DIALECT)
+        str32.write(w, row.pk, OWN_DIALECT)
       }
     }
   }
