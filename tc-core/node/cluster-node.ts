@@ -204,7 +204,7 @@ export class ClusterNode {
       logger,
       led: () => this.#replicas.all().flatMap(([, one]) => (one.role === 'leader' ? countersOf(one) : [])),
       busy: options.busy ?? (() => 0),
-      missing: () => this.#replicas.missing,
+      missing: () => this.#replicas.holders.missing,
       isUnreachable: () => this.#reachability.isUnreachable,
       announce: (frame) => {
         this.#peers.sendAll(frame)
@@ -481,7 +481,7 @@ export class ClusterNode {
       members,
       gateways: [...this.#gateways.all].map((gateway) => gateway.name),
       fragments: this.#replicas.health,
-      missingReplicas: this.#replicas.missing
+      missingReplicas: this.#replicas.holders.missing
     }
   }
 }

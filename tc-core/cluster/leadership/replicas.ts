@@ -8,22 +8,14 @@ import type { FragmentHealth } from '../../replica/common/fragment-health.ts'
 import { lacks } from '../../replica/follower/log-end.ts'
 import type { Replica } from '../../replica/replica.ts'
 import { memory } from '../../telemetry/memory.ts'
-import type { ClusterState } from '../metadata/cluster-state.ts'
-import { missingReplicas } from '../metadata/missing-replicas.ts'
-import { type PlacementRules, replicasIn } from '../metadata/placement.ts'
-import type { Peer, Peers } from '../peers/peers.ts'
+import type { Peer } from '../peers/peers.ts'
 import type { Reachability } from '../peers/reachability.ts'
-import type { StoreHeartbeat } from '../peers/store-heartbeat.ts'
 import { type ElectionView, inDoubt, shouldLead } from './election.ts'
+import { Holders, type HoldersOptions } from './holders.ts'
 import { RESERVATION_MS, ReplicaStatus, TROUBLE_MS } from './replica-status.ts'
 
-export interface ReplicasOptions {
-  readonly name: string
+export interface ReplicasOptions extends Omit<HoldersOptions, 'own'> {
   readonly clock: Clock
-  readonly cluster: ClusterState
-  readonly rules: PlacementRules
-  readonly peers: Peers
-  readonly heartbeats: StoreHeartbeat
   readonly reachability: Reachability
   /** How long the store has not answered this node (ms). */
   storeSilence(): number
@@ -37,14 +29,13 @@ const TRANSFER_MS = 1_000
 const MEET_MS = 1_000
 /** A claim that takes longer than this is considered stuck (ms). */
 const CLAIM_MS = 1_000
-/** A replica with at most this lag has caught up (records). Under load, thousands are written between two announcements of a position. */
-const MAX_LAG_RECORDS = 512
 /** The preferred leader must be connected and caught up for this long before it gets a fragment back (ms), so that a flapping node moves nothing. */
 const SETTLED_MS = 500
 /** Time between two fragments that a node gets back (ms): a new process is slow at first, and this way only one fragment's clients wait for it. */
 const RETURN_GAP_MS = 150
 
 export class Replicas {
+  readonly holders: Holders
   readonly #options: ReplicasOptions
   readonly #replicas = new Map<number, ReplicaStatus>()
   #reading: Promise<unknown> = Promise.resolve()
@@ -53,6 +44,7 @@ export class Replicas {
 
   constructor(options: ReplicasOptions) {
     this.#options = options
+    this.holders = new Holders({ ...options, own: (fragment) => this.get(fragment) })
   }
 
   /** Follows the fragments that were newly placed on this node. `decide` removes those that are no longer placed here. */
@@ -80,7 +72,9 @@ export class Replicas {
       status.ledIn = status.replica.term
       if (this.#isOutdated(fragment, status)) return
       // Keep the lead until another node has caught up.
-      const target = cluster.candidatesOf(fragment).find((node) => this.#hasCaughtUp(node, fragment, status))
+      const target = cluster
+        .candidatesOf(fragment)
+        .find((node) => this.holders.hasCaughtUp(node, fragment, status.replica))
       if (target !== undefined) await this.#transferLead(fragment, status, target)
       return
     }
@@ -95,38 +89,10 @@ export class Replicas {
   /** Whether the nodes of a fragment have caught up for a while, except those that have died. */
   #isFree(fragment: number, status: ReplicaStatus): boolean {
     const now = this.#options.clock.steady()
-    if (!this.#isHeldElsewhere(fragment)) status.freeSince = 0
+    if (!this.holders.isHeldElsewhere(fragment)) status.freeSince = 0
     else status.freeSince ||= now
     // A node that was paused may say what it had before, and then have to read the log again.
     return status.freeSince > 0 && now - status.freeSince >= SETTLED_MS
-  }
-
-  #isHeldElsewhere(fragment: number): boolean {
-    const { cluster, peers, heartbeats } = this.#options
-    const nodes = cluster.candidatesOf(fragment)
-    const holders = this.holders(fragment)
-    const isLost = (node: string) => peers.get(node)?.dead !== false || heartbeats.state(node) === 'still'
-    return nodes.some((node) => holders.includes(node)) && nodes.every((node) => holders.includes(node) || isLost(node))
-  }
-
-  /** The living nodes whose replica of a fragment has caught up. */
-  holders(fragment: number): string[] {
-    const { name, peers } = this.#options
-    const marks = new Map<string, number>()
-    const own = this.#replicas.get(fragment)?.replica
-    if (own?.role === 'follower' || own?.role === 'leader') marks.set(name, own.index)
-    for (const peer of peers.all) {
-      const mark = peer.alive ? peer.follows.get(fragment) : undefined
-      if (mark !== undefined) marks.set(peer.name, mark)
-    }
-    const end = Math.max(...marks.values())
-    return [...marks].flatMap(([node, mark]) => (end - mark <= MAX_LAG_RECORDS ? node : []))
-  }
-
-  /** The fragments of the whole cluster that have fewer replicas than they should, as this node sees it. */
-  get missing(): f.MissingReplicas[] {
-    const { cluster, rules } = this.#options
-    return missingReplicas(cluster, replicasIn(cluster, rules), (fragment) => this.holders(fragment))
   }
 
   request(request: LinkRequest): void {
@@ -337,7 +303,10 @@ export class Replicas {
     const { clock, cluster, peers } = this.#options
     const now = clock.steady()
     const [first = ''] = cluster.candidatesOf(fragment)
-    if (!this.#hasCaughtUp(first, fragment, status) || peers.get(first)!.lives.isCrashLoop(now, cluster.settings)) {
+    if (
+      !this.holders.hasCaughtUp(first, fragment, status.replica) ||
+      peers.get(first)!.lives.isCrashLoop(now, cluster.settings)
+    ) {
       status.returnableSince = 0
       return
     }
@@ -369,13 +338,6 @@ export class Replicas {
     let turn = 0
     for (let other = 0; other < fragment; other++) if (this.#options.cluster.candidatesOf(other)[0] === node) turn++
     return turn
-  }
-
-  /** Whether another node follows the fragment and has caught up with this one. */
-  #hasCaughtUp(node: string, fragment: number, status: ReplicaStatus): boolean {
-    const peer = this.#options.peers.get(node)
-    const mark = peer?.ready ? peer.follows.get(fragment) : undefined
-    return mark !== undefined && status.replica.index - mark <= MAX_LAG_RECORDS
   }
 
   /** The next node in order that is ready and follows the fragment; otherwise the next one that is ready. */

@@ -79,13 +79,15 @@ const integer = fc.integer({ min: -(2 ** 31), max: 2 ** 31 - 1 })
 const marks = fc.array(
   fc.record({ fragment: fc.nat(65535), mark: fc.nat(Number.MAX_SAFE_INTEGER) }, { noNullPrototype: true })
 )
+const count = fc.nat(Number.MAX_SAFE_INTEGER)
+const ends = fc.array(fc.record({ fragment: fc.nat(65535), index: count, term: count }, { noNullPrototype: true }))
 /** Values of a field, derived from its initial value and its range. */
 function valuesOf(name: string, initial: unknown): fc.Arbitrary<unknown> {
   if (typeof initial === 'string') return text
   if (typeof initial === 'boolean') return fc.boolean()
   if (typeof initial === 'bigint') return fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n })
   if (Buffer.isBuffer(initial)) return fc.uint8Array({ maxLength: 300 }).map((bytes) => Buffer.from(bytes))
-  if (Array.isArray(initial)) return marks
+  if (Array.isArray(initial)) return name === 'reached' ? ends : marks
   if (name === 'fullMemory')
     return fc.option(
       fc.record({ level: fc.nat(255), usedMiB: fc.nat(), limitMiB: fc.nat() }, { noNullPrototype: true })
