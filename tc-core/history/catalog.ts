@@ -29,7 +29,7 @@ export interface Catalog {
   readonly rows: readonly Row[]
   /** Numbers of segments that nobody needs any more and that are still to be deleted. */
   readonly dead: readonly number[]
-  /** Those that were deleted last. They are deleted once more, because a frozen process may have written one meanwhile. */
+  /** The segments that were deleted last. They are deleted once more, because a frozen process may have written one meanwhile. */
   readonly deleted: readonly number[]
   /** Below this number, no number is taken that has no segment, except a few that stay forever; see segments.ts. */
   readonly swept: number

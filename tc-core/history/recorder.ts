@@ -44,7 +44,7 @@ export type Log = Pick<LogContext, 'keys' | 'sleep' | 'abandoned'> & {
 
 export interface RecorderOptions {
   readonly log: Log
-  /** Own ones, so that the log does not wait for the history, nor a search for a write. */
+  /** Separate lanes, so that the log does not wait for the history, nor a search for a write. */
   readonly lanes: { readonly write: Lane; readonly read: Lane }
   readonly fragment: number
   readonly ended: EndedList

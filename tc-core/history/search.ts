@@ -26,7 +26,7 @@ export interface SearchOptions<T> {
   readonly rows: readonly Row[]
   /** The lines of segments; null for what is gone. */
   readonly read: (rows: readonly Row[]) => Promise<(Buffer | null)[]>
-  /** Those that fit and are not in any segment yet. */
+  /** Transactions that match the filter and are not in any segment yet. */
   readonly recent: readonly TransactionDetail[]
   /** What is kept of a transaction. */
   readonly view: (detail: TransactionDetail) => T

@@ -40,9 +40,9 @@ const FOLLOWED = 4
 export class HistorySettings {
   readonly slow: number
   readonly packer: Packer
-  /** Of the fragments that this process leads. */
+  /** Memory for ended transactions, shared by the fragments that this process leads. */
   readonly held: Held = { bytes: 0, max: MAX_HELD_BYTES }
-  /** Of each fragment that it follows. Not shared: what one fragment keeps must not cost another one its newest transactions. */
+  /** The same for each fragment that it follows. Not shared: what one fragment keeps must not cost another one its newest transactions. */
   followedBytes = 0
   /** For each kind. */
   bytes: readonly [number, number] = [0, 0]

@@ -22,7 +22,7 @@ const MAX_UNPACKED_BYTES = 8 * 1024 * 1024
 const SLICE = 32
 const SLICE_CHARACTERS = 64 * 1024
 
-/** Some lines. */
+/** A part of a segment: one line for each ended transaction. */
 interface Piece extends Pick<Row, 'count' | 'from' | 'to'> {
   readonly text: Buffer
 }

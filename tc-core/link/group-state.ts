@@ -53,7 +53,7 @@ export interface OpenInFragment {
   readonly oldest: number
   /** How long they will probably stay open (ms). */
   readonly wait: number
-  /** Some of them, for people. */
+  /** The XIDs of some open transactions, to show to operators. */
   readonly xids: readonly string[]
 }
 

@@ -200,7 +200,7 @@ export const Loads = schema(24, 'loads', { json: str32 })
 /** A fragment with too few replicas. */
 export interface MissingReplicas {
   readonly fragment: number
-  /** Those that have caught up, on nodes that live. */
+  /** The number of replicas that have caught up, on living nodes. */
   readonly has: number
   readonly wants: number
 }

@@ -52,7 +52,7 @@ export class Automation {
   /** When the last sample was due (ms). */
   #dueBefore = 0
   #counted: ReadonlyMap<number, number> = new Map()
-  /** Of the fragments that this node led at the last sample. */
+  /** The loads of the fragments that this node led at the last sample. */
   #loads: readonly FragmentLoad[] = []
   readonly #silence: Silence
   #askedAt = 0

@@ -23,7 +23,7 @@ const CALM = 0.5
 const REST = 10
 
 interface GrowthOptions {
-  /** Other than REST, for tests. */
+  /** Only for tests: replaces REST. */
   readonly rest?: number
 }
 

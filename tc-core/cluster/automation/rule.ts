@@ -10,7 +10,7 @@ export interface Sample {
   readonly now: number
   /** The members that this node does not hear, and for how long (ms). They may live. */
   readonly silent: ReadonlyMap<string, number>
-  /** Those that certainly give no sign of life, neither over a link nor in the store, and for how long (ms). */
+  /** The members that certainly give no sign of life, neither over a link nor in the store, and for how long (ms). */
   readonly lost: ReadonlyMap<string, number>
   /** The members that are in a crash loop. */
   readonly crashing?: readonly string[]

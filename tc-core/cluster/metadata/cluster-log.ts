@@ -75,7 +75,7 @@ export class ClusterLog {
     return this.#clusterId
   }
 
-  /** The same for people. */
+  /** The same id in the form that operators see. */
   get storeId(): string {
     return storeIdOf(this.#clusterId)
   }

@@ -83,7 +83,7 @@ function branchDetail(
   }
 }
 
-/** Some are missing if the branch failed in many ways. */
+/** The number of calls to the RM, from the notes. It is too low if the branch failed in many ways. */
 function callsOf({ notes }: Session, { branchId, call, until }: Branch): number {
   const own = notes?.list.filter((note) => note.branchId === branchId && isFailure(note) && wasCalled(note)) ?? []
   const failed = own.reduce((sum, { times }) => sum + times, 0)

@@ -42,7 +42,7 @@ const scratch = new Writer(2 * MAX_PACKED_BYTES)
 const reader = new Reader(Buffer.alloc(0))
 
 export abstract class PackedMap<T extends Packable> {
-  /** Those that were never packed are in order. */
+  /** The entries that are objects. Those that were never packed are in order. */
   readonly #awake = new SlotMap<string, T>()
   /** Objects that were packed before, by sequence. */
   readonly #woken = new Map<number, T>()

@@ -50,7 +50,7 @@ export interface Scanned {
 
 export class Backlog {
   readonly #r = new Reader(Buffer.alloc(0))
-  /** Those that may still be skipped, by a hash of the XID. */
+  /** The transactions that may still be skipped, by a hash of the XID. */
   readonly #open = new SlotMap<number, Transaction>()
 
   /** @param bytes the effects of the next record. Throws on an unknown one. */
@@ -136,7 +136,7 @@ function endOfXid(bytes: Buffer, start: number): number {
   return start + XID + ((bytes[start + 1]! << 8) | bytes[start + 2]!)
 }
 
-/** Of the last digits, in which XIDs differ. */
+/** A hash of an XID's last digits, in which XIDs differ. */
 function hashOf(bytes: Buffer, start: number): number {
   const end = endOfXid(bytes, start)
   let hash = 0

@@ -60,7 +60,7 @@ export class State {
   /** A snapshot is being read, so items are incomplete. */
   isIncomplete = false
 
-  /** Of the current round of packing. */
+  /** Whether the current round of packing has passed all sessions, and all owners. */
   #sessionsDone = false
   #ownersDone = false
 

@@ -1,5 +1,6 @@
 // Several gateways in front of two Java servers and our own nodes, under load, while transaction groups move to and fro. Gateways are killed, paused, started and
 // cut off from the record; messages are lost. Everything happens on virtual time and is chosen by a seed.
+
 import { GatewayGone, type GatewayPeer, MoveRefused, Mover } from '../../../gateway/migration/mover.ts'
 import { GroupLog } from '../../../tc-core/cluster/metadata/group-log.ts'
 import {
@@ -13,8 +14,9 @@ import {
   NODES
 } from '../../../tc-core/link/group-state.ts'
 import { StorageError } from '../../../tc-core/storage/common/port.ts'
-import { type MemoryData, openMemory } from '../../../tc-core/storage/memory.ts'
+import type { MemoryData } from '../../../tc-core/storage/memory.ts'
 import type { Machine } from '../../sim/machine.ts'
+import { openFaultyMemory } from '../../support/faulty-memory.ts'
 import { type Random, random } from '../../tc-core/core/random.ts'
 import { Client, type GatewayHost, World } from '../java/world.ts'
 import { Judge, Side } from './judge.ts'
@@ -169,7 +171,7 @@ export class MovingWorld {
 
   #record(machine: Machine, cut: { isCut: boolean }): GroupRecord {
     const r = this.#r
-    const storage = openMemory(this.#data, {
+    const storage = openFaultyMemory(this.#data, {
       delay: () => r.below(3),
       fate: () => (r.next() < 0.03 ? r.pick(['error-applied', 'error-lost', 'error-late'] as const) : 'ok'),
       lateness: () => r.below(500),

@@ -1,4 +1,5 @@
 // Runs the conformance suite on every engine, and on fakes that each break one guarantee, which the suite must detect.
+
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -7,12 +8,13 @@ import test from 'ava'
 import { type Lane, type Storage, StorageError } from '../../../tc-core/storage/common/port.ts'
 import { CHECKS, type Check } from '../../../tc-core/storage/conformance.ts'
 import { openLmdb } from '../../../tc-core/storage/lmdb/lmdb.ts'
-import { type Faults, MemoryData, openMemory } from '../../../tc-core/storage/memory.ts'
+import { MemoryData, openMemory } from '../../../tc-core/storage/memory.ts'
 import { openStorage } from '../../../tc-core/storage/open.ts'
 import { CallerSide, Kind, newShared, Outcome, ThreadSide } from '../../../tc-core/storage/sqlite/protocol.ts'
 import { openSqlite } from '../../../tc-core/storage/sqlite/sqlite.ts'
 import { damagesShared } from '../../../tc-core/storage/sqlite/version.ts'
 import { eventually } from '../../support/eventually.ts'
+import { type Faults, openFaultyMemory } from '../../support/faulty-memory.ts'
 import { longTest } from '../../support/long-test.ts'
 import { random } from '../core/random.ts'
 
@@ -67,7 +69,7 @@ const engines: Record<string, () => Storage | Promise<Storage>> = {
   sqlite: () => openSqlite(join(directory, 'sqlite')),
   lmdb: () => openLmdb(join(directory, 'db')),
   memory: () => openMemory(memory),
-  'memory with delays': () => openMemory(delayed, reordering(1))
+  'memory with delays': () => openFaultyMemory(delayed, reordering(1))
 }
 
 for (const [engine, open] of Object.entries(engines)) {
@@ -150,7 +152,7 @@ test('memory: each injected fault does what its name says', async (t) => {
   const data = new MemoryData()
   let fate: ReturnType<Faults['fate']> = 'ok'
   const late: (() => void)[] = []
-  const lane = openMemory(data, {
+  const lane = openFaultyMemory(data, {
     delay: () => 0,
     fate: () => fate,
     lateness: () => 1,

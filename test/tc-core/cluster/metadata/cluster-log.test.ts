@@ -1,4 +1,5 @@
 // The cluster log: nodes that join at the same time over a failing store end with the same state, and no join is lost or duplicated.
+
 import test from 'ava'
 import { Writer } from '../../../../tc-core/base/bytes.ts'
 import { ClusterLog } from '../../../../tc-core/cluster/metadata/cluster-log.ts'
@@ -8,8 +9,9 @@ import { Keys } from '../../../../tc-core/replication/keys.ts'
 import { encodeRecord, RecordKind } from '../../../../tc-core/replication/record.ts'
 import { Abandoned } from '../../../../tc-core/replication/slot.ts'
 import type { Lane, Storage, StorageError } from '../../../../tc-core/storage/common/port.ts'
-import { type Faults, MemoryData, openMemory } from '../../../../tc-core/storage/memory.ts'
+import { MemoryData, openMemory } from '../../../../tc-core/storage/memory.ts'
 import { eventually } from '../../../support/eventually.ts'
+import { type Faults, openFaultyMemory } from '../../../support/faulty-memory.ts'
 import { controlled } from '../../../support/storage.ts'
 import { type Random, random } from '../../core/random.ts'
 
@@ -60,7 +62,7 @@ function stateOf({ state: meta, version }: ClusterLog) {
 test('nodes that join at the same time over a failing store: one state, one version, and every join once', async (t) => {
   for (let seed = 0; seed < 60; seed++) {
     const r = random(seed)
-    const storage = openMemory(new MemoryData(), unreliable(r))
+    const storage = openFaultyMemory(new MemoryData(), unreliable(r))
     const names = ['n1', 'n2', 'n3', 'n4', 'n5']
     const logs = names.map((name) => metaLog(storage, name))
     await Promise.all(logs.map((log, i) => log.change((meta) => join(meta, member(names[i]!), rules))))
@@ -174,7 +176,7 @@ test('an effect of a newer version and a damaged record give clear errors, and n
 test('a store that does not answer is waited for and reported, and a process that stops gives up', async (t) => {
   const data = new MemoryData()
   const faults: Faults = { ...unreliable(random(1)), fate: () => 'error-lost' }
-  const broken = openMemory(data, faults)
+  const broken = openFaultyMemory(data, faults)
   const troubles: string[] = []
   let stopped = false
   const log = metaLog(broken, 'n1', { abandoned: () => stopped, troubles })
