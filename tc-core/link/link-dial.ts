@@ -1,7 +1,9 @@
 // The dialling end of a link. It keeps the link up, dials again when it is down, and uses a relay while the node cannot be reached directly.
+
 import { parseAddress } from '../base/address.ts'
 import type { Runtime } from '../base/runtime.ts'
 import type { MessageOf } from '../base/schema.ts'
+import { backoff } from '../base/timing.ts'
 import { Attempt, type LinkIdentity } from './link-attempt.ts'
 import type { Hello, LinkFrame } from './link-frames.ts'
 
@@ -39,7 +41,7 @@ export class DialledLink {
   #alternative: Attempt | null = null
   #up = false
   #closing = false
-  #redialMs = REDIAL_MIN_MS
+  #failures = 0
   #foreign = ''
   #timer: (() => void) | null = null
   #useRelayNext = false
@@ -136,7 +138,7 @@ export class DialledLink {
     if (attempt === this.#alternative && !this.#switchTo(attempt)) return
     this.#foreign = ''
     this.#up = true
-    this.#redialMs = REDIAL_MIN_MS
+    this.#failures = 0
     this.#timer?.()
     if (attempt.relay !== undefined) this.#tryDirect()
     this.#handler.up(hello)
@@ -184,8 +186,8 @@ export class DialledLink {
     this.#attempt = this.#alternative
     this.#alternative = null
     if (!this.#closing && !this.#attempt) {
-      this.#timer = this.#runtime.timer(wasUp ? 0 : this.#redialMs, () => this.#dial())
-      if (!wasUp) this.#redialMs = Math.min(this.#redialMs * 2, REDIAL_MAX_MS)
+      const ms = wasUp ? 0 : backoff(++this.#failures, REDIAL_MIN_MS, REDIAL_MAX_MS)
+      this.#timer = this.#runtime.timer(ms, () => this.#dial())
     }
     if (wasUp) this.#markDown(reason)
   }

@@ -1,6 +1,7 @@
 // Writes one index of the log. The outcome is written, taken by another writer, or unknown, which is retried until it is one of the other two.
 
 import { SeataError } from '../base/errors.ts'
+import { backoff } from '../base/timing.ts'
 import { type Expected, type Lane, StorageError, ValueMissing, ValueTooLarge } from '../storage/common/port.ts'
 
 export type SlotOutcome =
@@ -64,7 +65,7 @@ export async function readAll(options: SlotOptions, keys: readonly string[]): Pr
 
 /** Retries an operation until it succeeds, with growing pauses. Throws SEATA_VALUE_TOO_LARGE and ValueMissing, because a retry would fail forever. */
 export async function retry<T>(options: SlotOptions, operation: () => Promise<T>): Promise<T> {
-  for (let pause = RETRY_MIN_MS; ; pause = Math.min(pause * 2, RETRY_MAX_MS)) {
+  for (let failures = 1; ; failures++) {
     try {
       const result = await operation()
       options.onTrouble(null)
@@ -74,7 +75,7 @@ export async function retry<T>(options: SlotOptions, operation: () => Promise<T>
       if (!(error instanceof StorageError) || error instanceof ValueMissing) throw error
       options.onTrouble(error)
     }
-    await options.sleep(pause)
+    await options.sleep(backoff(failures, RETRY_MIN_MS, RETRY_MAX_MS))
     if (options.abandoned()) throw new Abandoned()
   }
 }
