@@ -2,6 +2,7 @@
 import type { AddressInfo } from 'node:net'
 import type { FastifyInstance } from 'fastify'
 import { formatAddress, parseAddress } from '../../tc-core/base/address.ts'
+import type { Config } from '../config/config.ts'
 
 export interface HttpAddress {
   /** Empty if the app does not listen, or only on a Unix socket. */
@@ -10,27 +11,35 @@ export interface HttpAddress {
   readonly localUrl: string
 }
 
+export const LOOPBACK_HOST = /^(127\.|::1$|localhost$)/i
+
 export class RoutesAddress {
   readonly #app: FastifyInstance
   /** Without a slash at its end. The scope of the app in which the plugin is registered may have a prefix too. */
   readonly #path: string
   readonly #host: string
+  readonly #scheme: string
 
   /** @param advertised `host:port` for Seata clients, with the host name that other machines know */
-  constructor(app: FastifyInstance, prefix: string, advertised: string) {
+  constructor(app: FastifyInstance, prefix: string, advertised: string, config: Pick<Config, 'routesAddress' | 'tls'>) {
     this.#app = app
     this.#path = `/${app.prefix}/${prefix}`.replace(/\/+/g, '/').replace(/\/$/, '')
-    this.#host = advertised.slice(0, advertised.lastIndexOf(':'))
+    const { host } = parseAddress(advertised)!
+    const own = parseAddress(config.routesAddress)?.host
+    // At a loopback address, other machines would reach themselves.
+    const isUseless = !own || ['0.0.0.0', '::'].includes(own) || (LOOPBACK_HOST.test(own) && !LOOPBACK_HOST.test(host))
+    this.#host = isUseless ? host : own
+    this.#scheme = (own ? config.tls !== 'optional' : app.initialConfig.https) ? 'https' : 'http'
   }
 
   /** The same routes at the `host:port` of another gateway. */
   urlAt(address: string): string {
-    return `${this.#app.initialConfig.https ? 'https' : 'http'}://${address}${this.#path}`
+    return `${this.#scheme}://${address}${this.#path}`
   }
 
-  /** `host:port`, written as the advertised address is. */
+  /** `host:port`, for other machines. */
   get control(): string {
-    return `${this.#host}:${this.#listens?.port ?? 0}`
+    return formatAddress({ host: this.#host, port: this.#listens?.port ?? 0 })
   }
 
   get urls(): HttpAddress {
@@ -38,7 +47,7 @@ export class RoutesAddress {
     if (!listens) return { url: '', localUrl: '' }
     const urlOn = (address: string) => this.urlAt(formatAddress({ address, port: listens.port }))
     const local = listens.address === '0.0.0.0' ? '127.0.0.1' : listens.address === '::' ? '::1' : listens.address
-    return { url: urlOn(parseAddress(this.control)!.host), localUrl: urlOn(local) }
+    return { url: urlOn(this.#host), localUrl: urlOn(local) }
   }
 
   get #listens(): AddressInfo | null {

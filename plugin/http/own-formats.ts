@@ -10,9 +10,9 @@ import { checkLeniently } from './validation.ts'
 export function useOwnFormats(scope: FastifyInstance): void {
   useBodyParsers(scope)
   scope.setValidatorCompiler(({ schema }) => checkLeniently(schema as object))
-  // The schemas of answers are only for the documentation.
-  scope.setSerializerCompiler(() => JSON.stringify)
+  // The schemas of answers are only for the documentation. With a reply serializer, Fastify applies them to nothing but its own errors.
   scope.setReplySerializer((payload) => JSON.stringify(payload))
+  scope.setSerializerCompiler(() => (error) => JSON.stringify(error, ['statusCode', 'code', 'error', 'message']))
   // For the app's @fastify/swagger.
   scope.addHook('onRoute', (route) => {
     route.schema = { ...route.schema, hide: true }
@@ -32,7 +32,8 @@ export function useOwnFormats(scope: FastifyInstance): void {
 /** Errors go to the error handler. Plugins such as @fastify/rate-limit also throw plain objects with a status code. */
 function serialized(reply: FastifyReply, payload: unknown): unknown {
   if (payload === undefined || [Error, Stream, Uint8Array].some((kind) => payload instanceof kind)) return payload
-  if ('statusCode' in Object(payload)) return payload
+  const { status, statusCode = status } = Object(payload)
+  if (statusCode >= 400) return payload
   const isText = typeof payload === 'string'
   const type = String(reply.getHeader('content-type') ?? (isText ? 'text/plain' : JSON_TYPE))
   reply.type(type.includes('charset') ? type : `${type}; charset=utf-8`)

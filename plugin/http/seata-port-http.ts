@@ -2,6 +2,7 @@
 import { Server, type ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { FastifyInstance } from 'fastify'
+import type { Logger } from '../../tc-core/base/logger.ts'
 import type { ByteStream } from '../../tc-core/base/runtime.ts'
 import { withTimeout } from '../system/in-time.ts'
 
@@ -70,13 +71,13 @@ export class SeataPortHttp {
   }
 
   /** Ends the connections, those with a request in flight after their answer. */
-  async close(): Promise<void> {
+  async close(logger: Logger): Promise<void> {
     this.#closing = true
     const ended = [...this.#connections].map(async ([socket, answer]) => {
       if (answer && !answer.closed) await new Promise((resolve) => answer.once('close', resolve))
       socket.destroy()
     })
-    await withTimeout(CLOSE_MS, 'answering HTTP requests on the Seata port', Promise.all(ended), this.#app.log)
+    await withTimeout(CLOSE_MS, 'answering HTTP requests on the Seata port', Promise.all(ended), logger)
     for (const socket of this.#connections.keys()) socket.destroy()
   }
 }

@@ -1,30 +1,33 @@
 // Lets our routes yield to those of the app, whether they were added before or after. So the app starts, and answers as it did without the plugin.
+import type { IncomingMessage } from 'node:http'
 import type { FastifyInstance, RouteOptions } from 'fastify'
 import type { Logger } from '../../tc-core/base/logger.ts'
 import { belowPrefix } from './route-name.ts'
 
 /** These yield to every route of the app that matches. The others have been ours since 0.1, and yield only to a route with the same path. */
 const YIELDS_TO_PATTERNS = /^\/(ui|api\/v1|metadata\/v1\/(groups|changeCluster))(\/|$)/
+const OUTER_SLASHES = /^\/|\/$/g
+const SAME_URLS =
+  'the app and fastify-seata have the same URLs: the app answers `routes`, and fastify-seata answers `shadowing`. Give it a `routesAddress` or a `prefix`'
 
-/** Fastify finds a route with a constraint before one without, if the constraint matches. Ours matches any request until the route yields. */
+/** Fastify finds a route with a constraint before one without, if the constraint matches. Ours matches unless the route yields for the request's host. */
 interface Constraint {
-  yields: boolean
+  yields?: (host: string) => boolean
 }
 
 const NAME = 'seataRoute'
-const ANY_REQUEST = 'any'
 const STRATEGY = {
   name: NAME,
-  deriveConstraint: () => ANY_REQUEST,
+  deriveConstraint: ({ headers }: Pick<IncomingMessage, 'headers'>) => headers.host ?? headers[':authority'] ?? '',
   storage: () => {
     /** Which of the routes with one path have this constraint, as a bitmap. */
     const routes = new Map<unknown, number>()
     return {
       set: (constraint: unknown, bits: unknown) => void routes.set(constraint, bits as number),
       get: (wanted: unknown) => {
-        if (wanted !== ANY_REQUEST) return routes.get(wanted) as never
+        if (typeof wanted !== 'string') return routes.get(wanted) as never
         let bits = 0
-        for (const [constraint, own] of routes) if (!(constraint as Constraint).yields) bits |= own
+        for (const [constraint, own] of routes) if (!(constraint as Constraint).yields?.(wanted)) bits |= own
         return bits as never
       }
     }
@@ -33,42 +36,54 @@ const STRATEGY = {
 
 /** Call this before the routes of the scope are added. */
 export function yieldToApp(scope: FastifyInstance, logger: Logger): void {
-  const added: (RouteOptions & { readonly constraint: Constraint })[] = []
+  const added = new Map<Constraint, RouteOptions>()
   scope.addHook('onRoute', (route) => {
     // Only now, because a strategy costs time in every request of the app.
     if (!scope.hasConstraintStrategy(NAME)) scope.addConstraintStrategy(STRATEGY)
-    const constraint = { yields: false }
+    const constraint = {}
     route.constraints = { ...route.constraints, [NAME]: constraint }
-    added.push({ ...route, constraint })
+    added.set(constraint, { ...route })
   })
+  // @fastify/cors answers OPTIONS for all URLs.
+  const has = (owner: Owner, { method, url }: RouteOptions, host: string) =>
+    [method].flat().some((one) => one !== 'OPTIONS' && ownerOf(scope, one, url, host) === owner)
+  let hasWarned = false
+  const warnOnce = (host: string) => {
+    if (hasWarned) return
+    const urlsOf = (owner: Owner) =>
+      new Set([...added.values()].flatMap((route) => (has(owner, route, host) ? route.url : [])))
+    const routes = urlsOf('app')
+    const shadowing = [...urlsOf('shared')].filter((url) => !routes.has(url))
+    hasWarned = routes.size + shadowing.length > 0
+    if (hasWarned) logger.warn({ routes: [...routes], shadowing }, SAME_URLS)
+  }
   scope.addHook('onReady', async () => {
-    const [missing, shadowing] = [new Set<string>(), new Set<string>()]
-    for (const { method, url, constraint } of added) {
-      const owners = [method].flat().map((one) => ownerOf(scope, one, url))
-      constraint.yields = owners.includes('app')
-      if (constraint.yields) missing.add(url)
-      else if (owners.includes('shared')) shadowing.add(url)
-    }
-    if (missing.size + shadowing.size === 0) return
-    logger.warn(
-      { routes: [...missing], shadowing: [...shadowing] },
-      'the app and fastify-seata have the same URLs: the app answers `routes`, and fastify-seata answers `shadowing`. Give it a `routesAddress` or a `prefix`'
-    )
+    warnOnce('')
+    // Fastify cannot list the hosts for which the app has routes, so each request is checked.
+    for (const [constraint, route] of added)
+      constraint.yields = (host) => {
+        const yields = has('app', route, host)
+        if (yields) warnOnce(host)
+        return yields
+      }
   })
 }
 
 /** `shared`: the app would answer this URL without the plugin, but it stays ours. */
-function ownerOf(scope: FastifyInstance, method: string, url: string): 'app' | 'shared' | 'plugin' {
-  // Both calls see only routes without constraints, so not ours.
-  if (scope.hasRoute({ method, url })) return 'app'
+type Owner = 'app' | 'shared' | 'plugin'
+
+function ownerOf(scope: FastifyInstance, method: string, url: string, host: string): Owner {
   const path = url.replace(/:\w+|\*/g, 'x')
-  const match = (one: string) => scope.findRoute({ method: one, url: path }) as { params: { '*'?: string } } | null
-  const found = match(method)
-  if (!found) return 'plugin'
-  const isCatchAll = found.params['*'] === path.slice(1)
+  // Without our constraint, this does not find our routes.
+  const paramsOf = (one: string) => scope.findRoute({ method: one, url: path, constraints: { host } })?.params
+  const params = paramsOf(method)
+  if (!params) return 'plugin'
+  if (Object.keys(params).length === 0 || scope.hasRoute({ method, url })) return 'app'
+  // The route may be `*` or `/*`, and the router may drop a trailing slash.
+  const isCatchAll = params['*']?.replace(OUTER_SLASHES, '') === path.replace(OUTER_SLASHES, '')
   // A prefix is the way to make room beside a route for everything.
   if (isCatchAll && scope.prefix.replace(/\/$/, '') !== '') return 'plugin'
   if (!YIELDS_TO_PATTERNS.test(belowPrefix(url, scope.prefix))) return 'shared'
   // A route for everything that only answers GET serves static files. One that takes POST as well is a proxy, and we cannot know the URLs behind it.
-  return !isCatchAll || match('POST') ? 'app' : 'shared'
+  return !isCatchAll || paramsOf('POST') ? 'app' : 'shared'
 }

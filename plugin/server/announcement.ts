@@ -15,6 +15,9 @@ export async function announceOnStart(context: GatewayContext): Promise<() => Pr
   shutdown.add('withdraw', () => backend.withdraw())
 
   let state: 'waiting' | 'starting' | 'serving' = 'waiting'
+  // Fastify runs the hooks of `close` and of `ready` at the same time if an app is closed while it starts.
+  let isStopping = false
+  shutdown.add('background', () => (isStopping = true))
   const join = () => {
     // Other gateways ask this worker, and not any.
     const url = worker.control && `http://${worker.control}`
@@ -22,7 +25,7 @@ export async function announceOnStart(context: GatewayContext): Promise<() => Pr
     else backend.join?.(url ? { url, localUrl: url } : routesAddress.urls)
   }
   const announce = () => {
-    if (state !== 'serving' || !server.server.listening) return
+    if (isStopping || state !== 'serving' || !server.server.listening) return
     backend.announce(gateway.advertised, worker.control || routesAddress.control)
     registries?.announce(gateway.advertised, routesAddress.control)
   }
@@ -31,6 +34,7 @@ export async function announceOnStart(context: GatewayContext): Promise<() => Pr
     announce()
   })
   return async () => {
+    if (isStopping) return
     state = 'starting'
     join()
     await backend.start()

@@ -4,6 +4,7 @@ import type { Audit } from '../../tc-core/base/audit.ts'
 import { memory } from '../../tc-core/telemetry/memory.ts'
 import type { Family } from '../../tc-core/telemetry/metrics.ts'
 import type { Config } from '../config/config.ts'
+import { LOOPBACK_HOST } from '../http/http-address.ts'
 import { useOwnFormats } from '../http/own-formats.ts'
 import { yieldToApp } from '../http/yielding-routes.ts'
 import { Shutdown } from '../system/shutdown.ts'
@@ -58,7 +59,7 @@ export function registerFeatures<C extends Context>(
  * @param host of our own HTTP server; null if the routes are in an app, which a proxy may publish whatever it listens on
  */
 export function warnIfOpen({ config, logger, worker }: Context, host: string | null): void {
-  if (worker.number > 1 || config.access !== '' || (host !== null && /^(127\.|::1$|localhost$)/i.test(host))) return
+  if (worker.number > 1 || config.access !== '' || (host !== null && LOOPBACK_HOST.test(host))) return
   const may = config.clusterKey === '' ? 'see and change' : 'see'
   const advice = host === null ? '`access`, `routes` or `routesAddress`' : '`access`'
   logger.warn(

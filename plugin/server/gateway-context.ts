@@ -39,11 +39,11 @@ export async function openGateway(app: FastifyInstance, common: Context, prefix:
   const http = served.size > 0 ? httpOnSeataPort(server) : null
   const gateway = gatewayOf(common, { upstream: backend.upstream, tracing, http: http?.accept })
   const address = await gateway.listen()
-  const routesAddress = new RoutesAddress(server, prefix, gateway.advertised)
+  const routesAddress = new RoutesAddress(server, prefix, gateway.advertised, config)
 
   worker.setAdmission(security.admission)
   common.families.push(...gateway.families, ...backend.families)
-  shutdown.add('drain', () => Promise.all([gateway.stop(DRAIN_TIMEOUT_MS), http?.close()]))
+  shutdown.add('drain', () => Promise.all([gateway.stop(DRAIN_TIMEOUT_MS), http?.close(logger)]))
   shutdown.addLimited('store', 'closing the store', DRAIN_TIMEOUT_MS + CLOSE_TIMEOUT_MS, () =>
     backend.stop(DRAIN_TIMEOUT_MS)
   )

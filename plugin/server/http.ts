@@ -1,5 +1,6 @@
 // The HTTP server of the commands, and of the option `routesAddress`. It limits how long it waits for clients, both for a request and when it stops.
 
+import { lookup } from 'node:dns/promises'
 import type { Server } from 'node:http'
 import type { Socket } from 'node:net'
 import { hostname } from 'node:os'
@@ -84,6 +85,8 @@ export async function listen(
     for (const socket of idle) socket.destroy()
     setTimeout(() => app.server.closeAllConnections(), CLOSE_MS).unref()
   })
+  // For this name, Fastify opens a server for each address, and only the first would be encrypted.
+  if (tls && host === 'localhost') host = (await lookup(host)).address
   await app.listen({ host, port, exclusive: !isShared, listenTextResolver: (at) => `HTTP listens on ${at}` })
 }
 

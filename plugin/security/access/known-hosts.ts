@@ -10,8 +10,6 @@ import type { Config } from '../../config/config.ts'
 import { addressOf, PAGE_HEADER } from '../../http/caller.ts'
 import { actionOf } from '../../http/route-name.ts'
 
-type HostOptions = Pick<Config, 'allowedHosts' | 'checkHost' | 'consoleUrl' | 'host' | 'advertise' | 'link'>
-
 interface Site {
   /** In lower case; an IPv6 address has no brackets. */
   readonly name: string
@@ -35,9 +33,14 @@ export class KnownHosts {
   readonly #audit: Audit
 
   /** @param hasLogins then pages of other sites can do nothing, because they have no login */
-  constructor(options: HostOptions, hasLogins: boolean, audit: Audit) {
-    const { allowedHosts, checkHost, consoleUrl, host, advertise } = options
-    const names = [...LOOPBACK, hostname(), host, parseAddress(advertise)?.host ?? '']
+  constructor(options: Config, hasLogins: boolean, audit: Audit) {
+    const { allowedHosts, checkHost, consoleUrl, host, advertise, routesAddress = '' } = options
+    const names = [
+      ...LOOPBACK,
+      hostname(),
+      host,
+      ...[advertise, routesAddress].map((at) => parseAddress(at)?.host ?? '')
+    ]
     this.#ownNames = new Set(names.filter((name) => name !== '').map((name) => name.toLowerCase()))
     const sites = [...allowedHosts.split(',').map(siteOf), originOf(URL.parse(consoleUrl)?.origin ?? '')]
     this.#allowed = sites.filter((site) => site !== null)

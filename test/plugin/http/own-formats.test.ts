@@ -34,11 +34,21 @@ for (const [name, prepare] of Object.entries(SERIALIZERS)) {
   })
 }
 
-test('a hook of the app may refuse a request by throwing a plain object', async (t) => {
-  const app = await start(t, (app) =>
-    app.addHook('preHandler', () => Promise.reject({ statusCode: 429, message: 'slow down' }))
-  )
-  for (const path of ['/health', '/api/v1/overview']) t.is((await app.inject(path)).statusCode, 429, path)
+for (const field of ['statusCode', 'status']) {
+  test(`a hook of the app may refuse a request by throwing a plain object with a ${field}`, async (t) => {
+    const app = await start(t, (app) =>
+      app.addHook('preHandler', () => Promise.reject({ [field]: 429, message: 'slow down' }))
+    )
+    t.is((await app.inject('/health')).statusCode, 429)
+    t.regex((await app.inject('/api/v1/overview')).body, /slow down/)
+  })
+}
+
+test('an error keeps its text if the route describes an answer with the same status', async (t) => {
+  const error = Object.assign(new Error('too busy'), { statusCode: 503, code: 'BUSY' })
+  const app = await start(t, (app) => app.addHook('onRequest', () => Promise.reject(error)))
+  const body = { statusCode: 503, code: 'BUSY', error: 'Service Unavailable', message: 'too busy' }
+  t.deepEqual((await app.inject('/health')).json(), body)
 })
 
 test("the app's Swagger document has only its own routes, and ours only ours", async (t) => {

@@ -25,7 +25,8 @@ async function start(t: ExecutionContext, { before = [], after = [] }: Partial<R
 }
 
 for (const when of ['before', 'after'] as const) {
-  test(`routes that the app adds ${when} the plugin are its own, and all others are served`, async (t) => {
+  // Serial, because the API has time limits, and starting all other apps at once blocks the process.
+  test.serial(`routes that the app adds ${when} the plugin are its own, and all others are served`, async (t) => {
     const paths = ['/ui/', '/api/v1/transactions', '/api/v1/locks/:id']
     const { app, isOwn, warned } = await start(t, { [when]: paths })
     t.deepEqual(warned.sort(), ['/api/v1/transactions', '/ui/'])
@@ -92,3 +93,26 @@ test('with a prefix, all routes are served beside a proxy at /', async (t) => {
   t.is(await ask('GET', '/health'), 'backend')
   t.deepEqual(warnings, [])
 })
+
+test('routes of the app for one host keep its URLs, and the first request warns', async (t) => {
+  const lines: Record<string, string[]>[] = []
+  const app = Fastify({ logger: { level: 'warn', stream: { write: (line) => lines.push(JSON.parse(line)) } } })
+  t.teardown(() => app.close())
+  app.all('/*', { constraints: { host: /^shop\./ } }, () => 'own')
+  app.get('/health', { constraints: { host: 'shop.test' } }, () => 'own')
+  await app.register(seata, { port: 0, kv: 'memory:' })
+  const isOwn = async (host: string, url: string) => (await app.inject({ url, headers: { host } })).body === 'own'
+  for (const url of ['/health', '/api/v1/overview'])
+    t.deepEqual([await isOwn('shop.test', url), await isOwn('localhost', url)], [true, false], url)
+  t.false(await isOwn('shop.test', '/metrics'))
+  t.is(lines.filter(({ routes }) => routes?.includes('/api/v1/overview')).length, 1)
+})
+
+for (const url of ['*', '/*']) {
+  test(`static files at ${url} leave room for the pages, also if trailing slashes are ignored`, async (t) => {
+    const app = Fastify({ routerOptions: { ignoreTrailingSlash: true } }).get(url, () => 'own')
+    t.teardown(() => app.close())
+    await app.register(seata, { port: 0, kv: 'memory:' })
+    t.regex((await app.inject('/ui/')).body, /<!doctype html>/i)
+  })
+}

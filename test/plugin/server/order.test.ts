@@ -40,3 +40,14 @@ test('the health of a coordinator that waits for its store says why', async (t) 
   await eventually(async () => reason.test(await health()), 'the reason')
   t.notRegex(await health(), /secret/)
 })
+
+test.serial('an app that is closed while it starts does not start the coordinator afterwards', async (t) => {
+  const app = Fastify()
+  const coordinator = await mount(app, configure({ port: 0, kv: 'memory:' }, 'plugin'))
+  await coordinator.open()
+  await app.close()
+  const timers = () => process.getActiveResourcesInfo().filter((kind) => kind === 'Timeout').length
+  const before = timers()
+  await coordinator.start()
+  t.is(timers(), before, 'a timer would keep the process alive')
+})

@@ -109,6 +109,17 @@ test('with routesAddress, the routes have a port of their own, which discovery n
   t.is(app.seata.routesUrl, '')
 })
 
+test('others are told the host of routesAddress, unless they cannot use it', async (t) => {
+  const hostOf = async (options: SeataOptions) => {
+    const { app } = await start(t, options)
+    const { body } = await send(Number(new URL(app.seata.routesUrl).port), 'GET', '/metadata/v1/cluster')
+    return JSON.parse(body).nodes[0].control.host
+  }
+  t.is(await hostOf({ routesAddress: '127.0.0.1:0', advertise: 'localhost:0' }), '127.0.0.1')
+  for (const routesAddress of ['127.0.0.1:0', '0.0.0.0:0'])
+    t.is(await hostOf({ routesAddress, advertise: 'seata.test:0' }), 'seata.test')
+})
+
 test('a routesAddress that is in use fails the start', async (t) => {
   const routesAddress = await silentServer(t)
   await t.throwsAsync(start(t, { routesAddress }), { code: 'EADDRINUSE' })

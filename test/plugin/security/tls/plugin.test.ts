@@ -1,4 +1,5 @@
 // The plugin with its own certificate in apps of others: beside another plugin, and in an app that speaks HTTPS.
+import dns from 'node:dns'
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { createServer, request } from 'node:https'
@@ -70,4 +71,19 @@ test.serial('an app with its own HTTPS keeps it, and its routes are not on the S
     await client.registerTM()
     t.is((await client.begin()).resultCode, 1)
   }
+})
+
+test.serial('routesAddress with required encryption has an https URL, and no plain server for localhost', async (t) => {
+  // As on a machine where the name has several addresses.
+  const { lookup } = dns
+  t.teardown(() => Object.assign(dns, { lookup }))
+  const addresses = ['127.0.0.1', '127.0.0.2'].map((address) => ({ address, family: 4 }))
+  dns.lookup = ((host: string, options: dns.LookupAllOptions, done: (...result: unknown[]) => void) =>
+    host === 'localhost' && options.all ? done(null, addresses) : lookup(host, options, done)) as never
+  const tlsCert = fileOf(t)
+  const { app } = await startApp(t, { tlsCert, tlsCa: tlsCert, tls: 'required', routesAddress: 'localhost:0' })
+  const { protocol, port } = new URL(app.seata.routesUrl)
+  t.is(protocol, 'https:')
+  t.is((await peerFetch(`${app.seata.routesUrl}/health`)).status, 200)
+  await t.throwsAsync(fetch(`http://127.0.0.2:${port}/health`))
 })
