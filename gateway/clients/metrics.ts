@@ -20,12 +20,8 @@ function single(kind: typeof gauge, name: string, help: string, value: () => num
 
 /** Only for gateways of a cluster. */
 export function routeFamily(corrected: () => number): Family {
-  return single(
-    counter,
-    'seata_gateway_routes_corrected_total',
-    'Wrong routes that the periodic check has corrected.',
-    corrected
-  )
+  const help = 'Wrong routes that the periodic check has corrected.'
+  return single(counter, 'seata_gateway_routes_corrected_total', help, corrected)
 }
 
 /** Traffic on the connections of clients. */

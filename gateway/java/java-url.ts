@@ -1,6 +1,6 @@
 // Reads the URL of an upstream of Java servers: `java:raft://a:8091,b:8091?groups=orders,payments`.
 
-import { type Address, formatAddress, parseAddress } from '../../tc-core/base/address.ts'
+import { type Address, formatAddress, parseAddress, percentDecoded } from '../../tc-core/base/address.ts'
 import { withoutLogin } from '../../tc-core/base/secrets.ts'
 
 /** How Seata's own servers store their sessions, and so which of them can serve a transaction. */
@@ -51,8 +51,8 @@ export function parseJavaUrl(url: string): JavaUrl | string {
     servers: servers as Address[],
     groups: listOf(parameters, 'groups'),
     xids: listOf(parameters, 'xids'),
-    user: decoded(user),
-    password: decoded(password),
+    user: percentDecoded(user),
+    password: percentDecoded(password),
     http
   }
 }
@@ -63,16 +63,7 @@ const PARAMETERS = ['groups', 'xids', 'http']
 function listOf(parameters: readonly string[], name: string): string[] {
   const lists = parameters.filter((part) => part.startsWith(`${name}=`))
   const values = lists.flatMap((part) => part.slice(name.length + 1).split(/[\s,]+/))
-  return values.filter((value) => value !== '').map(decoded)
-}
-
-/** A name or password with a percent sign may have been written as it is. */
-function decoded(text: string): string {
-  try {
-    return decodeURIComponent(text)
-  } catch {
-    return text
-  }
+  return values.filter((value) => value !== '').map(percentDecoded)
 }
 
 /** What is wrong with several upstreams together: each transaction group and each server must belong to exactly one. */

@@ -262,10 +262,8 @@ export class Links implements Upstream, NodeLinkOwner {
 
   /** Makes a route wrong, for tests. */
   corrupt(fragment: number, node: string): void {
-    this.#leaders.set(
-      fragment,
-      this.#all.find((link) => link.node === node)
-    )
+    const link = this.#all.find((other) => other.node === node)
+    this.#leaders.set(fragment, link)
   }
 
   loadsChanged(link: NodeLink): void {

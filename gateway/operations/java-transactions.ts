@@ -53,13 +53,8 @@ export class JavaTransactions {
     const clock = this.#clock
     if (clock.steady() - this.#readAt < FRESH_MS) return this.#last
     this.#reading ??= this.#read()
-    if (!this.#isSlow)
-      this.#isSlow = await withDeadline(
-        clock,
-        WAIT_MS,
-        this.#reading.then(() => false),
-        () => true
-      )
+    const isSlow = this.#reading.then(() => false)
+    if (!this.#isSlow) this.#isSlow = await withDeadline(clock, WAIT_MS, isSlow, () => true)
     return this.#last
   }
 

@@ -35,12 +35,14 @@ const LINK_ABOVE_HTTP = 1_900
  */
 export function configure(given: Readonly<Values>, kind: Kind, nameOf = (key: string) => key): Config {
   const known = asOptions(given)
-  const defaults = optionsFor(kind).map((option) => [option.key, defaultOf(kind, option)] as const)
+  const options = optionsFor(kind)
+  const defaults = options.map((option) => [option.key, defaultOf(kind, option)] as const)
   const config: Values = { ...Object.fromEntries(defaults), ...known }
-  const isValid = isConfig(config, kind)
+  const unknown = Object.keys(known).filter((key) => !options.some((option) => option.key === key))
+  const refused = options.filter((option) => !isAllowed(option, config[option.key]))
   const mistakes = [
-    ...unknownKeys(config, kind).map((key) => `${nameOf(key)} is not an option${suggestion(key, kind)}`),
-    ...wrongKeys(config, kind).map((key) => wrong(key, config, nameOf))
+    ...unknown.map((key) => `${nameOf(key)} is not an option${suggestion(key, kind)}`),
+    ...refused.map(({ key }) => wrong(key, config, nameOf))
   ]
   followHttpPort(config, known, kind)
   if (kind === 'node') followJoin(config, known)
@@ -53,24 +55,11 @@ export function configure(given: Readonly<Values>, kind: Kind, nameOf = (key: st
   mistakes.push(...pastedFiles(config).map((key) => `${nameOf(key)} must be the name of a file, not its contents`))
   const hasUpstream = config.nodes !== '' || config.upstream !== ''
   if (kind === 'gateway' && !hasUpstream) mistakes.push(wrong('nodes', config, nameOf))
-  if (!isValid || mistakes.length > 0) throw invalid([...new Set(mistakes)].join('; '))
+  if (mistakes.length > 0) throw invalid([...new Set(mistakes)].join('; '))
   // A gateway of Java servers alone needs no store.
   if (kind === 'plugin' && config.upstream !== '' && !('kv' in known)) config.kv = ''
-  if (!completeAdvertise(config, kind)) throw invalid(wrong('advertise', config, nameOf))
-  return config
-}
-
-function isConfig(values: Values, kind: Kind): values is Config {
-  return wrongKeys(values, kind).length === 0
-}
-
-function wrongKeys(values: Values, kind: Kind): string[] {
-  return optionsFor(kind).flatMap((option) => (isAllowed(option, values[option.key]) ? [] : option.key))
-}
-
-function unknownKeys(values: Values, kind: Kind): string[] {
-  const keys = optionsFor(kind).map(({ key }) => key)
-  return Object.keys(values).filter((key) => !keys.includes(key))
+  if (!completeAdvertise(config as Config, kind)) throw invalid(wrong('advertise', config, nameOf))
+  return config as Config
 }
 
 /** The given options, with each value in the type of its option. */

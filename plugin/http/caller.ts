@@ -1,7 +1,8 @@
 // Who sends an HTTP request, as far as that is proven: a user who has logged in, a tool with a token, or a process that knows the cluster's key.
+
 import type { FastifyReply, FastifyRequest } from 'fastify'
 import { isAuthorized } from '../../gateway/http/signature.ts'
-import { formatAddress } from '../../tc-core/base/address.ts'
+import { formatAddress, percentDecoded } from '../../tc-core/base/address.ts'
 
 /** Only pages of this server can send it: for others, browsers ask first, and get no permission. */
 export const PAGE_HEADER = 'x-seata-page'
@@ -49,9 +50,9 @@ export function signedCaller(key: string, request: FastifyRequest): Caller | nul
   const paths = [pathOf(request), pathAtNode(request) ?? []].flat()
   // Commands sign the names of nodes as they are, and send them percent-encoded.
   const isSigned = paths
-    .flatMap((path) => [path, decoded(path)])
+    .flatMap((path) => [path, percentDecoded(path)])
     .some((path) => isAuthorized(key, path, authorization, method))
-  return isSigned ? { name: decoded(String(headers[USER_HEADER] ?? '')), role: 'admin' } : null
+  return isSigned ? { name: percentDecoded(String(headers[USER_HEADER] ?? '')), role: 'admin' } : null
 }
 
 /** `ip:port` of the connection, and for whom, if a proxy or a gateway has sent the request. Not `request.ip`, which an app may take from that header. */
@@ -77,15 +78,6 @@ export function pathAtNode({ routeOptions, params }: FastifyRequest): string | n
   if (!routeOptions.config.seataForwarded) return null
   const { '*': rest = '' } = params as { '*'?: string }
   return `/${rest.split('/').map(encodeURIComponent).join('/')}`
-}
-
-/** As it is, if it cannot be decoded. */
-export function decoded(text: string): string {
-  try {
-    return decodeURIComponent(text)
-  } catch {
-    return text
-  }
 }
 
 /** Refuses requests that are not signed with the key, unless the caller has logged in. */

@@ -8,10 +8,7 @@ function readVersion(): string {
   // package.json is two folders up from the sources, and three from the compiled code.
   for (const path of ['../../package.json', '../../../package.json']) {
     try {
-      const { name, version } = JSON.parse(readFileSync(new URL(path, import.meta.url), 'utf8')) as Record<
-        string,
-        string
-      >
+      const { name, version } = JSON.parse(readFileSync(new URL(path, import.meta.url), 'utf8'))
       if (name === 'fastify-seata' && version !== undefined) return version
     } catch {
       // Try the other path.

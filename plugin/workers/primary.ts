@@ -27,7 +27,7 @@ export interface PrimaryOptions {
 }
 
 /** Why a worker could not start. Its code tells whether an option was wrong. */
-export class WorkerFailed extends Error {
+class WorkerFailed extends Error {
   readonly code: string
 
   constructor({ code, message }: { readonly code: string; readonly message: string }) {

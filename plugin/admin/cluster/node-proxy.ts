@@ -5,9 +5,10 @@ import httpProxy from '@fastify/http-proxy'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { peerConnector } from '../../../gateway/http/peer-fetch.ts'
 import { authorization } from '../../../gateway/http/signature.ts'
+import { percentDecoded } from '../../../tc-core/base/address.ts'
 import { text } from '../../../tc-core/base/json-schema.ts'
 import { SMALL_BODY_BYTES } from '../../http/body.ts'
-import { callerOf, decoded, pathAtNode, requireKey, USER_HEADER } from '../../http/caller.ts'
+import { callerOf, pathAtNode, requireKey, USER_HEADER } from '../../http/caller.ts'
 import { ERROR } from '../../http/route-options.ts'
 import { needAtNode } from './node-roles.ts'
 
@@ -30,7 +31,7 @@ function signed(request: FastifyRequest, key: string): object {
   const caller = callerOf(request)
   if (!caller || key === '') return {}
   // Nodes of version 0.1 check the names as they are, not percent-encoded.
-  const path = decoded(pathAtNode(request)!)
+  const path = percentDecoded(pathAtNode(request)!)
   const authorized = authorization(key, path, Date.now(), request.method)
   return { authorization: authorized, cookie: undefined, [USER_HEADER]: encodeURIComponent(caller.name.toWellFormed()) }
 }

@@ -1,5 +1,7 @@
 // JSON Web Tokens that are signed with a shared secret (HS256): those of our own logins, and of Seata's naming server.
+
 import { createHmac, timingSafeEqual } from 'node:crypto'
+import { fieldsOf } from '../../../tc-core/base/http-client.ts'
 
 export interface Claims {
   readonly sub?: unknown
@@ -33,11 +35,7 @@ export function algorithmOf(token: string): unknown {
 }
 
 function partOf(token: string, index: number): Claims {
-  try {
-    return Object(JSON.parse(Buffer.from(token.split('.')[index] ?? '', 'base64url').toString()))
-  } catch {
-    return {}
-  }
+  return fieldsOf<Claims>(Buffer.from(token.split('.')[index] ?? '', 'base64url').toString())
 }
 
 function signatureOf(secret: Buffer, text: string): Buffer {
