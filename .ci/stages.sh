@@ -4,8 +4,7 @@ set -uo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-touch "$work/times" "$work/failures" "$work/all.log"
-passed=0 failed=0 skipped=0
+touch "$work/times" "$work/counts" "$work/failures" "$work/all.log"
 export FORCE_COLOR=0 PATH=$PATH:$work/consul/bin
 
 checkout() {
@@ -35,51 +34,33 @@ install_consul() {
 }
 
 # The number of tests with this result, from ava's closing lines ("3 tests passed") or from a line "3 passed, 0 failed".
-counted() { # result
-  grep -E '^  [0-9]+ tests? (passed|failed|skipped)$|^[0-9]+ passed, [0-9]+ failed' "$work/stage.log" \
+counted() { # result log
+  grep -E '^  [0-9]+ tests? (passed|failed|skipped)$|^[0-9]+ passed, [0-9]+ failed' "$2" \
     | grep -oE "[0-9]+ (tests? )?$1" | awk '{ sum += $1 } END { print sum + 0 }'
 }
 
-# Runs a command once, and counts its tests.
+# Runs a command once, and counts its tests. If it fails without a failed test, as types and lint do, that counts as one failure.
 stage() { # command
   echo "=== $*"
-  local start=$SECONDS
-  "$@" 2>&1 | tee "$work/stage.log"
-  record "${PIPESTATUS[0]}" $((SECONDS - start)) "$*"
-}
-
-# Starts a command that uses only the processor time that the following stages leave. `collect` waits for it.
-background() { # command
-  background_name="$* (in the background)"
-  (
-    start=$SECONDS
-    nice -n 19 "$@" > "$work/background.log" 2>&1
-    echo "$? $((SECONDS - start))" > "$work/background.result"
-  ) &
-}
-
-collect() {
-  wait
-  echo "=== $background_name"
-  tee "$work/stage.log" < "$work/background.log"
-  record $(cat "$work/background.result") "$background_name"
-}
-
-# Counts the tests in stage.log. If a command fails without a failed test, as types and lint do, that counts as one failure.
-record() { # exit-code seconds name
-  local code=$1 bad
-  bad=$(counted failed)
+  local start=$SECONDS log code bad
+  log=$(mktemp -p "$work")
+  "$@" 2>&1 | tee "$log"
+  code=${PIPESTATUS[0]}
+  bad=$(counted failed "$log")
   [ "$code" = 0 ] || [ "$bad" -gt 0 ] || bad=1
-  passed=$((passed + $(counted passed)))
-  skipped=$((skipped + $(counted skipped)))
-  failed=$((failed + bad))
-  printf '%6d s  %s\n' "$2" "$3" >> "$work/times"
-  cat "$work/stage.log" >> "$work/all.log"
+  echo "$(counted passed "$log") $bad $(counted skipped "$log")" >> "$work/counts"
+  printf '%6d s  %s\n' $((SECONDS - start)) "$*" >> "$work/times"
+  cat "$log" >> "$work/all.log"
   if [ "$bad" -gt 0 ]; then
     # Ava's closing lines are left out, so that only the summary has totals.
-    { echo "--- $3"; grep -E '✘|^not ok' "$work/stage.log" | head -30; tail -40 "$work/stage.log" | grep -vE '[0-9]+ (tests? )?(passed|failed)'; } >> "$work/failures"
+    { echo "--- $*"; grep -E '✘|^not ok' "$log" | head -30; tail -40 "$log" | grep -vE '[0-9]+ (tests? )?(passed|failed)'; } >> "$work/failures"
   fi
   [ "$bad" = 0 ]
+}
+
+# Runs stages beside the following ones. `summary` waits for them, and prints their output.
+background() { # a stage, or a function with several
+  "$@" > "$(mktemp -p "$work" background.XXXX)" 2>&1 &
 }
 
 # Ava prints "✔ folder › file › title (1m 2.5s)". This adds up the times of each file.
@@ -92,6 +73,10 @@ slowest_files() {
 
 # Prints times and failures, and ends the script. The last line is "N passed, N failed", with ", N skipped" if there are any.
 summary() {
+  wait
+  cat "$work"/background.* 2> /dev/null
+  local passed failed skipped
+  read -r passed failed skipped < <(awk '{ p += $1; f += $2; s += $3 } END { print p + 0, f + 0, s + 0 }' "$work/counts")
   echo "=== Stages"
   cat "$work/times"
   printf '%6d s  in all\n' "$SECONDS"
