@@ -41,7 +41,7 @@ export async function judged(
     'the end of every transaction and the last lock, on every replica'
   )
   t.deepEqual(judge.verdict(), [])
-  t.is(load.lost, 0, 'requests without an answer')
+  t.is(load.lost, 0, `requests without an answer: ${load.lastError}`)
   t.log(`${judge.transactions.size} transactions, ${judge.conflicts} conflicts`)
   await load.close()
 }

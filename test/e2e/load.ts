@@ -26,6 +26,7 @@ export class Load {
   done = 0
   /** Number of requests without an answer. */
   lost = 0
+  lastError = ''
   /** The share of transactions that their TM leaves open until they time out. */
   abandons = 0
   /** Timeout of transactions (ms). It matters if the TM gives up. */
@@ -108,10 +109,15 @@ export class Load {
       try {
         await this.#transaction()
         this.done++
-      } catch {
-        this.lost++
+      } catch (error) {
+        this.#lose(error)
       }
     }
+  }
+
+  #lose(error: unknown): void {
+    this.lost++
+    this.lastError = String(error)
   }
 
   async #transaction(): Promise<void> {
@@ -156,8 +162,8 @@ export class Load {
       try {
         const answer = await (await this.#client('tm')).end(decision === 'commit' ? 7 : 9, xid)
         if (answer.resultCode === 1) return this.#judge.told(xid, answer.globalStatus)
-      } catch {
-        this.lost++
+      } catch (error) {
+        this.#lose(error)
       }
     }
     this.#judge.abandoned(xid)

@@ -49,7 +49,7 @@ test('nodes are drained and removed under load, by commands to a node and to a g
   await more()
   load.stop()
   await running
-  t.is(load.lost, 0, 'requests without an answer')
+  t.is(load.lost, 0, `requests without an answer: ${load.lastError}`)
   const all = async () => (await Promise.all([...cluster.nodes.values()].map((node) => node.fragments()))).flat()
   await eventually(
     async () => (await all()).every((f) => f.transactions === 0 && f.locks === 0),

@@ -67,6 +67,7 @@ const PACKAGES: Readonly<Record<string, readonly string[]>> = {
     'openid-client',
     'prom-client',
     'protobufjs',
+    'typebox',
     'yaml'
   ]
 }

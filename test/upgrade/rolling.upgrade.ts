@@ -45,7 +45,7 @@ for (const commit of TESTED) {
         await cluster.settled()
         await more(`after ${name} went ${words}`)
       }
-      t.is(load.lost, lostWithGateways, `requests without an answer while nodes went ${words}`)
+      t.is(load.lost, lostWithGateways, `requests without an answer while nodes went ${words}: ${load.lastError}`)
       const before = gateway
       gateway = await cluster.gateway()
       await before.process.kill('SIGTERM')

@@ -4,7 +4,8 @@ import type { FastifyInstance, FastifyReply, FastifySchema } from 'fastify'
 import { CLIENTS_PATH } from '../../../gateway/operations/clients.ts'
 import type { ClientView, Operations } from '../../../gateway/operations/operations.ts'
 import { CLIENTS, LOCKS, OVERVIEW, PAGE } from '../../../gateway/operations/operations.ts'
-import type { Action, ActionPlan, LockFilter, TransactionFilter } from '../../../tc-core/link/operator.ts'
+import type { TypeOf } from '../../../tc-core/base/json-schema.ts'
+import type { Action, ActionPlan, LockFilter } from '../../../tc-core/link/operator.ts'
 import { PLAN, TRANSACTION } from '../../../tc-core/link/operator.ts'
 import { actorOf, addressOf, requireKey } from '../../http/caller.ts'
 import { about, needs } from '../../http/route-options.ts'
@@ -28,18 +29,8 @@ export interface ApiOptions {
   readonly key: string
 }
 
-interface ListQuery extends TransactionFilter {
-  readonly ended: boolean
-  readonly limit: number
-  readonly after?: string
-}
-
-interface ActBody extends Omit<Action, 'xid'> {
-  readonly reason: string
-  readonly by?: string
-  readonly confirm?: string
-}
-
+/** Defaults are filled in by then. */
+type ListQuery = TypeOf<typeof LIST_QUERY> & { readonly ended: boolean; readonly limit: number }
 type WithXid = { Params: { xid: string } }
 
 export async function apiRoutes(scope: FastifyInstance, options: ApiOptions): Promise<void> {
@@ -105,7 +96,7 @@ function actions(scope: FastifyInstance, operations: Operations): void {
   )
 
   const act = { ...answers('Carries out an action'), body: ACT_BODY }
-  scope.post<WithXid & { Body: ActBody }>(
+  scope.post<WithXid & { Body: TypeOf<typeof ACT_BODY> }>(
     `${API}/transactions/:xid/act`,
     actionOptions(act),
     async (request, reply) => {

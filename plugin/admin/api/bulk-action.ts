@@ -15,14 +15,7 @@ export const MAX_AT_ONCE = 1_000
 /** Transactions that are planned or acted on at the same time. */
 const PARALLEL = 16
 
-export interface ManyRequest extends Pick<Action, 'action' | 'outcome'> {
-  readonly filter: TransactionFilter
-  readonly dryRun?: boolean
-  readonly expected?: number
-  readonly reason?: string
-  readonly by?: string
-  readonly confirm?: string
-}
+export type ManyRequest = TypeOf<typeof MANY_BODY>
 
 /** A line of the answer. */
 export interface ManyLine {

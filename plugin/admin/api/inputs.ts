@@ -65,9 +65,9 @@ export const ACT_BODY = object({ action, reason }, 'An action, and why', {
 })
 
 /** An empty text fits everything. Whoever acts and has forgotten a variable in a script does not mean that. */
-const notEmpty = Object.fromEntries(
-  Object.entries(filter).map(([name, one]) => [name, one.type === 'string' ? { ...one, minLength: 1 } : one])
-)
+const notEmpty = { ...filter }
+for (const [name, one] of Object.entries(filter))
+  if (one.type === 'string') Object.assign(notEmpty, { [name]: { ...one, minLength: 1 } })
 
 export const MANY_BODY = object(
   {

@@ -1,19 +1,31 @@
 // The last events that a process has noticed, in memory; and those of several processes as one list.
+
+import { object, oneOf, type TypeOf, text, time } from '../../../tc-core/base/json-schema.ts'
 import type { Clock } from '../../../tc-core/base/runtime.ts'
 import type { Change } from '../../backend/change.ts'
+import { EVENTS, type EventKind } from '../../backend/change.ts'
 
 export const MAX_EVENTS = 1_000
 /** All gateways notice the same changes, up to this much later than each other, and than whoever made them (ms). */
 const SAME_MS = 20_000
 
-export interface RecentEvent extends Change {
-  /** Unix ms. */
-  readonly at: number
-  /** The gateway that noticed it, or the node that was asked for it. */
-  readonly gateway: string
-  /** Who acted; empty if nobody did. */
-  readonly by: string
-}
+const KINDS = Object.keys(EVENTS) as EventKind[]
+
+export const EVENT = object(
+  {
+    at: time('When it was noticed'),
+    gateway: text('Name of the gateway that noticed it, or of the node that was asked for it'),
+    kind: oneOf(KINDS, 'action: an operator acted on a transaction. trouble: of a node, mostly with its store'),
+    event: text(`What happened. ${KINDS.map((kind) => `${kind}: ${EVENTS[kind].join(', ')}`).join('. ')}`),
+    subject: text('What it is about: an XID, or the name of a node or group'),
+    text: text(
+      'The reason of an action, the fragments of a leader, the new place of a group, the trouble, the protocol'
+    ),
+    by: text('Who acted; empty if nobody did')
+  },
+  'Something that happened'
+)
+export type RecentEvent = TypeOf<typeof EVENT>
 
 export class EventLog {
   readonly #gateway: string

@@ -1,5 +1,6 @@
 // The last hour of this gateway: rates, failures and answer times, every 10 s, from its own metrics. So the curves of the pages begin before the page was
 // opened.
+import { number, object, orNull, type TypeOf, whole } from '../../../tc-core/base/json-schema.ts'
 import { type Clock, every } from '../../../tc-core/base/runtime.ts'
 import { CALL_FAILURES } from '../../../tc-core/link/contract.ts'
 import type { Family } from '../../../tc-core/telemetry/metrics.ts'
@@ -10,13 +11,21 @@ export const MAX_RATES = 360
 const COUNTED = ['begun', 'committed', 'rolledBack', 'failures', 'noAnswer'] as const
 type Counted = Record<(typeof COUNTED)[number], number>
 
-/** Per second, and in ms; null if nothing was answered. */
-export interface Rate extends Counted {
-  /** How long ago it was measured (ms): the reader's clock may be wrong, and ours may jump. */
-  readonly age: number
-  readonly p50: number | null
-  readonly p99: number | null
-}
+/** It has an age instead of a time: the reader's clock may be wrong, and ours may jump. */
+export const RATE = object(
+  {
+    age: whole('How long ago it was measured (ms)'),
+    begun: number('Transactions begun per second'),
+    committed: number('Commits per second'),
+    rolledBack: number('Rollbacks per second'),
+    failures: number('Requests per second that got an error'),
+    noAnswer: number('Calls per second that no RM answered'),
+    p50: orNull(number('Half of the requests were answered within this time (ms); null if there were none')),
+    p99: orNull(number('99 % of the requests were answered within this time (ms)'))
+  },
+  'Ten seconds'
+)
+export type Rate = TypeOf<typeof RATE>
 
 /** Totals since the start. */
 interface Reading extends Counted {

@@ -1,4 +1,5 @@
 // The parameters of Seata's console. They are in the query, also those of PUT and DELETE.
+import type { Static } from 'typebox'
 
 /** Java reads these as Integer and Long. */
 const MAX_INTEGER = 2 ** 31 - 1
@@ -6,83 +7,51 @@ const MAX_INTEGER = 2 ** 31 - 1
 export const MAX_PAGE_SIZE = 200
 
 const text = { type: 'string' } as const
-const integer = (minimum: number, maximum: number, more = {}) => ({ type: 'integer', minimum, maximum, ...more })
+const integer = (minimum: number, maximum: number, more = {}) => ({
+  type: 'integer' as const,
+  minimum,
+  maximum,
+  ...more
+})
+/** Unix ms. */
 const time = integer(0, Number.MAX_SAFE_INTEGER)
-const pages = {
+const list = {
   pageNum: integer(1, MAX_INTEGER, { default: 1 }),
   pageSize: integer(1, MAX_INTEGER, { default: 10 }),
   timeStart: time,
-  timeEnd: time
+  timeEnd: time,
+  xid: text
 }
 
-const query = (properties: object, ...required: string[]) => ({ querystring: { type: 'object', required, properties } })
+/** Defaults are filled in before `required` is checked. */
+function query<Properties, const Required extends string[]>(properties: Properties, ...required: Required) {
+  return { querystring: { type: 'object' as const, required, properties } }
+}
 
-export const SESSION_QUERY = query({
-  ...pages,
-  xid: text,
-  applicationId: text,
-  transactionName: text,
-  vgroup: text,
-  status: integer(0, MAX_INTEGER),
-  withBranch: { type: 'boolean', default: false }
-})
-
-export const LOCK_QUERY = query({
-  ...pages,
-  xid: text,
-  tableName: text,
-  transactionId: text,
-  branchId: text,
-  pk: text,
-  resourceId: text
-})
-
+export const SESSION_QUERY = query(
+  {
+    ...list,
+    applicationId: text,
+    transactionName: text,
+    vgroup: text,
+    status: integer(0, MAX_INTEGER),
+    withBranch: { type: 'boolean', default: false } as const
+  },
+  'pageNum',
+  'pageSize',
+  'withBranch'
+)
+const row = { branchId: text, tableName: text, pk: text, resourceId: text }
+export const LOCK_QUERY = query({ ...list, ...row, transactionId: text }, 'pageNum', 'pageSize')
 export const TRANSACTION = query({ xid: text }, 'xid')
 export const BRANCH = query({ xid: text, branchId: text }, 'xid', 'branchId')
-export const ROW = query(
-  { xid: text, branchId: text, tableName: text, pk: text, resourceId: text },
-  ...['xid', 'branchId', 'tableName', 'pk', 'resourceId']
-)
+export const ROW = query({ xid: text, ...row }, 'xid', 'branchId', 'tableName', 'pk', 'resourceId')
 
-interface ListQuery {
-  readonly pageNum: number
-  readonly pageSize: number
-  /** Unix ms. */
-  readonly timeStart?: number
-  readonly timeEnd?: number
-}
-
-export interface SessionQuery extends ListQuery {
-  readonly xid?: string
-  readonly applicationId?: string
-  readonly transactionName?: string
-  readonly vgroup?: string
-  readonly status?: number
-  readonly withBranch: boolean
-}
-
-export interface LockQuery extends ListQuery {
-  readonly xid?: string
-  readonly tableName?: string
-  readonly transactionId?: string
-  readonly branchId?: string
-  readonly pk?: string
-  readonly resourceId?: string
-}
-
-export interface TransactionQuery {
-  readonly xid: string
-}
-
-export interface BranchQuery extends TransactionQuery {
-  readonly branchId: string
-}
-
-export interface RowQuery extends BranchQuery {
-  readonly tableName: string
-  readonly pk: string
-  readonly resourceId: string
-}
+export type SessionQuery = Static<typeof SESSION_QUERY.querystring>
+export type LockQuery = Static<typeof LOCK_QUERY.querystring>
+export type TransactionQuery = Static<typeof TRANSACTION.querystring>
+export type BranchQuery = Static<typeof BRANCH.querystring>
+export type RowQuery = Static<typeof ROW.querystring>
 
 /** Seata's page sends cleared fields as empty texts, and an XID is often pasted with a space or a line break. */
 export function withoutBlanks(values: Readonly<Record<string, unknown>>): Record<string, unknown> {
@@ -93,7 +62,10 @@ export function withoutBlanks(values: Readonly<Record<string, unknown>>): Record
 }
 
 /** The page knows seconds only, so both ends belong to the range with their whole second. */
-export function rangeOf({ timeStart, timeEnd }: ListQuery): { readonly from?: number; readonly to?: number } {
+export function rangeOf({ timeStart, timeEnd }: SessionQuery | LockQuery): {
+  readonly from?: number
+  readonly to?: number
+} {
   const second = (ms: number) => Math.floor(ms / 1_000) * 1_000
   return {
     ...(timeStart !== undefined && { from: second(timeStart) }),
