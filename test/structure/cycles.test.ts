@@ -1,7 +1,8 @@
 // No circular imports between files or folders, not even of types: nobody can understand one part of a cycle alone.
+import { globSync } from 'node:fs'
 import { posix } from 'node:path'
 import test from 'ava'
-import { importedFiles, shipped } from './sources.ts'
+import { importedFiles, root, shipped } from './sources.ts'
 
 type Import = readonly [from: string, to: string]
 
@@ -32,7 +33,8 @@ function trees(edge: Import): Import {
   return [from.slice(0, depth + 1).join('/'), to.slice(0, depth + 1).join('/')]
 }
 
-const imports = shipped.flatMap((file) => importedFiles(file).map((target): Import => [file, target]))
+const files = [...shipped, ...globSync('plugin/ui/web/**/*.js', { cwd: root })]
+const imports = files.flatMap((file) => importedFiles(file).map((target): Import => [file, target]))
 
 test('no files import each other in a cycle', (t) => {
   t.true(imports.length > 1000)

@@ -5,7 +5,7 @@ import * as data from './fake-data.ts'
 import { load } from './web.ts'
 
 test('a text from a client cannot become a formula or another cell', async (t) => {
-  const { csvCell, csvOf } = await load('export.js')
+  const { csvCell, csvOf } = await load('model/export.js')
   for (const text of ['=1+1', '+1', '-1', '@SUM(A1)', '\t=1', '\r=1', '＝1']) t.regex(csvCell(text), /^"?'/, text)
   t.is(csvCell('=1+1'), `"'=1+1"`)
   t.is(csvCell('a "b", c\nd'), '"a ""b"", c\nd"')
@@ -15,13 +15,13 @@ test('a text from a client cannot become a formula or another cell', async (t) =
 })
 
 test('signs like the server', async (t) => {
-  const sign = (await load('sign.js')).authorization
+  const sign = (await load('server/sign.js')).authorization
   const given = ['schlüssel 钥匙', '/members/n3/drain', 1_797_974_634_369] as const
   t.is(sign(...given), authorization(...given))
 })
 
 test('says in one sentence why a transaction was decided as it was', async (t) => {
-  const { causeText } = await load('sentences.js')
+  const { causeText } = await load('model/sentences.js')
   const say = (cause: object | null, status = 'Rollbacked') => causeText({ cause, status, timeout: 60_000 })
   t.is(say(null), '')
   t.is(say({ kind: 'requested' }), 'The application rolled it back.')
@@ -37,7 +37,7 @@ test('says in one sentence why a transaction was decided as it was', async (t) =
 })
 
 test('says what happens next', async (t) => {
-  const { outlook } = await load('sentences.js')
+  const { outlook } = await load('model/sentences.js')
   const now = Date.now()
   const [open, , retrying, dirty] = data.details(now)
   t.is(outlook(open, now).join(''), 'The application decides. Otherwise it is rolled back in 48 s.')
@@ -52,13 +52,13 @@ test('says what happens next', async (t) => {
 })
 
 test('invisible characters are written out', async (t) => {
-  const { visible } = await load('text.js')
+  const { visible } = await load('texts/text.js')
   t.is(visible('a\r\nb\u202ec\u200bd\u0000'), 'a\\r\\nb\\u202ec\\u200bd\\u0000')
   t.is(visible('订单 é 🎉 <b>'), '订单 é 🎉 <b>')
 })
 
 test('milliseconds and hours are both legible on the time axis', async (t) => {
-  const { axisOf } = await load('axis.js')
+  const { axisOf } = await load('model/axis.js')
   const begin = 1_000_000
   const { place, ticks } = axisOf([begin, begin + 20, begin + 40, begin + 7_200_000])
   t.is(place(begin), 0)
@@ -73,7 +73,7 @@ test('milliseconds and hours are both legible on the time axis', async (t) => {
 })
 
 test('the timeline has a lane for each branch, and leaves out the attempts in the middle', async (t) => {
-  const { lanesOf } = await load('lanes.js')
+  const { lanesOf } = await load('model/lanes.js')
   const now = Date.now()
   const [, , retrying, dirty] = data.details(now)
   const [own, failed, done] = lanesOf(dirty, now)
@@ -90,7 +90,7 @@ test('the timeline has a lane for each branch, and leaves out the attempts in th
 })
 
 test('rates and latencies are those between two readings', async (t) => {
-  const { parseMetrics, readingOf, pointOf } = await load('metrics.js')
+  const { parseMetrics, readingOf, pointOf } = await load('server/metrics.js')
   const name = 'seata_gateway_requests_total'
   const text = (n: number) => `# HELP ${name} Requests.
 ${name}{type="GlobalBegin",outcome="ok"} ${n}
@@ -111,7 +111,7 @@ seata_gateway_request_duration_seconds_bucket{type="GlobalBegin",le="+Inf"} ${n}
 })
 
 test('commands for a repair cannot be changed by a text from a client', async (t) => {
-  const { commandsFor, dirtyBranches } = await load('repair.js')
+  const { commandsFor, dirtyBranches } = await load('model/repair.js')
   const now = Date.now()
   const [, , retrying, dirty] = data.details(now)
   t.deepEqual(dirtyBranches(retrying), [])
@@ -132,7 +132,7 @@ test('commands for a repair cannot be changed by a text from a client', async (t
 })
 
 test('commands for a repair fit the database', async (t) => {
-  const { commandsFor } = await load('repair.js')
+  const { commandsFor } = await load('model/repair.js')
   const rows = [
     { table: 'public."Order"', key: 'a\\b' },
     { table: 'item', key: '1' },
@@ -157,13 +157,13 @@ test('commands for a repair fit the database', async (t) => {
 })
 
 test('the signed path of an action is one that proxies leave as it is', async (t) => {
-  const { transactionPath } = await load('http.js')
+  const { transactionPath } = await load('server/http.js')
   t.is(transactionPath('10.0.0.21:8091:77'), 'api/v1/transactions/10.0.0.21:8091:77')
   t.is(transactionPath('a/b?c'), 'api/v1/transactions/a%2Fb%3Fc')
 })
 
 test('a thousand transactions with the same trouble are one line', async (t) => {
-  const { grouped } = await load('problems.js')
+  const { grouped } = await load('model/problems.js')
   const one = data.transaction({ status: 'RollbackFailed', trouble: 'row 17 is dirty' })
   const groups = grouped([one, { ...one, xid: 'b', trouble: 'row 4 is dirty' }, { ...one, xid: 'c', name: 'refund' }])
   t.deepEqual(
@@ -176,7 +176,7 @@ test('a thousand transactions with the same trouble are one line', async (t) => 
 })
 
 test('the address keeps filters and odd XIDs', async (t) => {
-  const { link, parseRoute, transactionLink } = await load('route.js')
+  const { link, parseRoute, transactionLink } = await load('state/route.js')
   const { filterOf } = await load('parts/many-dialog.js')
   const odd = 'a/b?c=%2F&d #"é\n'
   t.is(parseRoute(transactionLink(odd)).id, odd)
@@ -188,8 +188,8 @@ test('the address keeps filters and odd XIDs', async (t) => {
 })
 
 test('a resource in trouble comes first, with its newest error', async (t) => {
-  const { troubledResources } = await load('troubled.js')
-  const { resourcesOf } = await load('clients.js')
+  const { troubledResources } = await load('model/troubled.js')
+  const { resourcesOf } = await load('model/clients.js')
   const resources = resourcesOf(data.clients(), troubledResources(data.details()))
   t.deepEqual(
     resources.map(({ resource, rms, last }: any) => [resource, rms, last?.status ?? null]),

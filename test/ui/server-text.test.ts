@@ -30,8 +30,8 @@ function sentences(): string[] {
 }
 
 test('each trouble has a Chinese sentence', async (t) => {
-  const { fromServer } = await load('server-text.js')
-  const { language } = await load('state.js')
+  const { fromServer } = await load('texts/server-text.js')
+  const { language } = await load('state/state.js')
   const all = sentences()
   t.is(all.length, 22)
   for (const text of all) {

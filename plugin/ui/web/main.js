@@ -1,11 +1,11 @@
 // Starts the pages: their settings, the clock, the curves, and what is shown.
 import { render } from 'htm/preact'
-import { watchMetrics } from './metrics.js'
 import { html } from './parts/html.js'
-import { watchRoute } from './route.js'
-import { loadSettings } from './settings.js'
+import { watchMetrics } from './server/metrics.js'
+import { loadSettings } from './server/settings.js'
 import { Shell } from './shell.js'
-import { watchSettings } from './state.js'
+import { watchRoute } from './state/route.js'
+import { watchSettings } from './state/state.js'
 
 watchSettings()
 watchRoute()

@@ -1,6 +1,5 @@
 // What surrounds every page: navigation, language and theme.
 import { useEffect, useErrorBoundary, useRef } from 'preact/hooks'
-import { loginWanted, logOut } from './login.js'
 import { ApplicationsPage } from './pages/applications.js'
 import { ClusterPage } from './pages/cluster.js'
 import { EventsPage } from './pages/events.js'
@@ -12,10 +11,11 @@ import { Notice } from './parts/basic.js'
 import { html, valueTo } from './parts/html.js'
 import { KeyDialog } from './parts/key-dialog.js'
 import { LoginForm } from './parts/login-form.js'
-import { link, route } from './route.js'
-import { settings } from './settings.js'
-import { chooseLanguage, chooseTheme, language, theme } from './state.js'
-import { t, visible } from './text.js'
+import { loginWanted, logOut } from './server/login.js'
+import { settings } from './server/settings.js'
+import { link, route } from './state/route.js'
+import { chooseLanguage, chooseTheme, language, theme } from './state/state.js'
+import { t, visible } from './texts/text.js'
 
 const PAGES = /** @type {const} */ ({
   overview: OverviewPage,

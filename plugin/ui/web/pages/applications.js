@@ -1,29 +1,29 @@
 // Connected applications, and the resources that their RMs serve or should serve.
-import { applicationsOf, resourcesOf } from '../clients.js'
-import { count } from '../format.js'
-import { useData } from '../live.js'
+import { applicationsOf, resourcesOf } from '../model/clients.js'
+import { answerText } from '../model/sentences.js'
+import { useTroubled } from '../model/troubled.js'
 import { Age, Name, Notice, Trouble } from '../parts/basic.js'
 import { html } from '../parts/html.js'
 import { Table } from '../parts/table.js'
-import { link } from '../route.js'
-import { answerText } from '../sentences.js'
-import { rich, t, visible } from '../text.js'
-import { useTroubled } from '../troubled.js'
+import { useData } from '../server/live.js'
+import { link } from '../state/route.js'
+import { count } from '../texts/format.js'
+import { rich, t, visible } from '../texts/text.js'
 
 /**
  * @import { ClientView } from '../../../../gateway/operations/operations.ts'
  * @import { FragmentOverview } from '../../../../tc-core/link/operator.ts'
- * @import { Application, Resource } from '../clients.js'
+ * @import { Application, Resource } from '../model/clients.js'
  */
 
 /** Connections of an application that are listed. There may be ten thousand. */
 const MAX_CLIENTS = 100
 
 export function ApplicationsPage() {
-  const live = /** @type {import('../live.js').Live<{ items: ClientView[], unavailable: string[] }>} */ (
+  const live = /** @type {import('../server/live.js').Live<{ items: ClientView[], unavailable: string[] }>} */ (
     useData('api/v1/clients')
   )
-  const overview = /** @type {import('../live.js').Live<FragmentOverview>} */ (
+  const overview = /** @type {import('../server/live.js').Live<FragmentOverview>} */ (
     useData('api/v1/overview', { every: 10_000 })
   )
   const troubled = useTroubled(overview.data)

@@ -1,14 +1,14 @@
 // Nodes, fragments with their leaders and replicas, gateways, and the store.
 import { useState } from 'preact/hooks'
-import { count } from '../format.js'
-import { useData } from '../live.js'
-import { may } from '../login.js'
+import { clusterProblems } from '../model/problems.js'
 import { Name, Notice, Trouble } from '../parts/basic.js'
 import { html } from '../parts/html.js'
 import { MemberDialog } from '../parts/member-dialog.js'
 import { Table } from '../parts/table.js'
-import { clusterProblems } from '../problems.js'
-import { named, t, visible } from '../text.js'
+import { useData } from '../server/live.js'
+import { may } from '../server/login.js'
+import { count } from '../texts/format.js'
+import { named, t, visible } from '../texts/text.js'
 
 /**
  * @import { ClusterAnswer, MemberView } from '../../../admin/api/cluster-view.ts'
@@ -21,7 +21,9 @@ import { named, t, visible } from '../text.js'
 export function ClusterPage() {
   const [wanted, setWanted] = useState(/** @type {Wanted | null} */ (null))
   const [done, setDone] = useState('')
-  const live = /** @type {import('../live.js').Live<ClusterAnswer>} */ (useData('api/v1/cluster', { every: 3_000 }))
+  const live = /** @type {import('../server/live.js').Live<ClusterAnswer>} */ (
+    useData('api/v1/cluster', { every: 3_000 })
+  )
   const { data, reload } = live
   if (data === null) {
     return html`<div class="title"><h1>${t('page.cluster')}</h1></div>

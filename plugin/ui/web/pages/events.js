@@ -1,11 +1,12 @@
 // What happened in the cluster lately, and who acted.
-import { count } from '../format.js'
-import { useData } from '../live.js'
+
 import { Name, Notice, Time, Trouble, Xid } from '../parts/basic.js'
 import { html } from '../parts/html.js'
 import { Table } from '../parts/table.js'
-import { go, link, route } from '../route.js'
-import { named, t, visible } from '../text.js'
+import { useData } from '../server/live.js'
+import { go, link, route } from '../state/route.js'
+import { count } from '../texts/format.js'
+import { named, t, visible } from '../texts/text.js'
 
 /**
  * The types of GET /api/v1/events. They repeat plugin/admin/events/event-log.ts, which would bring the types of the whole server here.
@@ -19,7 +20,7 @@ const MAX_ROWS = 300
 
 export function EventsPage() {
   const { query } = route.value
-  const live = /** @type {import('../live.js').Live<Answer>} */ (useData('api/v1/events'))
+  const live = /** @type {import('../server/live.js').Live<Answer>} */ (useData('api/v1/events'))
   const { data, busy, reload } = live
   const fitting = (data?.items ?? []).filter(fitsTo(query))
   const rows = fitting.slice(0, MAX_ROWS)

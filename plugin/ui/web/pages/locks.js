@@ -1,16 +1,16 @@
 // Locked rows: who holds them, since when, and who waits for them.
 import { useEffect, useState } from 'preact/hooks'
-import { count, time } from '../format.js'
-import { get, transactionPath } from '../http.js'
-import { useData } from '../live.js'
-import { may } from '../login.js'
 import { ActionDialog } from '../parts/action-dialog.js'
 import { Age, Incomplete, Name, Notice, Trouble, Xid } from '../parts/basic.js'
 import { html } from '../parts/html.js'
 import { Table } from '../parts/table.js'
-import { go, link, route } from '../route.js'
-import { serverTime } from '../state.js'
-import { named, rich, t, visible } from '../text.js'
+import { get, transactionPath } from '../server/http.js'
+import { useData } from '../server/live.js'
+import { may } from '../server/login.js'
+import { go, link, route } from '../state/route.js'
+import { serverTime } from '../state/state.js'
+import { count, time } from '../texts/format.js'
+import { named, rich, t, visible } from '../texts/text.js'
 
 /**
  * @import { LockDetail, TransactionDetail } from '../../../../tc-core/link/operator.ts'
@@ -29,7 +29,7 @@ export function LocksPage() {
   const asked = new URLSearchParams(query)
   asked.set('limit', String(LIMIT))
   const live =
-    /** @type {import('../live.js').Live<{ items: LockDetail[], matches: number, unavailable: number[] }>} */ (
+    /** @type {import('../server/live.js').Live<{ items: LockDetail[], matches: number, unavailable: number[] }>} */ (
       useData(`api/v1/locks?${asked}`)
     )
   const { data, busy, reload } = live

@@ -1,31 +1,32 @@
 // The first page: what is wrong right now, then how much is going on.
-import { count, duration } from '../format.js'
-import { useData } from '../live.js'
+
+import { clusterProblems, grouped, isOverdue } from '../model/problems.js'
+import { useTroubled } from '../model/troubled.js'
 import { Age, Incomplete, Name, Status, Trouble, toneOf, Xid } from '../parts/basic.js'
 import { Curves } from '../parts/curves.js'
 import { html } from '../parts/html.js'
 import { Table } from '../parts/table.js'
-import { clusterProblems, grouped, isOverdue } from '../problems.js'
-import { link } from '../route.js'
-import { fromServer } from '../server-text.js'
-import { now } from '../state.js'
-import { named, t, visible } from '../text.js'
-import { useTroubled } from '../troubled.js'
+import { useData } from '../server/live.js'
+import { link } from '../state/route.js'
+import { now } from '../state/state.js'
+import { count, duration } from '../texts/format.js'
+import { fromServer } from '../texts/server-text.js'
+import { named, t, visible } from '../texts/text.js'
 
 /**
  * @import { FragmentOverview, Stage, TransactionSummary } from '../../../../tc-core/link/operator.ts'
  * @import { ClusterAnswer } from '../../../admin/api/cluster-view.ts'
- * @import { Group } from '../problems.js'
+ * @import { Group } from '../model/problems.js'
  */
 
 const STAGES = /** @type {Stage[]} */ (['failed', 'rolling-back', 'committing', 'paused', 'open'])
 
 export function OverviewPage() {
   const live =
-    /** @type {import('../live.js').Live<FragmentOverview & { unavailable: number[], reasons?: string[] }>} */ (
+    /** @type {import('../server/live.js').Live<FragmentOverview & { unavailable: number[], reasons?: string[] }>} */ (
       useData('api/v1/overview', { event: 'overview' })
     )
-  const cluster = /** @type {import('../live.js').Live<ClusterAnswer>} */ (useData('api/v1/cluster'))
+  const cluster = /** @type {import('../server/live.js').Live<ClusterAnswer>} */ (useData('api/v1/cluster'))
   const { data } = live
   const problems = clusterProblems(cluster.data)
   const missing = useTroubled(data).filter(({ isMissing }) => isMissing)

@@ -1,9 +1,7 @@
 // One transaction: what happened, why, what happens next, and what an operator can do.
 import { useState } from 'preact/hooks'
-import { duration, time } from '../format.js'
-import { transactionPath } from '../http.js'
-import { useData } from '../live.js'
-import { may } from '../login.js'
+import { dirtyBranches } from '../model/repair.js'
+import { causeOf, outcomeOf, outlook } from '../model/sentences.js'
 import { ActionDialog } from '../parts/action-dialog.js'
 import { Age, Copy, Linked, Name, Notice, Status, Time, Trouble, Xid } from '../parts/basic.js'
 import { Blocking } from '../parts/blocking.js'
@@ -12,11 +10,13 @@ import { Events } from '../parts/events.js'
 import { html } from '../parts/html.js'
 import { RepairGuide } from '../parts/repair-guide.js'
 import { Timeline } from '../parts/timeline.js'
-import { dirtyBranches } from '../repair.js'
-import { causeOf, outcomeOf, outlook } from '../sentences.js'
-import { traceLink } from '../settings.js'
-import { now, serverTime } from '../state.js'
-import { named, t, visible } from '../text.js'
+import { transactionPath } from '../server/http.js'
+import { useData } from '../server/live.js'
+import { may } from '../server/login.js'
+import { traceLink } from '../server/settings.js'
+import { now, serverTime } from '../state/state.js'
+import { duration, time } from '../texts/format.js'
+import { named, t, visible } from '../texts/text.js'
 
 /**
  * @import { ActionName, TransactionDetail } from '../../../../tc-core/link/operator.ts'
@@ -34,7 +34,7 @@ const MARKS = {
 export function TransactionPage({ xid }) {
   const [wanted, setWanted] = useState(/** @type {Wanted | null} */ (null))
   const [done, setDone] = useState('')
-  const live = /** @type {import('../live.js').Live<TransactionDetail>} */ (
+  const live = /** @type {import('../server/live.js').Live<TransactionDetail>} */ (
     useData(transactionPath(xid), {
       event: 'transaction',
       stream: `?${new URLSearchParams({ xid })}`

@@ -1,17 +1,17 @@
 // Live and ended transactions. The filter is in the address, so it can be sent to others.
 import { useEffect, useRef, useState } from 'preact/hooks'
-import { count, time } from '../format.js'
-import { useData } from '../live.js'
-import { may } from '../login.js'
 import { Incomplete, Trouble, toneOf } from '../parts/basic.js'
 import { ExportMenu } from '../parts/export-menu.js'
 import { Filter } from '../parts/filter.js'
 import { html } from '../parts/html.js'
 import { filterOf, ManyDialog } from '../parts/many-dialog.js'
 import { Table } from '../parts/table.js'
-import { go, link, route } from '../route.js'
-import { t } from '../text.js'
-import { chooseColumns, chosenColumns, transactionColumns } from '../transaction-columns.js'
+import { chooseColumns, chosenColumns, transactionColumns } from '../parts/transaction-columns.js'
+import { useData } from '../server/live.js'
+import { may } from '../server/login.js'
+import { go, link, route } from '../state/route.js'
+import { count, time } from '../texts/format.js'
+import { t } from '../texts/text.js'
 
 /**
  * @import { TransactionSummary } from '../../../../tc-core/link/operator.ts'
@@ -33,7 +33,7 @@ export function TransactionsPage() {
   const hold = () => list.current?.matches(':hover, :focus-within') ?? false
   const asked = new URLSearchParams(query)
   asked.set('limit', String(PAGE_SIZE))
-  const live = /** @type {import('../live.js').Live<Page>} */ (
+  const live = /** @type {import('../server/live.js').Live<Page>} */ (
     useData(`api/v1/transactions?${asked}`, { hold, every: isEnded ? ENDED_MS : LIVE_MS })
   )
   const { data, busy, at, reload } = live
@@ -138,7 +138,7 @@ function endedOf(query) {
   return rest
 }
 
-/** @param {{ columns: readonly import('../transaction-columns.js').TransactionColumn[], names: readonly string[],
+/** @param {{ columns: readonly import('../parts/transaction-columns.js').TransactionColumn[], names: readonly string[],
  *   onChange: (key: string, isOn: boolean) => void }} props */
 function Columns({ columns, names, onChange }) {
   const close = (/** @type {any} */ event) => {

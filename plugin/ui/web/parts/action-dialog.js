@@ -1,8 +1,8 @@
 // An action on a transaction: first what it will do, then who does it and why, then the result.
 import { useEffect, useState } from 'preact/hooks'
-import { post, transactionPath } from '../http.js'
-import { statusText } from '../sentences.js'
-import { named, t, visible } from '../text.js'
+import { statusText } from '../model/sentences.js'
+import { post, transactionPath } from '../server/http.js'
+import { named, t, visible } from '../texts/text.js'
 import { Name, Notice } from './basic.js'
 import { Dialog } from './dialog.js'
 import { html, valueTo } from './html.js'

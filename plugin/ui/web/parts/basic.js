@@ -1,11 +1,11 @@
 // Small parts of all pages: texts of clients, XIDs, statuses, times, buttons that copy, notices.
 import { useState } from 'preact/hooks'
-import { duration, fullTime, time } from '../format.js'
-import { transactionLink } from '../route.js'
-import { statusText } from '../sentences.js'
-import { fromServer } from '../server-text.js'
-import { now } from '../state.js'
-import { t, visible } from '../text.js'
+import { statusText } from '../model/sentences.js'
+import { transactionLink } from '../state/route.js'
+import { now } from '../state/state.js'
+import { duration, fullTime, time } from '../texts/format.js'
+import { fromServer } from '../texts/server-text.js'
+import { t, visible } from '../texts/text.js'
 import { html } from './html.js'
 
 /** @import { Stage, TransactionSummary } from '../../../../tc-core/link/operator.ts' */
@@ -104,7 +104,7 @@ export function Notice({ tone = 'info', children }) {
 
 /**
  * Why there are no data, or why they are old. The data stay visible.
- * @param {{ of: { error: import('../http.js').Failure | null, at: number, reload: () => void } }} props
+ * @param {{ of: { error: import('../server/http.js').Failure | null, at: number, reload: () => void } }} props
  */
 export function Trouble({ of: { error, at, reload } }) {
   if (error === null) return null

@@ -1,6 +1,6 @@
 // Whom a transaction waits for, and who waits for it.
-import { useData } from '../live.js'
-import { rich, t, visible } from '../text.js'
+import { useData } from '../server/live.js'
+import { rich, t, visible } from '../texts/text.js'
 import { Age, Name, Xid } from './basic.js'
 import { html } from './html.js'
 
@@ -13,7 +13,7 @@ const LIMIT = 200
 
 /** @param {{ of: TransactionDetail, onAct: (wanted: Wanted) => void }} props */
 export function Blocking({ of: { xid, events, stage, actions }, onAct }) {
-  const live = /** @type {import('../live.js').Live<{ items: LockDetail[] }>} */ (
+  const live = /** @type {import('../server/live.js').Live<{ items: LockDetail[] }>} */ (
     useData(stage === 'ended' ? null : `api/v1/locks?${new URLSearchParams({ xid, limit: String(LIMIT) })}`)
   )
   const refused = events.filter(({ kind, text }) => kind === 'refused' && text)

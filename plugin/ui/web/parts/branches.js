@@ -1,7 +1,8 @@
 // The branches of a transaction: what each RM did, and what it last said.
-import { count } from '../format.js'
-import { answerText, outcomeOf } from '../sentences.js'
-import { named, rich, t, visible } from '../text.js'
+
+import { answerText, outcomeOf } from '../model/sentences.js'
+import { count } from '../texts/format.js'
+import { named, rich, t, visible } from '../texts/text.js'
 import { Age, Name } from './basic.js'
 import { html } from './html.js'
 import { Table } from './table.js'

@@ -1,13 +1,13 @@
 // Curves of the last hour: rates, latencies and failures of this gateway.
 import { useEffect, useRef } from 'preact/hooks'
 import uPlot from 'uplot'
-import { points } from '../metrics.js'
-import { isSystemDark, theme } from '../state.js'
-import { t } from '../text.js'
+import { points } from '../server/metrics.js'
+import { isSystemDark, theme } from '../state/state.js'
+import { t } from '../texts/text.js'
 import { html } from './html.js'
 
 /**
- * @import { Point } from '../metrics.js'
+ * @import { Point } from '../server/metrics.js'
  * @typedef {{ key: Exclude<keyof Point, 'at'>, label: string, tone: string }} Series
  */
 

@@ -1,6 +1,6 @@
 // A dialog: the browser keeps the focus inside, closes it with Escape, and gives the focus back.
 import { useEffect, useId, useRef } from 'preact/hooks'
-import { t } from '../text.js'
+import { t } from '../texts/text.js'
 import { html } from './html.js'
 
 /** @param {{ title: unknown, onClose: () => void, onSubmit?: () => void, children?: unknown, buttons?: unknown, close?: string }} props */

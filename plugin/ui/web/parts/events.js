@@ -1,6 +1,6 @@
 // Everything that happened to a transaction, in words.
-import { duration } from '../format.js'
-import { named, t, visible } from '../text.js'
+import { duration } from '../texts/format.js'
+import { named, t, visible } from '../texts/text.js'
 import { Name, Time, Xid } from './basic.js'
 import { html } from './html.js'
 import { Table } from './table.js'

@@ -1,11 +1,11 @@
 // Exports all transactions that fit the filter, page by page.
 import { useRef, useState } from 'preact/hooks'
-import { csvOf, download } from '../export.js'
-import { count } from '../format.js'
-import { get } from '../http.js'
-import { t, visible } from '../text.js'
-import { transactionColumns } from '../transaction-columns.js'
+import { csvOf, download } from '../model/export.js'
+import { get } from '../server/http.js'
+import { count } from '../texts/format.js'
+import { t, visible } from '../texts/text.js'
 import { html } from './html.js'
+import { transactionColumns } from './transaction-columns.js'
 
 /** @import { TransactionSummary } from '../../../../tc-core/link/operator.ts' */
 

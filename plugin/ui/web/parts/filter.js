@@ -1,10 +1,10 @@
 // The filter of the list of transactions.
 
-import { toInput } from '../format.js'
-import { go, link, transactionLink } from '../route.js'
-import { statusText } from '../sentences.js'
-import { STATUSES } from '../statuses.js'
-import { named, t } from '../text.js'
+import { statusText } from '../model/sentences.js'
+import { STATUSES } from '../model/statuses.js'
+import { go, link, transactionLink } from '../state/route.js'
+import { toInput } from '../texts/format.js'
+import { named, t } from '../texts/text.js'
 import { html } from './html.js'
 
 const TEXTS = /** @type {const} */ (['name', 'xid', 'application', 'row', 'resource', 'group'])

@@ -1,7 +1,7 @@
 // Asks for the key of the cluster when the server wants signed requests.
 import { useState } from 'preact/hooks'
-import { keyWanted } from '../http.js'
-import { t } from '../text.js'
+import { keyWanted } from '../server/http.js'
+import { t } from '../texts/text.js'
 import { Notice } from './basic.js'
 import { Dialog } from './dialog.js'
 import { html, valueTo } from './html.js'

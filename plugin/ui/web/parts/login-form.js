@@ -1,8 +1,8 @@
 // The login, in place of a page.
 import { useState } from 'preact/hooks'
-import { logIn, logInElsewhere, loginWanted } from '../login.js'
-import { link, route } from '../route.js'
-import { t } from '../text.js'
+import { logIn, logInElsewhere, loginWanted } from '../server/login.js'
+import { link, route } from '../state/route.js'
+import { t } from '../texts/text.js'
 import { Notice } from './basic.js'
 import { html } from './html.js'
 

@@ -1,8 +1,8 @@
 // One action on all transactions that fit the filter: counts them first, then acts, then says what was refused.
 import { useRef, useState } from 'preact/hooks'
-import { count } from '../format.js'
-import { post } from '../http.js'
-import { named, t, visible } from '../text.js'
+import { post } from '../server/http.js'
+import { count } from '../texts/format.js'
+import { named, t, visible } from '../texts/text.js'
 import { Incomplete, Notice, Xid } from './basic.js'
 import { Dialog } from './dialog.js'
 import { html, valueTo } from './html.js'

@@ -1,7 +1,7 @@
 // Drains, promotes or removes a node, after it has said what that means.
 import { useState } from 'preact/hooks'
-import { post } from '../http.js'
-import { t, visible } from '../text.js'
+import { post } from '../server/http.js'
+import { t, visible } from '../texts/text.js'
 import { Notice } from './basic.js'
 import { Dialog } from './dialog.js'
 import { html, valueTo } from './html.js'

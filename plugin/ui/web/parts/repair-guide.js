@@ -1,6 +1,6 @@
 // Leads through the repair of a branch whose rollback found dirty rows.
-import { commandsFor } from '../repair.js'
-import { t } from '../text.js'
+import { commandsFor } from '../model/repair.js'
+import { t } from '../texts/text.js'
 import { Copy, Name } from './basic.js'
 import { html } from './html.js'
 

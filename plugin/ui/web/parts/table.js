@@ -1,5 +1,5 @@
 // Tables. On a phone each row becomes a card, with the name of the column before each value.
-import { t } from '../text.js'
+import { t } from '../texts/text.js'
 import { html } from './html.js'
 
 /**

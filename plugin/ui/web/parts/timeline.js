@@ -1,9 +1,9 @@
 // The timeline of a transaction, as a picture. The list of events below it says the same in words.
-import { axisOf } from '../axis.js'
-import { duration } from '../format.js'
-import { lanesOf } from '../lanes.js'
-import { now } from '../state.js'
-import { t } from '../text.js'
+import { axisOf } from '../model/axis.js'
+import { lanesOf } from '../model/lanes.js'
+import { now } from '../state/state.js'
+import { duration } from '../texts/format.js'
+import { t } from '../texts/text.js'
 import { Name } from './basic.js'
 import { html } from './html.js'
 
@@ -45,7 +45,7 @@ export function Timeline({ of }) {
   </figure>`
 }
 
-/** @param {{ lane: import('../lanes.js').Lane, of: TransactionDetail, axis: import('../axis.js').Axis }} props */
+/** @param {{ lane: import('../model/lanes.js').Lane, of: TransactionDetail, axis: import('../model/axis.js').Axis }} props */
 function LaneRow({ lane: { branch, bars, marks, hidden }, of, axis }) {
   return html`<div class="lane">
     <div class="lane-name">

@@ -1,8 +1,8 @@
 // Who acts: the user who has logged in, or else whoever fills in the field.
 import { useState } from 'preact/hooks'
-import { settings } from '../settings.js'
-import { saved } from '../state.js'
-import { t, visible } from '../text.js'
+import { settings } from '../server/settings.js'
+import { saved } from '../state/state.js'
+import { t, visible } from '../texts/text.js'
 import { html, valueTo } from './html.js'
 
 /** @returns {{ by: string, field: unknown, keep: () => void }} keep: the next dialog has the same name */

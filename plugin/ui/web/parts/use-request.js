@@ -1,7 +1,7 @@
 // Requests that a dialog makes for the user: whether one is under way, and what went wrong.
 import { useState } from 'preact/hooks'
-import { Failure } from '../http.js'
-import { t, visible } from '../text.js'
+import { Failure } from '../server/http.js'
+import { t, visible } from '../texts/text.js'
 
 /** With these the server, or a proxy, says that it got no answer itself. */
 const NO_ANSWER = [0, 502, 504]

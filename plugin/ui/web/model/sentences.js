@@ -1,9 +1,9 @@
 // Says in words why a transaction was decided as it was, and what happens next.
-import { duration } from './format.js'
-import { named, rich, t, visible } from './text.js'
+import { duration } from '../texts/format.js'
+import { named, rich, t, visible } from '../texts/text.js'
 
 /**
- * @import { TransactionDetail, TransactionSummary } from '../../../tc-core/link/operator.ts'
+ * @import { TransactionDetail, TransactionSummary } from '../../../../tc-core/link/operator.ts'
  * @typedef {{ xid: (xid: string) => unknown, branch: (id: string) => unknown, text: (text: string) => unknown }} Marks how parts of a sentence are shown
  */
 

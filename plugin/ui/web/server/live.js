@@ -1,7 +1,7 @@
 // Data that stay up to date while a page shows them: sent by the server when they change, or else read from time to time.
 import { useCallback, useEffect, useRef, useState } from 'preact/hooks'
+import { serverTime } from '../state/state.js'
 import { Failure, get } from './http.js'
-import { serverTime } from './state.js'
 
 /** An open stream may be dead without anybody noticing, so what is older than this is read again. */
 const TRUSTED_MS = 15_000

@@ -1,9 +1,10 @@
 // What the timeline of a transaction shows: a lane for the transaction and one for each branch, with bars for work and marks for moments.
+
+import { named, t, visible } from '../texts/text.js'
 import { statusText } from './sentences.js'
-import { named, t, visible } from './text.js'
 
 /**
- * @import { BranchDetail, TransactionDetail, TransactionEvent } from '../../../tc-core/link/operator.ts'
+ * @import { BranchDetail, TransactionDetail, TransactionEvent } from '../../../../tc-core/link/operator.ts'
  * @typedef {'work' | 'good' | 'warn' | 'bad' | 'idle'} Tone
  * @typedef {{ from: number, to: number, tone: Tone, title: string, runs: boolean }} Bar
  * @typedef {{ at: number, tone: Tone, title: string }} Mark

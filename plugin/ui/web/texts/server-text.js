@@ -1,7 +1,7 @@
 // Sentences of the server in the user's language. It writes them in English; the texts `server.…` have the same sentences, and so say how to read them.
-import { language } from './state.js'
+import { language } from '../state/state.js'
+import { en } from './en.js'
 import { t } from './text.js'
-import { en } from './texts/en.js'
 
 /** @import { TextKey } from './text.js' */
 

@@ -1,5 +1,5 @@
 // Times, durations and numbers as people read them.
-import { language } from './state.js'
+import { language } from '../state/state.js'
 import { t } from './text.js'
 
 const SECOND = 1_000

@@ -1,7 +1,7 @@
 // The commands with which an operator looks at a dirty row: a rollback found values that the transaction did not write.
-import { visible } from './text.js'
+import { visible } from '../texts/text.js'
 
-/** @import { BranchDetail, TransactionDetail } from '../../../tc-core/link/operator.ts' */
+/** @import { BranchDetail, TransactionDetail } from '../../../../tc-core/link/operator.ts' */
 
 /**
  * What is not named here is MySQL or behaves like it, as do the resources of Seata's Go client, which are no JDBC addresses.

@@ -1,10 +1,10 @@
 // Resources in trouble: without an RM, or with one that fails. Only the transactions that wait for them know it.
 import { useEffect, useState } from 'preact/hooks'
-import { get, transactionPath } from './http.js'
+import { get, transactionPath } from '../server/http.js'
 import { grouped } from './problems.js'
 
 /**
- * @import { BranchDetail, FragmentOverview, TransactionDetail } from '../../../tc-core/link/operator.ts'
+ * @import { BranchDetail, FragmentOverview, TransactionDetail } from '../../../../tc-core/link/operator.ts'
  * @typedef {{ resource: string, isMissing: boolean, last: BranchDetail['lastAnswer'] }} Troubled `last`: the newest error
  */
 

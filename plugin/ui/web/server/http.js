@@ -1,9 +1,9 @@
 // Requests to the HTTP API of this server. All addresses are relative, because a proxy may serve everything below another path.
 import { signal } from '@preact/signals'
+import { noteServerTime, serverTime } from '../state/state.js'
 import { loginWanted, PAGE_HEADERS } from './login.js'
 import { settings } from './settings.js'
 import { authorization } from './sign.js'
-import { noteServerTime, serverTime } from './state.js'
 
 /** What went wrong, in a form that pages can show: `code` is a status code, or 0 if there was no answer. */
 export class Failure extends Error {

@@ -1,7 +1,7 @@
 // Texts in the user's language, and texts of clients as they are.
-import { language } from './state.js'
-import { en } from './texts/en.js'
-import { zh } from './texts/zh.js'
+import { language } from '../state/state.js'
+import { en } from './en.js'
+import { zh } from './zh.js'
 
 /** @typedef {keyof typeof en} TextKey */
 /** @typedef {Record<string, unknown>} Values */

@@ -1,9 +1,9 @@
 // What is wrong with the cluster and the RMs, the worst first.
-import { t, visible } from './text.js'
+import { t, visible } from '../texts/text.js'
 
 /**
- * @import { FragmentOverview, TransactionSummary } from '../../../tc-core/link/operator.ts'
- * @import { ClusterAnswer } from '../../admin/api/cluster-view.ts'
+ * @import { FragmentOverview, TransactionSummary } from '../../../../tc-core/link/operator.ts'
+ * @import { ClusterAnswer } from '../../../admin/api/cluster-view.ts'
  * @typedef {{ tone: 'bad' | 'warn', text: string }} Problem
  * @typedef {{ key: string, count: number, first: TransactionSummary }} Group transactions with the same trouble; `first` is the oldest
  */

@@ -1,7 +1,7 @@
 // Connections of clients, put together by application and by resource.
 
 /**
- * @import { ClientView } from '../../../gateway/operations/operations.ts'
+ * @import { ClientView } from '../../../../gateway/operations/operations.ts'
  * @import { Troubled } from './troubled.js'
  * @typedef {{ name: string, groups: string[], versions: string[], instances: string[], resources: string[], tms: number, rms: number, requests: number,
  *   calls: number, clients: ClientView[] }} Application

@@ -1,15 +1,16 @@
 // The columns of lists of transactions, for the page and for exports.
-import { duration, fullTime } from './format.js'
-import { Age, Name, Status, Time, Xid } from './parts/basic.js'
-import { html } from './parts/html.js'
-import { causeText } from './sentences.js'
-import { fromServer } from './server-text.js'
-import { saved, serverTime } from './state.js'
-import { t } from './text.js'
+
+import { causeText } from '../model/sentences.js'
+import { saved, serverTime } from '../state/state.js'
+import { duration, fullTime } from '../texts/format.js'
+import { fromServer } from '../texts/server-text.js'
+import { t } from '../texts/text.js'
+import { Age, Name, Status, Time, Xid } from './basic.js'
+import { html } from './html.js'
 
 /**
- * @import { TransactionSummary } from '../../../tc-core/link/operator.ts'
- * @typedef {import('./parts/table.js').Column<TransactionSummary> & { raw: (row: TransactionSummary) => unknown }} TransactionColumn
+ * @import { TransactionSummary } from '../../../../tc-core/link/operator.ts'
+ * @typedef {import('./table.js').Column<TransactionSummary> & { raw: (row: TransactionSummary) => unknown }} TransactionColumn
  */
 
 /** @returns {readonly TransactionColumn[]} */
