@@ -8,7 +8,7 @@ import type {
   TransactionFilter,
   TransactionSummary
 } from '../../tc-core/link/operator.ts'
-import { compareNewest } from '../../tc-core/link/operator-lists.ts'
+import { compareNewest, summaryIn } from '../../tc-core/link/operator-lists.ts'
 import { JavaConsole } from '../java/java-console.ts'
 import type { Upstreams } from '../migration/upstreams.ts'
 import { ClusterOperations, type ClusterOperationsOptions } from './cluster-operations.ts'
@@ -51,7 +51,7 @@ export function operationsWithJava(upstreams: Upstreams, options: ClusterOperati
       const rest = fitting.filter((one) => !after || compareNewest(after, one) < 0)
       const parts = [
         { items: own.items, more: own.next !== null, next: own.next },
-        { items: rest.map(summaryOf), more: false }
+        { items: rest.map(summaryIn), more: false }
       ]
       return { ...page(parts, limit), matches: (own.matches ?? 0) + fitting.length, ...together(own, reasons) }
     },
@@ -86,15 +86,10 @@ function fits(one: TransactionDetail, filter: TransactionFilter, now: number): b
   )
 }
 
-function summaryOf(detail: TransactionDetail): TransactionSummary {
-  const { trace, branchList, events, nextAttempt, missing, actions, ...summary } = detail
-  return summary
-}
-
 function overviewOfJava(items: readonly TransactionDetail[], now: number): FragmentOverview {
   const stages: Partial<Record<Stage, number>> = {}
   for (const { stage } of items) stages[stage] = (stages[stage] ?? 0) + 1
-  const all = items.map(summaryOf).sort((a, b) => compareNewest(b, a))
+  const all = items.map(summaryIn).sort((a, b) => compareNewest(b, a))
   const isLong = ({ stage, begun }: TransactionSummary) =>
     (stage === 'committing' || stage === 'rolling-back') && now - begun >= LONG_MS
   return {

@@ -4,7 +4,7 @@ import type { Socket } from 'node:net'
 import type { FastifyInstance } from 'fastify'
 import type { Logger } from '../../tc-core/base/logger.ts'
 import type { ByteStream } from '../../tc-core/base/runtime.ts'
-import { withTimeout } from '../system/in-time.ts'
+import { withTimeout } from '../system/shutdown.ts'
 
 /** How long requests in flight may take when the app closes (ms). */
 const CLOSE_MS = 1_000

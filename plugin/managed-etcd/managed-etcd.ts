@@ -330,11 +330,7 @@ export class ManagedEtcd {
 
   /** Resolves with false when the node stops. */
   #pause(ms: number): Promise<boolean> {
-    const { signal } = this.#closing
-    return sleep(ms, undefined, { signal, ref: true }).then(
-      () => true,
-      () => false
-    )
+    return sleep(ms, true, { signal: this.#closing.signal }).catch(() => false)
   }
 
   #clearTrouble(): void {

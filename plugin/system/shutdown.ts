@@ -1,6 +1,7 @@
 // The order of a stop. Each part of a process adds its steps to a phase.
 import type { Logger } from '../../tc-core/base/logger.ts'
-import { withTimeout } from './in-time.ts'
+import { systemRuntime } from '../../tc-core/base/runtime.ts'
+import { withDeadline } from '../../tc-core/base/timing.ts'
 
 /**
  * `background`: timers and alerts end. `withdraw`: clients are sent elsewhere. `drain`: requests in flight are answered. `store`: it is closed.
@@ -39,4 +40,10 @@ export class Shutdown {
       if (phase === last) return
     }
   }
+}
+
+/** Resolves when `work` has ended, with or without an error, and after `ms` at the latest. */
+export async function withTimeout(ms: number, what: string, work: Promise<unknown>, logger: Logger): Promise<void> {
+  const done = work.catch((error: unknown) => logger.warn({ err: error }, `${what} failed`))
+  await withDeadline(systemRuntime, ms, done, () => logger.warn({ ms }, `${what} took too long and was abandoned`))
 }

@@ -10,7 +10,7 @@ import {
 } from '../../tc-core/telemetry/tracing.ts'
 import type { Config } from '../config/config.ts'
 import type { Command } from '../config/options/options.ts'
-import { withTimeout } from '../system/in-time.ts'
+import { withTimeout } from '../system/shutdown.ts'
 import { type Env, OtelEnv } from './otel-env.ts'
 import { exporterOf } from './trace-exporter.ts'
 import { transactionIds } from './trace-ids.ts'

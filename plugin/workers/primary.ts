@@ -8,7 +8,7 @@ import type { Logger } from '../../tc-core/base/logger.ts'
 import type { Config } from '../config/config.ts'
 import type { Command } from '../config/options/option.ts'
 import type { Assignment, FromWorker, ToWorker, WorkerState } from '../server/worker-messages.ts'
-import { withTimeout } from '../system/in-time.ts'
+import { withTimeout } from '../system/shutdown.ts'
 import { commonKey, nameOf } from './configs.ts'
 import { WorkersStore } from './store.ts'
 

@@ -1,5 +1,5 @@
 // A transaction as a line of JSON, without what is empty: most fields of most transactions are.
-import type { BranchDetail, TransactionDetail, TransactionSummary } from '../link/operator.ts'
+import type { BranchDetail, TransactionDetail } from '../link/operator.ts'
 
 /** Fields that are left out if they have this value, and get it again when the line is read. */
 const EMPTY_TRANSACTION = {
@@ -59,9 +59,4 @@ function without(copy: Record<string, unknown>, empty: Readonly<Record<string, u
 export function detailIn(line: string): TransactionDetail {
   const detail = { ...EMPTY_TRANSACTION, ...JSON.parse(line) } as TransactionDetail
   return { ...detail, branchList: detail.branchList.map((branch) => ({ ...EMPTY_BRANCH, ...branch })) }
-}
-
-export function summaryIn(detail: TransactionDetail): TransactionSummary {
-  const { trace, branchList, events, nextAttempt, missing, actions, ...summary } = detail
-  return summary
 }

@@ -1,5 +1,5 @@
 // The order and the length of the lists that operators get. Leaders, the history and gateways share them, so that no page leaves out a transaction.
-import type { Cursor } from './operator.ts'
+import type { Cursor, TransactionDetail, TransactionSummary } from './operator.ts'
 
 /** Items of one answer, whatever limit was asked for: with the longest texts, they still fit into one frame of a link. */
 export const MAX_ITEMS = 500
@@ -7,4 +7,9 @@ export const MAX_ITEMS = 500
 /** The newest first. The XID decides between transactions of the same millisecond. */
 export function compareNewest(a: Cursor, b: Cursor): number {
   return b.begun - a.begun || (a.xid < b.xid ? 1 : a.xid > b.xid ? -1 : 0)
+}
+
+export function summaryIn(detail: TransactionDetail): TransactionSummary {
+  const { trace, branchList, events, nextAttempt, missing, actions, ...summary } = detail
+  return summary
 }
