@@ -18,9 +18,9 @@ export type SeataOptions = PluginOptions & {
   /** Prefix of the plugin's HTTP routes. */
   prefix?: string
   /** Minimum level of the plugin's log lines, including those of its routes. Default: that of the app. */
-  logLevel?: RegisterOptions['logLevel']
+  logLevel?: NonNullable<RegisterOptions['logLevel']>
   /** Serializers for the plugin's log lines, in addition to those of the app. */
-  logSerializers?: RegisterOptions['logSerializers']
+  logSerializers?: NonNullable<RegisterOptions['logSerializers']>
 }
 
 /** The share of Fastify's `pluginTimeout` that the plugin may use. With all of it, the app would fail to start. */

@@ -1,16 +1,19 @@
 // What a gateway needs of whatever stands behind it.
 
 import type { FastifyPluginAsync } from 'fastify'
+import type { Metadata } from '../../gateway/discovery/metadata.ts'
 import type { JavaServerState } from '../../gateway/java/java-upstream.ts'
 import type { LinkState } from '../../gateway/nodes/links.ts'
 import type { ClusterOperationsOptions } from '../../gateway/operations/cluster-operations.ts'
 import type { Operations } from '../../gateway/operations/operations.ts'
+import type { Logger } from '../../tc-core/base/logger.ts'
 import type { GatewayAddress, Upstream } from '../../tc-core/link/contract.ts'
 import type { GroupRecord } from '../../tc-core/link/group-state.ts'
 import type { MissingReplicas } from '../../tc-core/link/link-frames.ts'
 import type { NodeHealth } from '../../tc-core/node/single-node.ts'
 import type { StoreAnswers } from '../../tc-core/replica/common/store-answers.ts'
 import type { Family } from '../../tc-core/telemetry/metrics.ts'
+import type { Config } from '../config/config.ts'
 import type { HttpAddress } from '../http/http-address.ts'
 import type { RouteRecorders } from './change.ts'
 
@@ -35,6 +38,12 @@ export interface JavaHealth {
   /** The transaction groups that belong to them; empty: all that belong to no other upstream. */
   readonly groups: readonly string[]
   readonly servers: readonly JavaServerState[]
+}
+
+export interface BackendOptions {
+  readonly config: Config
+  readonly logger: Logger
+  readonly metadata: Metadata
 }
 
 export interface Backend {

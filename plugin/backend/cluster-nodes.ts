@@ -2,19 +2,13 @@
 import { randomBytes } from 'node:crypto'
 import { hostname } from 'node:os'
 import { routeFamily } from '../../gateway/clients/metrics.ts'
-import type { Metadata } from '../../gateway/discovery/metadata.ts'
 import { NodeRecord } from '../../gateway/migration/node-record.ts'
 import { Links, type LinksOptions } from '../../gateway/nodes/links.ts'
-import type { Logger } from '../../tc-core/base/logger.ts'
 import type { GatewayAddress } from '../../tc-core/link/contract.ts'
 import { storeIdOf } from '../../tc-core/link/store-id.ts'
-import type { Config } from '../config/config.ts'
-import type { NodesBackend } from './backend-port.ts'
+import type { BackendOptions, NodesBackend } from './backend-port.ts'
 
-export interface ClusterOptions {
-  readonly config: Config
-  readonly logger: Logger
-  readonly metadata: Metadata
+export interface ClusterOptions extends BackendOptions {
   /** For links that are encrypted, or that stay among the workers of one command. */
   readonly transport: Partial<Pick<LinksOptions, 'key' | 'runtime' | 'ownNode'>>
   /** What discovery says of these gateways. */

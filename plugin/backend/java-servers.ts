@@ -1,13 +1,11 @@
 // Puts Java servers behind the gateway, beside our own nodes if there are any.
 
-import type { Metadata } from '../../gateway/discovery/metadata.ts'
 import { type JavaUrl, parseJavaUrl } from '../../gateway/java/java-url.ts'
 import { Upstreams } from '../../gateway/migration/upstreams.ts'
 import { operationsWithJava } from '../../gateway/operations/with-java.ts'
-import type { Logger } from '../../tc-core/base/logger.ts'
 import { systemRuntime } from '../../tc-core/base/runtime.ts'
 import { urlsOf } from '../config/options/values.ts'
-import type { Backend, ClusterHealth, JavaHealth, NodesBackend } from './backend-port.ts'
+import type { Backend, BackendOptions, ClusterHealth, JavaHealth, NodesBackend } from './backend-port.ts'
 import { GroupMoves } from './group-moves.ts'
 
 /** What `/health/detail` says of our own nodes if there are none. */
@@ -20,23 +18,14 @@ const NO_NODES: ClusterHealth = {
   routesCorrected: 0
 }
 
-export interface JavaServersOptions {
-  /** The option `upstream`. */
-  readonly upstream: string
-  /** The key of the cluster; empty if it has none. */
-  readonly key: string
-  readonly logger: Logger
-  readonly metadata: Metadata
-}
-
 /** @param own null if there are only Java servers */
-export function withJavaServers(own: NodesBackend | null, options: JavaServersOptions): Backend {
-  const { logger, metadata, key } = options
+export function withJavaServers(own: NodesBackend | null, { config, logger, metadata }: BackendOptions): Backend {
+  const key = config.clusterKey
   const upstreams = new Upstreams({
     nodes: own?.upstream ?? null,
     ownPrefixes: () => own?.gateways().map(({ transaction }) => transaction) ?? [],
     record: own?.record ?? null,
-    urls: urlsOf(options.upstream).map((url) => parseJavaUrl(url) as JavaUrl),
+    urls: urlsOf(config.upstream).map((url) => parseJavaUrl(url) as JavaUrl),
     logger,
     runtime: systemRuntime
   })

@@ -1,19 +1,13 @@
 // A node in the process of the gateway.
-import type { Metadata } from '../../gateway/discovery/metadata.ts'
 import type { Audit } from '../../tc-core/base/audit.ts'
-import type { Logger } from '../../tc-core/base/logger.ts'
 import type { GatewayAddress } from '../../tc-core/link/contract.ts'
 import { DeferredNode } from '../../tc-core/node/deferred-node.ts'
 import { fragmentSettingsOf } from '../../tc-core/node/settings.ts'
 import { NodeMetrics } from '../../tc-core/replica/common/metrics.ts'
 import type { Tracing } from '../../tc-core/telemetry/tracing.ts'
-import type { Config } from '../config/config.ts'
-import type { NodesBackend } from './backend-port.ts'
+import type { BackendOptions, NodesBackend } from './backend-port.ts'
 
-export interface LocalOptions {
-  readonly config: Config
-  readonly logger: Logger
-  readonly metadata: Metadata
+export interface LocalOptions extends BackendOptions {
   readonly tracing: Tracing
   readonly audit: Audit
 }

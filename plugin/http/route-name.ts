@@ -1,6 +1,6 @@
 // How the guards name a request. They rely on what the router has matched, never on the raw URL, which can be written in many ways.
 import type { FastifyRequest } from 'fastify'
-import { pathAtNode } from './caller.ts'
+import { addressOf, pathAtNode } from './caller.ts'
 
 /**
  * The path as the route is defined; for a request that is forwarded to a node, the path there.
@@ -16,6 +16,8 @@ export function belowPrefix(url: string, prefix: string): string {
 }
 
 /** For the audit log. */
-export function actionOf(request: FastifyRequest, prefix: string): string {
-  return `${request.method} ${routeOf(request, prefix)}`
+export function refusedRequest(request: FastifyRequest, prefix: string, reason: string, from = addressOf(request)) {
+  const { xid, name } = request.params as { xid?: string; name?: string }
+  const action = `${request.method} ${routeOf(request, prefix)}`
+  return { result: 'refused', action, subject: xid ?? name ?? '', who: '', from, reason } as const
 }

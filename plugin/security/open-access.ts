@@ -4,14 +4,13 @@ import type { Audit } from '../../tc-core/base/audit.ts'
 import type { Logger } from '../../tc-core/base/logger.ts'
 import type { Config } from '../config/config.ts'
 import { invalid } from '../system/invalid.ts'
-import type { Access } from './access/access.ts'
 import { HttpAccess } from './access/http-access.ts'
 import { acceptedKeys } from './access/key-access.ts'
 import { asksForLogin } from './access/schema.ts'
 import type { AccessFile } from './access-file.ts'
 
 /** Returns null if everybody may use the HTTP routes. Throws SEATA_OPTION_INVALID. */
-export function openAccess(config: Config, file: AccessFile, audit: Audit, logger: Logger): Access | null {
+export function openAccess(config: Config, file: AccessFile, audit: Audit, logger: Logger): HttpAccess | null {
   if (!asksForLogin(file.content)) {
     logger.warn(
       { file: config.access },

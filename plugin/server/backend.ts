@@ -4,17 +4,16 @@ import type { LocalOptions } from '../backend/local-node.ts'
 import type { Tls } from './security.ts'
 import type { WorkerContext } from './worker-context.ts'
 
-type BackendOptions = LocalOptions & { readonly tls: Tls | null; readonly worker: WorkerContext }
+type Options = LocalOptions & { readonly tls: Tls | null; readonly worker: WorkerContext }
 
-export async function backendOf(options: BackendOptions): Promise<Backend> {
-  const { config, logger, metadata } = options
+export async function backendOf(options: Options): Promise<Backend> {
   const own = await ownNodesOf(options)
-  if (own && config.upstream === '') return own
+  if (own && options.config.upstream === '') return own
   const { withJavaServers } = await import('../backend/java-servers.ts')
-  return withJavaServers(own, { upstream: config.upstream, key: config.clusterKey, logger, metadata })
+  return withJavaServers(own, options)
 }
 
-async function ownNodesOf(options: BackendOptions): Promise<NodesBackend | null> {
+async function ownNodesOf(options: Options): Promise<NodesBackend | null> {
   const { config, tls, worker } = options
   if (config.nodes === '')
     return config.kv === '' ? null : (await import('../backend/local-node.ts')).localBackend(options)

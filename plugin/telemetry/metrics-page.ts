@@ -1,6 +1,7 @@
 // The metrics of this process in the format of Prometheus, or on request in that of OpenMetrics, which has exemplars. prom-client formats them, and adds
 // metrics of Node's event loop, memory and garbage collection.
 
+import { setTimeout } from 'node:timers/promises'
 import { collectDefaultMetrics, type OpenMetricsContentType, Registry } from 'prom-client'
 import { safeLabel } from '../../tc-core/base/one-line.ts'
 import { type Family, gauge, type Labels, type Sample } from '../../tc-core/telemetry/metrics.ts'
@@ -61,7 +62,7 @@ function openMetricOf(metric: Metric): Metric {
  * Returns a function that chooses the format by the header `accept`.
  * @param worker the label of this process among several workers
  */
-export function registriesOf(families: readonly Family[], worker?: string) {
+export async function registriesOf(families: readonly Family[], worker?: string) {
   const registry = new Registry()
   for (const family of [BUILD, ...families]) registry.registerMetric(metricOf(family) as never)
   collectDefaultMetrics({ register: registry })
@@ -70,5 +71,7 @@ export function registriesOf(families: readonly Family[], worker?: string) {
   for (const metric of registry.getMetricsAsArray())
     openMetrics.registerMetric(openMetricOf(metric as unknown as Metric) as never)
   if (worker) for (const one of [registry, openMetrics]) one.setDefaultLabels({ worker })
+  // Until Node.js has sampled the event loop twice, 10 ms apart, its delay is NaN, and at least 292 years.
+  for (const ms of [15, 15]) await setTimeout(ms)
   return (accept = '') => (accept.includes(OPEN_METRICS) ? openMetrics : registry)
 }

@@ -33,7 +33,7 @@ export async function metricsRoutes(scope: FastifyInstance, { families, otherWor
     // prom-client has 90 modules, which an app that nobody scrapes does not need.
     const { registriesOf } = await import('./metrics-page.ts')
     registryFor ??= registriesOf(families, otherWorkers?.label)
-    const registry = registryFor(request.headers.accept)
+    const registry = (await registryFor)(request.headers.accept)
     reply.header('cache-control', 'no-store').type(registry.contentType)
     const page = await registry.metrics()
     return otherWorkers ? otherWorkers.complete(page, request) : page

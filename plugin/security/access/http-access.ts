@@ -2,11 +2,9 @@
 
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { Audit } from '../../../tc-core/base/audit.ts'
-import { addressOf, type Caller, PAGE_HEADER, ROLES, setCaller } from '../../http/caller.ts'
-import { routeOf } from '../../http/route-name.ts'
-import type { Openable } from '../../http/route-options.ts'
-import { type Need, needOf } from '../../http/route-options.ts'
-import type { Access } from './access.ts'
+import { type Caller, PAGE_HEADER, ROLES, setCaller } from '../../http/caller.ts'
+import { refusedRequest, routeOf } from '../../http/route-name.ts'
+import { type Need, needOf, type Openable } from '../../http/route-options.ts'
 import { Identities, type Identity } from './identity.ts'
 import { loginRoutes } from './login-routes.ts'
 import type { HttpRules } from './schema.ts'
@@ -33,7 +31,7 @@ const OPEN: readonly Openable[] = ['health']
 
 const UNKNOWN: Refusal = { status: 401, error: 'this needs a login or a token' }
 
-export class HttpAccess implements Access {
+export class HttpAccess {
   readonly #options: HttpAccessOptions
   readonly #identities: Identities
 
@@ -50,26 +48,17 @@ export class HttpAccess implements Access {
 
   async #check(request: FastifyRequest, reply: FastifyReply, prefix: string): Promise<FastifyReply | undefined> {
     const { rules, audit } = this.#options
-    const path = routeOf(request, prefix)
     const need = needOf(request)
     const identify = () => this.#identities.find(request)
     const caller = await identify()
     const refusal = refusalOf(request, need, caller, rules())
     if (!refusal) {
       if (caller) setCaller(request, caller)
-      if (caller && path === '/api/v1/stream') this.#watch(reply, caller, identify)
+      if (caller && routeOf(request, prefix) === '/api/v1/stream') this.#watch(reply, caller, identify)
       return undefined
     }
     const { status, error } = refusal
-    const { xid, name } = request.params as { xid?: string; name?: string }
-    audit.record({
-      result: 'refused',
-      action: `${request.method} ${path}`,
-      subject: xid ?? name ?? '',
-      who: caller?.name ?? '',
-      from: addressOf(request),
-      reason: error
-    })
+    audit.record({ ...refusedRequest(request, prefix, error), who: caller?.name ?? '' })
     reply.code(status).header('cache-control', 'no-store')
     if (status === 401) reply.header('www-authenticate', 'Bearer')
     return reply.send({ error, ...(status === 401 && { login: waysIn(rules()) }) })

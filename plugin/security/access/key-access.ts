@@ -5,11 +5,10 @@ import type { Audit } from '../../../tc-core/base/audit.ts'
 import { spellingsOf } from '../../../tc-core/base/secrets.ts'
 import type { Config } from '../../config/config.ts'
 import { addressOf, setCaller, signedCaller } from '../../http/caller.ts'
-import { actionOf } from '../../http/route-name.ts'
+import { refusedRequest } from '../../http/route-name.ts'
 import { invalid } from '../../system/invalid.ts'
-import type { Access } from './access.ts'
 
-export class KeyAccess implements Access {
+export class KeyAccess {
   readonly #keys: readonly string[]
   readonly #audit: Audit
 
@@ -31,16 +30,10 @@ export class KeyAccess implements Access {
       }
     })
     scope.addHook('onResponse', async (request, { statusCode }) => {
-      if (statusCode === 401) this.#audit.record(refusalOf(request, scope.prefix, addresses.get(request)!))
+      const reason = 'it is not signed with the cluster key'
+      if (statusCode === 401) this.#audit.record(refusedRequest(request, scope.prefix, reason, addresses.get(request)))
     })
   }
-}
-
-function refusalOf(request: FastifyRequest, prefix: string, from: string) {
-  const { xid, name } = request.params as { xid?: string; name?: string }
-  const reason = 'it is not signed with the cluster key'
-  const action = actionOf(request, prefix)
-  return { result: 'refused', action, subject: xid ?? name ?? '', who: '', from, reason } as const
 }
 
 /** The keys of the cluster with which requests may be signed. Throws SEATA_OPTION_INVALID. */

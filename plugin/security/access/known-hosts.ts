@@ -7,8 +7,8 @@ import type { FastifyInstance, FastifyRequest } from 'fastify'
 import { parseAddress } from '../../../tc-core/base/address.ts'
 import type { Audit } from '../../../tc-core/base/audit.ts'
 import type { Config } from '../../config/config.ts'
-import { addressOf, PAGE_HEADER } from '../../http/caller.ts'
-import { actionOf } from '../../http/route-name.ts'
+import { PAGE_HEADER } from '../../http/caller.ts'
+import { refusedRequest } from '../../http/route-name.ts'
 
 interface Site {
   /** In lower case; an IPv6 address has no brackets. */
@@ -57,9 +57,8 @@ export class KnownHosts {
       if (!refusal) return undefined
       const { header, value } = refusal
       const subject = value.slice(0, MAX_SHOWN)
-      const action = actionOf(request, scope.prefix)
       const reason = `the ${header} is not a known name of this server`
-      this.#audit.record({ result: 'refused', action, subject, who: '', from: addressOf(request), reason })
+      this.#audit.record({ ...refusedRequest(request, scope.prefix, reason), subject })
       // The option takes no URLs.
       const name = subject.replace(/^https?:\/\//, '')
       const error = `the ${header} ${subject} is not a known name of this server: if it is one, add ${name} to the option allowedHosts`

@@ -28,7 +28,7 @@ for (const [name, prepare] of Object.entries(SERIALIZERS)) {
     t.regex((await app.inject('/own')).body, /changed/)
     t.is((await app.inject('/health')).body, '"ok"')
     t.true((await app.inject('/health/detail')).json().ok)
-    t.is((await app.inject('/api/v1/overview')).json().locks, 0)
+    t.like((await app.inject('/api/v1/cluster')).json(), { store: 'memory:' })
     t.regex((await app.inject('/api/v1/locks?tabel=a')).json().error, /unknown field/)
     t.regex((await app.inject('/metrics')).body, /^# HELP /)
   })
