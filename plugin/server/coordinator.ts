@@ -51,7 +51,7 @@ export async function mount(
   worker = new WorkerContext()
 ): Promise<Coordinator> {
   const { log = app.log, isCommand = false, ...registerOptions } = options
-  const context = await openGateway(app, await openContext(config, log, worker), options.prefix ?? '')
+  const context = await openGateway(app, await openContext(config, log, worker, isCommand), options.prefix ?? '')
   const { server, served, security, shutdown, backend } = context
   app.addHook('preClose', () => shutdown.run('drain'))
   app.addHook('onClose', () => shutdown.run())

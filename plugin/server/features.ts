@@ -17,6 +17,8 @@ export interface Context {
   readonly config: Config
   readonly logger: FastifyBaseLogger
   readonly worker: WorkerContext
+  /** The Fastify instance is ours, and not a user's app. */
+  readonly isCommand: boolean
   readonly security: Security
   readonly audit: Audit
   readonly shutdown: Shutdown
@@ -29,13 +31,29 @@ export interface Context {
 
 export type Feature<Needs> = (scope: FastifyInstance, context: Needs) => Promise<void>
 
-export async function openContext(config: Config, logger: FastifyBaseLogger, worker: WorkerContext): Promise<Context> {
+export async function openContext(
+  config: Config,
+  logger: FastifyBaseLogger,
+  worker: WorkerContext,
+  isCommand: boolean
+): Promise<Context> {
   const shutdown = new Shutdown(logger)
   const security = await openSecurity(config, logger, worker, shutdown)
   const otherWorkers =
     worker.number > 0 ? (await import('./worker-metrics.ts')).otherWorkersOf(worker, config, logger) : undefined
   const families = [...memory.families]
-  return { config, logger, worker, security, audit: security.audit, shutdown, families, otherWorkers, routes: [] }
+  return {
+    config,
+    logger,
+    worker,
+    isCommand,
+    security,
+    audit: security.audit,
+    shutdown,
+    families,
+    otherWorkers,
+    routes: []
+  }
 }
 
 /** All features share one scope, which has the guard and keeps the settings of the app out. */

@@ -60,7 +60,7 @@ export async function startNode(
   const { host, port } = parseAddress(config.link)!
   const metrics = new NodeMetrics()
   const name = config.name || (topology?.isShared ? nameWithPort(hostname(), port) : hostname())
-  const common = await openContext(config, app.log, worker)
+  const common = await openContext(config, app.log, worker, true)
   const { security, shutdown, families } = common
   const { tls } = security
   const runtime = worker.localCluster?.links.runtime ?? tls?.links

@@ -17,6 +17,7 @@ export interface MetricsOptions {
   /** Other features add theirs until the app is ready. */
   readonly families: readonly Family[]
   readonly otherWorkers?: OtherWorkers | undefined
+  readonly isCommand: boolean
 }
 
 const PAGE = text('Text format of Prometheus, or OpenMetrics if the client accepts it')
@@ -27,13 +28,16 @@ export const METRICS_ROUTE = {
   schema: { ...about('Metrics for Prometheus', PAGE, 'health'), produces: ['text/plain'] }
 }
 
-export async function metricsRoutes(scope: FastifyInstance, { families, otherWorkers }: MetricsOptions): Promise<void> {
-  let registryFor: ReturnType<typeof registriesOf> | undefined
+export async function metricsRoutes(scope: FastifyInstance, options: MetricsOptions): Promise<void> {
+  const { families, otherWorkers, isCommand } = options
+  let loaded: ReturnType<typeof registriesOf> | undefined
+  const load = () =>
+    (loaded ??= import('./metrics-page.ts').then((page) => page.registriesOf(families, otherWorkers?.label)))
+  // prom-client has 90 modules, which an app may never need. A command is always scraped, perhaps first when its heap is full.
+  // The start does not wait for it, and a failure shows at the scrape.
+  if (isCommand) scope.addHook('onReady', async () => void load().catch(() => {}))
   scope.get(METRICS_ROUTE.url, METRICS_ROUTE, async (request, reply) => {
-    // prom-client has 90 modules, which an app that nobody scrapes does not need.
-    const { registriesOf } = await import('./metrics-page.ts')
-    registryFor ??= registriesOf(families, otherWorkers?.label)
-    const registry = (await registryFor)(request.headers.accept)
+    const registry = (await load())(request.headers.accept)
     reply.header('cache-control', 'no-store').type(registry.contentType)
     const page = await registry.metrics()
     return otherWorkers ? otherWorkers.complete(page, request) : page

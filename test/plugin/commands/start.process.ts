@@ -27,7 +27,7 @@ test('compiled code is cached under XDG_CACHE_HOME or ~/.cache, and used at the 
     const home = temporaryDirectory(t)
     t.regex(version({ [variable]: home }).stdout, /^\d+\.\d+\.\d+\n$/)
     const kept = files(join(home, below, 'fastify-seata'))
-    t.true(kept.length > 50, `${kept.length} modules`)
+    t.true(kept.length > 10, `${kept.length} modules`)
     t.is(version({ [variable]: home }).status, 0)
     t.deepEqual(files(join(home, below, 'fastify-seata')), kept)
   }
