@@ -8,7 +8,8 @@ import { Programs, until } from './programs.ts'
 /** Small numbers, so that everything happens soon. The defaults suit real clusters. */
 const CREATED = ['--fragments', '4', '--replicas', '2', '--max-transactions', '50']
 const SETTINGS = ['replaceAfter=5', 'sampleInterval=500', 'growAbove=70', 'closeAfter=5']
-const OPEN_TRANSACTIONS = 170
+/** For each fragment, which has room for 50. */
+const OPEN_TRANSACTIONS = 43
 
 const programs = new Programs()
 const load = new Load()
@@ -79,9 +80,11 @@ async function show(): Promise<void> {
   say('n4 has its share of the fragments')
   report()
 
-  title(`${OPEN_TRANSACTIONS} transactions stay open: the fragments are nearly full`)
+  // On a busy machine, the cluster may have added a fragment already.
+  const open = OPEN_TRANSACTIONS * (await status()).fragments.filter(({ closed }) => !closed).length
+  title(`${open} transactions stay open: the fragments are nearly full`)
   since = Date.now()
-  const commit = await load.hold(OPEN_TRANSACTIONS)
+  const commit = await load.hold(open)
   await event('grow', since)
   await commit()
   say('they are committed, so the new fragment is not needed any more')

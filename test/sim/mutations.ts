@@ -50,7 +50,8 @@ export const BREACHES: Readonly<Record<Mutation, RegExp>> = {
   'base-stays': /chunks are missing/,
   'reply-after-log': LOST,
   'prove-reads': /was said to be|were lockable/,
-  'stop-at-hole': LOST,
+  // The record that the reader has passed is its next anchor, so it takes the hole for a loss of the store.
+  'stop-at-hole': /says: the store has lost data/,
   'same-index': LOST,
   anchored: /behind records that the store has lost/,
   'proven-finished': FINISHED,

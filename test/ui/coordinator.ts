@@ -27,6 +27,7 @@ export async function startCoordinator(t: TestContext, options: SeataOptions = {
   const connect = async () => {
     const client = await SeataClient.connect({ port: app.seata.address!.port, applicationId: 'order-service' })
     t.teardown(() => client.close())
+    client.keepAlive()
     await client.registerTM()
     await client.registerRM(RESOURCE)
     return client
