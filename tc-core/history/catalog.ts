@@ -14,7 +14,7 @@ export interface Row {
   /** How often its transactions were merged into a larger segment. */
   readonly level: number
   readonly count: number
-  /** The first and the last begin of its transactions (Unix ms). */
+  /** All its transactions began in this range (Unix ms). It also contains the times in XIDs that are far from their begin. */
   readonly from: number
   readonly to: number
   /** Its size in the store, and unpacked, in bytes. */

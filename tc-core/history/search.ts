@@ -66,6 +66,12 @@ export async function search<T extends Cursor>(options: SearchOptions<T>): Promi
   return { items, more, next: more ? { begun: last?.begun ?? border, xid: last?.xid ?? BEFORE_ALL } : null }
 }
 
+/** The times that the range of a segment must contain for this transaction. If a clock was wrong, its XID has another time than its begin. */
+export function timesOf({ xid, beginTime }: { readonly xid: string; readonly beginTime: number }): number[] {
+  const time = timeOf(xid)
+  return time === 0 || Math.abs(time - beginTime) <= XID_SLACK_MS ? [beginTime] : [beginTime, time]
+}
+
 /** The segments that may have what is searched, those with the newest transactions first. */
 function relevant({ filter, after, rows }: Pick<SearchOptions<unknown>, 'filter' | 'after' | 'rows'>): Row[] {
   const time = filter.xid === undefined ? 0 : timeOf(filter.xid)

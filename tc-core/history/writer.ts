@@ -1,6 +1,7 @@
 // Writes ended transactions to the history: what has been collected after some seconds, or as soon as it is enough for a segment. Only transactions whose
 // end is in the log, so that another leader cannot end them otherwise. Never blocks anybody: if the store fails, transactions wait in memory, and the oldest
 // ones are forgotten.
+
 import { SeataError } from '../base/errors.ts'
 import type { Clock } from '../base/runtime.ts'
 import { detailOf } from '../core/inspect/detail.ts'
@@ -9,6 +10,7 @@ import type { TransactionDetail } from '../link/operator.ts'
 import { type CatalogLimits, dueMerge, KINDS, type Kind, type Row, withSegment } from './catalog.ts'
 import type { Ended, EndedList } from './ended.ts'
 import { lineOf } from './lines.ts'
+import { timesOf } from './search.ts'
 import { linesIn } from './segment.ts'
 import type { Segments } from './segments.ts'
 import type { HistorySettings } from './settings.ts'
@@ -108,8 +110,8 @@ export class Writer {
       text += `${lineOf(await this.describe(one))}\n`
       const isLast = i === some.length - 1
       if (!isLast && i - first < SLICE && text.length < SLICE_CHARACTERS) continue
-      const begins = some.slice(first, i + 1).map(({ session }) => session.beginTime)
-      pieces.push({ text: Buffer.from(text), count: begins.length, from: Math.min(...begins), to: Math.max(...begins) })
+      const times = some.slice(first, i + 1).flatMap(({ session }) => timesOf(session))
+      pieces.push({ text: Buffer.from(text), count: i + 1 - first, from: Math.min(...times), to: Math.max(...times) })
       text = ''
       first = i + 1
       await this.#pause()

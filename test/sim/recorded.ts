@@ -26,7 +26,8 @@ export async function findRecorded(cluster: Cluster, judges: Judges): Promise<vo
     after = page.next ?? undefined
   } while (after)
   for (const xid of judges.acted) {
-    const { events } = (await operations.transaction(xid))!
+    const { events } = (await operations.transaction(xid)) ?? {}
+    if (!events) throw new Breach(`${xid} is not found by its XID`)
     judges.remembers(
       xid,
       events.map(({ text = '' }) => text)

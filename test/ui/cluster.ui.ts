@@ -42,6 +42,7 @@ test.serial('a killed node is seen, and a node is drained and removed with the k
   // The same key signs what is sent to the gateway itself.
   const client = await SeataClient.connect({ port: gateway.port, applicationId: 'order-service' })
   t.teardown(() => client.close())
+  client.keepAlive()
   await client.registerTM()
   await client.registerRM(RESOURCE)
   const { xid } = await client.begin('create-order')
