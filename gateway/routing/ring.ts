@@ -1,12 +1,12 @@
 // Maps keys to fragments by consistent hashing.
-import { hashRing } from '../../tc-core/link/lock-homes.ts'
+import { type HashRing, hashRing } from '../../tc-core/link/lock-homes.ts'
 
 const VIRTUAL_NODES = 256
 
 export class Ring {
   readonly fragments: readonly number[]
   readonly #byName: ReadonlyMap<string, number>
-  readonly #ring: InstanceType<ReturnType<typeof hashRing>> | null
+  readonly #ring: HashRing | null
 
   constructor(fragments: readonly number[]) {
     this.fragments = fragments

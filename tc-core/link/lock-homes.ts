@@ -1,11 +1,19 @@
 // Finds the home of a row: the fragment that guards its lock, by consistent hashing over the initial fragments of the cluster.
 // The result must never change while a cluster exists. Otherwise two transactions could ask two fragments and both get the same row.
 import { crc32 } from 'node:zlib'
-import type HashRing from 'hashring'
 import { lazy } from '../base/lazy.ts'
 
+/** What we use of `hashring`. The package has no types, and those of ours must not need further packages. */
+export interface HashRing {
+  get(key: string): string
+  range(key: string, count: number, unique: boolean): string[]
+}
+
 /** Not loaded while there is only one fragment. */
-export const hashRing = lazy<typeof HashRing>(import.meta, 'hashring')
+export const hashRing = lazy<new (names: string[], algorithm: string, options: object) => HashRing>(
+  import.meta,
+  'hashring'
+)
 
 /** Maps a row to the number of its home fragment. */
 export interface LockHomes {

@@ -14,5 +14,6 @@ export const FAILED_SEEDS: Readonly<Record<number, string>> = {
   1300493: 'a node with stale reads saw the counter of a living node stand still, and replaced it',
   7839503:
     'a gateway counted a wait twice, could not encode its length, and dropped its links several hundred times a second',
-  3000624: 'an ended transaction was not found by its XID, because the clock of its leader was wrong by hours'
+  3000624: 'an ended transaction was not found by its XID, because the clock of its leader was wrong by hours',
+  3000980: 'the history was read through a gateway that had just started, and was still connecting'
 }

@@ -402,6 +402,7 @@ class World implements Stage {
     for (const app of this.apps) if (app.busy > 0) left.push(`${app.name} at work`)
     for (const { name, process } of this.cluster.gateways) {
       if (!process) left.push(`${name} is down`)
+      else if (this.#isRecorded && !process.links.exists(0)) left.push(`${name} has reached no node`)
       else if (process.gateway.parked > 0) left.push(`${process.gateway.parked} parked at ${name}`)
       else calls += process.gateway.phaseTwo.size
     }
