@@ -9,7 +9,7 @@ test.after.always(closeBrowser)
 test.serial('a dirty row is found, understood and repaired, and the next transaction gets it', async (t) => {
   const { url, client, connect, dirty } = await startCoordinator(t)
   const xid = await dirty('storage_tbl:4711')
-  const { xid: waiting } = await client.begin('pay-invoice')
+  const { xid: waiting } = await client.begin('pay-invoice', 3_600_000)
   t.is((await client.register(waiting, RESOURCE, BranchType.AT, 'storage_tbl:4711')).resultCode, 0)
 
   const { page, problems } = await open(t, url)
