@@ -156,3 +156,10 @@ export class GatewayMetrics {
     ]
   }
 }
+
+/** It exists also without a registry. */
+export function registeredFamily(health: () => readonly { registry: string; registered: boolean }[]): Family {
+  const samples = () =>
+    health().map(({ registry, registered }) => ({ labels: { registry }, value: Number(registered) }))
+  return gauge('seata_gateway_registered', 'Whether the gateway is registered in a service registry.', samples)
+}

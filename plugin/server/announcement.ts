@@ -1,4 +1,5 @@
 // Tells clients, registries and other gateways where this gateway is, and withdraws that at a stop.
+import { registeredFamily } from '../../gateway/clients/metrics.ts'
 import { urlsOf } from '../config/options/values.ts'
 import type { GatewayContext } from './gateway-context.ts'
 
@@ -6,6 +7,7 @@ import type { GatewayContext } from './gateway-context.ts'
 export async function announceOnStart(context: GatewayContext): Promise<() => Promise<void>> {
   const { gateway, backend, worker, server, served, routesAddress, shutdown } = context
   const registries = await registriesOf(context)
+  context.families.push(registeredFamily(() => registries?.health ?? []))
   worker.setClientHealth(() => ({
     connections: gateway.connections,
     parked: gateway.parked,
@@ -44,10 +46,8 @@ export async function announceOnStart(context: GatewayContext): Promise<() => Pr
 }
 
 /** Null if there are none. Several workers have one address, which the first one registers. */
-async function registriesOf({ config, logger, worker, families }: GatewayContext) {
+async function registriesOf({ config, logger, worker }: GatewayContext) {
   if (config.registry === '' || worker.number > 1) return null
   const { Registries } = await import('../../gateway/discovery/registry/registries.ts')
-  const registries = new Registries(urlsOf(config.registry), logger)
-  families.push(...registries.families)
-  return registries
+  return new Registries(urlsOf(config.registry), logger)
 }

@@ -1,9 +1,9 @@
 // docs/tracing.md names every span, event and attribute, and docs/metrics.md every metric.
+
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
-import { GatewayMetrics, routeFamily } from '../../gateway/clients/metrics.ts'
-import { Registries } from '../../gateway/discovery/registry/registries.ts'
+import { GatewayMetrics, registeredFamily, routeFamily } from '../../gateway/clients/metrics.ts'
 import { problemFamily } from '../../plugin/alerts/alerts.ts'
 import type { Automation } from '../../tc-core/cluster/automation/automation.ts'
 import { clusterFamilies } from '../../tc-core/node/cluster-metrics.ts'
@@ -11,7 +11,6 @@ import type { ClusterNodeHealth } from '../../tc-core/node/cluster-node.ts'
 import { NodeMetrics } from '../../tc-core/replica/common/metrics.ts'
 import { memory } from '../../tc-core/telemetry/memory.ts'
 import { Attribute, EventName, SpanName } from '../../tc-core/telemetry/tracing.ts'
-import { recordingLog } from '../support/log.ts'
 
 const read = (name: string) => readFileSync(join(import.meta.dirname, '../../docs', name), 'utf8')
 const page = read('tracing.md')
@@ -29,7 +28,7 @@ test('the docs name every metric, and no others', (t) => {
     ...new NodeMetrics().families('n', () => []),
     ...new GatewayMetrics().families({ connections: zero, waiting: zero, parked: zero, calls: zero }),
     routeFamily(zero),
-    ...new Registries([], recordingLog()).families,
+    registeredFamily(() => []),
     ...clusterFamilies('n', () => ({}) as ClusterNodeHealth, {} as Automation),
     problemFamily(() => [])
   ]

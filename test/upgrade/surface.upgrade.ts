@@ -14,6 +14,9 @@ const OBSOLETE = OPTIONS.filter(({ isObsolete }) => isObsolete).flatMap((option)
   variableOf(option)
 ])
 
+/** Only time or chance produces these: samples after 10 s, events of the automation, and garbage collections. */
+const BY_CHANCE = /(\/api\/v1\/rates|\/cluster\/events) → \.items\[\]\.|→ nodejs_gc_duration_seconds_/
+
 /** Asserts that everything in `before` is also in `now`, which may have more. */
 function expectAll(t: ExecutionContext, before: Surface, now: Surface): void {
   t.true(before.size > 0)
@@ -22,7 +25,10 @@ function expectAll(t: ExecutionContext, before: Surface, now: Surface): void {
       .filter((word) => !now.get(of)?.has(word) && !(of.endsWith('--help') && OBSOLETE.includes(word)))
       .map((word) => `${of} → ${word}`)
   )
-  t.deepEqual(missing, [])
+  t.deepEqual(
+    missing.filter((one) => !BY_CHANCE.test(one)),
+    []
+  )
 }
 
 for (const commit of TESTED) {

@@ -4,7 +4,6 @@ import { parseAddress } from '../../../tc-core/base/address.ts'
 import type { Logger } from '../../../tc-core/base/logger.ts'
 import { systemRuntime } from '../../../tc-core/base/runtime.ts'
 import { withDeadline } from '../../../tc-core/base/timing.ts'
-import { type Family, gauge } from '../../../tc-core/telemetry/metrics.ts'
 import { Registration, type RegistrationHealth } from './registration.ts'
 import { parseRegistryUrl } from './url.ts'
 
@@ -50,11 +49,5 @@ export class Registries {
 
   get health(): readonly RegistrationHealth[] {
     return this.#registrations.map((registration) => registration.health)
-  }
-
-  get families(): Family[] {
-    const samples = () =>
-      this.health.map(({ registry, registered }) => ({ labels: { registry }, value: Number(registered) }))
-    return [gauge('seata_gateway_registered', 'Whether the gateway is registered in a service registry.', samples)]
   }
 }

@@ -1,6 +1,7 @@
 // Staying registered while the registry fails, restarts and forgets, and leaving it in time.
 
 import test from 'ava'
+import { registeredFamily } from '../../../../gateway/clients/metrics.ts'
 import { Registration } from '../../../../gateway/discovery/registry/registration.ts'
 import { Registries } from '../../../../gateway/discovery/registry/registries.ts'
 import type { Registry } from '../../../../gateway/discovery/registry/registry.ts'
@@ -115,9 +116,9 @@ test('the same registry twice counts once, and metrics name it without the login
   const all = new Registries([url, url], logger)
   t.teardown(() => all.withdraw())
   const labels = { registry: `nacos://127.0.0.1:${server.port}` }
-  t.deepEqual(all.families[0]!.samples(), [{ labels, value: 0 }])
+  t.deepEqual(registeredFamily(() => all.health).samples(), [{ labels, value: 0 }])
   all.announce('::1:8091', '::1:7091')
-  await eventually(() => all.families[0]!.samples()[0]!.value === 1)
+  await eventually(() => registeredFamily(() => all.health).samples()[0]!.value === 1)
   t.is(server.requests.find(({ query }) => query.ip)?.query.ip, '::1')
   t.like(logger.lines[0], { level: 'warn', fields: { address: '::1:8091' } }, 'other machines cannot reach it')
 })
