@@ -14,8 +14,9 @@ const OBSOLETE = OPTIONS.filter(({ isObsolete }) => isObsolete).flatMap((option)
   variableOf(option)
 ])
 
-/** Only time or chance produces these: samples after 10 s, events of the automation, and garbage collections. */
-const BY_CHANCE = /(\/api\/v1\/rates|\/cluster\/events) → \.items\[\]\.|→ nodejs_gc_duration_seconds_/
+/** Only time or chance produces these: samples after 10 s, events of the automation, garbage collections, and the kinds of open handles. */
+const BY_CHANCE =
+  /(\/api\/v1\/rates|\/cluster\/events) → \.items\[\]\.|→ nodejs_(gc_duration_seconds_|active_\w+ type )/
 
 /** Asserts that everything in `before` is also in `now`, which may have more. */
 function expectAll(t: ExecutionContext, before: Surface, now: Surface): void {
