@@ -1,0 +1,60 @@
+// The errors that the client throws. docs/node-client.md explains each code.
+
+export type SeataErrorCode =
+  /** The transaction was rolled back. The work may be repeated. */
+  | 'SEATA_ROLLED_BACK'
+  /** The transaction may have been committed or rolled back. The work must not be repeated blindly. */
+  | 'SEATA_OUTCOME_UNKNOWN'
+  /** The transaction is decided (see `outcome`), but a branch cannot carry out the decision. */
+  | 'SEATA_NEEDS_OPERATOR'
+  /** A rollback came too late: somebody else had committed the transaction. */
+  | 'SEATA_ALREADY_COMMITTED'
+  | 'SEATA_TIMEOUT'
+  | 'SEATA_LOCK_CONFLICT'
+  | 'SEATA_TRANSACTION_ENDED'
+  | 'SEATA_NO_TRANSACTION'
+  /** The propagation `never` found a transaction. */
+  | 'SEATA_IN_TRANSACTION'
+  | 'SEATA_NOT_LAUNCHER'
+  /** The request was not sent, or the coordinator could not serve it. */
+  | 'SEATA_UNAVAILABLE'
+  /** The request was sent, and may have been executed. */
+  | 'SEATA_NO_ANSWER'
+  /** The coordinator answered with an error. */
+  | 'SEATA_REFUSED'
+  | 'SEATA_CLIENT_CLOSED'
+  | 'SEATA_XID_INVALID'
+  | 'SEATA_OPTION_INVALID'
+
+export type Outcome = 'committed' | 'rolledBack' | 'unknown'
+
+export interface SeataErrorDetails {
+  readonly xid?: string | undefined
+  readonly cause?: unknown
+  readonly outcome?: Outcome | undefined
+}
+
+export class SeataError extends Error {
+  override readonly name = 'SeataError'
+  readonly code: SeataErrorCode
+  /** Undefined if the error concerns no transaction. */
+  readonly xid: string | undefined
+  /** Set by the errors that report how a transaction ended. */
+  readonly outcome: Outcome | undefined
+
+  constructor(code: SeataErrorCode, message: string, { xid, cause, outcome }: SeataErrorDetails = {}) {
+    super(message, cause === undefined ? undefined : { cause })
+    this.code = code
+    this.xid = xid
+    this.outcome = outcome
+  }
+}
+
+export function hasCode(error: unknown, code: SeataErrorCode): error is SeataError {
+  return error instanceof SeataError && error.code === code
+}
+
+/** @param expected completes the sentence "`name` must be …" */
+export function invalidOption(name: string, expected: string): SeataError {
+  return new SeataError('SEATA_OPTION_INVALID', `${name} must be ${expected}`)
+}

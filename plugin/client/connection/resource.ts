@@ -1,0 +1,52 @@
+// What a kind of branch (TCC, saga, AT) needs from the client: resources that get phase two, and the requests of an RM.
+
+export interface Branch {
+  readonly xid: string
+  readonly branchId: bigint
+  /** See BranchType in tc-core/wire/messages/codes.ts. */
+  readonly branchType: number
+  readonly resourceId: string
+  /** Empty if there is none. */
+  readonly applicationData: string
+}
+
+/** `again`: the coordinator repeats the call. `needsOperator`: it stops, and the transaction waits for a person. */
+export type PhaseTwoResult = 'done' | 'again' | 'needsOperator'
+
+/**
+ * The handlers run outside any transaction. One that throws is logged and answered with `again`. A call that the coordinator repeats while the first
+ * still runs in this process shares the result of the first.
+ */
+export interface Resource {
+  /** Unique in a client, without commas. */
+  readonly id: string
+  /** Calls for other types of branches are answered with `again`. */
+  readonly branchTypes: readonly number[]
+  commit(branch: Branch): Promise<PhaseTwoResult>
+  rollback(branch: Branch): Promise<PhaseTwoResult>
+}
+
+export interface NewBranch {
+  readonly xid: string
+  readonly branchType: number
+  readonly resourceId: string
+  /** `table:key,key;table:key` */
+  readonly lockKeys?: string
+  readonly applicationData?: string
+}
+
+export interface Resources {
+  /** Announces the resource to all servers, now and after each reconnect. Throws SEATA_OPTION_INVALID for a bad or repeated id, and after `seal`. */
+  declare(resource: Resource): void
+  /** Refuses further declarations. The Fastify plugin calls it when the app is ready. */
+  seal(): void
+  /**
+   * Resolves with the branch id. Only after SEATA_NO_ANSWER can the branch exist nevertheless: the caller must then make the transaction
+   * rollback-only. Other codes: SEATA_TRANSACTION_ENDED, SEATA_LOCK_CONFLICT, SEATA_UNAVAILABLE, SEATA_REFUSED, SEATA_CLIENT_CLOSED.
+   */
+  register(branch: NewBranch): Promise<bigint>
+  /** @param status see BranchStatus. Non-empty application data replaces that of the registration. */
+  report(branch: Branch, status: number): Promise<void>
+  /** Whether no other transaction holds one of the rows. */
+  isLockable(branch: NewBranch): Promise<boolean>
+}

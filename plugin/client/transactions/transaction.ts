@@ -1,0 +1,91 @@
+// A global transaction as users see it, and what routes and branches need beyond that.
+import type { Outcome } from '../common/errors.ts'
+
+export const PROPAGATIONS = ['required', 'requiresNew', 'supports', 'notSupported', 'mandatory', 'never'] as const
+export type Propagation = (typeof PROPAGATIONS)[number]
+
+export interface TransactionOptions {
+  /** Shown to operators. Default: `default`. */
+  readonly name?: string | undefined
+  /** In ms. Default: 60,000. It has no effect when an existing transaction is joined. */
+  readonly timeout?: number | undefined
+  /** Default: `required`. */
+  readonly propagation?: Propagation | undefined
+  /** Rolls the transaction back if it is aborted before the commit. */
+  readonly signal?: AbortSignal | undefined
+}
+
+export interface Transaction {
+  readonly xid: string
+  /** This process has begun the transaction, and decides it. */
+  readonly isLauncher: boolean
+  /** Aborted when the transaction can no longer commit: at its timeout, at a rollback, and by `setRollbackOnly`. */
+  readonly signal: AbortSignal
+  /** The transaction will not commit. The first cause is kept. */
+  setRollbackOnly(cause?: unknown): void
+  /** Commits before the work has returned. Only the launcher may. */
+  commit(): Promise<void>
+}
+
+export type Work<T, Given = Transaction> = (transaction: Given) => T | PromiseLike<T>
+
+/** The first call of `commit`, `complete` or `rollback` decides. A timeout or the signal of the options calls `rollback`. */
+export interface ManagedTransaction extends Transaction {
+  /** It is being decided, or has been. A participant's share has ended when its work has. */
+  readonly isEnded: boolean
+  readonly isRollbackOnly: boolean
+  /** Throws SEATA_TRANSACTION_ENDED if `isEnded`. */
+  assertOpen(): void
+  /** Calls a function in the context of this transaction. */
+  enter<T>(callback: () => T): T
+  /** Like `enter`, but also awaits the result in the context, because the queries of ORMs start only then. Decides nothing. */
+  run<T>(work: Work<T>): Promise<T>
+  /** Runs phase one of a branch, or a call that carries the XID. The commit waits for it. Rejects like `assertOpen` without running it. */
+  track<T>(work: () => Promise<T>): Promise<T>
+  /**
+   * The work has succeeded. Waits for what is tracked; then the launcher commits. If the transaction is rollback-only, it is rolled back instead.
+   * Rejects with SEATA_ROLLED_BACK, SEATA_OUTCOME_UNKNOWN or SEATA_NEEDS_OPERATOR. Every call gets the same result.
+   */
+  complete(): Promise<void>
+  /**
+   * The work has failed. The launcher rolls back; a participant only ends its share. Never rejects, and resolves with the outcome of the first
+   * decision, which may be a commit. A participant gets `unknown`.
+   */
+  rollback(cause?: unknown): Promise<Outcome>
+}
+
+/** What the coordinator says about a transaction. */
+export interface Verdict {
+  /** `open`: not decided yet. `unknown`: the coordinator does not know the XID, or no longer. */
+  readonly outcome: Outcome | 'open'
+  /** All branches have carried out the decision. */
+  readonly settled: boolean
+  readonly needsOperator: boolean
+  /** See GlobalStatus in tc-core/wire/messages/codes.ts. */
+  readonly status: number
+}
+
+/** The requests of a TM, without context or timers: for callers that keep no state. They repeat a request that got no usable answer. */
+export interface TransactionRequests {
+  /** Resolves with the XID. */
+  begin(name: string, timeout: number): Promise<string>
+  /** These three reject if there was no usable answer in the end; the outcome is then unknown. Only `status` resolves with `open`. */
+  commit(xid: string): Promise<Verdict>
+  rollback(xid: string): Promise<Verdict>
+  status(xid: string): Promise<Verdict>
+}
+
+export interface Transactions {
+  readonly requests: TransactionRequests
+  /** The transaction of the calling code, also if it has ended. */
+  current(): ManagedTransaction | undefined
+  /** Like `current`, but throws SEATA_NO_TRANSACTION or SEATA_TRANSACTION_ENDED. */
+  required(): ManagedTransaction
+  /**
+   * Applies the propagation: begins a transaction, joins `incomingXid`, or resolves with undefined for work without a transaction. It ignores the
+   * context of the caller. The caller must end the result with `complete` or `rollback`, because closing the client waits for that.
+   */
+  open(options: TransactionOptions, incomingXid?: string): Promise<ManagedTransaction | undefined>
+  /** Calls a function outside any transaction. */
+  outside<T>(callback: () => T): T
+}
