@@ -12,6 +12,7 @@ const cluster = async () => (await import('./operate/cluster-command.ts')).defin
 const member = async () => (await import('./operate/member-command.ts')).defineMemberCommand
 const move = async () => (await import('./operate/move-command.ts')).defineMove
 const testAlert = async () => (await import('./test-alert.ts')).defineTestAlert
+const fenceSql = async () => (await import('./fence-sql.ts')).defineFenceSql
 const secrets = () => import('./secret-commands.ts')
 
 /** Each usage begins with the name of the command. */
@@ -30,6 +31,7 @@ const COMMANDS: readonly (readonly [usage: string, summary: string, load: () => 
   ['move GROUP --to …', 'move transaction groups between nodes and Java servers', move],
   ['confirm-upgrade', 'use what only the new version understands, once every process has it', member],
   ['test-alert', 'send a test alert, and show what the receiver answers', testAlert],
+  ['fence-sql DATABASE', 'the table that TCC actions and saga steps need, for postgres or mysql', fenceSql],
   ['password', 'a password for the access file', async () => (await secrets()).definePassword],
   ['token', 'a token for the access file', async () => (await secrets()).defineToken]
 ]

@@ -1,6 +1,6 @@
 // Runs the programs that an interop run needs. Their output goes to log files, and they are killed at the end of the run.
 import { type ChildProcess, spawn } from 'node:child_process'
-import { accessSync, appendFileSync, closeSync, constants, openSync, readFileSync, rmSync } from 'node:fs'
+import { accessSync, appendFileSync, closeSync, constants, globSync, openSync, readFileSync, rmSync } from 'node:fs'
 import { connect } from 'node:net'
 import { delimiter, join } from 'node:path'
 import { createInterface } from 'node:readline'
@@ -34,10 +34,18 @@ const PACKAGES: Readonly<Record<string, string>> = {
   mariadbd: 'MariaDB (Debian: mariadb-server)',
   mariadb: 'the client of MariaDB (Debian: mariadb-client)',
   'mariadb-install-db': 'MariaDB (Debian: mariadb-server)',
+  initdb: 'PostgreSQL (Debian: postgresql)',
+  postgres: 'PostgreSQL (Debian: postgresql)',
+  python3: 'Python (Debian: python3)',
   go: 'Go, 1.21 or later (Debian: golang-go)',
   stunnel: 'stunnel (Debian: stunnel4)'
 }
-const DIRECTORIES = [...(process.env.PATH ?? '').split(delimiter), '/usr/sbin', '/usr/local/sbin']
+const DIRECTORIES = [
+  ...(process.env.PATH ?? '').split(delimiter),
+  '/usr/sbin',
+  '/usr/local/sbin',
+  ...globSync('/usr/lib/postgresql/*/bin')
+]
 const TAIL_LINES = 40
 const POLL_MS = 100
 
@@ -57,6 +65,8 @@ export interface Program {
   readonly command: string
   readonly args: readonly string[]
   readonly cwd?: string
+  /** The account to run it as. Only root can choose one. */
+  readonly user?: { readonly uid: number; readonly gid: number } | undefined
   /** Called with each line of standard output. `say` writes to standard input. */
   readonly onLine?: (line: string, say: (text: string) => void) => void
 }
@@ -94,9 +104,9 @@ export class RunningProgram {
     } catch {}
   }
 
-  /** Sends SIGTERM, and waits until the program has ended. */
-  async end(): Promise<void> {
-    if (!this.exited && this.#child.pid !== undefined) process.kill(this.#child.pid, 'SIGTERM')
+  /** Sends the signal, and waits until the program has ended. */
+  async end(signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
+    if (!this.exited && this.#child.pid !== undefined) process.kill(this.#child.pid, signal)
     await this.exit
   }
 
@@ -122,9 +132,10 @@ export class Processes {
     const path = join(this.#logs, `${name}.log`)
     rmSync(path, { force: true })
     const log = openSync(path, 'a')
-    const { command, args, cwd, onLine } = program
+    const { command, args, cwd, user, onLine } = program
     const child = spawn(command, args, {
       cwd,
+      ...user,
       detached: true,
       stdio: [onLine ? 'pipe' : 'ignore', onLine ? 'pipe' : log, log]
     })

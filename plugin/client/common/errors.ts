@@ -22,6 +22,12 @@ export type SeataErrorCode =
   | 'SEATA_NO_ANSWER'
   /** The coordinator answered with an error. */
   | 'SEATA_REFUSED'
+  /** The input of an action is no JSON, or too large. */
+  | 'SEATA_INPUT_INVALID'
+  /** The table of the fence is missing, or its database cannot be reached. */
+  | 'SEATA_FENCE_UNAVAILABLE'
+  /** The local transaction of a handler had ended when the handler returned. */
+  | 'SEATA_LOCAL_TRANSACTION_LOST'
   | 'SEATA_CLIENT_CLOSED'
   | 'SEATA_XID_INVALID'
   | 'SEATA_OPTION_INVALID'

@@ -1,0 +1,82 @@
+// What users write to declare a TCC action or a saga step.
+import type { AfterJson } from './input.ts'
+
+/** A pool of `pg`, of `mysql2` or of `mysql2/promise`. The drivers are optional, so their types cannot be imported. */
+export type FencePool =
+  | { readonly totalCount: number; connect(): Promise<unknown> }
+  | { getConnection(...args: never[]): unknown }
+
+/** The connection that handlers get from a pool. With `mysql2` it has promises, even if the pool has callbacks. */
+export type ClientOf<Pool> = Pool extends { promise(): infer Promises }
+  ? ClientOf<Promises>
+  : Pool extends { getConnection(): Promise<infer Connection> }
+    ? Connection
+    : Pool extends { connect(callback: (error: never, client: infer Client, done: never) => void): void }
+      ? NonNullable<Client>
+      : undefined
+
+export interface BranchContext<Client> {
+  /** A connection in the local transaction of the fence. Do not commit or release it. */
+  readonly client: Client
+  readonly xid: string
+  readonly branchId: bigint
+  /** An idempotency key: the same in all handlers of a branch and in each attempt, and different for each branch. */
+  readonly key: string
+}
+
+export interface PrepareContext<Client> extends BranchContext<Client> {
+  /** That of the transaction. */
+  readonly signal: AbortSignal
+}
+
+export interface ActionOptions<Pool> {
+  /** The database of the fence. With `false`, handlers must cope themselves with repeated calls, and with a rollback before or without phase one. */
+  readonly fence: Pool
+  /** `external` if phase one changes anything outside the local transaction of `client`. Default: `local`. */
+  readonly effects?: 'local' | 'external' | undefined
+  /** How long the fence keeps the row of a branch that has ended, in ms. Default: 7 days. */
+  readonly retention?: number | undefined
+}
+
+type PhaseOne<Input, Result, Pool> = (
+  input: Input,
+  context: PrepareContext<ClientOf<Pool>>
+) => Result | PromiseLike<Result>
+/** One that throws is called again, unless it throws NeedsOperator. */
+type PhaseTwo<Input, Pool> = (input: AfterJson<NoInfer<Input>>, context: BranchContext<ClientOf<Pool>>) => unknown
+
+export interface TccDefinition<Input, Result, Pool> extends ActionOptions<Pool> {
+  readonly prepare: PhaseOne<Input, Result, Pool>
+  readonly commit: PhaseTwo<Input, Pool>
+  readonly rollback: PhaseTwo<Input, Pool>
+}
+
+export interface StepDefinition<Input, Result, Pool> extends ActionOptions<Pool> {
+  readonly run: PhaseOne<Input, Result, Pool>
+  readonly compensate: PhaseTwo<Input, Pool>
+}
+
+/** Adds a branch to the current transaction, runs its phase one, and resolves with the result of that. */
+export interface Action<Input, Result> {
+  (input: Input): Promise<Result>
+  /** Checks the table of the fence, and rejects with SEATA_FENCE_UNAVAILABLE. The Fastify plugin does this when the app starts. */
+  ready(): Promise<void>
+}
+
+export interface Declarations {
+  /** Declares a TCC action. Every instance of the application must declare it at its start, under the same name. */
+  tcc<Input = void, Result = void, Pool extends FencePool | false = false>(
+    name: string,
+    definition: TccDefinition<Input, Result, Pool>
+  ): Action<Input, Result>
+  /** Declares a saga step: it takes effect at once, and is compensated if the transaction is rolled back. */
+  step<Input = void, Result = void, Pool extends FencePool | false = false>(
+    name: string,
+    definition: StepDefinition<Input, Result, Pool>
+  ): Action<Input, Result>
+}
+
+/** Thrown by a handler of phase two that can never succeed. The coordinator stops calling it, and the transaction waits for a person. */
+export class NeedsOperator extends Error {
+  override readonly name = 'NeedsOperator'
+}

@@ -1,0 +1,2 @@
+// TCC actions, saga steps and their fence on real databases. One file runs all these tests, so that each database server starts once.
+import './fence-cases.ts'

@@ -1,0 +1,234 @@
+// The fence on real databases, called directly in each order that a coordinator can cause. branches.kv.ts runs these tests.
+import type { ExecutionContext } from 'ava'
+import { CLEAN_BATCH } from '../../../../plugin/client/branches/fence/fence.ts'
+import { Fences } from '../../../../plugin/client/branches/fence/fences.ts'
+import { FenceStatus, fenceSql } from '../../../../plugin/client/branches/fence/table.ts'
+import { eventually } from '../../../support/eventually.ts'
+import { silentLog } from '../../../support/log.ts'
+import { databaseTest, note, type Queryable, type TestDatabase } from './drivers.ts'
+
+const { Tried, Committed, RolledBack, Suspended, Started } = FenceStatus
+
+/** The ids are too large for floating-point numbers to tell them apart. */
+const branchOf = (number: number, resourceId = 'stock') => ({
+  xid: '10.0.0.1:8091:1',
+  branchId: 2n ** 62n + BigInt(number),
+  resourceId
+})
+const BRANCH = branchOf(0)
+const writes = (text: string) => (client: unknown) => note(client, text)
+const LOST = { code: 'SEATA_LOCAL_TRANSACTION_LOST' }
+const ENDED = { code: 'SEATA_TRANSACTION_ENDED' }
+
+/** The fence of one instance of a service. */
+function fenceOf(t: ExecutionContext, database: TestDatabase, pool = database.pool()) {
+  const fences = new Fences(silentLog)
+  t.teardown(() => fences.close())
+  return fences.of(pool)
+}
+
+/** A handler that writes, and then waits until the test lets it go on. */
+function held(text: string) {
+  const entered = Promise.withResolvers<void>()
+  const { promise, resolve, reject } = Promise.withResolvers<void>()
+  const handler = async (client: unknown) => {
+    await note(client, text)
+    entered.resolve()
+    await promise
+  }
+  return { handler, entered: entered.promise, resolve, reject }
+}
+
+databaseTest('each handler runs once, and a decision is not reversed', async (t, database) => {
+  const fence = fenceOf(t, database)
+  const other = branchOf(1)
+  t.is(await fence.commit(BRANCH, writes('early')), 'again')
+  await fence.prepare(BRANCH, writes('prepare'))
+  await fence.prepare(other, writes('prepare other'))
+  await t.throwsAsync(fence.prepare(BRANCH, writes('twice')), ENDED)
+  for (const _ of [1, 2]) {
+    t.is(await fence.commit(BRANCH, writes('commit')), 'done')
+    t.is(await fence.rollback(other, writes('rollback other')), 'done')
+  }
+  t.is(await fence.rollback(BRANCH, writes('reversed')), 'needsOperator')
+  t.is(await fence.commit(other, writes('reversed')), 'needsOperator')
+  t.deepEqual(await database.notes(), ['prepare', 'prepare other', 'commit', 'rollback other'])
+  t.deepEqual(await database.statuses(), [Committed, RolledBack])
+})
+
+databaseTest('a rollback before the prepare runs nothing, and keeps every later prepare out', async (t, database) => {
+  const fence = fenceOf(t, database)
+  t.is(await fence.rollback(BRANCH, writes('rollback')), 'done')
+  await t.throwsAsync(fence.prepare(BRANCH, writes('prepare')), ENDED)
+  await t.throwsAsync(fence.prepareExternal(BRANCH, writes('prepare')), ENDED)
+  t.deepEqual(await database.notes(), [])
+  t.deepEqual(await database.statuses(), [Suspended])
+})
+
+databaseTest(
+  'a rollback during the prepare waits for it, and undoes it if there is anything to undo',
+  async (t, database) => {
+    const [fence, otherInstance] = [fenceOf(t, database), fenceOf(t, database)]
+    const cases = [
+      ['prepare', 'resolve', ['prepare', 'rollback']],
+      ['prepare', 'reject', []],
+      ['prepareExternal', 'resolve', ['prepare', 'rollback']],
+      ['prepareExternal', 'reject', ['rollback']]
+    ] as const
+    for (const [number, [method, end, expected]] of cases.entries()) {
+      const prepare = held('prepare')
+      const prepared = fence[method](branchOf(number), prepare.handler).catch(() => {})
+      await prepare.entered
+      const rolledBack = otherInstance.rollback(branchOf(number), writes('rollback'))
+      await eventually(database.isBlocked, 'the wait of the rollback')
+      prepare[end]()
+      await prepared
+      t.is(await rolledBack, 'done')
+      t.deepEqual(await database.notes(), [...expected], `${method}, ${end}`)
+      await database.sql('DELETE FROM notes')
+    }
+    t.deepEqual(await database.statuses(), [RolledBack, Suspended, RolledBack, RolledBack])
+  }
+)
+
+databaseTest('of two commits at once on two instances, one runs', async (t, database) => {
+  const [first, second] = [fenceOf(t, database), fenceOf(t, database)]
+  await first.prepare(BRANCH, () => {})
+  const commit = held('first')
+  const results = [first.commit(BRANCH, commit.handler)]
+  await commit.entered
+  results.push(second.commit(BRANCH, writes('second')))
+  await eventually(database.isBlocked, 'the wait of the second commit')
+  commit.resolve()
+  t.deepEqual(await Promise.all(results), ['done', 'done'])
+  t.deepEqual(await database.notes(), ['first'])
+})
+
+databaseTest('200 empty rollbacks at once do not deadlock', async (t, database) => {
+  const fences = [fenceOf(t, database), fenceOf(t, database)]
+  const rollbacks = Array.from({ length: 200 }, (_, i) => fences[i % 2]!.rollback(branchOf(i), writes('rollback')))
+  t.deepEqual(await Promise.all(rollbacks), Array(200).fill('done'))
+  t.deepEqual(await database.statuses(), Array(200).fill(Suspended))
+})
+
+databaseTest('a handler of phase two that fails leaves nothing, and runs again', async (t, database) => {
+  const fence = fenceOf(t, database)
+  await fence.prepare(BRANCH, () => {})
+  const failing = (client: unknown) => note(client, 'half').then(() => Promise.reject(new Error('no')))
+  await t.throwsAsync(fence.commit(BRANCH, failing), { message: 'no' })
+  t.deepEqual(await database.statuses(), [Tried])
+  t.is(await fence.commit(BRANCH, writes('whole')), 'done')
+  t.deepEqual(await database.notes(), ['whole'])
+})
+
+databaseTest('a prepare with external effects that has failed is never committed', async (t, database) => {
+  const fence = fenceOf(t, database)
+  await t.throwsAsync(fence.prepareExternal(BRANCH, () => Promise.reject(new Error('no'))))
+  t.deepEqual(await database.statuses(), [Started])
+  t.is(await fence.commit(BRANCH, writes('commit')), 'again')
+  t.deepEqual(await database.notes(), [])
+})
+
+databaseTest('the rollback of a failed prepare is certain only if nothing of it was committed', async (t, database) => {
+  const fence = fenceOf(t, database)
+  await t.throwsAsync(fence.prepare(BRANCH, () => Promise.reject(new Error('no'))))
+  t.true(await fence.suspend(BRANCH))
+  const commitsItself = (client: unknown) =>
+    (client as Queryable).query('COMMIT').then(() => Promise.reject(new Error('no')))
+  await t.throwsAsync(fence.prepare(branchOf(1), commitsItself))
+  t.false(await fence.suspend(branchOf(1)))
+})
+
+databaseTest(
+  'a caught SQL error is no success, although COMMIT reports no error',
+  async (t, database) => {
+    const swallows = (client: unknown) => (client as Queryable).query('SELECT 1 / 0').catch(() => {})
+    await t.throwsAsync(fenceOf(t, database).prepare(BRANCH, swallows), LOST)
+    t.deepEqual(await database.statuses(), [])
+  },
+  'postgres'
+)
+
+databaseTest(
+  'after a caught deadlock, later statements are not committed without the earlier ones',
+  async (t, database) => {
+    await database.sql('CREATE TABLE pair (id INT PRIMARY KEY, n INT); INSERT INTO pair VALUES (0, 0), (1, 0)')
+    const fence = fenceOf(t, database)
+    const locked = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+    const prepare = (own: number) =>
+      fence.prepare(branchOf(own), async (client) => {
+        const lock = (id: number) => (client as Queryable).query(`UPDATE pair SET n = n + 1 WHERE id = ${id}`)
+        await lock(own)
+        locked[own]!.resolve()
+        await locked[1 - own]!.promise
+        await lock(1 - own).catch(() => {})
+        await note(client, 'after')
+      })
+    const results = await Promise.allSettled([prepare(0), prepare(1)])
+    t.deepEqual(
+      results.flatMap((result) => (result.status === 'rejected' ? result.reason.code : [])),
+      [LOST.code]
+    )
+    t.deepEqual(await database.notes(), ['after'])
+    t.deepEqual(await database.statuses(), [Tried])
+  },
+  'mysql'
+)
+
+databaseTest('a connection returns to the pool as it was, and one that breaks is replaced', async (t, database) => {
+  const pool = database.pool(1)
+  const fence = fenceOf(t, database, pool)
+  const suicide =
+    database.dialect === 'postgres' ? 'SELECT pg_terminate_backend(pg_backend_pid())' : 'KILL CONNECTION_ID()'
+  await t.throwsAsync(fence.prepare(BRANCH, (client) => (client as Queryable).query(suicide)))
+  await t.throwsAsync(
+    fence.prepare(BRANCH, () => Promise.reject(new Error('no'))),
+    { message: 'no' }
+  )
+  await note(pool.promise?.() ?? pool, 'after a failure')
+  t.deepEqual(await database.notes(), ['after a failure'])
+  await fence.prepare(BRANCH, () => {})
+  await note(pool.promise?.() ?? pool, 'after a success')
+  t.is((await database.notes()).length, 2)
+})
+
+databaseTest('phase two has connections of its own, which the listeners of the pool prepare', async (t, database) => {
+  const pool = database.pool(1)
+  let connections = 0
+  pool.on(database.dialect === 'postgres' ? 'connect' : 'connection', () => connections++)
+  const fence = fenceOf(t, database, pool)
+  await fence.prepare(BRANCH, () => {})
+  const request = held('request')
+  const running = fence.prepare(branchOf(1), request.handler)
+  await request.entered
+  t.is(await fence.rollback(BRANCH, writes('rollback')), 'done')
+  t.is(connections, 2)
+  request.resolve()
+  await running
+})
+
+databaseTest('the clean-up deletes only old rows of its action whose branches have ended', async (t, database) => {
+  const fence = fenceOf(t, database)
+  const old = "'2020-01-01 00:00:00'"
+  const row = (id: number, status: number, action = 'stock') =>
+    `('x', ${branchOf(id).branchId}, '${action}', ${status}, ${old}, ${old})`
+  const ended = Array.from({ length: CLEAN_BATCH + 1 }, (_, i) =>
+    row(10 + i, [Committed, RolledBack, Suspended][i % 3]!)
+  )
+  await database.sql(
+    `INSERT INTO tcc_fence_log VALUES ${[row(1, Tried), row(2, Started), row(3, Committed, 'java'), ...ended]}`
+  )
+  await fence.rollback(BRANCH, () => {})
+  t.true(await fence.clean('stock', 3_600_000))
+  t.false(await fence.clean('stock', 3_600_000))
+  t.deepEqual(await database.statuses(), [Suspended, Tried, Started, Committed])
+})
+
+databaseTest('the check names the command that makes a missing table', async (t, database) => {
+  const fence = fenceOf(t, database)
+  await database.sql(fenceSql(database.dialect))
+  await fence.check()
+  await database.sql('DROP TABLE tcc_fence_log')
+  const message = new RegExp(`no table tcc_fence_log.*fastify-seata fence-sql ${database.dialect}`)
+  await t.throwsAsync(fence.check(), { code: 'SEATA_FENCE_UNAVAILABLE', message })
+})
