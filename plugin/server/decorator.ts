@@ -4,6 +4,8 @@ import type { AddressInfo } from 'node:net'
 import type { FastifyInstance } from 'fastify'
 import type { NodeHealth } from '../../tc-core/node/single-node.ts'
 import type { ClusterHealth, JavaHealth } from '../backend/backend-port.ts'
+import '../decorator/decorator.ts'
+import { extendSeata, offerCoordinator } from '../decorator/decorator.ts'
 import type { GatewayContext } from './gateway-context.ts'
 import type { ClientsHealth } from './worker-messages.ts'
 
@@ -29,20 +31,18 @@ export interface Seata {
 }
 
 declare module 'fastify' {
-  interface FastifyInstance {
-    seata: Seata
-  }
+  interface SeataDecorator extends Seata {}
 }
 
 export function decorate(
   app: FastifyInstance,
-  { address, served, routesAddress, backend, state }: GatewayContext
+  { address, served, routesAddress, backend, state, shutdown, connectLocally }: GatewayContext
 ): void {
   let isReady = false
   app.addHook('onReady', async () => {
     isReady = true
   })
-  app.decorate('seata', {
+  extendSeata(app, {
     get address() {
       return isReady ? address : null
     },
@@ -53,5 +53,6 @@ export function decorate(
       return backend.store
     },
     health: state
-  })
+  } satisfies Seata)
+  offerCoordinator(app, { connect: connectLocally, beforeStop: (step) => shutdown.add('background', step) })
 }

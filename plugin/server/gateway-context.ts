@@ -4,6 +4,7 @@ import { DiscoveryGroups, transactionGroupsOf } from '../../gateway/discovery/gr
 import { Metadata } from '../../gateway/discovery/metadata.ts'
 import { Gateway, type GatewayOptions } from '../../gateway/gateway.ts'
 import { connectPeersWith } from '../../gateway/http/peer-fetch.ts'
+import { connectingInProcess } from '../../tc-core/base/in-process.ts'
 import { systemRuntime } from '../../tc-core/base/runtime.ts'
 import { memory } from '../../tc-core/telemetry/memory.ts'
 import type { LedFragments } from '../backend/led-overviews.ts'
@@ -37,8 +38,11 @@ export async function openGateway(app: FastifyInstance, common: Context, prefix:
   const hasOwnServer = served.size > 0 && config.routesAddress !== ''
   const server = hasOwnServer ? (await import('./http.ts')).createServer({ loggerInstance: logger }) : app
   const http = served.size > 0 ? httpOnSeataPort(server) : null
-  const gateway = gatewayOf(common, { upstream: backend.upstream, tracing, http: http?.accept })
+  const runtime = connectingInProcess(tls?.clients ?? systemRuntime)
+  const gateway = gatewayOf(common, { upstream: backend.upstream, tracing, http: http?.accept, runtime })
   const address = await gateway.listen()
+  // For a client in this process. It needs no socket, and so no certificate.
+  const connectLocally = () => runtime.connect({ host: address.address, port: address.port })
   const routesAddress = new RoutesAddress(server, prefix, gateway.advertised, config)
 
   worker.setAdmission(security.admission)
@@ -69,13 +73,13 @@ export async function openGateway(app: FastifyInstance, common: Context, prefix:
     transactionGroups: () => transactionGroupsOf(gateway.sessions)
   })
   const consoleUrl = () => (served.has('console') ? routesAddress.urls.url && `${routesAddress.urls.url}/ui/` : '')
-  const parts = { name: backend.name, gateway, backend, metadata, groups, led, others, state, health }
+  const parts = { name: backend.name, gateway, backend, metadata, groups, led, others, state, health, connectLocally }
   return { ...common, ...parts, served, server, address, seataPort: address.port, routesAddress, consoleUrl }
 }
 
 function gatewayOf(
   { config, logger, security, worker }: Context,
-  more: Pick<GatewayOptions, 'upstream' | 'tracing' | 'http'>
+  more: Pick<GatewayOptions, 'upstream' | 'tracing' | 'http' | 'runtime'>
 ): Gateway {
   const isOnlyGateway = (config.nodes === '' && config.kv !== '') || worker.localCluster !== null
   return new Gateway({
@@ -87,7 +91,6 @@ function gatewayOf(
     drain: isOnlyGateway ? 0 : LINGER_MS,
     ...(worker.localCluster && { mayLeave: () => worker.mayLeave() }),
     admission: security.admission,
-    ...(security.tls && { runtime: security.tls.clients }),
     logger,
     undoLogSaveDays: config.undoLogSaveDays,
     undoLogDeletePeriod: config.undoLogDeletePeriod,

@@ -28,6 +28,8 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   'tc-core/node': ['tc-core'],
   gateway: [...CORE, 'tc-core/telemetry'],
   'gateway/discovery/registry': ['tc-core/base', 'tc-core/storage/redis/connection.ts', 'tc-core/telemetry'],
+  'plugin/decorator': ['tc-core/base'],
+  'plugin/client': ['plugin/decorator', 'tc-core/base', 'tc-core/wire'],
   plugin: [
     ...CORE,
     'gateway',
@@ -49,6 +51,8 @@ const PACKAGES: Readonly<Record<string, readonly string[]>> = {
   'tc-core/storage': ['@grpc/grpc-js', 'lmdb', 'protobufjs', 'redis'],
   'tc-core/replica': ['@opentelemetry/api'],
   gateway: ['@opentelemetry/api', 'undici'],
+  'plugin/decorator': ['fastify'],
+  'plugin/client': ['@opentelemetry/api', 'fastify', 'fastify-plugin'],
   plugin: [
     '@fastify/http-proxy',
     '@fastify/swagger',

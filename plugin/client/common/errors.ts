@@ -9,6 +9,8 @@ export type SeataErrorCode =
   | 'SEATA_NEEDS_OPERATOR'
   /** A rollback came too late: somebody else had committed the transaction. */
   | 'SEATA_ALREADY_COMMITTED'
+  /** The work of a participant has failed. The launcher has to learn that, and roll back. */
+  | 'SEATA_ROLLBACK_ONLY'
   | 'SEATA_TIMEOUT'
   | 'SEATA_LOCK_CONFLICT'
   | 'SEATA_TRANSACTION_ENDED'
@@ -63,4 +65,8 @@ export function hasCode(error: unknown, code: SeataErrorCode): error is SeataErr
 /** @param expected completes the sentence "`name` must be …" */
 export function invalidOption(name: string, expected: string): SeataError {
   return new SeataError('SEATA_OPTION_INVALID', `${name} must be ${expected}`)
+}
+
+export function clientClosed(xid?: string): SeataError {
+  return new SeataError('SEATA_CLIENT_CLOSED', 'the client is closed', { xid })
 }

@@ -15,7 +15,7 @@ export type PhaseTwoResult = 'done' | 'again' | 'needsOperator'
 
 /**
  * The handlers run outside any transaction. One that throws is logged and answered with `again`. A call that the coordinator repeats while the first
- * still runs in this process shares the result of the first.
+ * still runs in this process gets the result of the first.
  */
 export interface Resource {
   /** Unique in a client, without commas. */

@@ -19,7 +19,7 @@ export interface Transaction {
   readonly xid: string
   /** This process has begun the transaction, and decides it. */
   readonly isLauncher: boolean
-  /** Aborted when the transaction can no longer commit: at its timeout, at a rollback, and by `setRollbackOnly`. */
+  /** Aborted when the transaction is rolled back, for example at its timeout. */
   readonly signal: AbortSignal
   /** The transaction will not commit. The first cause is kept. */
   setRollbackOnly(cause?: unknown): void
@@ -34,6 +34,8 @@ export interface ManagedTransaction extends Transaction {
   /** It is being decided, or has been. A participant's share has ended when its work has. */
   readonly isEnded: boolean
   readonly isRollbackOnly: boolean
+  /** Set before `commit`, `complete` or `rollback` settle. */
+  readonly outcome: Outcome | undefined
   /** Throws SEATA_TRANSACTION_ENDED if `isEnded`. */
   assertOpen(): void
   /** Calls a function in the context of this transaction. */
@@ -44,7 +46,8 @@ export interface ManagedTransaction extends Transaction {
   track<T>(work: () => Promise<T>): Promise<T>
   /**
    * The work has succeeded. Waits for what is tracked; then the launcher commits. If the transaction is rollback-only, it is rolled back instead.
-   * Rejects with SEATA_ROLLED_BACK, SEATA_OUTCOME_UNKNOWN or SEATA_NEEDS_OPERATOR. Every call gets the same result.
+   * Rejects with SEATA_ROLLED_BACK, SEATA_OUTCOME_UNKNOWN or SEATA_NEEDS_OPERATOR; a participant with SEATA_ROLLBACK_ONLY. Every call gets the same
+   * result.
    */
   complete(): Promise<void>
   /**

@@ -1,9 +1,10 @@
 // The signature with which a Java TM registers: it shows that the client knows the secret of an access key. Clients sign since Seata 1.5; RMs never do.
 
-import { createHmac, timingSafeEqual } from 'node:crypto'
+import { timingSafeEqual } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { networkInterfaces } from 'node:os'
 import { bareSecret, spellingsOf } from '../../../tc-core/base/secrets.ts'
+import { sign } from '../../../tc-core/wire/signature.ts'
 import { decoded } from '../../config/files/config-file.ts'
 import { plainAddress } from './networks.ts'
 import type { AccessKeySource, ClientRules } from './schema.ts'
@@ -48,16 +49,6 @@ export function readSigned(extraData: string): Signed {
     return at > 0 ? [[line.slice(0, at), line.slice(at + 1)] as const] : []
   })
   return Object.fromEntries(lines)
-}
-
-/** The signature of version 4: each step makes the key of the next one. */
-export function sign(secret: string, group: string, ip: string, timestamp: string): Buffer {
-  const day = new Date(Number(timestamp)).toISOString().slice(0, 10).replaceAll('-', '')
-  const steps = [day, 'cn-beijing', 'seata', 'aliyun_v4_request', `${group},${ip},${timestamp}`]
-  return steps.reduce<Buffer>(
-    (key, text) => createHmac('sha256', key).update(text).digest(),
-    Buffer.from(`aliyun_v4${secret}`)
-  )
 }
 
 /**

@@ -1,11 +1,7 @@
 // The signatures of Java's TMs: the test vectors were made by Seata's own client.
 import test from 'ava'
-import {
-  MAX_CLOCK_DIFFERENCE_MS,
-  readSigned,
-  refuteSignature,
-  sign
-} from '../../../../plugin/security/clients/access-key.ts'
+import { MAX_CLOCK_DIFFERENCE_MS, readSigned, refuteSignature } from '../../../../plugin/security/clients/access-key.ts'
+import { sign } from '../../../../tc-core/wire/signature.ts'
 
 const GROUP = 'default_tx_group'
 const NOW = 1_700_000_000_000

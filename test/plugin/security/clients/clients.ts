@@ -2,12 +2,12 @@
 
 import { once } from 'node:events'
 import { connect } from 'node:net'
-import { sign } from '../../../../plugin/security/clients/access-key.ts'
 import { ClientAdmission } from '../../../../plugin/security/clients/client-admission.ts'
 import type { ClientRules, RateLimit } from '../../../../plugin/security/clients/schema.ts'
 import type { AuditRecord } from '../../../../tc-core/base/audit.ts'
 import type { Limits } from '../../../../tc-core/base/limits.ts'
 import { type Clock, systemRuntime } from '../../../../tc-core/base/runtime.ts'
+import { sign } from '../../../../tc-core/wire/signature.ts'
 import { RawClient } from '../../../client/raw.ts'
 import { start } from '../../../gateway/fake-upstream.ts'
 import type { TestContext } from '../../../support/context.ts'

@@ -1,0 +1,51 @@
+// The client's spans, and the W3C `traceparent` that links them to the coordinator's. Without an OpenTelemetry SDK in the process there are none.
+import {
+  type Attributes,
+  context,
+  isSpanContextValid,
+  ROOT_CONTEXT,
+  type Span,
+  SpanKind,
+  SpanStatusCode,
+  trace
+} from '@opentelemetry/api'
+
+const tracer = trace.getTracer('fastify-seata/client')
+const TRACEPARENT = /^00-([\da-f]{32})-([\da-f]{16})-([\da-f]{2})$/
+
+const ifValid = (span: Span | undefined) => (span && isSpanContextValid(span.spanContext()) ? span : undefined)
+
+export function activeSpan(): Span | undefined {
+  return ifValid(trace.getActiveSpan())
+}
+
+/** A child of the active span. */
+export function startSpan(name: string): Span | undefined {
+  return ifValid(tracer.startSpan(name))
+}
+
+/** A span for a call of the coordinator. */
+export function startServerSpan(name: string, traceparent: string, attributes: Attributes): Span | undefined {
+  const [, traceId, spanId, flags] = TRACEPARENT.exec(traceparent) ?? []
+  if (!traceId || !spanId || !flags) return undefined
+  const parent = { traceId, spanId, traceFlags: Number.parseInt(flags, 16), isRemote: true }
+  const options = { kind: SpanKind.SERVER, attributes }
+  return ifValid(tracer.startSpan(name, options, trace.setSpanContext(ROOT_CONTEXT, parent)))
+}
+
+export function inSpan<T>(span: Span | undefined, callback: () => T): T {
+  return span ? context.with(trace.setSpan(context.active(), span), callback) : callback()
+}
+
+export function endSpan(span: Span, attributes: Attributes, hasFailed: boolean): void {
+  span.setAttributes(attributes)
+  if (hasFailed) span.setStatus({ code: SpanStatusCode.ERROR })
+  span.end()
+}
+
+/** Empty without a span. */
+export function traceparentOf(span: Span | undefined): string {
+  if (!span) return ''
+  const { traceId, spanId, traceFlags } = span.spanContext()
+  return `00-${traceId}-${spanId}-0${traceFlags & 1}`
+}

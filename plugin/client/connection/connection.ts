@@ -1,0 +1,226 @@
+// One connection to a server: frames, heartbeats, and the requests that wait for an answer.
+import { Reader, Writer } from '../../../tc-core/base/bytes.ts'
+import type { ExceptionName } from '../../../tc-core/base/errors.ts'
+import type { Dialect } from '../../../tc-core/base/fields.ts'
+import { type ByteStream, every, type Runtime } from '../../../tc-core/base/runtime.ts'
+import type { AnyMessage, MessageOf } from '../../../tc-core/base/schema.ts'
+import { decompress } from '../../../tc-core/wire/compression/compress.ts'
+import { type Frame, FrameReader, MAX_FRAME_BYTES, writeFrame } from '../../../tc-core/wire/frame.ts'
+import { Codec, MessageType, serializerName } from '../../../tc-core/wire/messages/codes.ts'
+import { BatchResult, MergedWarp, MergeResult, readBody, writeBody } from '../../../tc-core/wire/messages/index.ts'
+import { SeataError } from '../common/errors.ts'
+
+const DIALECT: Dialect = { version: 1, shortMsg: false }
+/** Silence is counted in heartbeats, so that a pause of this process is not blamed on the server. */
+const HEARTBEAT_MS = 5_000
+const MAX_SILENT_HEARTBEATS = 3
+/** A server that has not read this much is given up. */
+export const MAX_UNSENT_BYTES = 8 * MAX_FRAME_BYTES
+/** Leaves room for the header and a traceparent. */
+const MAX_BODY_BYTES = MAX_FRAME_BYTES - 128
+const BUFFER_BYTES = 16 * 1024
+/** A buffer that has grown beyond this is not kept. */
+const MAX_KEPT_BYTES = 256 * 1024
+const NO_BODY = Buffer.alloc(0)
+
+export interface Request extends AnyMessage {
+  readonly xid?: string
+}
+
+/** What all answers to the requests of TMs and RMs have. */
+export interface Result extends AnyMessage {
+  readonly resultCode: number
+  readonly msg: string
+  readonly transactionExceptionCode: number
+  /** The name of that code, whose numbers depend on the server's version. Set only if the request has failed. */
+  exception?: ExceptionName
+}
+
+export interface ConnectionOwner {
+  readonly runtime: Runtime
+  readonly requestTimeout: number
+  /** A request of the server. */
+  called(connection: Connection, id: number, message: AnyMessage): void
+  /** A frame was left out because its body cannot be read. */
+  unreadable(error: unknown): void
+  /** Called once. */
+  closed(connection: Connection, reason: Error): void
+}
+
+interface Pending {
+  readonly request: Request
+  readonly deadline: number
+  resolve(answer: AnyMessage): void
+  reject(error: SeataError): void
+}
+
+export class Connection {
+  readonly #stream: ByteStream
+  readonly #owner: ConnectionOwner
+  /** Oldest first. */
+  readonly #pending = new Map<number, Pending>()
+  readonly #reader = new Reader(NO_BODY)
+  readonly #stopHeartbeats: () => void
+  #stopExpiry: (() => void) | undefined
+  #body = new Writer()
+  #out = new Writer(BUFFER_BYTES)
+  #lastId: number
+  #silentHeartbeats = 0
+  #isFlushDue = false
+  #isClosed = false
+
+  /** @param stream connected already */
+  constructor(stream: ByteStream, owner: ConnectionOwner) {
+    this.#stream = stream
+    this.#owner = owner
+    // Java's server sends the answers for a lost connection to another one of the same application. They must not match a request there.
+    this.#lastId = owner.runtime.below(2 ** 31)
+    this.#stopHeartbeats = every(owner.runtime, HEARTBEAT_MS, () => this.#heartbeat())
+    const frames = new FrameReader(
+      (frame) => this.#receive(frame),
+      (id) => this.#fail(id, new Error('the answer has no body'))
+    )
+    stream.on('data', (chunk) => {
+      this.#silentHeartbeats = 0
+      try {
+        frames.push(chunk)
+      } catch (error) {
+        this.close(error as Error)
+      }
+    })
+    stream.on('error', (error) => this.close(error))
+    stream.on('close', () => this.close(new Error('the server closed the connection')))
+  }
+
+  get isIdle(): boolean {
+    return this.#pending.size === 0
+  }
+
+  /** Rejects with SEATA_NO_ANSWER, or with SEATA_REFUSED if the request is too large to be sent. */
+  request<Answer extends AnyMessage>(request: Request, traceparent = ''): Promise<Answer> {
+    return new Promise((resolve, reject) => {
+      const { runtime, requestTimeout } = this.#owner
+      const body = this.#encode(request)
+      const id = this.#nextId()
+      const deadline = runtime.steady() + requestTimeout
+      this.#pending.set(id, { request, deadline, resolve: resolve as Pending['resolve'], reject })
+      if (this.#isClosed) return this.#fail(id, new Error('the connection is closed'))
+      this.#stopExpiry ??= runtime.timer(requestTimeout, () => this.#expire())
+      this.#send(MessageType.Request, id, body, traceparent)
+    })
+  }
+
+  answer(id: number, message: Request): void {
+    this.#send(MessageType.Response, id, this.#encode(message))
+  }
+
+  #nextId(): number {
+    return (this.#lastId = (this.#lastId + 1) & 0x7fff_ffff)
+  }
+
+  /** The result is valid until the next call. */
+  #encode(message: Request): Buffer {
+    if (this.#body.bytes.length > MAX_KEPT_BYTES) this.#body = new Writer()
+    this.#body.pos = 0
+    try {
+      writeBody(this.#body, message, DIALECT)
+      if (this.#body.pos > MAX_BODY_BYTES) throw new Error(`it has more than ${MAX_BODY_BYTES} bytes`)
+      return this.#body.written
+    } catch (cause) {
+      const text = `the request cannot be sent: ${(cause as Error).message}`
+      throw new SeataError('SEATA_REFUSED', text, { xid: message.xid, cause })
+    }
+  }
+
+  /** All frames of one turn of the event loop leave in one write. */
+  #send(messageType: number, id: number, body: Buffer, traceparent = ''): void {
+    if (this.#isClosed) return
+    writeFrame(this.#out, { version: 1, messageType, codec: Codec.Seata, compressor: 0, id, traceparent }, body)
+    if (this.#isFlushDue) return
+    this.#isFlushDue = true
+    this.#owner.runtime.defer(this.#flush)
+  }
+
+  readonly #flush = (): void => {
+    this.#isFlushDue = false
+    if (this.#isClosed || this.#out.pos === 0) return
+    if (this.#stream.writableLength > MAX_UNSENT_BYTES) return this.close(new Error('the server does not read'))
+    this.#stream.write(this.#out.written)
+    // If the kernel did not take everything at once, the stream still refers to the buffer.
+    if (this.#stream.writableLength > 0 || this.#out.pos > MAX_KEPT_BYTES) this.#out = new Writer(BUFFER_BYTES)
+    else this.#out.pos = 0
+  }
+
+  #receive(frame: Frame): void {
+    const { messageType, id } = frame
+    if (this.#isClosed || messageType === MessageType.Ping || messageType === MessageType.Pong) return
+    const isAnswer = messageType === MessageType.Response
+    let message: AnyMessage
+    try {
+      message = this.#decode(frame)
+    } catch (error) {
+      return isAnswer ? this.#fail(id, error as Error) : this.#owner.unreadable(error)
+    }
+    const { type } = message
+    if (type !== BatchResult.code && type !== MergeResult.code && type !== MergedWarp.code)
+      return this.#deliver(isAnswer, id, message)
+    const { messages, msgIds = [] } = message as MessageOf<typeof BatchResult>
+    for (const [index, part] of messages.entries()) this.#deliver(isAnswer, msgIds[index] ?? id, part)
+  }
+
+  #decode({ codec, compressor, bytes, bodyStart, bodyEnd }: Frame): AnyMessage {
+    if (codec !== Codec.Seata)
+      throw new Error(`the server uses the serializer ${serializerName(codec)}, but the client reads only seata`)
+    if (compressor === 0) return readBody(this.#reader.reset(bytes, bodyStart, bodyEnd), DIALECT)
+    return readBody(new Reader(decompress(compressor, bytes.subarray(bodyStart, bodyEnd), MAX_FRAME_BYTES)), DIALECT)
+  }
+
+  #deliver(isAnswer: boolean, id: number, message: AnyMessage): void {
+    if (!isAnswer) return this.#owner.called(this, id, message)
+    const pending = this.#pending.get(id)
+    if (!pending) return
+    if (message.type !== pending.request.type + 1)
+      return this.#fail(id, new Error(`the answer has the wrong type ${message.type}`))
+    this.#pending.delete(id)
+    pending.resolve(message)
+  }
+
+  #fail(id: number, cause: Error): void {
+    const pending = this.#pending.get(id)
+    if (!pending) return
+    this.#pending.delete(id)
+    const text = `the coordinator did not answer: ${cause.message}`
+    pending.reject(new SeataError('SEATA_NO_ANSWER', text, { xid: pending.request.xid, cause }))
+  }
+
+  /** All requests have the same timeout, so one timer for the oldest is enough. */
+  #expire(): void {
+    const { runtime, requestTimeout } = this.#owner
+    this.#stopExpiry = undefined
+    for (const [id, { deadline }] of this.#pending) {
+      const left = deadline - runtime.steady()
+      if (left > 0) {
+        this.#stopExpiry = runtime.timer(left, () => this.#expire())
+        return
+      }
+      this.#fail(id, new Error(`${requestTimeout} ms have passed`))
+    }
+  }
+
+  #heartbeat(): void {
+    if (this.#silentHeartbeats++ >= MAX_SILENT_HEARTBEATS) this.close(new Error('the server is silent'))
+    else this.#send(MessageType.Ping, this.#nextId(), NO_BODY)
+  }
+
+  /** Writes what is left, and fails the requests that wait. */
+  close(reason: Error): void {
+    if (this.#isClosed) return
+    this.#isClosed = true
+    if (this.#out.pos > 0) this.#stream.write(this.#out.written)
+    this.#stream.destroy()
+    this.#stopHeartbeats()
+    this.#stopExpiry?.()
+    this.#owner.closed(this, reason)
+    for (const id of this.#pending.keys()) this.#fail(id, reason)
+  }
+}

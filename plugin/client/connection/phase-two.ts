@@ -1,0 +1,139 @@
+// Passes the coordinator's phase-two calls to the resources, and answers every one of them.
+import { AsyncLocalStorage } from 'node:async_hooks'
+import { RateLimited } from '../../../tc-core/base/logger.ts'
+import type { Clock } from '../../../tc-core/base/runtime.ts'
+import type { AnyMessage, MessageOf } from '../../../tc-core/base/schema.ts'
+import { BranchStatus, ResultCode } from '../../../tc-core/wire/messages/codes.ts'
+import { BranchCommit, BranchRollback } from '../../../tc-core/wire/messages/index.ts'
+import type { Settings } from '../common/options.ts'
+import { endSpan, inSpan, startServerSpan } from '../common/tracing.ts'
+import type { Connection } from './connection.ts'
+import type { PhaseTwoResult, Resource } from './resource.ts'
+
+type Call = MessageOf<typeof BranchCommit | typeof BranchRollback>
+
+const MAX_TRACED_BRANCHES = 10_000
+
+const STATUSES = {
+  commit: {
+    done: BranchStatus.PhaseTwo_Committed,
+    again: BranchStatus.PhaseTwo_CommitFailed_Retryable,
+    needsOperator: BranchStatus.PhaseTwo_CommitFailed_Unretryable
+  },
+  rollback: {
+    done: BranchStatus.PhaseTwo_Rollbacked,
+    again: BranchStatus.PhaseTwo_RollbackFailed_Retryable,
+    needsOperator: BranchStatus.PhaseTwo_RollbackFailed_Unretryable
+  }
+} as const
+
+/** Where the answer to a running handler goes. */
+interface Caller {
+  connection: Connection
+  id: number
+}
+
+export class PhaseTwo {
+  readonly #resources: ReadonlyMap<string, Resource>
+  readonly #settings: Settings
+  readonly #clock: Clock
+  /** By direction, branch and XID. */
+  readonly #running = new Map<string, Caller>()
+  /** A socket inherits the context of whoever caused it to be opened. Handlers get that of the client's creation, which has no transaction. */
+  readonly #outside = AsyncLocalStorage.snapshot()
+  readonly #logLimits = new Map<string, RateLimited>()
+  /** By branch id, oldest first. Calls carry no trace context, so that of the registration is kept. */
+  readonly #traceparents = new Map<bigint, string>()
+  #idle: PromiseWithResolvers<void> | undefined
+
+  constructor(resources: ReadonlyMap<string, Resource>, settings: Settings, clock: Clock) {
+    this.#resources = resources
+    this.#settings = settings
+    this.#clock = clock
+  }
+
+  readonly called = (connection: Connection, id: number, message: AnyMessage): void => {
+    // The only other request, UndoLogDelete, expects no answer.
+    if (message.type !== BranchCommit.code && message.type !== BranchRollback.code) return
+    const call = message as Call
+    const caller = { connection, id }
+    const resource = this.#resources.get(call.resourceId)
+    const key = `${call.type} ${call.branchId} ${call.xid}`
+    const earlier = this.#running.get(key)
+    if (earlier) {
+      // The coordinator has given up the earlier call, so the result goes to this one.
+      answer(earlier, call, 'again')
+      Object.assign(earlier, caller)
+    } else if (!resource?.branchTypes.includes(call.branchType)) {
+      this.#log('error', about(call), 'phase two is postponed, because this process has no such resource')
+      answer(caller, call, 'again')
+    } else if (this.#running.size >= this.#settings.maxPhaseTwo) {
+      this.#log('warn', about(call), 'phase two is postponed, because too many handlers are running (maxPhaseTwo)')
+      answer(caller, call, 'again')
+    } else {
+      this.#running.set(key, caller)
+      void this.#outside(() => this.#run(resource, call, key))
+    }
+  }
+
+  /** Phase two of this branch belongs to that trace, if it comes to this process. */
+  trace(branchId: bigint, traceparent: string): void {
+    this.#traceparents.set(branchId, traceparent)
+    if (this.#traceparents.size > MAX_TRACED_BRANCHES)
+      this.#traceparents.delete(this.#traceparents.keys().next().value!)
+  }
+
+  readonly unreadable = (err: unknown): void => this.#log('error', { err }, 'a call of the coordinator cannot be read')
+
+  async #run(resource: Resource, call: Call, key: string): Promise<void> {
+    const direction = directionOf(call)
+    const name = direction === 'commit' ? 'seata.RM/BranchCommit' : 'seata.RM/BranchRollback'
+    const traceparent = this.#traceparents.get(call.branchId)
+    const span = traceparent === undefined ? undefined : startServerSpan(name, traceparent, attributesOf(call))
+    let result: PhaseTwoResult = 'again'
+    try {
+      result = await inSpan(span, () => resource[direction](call))
+    } catch (err) {
+      this.#log('warn', { ...about(call), err }, `the ${direction} of a branch failed, and will be repeated`)
+    }
+    if (span) endSpan(span, { 'seata.branch.status': STATUSES[direction][result] }, result !== 'done')
+    if (traceparent !== undefined && result !== 'again') this.#traceparents.delete(call.branchId)
+    answer(this.#running.get(key)!, call, result)
+    this.#running.delete(key)
+    if (this.#running.size > 0) return
+    this.#idle?.resolve()
+    this.#idle = undefined
+  }
+
+  /** Resolves as soon as no handler is running. */
+  async idle(): Promise<void> {
+    if (this.#running.size > 0) await (this.#idle ??= Promise.withResolvers()).promise
+  }
+
+  /** The coordinator repeats each call every second, so each text has a rate limit. */
+  #log(level: 'warn' | 'error', fields: object, text: string): void {
+    let limit = this.#logLimits.get(text)
+    if (!limit) this.#logLimits.set(text, (limit = new RateLimited()))
+    limit.pass(this.#clock.steady(), (held) => this.#settings.log[level]({ ...fields, held }, text))
+  }
+}
+
+function directionOf({ type }: Call): 'commit' | 'rollback' {
+  return type === BranchCommit.code ? 'commit' : 'rollback'
+}
+
+function answer({ connection, id }: Caller, call: Call, result: PhaseTwoResult): void {
+  const { type, xid, branchId } = call
+  const statuses = STATUSES[directionOf(call)]
+  const branchStatus = statuses[result] ?? statuses.again
+  const message = { type: type + 1, resultCode: ResultCode.Success, xid, branchId, branchStatus }
+  connection.answer(id, message)
+}
+
+function about({ xid, branchId, resourceId }: Call): object {
+  return { xid, branchId: String(branchId), resourceId }
+}
+
+function attributesOf({ xid, branchId, resourceId }: Call): Record<string, string> {
+  return { 'seata.xid': xid, 'seata.branch.id': String(branchId), 'seata.resource.id': resourceId }
+}

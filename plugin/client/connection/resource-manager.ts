@@ -1,0 +1,127 @@
+// The RM of a client: its resources, and its requests to the coordinator.
+import type { ExceptionName } from '../../../tc-core/base/errors.ts'
+import type { Runtime } from '../../../tc-core/base/runtime.ts'
+import type { MessageOf } from '../../../tc-core/base/schema.ts'
+import {
+  BranchRegister,
+  type BranchRegisterResult,
+  BranchReport,
+  GlobalLockQuery,
+  type GlobalLockQueryResult
+} from '../../../tc-core/wire/messages/index.ts'
+import { invalidOption, SeataError, type SeataErrorCode } from '../common/errors.ts'
+import type { Settings } from '../common/options.ts'
+import type { Request, Result } from './connection.ts'
+import type { Dial } from './dial.ts'
+import { PhaseTwo } from './phase-two.ts'
+import type { Branch, NewBranch, Resource, Resources } from './resource.ts'
+import { rmRole } from './roles.ts'
+import { type Cluster, type Policy, Servers } from './servers.ts'
+
+/** The length of the column `resource_id` in the database of Java's server. */
+const RESOURCE_ID = /^[^,\0]{1,256}$/
+export const MAX_RESOURCES = 1_000
+
+/** The failures that certainly changed nothing. After any other, such as one of the store, a branch may exist. */
+const CERTAIN_FAILURES: Partial<Record<ExceptionName, SeataErrorCode>> = {
+  LockKeyConflict: 'SEATA_LOCK_CONFLICT',
+  LockKeyConflictFailFast: 'SEATA_LOCK_CONFLICT',
+  GlobalTransactionNotExist: 'SEATA_TRANSACTION_ENDED',
+  GlobalTransactionNotActive: 'SEATA_TRANSACTION_ENDED',
+  GlobalTransactionStatusInvalid: 'SEATA_TRANSACTION_ENDED',
+  TransactionTimeout: 'SEATA_TRANSACTION_ENDED',
+  BranchTransactionNotExist: 'SEATA_REFUSED',
+  FailedToAddBranch: 'SEATA_REFUSED'
+}
+
+export class ResourceManager implements Resources {
+  readonly servers: Servers
+  readonly phaseTwo: PhaseTwo
+  readonly #resources = new Map<string, Resource>()
+  readonly #traceparent: () => string
+  readonly #once: Policy<Result>
+  readonly #repeated: Policy<Result>
+  #cluster: Cluster | undefined
+  #isRegistrationDue = false
+  #isSealed = false
+
+  /** @param traceparent that of the calling code */
+  constructor(settings: Settings, runtime: Runtime, dial: Dial, traceparent: () => string) {
+    this.phaseTwo = new PhaseTwo(this.#resources, settings, runtime)
+    const role = rmRole(settings, () => this.#resources.keys(), this.phaseTwo)
+    this.servers = new Servers(role, settings, runtime, dial)
+    this.#traceparent = traceparent
+    this.#once = { patience: settings.connectTimeout, isRepeatable: false, isNewWork: true, isFinal: () => true }
+    this.#repeated = { ...this.#once, isRepeatable: true, isNewWork: false }
+  }
+
+  get hasResources(): boolean {
+    return this.#resources.size > 0
+  }
+
+  /** A client without resources does not connect as an RM. */
+  use(cluster: Cluster): void {
+    this.#cluster = cluster
+    if (this.hasResources) this.servers.use(cluster)
+  }
+
+  declare(resource: Resource): void {
+    const { id } = resource
+    if (typeof id !== 'string' || !RESOURCE_ID.test(id))
+      throw invalidOption('the name of a resource', 'a text of up to 256 characters without commas')
+    if (this.#isSealed) throw invalidOption(`the resource ${id}`, 'declared before the app is ready')
+    if (this.#resources.has(id)) throw invalidOption(`the resource ${id}`, 'declared only once')
+    if (this.#resources.size >= MAX_RESOURCES)
+      throw invalidOption('the number of resources', `at most ${MAX_RESOURCES}`)
+    this.#resources.set(id, resource)
+    if (this.#resources.size === 1 && this.#cluster) this.servers.use(this.#cluster)
+    else if (!this.#isRegistrationDue) {
+      // Resources are usually declared one after the other, and then share a registration.
+      this.#isRegistrationDue = true
+      queueMicrotask(() => {
+        this.#isRegistrationDue = false
+        this.servers.register()
+      })
+    }
+  }
+
+  seal(): void {
+    this.#isSealed = true
+  }
+
+  async register(branch: NewBranch): Promise<bigint> {
+    const request = requestFor(BranchRegister.code, branch)
+    const traceparent = this.#traceparent()
+    const { branchId } = await this.#request<MessageOf<typeof BranchRegisterResult>>(request, this.#once, traceparent)
+    if (traceparent !== '') this.phaseTwo.trace(branchId, traceparent)
+    return branchId
+  }
+
+  async report({ xid, branchId, branchType, resourceId, applicationData }: Branch, status: number): Promise<void> {
+    const type = BranchReport.code
+    const request = { type, xid, branchId, branchStatus: status, resourceId, applicationData, branchType }
+    await this.#request(request, this.#repeated)
+  }
+
+  async isLockable(branch: NewBranch): Promise<boolean> {
+    const request = requestFor(GlobalLockQuery.code, branch)
+    return (await this.#request<MessageOf<typeof GlobalLockQueryResult>>(request, this.#repeated)).lockable
+  }
+
+  async #request<Answer extends Result>(
+    request: Request,
+    policy: Policy<Result>,
+    traceparent = this.#traceparent()
+  ): Promise<Answer> {
+    const answer = await this.servers.request<Answer>(request, policy, traceparent)
+    const { exception, msg } = answer
+    if (exception === undefined) return answer
+    const code = CERTAIN_FAILURES[exception] ?? 'SEATA_NO_ANSWER'
+    const cause = Object.assign(new Error(msg), { code: exception })
+    throw new SeataError(code, `the coordinator answered ${exception}: ${msg}`, { xid: request.xid, cause })
+  }
+}
+
+function requestFor(type: number, { xid, branchType, resourceId, lockKeys, applicationData }: NewBranch) {
+  return { type, xid, branchType, resourceId, lockKey: lockKeys, applicationData }
+}

@@ -1,0 +1,38 @@
+// How a client introduces itself to a server, as a TM and as an RM.
+import type { Clock } from '../../../tc-core/base/runtime.ts'
+import { RegisterRM, RegisterTM } from '../../../tc-core/wire/messages/index.ts'
+import { sign } from '../../../tc-core/wire/signature.ts'
+import type { Settings } from '../common/options.ts'
+import type { Role } from './server.ts'
+
+/** The release of Seata whose statuses and exception codes the client knows. */
+const VERSION = '2.6.0'
+
+function identity({ applicationId, transactionGroup }: Settings) {
+  return { version: VERSION, applicationId, transactionServiceGroup: transactionGroup }
+}
+
+export function tmRole(settings: Settings, clock: Clock): Role {
+  const { key, transactionGroup } = settings
+  return {
+    name: 'TM',
+    registration(ip) {
+      const timestamp = String(clock.now())
+      const digest = key && sign(key.secret, transactionGroup, ip, timestamp).toString('base64')
+      const signed = key && { ak: key.name, digest, timestamp, authVersion: 'V4' }
+      const lines = Object.entries({ ...signed, vgroup: transactionGroup, ip }).map((pair) => `${pair.join('=')}\n`)
+      return { type: RegisterTM.code, ...identity(settings), extraData: lines.join('') }
+    },
+    called() {},
+    unreadable() {}
+  }
+}
+
+export function rmRole(
+  settings: Settings,
+  resourceIds: () => Iterable<string>,
+  calls: Pick<Role, 'called' | 'unreadable'>
+): Role {
+  const registration = () => ({ type: RegisterRM.code, ...identity(settings), resourceIds: [...resourceIds()].join() })
+  return { name: 'RM', registration, called: calls.called, unreadable: calls.unreadable }
+}

@@ -1,0 +1,218 @@
+// All servers of a TM or an RM: chooses one for each request, and repeats requests where that is safe.
+import { type Address, formatAddress } from '../../../tc-core/base/address.ts'
+import type { Runtime } from '../../../tc-core/base/runtime.ts'
+import type { MessageOf } from '../../../tc-core/base/schema.ts'
+import { backoff } from '../../../tc-core/base/timing.ts'
+import { exceptionName, ResultCode } from '../../../tc-core/wire/messages/codes.ts'
+import { GlobalBeginResult } from '../../../tc-core/wire/messages/index.ts'
+import { prefixOf } from '../../../tc-core/wire/xid.ts'
+import { clientClosed, hasCode, SeataError } from '../common/errors.ts'
+import type { Settings } from '../common/options.ts'
+import type { Request, Result } from './connection.ts'
+import type { Dial } from './dial.ts'
+import { type Role, Server, type ServerOwner } from './server.ts'
+
+const FIRST_PAUSE_MS = 10
+const MAX_PAUSE_MS = 1_000
+/** How long other servers are preferred to one that could not serve a request. */
+const AVOID_MS = 10_000
+
+export interface Cluster {
+  readonly addresses: readonly Address[]
+  /** Gets all requests while it serves them. */
+  readonly leader?: Address | undefined
+}
+
+export interface Policy<Answer extends Result> {
+  /** For how long new attempts are made (ms). */
+  readonly patience: number
+  /** The request may be sent again although it may have been executed. */
+  readonly isRepeatable: boolean
+  /** It starts new work, so it is refused above `maxRequests`. */
+  readonly isNewWork: boolean
+  /** False: the answer says nothing yet, and the request is repeated. */
+  isFinal(answer: Answer): boolean
+}
+
+export class Servers implements ServerOwner {
+  readonly runtime: Runtime
+  readonly settings: Settings
+  readonly role: Role
+  readonly dial: Dial
+  /** Why no server is known. */
+  #discoveryFailure: Error | undefined
+  #servers: readonly Server[] = []
+  #leader: Server | undefined
+  /** Servers that have left the cluster, with the timers that close them. */
+  readonly #leaving = new Map<Server, () => void>()
+  readonly #sleepers = new Set<() => void>()
+  #requests = 0
+  #turn: number
+  #isClosed = false
+
+  constructor(role: Role, settings: Settings, runtime: Runtime, dial: Dial) {
+    this.role = role
+    this.settings = settings
+    this.runtime = runtime
+    this.dial = dial
+    this.#turn = runtime.below(2 ** 16)
+  }
+
+  use({ addresses, leader }: Cluster): void {
+    if (this.#isClosed) return
+    const before = new Map(this.#servers.map((server) => [server.name, server]))
+    const wanted = new Map(addresses.map((address) => [formatAddress(address), address]))
+    this.#servers = [...wanted].map(([name, address]) => before.get(name) ?? new Server(address, this))
+    for (const [name, server] of before) if (!wanted.has(name)) this.#retire(server)
+    const next = leader && this.#servers.find(({ name }) => name === formatAddress(leader))
+    if (next && next !== this.#leader) next.avoidedUntil = 0
+    this.#leader = next
+    this.#discoveryFailure = undefined
+  }
+
+  /** What is in progress there gets time to end. */
+  #retire(server: Server): void {
+    if (!server.connection) return server.close()
+    const cancel = this.runtime.timer(this.settings.requestTimeout, () => {
+      this.#leaving.delete(server)
+      server.close()
+    })
+    this.#leaving.set(server, cancel)
+  }
+
+  discoveryFailed(error: Error): void {
+    this.#discoveryFailure = error
+    this.changed()
+  }
+
+  changed(): void {
+    for (const wake of [...this.#sleepers]) wake()
+  }
+
+  /** Resolves after `ms`, or when a server has changed. */
+  #sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      const wake = () => {
+        cancel()
+        this.#sleepers.delete(wake)
+        resolve()
+      }
+      const cancel = this.runtime.timer(ms, wake)
+      this.#sleepers.add(wake)
+    })
+  }
+
+  /** Sends the registration to all servers again. */
+  register(): void {
+    for (const server of this.#servers) server.register()
+  }
+
+  /** Resolves when a server has accepted the client. Rejects with SEATA_REFUSED if all refuse it, or with SEATA_UNAVAILABLE. */
+  async connected(): Promise<void> {
+    const deadline = this.runtime.steady() + this.settings.connectTimeout
+    while (!this.#servers.some(({ connection }) => connection)) {
+      if (this.#isClosed) throw clientClosed()
+      const failures = this.#failures()
+      if (failures.every((failure) => hasCode(failure, 'SEATA_REFUSED'))) throw failures[0]
+      const left = deadline - this.runtime.steady()
+      if (left <= 0) throw this.#unreachable(undefined)
+      await this.#sleep(left)
+    }
+  }
+
+  #failures(): (Error | undefined)[] {
+    return this.#servers.length > 0 ? this.#servers.map(({ failure }) => failure) : [this.#discoveryFailure]
+  }
+
+  #unreachable(xid: string | undefined): SeataError {
+    const failures = this.#failures()
+    const reasons = failures.map((failure, index) => {
+      const reason = failure?.message || (failure as NodeJS.ErrnoException | undefined)?.code || 'no answer yet'
+      return `${this.#servers[index]?.name ?? 'discovery'}: ${reason}`
+    })
+    const cause = failures.find((failure) => failure)
+    return new SeataError('SEATA_UNAVAILABLE', `no coordinator can be reached (${reasons.join('; ')})`, { xid, cause })
+  }
+
+  /**
+   * Resolves with a final answer, which may be a failed result. Rejects with SEATA_NO_ANSWER if a request that is not repeatable may have been
+   * executed, and with SEATA_UNAVAILABLE when the patience has run out.
+   */
+  async request<Answer extends Result>(request: Request, policy: Policy<Answer>, traceparent: string): Promise<Answer> {
+    const { xid } = request
+    const { runtime, settings } = this
+    if (policy.isNewWork && this.#requests >= settings.maxRequests) {
+      const text = `${settings.maxRequests} requests wait for the coordinator, which is the limit (maxRequests)`
+      throw new SeataError('SEATA_UNAVAILABLE', text, { xid })
+    }
+    const deadline = runtime.steady() + policy.patience
+    this.#requests++
+    try {
+      let cause: Error | undefined
+      for (let failures = 0; ; ) {
+        if (this.#isClosed) throw clientClosed(xid)
+        const server = this.#choose(xid)
+        if (server) {
+          try {
+            const answer = await server.connection!.request<Answer>(request, traceparent)
+            if (this.#isServed(server, answer) && policy.isFinal(answer)) return answer
+            cause = new Error(answer.msg || 'its answer decides nothing')
+          } catch (error) {
+            if (!hasCode(error, 'SEATA_NO_ANSWER')) throw error
+            // A lost connection is out of the choice anyway, and its server is preferred again as soon as it is back.
+            if (server.connection) server.avoidedUntil = runtime.steady() + AVOID_MS
+            if (!policy.isRepeatable) throw error
+            cause = error
+          }
+        }
+        const left = deadline - runtime.steady()
+        if (left <= 0) {
+          if (!cause) throw this.#unreachable(xid)
+          throw new SeataError('SEATA_UNAVAILABLE', `the coordinator cannot serve: ${cause.message}`, { xid, cause })
+        }
+        await this.#sleep(server ? Math.min(left, backoff(++failures, FIRST_PAUSE_MS, MAX_PAUSE_MS)) : left)
+      }
+    } finally {
+      this.#requests--
+    }
+  }
+
+  /** Notes what an answer says about its server. Returns false if that is a Raft follower, which has executed nothing. */
+  #isServed(server: Server, answer: Result): boolean {
+    if (answer.resultCode === ResultCode.Success) {
+      server.avoidedUntil = 0
+      if (answer.type === GlobalBeginResult.code && this.#servers.length > 1)
+        server.xidAddress = prefixOf((answer as MessageOf<typeof GlobalBeginResult>).xid)
+      return true
+    }
+    const exception = (answer.exception = exceptionName(answer.transactionExceptionCode, server.version))
+    if (exception === 'NotRaftLeader' || exception === 'FailedStore' || isShuttingDown(answer))
+      server.avoidedUntil = this.runtime.steady() + AVOID_MS
+    // A leader that loses the lead during a request sends the same code with another text.
+    return !(exception === 'NotRaftLeader' && answer.msg.includes('not a leader'))
+  }
+
+  /** The leader, else the server that the XID names, else each in turn. An address is never dialled only because an XID names it. */
+  #choose(xid: string | undefined): Server | undefined {
+    if (this.#servers.length === 1) return this.#servers[0]!.connection && this.#servers[0]
+    const now = this.runtime.steady()
+    const connected = this.#servers.filter(({ connection }) => connection)
+    const usable = connected.filter(({ avoidedUntil }) => avoidedUntil <= now)
+    if (usable.length === 0) return connected.sort((a, b) => a.avoidedUntil - b.avoidedUntil)[0]
+    if (this.#leader && usable.includes(this.#leader)) return this.#leader
+    const address = xid === undefined ? undefined : prefixOf(xid)
+    const named = usable.find(({ name, xidAddress }) => address === name || address === xidAddress)
+    return named ?? usable[this.#turn++ % usable.length]
+  }
+
+  close(): void {
+    this.#isClosed = true
+    for (const cancel of this.#leaving.values()) cancel()
+    for (const server of [...this.#servers, ...this.#leaving.keys()]) server.close()
+    this.changed()
+  }
+}
+
+export function isShuttingDown({ exception, msg }: Result): boolean {
+  return exception === 'BeginFailed' && msg.includes('shutting down')
+}

@@ -1,0 +1,132 @@
+// Puts a client together: a TM, an RM, and what users call.
+import type { Logger } from '../../../tc-core/base/logger.ts'
+import { type ByteStream, type Runtime, systemRuntime } from '../../../tc-core/base/runtime.ts'
+import { withDeadline } from '../../../tc-core/base/timing.ts'
+import { clientClosed, invalidOption } from '../common/errors.ts'
+import { type ClientOptions, readOptions } from '../common/options.ts'
+import { XID_HEADERS } from '../common/xid.ts'
+import { dialPlain, dialTls } from '../connection/dial.ts'
+import { Discovery } from '../connection/discovery.ts'
+import type { Resources } from '../connection/resource.ts'
+import { ResourceManager } from '../connection/resource-manager.ts'
+import { tmRole } from '../connection/roles.ts'
+import { type Cluster, Servers } from '../connection/servers.ts'
+import type { Transaction, TransactionOptions, Transactions, Work } from '../transactions/transaction.ts'
+import { TransactionManager } from '../transactions/transaction-manager.ts'
+
+/** Options with which the work always gets a transaction. */
+type AlwaysInTransaction = TransactionOptions & {
+  readonly propagation?: 'required' | 'requiresNew' | 'mandatory' | undefined
+}
+
+export interface Client {
+  /**
+   * Runs the work in a transaction. If this call has begun it, it resolves after the commit. It rejects with the error of the work after a rollback,
+   * or with a SeataError whose `outcome` says what happened.
+   */
+  transaction<T>(options: AlwaysInTransaction, work: Work<T>): Promise<T>
+  transaction<T>(options: TransactionOptions, work: Work<T, Transaction | undefined>): Promise<T>
+  /** Runs the work in a transaction of another process. Take XIDs only from callers that you trust. */
+  join<T>(xid: string, work: Work<T>): Promise<T>
+  /** The transaction of the calling code. */
+  current(): Transaction | undefined
+  /** The headers that carry the current transaction to another service; none outside a transaction. Throws if it has ended. */
+  headers(): Record<string, string>
+  /** Refuses new transactions, waits for running ones and for phase two, and disconnects. */
+  close(): Promise<void>
+}
+
+export interface ClientParts {
+  readonly api: Client
+  readonly transactions: Transactions
+  readonly resources: Resources
+  readonly log: Logger
+  /** Connects. If that fails, the client is closed. */
+  start(): Promise<void>
+  close(): Promise<void>
+}
+
+export interface Environment {
+  readonly runtime?: Runtime
+  /** Connects to a coordinator in this process. It is used if the options name no server. */
+  readonly connectLocally?: () => ByteStream
+}
+
+/** Only a name for logs: nothing is dialled. */
+const LOCAL: Cluster = { addresses: [{ host: 'this-process', port: 0 }] }
+/** How long `close` waits for the rollbacks of transactions that it had to give up (ms). */
+const LAST_ROLLBACKS_MS = 1_000
+
+/** Resolves when a server has accepted the client. See docs/node-client.md. */
+export async function createClient(options: ClientOptions): Promise<Client> {
+  const { api, start } = openClient(options)
+  await start()
+  return api
+}
+
+/** Throws SEATA_OPTION_INVALID. Nothing is connected before `start`. */
+export function openClient(options: ClientOptions, environment: Environment = {}): ClientParts {
+  const { runtime = systemRuntime, connectLocally } = environment
+  const settings = readOptions(options)
+  const { registry, tls, log } = settings
+  const isLocal = settings.servers.length === 0 && !registry
+  if (isLocal && !connectLocally) throw invalidOption('servers or registry', 'given')
+  const dial = isLocal ? dialPlain({ connect: connectLocally! }) : tls ? dialTls(tls) : dialPlain(runtime)
+
+  // As in Java, each role has its own connections: commits that a server reads slowly must not hold up the answers to phase two that they wait for.
+  const servers = new Servers(tmRole(settings, runtime), settings, runtime, dial)
+  const transactions = new TransactionManager(servers)
+  const resources = new ResourceManager(settings, runtime, dial, () => transactions.traceparent())
+  let discovery: Discovery | undefined
+  let closing: Promise<void> | undefined
+
+  function found(cluster: Cluster): void {
+    servers.use(cluster)
+    resources.use(cluster)
+  }
+
+  function failed(error: Error): void {
+    servers.discoveryFailed(error)
+    resources.servers.discoveryFailed(error)
+  }
+
+  async function start(): Promise<void> {
+    if (closing) throw clientClosed()
+    if (registry) discovery = new Discovery(registry, settings, runtime, { found, failed })
+    else found(isLocal ? LOCAL : { addresses: settings.servers })
+    if (!settings.failFast) return
+    try {
+      await Promise.all([servers.connected(), resources.hasResources && resources.servers.connected()])
+    } catch (error) {
+      await close()
+      throw error
+    }
+  }
+
+  async function stop(): Promise<void> {
+    const drained = transactions.drain().then(() => resources.phaseTwo.idle())
+    await withDeadline(runtime, settings.closeTimeout, drained, () => {
+      log.warn({ ms: settings.closeTimeout }, 'the client closes although work is still running')
+      transactions.abandonAll()
+      return withDeadline(runtime, LAST_ROLLBACKS_MS, drained)
+    })
+    discovery?.close()
+    servers.close()
+    resources.servers.close()
+  }
+
+  const close = () => (closing ??= stop())
+
+  const api: Client = {
+    transaction: <T>(options: TransactionOptions, work: Work<T, never>) =>
+      transactions.transaction(options, work as Work<T, Transaction | undefined>),
+    join: (xid, work) => transactions.join(xid, work),
+    current: () => transactions.current(),
+    headers() {
+      const xid = transactions.current() && transactions.required().xid
+      return xid ? Object.fromEntries(XID_HEADERS.map((name) => [name, xid])) : {}
+    },
+    close
+  }
+  return { api, transactions, resources, log, start, close }
+}

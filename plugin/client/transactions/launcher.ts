@@ -1,0 +1,92 @@
+// A transaction that this process has begun, and decides.
+import type { Span } from '@opentelemetry/api'
+import { statusName } from '../../../tc-core/wire/messages/codes.ts'
+import { type Outcome, SeataError, type SeataErrorCode } from '../common/errors.ts'
+import { endSpan, traceparentOf } from '../common/tracing.ts'
+import { type Decision, Scope, type Shared } from './scope.ts'
+import type { Verdict } from './transaction.ts'
+
+const COMMITTED: Decision = { outcome: 'committed' }
+
+export class Launcher extends Scope {
+  readonly isLauncher = true
+  readonly #timeout: number
+  readonly #deadline: number
+  readonly #stopTimer: () => void
+
+  /** @param startedAt before the begin was sent, so that the client gives up before the coordinator does */
+  constructor(xid: string, shared: Shared, span: Span | undefined, startedAt: number, timeout: number) {
+    super(xid, shared, span)
+    this.#timeout = timeout
+    this.#deadline = startedAt + timeout
+    const left = Math.max(0, this.#deadline - shared.clock.steady())
+    this.#stopTimer = shared.clock.timer(left, () => void this.abandon(this.#timedOut()))
+  }
+
+  #timedOut(): SeataError {
+    return new SeataError('SEATA_TIMEOUT', `its timeout of ${this.#timeout} ms has passed`, { xid: this.xid })
+  }
+
+  commit(): Promise<void> {
+    return this.complete()
+  }
+
+  protected override beforeDecision(): void {
+    this.#stopTimer()
+    // The timer is late if the work has blocked the event loop.
+    if (!this.isRollbackOnly && this.shared.clock.steady() >= this.#deadline) this.setRollbackOnly(this.#timedOut())
+  }
+
+  protected async succeed(): Promise<Decision> {
+    let verdict: Verdict
+    try {
+      verdict = await this.shared.requests.commit(this.xid, traceparentOf(this.span))
+    } catch (cause) {
+      return this.#end(this.#unknown(cause))
+    }
+    if (verdict.outcome === 'committed' && !verdict.needsOperator) return this.#end(COMMITTED)
+    const cause = new Error(`the coordinator answered ${statusName(verdict.status)}`)
+    if (verdict.outcome === 'committed') return this.#end(this.#needsOperator('committed', cause))
+    if (verdict.outcome !== 'rolledBack') return this.#end(this.#unknown(cause))
+    return this.#end(verdict.needsOperator ? this.#needsOperator('rolledBack', cause) : this.#rolledBack(cause))
+  }
+
+  protected async fail(cause: unknown): Promise<Decision> {
+    const { requests, log } = this.shared
+    const { xid } = this
+    // No commit was sent, so without an answer the outcome is still certain.
+    const verdict = await requests.rollback(xid, traceparentOf(this.span)).catch((err: unknown) => {
+      log.warn({ xid, err }, 'a rollback got no answer: the coordinator rolls the transaction back at its timeout')
+    })
+    if (verdict?.outcome === 'committed')
+      return this.#end(this.#failure('SEATA_ALREADY_COMMITTED', 'committed', 'was committed by somebody else', cause))
+    if (!verdict?.needsOperator) return this.#end(this.#rolledBack(cause))
+    log.error({ xid, status: statusName(verdict.status) }, 'a branch cannot be rolled back, and needs an operator')
+    return this.#end(this.#needsOperator('rolledBack', cause))
+  }
+
+  #rolledBack(cause: unknown): Decision {
+    return this.#failure('SEATA_ROLLED_BACK', 'rolledBack', 'was rolled back', cause)
+  }
+
+  #unknown(cause: unknown): Decision {
+    return this.#failure('SEATA_OUTCOME_UNKNOWN', 'unknown', 'may have been committed or rolled back', cause)
+  }
+
+  #needsOperator(outcome: Outcome, cause: unknown): Decision {
+    const text = `is decided as ${outcome === 'committed' ? 'a commit' : 'a rollback'}, but a branch needs an operator`
+    return this.#failure('SEATA_NEEDS_OPERATOR', outcome, text, cause)
+  }
+
+  #failure(code: SeataErrorCode, outcome: Outcome, text: string, cause: unknown): Decision {
+    const { xid } = this
+    const message = `the transaction ${xid} ${text}${cause instanceof Error ? `: ${cause.message}` : ''}`
+    return { outcome, error: new SeataError(code, message, { xid, outcome, cause }) }
+  }
+
+  #end(decision: Decision): Decision {
+    const { span, xid } = this
+    if (span) endSpan(span, { 'seata.xid': xid, 'seata.outcome': decision.outcome }, decision.error !== undefined)
+    return decision
+  }
+}

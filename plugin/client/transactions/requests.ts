@@ -1,0 +1,114 @@
+// The requests of a TM, and what their answers mean. Java's TM takes some answers for a success that are none, so nothing is copied from it here.
+import type { MessageOf } from '../../../tc-core/base/schema.ts'
+import { GlobalStatus as Status } from '../../../tc-core/wire/messages/codes.ts'
+import {
+  GlobalBegin,
+  type GlobalBeginResult,
+  GlobalCommit,
+  type GlobalCommitResult,
+  GlobalRollback,
+  GlobalStatus
+} from '../../../tc-core/wire/messages/index.ts'
+import { SeataError } from '../common/errors.ts'
+import { activeSpan, traceparentOf } from '../common/tracing.ts'
+import { isXid } from '../common/xid.ts'
+import type { Result } from '../connection/connection.ts'
+import { isShuttingDown, type Policy, type Servers } from '../connection/servers.ts'
+import type { TransactionRequests, Verdict } from './transaction.ts'
+
+type Begun = Result & MessageOf<typeof GlobalBeginResult>
+type Ended = Result & Pick<MessageOf<typeof GlobalCommitResult>, 'globalStatus'>
+
+const VERDICTS = new Map<number, Verdict>()
+function means(outcome: Verdict['outcome'], state: 'settled' | 'due' | 'needsOperator', ...statuses: number[]): void {
+  for (const status of statuses)
+    VERDICTS.set(status, { outcome, settled: state === 'settled', needsOperator: state === 'needsOperator', status })
+}
+means('open', 'due', Status.Begin)
+means('committed', 'settled', Status.Committed)
+means('committed', 'due', Status.Committing, Status.CommitRetrying, Status.AsyncCommitting)
+means('committed', 'needsOperator', Status.CommitFailed, Status.CommitRetryTimeout, Status.StopCommitOrCommitRetry)
+means('rolledBack', 'settled', Status.Rollbacked, Status.TimeoutRollbacked)
+means('rolledBack', 'due', Status.Rollbacking, Status.RollbackRetrying)
+means('rolledBack', 'due', Status.TimeoutRollbacking, Status.TimeoutRollbackRetrying)
+means('rolledBack', 'needsOperator', Status.RollbackFailed, Status.TimeoutRollbackFailed)
+means('rolledBack', 'needsOperator', Status.RollbackRetryTimeout, Status.StopRollbackOrRollbackRetry)
+
+function verdictOf(status: number): Verdict {
+  return VERDICTS.get(status) ?? { outcome: 'unknown', settled: false, needsOperator: false, status }
+}
+
+/**
+ * The statuses that a server sets only after it has stored a decision and tried phase two. A failed result with one of them reports that a branch
+ * failed. In other failed results the status may be a default, a placeholder, or a change that was not stored.
+ */
+const PROVEN: ReadonlySet<number> = new Set([
+  Status.CommitRetrying,
+  Status.CommitFailed,
+  Status.CommitRetryTimeout,
+  Status.StopCommitOrCommitRetry,
+  Status.RollbackRetrying,
+  Status.TimeoutRollbackRetrying,
+  Status.RollbackFailed,
+  Status.TimeoutRollbackFailed,
+  Status.RollbackRetryTimeout,
+  Status.StopRollbackOrRollbackRetry
+])
+
+function isReliable({ exception, globalStatus }: Ended): boolean {
+  if (exception === undefined) return globalStatus !== Status.UnKnown
+  return PROVEN.has(globalStatus) && !isOfStore(exception)
+}
+
+function isOfStore(exception: Result['exception']): boolean {
+  return exception === 'FailedStore' || exception === 'FailedWriteSession' || exception === 'NotRaftLeader'
+}
+
+const isDecided = (answer: Ended) => isReliable(answer) && answer.globalStatus !== Status.Begin
+const ofCaller = () => traceparentOf(activeSpan())
+
+export class Requests implements TransactionRequests {
+  readonly #servers: Servers
+  readonly #begin: Policy<Begun>
+  readonly #commit: Policy<Ended>
+  readonly #rollback: Policy<Ended>
+  readonly #status: Policy<Ended>
+
+  constructor(servers: Servers) {
+    this.#servers = servers
+    const { connectTimeout, commitTimeout } = servers.settings
+    const common = { patience: connectTimeout, isRepeatable: true, isNewWork: false }
+    // A begin whose answer is lost leaves an empty transaction, which ends at its timeout.
+    const isFinal = (answer: Begun) => !isOfStore(answer.exception) && !isShuttingDown(answer)
+    this.#begin = { ...common, isNewWork: true, isFinal }
+    this.#commit = { ...common, patience: commitTimeout, isFinal: isDecided }
+    this.#rollback = { ...common, isFinal: isDecided }
+    this.#status = { ...common, isNewWork: true, isFinal: isReliable }
+  }
+
+  async begin(name: string, timeout: number, traceparent = ofCaller()): Promise<string> {
+    const request = { type: GlobalBegin.code, timeout, transactionName: name }
+    const { exception, msg, xid } = await this.#servers.request(request, this.#begin, traceparent)
+    if (exception === undefined && isXid(xid)) return xid
+    const cause = Object.assign(new Error(exception ? msg : 'its XID is not valid'), { code: exception })
+    throw new SeataError('SEATA_UNAVAILABLE', `the coordinator did not begin a transaction: ${cause.message}`, {
+      cause
+    })
+  }
+
+  commit(xid: string, traceparent = ofCaller()): Promise<Verdict> {
+    return this.#ask(GlobalCommit.code, xid, this.#commit, traceparent)
+  }
+
+  rollback(xid: string, traceparent = ofCaller()): Promise<Verdict> {
+    return this.#ask(GlobalRollback.code, xid, this.#rollback, traceparent)
+  }
+
+  status(xid: string): Promise<Verdict> {
+    return this.#ask(GlobalStatus.code, xid, this.#status, ofCaller())
+  }
+
+  async #ask(type: number, xid: string, policy: Policy<Ended>, traceparent: string): Promise<Verdict> {
+    return verdictOf((await this.#servers.request({ type, xid }, policy, traceparent)).globalStatus)
+  }
+}

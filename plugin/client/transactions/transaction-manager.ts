@@ -1,0 +1,183 @@
+// The TM of a client: finds the transaction of the calling code, applies the propagation, and runs work.
+import { AsyncLocalStorage } from 'node:async_hooks'
+import { clientClosed, hasCode, invalidOption, SeataError } from '../common/errors.ts'
+import { checkKeys, checkPositive } from '../common/options.ts'
+import { Running } from '../common/running.ts'
+import { activeSpan, endSpan, startSpan, traceparentOf } from '../common/tracing.ts'
+import { checkXid } from '../common/xid.ts'
+import type { Servers } from '../connection/servers.ts'
+import { Launcher } from './launcher.ts'
+import { NestedParticipant, Participant } from './participant.ts'
+import { Requests } from './requests.ts'
+import type { Scope, Shared } from './scope.ts'
+import { PROPAGATIONS, type Transaction, type TransactionOptions, type Transactions, type Work } from './transaction.ts'
+
+const DEFAULT_TIMEOUT_MS = 60_000
+/** The length of the column `transaction_name` in the database of Java's server. */
+const MAX_NAME_LENGTH = 128
+const OPTIONS = ['name', 'timeout', 'propagation', 'signal']
+
+export class TransactionManager implements Transactions {
+  readonly requests: Requests
+  readonly #shared: Shared
+  readonly #beginning = new Running<object>()
+  #isClosing = false
+
+  constructor(servers: Servers) {
+    this.requests = new Requests(servers)
+    const { runtime: clock, settings } = servers
+    const { requests } = this
+    this.#shared = { storage: new AsyncLocalStorage(), open: new Running(), requests, clock, log: settings.log }
+  }
+
+  current(): Scope | undefined {
+    return this.#shared.storage.getStore()
+  }
+
+  required(): Scope {
+    const scope = this.current()
+    if (!scope) throw noTransaction()
+    scope.assertOpen()
+    return scope
+  }
+
+  outside<T>(callback: () => T): T {
+    return this.#shared.storage.run(undefined, callback)
+  }
+
+  /** For the requests of the calling code. */
+  traceparent(): string {
+    return traceparentOf(activeSpan() ?? this.current()?.span)
+  }
+
+  async open(options: TransactionOptions, incomingXid?: string): Promise<Scope | undefined> {
+    checkTransactionOptions(options)
+    if (incomingXid !== undefined) checkXid(incomingXid)
+    return this.#open(options, incomingXid)
+  }
+
+  async transaction<T>(options: TransactionOptions, work: Work<T, Transaction | undefined>): Promise<T> {
+    checkTransactionOptions(options)
+    checkWork(work)
+    const scope = await this.#open(options, this.current())
+    return await (scope ? runToEnd(scope, work) : this.outside(async () => await work(undefined)))
+  }
+
+  async join<T>(xid: string, work: Work<T>): Promise<T> {
+    checkXid(xid)
+    checkWork(work)
+    const current = this.current()
+    return await runToEnd(this.#join(current?.xid === xid ? current : xid, undefined), work)
+  }
+
+  /** @param outer a transaction of this process, or the XID of another's */
+  #open(options: TransactionOptions, outer: Scope | string | undefined): Promise<Scope> | Scope | undefined {
+    const { propagation = 'required', signal } = options
+    if (propagation === 'requiresNew') return this.#begin(options)
+    if (propagation === 'notSupported') return undefined
+    if (outer === undefined) {
+      if (propagation === 'mandatory') throw noTransaction()
+      return propagation === 'required' ? this.#begin(options) : undefined
+    }
+    if (propagation !== 'never') return this.#join(outer, signal)
+    const xid = typeof outer === 'string' ? outer : outer.xid
+    throw new SeataError('SEATA_IN_TRANSACTION', `this work must not run in a transaction, but is in ${xid}`, { xid })
+  }
+
+  #join(outer: Scope | string, signal: AbortSignal | undefined): Scope {
+    if (typeof outer !== 'string') outer.assertOpen()
+    else if (this.#isClosing) throw clientClosed(outer)
+    const shared = this.#shared
+    const scope =
+      typeof outer === 'string' ? new Participant(outer, shared, undefined) : new NestedParticipant(outer, shared)
+    if (signal) scope.follow(signal)
+    return scope
+  }
+
+  async #begin({ name = 'default', timeout = DEFAULT_TIMEOUT_MS, signal }: TransactionOptions): Promise<Scope> {
+    if (this.#isClosing) throw clientClosed()
+    if (signal?.aborted) {
+      const details = { outcome: 'rolledBack', cause: signal.reason } as const
+      throw new SeataError('SEATA_ROLLED_BACK', 'the transaction was aborted before it began', details)
+    }
+    const span = startSpan('seata.client.transaction')?.setAttribute('seata.transaction.name', name)
+    const startedAt = this.#shared.clock.steady()
+    const begin = this.requests.begin(name, timeout, traceparentOf(span))
+    this.#beginning.add(begin)
+    try {
+      const scope = new Launcher(await begin, this.#shared, span, startedAt, timeout)
+      if (signal) scope.follow(signal)
+      return scope
+    } catch (error) {
+      if (span) endSpan(span, {}, true)
+      throw error
+    } finally {
+      this.#beginning.delete(begin)
+    }
+  }
+
+  /** Refuses new transactions, and resolves when the running ones have ended. */
+  async drain(): Promise<void> {
+    this.#isClosing = true
+    await this.#beginning.ended()
+    await this.#shared.open.ended()
+  }
+
+  /** Rolls back what is not decided yet. */
+  abandonAll(): void {
+    for (const scope of [...this.#shared.open]) void scope.abandon(clientClosed(scope.xid))
+  }
+}
+
+/**
+ * Settles when the work has ended and the transaction is decided. If the transaction is rolled back meanwhile, as at its timeout, the caller does not
+ * wait for the work, which may hang.
+ */
+function runToEnd<T>(scope: Scope, work: Work<T>): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const fail = () => void scope.complete().catch(reject)
+    if (scope.isEnded) return fail()
+    const stopListening = scope.onAbort(fail)
+    scope.run(work).then(
+      (value) => {
+        stopListening()
+        scope.complete().then(() => resolve(value), reject)
+      },
+      (thrown: unknown) => {
+        stopListening()
+        errorAfter(scope, thrown).then(reject)
+      }
+    )
+  })
+}
+
+/** The error of the work stands for a rollback. Any other outcome needs an error that says so. */
+async function errorAfter(scope: Scope, thrown: unknown): Promise<unknown> {
+  const { outcome, error } = await scope.abandon(thrown)
+  if (!scope.isLauncher) return thrown
+  // A nested call could only ask for the rollback, which has happened now.
+  if (outcome === 'rolledBack') return hasCode(thrown, 'SEATA_ROLLBACK_ONLY') ? error : thrown
+  const { xid } = scope
+  const text = `the work failed after the transaction ${xid} was committed`
+  return error ?? new SeataError('SEATA_ALREADY_COMMITTED', text, { xid, outcome, cause: thrown })
+}
+
+/** Throws SEATA_OPTION_INVALID. */
+export function checkTransactionOptions(options: TransactionOptions): void {
+  checkKeys('the options of a transaction', options, OPTIONS)
+  const { name, timeout, propagation, signal } = options
+  if (name !== undefined && (typeof name !== 'string' || name === '' || name.length > MAX_NAME_LENGTH))
+    throw invalidOption('name', `a text of 1 to ${MAX_NAME_LENGTH} characters`)
+  if (timeout !== undefined) checkPositive('timeout', timeout)
+  if (propagation !== undefined && !PROPAGATIONS.includes(propagation))
+    throw invalidOption('propagation', `one of ${PROPAGATIONS.join(', ')}`)
+  if (signal !== undefined && !(signal instanceof AbortSignal)) throw invalidOption('signal', 'an AbortSignal')
+}
+
+function checkWork(work: unknown): void {
+  if (typeof work !== 'function') throw invalidOption('the work', 'a function')
+}
+
+function noTransaction(): SeataError {
+  return new SeataError('SEATA_NO_TRANSACTION', 'this work needs a transaction, and there is none')
+}
