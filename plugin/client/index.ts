@@ -1,6 +1,18 @@
 // `fastify-seata/client`: a TM and an RM for any Seata-compatible server. It loads nothing of the coordinator.
 import './instance/attach.ts'
 
+export {
+  type Action,
+  type BranchContext,
+  type ClientOf,
+  type FencePool,
+  NeedsOperator,
+  type PrepareContext,
+  type StepDefinition,
+  type TccDefinition
+} from './branches/definitions.ts'
+export { fenceSql } from './branches/fence/table.ts'
+export type { AfterJson } from './branches/input.ts'
 export { type Outcome, SeataError, type SeataErrorCode } from './common/errors.ts'
 export type { ClientOptions, RegistryOptions } from './common/options.ts'
 export { type Client, createClient } from './instance/client.ts'

@@ -1,6 +1,7 @@
 // `tcc` and `step` of a client: checks what users declare, and makes resources of it.
 import type { Logger } from '../../../tc-core/base/logger.ts'
 import { invalidOption } from '../common/errors.ts'
+import { checkKeys } from '../common/options.ts'
 import type { Resources } from '../connection/resource.ts'
 import type { Transactions } from '../transactions/transaction.ts'
 import type { Action, ActionOptions, Declarations } from './definitions.ts'
@@ -73,14 +74,12 @@ export class Actions {
 function check(name: string, definition: ActionOptions<unknown>, handlers: readonly string[]): void {
   if (typeof name !== 'string' || !NAME.test(name))
     throw invalidOption('the name of an action', '1 to 64 characters, without commas, spaces and control characters')
+  // A misspelled `effects` would silently leave external effects without a rollback.
+  checkKeys(`the definition of ${name}`, definition, [...OPTIONS, ...handlers])
   for (const handler of handlers) {
-    if (typeof Reflect.get(Object(definition), handler) !== 'function')
+    if (typeof Reflect.get(definition, handler) !== 'function')
       throw invalidOption(`${handler} of ${name}`, 'a function')
   }
-  // A misspelled `effects` would silently leave external effects without a rollback.
-  const known = [...OPTIONS, ...handlers]
-  const unknown = Object.keys(definition).find((key) => !known.includes(key))
-  if (unknown !== undefined) throw invalidOption(`the option ${unknown} of ${name}`, `one of ${known.join(', ')}`)
   const { effects = 'local', retention = DEFAULT_RETENTION_MS } = definition
   if (effects !== 'local' && effects !== 'external') throw invalidOption(`effects of ${name}`, 'local or external')
   if (!Number.isInteger(retention) || retention < HOUR_MS || retention > MAX_RETENTION_MS)

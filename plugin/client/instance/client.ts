@@ -2,6 +2,8 @@
 import type { Logger } from '../../../tc-core/base/logger.ts'
 import { type ByteStream, type Runtime, systemRuntime } from '../../../tc-core/base/runtime.ts'
 import { withDeadline } from '../../../tc-core/base/timing.ts'
+import { Actions } from '../branches/actions.ts'
+import type { Declarations } from '../branches/definitions.ts'
 import { clientClosed, invalidOption } from '../common/errors.ts'
 import { type ClientOptions, readOptions } from '../common/options.ts'
 import { XID_HEADERS } from '../common/xid.ts'
@@ -19,7 +21,7 @@ type AlwaysInTransaction = TransactionOptions & {
   readonly propagation?: 'required' | 'requiresNew' | 'mandatory' | undefined
 }
 
-export interface Client {
+export interface Client extends Declarations {
   /**
    * Runs the work in a transaction. If this call has begun it, it resolves after the commit. It rejects with the error of the work after a rollback,
    * or with a SeataError whose `outcome` says what happened.
@@ -77,6 +79,7 @@ export function openClient(options: ClientOptions, environment: Environment = {}
   const servers = new Servers(tmRole(settings, runtime), settings, runtime, dial)
   const transactions = new TransactionManager(servers)
   const resources = new ResourceManager(settings, runtime, dial, () => transactions.traceparent())
+  const actions = new Actions(transactions, resources, log)
   let discovery: Discovery | undefined
   let closing: Promise<void> | undefined
 
@@ -96,7 +99,7 @@ export function openClient(options: ClientOptions, environment: Environment = {}
     else found(isLocal ? LOCAL : { addresses: settings.servers })
     if (!settings.failFast) return
     try {
-      await Promise.all([servers.connected(), resources.hasResources && resources.servers.connected()])
+      await Promise.all([servers.connected(), resources.hasResources && resources.servers.connected(), actions.ready()])
     } catch (error) {
       await close()
       throw error
@@ -113,11 +116,14 @@ export function openClient(options: ClientOptions, environment: Environment = {}
     discovery?.close()
     servers.close()
     resources.servers.close()
+    // A handler that never ends keeps its database connection.
+    await withDeadline(runtime, LAST_ROLLBACKS_MS, actions.close())
   }
 
   const close = () => (closing ??= stop())
 
   const api: Client = {
+    ...actions.api,
     transaction: <T>(options: TransactionOptions, work: Work<T, never>) =>
       transactions.transaction(options, work as Work<T, Transaction | undefined>),
     join: (xid, work) => transactions.join(xid, work),

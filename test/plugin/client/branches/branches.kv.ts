@@ -1,2 +1,3 @@
 // TCC actions, saga steps and their fence on real databases. One file runs all these tests, so that each database server starts once.
 import './fence-cases.ts'
+import './action-cases.ts'
