@@ -10,7 +10,8 @@ import {
   trace
 } from '@opentelemetry/api'
 
-const tracer = trace.getTracer('fastify-seata/client')
+/** Looked up each time, because the app may set up its SDK later. */
+const tracer = () => trace.getTracer('fastify-seata/client')
 const TRACEPARENT = /^00-([\da-f]{32})-([\da-f]{16})-([\da-f]{2})$/
 
 const ifValid = (span: Span | undefined) => (span && isSpanContextValid(span.spanContext()) ? span : undefined)
@@ -21,7 +22,7 @@ export function activeSpan(): Span | undefined {
 
 /** A child of the active span. */
 export function startSpan(name: string): Span | undefined {
-  return ifValid(tracer.startSpan(name))
+  return ifValid(tracer().startSpan(name))
 }
 
 /** A span for a call of the coordinator. */
@@ -30,7 +31,7 @@ export function startServerSpan(name: string, traceparent: string, attributes: A
   if (!traceId || !spanId || !flags) return undefined
   const parent = { traceId, spanId, traceFlags: Number.parseInt(flags, 16), isRemote: true }
   const options = { kind: SpanKind.SERVER, attributes }
-  return ifValid(tracer.startSpan(name, options, trace.setSpanContext(ROOT_CONTEXT, parent)))
+  return ifValid(tracer().startSpan(name, options, trace.setSpanContext(ROOT_CONTEXT, parent)))
 }
 
 export function inSpan<T>(span: Span | undefined, callback: () => T): T {

@@ -87,9 +87,11 @@ export class PhaseTwo {
 
   async #run(resource: Resource, call: Call, key: string): Promise<void> {
     const direction = directionOf(call)
-    const name = direction === 'commit' ? 'seata.RM/BranchCommit' : 'seata.RM/BranchRollback'
     const traceparent = this.#traceparents.get(call.branchId)
-    const span = traceparent === undefined ? undefined : startServerSpan(name, traceparent, attributesOf(call))
+    const span =
+      traceparent === undefined
+        ? undefined
+        : startServerSpan(`seata.client.${direction}`, traceparent, attributesOf(call))
     let result: PhaseTwoResult = 'again'
     try {
       result = await inSpan(span, () => resource[direction](call))

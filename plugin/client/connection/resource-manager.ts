@@ -1,6 +1,5 @@
 // The RM of a client: its resources, and its requests to the coordinator.
 import type { ExceptionName } from '../../../tc-core/base/errors.ts'
-import type { Runtime } from '../../../tc-core/base/runtime.ts'
 import type { MessageOf } from '../../../tc-core/base/schema.ts'
 import {
   BranchRegister,
@@ -10,13 +9,11 @@ import {
   type GlobalLockQueryResult
 } from '../../../tc-core/wire/messages/index.ts'
 import { invalidOption, SeataError, type SeataErrorCode } from '../common/errors.ts'
-import type { Settings } from '../common/options.ts'
 import type { Request, Result } from './connection.ts'
-import type { Dial } from './dial.ts'
 import { PhaseTwo } from './phase-two.ts'
 import type { Branch, NewBranch, Resource, Resources } from './resource.ts'
 import { rmRole } from './roles.ts'
-import { type Cluster, type Policy, Servers } from './servers.ts'
+import { type Cluster, type Network, type Policy, Servers } from './servers.ts'
 
 /** The length of the column `resource_id` in the database of Java's server. */
 const RESOURCE_ID = /^[^,\0]{1,256}$/
@@ -46,10 +43,11 @@ export class ResourceManager implements Resources {
   #isSealed = false
 
   /** @param traceparent that of the calling code */
-  constructor(settings: Settings, runtime: Runtime, dial: Dial, traceparent: () => string) {
+  constructor(network: Network, traceparent: () => string) {
+    const { settings, runtime } = network
     this.phaseTwo = new PhaseTwo(this.#resources, settings, runtime)
     const role = rmRole(settings, () => this.#resources.keys(), this.phaseTwo)
-    this.servers = new Servers(role, settings, runtime, dial)
+    this.servers = new Servers(role, network)
     this.#traceparent = traceparent
     this.#once = { patience: settings.connectTimeout, isRepeatable: false, isNewWork: true, isFinal: () => true }
     this.#repeated = { ...this.#once, isRepeatable: true, isNewWork: false }

@@ -37,8 +37,8 @@ export class Server {
   /** Why the client is not registered. */
   failure: Error | undefined
   version = 0
-  /** The address in the XIDs of this server. It is assumed to be that of the socket until a begin shows it. */
-  xidAddress = ''
+  /** The name with an IP address for the host, as XIDs usually have it. */
+  resolvedName = ''
   /** Other servers are preferred until then (ms). */
   avoidedUntil = 0
   readonly #address: Address
@@ -88,7 +88,7 @@ export class Server {
       unreadable: role.unreadable,
       closed: (_, reason) => this.#lost(reason)
     })
-    this.xidAddress ||= `${stream.remoteAddress}:${this.#address.port}`
+    this.resolvedName = `${stream.remoteAddress}:${this.#address.port}`
     this.#cancel = (reason) => connection.close(reason)
     const register = async () => {
       const request = role.registration(stream.localAddress ?? '127.0.0.1')

@@ -34,11 +34,21 @@ export interface Policy<Answer extends Result> {
   isFinal(answer: Answer): boolean
 }
 
+/** What the TM and the RM of a client share. */
+export interface Network {
+  readonly settings: Settings
+  readonly runtime: Runtime
+  readonly dial: Dial
+  /** By the name of a server: the address in the XID that it has issued last. It differs from the name behind NAT, for example. */
+  readonly xidAddresses: Map<string, string>
+}
+
 export class Servers implements ServerOwner {
   readonly runtime: Runtime
   readonly settings: Settings
   readonly role: Role
   readonly dial: Dial
+  readonly #xidAddresses: Map<string, string>
   /** Why no server is known. */
   #discoveryFailure: Error | undefined
   #servers: readonly Server[] = []
@@ -50,7 +60,8 @@ export class Servers implements ServerOwner {
   #turn: number
   #isClosed = false
 
-  constructor(role: Role, settings: Settings, runtime: Runtime, dial: Dial) {
+  constructor(role: Role, { settings, runtime, dial, xidAddresses }: Network) {
+    this.#xidAddresses = xidAddresses
     this.role = role
     this.settings = settings
     this.runtime = runtime
@@ -72,6 +83,7 @@ export class Servers implements ServerOwner {
 
   /** What is in progress there gets time to end. */
   #retire(server: Server): void {
+    this.#xidAddresses.delete(server.name)
     if (!server.connection) return server.close()
     const cancel = this.runtime.timer(this.settings.requestTimeout, () => {
       this.#leaving.delete(server)
@@ -91,6 +103,7 @@ export class Servers implements ServerOwner {
 
   /** Resolves after `ms`, or when a server has changed. */
   #sleep(ms: number): Promise<void> {
+    if (this.#isClosed) return Promise.resolve()
     return new Promise((resolve) => {
       const wake = () => {
         cancel()
@@ -182,7 +195,7 @@ export class Servers implements ServerOwner {
     if (answer.resultCode === ResultCode.Success) {
       server.avoidedUntil = 0
       if (answer.type === GlobalBeginResult.code && this.#servers.length > 1)
-        server.xidAddress = prefixOf((answer as MessageOf<typeof GlobalBeginResult>).xid)
+        this.#xidAddresses.set(server.name, prefixOf((answer as MessageOf<typeof GlobalBeginResult>).xid))
       return true
     }
     const exception = (answer.exception = exceptionName(answer.transactionExceptionCode, server.version))
@@ -201,8 +214,12 @@ export class Servers implements ServerOwner {
     if (usable.length === 0) return connected.sort((a, b) => a.avoidedUntil - b.avoidedUntil)[0]
     if (this.#leader && usable.includes(this.#leader)) return this.#leader
     const address = xid === undefined ? undefined : prefixOf(xid)
-    const named = usable.find(({ name, xidAddress }) => address === name || address === xidAddress)
-    return named ?? usable[this.#turn++ % usable.length]
+    const named = address && usable.find((server) => this.#hasAddress(server, address))
+    return named || usable[this.#turn++ % usable.length]
+  }
+
+  #hasAddress({ name, resolvedName }: Server, address: string): boolean {
+    return address === name || address === resolvedName || address === this.#xidAddresses.get(name)
   }
 
   close(): void {

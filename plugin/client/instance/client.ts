@@ -74,11 +74,12 @@ export function openClient(options: ClientOptions, environment: Environment = {}
   const isLocal = settings.servers.length === 0 && !registry
   if (isLocal && !connectLocally) throw invalidOption('servers or registry', 'given')
   const dial = isLocal ? dialPlain({ connect: connectLocally! }) : tls ? dialTls(tls) : dialPlain(runtime)
+  const network = { settings, runtime, dial, xidAddresses: new Map<string, string>() }
 
   // As in Java, each role has its own connections: commits that a server reads slowly must not hold up the answers to phase two that they wait for.
-  const servers = new Servers(tmRole(settings, runtime), settings, runtime, dial)
+  const servers = new Servers(tmRole(settings, runtime), network)
   const transactions = new TransactionManager(servers)
-  const resources = new ResourceManager(settings, runtime, dial, () => transactions.traceparent())
+  const resources = new ResourceManager(network, () => transactions.traceparent())
   const actions = new Actions(transactions, resources, log)
   let discovery: Discovery | undefined
   let closing: Promise<void> | undefined

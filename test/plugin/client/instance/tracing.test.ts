@@ -1,0 +1,27 @@
+// The spans of the client and of the coordinator are one trace.
+import { trace } from '@opentelemetry/api'
+import { InMemorySpanExporter, SimpleSpanProcessor, TracerProvider } from '@opentelemetry/sdk-trace'
+import test from 'ava'
+import { transactionIds } from '../../../../plugin/index.ts'
+import { startApp } from '../../../support/app.ts'
+import { eventually } from '../../../support/eventually.ts'
+import { declareResource, startClient } from '../../../support/node-client.ts'
+
+test("the coordinator's spans and phase two are below the client's transaction", async (t) => {
+  const exporter = new InMemorySpanExporter()
+  t.teardown(() => trace.disable())
+  const spanProcessors = [new SimpleSpanProcessor({ exporter })]
+  trace.setGlobalTracerProvider(new TracerProvider({ idGenerator: transactionIds, spanProcessors }))
+  const client = await startClient(t, (await startApp(t)).port)
+  const stock = declareResource(client, 'stock')
+  const xid = await client.api.transaction({ name: 'order' }, ({ xid }) => stock.register().then(() => xid))
+  const named = (name: string) => exporter.getFinishedSpans().find((span) => span.name === name)
+  await eventually(() => named('seata.transaction') !== undefined)
+
+  const root = named('seata.client.transaction')!
+  t.deepEqual(root.attributes, { 'seata.transaction.name': 'order', 'seata.xid': xid, 'seata.outcome': 'committed' })
+  const { traceId, spanId } = root.spanContext()
+  for (const name of ['seata.transaction', 'seata.client.commit']) t.is(named(name)!.parentSpanContext!.spanId, spanId)
+  for (const name of ['TC/GlobalBegin', 'TC/BranchRegister', 'TC/GlobalCommit', 'RM/BranchCommit'])
+    t.is(named(`seata.${name}`)!.spanContext().traceId, traceId, name)
+})
