@@ -37,6 +37,7 @@ const PACKAGES: Readonly<Record<string, string>> = {
   initdb: 'PostgreSQL (Debian: postgresql)',
   postgres: 'PostgreSQL (Debian: postgresql)',
   python3: 'Python (Debian: python3)',
+  nginx: 'nginx (Debian: nginx-light)',
   go: 'Go, 1.21 or later (Debian: golang-go)',
   stunnel: 'stunnel (Debian: stunnel4)'
 }

@@ -30,6 +30,10 @@ export type SeataErrorCode =
   | 'SEATA_FENCE_UNAVAILABLE'
   /** The local transaction of a handler had ended when the handler returned. */
   | 'SEATA_LOCAL_TRANSACTION_LOST'
+  /** An HTTP call that carried the XID, or should have, ended in 5xx or without a whole answer. */
+  | 'SEATA_CALL_FAILED'
+  /** A route tried to bypass Fastify's hooks before its transaction was committed. */
+  | 'SEATA_NOT_COMMITTED'
   | 'SEATA_CLIENT_CLOSED'
   | 'SEATA_XID_INVALID'
   | 'SEATA_OPTION_INVALID'

@@ -41,6 +41,8 @@ export interface ClientOptions {
   readonly maxRequests?: number | undefined
   /** Phase-two handlers that run at once. Default: 1,000. */
   readonly maxPhaseTwo?: number | undefined
+  /** The origins whose HTTP calls carry the XID, such as `http://payment:8080`. Default: none. */
+  readonly propagateTo?: readonly string[] | undefined
   /** Such as pino. Default: warnings and errors go to the console. */
   readonly logger?: Logger | undefined
 }
@@ -56,7 +58,7 @@ const NUMBERS = {
 
 export const CLIENT_OPTIONS: readonly string[] = [
   ...['applicationId', 'servers', 'registry', 'transactionGroup', 'tls', 'accessKey', 'secretKey'],
-  ...['failFast', 'logger', ...Object.keys(NUMBERS)]
+  ...['failFast', 'propagateTo', 'logger', ...Object.keys(NUMBERS)]
 ]
 
 /** The checked options, with their defaults. */

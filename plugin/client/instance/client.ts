@@ -6,13 +6,14 @@ import { Actions } from '../branches/actions.ts'
 import type { Declarations } from '../branches/definitions.ts'
 import { clientClosed, invalidOption } from '../common/errors.ts'
 import { type ClientOptions, readOptions } from '../common/options.ts'
-import { XID_HEADERS } from '../common/xid.ts'
 import { dialPlain, dialTls } from '../connection/dial.ts'
 import { Discovery } from '../connection/discovery.ts'
 import type { Resources } from '../connection/resource.ts'
 import { ResourceManager } from '../connection/resource-manager.ts'
 import { tmRole } from '../connection/roles.ts'
 import { type Cluster, Servers } from '../connection/servers.ts'
+import { xidHeaders } from '../outgoing/headers.ts'
+import { Outgoing, type OutgoingApi } from '../outgoing/outgoing.ts'
 import type { Transaction, TransactionOptions, Transactions, Work } from '../transactions/transaction.ts'
 import { TransactionManager } from '../transactions/transaction-manager.ts'
 
@@ -21,7 +22,7 @@ type AlwaysInTransaction = TransactionOptions & {
   readonly propagation?: 'required' | 'requiresNew' | 'mandatory' | undefined
 }
 
-export interface Client extends Declarations {
+export interface Client extends Declarations, OutgoingApi {
   /**
    * Runs the work in a transaction. If this call has begun it, it resolves after the commit. It rejects with the error of the work after a rollback,
    * or with a SeataError whose `outcome` says what happened.
@@ -42,6 +43,7 @@ export interface ClientParts {
   readonly api: Client
   readonly transactions: Transactions
   readonly resources: Resources
+  readonly outgoing: Outgoing
   readonly log: Logger
   /** Connects. If that fails, the client is closed. */
   start(): Promise<void>
@@ -81,6 +83,7 @@ export function openClient(options: ClientOptions, environment: Environment = {}
   const transactions = new TransactionManager(servers)
   const resources = new ResourceManager(network, () => transactions.traceparent())
   const actions = new Actions(transactions, resources, log)
+  const outgoing = new Outgoing(transactions, options.propagateTo)
   let discovery: Discovery | undefined
   let closing: Promise<void> | undefined
 
@@ -114,6 +117,7 @@ export function openClient(options: ClientOptions, environment: Environment = {}
       transactions.abandonAll()
       return withDeadline(runtime, LAST_ROLLBACKS_MS, drained)
     })
+    outgoing.close()
     discovery?.close()
     servers.close()
     resources.servers.close()
@@ -125,15 +129,21 @@ export function openClient(options: ClientOptions, environment: Environment = {}
 
   const api: Client = {
     ...actions.api,
-    transaction: <T>(options: TransactionOptions, work: Work<T, never>) =>
-      transactions.transaction(options, work as Work<T, Transaction | undefined>),
-    join: (xid, work) => transactions.join(xid, work),
+    ...outgoing.api,
+    transaction<T>(options: TransactionOptions, work: Work<T, never>) {
+      outgoing.install()
+      return transactions.transaction(options, work as Work<T, Transaction | undefined>)
+    },
+    join(xid, work) {
+      outgoing.install()
+      return transactions.join(xid, work)
+    },
     current: () => transactions.current(),
     headers() {
       const xid = transactions.current() && transactions.required().xid
-      return xid ? Object.fromEntries(XID_HEADERS.map((name) => [name, xid])) : {}
+      return xid ? xidHeaders(xid) : {}
     },
     close
   }
-  return { api, transactions, resources, log, start, close }
+  return { api, transactions, resources, outgoing, log, start, close }
 }

@@ -38,6 +38,8 @@ export interface ManagedTransaction extends Transaction {
   readonly outcome: Outcome | undefined
   /** Throws SEATA_TRANSACTION_ENDED if `isEnded`. */
   assertOpen(): void
+  /** Like a listener of `signal`, which is expensive to create. Returns a function that removes it. */
+  onAbort(listener: (reason: unknown) => void): () => void
   /** Calls a function in the context of this transaction. */
   enter<T>(callback: () => T): T
   /** Like `enter`, but also awaits the result in the context, because the queries of ORMs start only then. Decides nothing. */

@@ -1,0 +1,45 @@
+// Puts the interceptors of all clients of the process in front of the dispatcher that fetch and undici use by default.
+import type { Interceptor } from './undici.ts'
+
+interface Dispatcher {
+  dispatch(options: object, handler: object): boolean
+}
+
+/** Where all copies of undici, including that of Node.js, keep the dispatcher. The number is the generation of its interface. */
+const SLOTS = [Symbol.for('undici.globalDispatcher.1'), Symbol.for('undici.globalDispatcher.2')]
+const globals = globalThis as Record<symbol, Dispatcher | undefined>
+
+const interceptors = new Set<Interceptor>()
+const originals = new WeakMap<Dispatcher, Dispatcher>()
+
+/** May be repeated, and then also covers a dispatcher that the program has set in the meantime. */
+export function intercept(interceptor: Interceptor): void {
+  interceptors.add(interceptor)
+  // Node.js creates the dispatcher when it first loads its fetch.
+  void globalThis.Headers
+  for (const slot of SLOTS) {
+    const dispatcher = globals[slot]
+    if (dispatcher && !originals.has(dispatcher)) globals[slot] = wrap(dispatcher)
+  }
+}
+
+export function stopIntercepting(interceptor: Interceptor): void {
+  if (!interceptors.delete(interceptor) || interceptors.size > 0) return
+  for (const slot of SLOTS) {
+    const original = originals.get(globals[slot]!)
+    if (original) globals[slot] = original
+  }
+}
+
+function wrap(original: Dispatcher): Dispatcher {
+  const dispatch: Dispatcher['dispatch'] = (options, handler) => {
+    let next = original.dispatch.bind(original)
+    for (const interceptor of interceptors) next = interceptor(next)
+    return next(options, handler)
+  }
+  const wrapper = new Proxy(original, {
+    get: (target, key) => (key === 'dispatch' ? dispatch : Reflect.get(target, key))
+  })
+  originals.set(wrapper, original)
+  return wrapper
+}

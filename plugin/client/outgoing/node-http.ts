@@ -1,0 +1,81 @@
+// The XID on calls of node:http and node:https, and so of libraries such as axios and got.
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
+import { errorMonitor } from 'node:events'
+import type { ClientRequest, IncomingMessage } from 'node:http'
+import { SeataError } from '../common/errors.ts'
+import type { ManagedTransaction } from '../transactions/transaction.ts'
+import type { Calls, EndCall } from './calls.ts'
+import { traceHeaders, XID_SPELLINGS, xidHeaders } from './headers.ts'
+
+/** Returns a function that undoes it. */
+export function watchNodeHttp(calls: Calls): () => void {
+  const running = new WeakMap<ClientRequest, EndCall>()
+
+  function onRequest(message: unknown): void {
+    const { request } = message as { request: ClientRequest }
+    const transaction = calls.transactions.current()
+    if (!transaction) return
+    try {
+      const origin = listedOrigin(request, transaction, calls.origins)
+      if (origin === undefined) return
+      transaction.assertOpen()
+      if (request.headersSent) throw refuse(transaction, `a call to ${origin} has Expect, or its headers as an array`)
+      setHeaders(request, transaction.xid)
+      const end = calls.begin(transaction, origin)
+      running.set(request, end)
+      // Listeners of 'response' or 'error' would change what Node.js does if the caller has none.
+      request.once(errorMonitor, end)
+      request.once('close', () => end(statusOf(request) ?? new Error('the connection was closed')))
+    } catch (error) {
+      // Nothing has been sent yet, and the callee must not work outside the transaction.
+      request.destroy(error as Error)
+    }
+  }
+
+  function onResponse(message: unknown): void {
+    const { request, response } = message as { request: ClientRequest; response: IncomingMessage }
+    running.get(request)?.(response.statusCode!)
+  }
+
+  subscribe('http.client.request.created', onRequest)
+  subscribe('http.client.response.finish', onResponse)
+  return () => {
+    unsubscribe('http.client.request.created', onRequest)
+    unsubscribe('http.client.response.finish', onResponse)
+  }
+}
+
+function setHeaders(request: ClientRequest, xid: string): void {
+  for (const name of XID_SPELLINGS) request.removeHeader(name)
+  for (const [name, value] of Object.entries(xidHeaders(xid))) request.setHeader(name, value)
+  for (const [name, value] of Object.entries(traceHeaders())) {
+    if (!request.hasHeader(name)) request.setHeader(name, value)
+  }
+}
+
+/** An upgrade is answered without the usual events. */
+function statusOf(request: ClientRequest): number | undefined {
+  return (request as { res?: IncomingMessage }).res?.statusCode
+}
+
+/** A request does not show its port. Newer versions of Node.js keep it under a symbol; otherwise it is in `Host`, unless the caller has set that. */
+function listedOrigin(
+  request: ClientRequest,
+  transaction: ManagedTransaction,
+  origins: ReadonlySet<string>
+): string | undefined {
+  const { protocol, host } = request
+  const symbol = Object.getOwnPropertySymbols(request).find(({ description }) => description === 'kAuthority')
+  const url = URL.parse(`${protocol}//${symbol ? Reflect.get(request, symbol) : request.getHeader('host')}`)
+  const hostname = URL.parse(`${protocol}//${host.includes(':') ? `[${host}]` : host}`)?.hostname
+  if (url && url.hostname === hostname) return origins.has(url.origin) ? url.origin : undefined
+  if ([...origins].some((origin) => new URL(origin).hostname === hostname))
+    throw refuse(transaction, `a call to ${host} has a Host header that hides its port`)
+  return undefined
+}
+
+function refuse(transaction: ManagedTransaction, reason: string): SeataError {
+  const error = new SeataError('SEATA_CALL_FAILED', `${reason}, so it cannot carry the XID`, { xid: transaction.xid })
+  transaction.setRollbackOnly(error)
+  return error
+}

@@ -1,0 +1,112 @@
+// The XID on calls of fetch and undici. Their diagnostics channel is no use here: for a queued request it fires in the context of another one.
+import { AsyncLocalStorage } from 'node:async_hooks'
+import { SeataError } from '../common/errors.ts'
+import type { Calls, EndCall } from './calls.ts'
+import { traceHeadersForUndici, XID_SPELLINGS, xidHeaders } from './headers.ts'
+
+interface DispatchOptions {
+  readonly origin?: string | URL | undefined
+  readonly headers?: unknown
+}
+type Dispatch = (options: DispatchOptions, handler: object) => boolean
+
+/** For `dispatcher.compose`. Generic, so that it fits the types of any version of undici. */
+export type Interceptor = <D extends (options: never, handler: never) => boolean>(dispatch: D) => D
+
+type Header = readonly [name: string, value: unknown]
+
+/** Undici has two generations of handlers. These are the methods of both that end a call, with the position of the status or error in their arguments. */
+const RESULT_AT: ReadonlyMap<string | symbol, number> = new Map([
+  ['onHeaders', 0],
+  ['onUpgrade', 0],
+  ['onError', 0],
+  ['onResponseStart', 1],
+  ['onRequestUpgrade', 1],
+  ['onResponseError', 1]
+])
+
+export function createInterceptor(calls: Calls): Interceptor {
+  // Marks options that have the XID already: a call passes twice if the program has composed its dispatcher from the global one.
+  const carries = Symbol('carries the XID')
+
+  const intercept =
+    (dispatch: Dispatch): Dispatch =>
+    (options, handler) => {
+      if (carries in options) {
+        const isListed = calls.origins.has(originOf(options))
+        return dispatch(isListed ? options : { ...options, headers: toObject(withoutXid(options.headers)) }, handler)
+      }
+      const transaction = calls.transactions.current()
+      if (!transaction) return dispatch(options, handler)
+      const origin = originOf(options)
+      if (origin === '') {
+        const message = 'a call in a transaction needs the option origin, also on a Pool or Client'
+        throw new SeataError('SEATA_OPTION_INVALID', message, { xid: transaction.xid })
+      }
+      const isListed = calls.origins.has(origin)
+      const sent = isListed
+        ? { ...options, [carries]: true, headers: toObject(withXid(options.headers, transaction.xid)) }
+        : options
+      const end = isListed ? calls.begin(transaction, origin) : () => {}
+      const observed = observe(handler, end)
+      try {
+        // A socket keeps the context in which it was opened, and later serves other callers.
+        return calls.transactions.outside(() => dispatch(sent, observed))
+      } catch (error) {
+        end(error as Error)
+        throw error
+      }
+    }
+  return intercept as unknown as Interceptor
+}
+
+function originOf({ origin }: DispatchOptions): string {
+  return URL.parse(String(origin))?.origin ?? ''
+}
+
+/** Undici takes headers as an object, as an iterable of pairs, or as a flat array. */
+function withoutXid(headers: unknown): Header[] {
+  let pairs: Header[]
+  if (Array.isArray(headers) && !Array.isArray(headers[0]))
+    pairs = headers.flatMap((name, i): Header[] => (i % 2 === 0 ? [[String(name), headers[i + 1]]] : []))
+  else if (Symbol.iterator in Object(headers)) pairs = [...(headers as Iterable<Header>)]
+  else pairs = Object.entries(headers ?? {})
+  return pairs.filter(([name]) => !XID_SPELLINGS.includes(name.toLowerCase()))
+}
+
+function withXid(headers: unknown, xid: string): Header[] {
+  const given = withoutXid(headers)
+  const trace = Object.entries(traceHeadersForUndici()).filter(([name]) =>
+    given.every(([other]) => other.toLowerCase() !== name)
+  )
+  return [...given, ...trace, ...Object.entries(xidHeaders(xid))]
+}
+
+/** The form that undici's own interceptors understand. A repeated name gets a list of values. */
+function toObject(headers: readonly Header[]): Record<string, unknown> {
+  const byName = Map.groupBy(headers, ([name]) => name)
+  return Object.fromEntries(
+    [...byName].map(([name, same]) => [name, same.length === 1 ? same[0]![1] : same.flatMap(([, value]) => value)])
+  )
+}
+
+/** Reports the result of the call. The handler runs in the caller's context, because it may dispatch a redirect or a retry. */
+function observe(handler: object, end: EndCall): object {
+  const inContext = AsyncLocalStorage.snapshot()
+  return new Proxy(handler, {
+    get(target, key) {
+      const member = Reflect.get(target, key)
+      if (typeof member !== 'function') return member
+      return (...args: unknown[]) => {
+        try {
+          return inContext(() => member.apply(target, args))
+        } finally {
+          const at = RESULT_AT.get(key)
+          const result = at === undefined ? undefined : (args[at] as number | Error)
+          const isInterim = typeof result === 'number' && result < 200 && result !== 101
+          if (result !== undefined && !isInterim) end(result)
+        }
+      }
+    }
+  })
+}

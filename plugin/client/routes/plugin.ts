@@ -1,0 +1,50 @@
+// The client as a Fastify plugin: `app.seata`, `request.transaction`, and transactional routes.
+import type { FastifyInstance } from 'fastify'
+import fp from 'fastify-plugin'
+import { extendSeata } from '../../decorator/decorator.ts'
+import { invalidOption } from '../common/errors.ts'
+import { type AttachOptions, attachClient } from '../instance/attach.ts'
+import type { Environment } from '../instance/client.ts'
+import type { Transaction } from '../transactions/transaction.ts'
+import type { Trust } from './incoming.ts'
+import { addTransactionalRoutes, optionsOf, type RouteTransaction } from './routes.ts'
+
+declare module 'fastify' {
+  interface FastifyContextConfig {
+    /** Runs the handler in a global transaction. See docs/node-routes.md. */
+    transaction?: RouteTransaction | boolean | undefined
+  }
+
+  interface FastifyRequest {
+    /** From the handler on. Undefined if the route has no transaction. */
+    readonly transaction: Transaction
+  }
+
+  interface SeataDecorator {
+    /** Returns the options of @fastify/http-proxy with which its routes are transactional. */
+    proxied<Proxy extends object>(proxy: Proxy, transaction?: RouteTransaction): Proxy
+  }
+}
+
+export type SeataClientOptions = AttachOptions & {
+  /** Whether a request may join the transaction that its headers name. Default: none may. */
+  readonly trust?: Trust | undefined
+}
+
+export function addClient(app: FastifyInstance, options: SeataClientOptions, environment?: Environment): void {
+  const { trust, ...clientOptions } = options
+  if (trust !== undefined && typeof trust !== 'function') throw invalidOption('trust', 'a function')
+  const { transactions, outgoing } = attachClient(app, clientOptions, environment)
+  extendSeata(app, {
+    proxied: (proxy: { config?: object }, transaction: RouteTransaction = {}) => ({
+      ...proxy,
+      config: { ...proxy.config, transaction: optionsOf(transaction) }
+    })
+  })
+  addTransactionalRoutes(app, { transactions, outgoing, trust })
+}
+
+export const seataClient = fp(async (app, options: SeataClientOptions) => addClient(app, options), {
+  name: 'fastify-seata-client',
+  fastify: '5.x'
+})

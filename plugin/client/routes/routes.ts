@@ -1,0 +1,150 @@
+// Gives hooks to the routes that ask for a transaction, and to no others.
+import { context, propagation, trace } from '@opentelemetry/api'
+import type { FastifyInstance, FastifyReply, FastifyRequest, HookHandlerDoneFunction, RouteOptions } from 'fastify'
+import { invalidOption, SeataError } from '../common/errors.ts'
+import { checkKeys } from '../common/options.ts'
+import type { Outgoing } from '../outgoing/outgoing.ts'
+import type { ManagedTransaction, TransactionOptions, Transactions } from '../transactions/transaction.ts'
+import { checkTransactionOptions } from '../transactions/transaction-manager.ts'
+import { Exchange, isCallerGone } from './exchange.ts'
+import { hideXid, type Trust, trustedXid } from './incoming.ts'
+import { checkProxyOptions, forwardInTransaction, type ProxyOptions } from './proxy.ts'
+
+/** The name defaults to the route's method and URL. */
+export type RouteTransaction = Omit<TransactionOptions, 'signal'> & ProxyOptions
+
+export interface RouteServices {
+  readonly transactions: Transactions
+  readonly outgoing: Outgoing
+  readonly trust: Trust | undefined
+}
+
+interface RouteConfig {
+  readonly transaction?: RouteTransaction | boolean | undefined
+  readonly [HAS_HOOKS]?: true
+}
+
+const HAS_HOOKS = Symbol('has the hooks of a transaction')
+const OPTIONS = ['name', 'timeout', 'propagation', 'commitIf', 'bufferLimit']
+/** Errors before the handler that are the caller's fault. After all others the request may be repeated. */
+const BAD_REQUEST = ['SEATA_XID_INVALID', 'SEATA_NO_TRANSACTION', 'SEATA_IN_TRANSACTION']
+const MAX_NAME_LENGTH = 128
+
+const exchanges = new WeakMap<FastifyRequest, Exchange>()
+
+export function addTransactionalRoutes(app: FastifyInstance, services: RouteServices): void {
+  app.decorateRequest('transaction', {
+    getter(this: FastifyRequest) {
+      return exchanges.get(this)?.transaction as ManagedTransaction
+    }
+  })
+  app.addHook('onRoute', function (route) {
+    const asked = unserved(route.config)
+    if (asked !== undefined) addHooks(this, route, optionsOf(asked), services)
+  })
+  app.addHook('onRequest', (request, _reply, done) => {
+    hideXid(request)
+    done(missedRoute(request))
+  })
+  const root = rootOf(app)
+  if (root !== app) root.addHook('onRequest', (request, _reply, done) => done(missedRoute(request)))
+}
+
+/** The transaction that a route asks for, unless it has its hooks already. */
+function unserved(config: RouteConfig = {}): RouteTransaction | true | undefined {
+  return config.transaction === false || config[HAS_HOOKS] ? undefined : config.transaction
+}
+
+/** Fastify tells a plugin only of the routes that come after it, and in its scope. The others must not run without their transaction. */
+function missedRoute(request: FastifyRequest): Error | undefined {
+  if (unserved(request.routeOptions.config) === undefined) return undefined
+  return new SeataError(
+    'SEATA_OPTION_INVALID',
+    'this route asks for a transaction, so it must be declared after `await app.register(seataClient)`, and in the scope of that plugin'
+  )
+}
+
+/** An encapsulated instance inherits from its parent. */
+function rootOf(app: FastifyInstance): FastifyInstance {
+  return Object.hasOwn(app, 'addHook') ? app : rootOf(Object.getPrototypeOf(app))
+}
+
+export function optionsOf(given: RouteTransaction | true): RouteTransaction {
+  if (given === true) return {}
+  checkKeys('config.transaction', given, OPTIONS)
+  const { commitIf, bufferLimit, ...options } = given
+  checkTransactionOptions(options)
+  checkProxyOptions({ commitIf, bufferLimit })
+  return given
+}
+
+function addHooks(
+  scope: FastifyInstance,
+  route: RouteOptions,
+  options: RouteTransaction,
+  services: RouteServices
+): void {
+  const { handler, url } = route
+  let isProxy = false
+  route.config = Object.assign({}, route.config, { [HAS_HOOKS]: true })
+  route.handler = function (request, reply) {
+    const result = handler.call(this, request, reply) as PromiseLike<unknown> | undefined
+    const exchange = exchanges.get(request)
+    return exchange && typeof result?.then === 'function' ? exchange.settle(result) : result
+  }
+
+  async function begin(request: FastifyRequest, reply: FastifyReply, done: HookHandlerDoneFunction): Promise<void> {
+    const name = options.name ?? `${request.method} ${url}`.slice(0, MAX_NAME_LENGTH)
+    let transaction: ManagedTransaction | undefined
+    try {
+      transaction = await open(request, { name, timeout: options.timeout, propagation: options.propagation }, services)
+    } catch (error) {
+      return done(error as Error)
+    }
+    if (!transaction) return services.transactions.outside(done)
+    if (reply.sent || isCallerGone(reply)) return void transaction.rollback(new Error('the request ended early'))
+    const exchange = new Exchange(reply, transaction)
+    exchanges.set(request, exchange)
+    if (isProxy) forwardInTransaction(reply, exchange, options)
+    transaction.enter(done)
+  }
+
+  // These hooks must be the route's last. Fastify reads them when the app gets ready, and later onRoute hooks may add theirs until then.
+  scope.after(async () => {
+    isProxy = scope.hasReplyDecorator('fromParameters')
+    route.preHandler = [route.preHandler ?? []].flat().concat((request, reply, next) => {
+      inTraceOf(request, () => begin(request, reply, next)).catch(next)
+    })
+    route.onError = [route.onError ?? []].flat().concat((request, _reply, cause, next) => {
+      exchanges.get(request)?.fail(cause)
+      next()
+    })
+    route.onSend = [route.onSend ?? []].flat().concat((request, _reply, payload, next) => {
+      const exchange = exchanges.get(request)
+      if (exchange) exchange.send(payload, next)
+      else next()
+    })
+    if (!isProxy && (options.commitIf ?? options.bufferLimit) !== undefined)
+      throw invalidOption('a route with commitIf or bufferLimit', 'one of @fastify/http-proxy')
+  })
+}
+
+async function open(
+  request: FastifyRequest,
+  options: TransactionOptions,
+  { transactions, outgoing, trust }: RouteServices
+): Promise<ManagedTransaction | undefined> {
+  try {
+    outgoing.install()
+    return await transactions.open(options, await trustedXid(request, trust))
+  } catch (error) {
+    if (error instanceof SeataError) Object.assign(error, { statusCode: BAD_REQUEST.includes(error.code) ? 400 : 503 })
+    throw error
+  }
+}
+
+/** Continues the caller's trace, unless an instrumentation of the server has done so. */
+function inTraceOf<T>(request: FastifyRequest, callback: () => T): T {
+  const active = context.active()
+  return trace.getSpan(active) ? callback() : context.with(propagation.extract(active, request.headers), callback)
+}

@@ -1,0 +1,194 @@
+// The XID on outgoing calls, without Fastify.
+import { once } from 'node:events'
+import { Agent as HttpAgent, request as httpRequest, type IncomingMessage, type RequestOptions } from 'node:http'
+import test, { type ExecutionContext } from 'ava'
+import { Agent, getGlobalDispatcher, interceptors, Pool, request, setGlobalDispatcher } from 'undici'
+import { createClient } from '../../../../plugin/client/index.ts'
+import { turns } from '../../../support/eventually.ts'
+import { sharedCoordinator, startCallee, xidsIn } from '../routes/service.ts'
+
+const server = sharedCoordinator()
+const ROLLED_BACK = { code: 'SEATA_ROLLED_BACK' }
+
+async function start(t: ExecutionContext, ...propagateTo: string[]) {
+  const seata = await createClient({ servers: [server()], applicationId: 'caller', propagateTo })
+  t.teardown(() => seata.close())
+  return seata
+}
+
+function useDispatcher(t: ExecutionContext, dispatcher: Parameters<typeof setGlobalDispatcher>[0]): void {
+  t.teardown(() => setGlobalDispatcher(ORIGINAL))
+  setGlobalDispatcher(dispatcher)
+}
+const ORIGINAL = getGlobalDispatcher()
+
+async function nodeHttp(url: string, options: RequestOptions = {}): Promise<number> {
+  const [response] = (await once(httpRequest(url, options).end(), 'response')) as [IncomingMessage]
+  return response.resume().statusCode!
+}
+
+const CALLERS: Record<string, (url: string, headers?: Record<string, string>) => Promise<number>> = {
+  fetch: async (url, headers) => (await fetch(url, { headers })).status,
+  undici: async (url, headers) => (await request(url, { headers })).statusCode,
+  'node:http': (url, headers) => nodeHttp(url, { headers })
+}
+
+/** Answers with the status in the path, and with `/hang-up` not at all. */
+const startEcho = (t: ExecutionContext) =>
+  startCallee(t, ({ url, socket }, response) =>
+    url === '/hang-up' ? socket.destroy() : response.writeHead(Number(url!.slice(1))).end()
+  )
+
+for (const [name, call] of Object.entries(CALLERS)) {
+  test.serial(`${name}: only calls in a transaction, and only to listed origins, carry the XID`, async (t) => {
+    const [listed, unlisted] = [await startCallee(t), await startCallee(t)]
+    const seata = await start(t, listed.origin)
+    const xid = await seata.transaction({}, async ({ xid }) => {
+      await call(listed.origin, { tx_xid: 'by hand', other: 'kept' })
+      await call(unlisted.origin)
+      await seata.transaction({ propagation: 'notSupported' }, () => call(listed.origin))
+      return xid
+    })
+    await call(listed.origin)
+    t.like(listed.requests[0]!.headers, { tx_xid: xid, 'seata-xid': xid, other: 'kept' })
+    t.deepEqual(
+      [...listed.requests.slice(1), ...unlisted.requests].map(({ headers }) => xidsIn(headers)),
+      [[], [], []]
+    )
+  })
+
+  test.serial(`${name}: a 5xx or no answer rolls back although it is caught, unless the call may fail`, async (t) => {
+    const [{ origin }, unlisted] = [await startEcho(t), await startEcho(t)]
+    const seata = await start(t, origin)
+    const caught = (url: string) => () => call(url).catch(() => 0)
+    for (const path of ['/500', '/hang-up']) {
+      const error = await t.throwsAsync(seata.transaction({}, caught(origin + path)), ROLLED_BACK)
+      t.like(error!.cause, { code: 'SEATA_CALL_FAILED' })
+      await seata.transaction({}, () => seata.mayFail(caught(origin + path)))
+      await seata.transaction({}, caught(unlisted.origin + path))
+    }
+    t.is(await seata.transaction({}, caught(`${origin}/499`)), 499)
+    await t.throwsAsync(
+      seata.mayFail(() => seata.transaction({}, caught(`${origin}/500`))),
+      ROLLED_BACK
+    )
+  })
+
+  test.serial(`${name}: the commit waits for a call under way, and a call after the end is not sent`, async (t) => {
+    const reached = Promise.withResolvers<void>()
+    const { origin, requests } = await startCallee(t, async (_, response) => {
+      reached.resolve()
+      await turns(50)
+      response.writeHead(500).end()
+    })
+    const seata = await start(t, origin)
+    const ended = Promise.withResolvers<void>()
+    let late: Promise<number> | undefined
+    const work = () => {
+      void call(origin)
+      late = ended.promise.then(() => call(origin))
+      return reached.promise
+    }
+    await t.throwsAsync(seata.transaction({}, work), ROLLED_BACK)
+    ended.resolve()
+    const error = await t.throwsAsync(late!)
+    t.like(name === 'fetch' ? error!.cause : error, { code: 'SEATA_TRANSACTION_ENDED' })
+    t.is(requests.length, 1)
+  })
+}
+
+test.serial('200 calls over 2 sockets each carry their own XID or none, with two clients', async (t) => {
+  const sockets = new Set<unknown>()
+  const { origin, requests } = await startCallee(t, ({ socket, url }, response) => {
+    sockets.add(socket)
+    if (url!.startsWith('/redirect')) response.writeHead(302, { location: url!.replace('/redirect', '') })
+    response.end()
+  })
+  const clients = [await start(t, origin), await start(t, origin), undefined]
+  const agent = new HttpAgent({ keepAlive: true, maxSockets: 2 })
+  const own = new Agent({ connections: 2 }).compose(
+    ...clients.flatMap((seata) => seata?.interceptor ?? []),
+    interceptors.redirect({ maxRedirections: 1 })
+  )
+  useDispatcher(t, new Agent({ connections: 2 }))
+  const calls = [
+    (path: string) => fetch(`${origin}/redirect${path}`),
+    (path: string) => request(origin + path),
+    (path: string) => request(`${origin}/redirect${path}`, { dispatcher: own }),
+    (path: string) => nodeHttp(origin + path, { agent })
+  ]
+  await Promise.all(
+    Array.from({ length: 200 }, (_, i) => {
+      const call = calls[i % calls.length]!
+      return (
+        clients[i % clients.length]?.transaction({}, ({ xid }) => call(`/${xid}`) as Promise<unknown>) ?? call('/none')
+      )
+    })
+  )
+  t.is(requests.length, 300)
+  t.true(sockets.size <= 6)
+  for (const { url, headers } of requests) t.is(headers.tx_xid ?? 'none', url.split('/').at(-1)!)
+})
+
+test.serial('a redirect to an unlisted origin gets no XID', async (t) => {
+  const unlisted = await startCallee(t)
+  const listed = await startCallee(t, (_, response) => response.writeHead(307, { location: unlisted.origin }).end())
+  const seata = await start(t, listed.origin)
+  const xid = await seata.transaction({}, async ({ xid }) => {
+    await fetch(listed.origin)
+    return xid
+  })
+  useDispatcher(t, getGlobalDispatcher().compose(interceptors.redirect({ maxRedirections: 1 })))
+  await seata.transaction({}, () => request(listed.origin))
+  t.deepEqual(xidsIn(listed.requests[0]!.headers), [xid, xid])
+  t.is(xidsIn(listed.requests[1]!.headers).length, 2)
+  t.deepEqual(
+    unlisted.requests.map(({ headers }) => xidsIn(headers)),
+    [[], []]
+  )
+})
+
+test.serial('undici: headers of each form are kept, and a call without an origin is refused', async (t) => {
+  const { origin, requests } = await startCallee(t)
+  const seata = await start(t, origin)
+  await seata.transaction({}, async ({ xid }) => {
+    for (const headers of [['a', '1', 'a', '2', 'TX_XID', 'x'], new Map([['a', ['1', '2']]]), { a: ['1', '2'] }]) {
+      await request(origin, { headers })
+      t.like(requests.at(-1)!.headers, { a: '1, 2', tx_xid: xid })
+    }
+    const pool = new Pool(origin).compose(seata.interceptor)
+    await t.throwsAsync(pool.request({ path: '/', method: 'GET' }), { code: 'SEATA_OPTION_INVALID' })
+  })
+})
+
+test.serial(
+  'node:http: a call whose headers cannot be changed is not sent; Host does not choose the origin',
+  async (t) => {
+    const [listed, unlisted] = [await startCallee(t), await startCallee(t)]
+    const seata = await start(t, listed.origin)
+    for (const headers of [['host', 'a'], { expect: '100-continue' }]) {
+      const work = () => t.throwsAsync(nodeHttp(listed.origin, { headers }), { code: 'SEATA_CALL_FAILED' })
+      await t.throwsAsync(seata.transaction({}, work), ROLLED_BACK)
+    }
+    t.is(listed.requests.length, 0)
+    await seata.transaction({}, async ({ xid }) => {
+      await nodeHttp(listed.origin, { headers: { host: 'shop.example' } })
+      await nodeHttp(unlisted.origin, { headers: { host: new URL(listed.origin).host } })
+      t.deepEqual([listed.requests[0]!.headers.tx_xid, unlisted.requests[0]!.headers.tx_xid], [xid, undefined])
+    })
+  }
+)
+
+test.serial('the last client to close restores the global dispatcher', async (t) => {
+  const { origin, requests } = await startCallee(t)
+  const [first, second] = [await start(t, origin), await start(t, origin)]
+  await first.transaction({}, () => fetch(origin))
+  await second.transaction({}, async ({ xid }) => {
+    await first.close()
+    await fetch(origin)
+    t.is(requests[1]!.headers.tx_xid, xid)
+  })
+  t.not(getGlobalDispatcher(), ORIGINAL)
+  await second.close()
+  t.is(getGlobalDispatcher(), ORIGINAL)
+})
