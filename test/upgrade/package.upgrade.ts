@@ -73,7 +73,9 @@ test('npm pack gives a package that works in an empty project: import, types and
   const checked = run(join(root, 'node_modules/.bin/tsc'), ['-p', '.'], project)
   t.is(checked.status, 0, checked.stdout)
 
-  const [, readme] = /```ts\n([\s\S]*?)```/.exec(readFileSync(join(root, 'README.md'), 'utf8'))!
+  const [, readme] = /## In your own Fastify app.*?```ts\n(.*?)```/s.exec(
+    readFileSync(join(root, 'README.md'), 'utf8')
+  )!
   writeFileSync(join(project, 'readme.ts'), readme!.replace(/8091|7091|3000/g, '0'))
   t.is(await firstLine(t, ['readme.ts'], project), 'true')
   cpSync(join(root, 'examples/plugin/app.ts'), join(project, 'app.ts'))
