@@ -1,0 +1,100 @@
+// The shop's order service: reserves stock in PostgreSQL with a TCC action, and calls the payment and shipping services.
+import Fastify from 'fastify'
+import pg from 'pg'
+import seataClient, { fenceSql } from '../../plugin/client/index.ts'
+import { startTracing } from './tracing.ts'
+
+export interface Order {
+  readonly order: string
+  readonly customer: number
+  readonly item: number
+  readonly quantity: number
+  readonly address: string
+}
+
+const { PORT, COORDINATOR, DATABASE_URL, PAYMENT_URL, SHIPPING_URL } = process.env
+const PRICE = 7
+const RISKY_QUANTITY = 10
+startTracing('orders')
+
+const app = Fastify({ logger: { level: 'warn' } })
+await app.register(seataClient, {
+  servers: [COORDINATOR!],
+  applicationId: 'orders',
+  propagateTo: [PAYMENT_URL!, SHIPPING_URL!],
+  // Only the gateway is meant to reach this service. In production, check a token or a client certificate here.
+  trust: (request) => request.ip === '127.0.0.1'
+})
+
+const pool = new pg.Pool({ connectionString: DATABASE_URL })
+pool.on('error', (error) => app.log.warn(error, 'a connection to PostgreSQL broke'))
+await pool.query(fenceSql('postgres'))
+await pool.query(`
+  CREATE TABLE IF NOT EXISTS stock (item int PRIMARY KEY, available int NOT NULL, reserved int NOT NULL);
+  CREATE TABLE IF NOT EXISTS orders (id text PRIMARY KEY, quantity int NOT NULL, confirmed boolean NOT NULL);
+  INSERT INTO stock SELECT item, 10000, 0 FROM generate_series(1, 20) item ON CONFLICT DO NOTHING`)
+
+const refusal = (statusCode: number, message: string) => Object.assign(new Error(message), { statusCode })
+
+const reserve = app.seata.tcc('stock', {
+  fence: pool,
+  async prepare({ order, item, quantity }: Order, { client }) {
+    const added = await client.query('INSERT INTO orders VALUES ($1, $2, false) ON CONFLICT DO NOTHING', [
+      order,
+      quantity
+    ])
+    if (added.rowCount === 0) throw refusal(409, 'this order exists already')
+    const taken = await client.query(
+      'UPDATE stock SET available = available - $2, reserved = reserved + $2 WHERE item = $1 AND available >= $2',
+      [item, quantity]
+    )
+    if (taken.rowCount === 0) throw refusal(409, 'sold out')
+  },
+  async commit({ order, item, quantity }, { client }) {
+    await client.query('UPDATE orders SET confirmed = true WHERE id = $1', [order])
+    await client.query('UPDATE stock SET reserved = reserved - $2 WHERE item = $1', [item, quantity])
+  },
+  async rollback({ order, item, quantity }, { client }) {
+    await client.query('DELETE FROM orders WHERE id = $1', [order])
+    await client.query('UPDATE stock SET available = available + $2, reserved = reserved - $2 WHERE item = $1', [
+      item,
+      quantity
+    ])
+  }
+})
+
+/** The client adds the XID, because the origin is in `propagateTo`. */
+async function post(url: string, body: object, signal: AbortSignal): Promise<void> {
+  const headers = { 'content-type': 'application/json' }
+  const response = await fetch(url, { method: 'POST', headers, body: JSON.stringify(body), signal })
+  await response.arrayBuffer()
+  if (!response.ok) throw refusal(response.status, `${new URL(url).pathname} answered ${response.status}`)
+}
+
+const text = { type: 'string', minLength: 1, maxLength: 64 }
+const count = { type: 'integer', minimum: 1, maximum: 1000 }
+const properties = { order: text, customer: count, item: count, quantity: count, address: text }
+const schema = { body: { type: 'object', properties, required: Object.keys(properties), additionalProperties: false } }
+
+app.post<{ Body: Order }>(
+  '/orders',
+  { schema, config: { transaction: { propagation: 'mandatory' } } },
+  async (request, reply) => {
+    const { order, customer, quantity, address } = request.body
+    const { xid, signal } = request.transaction
+    await reserve(request.body)
+    await post(`${SHIPPING_URL}/shipments`, { order, address }, signal)
+    await post(`${PAYMENT_URL}/payments`, { order, customer, amount: quantity * PRICE }, signal)
+    // The check comes last so that the example has an order that all three services must undo.
+    if (quantity > RISKY_QUANTITY) return reply.code(422).send({ xid, message: 'refused by the risk check' })
+    return reply.code(201).send({ xid, message: 'thank you' })
+  }
+)
+
+app.get('/books', async () => ({
+  stock: (await pool.query('SELECT * FROM stock ORDER BY item')).rows,
+  orders: (await pool.query('SELECT id AS order, quantity, confirmed FROM orders')).rows
+}))
+
+await app.listen({ host: '127.0.0.1', port: Number(PORT) })
+console.log(`listening on ${PORT}`)
