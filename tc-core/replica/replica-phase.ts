@@ -27,6 +27,8 @@ export interface Following extends Base {
 /** Claims the lead. */
 export interface Claiming extends Base {
   readonly name: 'candidate'
+  /** The records that have arrived over a link meanwhile. */
+  readonly buffer: RecordBuffer
 }
 
 /** `draining`: accepts no more requests, because it is transferring the lead. */

@@ -18,7 +18,7 @@ import type { StorageError } from '../storage/common/port.ts'
 import { memory } from '../telemetry/memory.ts'
 import type { FragmentHealth, Role } from './common/fragment-health.ts'
 import type { ReplicaOptions, TransferTarget } from './common/replica-options.ts'
-import { furthest, type LogEnd, lacks, NO_RECORDS } from './follower/log-end.ts'
+import { furthest, isForked, type LogEnd, lacks, NO_RECORDS } from './follower/log-end.ts'
 import { LogView, type ViewEvents } from './follower/log-view.ts'
 import { RecordBuffer } from './follower/record-buffer.ts'
 import { Admission } from './leader/admission.ts'
@@ -153,14 +153,22 @@ export class Replica {
     const { view } = phase
     try {
       await catchUp(view.log)
-      const { fragment, storage } = this.#options
-      const [end, had] = [view.position, this.#reached].map(({ index, term }) => `record ${index} of term ${term}`)
-      if (lacks(view.position, this.#reached) && storage.linearizableReads)
-        throw reportLoss(view.log, `fragment ${fragment} ends at ${end}, and had ${had}`)
+      const isShort = lacks(view.position, this.#reached) && this.#options.storage.linearizableReads
+      if (isShort || isForked(view.position, this.#reached)) throw this.#reportLoss(this.#reached, 'this node')
       if (this.#phase === phase) this.#enter({ name: 'follower', view, reading: null })
     } catch (error) {
       this.#fail(view, error)
     }
+  }
+
+  /** Stops the use of the store if another node has had a record that this log cannot have. */
+  compare(end: LogEnd, node: string): void {
+    if (isForked(this.#phase.view.position, end)) this.#reportLoss(end, `node ${node}`)
+  }
+
+  #reportLoss(had: LogEnd, by: string): StorageError {
+    const [own, other] = [this, had].map(({ index, term }) => `record ${index} of term ${term}`)
+    return reportLoss(this.#phase.view.log, `fragment ${this.#options.fragment} ends at ${own}, and ${by} had ${other}`)
   }
 
   /** Reads the records that other nodes wrote. */
@@ -193,6 +201,7 @@ export class Replica {
   /** Accepts a record received from the leader. False: earlier records are missing, and `readOn` has to fetch them. */
   appended(bytes: Buffer): boolean {
     const phase = this.#phase
+    if (phase.name === 'candidate') phase.buffer.add(bytes)
     if (phase.name !== 'follower') return false
     if (phase.reading) {
       phase.reading.buffer.add(bytes)
@@ -230,7 +239,7 @@ export class Replica {
     const previous = this.#phase
     if (previous.name !== 'follower' || previous.reading) return false
     const { view } = previous
-    const phase: Phase = this.#enter({ name: 'candidate', view })
+    const phase = this.#enter({ name: 'candidate', view, buffer: new RecordBuffer() })
     const { term } = this
     const until = this.#options.clock.steady() + this.#maxDecisionAge
     try {
@@ -242,6 +251,12 @@ export class Replica {
       const isCurrent = this.term === term && !lacks(this, this.reached)
       const won = inTime && isCurrent && this.#phase === phase && (await claim(view.log))
       if (this.#phase !== phase) return false
+      const claimed = view.position.termStart
+      if (won && phase.buffer.take().some((bytes) => indexOf(bytes) === claimed))
+        throw reportLoss(
+          view.log,
+          `record ${claimed} of fragment ${this.#options.fragment} was confirmed, and is free again`
+        )
       if (won) this.#lead(view)
       else this.#enter({ name: 'follower', view, reading: null })
       return won
@@ -341,11 +356,14 @@ export class Replica {
     else request.refuse('unavailable')
   }
 
-  /** Looks in the log whether another node leads. `isClaimed`: another node says so; a leader whose store does not answer believes it. */
-  verify(isClaimed = false): void {
-    const leader = leaderOf(this.#phase)
-    if (leader && isClaimed && !this.leading) this.#deposed(this.#phase.view)
-    else leader?.proof.verify()
+  /** Looks in the log whether another node leads. */
+  verify(): void {
+    leaderOf(this.#phase)?.proof.verify()
+  }
+
+  /** Another node leads in a later term. The log is not asked: it may have lost that node's claim. */
+  stepDown(): void {
+    if (leaderOf(this.#phase)) this.#deposed(this.#phase.view)
   }
 
   /** Lets an idle leader notice a store that has lost records. */

@@ -32,6 +32,8 @@ export interface Position {
   last: Header | null
   /** Highest known term. */
   term: number
+  /** The index of the first record with that term; 0 if a snapshot covers it. */
+  termStart: number
   /** The position before the last snapshot was loaded. If loading fails, only this tells which records the store had. */
   dropped: { readonly index: number; readonly term: number }
   /** Number of the newest known manifest in the chain. */
@@ -101,6 +103,7 @@ export function startPosition(): Position {
     index: 0,
     last: null,
     term: 0,
+    termStart: 0,
     manifest: 0,
     snapshot: 0,
     records: 0,

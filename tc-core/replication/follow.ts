@@ -82,7 +82,10 @@ export function passRecord(log: LogContext, record: Record): boolean {
   advance(position, record)
   if (record.kind === RecordKind.Lead) position.leads.push(record.index)
   if (record.term < position.term && keeps(log, 'stale-skipped')) return false
-  position.term = Math.max(position.term, record.term)
+  if (record.term > position.term) {
+    position.term = record.term
+    position.termStart = record.index
+  }
   return record.kind !== RecordKind.Seal
 }
 
@@ -119,7 +122,16 @@ async function loadNewestSnapshot(log: LogContext, newest: Manifest): Promise<bo
     manifest = newer
   }
   const { index, term } = manifest
-  Object.assign(log.position, { index, last: null, term, records: 0, bytes: 0, from: index, barriers: [index] })
+  Object.assign(log.position, {
+    index,
+    last: null,
+    term,
+    termStart: 0,
+    records: 0,
+    bytes: 0,
+    from: index,
+    barriers: [index]
+  })
   noteManifest(log, manifest)
   return true
 }

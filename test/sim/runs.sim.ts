@@ -59,3 +59,9 @@ test.serial('a node that has stopped using its store may be replaced', async (t)
   const [outcome] = await outcomesOf([{ seed: 2100045, aim: 'anchored' }])
   t.is(outcome!.breach, null)
 })
+
+// The store loses a claim, and a late write of the previous leader takes its index.
+test.serial('a node does not continue a log that has forked', async (t) => {
+  const [outcome] = await outcomesOf([{ seed: 3100271, aim: 'anchored' }])
+  t.is(outcome!.breach, null)
+})

@@ -177,6 +177,7 @@ export class Replicas {
     for (const status of this.#replicas.values()) status.observeService(now, this.#options.storeSilence())
     if (this.#stopping) return
     for (const [fragment, status] of this.#replicas) {
+      this.#compare(fragment, status)
       const { role } = status.replica
       if (role === 'leader' && reachability.isUnreachable) {
         void this.#transferLead(fragment, status, undefined)
@@ -268,10 +269,16 @@ export class Replicas {
     try {
       if (this.#nodeAhead(fragment, status)) await status.replica.readOn()
       if (!this.#isBehind(fragment, status) && (await status.replica.lead())) status.acceptUntil = 0
+      // Before the new leader answers anything.
+      this.#compare(fragment, status)
     } finally {
       status.moving = false
       status.leaderlessSince = 0
     }
+  }
+
+  #compare(fragment: number, { replica }: ReplicaStatus): void {
+    for (const peer of this.#options.peers.all) replica.compare(peer.reached(fragment), peer.name)
   }
 
   #nodeAhead(fragment: number, { replica }: ReplicaStatus): Peer | undefined {
@@ -321,7 +328,7 @@ export class Replicas {
     const { clock, cluster, name, peers } = this.#options
     const { replica } = status
     if ((peers.leaderOf(fragment)?.term ?? 0) > replica.term) {
-      replica.verify(true)
+      replica.stepDown()
       return true
     }
     const now = clock.steady()

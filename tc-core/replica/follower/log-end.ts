@@ -18,3 +18,12 @@ export function lacks(own: LogEnd, other: LogEnd): boolean {
   if (other.index === own.index) return other.index > 0 && other.term > 0 && other.term !== own.term
   return other.index > own.index || other.term > own.term
 }
+
+/**
+ * Whether `other` belongs to another history than `own`: the two disagree on where the newest term of `own` begins. That happens only if the store has
+ * lost records, and others were written in their place. Unlike a missing record, this proves a loss even where reads may be stale.
+ */
+export function isForked(own: { readonly term: number; readonly termStart: number }, other: LogEnd): boolean {
+  if (own.termStart === 0 || other.term === 0) return false
+  return other.index < own.termStart ? other.term === own.term : other.term < own.term
+}

@@ -19,6 +19,7 @@ import { clientOf } from '../core/harness.ts'
 function world(t: TestContext) {
   const data = new MemoryData()
   const pushed: Buffer[] = []
+  const losses: string[] = []
   let readings = 0
   const control: { before: (node: string, kind: string) => Promise<void> | void } = { before: () => {} }
   const replica = (node: string): Replica => {
@@ -43,12 +44,13 @@ function world(t: TestContext) {
       downstream: () => null,
       sendHomeMessage: () => {},
       changed: () => {},
+      onLoss: ({ message }) => void losses.push(`${node}: ${message}`),
       confirmed: (bytes) => void pushed.push(bytes)
     })
     t.teardown(() => host.stop(0))
     return host
   }
-  return { data, pushed, control, replica, count: () => readings }
+  return { data, pushed, losses, control, replica, count: () => readings }
 }
 
 let lastId = 0
@@ -212,4 +214,38 @@ test('a claim that was stuck and given up does not change the state that was rea
   await c.follow()
   t.is(b.index, c.index)
   t.is(b.hash, c.hash)
+})
+
+/** `a` confirms a begin while `b` is about to claim the lead. The store loses that record, and the claim takes its index. */
+async function claimInPlaceOfLostRecord(t: TestContext, isHeard: boolean) {
+  const { data, pushed, losses, control, replica } = world(t)
+  const [a, b] = [replica('a'), replica('b')]
+  await a.start()
+  await b.follow()
+  const copy = new Map(data.values)
+  control.before = async (node, kind) => {
+    if (node !== 'b' || kind !== 'setIfAbsent') return
+    control.before = () => {}
+    await write(a)
+    if (isHeard) b.appended(pushed.at(-1)!)
+    data.values.clear()
+    for (const [key, value] of copy) data.values.set(key, value)
+  }
+  return { a, b, losses, leads: await b.lead() }
+}
+
+test('a candidate does not lead if it has received another record for the index of its claim', async (t) => {
+  const { leads, losses } = await claimInPlaceOfLostRecord(t, true)
+  t.false(leads)
+  t.regex(String(losses), /^b: the store has lost data.* record \d+ of fragment 0 was confirmed, and is free again/)
+})
+
+test('both nodes notice a claim in place of a lost record, although the log is long enough', async (t) => {
+  const { a, b, losses } = await claimInPlaceOfLostRecord(t, false)
+  await write(b)
+  t.deepEqual(losses, [])
+  b.compare(a.reached, 'a')
+  await a.follow()
+  t.regex(losses[0]!, /^b: .*, and node a had record \d+ of term 1/)
+  t.regex(losses[1]!, /^a: .*, and this node had record \d+ of term 1/)
 })

@@ -58,7 +58,7 @@ test('a node that has read a shorter log with a higher term still keeps a new no
   cluster.data.values.set(keys.entry(late.index), encodeRecord({ ...late, payload: Buffer.alloc(0) }))
   reads.open()
   await cluster.until(() => LOST.test(old.health.trouble ?? ''), 'the loss')
-  t.true(old.health.trouble!.includes(`ends at record ${late.index} of term ${late.term}, and had record `))
+  t.true(old.health.trouble!.includes(`ends at record ${late.index} of term ${late.term}, and this node had record `))
 
   const fresh = await cluster.node(1, { snapshots })
   await cluster.advance(4_000)
