@@ -33,7 +33,7 @@ export class WallClock {
   constructor(wall: () => number, steady: () => number) {
     this.#wall = wall
     this.#steady = steady
-    this.#offset = wall() - steady()
+    this.#offset = this.#measure()
     this.#correctedAt = steady()
   }
 
@@ -46,13 +46,15 @@ export class WallClock {
 
   #correct(steady: number): void {
     this.#minimum = Math.max(this.#minimum, this.#offset + steady)
-    // Read the wall clock first. If the process is stopped between the two reads, the wall clock seems to be behind, and that error is corrected
-    // slowly and soon undone.
-    const wall = this.#wall()
-    const wrong = wall - (this.#offset + this.#steady())
+    const wrong = this.#measure() - this.#offset
     const passed = steady - this.#correctedAt
     this.#correctedAt = steady
     if (wrong > STEP_MS) this.#offset += wrong
     else this.#offset += Math.min(Math.max(wrong, -passed * (wrong < -STEP_MS ? SLOW_DOWN : SLEW)), passed * SLEW)
+  }
+
+  /** The true offset. A process that is interrupted between the two clocks measures too little, so the higher of two readings counts. */
+  #measure(): number {
+    return Math.max(this.#wall() - this.#steady(), this.#wall() - this.#steady())
   }
 }

@@ -16,8 +16,8 @@ export interface Run {
   readonly delay: number
 }
 
-/** The clocks of two processes on one machine may differ by this much (ms): one that is interrupted while it reads the wall clock falls behind for a moment. */
-const SKEW_MS = 30
+/** The clocks of two processes on one machine may differ by this much (ms). */
+const SKEW_MS = 5
 
 const ROOT = 'seata.transaction'
 

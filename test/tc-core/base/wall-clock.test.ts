@@ -88,3 +88,19 @@ test('the size of a correction depends on the time passed, not on the number of 
   t.true(within(m.pass(20_000, 20_000), 21_990, 22_010))
   t.true(within(m.pass(40_000, 20_000), 42_990, 43_010))
 })
+
+test('an interruption between the readings of the two clocks does not set the time back', (t) => {
+  for (let interrupted = 1; interrupted <= 4; interrupted++) {
+    let [steady, readings] = [0, 0]
+    const wall = () => {
+      const time = EPOCH_MS + steady
+      if (++readings === interrupted) steady += 50
+      return time
+    }
+    const clock = new WallClock(wall, () => steady)
+    t.is(clock.at(steady), EPOCH_MS + steady)
+    steady += 100
+    clock.at(steady)
+    t.is(clock.at(steady), EPOCH_MS + steady)
+  }
+})
