@@ -17,8 +17,8 @@ export interface OtherGateway {
   readonly name: string
   /** The base URL of its routes. */
   readonly url: string
-  /** The key of the cluster, if it has one. */
-  readonly key?: string
+  /** The key of the cluster; empty if it has none. */
+  readonly key: string
 }
 
 /** Connections that never registered are not clients. There may be thousands, so other work is done in between. */
@@ -83,7 +83,7 @@ export async function askGateways<Item>(
   }
 }
 
-async function itemsAt<Item>(url: string, key = '', logRefusal?: RefusalLog): Promise<readonly Item[]> {
+async function itemsAt<Item>(url: string, key: string, logRefusal?: RefusalLog): Promise<readonly Item[]> {
   const response = await signedGet(url, key, REQUEST_TIMEOUT_MS)
   if (response.ok) return (JSON.parse(response.text) as { items: Item[] }).items
   logRefusal?.(response)

@@ -1,6 +1,8 @@
 // Reports that a gateway reaches no node: if all nodes are dead, only gateways can send an alert. Other problems are reported by the nodes.
+
 import { signedGet } from '../../gateway/http/signed-post.ts'
 import type { LinkState } from '../../gateway/nodes/links.ts'
+import type { OtherGateway } from '../../gateway/operations/clients.ts'
 import { type Clock, systemRuntime } from '../../tc-core/base/runtime.ts'
 import type { AlertSource } from './alerts.ts'
 import type { Finding } from './kinds.ts'
@@ -10,12 +12,6 @@ import type { ReportedProblem } from './problems.ts'
 const START_MS = 30_000
 /** How often other gateways are asked, and how long they may take (ms). */
 const ASK_MS = 1_000
-
-interface OtherGateway {
-  readonly name: string
-  readonly url: string
-  readonly key: string
-}
 
 export interface GatewaySourceOptions {
   readonly name: string

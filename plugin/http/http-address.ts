@@ -1,7 +1,7 @@
 // Where other processes reach the HTTP routes of an app.
 import type { AddressInfo } from 'node:net'
 import type { FastifyInstance } from 'fastify'
-import { formatAddress, parseAddress } from '../../tc-core/base/address.ts'
+import { formatAddress, LOOPBACK_HOST, parseAddress } from '../../tc-core/base/address.ts'
 import type { Config } from '../config/config.ts'
 
 export interface HttpAddress {
@@ -10,8 +10,6 @@ export interface HttpAddress {
   /** The same for processes that use the same network interfaces. */
   readonly localUrl: string
 }
-
-export const LOOPBACK_HOST = /^(127\.|::1$|localhost$)/i
 
 export class RoutesAddress {
   readonly #app: FastifyInstance

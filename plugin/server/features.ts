@@ -1,10 +1,10 @@
 // Registers the features of a process. Each is a Fastify plugin, which takes what it needs from one context and adds its own steps to the shutdown.
 import type { FastifyBaseLogger, FastifyInstance, RegisterOptions, RouteOptions } from 'fastify'
+import { LOOPBACK_HOST } from '../../tc-core/base/address.ts'
 import type { Audit } from '../../tc-core/base/audit.ts'
 import { memory } from '../../tc-core/telemetry/memory.ts'
 import type { Family } from '../../tc-core/telemetry/metrics.ts'
 import type { Config } from '../config/config.ts'
-import { LOOPBACK_HOST } from '../http/http-address.ts'
 import { useOwnFormats } from '../http/own-formats.ts'
 import { yieldToApp } from '../http/yielding-routes.ts'
 import { Shutdown } from '../system/shutdown.ts'
@@ -41,7 +41,6 @@ export async function openContext(
   const security = await openSecurity(config, logger, worker, shutdown)
   const otherWorkers =
     worker.number > 0 ? (await import('./worker-metrics.ts')).otherWorkersOf(worker, config, logger) : undefined
-  const families = [...memory.families]
   return {
     config,
     logger,
@@ -50,7 +49,7 @@ export async function openContext(
     security,
     audit: security.audit,
     shutdown,
-    families,
+    families: [...memory.families],
     otherWorkers,
     routes: []
   }

@@ -1,16 +1,16 @@
 // `fastify-seata node`: a node of a cluster, with its HTTP server.
 
-import type { AddressInfo } from 'node:net'
 import { hostname } from 'node:os'
 import type { FastifyInstance } from 'fastify'
 import { formatAddress, parseAddress, reachable } from '../../tc-core/base/address.ts'
 import { nameWithPort } from '../../tc-core/cluster/metadata/default-name.ts'
 import { HistorySettings } from '../../tc-core/history/settings.ts'
 import { clusterFamilies } from '../../tc-core/node/cluster-metrics.ts'
-import { ClusterNode, type ClusterNodeHealth } from '../../tc-core/node/cluster-node.ts'
+import { ClusterNode } from '../../tc-core/node/cluster-node.ts'
 import { DeferredStorage } from '../../tc-core/node/deferred-storage.ts'
 import { fragmentSettingsOf } from '../../tc-core/node/settings.ts'
 import { warmUp } from '../../tc-core/node/warm-up.ts'
+import { troublesOf } from '../../tc-core/replica/common/fragment-health.ts'
 import { NodeMetrics } from '../../tc-core/replica/common/metrics.ts'
 import { measureBusy } from '../../tc-core/telemetry/busy.ts'
 import { memory } from '../../tc-core/telemetry/memory.ts'
@@ -99,7 +99,10 @@ export async function startNode(
     ...(runtime && { runtime }),
     ...(config.advertise !== '' && { advertise: config.advertise })
   })
-  worker.setNodeHealth(() => troubles(node.health))
+  worker.setNodeHealth(() => {
+    const { trouble, fragments } = node.health
+    return [trouble ?? [], troublesOf(fragments)].flat()
+  })
   const health = {
     troubles: () => worker.troubles,
     detail: () => ({ version: VERSION, ...node.health, ...(etcd && { etcd: etcd.health }), ...security.health() })
@@ -129,20 +132,12 @@ export async function startNode(
   // Open both ports first: if another node has them, nothing of it has been touched.
   const links = await node.listen()
   await listen(app, config.host, config.httpPort, worker.localCluster?.privateTls ?? tls, false)
-  worker.addUrl(`http://${addressOf(app)}`)
+  const http = addressOf(app)
+  worker.addUrl(`http://${http}`)
   await listening?.(formatAddress(links), tls)
   await storage.open(app.log, await etcd?.start())
   memory.watch(app.log)
-  const http = addressOf(app)
-  const { port: httpPort } = app.server.address() as AddressInfo
-  await node.start(formatAddress({ address: reachable(config.host), port: httpPort }))
+  await node.start(formatAddress({ ...parseAddress(http)!, host: reachable(config.host) }))
   void etcd?.follow(() => node.health.members)
   return { node, app, link: formatAddress(links), http, store: storage.url }
-}
-
-function troubles(health: ClusterNodeHealth): string[] {
-  const fragments = health.fragments.flatMap((f) =>
-    f.trouble === null ? [] : [`fragment ${f.fragment}: ${f.trouble}`]
-  )
-  return health.trouble === null ? fragments : [health.trouble, ...fragments]
 }

@@ -1,8 +1,10 @@
 // The node of this process, as the gateway sees it. Until the store is open it has no fragments, and requests are parked.
+
 import { withoutLogin } from '../base/secrets.ts'
 import type { Client, Downstream, LinkRequest, Upstream } from '../link/contract.ts'
 import type { GroupRecord } from '../link/group-state.ts'
 import type { LockHomes } from '../link/lock-homes.ts'
+import { troublesOf } from '../replica/common/fragment-health.ts'
 import { type NodeHealth, SingleNode, type SingleNodeOptions } from './single-node.ts'
 
 const NONE: readonly number[] = []
@@ -72,10 +74,7 @@ export class DeferredNode implements Upstream {
 
   /** What is wrong, in words. */
   get troubles(): string[] {
-    if (!this.#node) return [this.#trouble]
-    return this.#node.health.fragments.flatMap(({ fragment, trouble }) =>
-      trouble === null ? [] : [`fragment ${fragment}: ${trouble}`]
-    )
+    return this.#node ? troublesOf(this.#node.health.fragments) : [this.#trouble]
   }
 
   /** The URL of the store, without secrets. */

@@ -1,6 +1,6 @@
 // Registers the gateway in service registries, as a Seata server registers itself, so that clients find it without a change.
 
-import { parseAddress } from '../../../tc-core/base/address.ts'
+import { LOOPBACK_HOST, parseAddress } from '../../../tc-core/base/address.ts'
 import type { Logger } from '../../../tc-core/base/logger.ts'
 import { systemRuntime } from '../../../tc-core/base/runtime.ts'
 import { withDeadline } from '../../../tc-core/base/timing.ts'
@@ -9,8 +9,6 @@ import { parseRegistryUrl } from './url.ts'
 
 /** How long a stop waits for the registries (ms). An entry that was not removed by then expires. */
 const WITHDRAW_MS = 2_000
-
-const LOOPBACK = /^(127\.|::1$|localhost$)/i
 
 export class Registries {
   readonly #registrations: readonly Registration[]
@@ -33,7 +31,7 @@ export class Registries {
     if (this.#isAnnounced) return
     this.#isAnnounced = true
     const entry = { transaction: parseAddress(transaction)!, control: parseAddress(control)! }
-    if (this.#registrations.length > 0 && LOOPBACK.test(entry.transaction.host)) {
+    if (this.#registrations.length > 0 && LOOPBACK_HOST.test(entry.transaction.host)) {
       this.#logger.warn(
         { address: transaction },
         'registers an address that only this machine can reach; see --advertise'

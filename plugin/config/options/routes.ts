@@ -18,6 +18,7 @@ export const ROUTES_OPTION = {
 } as const satisfies Option
 
 export function routeGroupsOf(routes: string): ReadonlySet<RouteGroup> {
-  const named = routes.replace('console', 'console,api').split(',')
+  const named = routes.split(',')
+  if (named.includes('console')) named.push('api')
   return new Set(ROUTE_GROUPS.filter((group) => routes === 'all' || named.includes(group)))
 }

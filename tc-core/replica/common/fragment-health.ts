@@ -24,3 +24,8 @@ export const REPLICA = object(
 )
 export type FragmentHealth = TypeOf<typeof REPLICA>
 export type Role = FragmentHealth['role']
+
+/** What is wrong with the fragments, in words. */
+export function troublesOf(fragments: readonly FragmentHealth[]): string[] {
+  return fragments.flatMap(({ fragment, trouble }) => (trouble === null ? [] : `fragment ${fragment}: ${trouble}`))
+}

@@ -26,7 +26,7 @@ test('a list: once, and not if the other process is too old to have it', async (
     const { url, logger, reasons } = await refusing(t, status)
     const log = refusalLog(logger)
     for (let i = 0; i < 2; i++)
-      t.deepEqual((await askGateways([{ name: 'g2', url }], CLIENTS_PATH, log)).unavailable, ['g2'])
+      t.deepEqual((await askGateways([{ name: 'g2', url, key: '' }], CLIENTS_PATH, log)).unavailable, ['g2'])
     t.deepEqual(reasons(), status === 404 ? [] : [`${url}${CLIENTS_PATH}?local=true 401 another key`])
   }
 })
