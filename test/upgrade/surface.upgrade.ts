@@ -14,22 +14,25 @@ const OBSOLETE = OPTIONS.filter(({ isObsolete }) => isObsolete).flatMap((option)
   variableOf(option)
 ])
 
-/** Only time or chance produces these: samples after 10 s, events of the automation, garbage collections, and the kinds of open handles. */
-const BY_CHANCE =
-  /(\/api\/v1\/rates|\/cluster\/events) → \.items\[\]\.|→ nodejs_(gc_duration_seconds_|active_\w+ type )/
+/** Only chance produces these: garbage collections, and the kinds of open handles. */
+const BY_CHANCE = /^nodejs_(gc_duration_seconds_|active_\w+ type )/
+/** These lists may still be empty: samples come after 10 s, and events when the automation acts. */
+const FILLED_LATER = /(\/api\/v1\/rates|\/cluster\/events)$/
+const isItemField = (word: string) => word.startsWith('.items[].')
+
+function isExcused(of: string, word: string, now: Surface): boolean {
+  if (of.endsWith('--help')) return OBSOLETE.includes(word)
+  if (FILLED_LATER.test(of)) return isItemField(word) && ![...(now.get(of) ?? [])].some(isItemField)
+  return BY_CHANCE.test(word)
+}
 
 /** Asserts that everything in `before` is also in `now`, which may have more. */
 function expectAll(t: ExecutionContext, before: Surface, now: Surface): void {
   t.true(before.size > 0)
   const missing = [...before].flatMap(([of, words]) =>
-    [...words]
-      .filter((word) => !now.get(of)?.has(word) && !(of.endsWith('--help') && OBSOLETE.includes(word)))
-      .map((word) => `${of} → ${word}`)
+    [...words].filter((word) => !now.get(of)?.has(word) && !isExcused(of, word, now)).map((word) => `${of} → ${word}`)
   )
-  t.deepEqual(
-    missing.filter((one) => !BY_CHANCE.test(one)),
-    []
-  )
+  t.deepEqual(missing, [])
 }
 
 for (const commit of TESTED) {
