@@ -26,7 +26,7 @@ export async function repairDirtyRow({ port, user }: Database, at: string, later
   }
   const [failed] = JSON.parse(await tx('list', '--stage', 'failed', '--json')).items
   const transaction = JSON.parse(await tx('show', failed.xid, '--json')) as TransactionDetail
-  const { commandsFor, dirtyBranches } = await load('repair.js')
+  const { commandsFor, dirtyBranches } = await load('model/repair.js')
   const [branch] = dirtyBranches(transaction)
   const { images, current, forget } = commandsFor(transaction.xid, branch)
   const schema = new URL(branch.resource.replace('jdbc:', '')).pathname.slice(1)
