@@ -10,15 +10,16 @@ import { FragmentHistory } from '../history/fragment-history.ts'
 import type { LinkRequest } from '../link/contract.ts'
 import { isNearlyFull } from '../link/room.ts'
 import { reportLoss } from '../replication/anchor.ts'
-import { claim } from '../replication/claim.ts'
+import { checkClaim, claim } from '../replication/claim.ts'
 import { catchUp } from '../replication/follow.ts'
+import { furthest, type LogEnd, lacks, NO_RECORDS } from '../replication/log-end.ts'
 import { indexOf } from '../replication/record.ts'
 import { Abandoned } from '../replication/slot.ts'
+import { endOf, isForked } from '../replication/terms.ts'
 import type { StorageError } from '../storage/common/port.ts'
 import { memory } from '../telemetry/memory.ts'
 import type { FragmentHealth, Role } from './common/fragment-health.ts'
 import type { ReplicaOptions, TransferTarget } from './common/replica-options.ts'
-import { furthest, isForked, type LogEnd, lacks, NO_RECORDS } from './follower/log-end.ts'
 import { LogView, type ViewEvents } from './follower/log-view.ts'
 import { RecordBuffer } from './follower/record-buffer.ts'
 import { Admission } from './leader/admission.ts'
@@ -77,8 +78,10 @@ export class Replica {
 
   /** The last record that this replica has known, also before it began to read the log again or to load a snapshot. */
   get reached(): LogEnd {
-    const { dropped, index, term } = this.#phase.view.position
-    return furthest(furthest(this.#reached, dropped), { index, term })
+    const { position } = this.#phase.view
+    const before = furthest(this.#reached, position.dropped)
+    // Other nodes learn of a fork from the end of the lost history.
+    return isForked(position, before) ? before : furthest(before, endOf(position))
   }
 
   /** This replica has read the log again, and has not found all records that it had before. */
@@ -251,14 +254,13 @@ export class Replica {
       const isCurrent = this.term === term && !lacks(this, this.reached)
       const won = inTime && isCurrent && this.#phase === phase && (await claim(view.log))
       if (this.#phase !== phase) return false
-      const claimed = view.position.termStart
-      if (won && phase.buffer.take().some((bytes) => indexOf(bytes) === claimed))
-        throw reportLoss(
-          view.log,
-          `record ${claimed} of fragment ${this.#options.fragment} was confirmed, and is free again`
-        )
-      if (won) this.#lead(view)
-      else this.#enter({ name: 'follower', view, reading: null })
+      if (won) {
+        checkClaim(view.log, phase.buffer.take())
+        this.#lead(view)
+      } else {
+        this.#enter({ name: 'follower', view, reading: null })
+        for (const bytes of phase.buffer.take()) this.appended(bytes)
+      }
       return won
     } catch (error) {
       this.#fail(view, error)

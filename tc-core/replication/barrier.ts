@@ -18,6 +18,7 @@ import {
   newestManifest,
   readHint
 } from './snapshots.ts'
+import { saveTerms } from './terms.ts'
 
 /** Records that are deleted at once, and the pause after them (ms). Appends wait meanwhile, and more records would delay them noticeably. */
 const TRIM_BATCH = 32
@@ -51,6 +52,7 @@ export async function saveSnapshot(
     const table = await writer.write(() => ranges.next().value ?? null)
     content = { ...content, delta: { base: source.delta.base, table } }
   }
+  await saveTerms(log)
   if (!keeps(log, 'manifest-first')) await deleteRecords(log, index)
   const { position, keys } = log
   while (position.snapshot < index || !keeps(log, 'chain-rises')) {

@@ -1,10 +1,10 @@
 // Taking the lead: claim the next index, check the claim, and seal the previous leader's window. Also transfers the lead.
-import { StorageError } from '../storage/common/port.ts'
-import { anchorOf, reportLoss, writeAnchored } from './anchor.ts'
+import { isExpected, StorageError } from '../storage/common/port.ts'
+import { anchorOf, recordAnchor, reportLoss, writeAnchored } from './anchor.ts'
 import type { LogContext } from './context.ts'
 import { applyRecord, noteManifest } from './follow.ts'
 import { confirmTail } from './late-writes.ts'
-import { decodeRecord, encodeRecord, type Record, RecordKind } from './record.ts'
+import { decodeRecord, encodeRecord, indexOf, type Record, RecordKind } from './record.ts'
 import { keeps } from './rules.ts'
 import { retry } from './slot.ts'
 import { type Manifest, manifestAt, newestManifest } from './snapshots.ts'
@@ -26,6 +26,14 @@ export async function claim(log: LogContext): Promise<boolean> {
   applyRecord(log, record)
   log.confirmed?.(bytes)
   return keeps(log, 'seal') ? seal(log) : true
+}
+
+/** Throws if another record for the index of a successful claim has arrived over a link. A transfer to this process equals its claim. */
+export function checkClaim(log: LogContext, received: readonly Buffer[]): void {
+  const own = log.position.terms.at(-1)!
+  const anchor = recordAnchor(log.keys, own)
+  if (received.some((bytes) => indexOf(bytes) === own.index && !isExpected(anchor, bytes)))
+    throw reportLoss(log, `${anchor.key} was confirmed, and is free again`)
 }
 
 /**

@@ -2,6 +2,7 @@
 
 import type { Storage, StorageError } from '../storage/common/port.ts'
 import type { Keys } from './keys.ts'
+import { type LogEnd, NO_RECORDS } from './log-end.ts'
 import type { Header, Record } from './record.ts'
 import type { Rule } from './rules.ts'
 import type { SlotOptions } from './slot.ts'
@@ -32,10 +33,10 @@ export interface Position {
   last: Header | null
   /** Highest known term. */
   term: number
-  /** The index of the first record with that term; 0 if a snapshot covers it. */
-  termStart: number
+  /** The first records of the newest terms, as far as they are known: see terms.ts. */
+  terms: readonly Header[]
   /** The position before the last snapshot was loaded. If loading fails, only this tells which records the store had. */
-  dropped: { readonly index: number; readonly term: number }
+  dropped: LogEnd
   /** Number of the newest known manifest in the chain. */
   manifest: number
   /** Index of the newest known snapshot. */
@@ -103,7 +104,7 @@ export function startPosition(): Position {
     index: 0,
     last: null,
     term: 0,
-    termStart: 0,
+    terms: [],
     manifest: 0,
     snapshot: 0,
     records: 0,
@@ -118,7 +119,7 @@ export function startPosition(): Position {
     barriers: [],
     deleted: new Map(),
     swept: null,
-    dropped: { index: 0, term: 0 },
+    dropped: NO_RECORDS,
     mayHaveRetried: false
   }
 }

@@ -1,13 +1,15 @@
 // Reads the log forward: the newest snapshot first, then all records up to the end.
+
 import { SeataError } from '../base/errors.ts'
 import { isExpected } from '../storage/common/port.ts'
-import { anchorOf, explainMissing } from './anchor.ts'
+import { anchorOf, explainMissing, reportLoss } from './anchor.ts'
 import { type LogContext, MAX_BATCH, type Position } from './context.ts'
 import { loadSnapshot } from './load-snapshot.ts'
 import { decodeRecord, type Record, RecordKind } from './record.ts'
 import { keeps } from './rules.ts'
 import { retry } from './slot.ts'
 import { chunksOf, type Manifest, manifestAt, newestManifest, readHint } from './snapshots.ts'
+import { beginTerm, endOf, isForked, loadTerms } from './terms.ts'
 
 /** Reads from the current position to the end of the log. Throws SEATA_RECORD_CORRUPT and SEATA_SNAPSHOT_CORRUPT. */
 export async function catchUp(log: LogContext): Promise<void> {
@@ -82,10 +84,7 @@ export function passRecord(log: LogContext, record: Record): boolean {
   advance(position, record)
   if (record.kind === RecordKind.Lead) position.leads.push(record.index)
   if (record.term < position.term && keeps(log, 'stale-skipped')) return false
-  if (record.term > position.term) {
-    position.term = record.term
-    position.termStart = record.index
-  }
+  if (record.term > position.term) beginTerm(position, record)
   return record.kind !== RecordKind.Seal
 }
 
@@ -111,7 +110,7 @@ export function noteManifest(log: LogContext, manifest: Manifest): void {
 
 async function loadNewestSnapshot(log: LogContext, newest: Manifest): Promise<boolean> {
   let manifest = newest
-  log.position.dropped = { index: log.position.index, term: log.position.term }
+  log.position.dropped = endOf(log.position)
   // The first chunk replaces the previous state, and other nodes read from the position how much this replica has.
   log.position.index = 0
   while (!(await loadSnapshot(log, manifest))) {
@@ -122,16 +121,10 @@ async function loadNewestSnapshot(log: LogContext, newest: Manifest): Promise<bo
     manifest = newer
   }
   const { index, term } = manifest
-  Object.assign(log.position, {
-    index,
-    last: null,
-    term,
-    termStart: 0,
-    records: 0,
-    bytes: 0,
-    from: index,
-    barriers: [index]
-  })
+  const terms = await loadTerms(log, index)
+  if (isForked({ terms }, log.position.dropped))
+    throw reportLoss(log, `${log.keys.manifest(manifest.k)} lacks record ${log.position.dropped.index} of this node`)
+  Object.assign(log.position, { index, last: null, term, terms, records: 0, bytes: 0, from: index, barriers: [index] })
   noteManifest(log, manifest)
   return true
 }

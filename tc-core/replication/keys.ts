@@ -4,6 +4,7 @@
 //   {cluster:fragment}:c:<g>:<chunk>   a chunk of the snapshot of the state after record g
 //   {cluster:fragment}:hint            where the search for the newest snapshot begins; may be outdated
 //   {cluster:fragment}:swept           the snapshot up to which no older chunks are left, and the bases that are
+//   {cluster:fragment}:terms           the indexes of the newest lead records; may be outdated
 //   {cluster:fragment}:alive           a liveness probe for the leader, or its answer
 //   {cluster:fragment}:h:<n>           a segment of the history of ended transactions
 // Numbers are padded, so that an ordered store keeps neighbours together.
@@ -21,6 +22,10 @@ export class Keys {
 
   get swept(): string {
     return `${this.#prefix}:swept`
+  }
+
+  get terms(): string {
+    return `${this.#prefix}:terms`
   }
 
   get alive(): string {

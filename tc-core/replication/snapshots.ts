@@ -110,15 +110,23 @@ export interface Swept {
 }
 
 export async function readSwept(options: SlotOptions, keys: Keys): Promise<Swept> {
-  const bytes = await retry(options, () => options.lane.get(keys.swept))
-  if (!bytes || bytes.length % 7 !== 0) return { index: 0, bases: [] }
-  const r = new Reader(bytes)
-  const [index = 0, ...bases] = Array.from({ length: bytes.length / 7 }, () => r.u53())
+  const [index = 0, ...bases] = await readIndexes(options, keys.swept)
   return { index, bases }
 }
 
-export async function writeSwept(options: SlotOptions, keys: Keys, { index, bases }: Swept): Promise<void> {
+export function writeSwept(options: SlotOptions, keys: Keys, { index, bases }: Swept): Promise<void> {
+  return writeIndexes(options, keys.swept, [index, ...bases])
+}
+
+export async function readIndexes(options: SlotOptions, key: string): Promise<number[]> {
+  const bytes = await retry(options, () => options.lane.get(key))
+  if (!bytes || bytes.length % 7 !== 0) return []
+  const r = new Reader(bytes)
+  return Array.from({ length: bytes.length / 7 }, () => r.u53())
+}
+
+export async function writeIndexes(options: SlotOptions, key: string, indexes: readonly number[]): Promise<void> {
   const w = new Writer(16)
-  for (const one of [index, ...bases]) w.u53(one)
-  await retry(options, () => options.lane.set(keys.swept, w.written))
+  for (const index of indexes) w.u53(index)
+  await retry(options, () => options.lane.set(key, w.written))
 }

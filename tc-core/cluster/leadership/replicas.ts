@@ -5,8 +5,8 @@ import type { Clock } from '../../base/runtime.ts'
 import type { LinkRequest } from '../../link/contract.ts'
 import * as f from '../../link/link-frames.ts'
 import type { FragmentHealth } from '../../replica/common/fragment-health.ts'
-import { lacks } from '../../replica/follower/log-end.ts'
 import type { Replica } from '../../replica/replica.ts'
+import { lacks } from '../../replication/log-end.ts'
 import { memory } from '../../telemetry/memory.ts'
 import type { Peer } from '../peers/peers.ts'
 import type { Reachability } from '../peers/reachability.ts'
@@ -141,7 +141,8 @@ export class Replicas {
     const reached: f.FragmentEnd[] = []
     for (const [fragment, { replica }] of this.#replicas) {
       // Whatever the replica is doing: the store may have lost records, and a node that starts must hear of them.
-      reached.push({ fragment, ...replica.reached })
+      const { index, term } = replica.reached
+      reached.push({ fragment, index, term })
       // Nothing is transferred to a node that is stopping.
       if (this.#stopping || replica.role === 'starting' || replica.role === 'stopped') continue
       list.push({ fragment, mark: replica.index })

@@ -72,8 +72,9 @@ test('a replica that starts from the newest snapshot reads on after it, and has 
   const line = follows(cluster)[before]!.fields!
   t.is(line.snapshot, snapshotIndex)
   t.true(line.index >= snapshotIndex)
-  const [, first] = read
-  t.regex(first!, new RegExp(`:e:0*${snapshotIndex + 1}$`), `${read}`)
+  // Of the records that the snapshot covers, only the lead record is read.
+  const indexes = read.map((key) => Number(key.split(':').at(-1)))
+  t.deepEqual([...new Set(indexes)].slice(0, 2), [1, snapshotIndex + 1], `${read}`)
 
   // All records that were ever written, and nothing else.
   const log = new MemoryData()

@@ -237,7 +237,7 @@ async function claimInPlaceOfLostRecord(t: TestContext, isHeard: boolean) {
 test('a candidate does not lead if it has received another record for the index of its claim', async (t) => {
   const { leads, losses } = await claimInPlaceOfLostRecord(t, true)
   t.false(leads)
-  t.regex(String(losses), /^b: the store has lost data.* record \d+ of fragment 0 was confirmed, and is free again/)
+  t.regex(String(losses), /^b: the store has lost data.* \{test:0\}:e:\d+ was confirmed, and is free again/)
 })
 
 test('both nodes notice a claim in place of a lost record, although the log is long enough', async (t) => {
@@ -248,4 +248,25 @@ test('both nodes notice a claim in place of a lost record, although the log is l
   await a.follow()
   t.regex(losses[0]!, /^b: .*, and node a had record \d+ of term 1/)
   t.regex(losses[1]!, /^a: .*, and this node had record \d+ of term 1/)
+})
+
+test('a candidate that does not win keeps the records that it has received', async (t) => {
+  const { data, pushed, control, replica } = world(t)
+  const [a, b] = [replica('a'), replica('b')]
+  await a.start()
+  await b.follow()
+  control.before = async (node) => {
+    if (node !== 'b') return
+    control.before = () => {}
+    // A new term makes the candidate give up.
+    await a.transferLead(60_000, null)
+    await a.start()
+    const copy = new Map(data.values)
+    await write(a)
+    b.appended(pushed.at(-1)!)
+    data.values.clear()
+    for (const [key, value] of copy) data.values.set(key, value)
+  }
+  t.false(await b.lead())
+  t.is(b.index, a.index)
 })

@@ -1,19 +1,94 @@
 // A store that goes back in time during a change of leader: the log forks, and neither history is shorter than the other.
 import test from 'ava'
-import { isForked } from '../../../../tc-core/replica/follower/log-end.ts'
 import { Keys } from '../../../../tc-core/replication/keys.ts'
 import { encodeRecord, RecordKind } from '../../../../tc-core/replication/record.ts'
+import { isForked } from '../../../../tc-core/replication/terms.ts'
+import { controlled, gate } from '../../../support/storage.ts'
 import { VirtualCluster } from '../virtual-cluster.ts'
 
 const LOST = /the store has lost data that it had confirmed/
 const snapshots = { records: 1_000 }
 
-test('two logs have forked if they disagree on where a term begins', (t) => {
-  const forks = (index: number, term: number) => isForked({ term: 4, termStart: 10 }, { index, term })
-  t.deepEqual([forks(10, 3), forks(11, 2), forks(9, 4)], [true, true, true])
-  t.deepEqual([forks(9, 3), forks(10, 4), forks(20, 4), forks(20, 5)], [false, false, false, false])
+test('two logs have forked if they disagree on where a term begins, or on its leader', (t) => {
+  const terms = [10, 30].map((index, i) => ({ kind: RecordKind.Lead, index, term: 4 + i, writer: 7n }))
+  const forks = (index: number, term: number, writer?: bigint) => isForked({ terms }, { index, term, writer })
+  t.deepEqual([forks(10, 3), forks(11, 2), forks(9, 4), forks(30, 4), forks(20, 4, 8n)], Array(5).fill(true))
+  t.deepEqual([forks(9, 3), forks(10, 4), forks(29, 4, 7n), forks(30, 5), forks(40, 6, 8n)], Array(5).fill(false))
   t.false(forks(20, 0), 'nodes of version 0.2 announce no terms')
-  t.false(isForked({ term: 4, termStart: 0 }, { index: 3, term: 3 }), 'a snapshot covers the start of the term')
+  t.false(forks(0, 4), 'a snapshot is being loaded')
+})
+
+test('a claim that meets a transfer to the same node is no loss', async (t) => {
+  const cluster = new VirtualCluster({ fragments: 1 })
+  const [store, claims] = [gate(), gate()]
+  const isClaim = (call: string, key: string) => call === 'setIfAbsent' && key.startsWith('{test:0}:')
+  const first = await cluster.node(1, { snapshots, storage: controlled(cluster.data, { before: () => store.pass() }) })
+  const storage = controlled(cluster.data, { before: (call, key) => (isClaim(call, key) ? claims.pass() : undefined) })
+  const second = await cluster.node(2, { snapshots, storage })
+  const { client } = await cluster.gatewayTo([1, 2])
+  await cluster.advance(2_000)
+  store.close()
+  claims.close()
+  await cluster.until(() => claims.waiting > 0, 'the claim')
+  const stopped = first.stop(1_000)
+  store.open()
+  await cluster.advance(30)
+  claims.open()
+  await cluster.settle(stopped)
+  await cluster.advance(10_000)
+  t.notRegex(second.health.trouble ?? '', LOST)
+  t.like(await client.ask({ type: 1, timeout: 60_000, transactionName: 'tx' }), { resultCode: 1 })
+})
+
+for (const records of [1_000, 10])
+  for (const terms of [1, 2])
+    test(`a paused leader notices a fork ${terms} terms later, with a snapshot every ${records} records`, async (t) => {
+      const options = { snapshots: { records } }
+      const cluster = new VirtualCluster({ fragments: 1 })
+      const old = await cluster.node(1, options)
+      let next = await cluster.node(2, options)
+      const { client } = await cluster.gatewayTo([1, 2])
+      await cluster.advance(2_000)
+      next.kill()
+      await cluster.advance(500)
+      const restore = cluster.backUp()
+      const xid = await client.begin()
+      await cluster.advance(100)
+      old.machine.pause()
+      restore()
+      for (let n = 0; n < terms; n++) {
+        if (n > 0) next.kill()
+        next = await cluster.node(2, options)
+        await cluster.until(() => next.leads() === 1, 'the lead')
+        await cluster.advance(500)
+      }
+      for (let n = 0; n < 12; n++) await client.begin()
+      old.machine.resume()
+      await cluster.advance(5_000)
+      t.regex(old.health.trouble ?? '', LOST)
+      t.regex(next.health.trouble ?? '', LOST)
+      t.like(await client.commit(xid), { resultCode: 0 })
+    })
+
+test('a list of terms from a lost history is no evidence', async (t) => {
+  const cluster = new VirtualCluster({ fragments: 1 })
+  const options = { snapshots: { records: 10 } }
+  await cluster.node(1, options)
+  const behind = await cluster.node(2, options)
+  const { client } = await cluster.gatewayTo([1, 2])
+  await cluster.advance(2_000)
+  behind.kill()
+  for (let n = 0; n < 12; n++) await client.begin()
+  await cluster.advance(500)
+  const keys = new Keys('test', 0)
+  t.true(cluster.data.values.has(keys.terms))
+  // Indexes 2 and 3: the first is trimmed, and the second is damaged.
+  cluster.data.values.set(keys.terms, Buffer.from('0000000000000200000000000003', 'hex'))
+  cluster.data.values.set(keys.entry(3), Buffer.from('damaged'))
+  const restarted = await cluster.node(2, options)
+  await cluster.advance(3_000)
+  t.like(restarted.health, { trouble: null, fragments: [{ trouble: null }] })
+  t.true(restarted.health.fragments[0]!.snapshotIndex > 3)
 })
 
 test('a leader that hears of a later one steps down, although the store has lost the claim', async (t) => {

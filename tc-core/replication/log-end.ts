@@ -4,6 +4,8 @@ export interface LogEnd {
   readonly index: number
   /** The highest term up to that record; 0 if it is not known. */
   readonly term: number
+  /** The process that led in that term, if known. */
+  readonly writer?: bigint | undefined
 }
 
 export const NO_RECORDS: LogEnd = { index: 0, term: 0 }
@@ -17,13 +19,4 @@ export function furthest(known: LogEnd, next: LogEnd): LogEnd {
 export function lacks(own: LogEnd, other: LogEnd): boolean {
   if (other.index === own.index) return other.index > 0 && other.term > 0 && other.term !== own.term
   return other.index > own.index || other.term > own.term
-}
-
-/**
- * Whether `other` belongs to another history than `own`: the two disagree on where the newest term of `own` begins. That happens only if the store has
- * lost records, and others were written in their place. Unlike a missing record, this proves a loss even where reads may be stale.
- */
-export function isForked(own: { readonly term: number; readonly termStart: number }, other: LogEnd): boolean {
-  if (own.termStart === 0 || other.term === 0) return false
-  return other.index < own.termStart ? other.term === own.term : other.term < own.term
 }
