@@ -1,5 +1,4 @@
 // Reads the log forward: the newest snapshot first, then all records up to the end.
-
 import { SeataError } from '../base/errors.ts'
 import { isExpected } from '../storage/common/port.ts'
 import { anchorOf, explainMissing, reportLoss } from './anchor.ts'

@@ -70,6 +70,31 @@ for (const records of [1_000, 10])
       t.like(await client.commit(xid), { resultCode: 0 })
     })
 
+test('a follower that is left alone notices that a snapshot is of another history', async (t) => {
+  const options = { snapshots: { records: 10 } }
+  const cluster = new VirtualCluster({ fragments: 1 })
+  const first = await cluster.node(1, options)
+  const follower = await cluster.node(2, options)
+  const { client } = await cluster.gatewayTo([1, 2])
+  await cluster.advance(2_000)
+  const restore = cluster.backUp()
+  const xid = await client.begin()
+  await cluster.advance(100)
+  follower.machine.pause()
+  first.kill()
+  restore()
+  const restarted = await cluster.node(1, options)
+  await cluster.until(() => restarted.leads() === 1, 'the lead')
+  await cluster.advance(500)
+  for (let n = 0; n < 12; n++) await client.begin()
+  await cluster.advance(500)
+  restarted.kill()
+  follower.machine.resume()
+  await cluster.advance(5_000)
+  t.regex(follower.health.trouble ?? '', LOST)
+  t.like(await client.commit(xid), { resultCode: 0 })
+})
+
 test('a list of terms from a lost history is no evidence', async (t) => {
   const cluster = new VirtualCluster({ fragments: 1 })
   const options = { snapshots: { records: 10 } }
