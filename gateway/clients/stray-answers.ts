@@ -1,8 +1,9 @@
 // Forwards answers of RMs to calls that another process made: one that was killed since, or another gateway behind the same address. They go to the
 // leader of their transaction.
+
 import { Writer } from '../../tc-core/base/bytes.ts'
+import { OWN_DIALECT } from '../../tc-core/base/fields.ts'
 import type { Upstream } from '../../tc-core/link/contract.ts'
-import { LINK_DIALECT } from '../../tc-core/link/link-frames.ts'
 import { BranchStatus, BranchType, Codec } from '../../tc-core/wire/messages/codes.ts'
 import { BranchReport, writeBody } from '../../tc-core/wire/messages/index.ts'
 import type { ClientSession } from './client-session.ts'
@@ -16,7 +17,7 @@ interface StrayTarget extends PendingOwner {
   dispatch(pending: Pending): void
 }
 
-const HEADER = { version: LINK_DIALECT.version, codec: Codec.Seata, compressor: 0, id: 0 }
+const HEADER = { version: OWN_DIALECT.version, codec: Codec.Seata, compressor: 0, id: 0 }
 
 /** Sends the answer like a request of this connection, except that nobody waits for the result. */
 export function forwardStrayAnswer(
@@ -35,7 +36,7 @@ export function forwardStrayAnswer(
   if (upstream.fragmentOf?.(xid, session.client) !== undefined) return
   const writer = new Writer(128)
   const report = { type: BranchReport.code, xid, branchId, branchStatus, branchType: BranchType.AT }
-  writeBody(writer, report, LINK_DIALECT)
+  writeBody(writer, report, OWN_DIALECT)
   session.strayAnswers++
   session.addRequests(1)
   const envelope = { answer: () => void session.strayAnswers-- }
@@ -48,5 +49,5 @@ export function forwardStrayAnswer(
     beginElsewhere: () => false,
     answered: () => {}
   }
-  target.dispatch(new Pending(session, LINK_DIALECT, HEADER, BranchReport.code, body, { envelope, part: 0 }, owner))
+  target.dispatch(new Pending(session, OWN_DIALECT, HEADER, BranchReport.code, body, { envelope, part: 0 }, owner))
 }

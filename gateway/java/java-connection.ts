@@ -1,9 +1,11 @@
 // One connection to a Java server. It registers an application with its resources, and carries the requests of all clients of that application.
+
 import type { Address } from '../../tc-core/base/address.ts'
 import { Reader, Writer } from '../../tc-core/base/bytes.ts'
 import type { Dialect } from '../../tc-core/base/fields.ts'
 import { type ByteStream, every, type Runtime } from '../../tc-core/base/runtime.ts'
 import type { AnyMessage, MessageOf } from '../../tc-core/base/schema.ts'
+import type { Client } from '../../tc-core/link/contract.ts'
 import { decompress } from '../../tc-core/wire/compression/compress.ts'
 import { type Frame, FrameReader, MAX_FRAME_BYTES, writeFrame } from '../../tc-core/wire/frame.ts'
 import { Codec, MessageType, serializerName } from '../../tc-core/wire/messages/codes.ts'
@@ -37,10 +39,7 @@ const OUT_BYTES = 4096
 const NO_BODY = Buffer.alloc(0)
 
 /** Who a connection is registered as. The server writes both names into every transaction that begins over the connection. */
-export interface Identity {
-  readonly applicationId: string
-  readonly transactionServiceGroup: string
-}
+export type Identity = Pick<Client, 'applicationId' | 'transactionServiceGroup'>
 
 /** A phase-two call of the server. */
 export type JavaCall = MessageOf<typeof BranchCommit | typeof BranchRollback>

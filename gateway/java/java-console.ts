@@ -2,9 +2,9 @@
 // or without it.
 import { expectedWait } from '../../tc-core/link/group-state.ts'
 import { stageOf } from '../../tc-core/link/operator.ts'
+import { findTransaction, NO_XID } from '../../tc-core/link/own-requests.ts'
 import { GlobalStatus, statusName } from '../../tc-core/wire/messages/codes.ts'
 import { V2_4_0 } from '../../tc-core/wire/messages/version.ts'
-import { findTransaction, NO_XID } from '../routing/own-requests.ts'
 import { ConsoleClient, ConsoleFailure, type JavaSession, type Page } from './console-client.ts'
 import type { JavaUpstream } from './java-upstream.ts'
 import { keepsInMemory } from './java-url.ts'

@@ -1,7 +1,7 @@
 // Asks an upstream whether transactions of some groups still hold rows there, or may lock some.
-import type { LinkRequest, Upstream } from '../../tc-core/link/contract.ts'
+import type { Upstream } from '../../tc-core/link/contract.ts'
 import type { GroupRecord, OpenInFragment } from '../../tc-core/link/group-state.ts'
-import { statusQuery } from '../routing/own-requests.ts'
+import { findTransaction } from '../../tc-core/link/own-requests.ts'
 import { allFragments } from '../routing/route.ts'
 
 export interface OpenTransactions {
@@ -51,10 +51,7 @@ export function sum(list: readonly OpenTransactions[]): OpenTransactions {
 }
 
 /** Resolves when the leader of the fragment has answered, which it does when everything before is in its log. */
-function confirmed(nodes: Upstream, fragment: number): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const refuse: LinkRequest['refuse'] = (reason) =>
-      reject(new Error(`fragment ${fragment} does not answer: ${reason}`))
-    nodes.request(statusQuery('', { fragment, answer: () => resolve(), refuse }))
-  })
+async function confirmed(nodes: Upstream, fragment: number): Promise<void> {
+  if ((await findTransaction(nodes, fragment, '')) === 'no answer')
+    throw new Error(`fragment ${fragment} does not answer`)
 }

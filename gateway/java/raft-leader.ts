@@ -2,7 +2,7 @@
 // transaction. This needs neither HTTP nor a login.
 
 import { every, type Runtime } from '../../tc-core/base/runtime.ts'
-import { NO_XID, statusQuery } from '../routing/own-requests.ts'
+import { NO_XID, statusQuery } from '../../tc-core/link/own-requests.ts'
 import type { JavaServer } from './java-server.ts'
 
 const TICK_MS = 100

@@ -4,11 +4,11 @@
 import { Reader } from '../../tc-core/base/bytes.ts'
 import type { MessageOf } from '../../tc-core/base/schema.ts'
 import type { LinkRequest } from '../../tc-core/link/contract.ts'
+import { statusQuery } from '../../tc-core/link/own-requests.ts'
 import { BranchType, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { type BranchRegister, readBody } from '../../tc-core/wire/messages/index.ts'
 import { readResult, succeeded } from '../java/java-answer.ts'
 import type { JavaUpstream } from '../java/java-upstream.ts'
-import { statusQuery } from '../routing/own-requests.ts'
 import type { GroupAssignments } from './group-assignments.ts'
 import { WrappedRequest } from './wrapped-request.ts'
 

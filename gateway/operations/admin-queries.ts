@@ -1,15 +1,13 @@
 // Sends the queries and actions of operators to the leaders of fragments.
 
-import { Reader } from '../../tc-core/base/bytes.ts'
 import { errorText } from '../../tc-core/base/errors.ts'
 import type { Clock, Runtime } from '../../tc-core/base/runtime.ts'
 import type { MessageOf } from '../../tc-core/base/schema.ts'
 import { withDeadline } from '../../tc-core/base/timing.ts'
 import type { Refusal, Upstream } from '../../tc-core/link/contract.ts'
-import { LINK_DIALECT } from '../../tc-core/link/link-frames.ts'
 import type { FragmentAnswers, FragmentRequest } from '../../tc-core/link/operator.ts'
-import { type GlobalStatusResult, Operate, OperateResult, readBody } from '../../tc-core/wire/messages/index.ts'
-import { ownRequest } from '../routing/own-requests.ts'
+import { ask } from '../../tc-core/link/own-requests.ts'
+import { type GlobalStatusResult, Operate, OperateResult } from '../../tc-core/wire/messages/index.ts'
 import { allFragments } from '../routing/route.ts'
 import { NotAnswered } from './not-answered.ts'
 
@@ -115,19 +113,16 @@ export class AdminQueries {
     { ms, key = this.newKey(), isRetry = false }: { ms: number; key?: bigint; isRetry?: boolean }
   ): Promise<Result> {
     const { runtime, upstream } = this.#options
-    const { promise, resolve } = Promise.withResolvers<Buffer | Refusal>()
     const message = { type: Operate.code, json: JSON.stringify(request) }
-    const answer = (body: Buffer) => resolve(Buffer.from(body))
-    upstream.request(ownRequest(message, { fragment, idempotencyKey: key, isRetry, answer, refuse: resolve }))
-    const result = await withDeadline(runtime, ms, promise, () => 'late' as const)
+    const answer = ask<Answer>(upstream, message, { fragment, idempotencyKey: key, isRetry })
+    const result = await withDeadline(runtime, ms, answer, () => 'late' as const)
     return typeof result === 'string' ? result : answerIn(result, fragment)
   }
 }
 
-function answerIn(body: Buffer, fragment: number): object {
-  const message = readBody(new Reader(body), LINK_DIALECT) as MessageOf<
-    typeof OperateResult | typeof GlobalStatusResult
-  >
+type Answer = MessageOf<typeof OperateResult | typeof GlobalStatusResult>
+
+function answerIn(message: Answer, fragment: number): object {
   if (message.type === OperateResult.code) {
     const answer = JSON.parse(message.json) as { error?: string }
     if (answer.error === undefined) return answer

@@ -10,10 +10,10 @@ import type {
   TransactionFilter
 } from '../../tc-core/link/operator.ts'
 import { MAX_ITEMS } from '../../tc-core/link/operator-lists.ts'
+import { findTransaction } from '../../tc-core/link/own-requests.ts'
 import { shownResource } from '../../tc-core/link/shown-resource.ts'
 import { fragmentOf } from '../../tc-core/wire/xid.ts'
 import type { RefusalLog } from '../http/refusal-log.ts'
-import { findTransaction } from '../routing/own-requests.ts'
 import { AdminQueries, type AdminQueriesOptions, QUERY_TIMEOUT_MS } from './admin-queries.ts'
 import { askGateways, CLIENTS_PATH, type OtherGateway } from './clients.ts'
 import { overviewOf, page } from './merge.ts'

@@ -4,7 +4,7 @@ import type { Clock } from '../../tc-core/base/runtime.ts'
 import { withDeadline } from '../../tc-core/base/timing.ts'
 import { type BranchDetail, stageOf, type TransactionDetail } from '../../tc-core/link/operator.ts'
 import { shownResource } from '../../tc-core/link/shown-resource.ts'
-import { BranchStatus, statusName } from '../../tc-core/wire/messages/codes.ts'
+import { BranchStatus, branchStatusName, statusName } from '../../tc-core/wire/messages/codes.ts'
 import type { JavaBranch, JavaSession } from '../java/console-client.ts'
 import type { JavaSessions } from '../java/java-console.ts'
 
@@ -119,13 +119,11 @@ function detailOf(session: JavaSession, server: string): TransactionDetail {
   }
 }
 
-const BRANCH_STATUS = new Map<number, string>(Object.entries(BranchStatus).map(([name, status]) => [status, name]))
-
 function branchOf({ branchId, branchType, status, resourceId, clientId, applicationData }: JavaBranch): BranchDetail {
   return {
     id: String(branchId),
     mode: branchType,
-    status: BRANCH_STATUS.get(status) ?? String(status),
+    status: branchStatusName(status),
     resource: shownResource(resourceId ?? ''),
     client: clientId ?? '',
     rows: [],

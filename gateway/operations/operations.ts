@@ -1,16 +1,18 @@
 // What every gateway can tell operators about the whole cluster, and do for them. The HTTP API, the pages, the command line and the endpoints of Seata's
 // console all use it.
 import { list, object, oneOf, orNull, type TypeOf, text, time, whole } from '../../tc-core/base/json-schema.ts'
-import type {
-  Action,
-  ActionPlan,
-  Actor,
-  Cursor,
-  LockFilter,
-  TransactionDetail,
-  TransactionFilter
+import {
+  type Action,
+  type ActionPlan,
+  type Actor,
+  type Cursor,
+  FRAGMENT_OVERVIEW,
+  LOCK,
+  type LockFilter,
+  SUMMARY,
+  type TransactionDetail,
+  type TransactionFilter
 } from '../../tc-core/link/operator.ts'
-import { FRAGMENT_OVERVIEW, LOCK, SUMMARY } from '../../tc-core/link/operator.ts'
 
 const incomplete = {
   unavailable: list(whole('Number of a fragment'), 'Fragments that did not answer. What they know is missing here')

@@ -1,8 +1,10 @@
 // One end of a link: frames over a byte stream, with heartbeats. Frames sent in one turn of the event loop leave in one write.
+
 import { Reader, Writer } from '../base/bytes.ts'
+import { OWN_DIALECT } from '../base/fields.ts'
 import { type ByteStream, type Clock, every } from '../base/runtime.ts'
 import { type MessageOf, readFields, writeFields } from '../base/schema.ts'
-import { Hello, LINK_DIALECT, type LinkFrame, linkFrames, MAX_LINK_FRAME_BYTES, Ping } from './link-frames.ts'
+import { Hello, type LinkFrame, linkFrames, MAX_LINK_FRAME_BYTES, Ping } from './link-frames.ts'
 import { OLDEST_PROTOCOL, Protocol } from './protocol.ts'
 
 export interface LinkHandler {
@@ -121,7 +123,7 @@ export class LinkConnection {
     const start = w.room(4)
     try {
       w.u8(frame.type)
-      writeFields(linkFrames.find(frame.type)!, w, frame, LINK_DIALECT)
+      writeFields(linkFrames.find(frame.type)!, w, frame, OWN_DIALECT)
     } catch (error) {
       // Half a frame would break all frames after it.
       w.pos = before
@@ -189,7 +191,7 @@ export class LinkConnection {
     // A bad frame closes this link; it must not end the process.
     let step = 'read'
     try {
-      const frame = readFields(frameSchema, r, LINK_DIALECT) as LinkFrame
+      const frame = readFields(frameSchema, r, OWN_DIALECT) as LinkFrame
       step = 'handled'
       if (frame.type === Hello.code) this.#helloReceived = true
       if (frame.type === Ping.code) this.supports = frame.newest

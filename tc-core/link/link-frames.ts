@@ -1,7 +1,7 @@
 // The frames of a link between gateways and nodes, over TCP. Each frame is a schema, as Seata's messages are.
 //   u32 length of what follows | u8 frame type | fields
 import type { Writer } from '../base/bytes.ts'
-import { bool8, type Dialect, type Field, i32, i64, str16, str32, text16, u8, u16, u53 } from '../base/fields.ts'
+import { bool8, type Field, i32, i64, str16, str32, text16, u8, u16, u53 } from '../base/fields.ts'
 import { MAX_I32 } from '../base/limits.ts'
 import { type MessageOf, Registry, schema } from '../base/schema.ts'
 import type { KindHome } from './kinds.ts'
@@ -286,6 +286,5 @@ function leadList(): Field<readonly FragmentMark[]> {
 }
 
 export const LinkRole = { Gateway: 0, Node: 1 } as const
-export const LINK_DIALECT: Dialect = { version: 1, shortMsg: false }
 /** Larger than any frame: a record is below 1 MiB, a client's frame below 8 MiB, and snapshots are not sent over links. */
 export const MAX_LINK_FRAME_BYTES = 9 * 1024 * 1024

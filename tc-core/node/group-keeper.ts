@@ -4,8 +4,13 @@ import { lazy } from '../base/lazy.ts'
 import type { Clock } from '../base/runtime.ts'
 import type { GroupLog } from '../cluster/metadata/group-log.ts'
 import { openTransactions } from '../core/inspect/open-transactions.ts'
-import type { GroupAnswer, GroupChange, GroupRecord, OpenInFragment } from '../link/group-state.ts'
-import { expectedWait } from '../link/group-state.ts'
+import {
+  expectedWait,
+  type GroupAnswer,
+  type GroupChange,
+  type GroupRecord,
+  type OpenInFragment
+} from '../link/group-state.ts'
 import type { Replica } from '../replica/replica.ts'
 import { Abandoned } from '../replication/slot.ts'
 import type { Storage, StorageError } from '../storage/common/port.ts'

@@ -2,11 +2,9 @@
 // yet, and clients of a fragment that was just transferred here would wait for that. So the first transactions run on a temporary coordinator in
 // memory.
 
-import { Reader, Writer } from '../base/bytes.ts'
-import { OWN_DIALECT } from '../base/fields.ts'
 import type { Logger } from '../base/logger.ts'
 import type { AnyMessage, MessageOf } from '../base/schema.ts'
-import type { Client, LinkRequest } from '../link/contract.ts'
+import { ask } from '../link/own-requests.ts'
 import { NodeMetrics } from '../replica/common/metrics.ts'
 import { openMemory } from '../storage/memory.ts'
 import { BranchStatus, BranchType } from '../wire/messages/codes.ts'
@@ -16,9 +14,7 @@ import {
   type GlobalBeginResult,
   GlobalCommit,
   GlobalRollback,
-  GlobalStatus,
-  readBody,
-  writeBody
+  GlobalStatus
 } from '../wire/messages/index.ts'
 import { EPOCH_MS, transactionId } from '../wire/xid.ts'
 import { SingleNode } from './single-node.ts'
@@ -29,12 +25,6 @@ const ROUNDS = 24
 const STOP_MS = 1_000
 
 const NAME = 'warm-up'
-const CLIENT: Client = {
-  applicationId: NAME,
-  transactionServiceGroup: NAME,
-  clientId: `${NAME}:127.0.0.1:1`,
-  version: 0
-}
 
 /** Resolves with the number of answered requests. */
 export async function warmUp(logger: Logger): Promise<number> {
@@ -58,52 +48,27 @@ export async function warmUp(logger: Logger): Promise<number> {
   }
   await node.start()
   let requests = 0
-  let answers = 0
-  const ask = async (message: AnyMessage & Record<string, unknown>): Promise<AnyMessage> => {
-    const answer = await send(node, message, ++requests)
-    answers++
+  const send = async (message: AnyMessage & Record<string, unknown>): Promise<AnyMessage> => {
+    const proposed = `127.0.0.1:8091:${transactionId(0, EPOCH_MS + ++requests, 0)}`
+    const answer = await ask(node, message, { fragment: 0, proposed, idempotencyKey: BigInt(requests) })
+    if (typeof answer === 'string') throw new Error(answer)
     return answer
   }
   for (let round = 0; round < ROUNDS; round++) {
-    await Promise.all(Array.from({ length: TOGETHER }, (_, i) => transaction(ask, round * TOGETHER + i)))
+    await Promise.all(Array.from({ length: TOGETHER }, (_, i) => transaction(send, round * TOGETHER + i)))
   }
   await node.stop(STOP_MS)
-  return answers
+  return requests
 }
 
 async function transaction(
-  ask: (message: AnyMessage & Record<string, unknown>) => Promise<AnyMessage>,
+  send: (message: AnyMessage & Record<string, unknown>) => Promise<AnyMessage>,
   n: number
 ): Promise<void> {
-  const begun = await ask({ type: GlobalBegin.code, timeout: 60_000, transactionName: NAME })
+  const begun = await send({ type: GlobalBegin.code, timeout: 60_000, transactionName: NAME })
   const { xid } = begun as MessageOf<typeof GlobalBeginResult>
   const [branchType, lockKey] = n % 2 === 0 ? [BranchType.AT, `${NAME}:${n}`] : [BranchType.TCC, '']
-  await ask({ type: BranchRegister.code, xid, branchType, resourceId: NAME, lockKey, applicationData: '{}' })
-  await ask({ type: (n % 8 === 0 ? GlobalRollback : GlobalCommit).code, xid, extraData: '' })
-  if (n % 8 === 0) await ask({ type: GlobalStatus.code, xid, extraData: '' })
-}
-
-/** Resolves with the answer that a gateway would get. */
-function send(node: SingleNode, message: AnyMessage, n: number): Promise<AnyMessage> {
-  const w = new Writer(256)
-  writeBody(w, message, OWN_DIALECT)
-  return new Promise((resolve, reject) => {
-    const request: LinkRequest = {
-      client: CLIENT,
-      fragment: 0,
-      dialect: OWN_DIALECT,
-      codec: 1,
-      bytes: w.bytes,
-      start: 0,
-      end: w.pos,
-      proposed: `127.0.0.1:8091:${transactionId(0, EPOCH_MS + n, 0)}`,
-      idempotencyKey: BigInt(n),
-      isRetry: false,
-      waited: 0,
-      keep: () => {},
-      answer: (body) => resolve(readBody(new Reader(body), OWN_DIALECT)),
-      refuse: (reason) => reject(new Error(reason))
-    }
-    node.request(request)
-  })
+  await send({ type: BranchRegister.code, xid, branchType, resourceId: NAME, lockKey, applicationData: '{}' })
+  await send({ type: (n % 8 === 0 ? GlobalRollback : GlobalCommit).code, xid, extraData: '' })
+  if (n % 8 === 0) await send({ type: GlobalStatus.code, xid, extraData: '' })
 }

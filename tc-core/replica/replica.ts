@@ -4,7 +4,6 @@ import { SeataError } from '../base/errors.ts'
 import { Fragment } from '../core/fragment.ts'
 import type { Input } from '../core/model/inputs.ts'
 import type { HomeMessage } from '../core/model/lock-messages.ts'
-import { stateHash } from '../core/snapshot/snapshot.ts'
 import type { State } from '../core/state/state.ts'
 import { FragmentHistory } from '../history/fragment-history.ts'
 import type { LinkRequest } from '../link/contract.ts'
@@ -109,9 +108,9 @@ export class Replica {
     return this.#history
   }
 
-  /** A digest of the state, equal on all replicas at the same index. It reads the whole state: only for tests. */
-  get hash(): string {
-    return stateHash(this.#phase.view.complete())
+  /** Only for tests: the state with all records applied, equal on all replicas at the same index. */
+  get state(): State {
+    return this.#phase.view.complete()
   }
 
   /** The only place that changes the phase. */

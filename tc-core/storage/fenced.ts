@@ -2,8 +2,7 @@
 // acknowledged, written or deleted, and whatever reports a failing store says why.
 
 import type { Logger } from '../base/logger.ts'
-import type { Lane, Storage, StorageError } from './common/port.ts'
-import { StorageWrapper } from './common/port.ts'
+import { type Lane, type Storage, type StorageError, StorageWrapper } from './common/port.ts'
 
 export class FencedStorage extends StorageWrapper {
   protected readonly inner: Storage

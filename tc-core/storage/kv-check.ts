@@ -7,8 +7,6 @@ import { type Lane, type Storage, StorageError } from './common/port.ts'
 import { CHECKS } from './conformance.ts'
 import { openStorage } from './open.ts'
 
-export type { Lane, Storage } from './common/port.ts'
-
 export interface CheckResult {
   readonly name: string
   readonly why: string

@@ -1,6 +1,8 @@
 // Checks the replicas of a cluster. Replicas at the same index must have the same state. At the end of a run each fragment must have one leader and no
 // transactions or locks, and the store must not contain more than snapshots leave there.
+
 import { MAX_LOGGED } from '../../tc-core/core/model/notes.ts'
+import { stateHash } from '../support/state.ts'
 import { Breach } from '../tc-core/core/judge.ts'
 import type { Cluster } from './cluster.ts'
 import type { Judges } from './judges.ts'
@@ -29,7 +31,7 @@ export class Replicas {
       for (const { name, process } of this.#cluster.nodes) {
         const host = process?.fragment(fragment)
         if (host?.role !== 'follower' || host.index === 0) continue
-        this.#same(`${fragment} at ${host.index}`, host.hash, name)
+        this.#same(`${fragment} at ${host.index}`, stateHash(host.state), name)
       }
     }
   }
@@ -69,7 +71,7 @@ export class Replicas {
       for (const { name, host } of hosts) {
         if (!host) continue
         // A follower counts only what it has applied, and this applies the records that wait.
-        if (host.role === 'follower') void host.hash
+        if (host.role === 'follower') void host.state
         const { transactions, locks, trouble } = host.health
         if (transactions + locks > 0)
           left.push(`${transactions} transactions and ${locks} rows of ${fragment} at ${name}`)
@@ -83,7 +85,7 @@ export class Replicas {
           const host = process!.fragment(fragment)!
           // An added fragment may be closed at this moment. Then the state of its leader is ahead of the log.
           if (host.role === 'leader' && fragment >= this.#cluster.options.fragments) continue
-          this.#same(`${fragment} at ${host.index}`, host.hash, name)
+          this.#same(`${fragment} at ${host.index}`, stateHash(host.state), name)
         }
       }
     }

@@ -1,6 +1,8 @@
 // What processes tell each other over links, as released versions write and read it: the bytes of every frame, and the JSON inside of two.
+
 import test from 'ava'
 import { Reader, Writer } from '../../tc-core/base/bytes.ts'
+import { OWN_DIALECT } from '../../tc-core/base/fields.ts'
 import { systemRuntime } from '../../tc-core/base/runtime.ts'
 import { readFields, writeFields } from '../../tc-core/base/schema.ts'
 import { DialledLink } from '../../tc-core/link/link-dial.ts'
@@ -103,13 +105,13 @@ test('every frame has the bytes that it had', (t) => {
   for (const [frame, hex] of FRAMES) {
     const schema = f.linkFrames.find(frame.type)!
     const w = new Writer()
-    writeFields(schema, w, frame, f.LINK_DIALECT)
+    writeFields(schema, w, frame, OWN_DIALECT)
     t.is(w.written.toString('hex'), hex, schema.name)
   }
 })
 
 test('the frame of 0.2 about followed fragments ends after their list', (t) => {
-  const fields = readFields(f.Follows, new Reader(Buffer.from('010001000100000000000002', 'hex')), f.LINK_DIALECT)
+  const fields = readFields(f.Follows, new Reader(Buffer.from('010001000100000000000002', 'hex')), OWN_DIALECT)
   t.like(fields, { ready: true, list, reached: [], fullMemory: null })
 })
 

@@ -2,11 +2,16 @@
 
 import type { FastifyInstance, FastifyReply, FastifySchema } from 'fastify'
 import { CLIENTS_PATH } from '../../../gateway/operations/clients.ts'
-import type { ClientView, Operations } from '../../../gateway/operations/operations.ts'
-import { CLIENTS, LOCKS, OVERVIEW, PAGE } from '../../../gateway/operations/operations.ts'
+import {
+  CLIENTS,
+  type ClientView,
+  LOCKS,
+  type Operations,
+  OVERVIEW,
+  PAGE
+} from '../../../gateway/operations/operations.ts'
 import type { TypeOf } from '../../../tc-core/base/json-schema.ts'
-import type { Action, ActionPlan, LockFilter } from '../../../tc-core/link/operator.ts'
-import { PLAN, TRANSACTION } from '../../../tc-core/link/operator.ts'
+import { type Action, type ActionPlan, type LockFilter, PLAN, TRANSACTION } from '../../../tc-core/link/operator.ts'
 import { actorOf, addressOf, requireKey } from '../../http/caller.ts'
 import { about, needs } from '../../http/route-options.ts'
 import { Refused, useValidation } from '../../http/validation.ts'

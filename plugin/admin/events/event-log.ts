@@ -2,8 +2,7 @@
 
 import { object, oneOf, type TypeOf, text, time } from '../../../tc-core/base/json-schema.ts'
 import type { Clock } from '../../../tc-core/base/runtime.ts'
-import type { Change } from '../../backend/change.ts'
-import { EVENTS, type EventKind } from '../../backend/change.ts'
+import { type Change, EVENTS, type EventKind } from '../../backend/change.ts'
 
 export const MAX_EVENTS = 1_000
 /** All gateways notice the same changes, up to this much later than each other, and than whoever made them (ms). */

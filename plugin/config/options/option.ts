@@ -89,7 +89,7 @@ export function allowedOf(option: Option): string {
 /** Whether a command or the plugin has an option. The plugin has the options of `start` and `gateway`, except for those that only commands have. */
 export function hasOption(kind: Command | 'plugin', option: Option): boolean {
   const { of, commandOnly } = option
-  if (kind === 'plugin') return !commandOnly && String(of) !== 'node'
+  if (kind === 'plugin') return !commandOnly && !(of?.length === 1 && of[0] === 'node')
   return of === undefined || of.includes(kind)
 }
 

@@ -1,11 +1,11 @@
 // Says in one short sentence what keeps a transaction from its end.
 import { stageOf } from '../../link/operator.ts'
 import { shownResource } from '../../link/shown-resource.ts'
-import { BranchStatus, BranchType, GlobalStatus } from '../../wire/messages/codes.ts'
+import { BranchStatus, BranchType, branchStatusName, GlobalStatus } from '../../wire/messages/codes.ts'
 import type { Branch, Session } from '../model/global-session.ts'
 import type { Note } from '../model/notes.ts'
 import { failureOf } from '../step/branches.ts'
-import { branchStatusName, firstLine, inline } from '../step/texts.ts'
+import { firstLine, inline } from '../step/texts.ts'
 
 /** Characters of a resource, a row and a message in the sentence. */
 const NAME = 80

@@ -2,7 +2,7 @@
 
 import { type ActionPlan, type Actor, type Remains, type RowName, stageOf } from '../../link/operator.ts'
 import { shownResource } from '../../link/shown-resource.ts'
-import { BranchStatus, BranchType, statusName } from '../../wire/messages/codes.ts'
+import { BranchStatus, BranchType, modeName, statusName } from '../../wire/messages/codes.ts'
 import type { Branch, Direction, Session } from '../model/global-session.ts'
 import { parseLockKey, type Row, shownKey } from '../model/lock-key.ts'
 import { locksRows, needsNoCommit, needsNoRollback } from '../model/modes.ts'
@@ -29,12 +29,6 @@ const MAX_BRANCHES = 300
 const MAX_ROWS = 100
 /** Rows that are compared with each other. All requests wait for a plan, and a transaction may have half a million rows. */
 export const MAX_COMPARED = 5_000
-
-const MODES = new Map<number, string>(Object.entries(BranchType).map(([name, code]) => [code, name]))
-
-export function modeName(branchType: number): string {
-  return MODES.get(branchType) ?? String(branchType)
-}
 
 export function refusedPlan(xid: string, status: number, [code, text]: Refusal): ActionPlan {
   const name = statusName(status)

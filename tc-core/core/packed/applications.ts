@@ -1,9 +1,7 @@
 // Counts the packed sessions of each application and transaction group.
+import type { Session } from '../model/global-session.ts'
 
-interface Names {
-  readonly applicationId: string
-  readonly transactionServiceGroup: string
-}
+type Names = Pick<Session, 'applicationId' | 'transactionServiceGroup'>
 
 export class Applications {
   readonly #groups = new Map<string, Map<string, number>>()

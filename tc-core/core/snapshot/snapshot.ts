@@ -1,6 +1,5 @@
 // Writes the state as bytes, in small pieces, while the state goes on changing. All replicas write the same bytes.
 // What has not been written is copied before it changes. The order is that of the log.
-import { createHash } from 'node:crypto'
 import { Writer } from '../../base/bytes.ts'
 import { OWN_DIALECT } from '../../base/fields.ts'
 import { CHUNK_BYTES } from '../../base/limits.ts'
@@ -223,14 +222,4 @@ function copySession(session: SessionImage): SessionImage {
 /** A list of rows is never changed, but a holding may get another one. */
 function copyOwner(owner: OwnerImage): OwnerImage {
   return { ...owner, holdings: owner.holdings.map((holding) => ({ ...holding })) }
-}
-
-/** A digest of the whole state. It is equal on all replicas at the same index. For tests only: it takes as long as a whole snapshot. */
-export function stateHash(state: State): string {
-  const hash = createHash('sha256')
-  const watch = state.watch
-  const snapshot = new Snapshot(state)
-  for (let chunk = snapshot.next(); chunk; chunk = snapshot.next()) hash.update(chunk)
-  state.watch = watch
-  return hash.digest('hex')
 }

@@ -1,5 +1,4 @@
 // Texts for people. Most come from clients, so any character is possible, and any length.
-import { BranchStatus } from '../../wire/messages/codes.ts'
 
 /** Characters of a name, a row or a message in an answer. */
 export const MAX_TEXT = 300
@@ -29,11 +28,4 @@ export function inline(text: string, max: number): string {
 /** Of an exception with its stack, the first line tells most. */
 export function firstLine(text: string): string {
   return text.trimStart().split(/[\r\n]/, 1)[0]!
-}
-
-const branchStatuses = new Map<number, string>(Object.entries(BranchStatus).map(([name, code]) => [code, name]))
-
-/** Seata's name of a branch status. */
-export function branchStatusName(status: number): string {
-  return branchStatuses.get(status) ?? `Unknown(${status})`
 }

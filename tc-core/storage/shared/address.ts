@@ -1,4 +1,5 @@
 // The local address of a shared store: a Unix socket, or a named pipe on Windows.
+import { once } from 'node:events'
 import { chmodSync, renameSync, rmSync, statSync } from 'node:fs'
 import type { Server } from 'node:net'
 import { resolve } from 'node:path'
@@ -15,27 +16,17 @@ export function addressOf(path: string): string {
  */
 export async function listenAt(server: Server, path: string): Promise<() => void> {
   if (isWindows) {
-    await listen(server, addressOf(path))
+    await once(server.listen(addressOf(path)), 'listening')
     return () => {}
   }
   // A rename replaces the old socket in one step, so clients find either the old one or one that is ready.
   const own = `${path}.${process.pid}`
   rmSync(own, { force: true })
-  await listen(server, own)
+  await once(server.listen(own), 'listening')
   chmodSync(own, 0o600)
   const { ino } = statSync(own)
   renameSync(own, path)
   return () => {
     if (statSync(path, { throwIfNoEntry: false })?.ino === ino) rmSync(path, { force: true })
   }
-}
-
-function listen(server: Server, address: string): Promise<void> {
-  return new Promise((resolve, reject) => {
-    server.once('error', reject)
-    server.listen(address, () => {
-      server.off('error', reject)
-      resolve()
-    })
-  })
 }

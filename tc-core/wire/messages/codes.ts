@@ -138,12 +138,15 @@ function knownSince(status: number): number {
   return status <= GlobalStatus.RollbackRetryTimeout ? V1_5_0 : V2_4_0
 }
 
-const statusNames = new Map<number, string>(Object.entries(GlobalStatus).map(([name, code]) => [code, name]))
-
-/** Seata's name of a global status, for messages and logs. */
-export function statusName(status: number): string {
-  return statusNames.get(status) ?? `Unknown(${status})`
+/** Returns a function that gives Seata's name of a code, for messages and logs. */
+function namesOf(codes: Readonly<Record<string, number>>): (code: number) => string {
+  const names = new Map(Object.entries(codes).map(([name, code]) => [code, name]))
+  return (code) => names.get(code) ?? `Unknown(${code})`
 }
+
+export const statusName = namesOf(GlobalStatus)
+export const branchStatusName = namesOf(BranchStatus)
+export const modeName = namesOf(BranchType)
 
 /** The package names of protobuf messages, the newest first. That one is used for peers that have not sent a message yet. */
 export const PACKAGES = ['org.apache.seata.protocol.protobuf.', 'io.seata.protocol.protobuf.'] as const

@@ -4,13 +4,16 @@ import { openAtNodes } from '../../../gateway/java/open-transactions.ts'
 import type { GroupRecord } from '../../../tc-core/link/group-state.ts'
 import { FakeUpstream } from '../fake-upstream.ts'
 
+/** A GlobalStatusResult: success, no error, Finished. */
+const FINISHED = Buffer.from('001001000f', 'hex')
+
 function start(fragments: number) {
   const cluster = { fragments, led: fragments, whileConfirming: () => {} }
   const nodes = new FakeUpstream()
   nodes.exists = (fragment) => fragment < cluster.fragments
   nodes.on = (request) => {
     cluster.whileConfirming()
-    request.answer(Buffer.alloc(0))
+    request.answer(FINISHED)
   }
   const none = { term: 1, open: 0, oldest: 0, wait: 0, xids: [] }
   const openTransactions = async () => Array.from({ length: cluster.led }, (_, fragment) => ({ fragment, ...none }))

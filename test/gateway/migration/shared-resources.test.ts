@@ -1,8 +1,8 @@
 // Which groups have to move together, because they lock rows of the same resources.
 import test from 'ava'
 import { SharedResources, type Use, unitOf } from '../../../gateway/migration/shared-resources.ts'
-import { statusQuery } from '../../../gateway/routing/own-requests.ts'
 import type { LinkRequest } from '../../../tc-core/link/contract.ts'
+import { statusQuery } from '../../../tc-core/link/own-requests.ts'
 import { stopwatch } from '../../support/measuring.ts'
 import { bodyOf } from '../fake-upstream.ts'
 

@@ -2,6 +2,7 @@
 
 import test from 'ava'
 import type { Links } from '../../../gateway/nodes/links.ts'
+import { OWN_DIALECT } from '../../../tc-core/base/fields.ts'
 import type { Limits } from '../../../tc-core/base/limits.ts'
 import * as f from '../../../tc-core/link/link-frames.ts'
 import { fragmentOf, transactionId } from '../../../tc-core/wire/xid.ts'
@@ -291,7 +292,7 @@ test('limit: bytes that a node has not read; large requests wait, others go on, 
     links.request({
       client: CLIENT,
       fragment: 0,
-      dialect: f.LINK_DIALECT,
+      dialect: OWN_DIALECT,
       codec: 1,
       bytes,
       start: 0,

@@ -3,8 +3,8 @@
 import type { OtherGateway } from '../../../gateway/operations/clients.ts'
 import { ClusterOperations } from '../../../gateway/operations/cluster-operations.ts'
 import { Reader, Writer } from '../../../tc-core/base/bytes.ts'
+import { OWN_DIALECT } from '../../../tc-core/base/fields.ts'
 import type { LinkRequest, Refusal } from '../../../tc-core/link/contract.ts'
-import { LINK_DIALECT } from '../../../tc-core/link/link-frames.ts'
 import type { ActionPlan, FragmentRequest, TransactionSummary } from '../../../tc-core/link/operator.ts'
 import { OperateResult, readBody, writeBody } from '../../../tc-core/wire/messages/index.ts'
 import { TestClock } from '../../support/clock.ts'
@@ -45,7 +45,7 @@ export class FakeFragments {
   }
 
   request(link: LinkRequest): void {
-    const { json } = readBody(new Reader(link.bytes.subarray(0, link.end)), LINK_DIALECT) as unknown as { json: string }
+    const { json } = readBody(new Reader(link.bytes.subarray(0, link.end)), OWN_DIALECT) as unknown as { json: string }
     // A status query for an XID of an unknown fragment.
     if (json === undefined) return link.refuse('unavailable')
     const { fragment, idempotencyKey: key, isRetry } = link
@@ -56,7 +56,7 @@ export class FakeFragments {
     if (typeof answer === 'string') return this.#clock.defer(() => link.refuse(answer))
     const message = 'message' in answer ? answer.message : { type: OperateResult.code, json: JSON.stringify(answer) }
     const writer = new Writer()
-    writeBody(writer, message as { type: number }, LINK_DIALECT)
+    writeBody(writer, message as { type: number }, OWN_DIALECT)
     this.#clock.defer(() => link.answer(writer.written))
   }
 

@@ -1,9 +1,9 @@
 // kv-check: a good store passes and is left unchanged, and for a bad one the output says which promise it breaks.
 import test, { type ExecutionContext } from 'ava'
 import { kvCheck } from '../../../plugin/commands/kv-check.ts'
+import type { Lane, Storage } from '../../../tc-core/storage/common/port.ts'
 import { StorageError } from '../../../tc-core/storage/common/port.ts'
 import { CHECKS } from '../../../tc-core/storage/conformance.ts'
-import type { Lane, Storage } from '../../../tc-core/storage/kv-check.ts'
 import { MemoryData, openMemory } from '../../../tc-core/storage/memory.ts'
 import { openStorage } from '../../../tc-core/storage/open.ts'
 import { temporaryDirectory } from '../../support/directory.ts'

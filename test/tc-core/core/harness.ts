@@ -8,7 +8,7 @@ import { Fragment } from '../../../tc-core/core/fragment.ts'
 import { type Effect, writeEffect } from '../../../tc-core/core/model/effects.ts'
 import type { Input } from '../../../tc-core/core/model/inputs.ts'
 import type { Release } from '../../../tc-core/core/model/release.ts'
-import { Snapshot, stateHash } from '../../../tc-core/core/snapshot/snapshot.ts'
+import { Snapshot } from '../../../tc-core/core/snapshot/snapshot.ts'
 import { State } from '../../../tc-core/core/state/state.ts'
 import { Outputs } from '../../../tc-core/core/step/outputs.ts'
 import { DEFAULT_SETTINGS, type Settings } from '../../../tc-core/core/step/settings.ts'
@@ -16,7 +16,7 @@ import type { BranchCall, Client } from '../../../tc-core/link/contract.ts'
 import type { Action, ActionName, ActionPlan, FragmentRequest } from '../../../tc-core/link/operator.ts'
 import { BranchType, GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
 import { parseVersion } from '../../../tc-core/wire/messages/version.ts'
-import { readEffects, restore } from '../../support/state.ts'
+import { readEffects, restore, stateHash } from '../../support/state.ts'
 
 export interface Answer extends AnyMessage {
   readonly resultCode: number

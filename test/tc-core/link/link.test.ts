@@ -4,6 +4,7 @@ import { Duplex } from 'node:stream'
 import test from 'ava'
 import fc from 'fast-check'
 import { Reader, Writer } from '../../../tc-core/base/bytes.ts'
+import { OWN_DIALECT } from '../../../tc-core/base/fields.ts'
 import { systemRuntime } from '../../../tc-core/base/runtime.ts'
 import { type AnyMessage, readFields, writeFields } from '../../../tc-core/base/schema.ts'
 import { LinkConnection } from '../../../tc-core/link/link-connection.ts'
@@ -66,7 +67,7 @@ function bytesOf(...list: readonly AnyMessage[]): Buffer {
   for (const frame of list) {
     const start = w.room(4)
     w.u8(frame.type)
-    writeFields(f.linkFrames.find(frame.type)!, w, frame, f.LINK_DIALECT)
+    writeFields(f.linkFrames.find(frame.type)!, w, frame, OWN_DIALECT)
     w.setI32(start, w.pos - start - 4)
   }
   return Buffer.from(w.written)
@@ -144,12 +145,12 @@ test('a timeout that exceeds its field is sent as the largest value, and a negat
       resourceId: 'r',
       clientId: 'a'
     }
-    writeFields(f.Call, w, { ...call, timeout } as AnyMessage, f.LINK_DIALECT)
+    writeFields(f.Call, w, { ...call, timeout } as AnyMessage, OWN_DIALECT)
     // The trace follows, with one byte.
     const at = w.pos - 5
     const sent = w.bytes.readInt32BE(at)
     w.setI32(at, thirtyDays)
-    return [sent, readFields(f.Call, new Reader(w.bytes, 0, w.pos), f.LINK_DIALECT).timeout]
+    return [sent, readFields(f.Call, new Reader(w.bytes, 0, w.pos), OWN_DIALECT).timeout]
   }
   t.deepEqual(read(thirtyDays), [2 ** 31 - 1, 2 ** 31 - 1])
   t.is(read(15_000)[0], 15_000)

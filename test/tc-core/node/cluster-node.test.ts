@@ -5,6 +5,7 @@ import { openMemory } from '../../../tc-core/storage/memory.ts'
 import { GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
 import type { TestContext } from '../../support/context.ts'
 import { eventually } from '../../support/eventually.ts'
+import { stateHash } from '../../support/state.ts'
 import { Load, TestCluster } from '../cluster/cluster.ts'
 
 async function three(t: TestContext) {
@@ -129,7 +130,7 @@ test('all replicas have the same state at the same index after load and changes 
   for (let fragment = 0; fragment < 8; fragment++) {
     const hosts = [...cluster.nodes.values()].map((node) => node.fragment(fragment)!)
     // The leader's state includes changes that are not logged yet, so compare when everything is confirmed.
-    const states = () => new Set(hosts.map(({ index, hash }) => `${index}: ${hash}`))
+    const states = () => new Set(hosts.map(({ index, state }) => `${index}: ${stateHash(state)}`))
     await eventually(() => states().size === 1, `fragment ${fragment} being the same everywhere`)
     t.true(hosts[0]!.index > 10)
   }

@@ -1,9 +1,11 @@
 // Nodes whose store fails or stalls, and replicas that receive no records over links: which node leads then, and what is acknowledged.
+
 import test from 'ava'
 import { StorageError } from '../../../tc-core/storage/common/port.ts'
 import { BranchType, GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
 import { fragmentOf } from '../../../tc-core/wire/xid.ts'
 import { eventually } from '../../support/eventually.ts'
+import { stateHash } from '../../support/state.ts'
 import { controlled } from '../../support/storage.ts'
 import { Load, TestCluster } from '../cluster/cluster.ts'
 
@@ -116,7 +118,10 @@ test('a replica that receives no records over links catches up by itself', async
   const others = ['n1', 'n2'].map((name) => cluster.nodes.get(name)!)
   for (const fragment of [0, 1]) {
     const replicas = [...others, alone].map((node) => node.fragment(fragment)!)
-    await eventually(() => new Set(replicas.map(({ index, hash }) => `${index}: ${hash}`)).size === 1, 'catching up')
+    await eventually(
+      () => new Set(replicas.map(({ index, state }) => `${index}: ${stateHash(state)}`)).size === 1,
+      'catching up'
+    )
     t.true(replicas[0]!.index > 20)
   }
 })

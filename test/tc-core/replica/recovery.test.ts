@@ -9,6 +9,7 @@ import { BranchStatus, BranchType, GlobalStatus } from '../../../tc-core/wire/me
 import { fragmentOf } from '../../../tc-core/wire/xid.ts'
 import type { TestContext } from '../../support/context.ts'
 import { eventually } from '../../support/eventually.ts'
+import { stateHash } from '../../support/state.ts'
 import { controlled } from '../../support/storage.ts'
 import { Load, TestCluster } from '../cluster/cluster.ts'
 
@@ -45,7 +46,7 @@ async function leaveOpen({ client }: Started, count: number): Promise<string[]> 
 
 const same = (a: ClusterNode, b: ClusterNode, fragment = 0) => {
   const [x, y] = [a.fragment(fragment)!, b.fragment(fragment)!]
-  return x.index === y.index && x.hash === y.hash
+  return x.index === y.index && stateHash(x.state) === stateHash(y.state)
 }
 
 const follows = (cluster: TestCluster) => cluster.log.lines.filter(({ text }) => text === 'follows the fragment')

@@ -12,6 +12,7 @@ import { writeBody } from '../../../tc-core/wire/messages/index.ts'
 import type { TestContext } from '../../support/context.ts'
 import { eventually } from '../../support/eventually.ts'
 import { recordingLog } from '../../support/log.ts'
+import { stateHash } from '../../support/state.ts'
 import { controlled } from '../../support/storage.ts'
 import { clientOf } from '../core/harness.ts'
 
@@ -100,7 +101,7 @@ test('records that arrive over a link are applied once, in order, and without ga
   t.true(follower.appended(first), 'nothing is missing when it comes again')
   t.true(follower.appended(second))
   t.is(follower.index, leader.index)
-  t.is(follower.hash, leader.hash)
+  t.is(stateHash(follower.state), stateHash(leader.state))
   t.is(count(), before, 'without a reading')
 })
 
@@ -121,7 +122,7 @@ test('records that arrive while the log is being read are applied afterwards and
   answer!()
   await reading
   t.is(follower.index, leader.index)
-  t.is(follower.hash, leader.hash)
+  t.is(stateHash(follower.state), stateHash(leader.state))
   t.is(count(), readings + 1)
 })
 
@@ -164,10 +165,10 @@ test('the lead is transferred in the log: the target leads without a claim, and 
   t.is(follower.role, 'leader')
   t.is(follower.index, index, 'nothing was written besides')
   t.is(count() - readings, 1, 'the one that found nothing')
-  t.is(follower.hash, leader.hash)
+  t.is(stateHash(follower.state), stateHash(leader.state))
   await write(follower)
   for (const bytes of pushed) leader.appended(Buffer.from(bytes))
-  t.is(leader.hash, follower.hash)
+  t.is(stateHash(leader.state), stateHash(follower.state))
   t.is([...data.values.keys()].filter((key) => key.includes(':e:')).length, follower.index)
   // A restarted process of the same name is a different one.
   const passed = await follower.transferLead(1000, stranger)
@@ -185,7 +186,7 @@ test('a deposed leader continues as a follower and has the same state as the new
   await eventually(() => leader.role === 'follower')
   await leader.readOn()
   t.is(leader.index, follower.index)
-  t.is(leader.hash, follower.hash)
+  t.is(stateHash(leader.state), stateHash(follower.state))
   t.is(leader.lastLeader, 'b')
 })
 
@@ -213,7 +214,7 @@ test('a claim that was stuck and given up does not change the state that was rea
   t.false(await claimed)
   await c.follow()
   t.is(b.index, c.index)
-  t.is(b.hash, c.hash)
+  t.is(stateHash(b.state), stateHash(c.state))
 })
 
 /** `a` confirms a begin while `b` is about to claim the lead. The store loses that record, and the claim takes its index. */

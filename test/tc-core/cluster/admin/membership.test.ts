@@ -6,6 +6,7 @@ import type { ClusterNode } from '../../../../tc-core/node/cluster-node.ts'
 import { GlobalStatus } from '../../../../tc-core/wire/messages/codes.ts'
 import type { TestContext } from '../../../support/context.ts'
 import { eventually } from '../../../support/eventually.ts'
+import { stateHash } from '../../../support/state.ts'
 import { controlled, gate } from '../../../support/storage.ts'
 import { Load, TestCluster } from '../cluster.ts'
 
@@ -45,7 +46,7 @@ test('a learner follows every fragment, never leads, is announced to gateways, a
   t.deepEqual(running.failures, [])
   const last = cluster.nodes.get('n2')!
   for (let fragment = 0; fragment < 4; fragment++) {
-    const same = () => last.fragment(fragment)!.hash === learner.fragment(fragment)!.hash
+    const same = () => stateHash(last.fragment(fragment)!.state) === stateHash(learner.fragment(fragment)!.state)
     await eventually(same, 'the learner having all of it')
   }
   // No node that may lead is left: a learner does not take over.

@@ -1,10 +1,10 @@
 // A fragment that the cluster has closed: transactions go on, and none begins until a later decision.
 import test from 'ava'
-import { Snapshot, stateHash } from '../../../../tc-core/core/snapshot/snapshot.ts'
+import { Snapshot } from '../../../../tc-core/core/snapshot/snapshot.ts'
 import { State } from '../../../../tc-core/core/state/state.ts'
 import { CLOSED } from '../../../../tc-core/core/transactions/tm.ts'
 import { GlobalStatus } from '../../../../tc-core/wire/messages/codes.ts'
-import { restore } from '../../../support/state.ts'
+import { restore, stateHash } from '../../../support/state.ts'
 import { Harness } from '../harness.ts'
 
 const BEGIN = { type: 1, timeout: 60_000, transactionName: 'tx' }

@@ -1,10 +1,11 @@
 // The rules of row locks across fragments hold and are needed. Random walks of the real core find nothing while all rules are kept.
 // Without any one of them, they find the breach that this rule prevents.
 import test from 'ava'
-import { Snapshot, stateHash } from '../../../../tc-core/core/snapshot/snapshot.ts'
+import { Snapshot } from '../../../../tc-core/core/snapshot/snapshot.ts'
 import { RULES, type Rule } from '../../../../tc-core/core/step/rules.ts'
 import { longTest } from '../../../support/long-test.ts'
 import { runs } from '../../../support/runs.ts'
+import { stateHash } from '../../../support/state.ts'
 import { Breach } from '../judge.ts'
 import { fromChunks } from '../leaders.ts'
 import { holds, lose, named, open, scripted } from '../script.ts'

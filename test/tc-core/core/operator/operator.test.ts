@@ -1,9 +1,10 @@
 // What operators can do to a transaction, in every status: the plan, the act, and that both say and do the same.
 import test from 'ava'
 import { MAX_COMPARED } from '../../../../tc-core/core/operator/plan.ts'
-import { Snapshot, stateHash } from '../../../../tc-core/core/snapshot/snapshot.ts'
+import { Snapshot } from '../../../../tc-core/core/snapshot/snapshot.ts'
 import { BranchStatus, BranchType, GlobalStatus } from '../../../../tc-core/wire/messages/codes.ts'
 import { longTest } from '../../../support/long-test.ts'
+import { stateHash } from '../../../support/state.ts'
 import { Harness, type HarnessOptions } from '../harness.ts'
 import { fromChunks } from '../leaders.ts'
 

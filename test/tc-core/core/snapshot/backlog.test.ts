@@ -11,10 +11,10 @@ import {
   writeEffect
 } from '../../../../tc-core/core/model/effects.ts'
 import { Backlog, type Scanned } from '../../../../tc-core/core/snapshot/backlog.ts'
-import { stateHash } from '../../../../tc-core/core/snapshot/snapshot.ts'
 import { State } from '../../../../tc-core/core/state/state.ts'
 import { GlobalStatus } from '../../../../tc-core/wire/messages/codes.ts'
 import { runs } from '../../../support/runs.ts'
+import { stateHash } from '../../../support/state.ts'
 import { Harness } from '../harness.ts'
 import { random } from '../random.ts'
 import { Walk } from '../walk.ts'

@@ -16,12 +16,12 @@ import {
   SessionFields
 } from '../../../../tc-core/core/model/snapshot-format.ts'
 import { Restoration } from '../../../../tc-core/core/snapshot/restoration.ts'
-import { Snapshot, stateHash } from '../../../../tc-core/core/snapshot/snapshot.ts'
+import { Snapshot } from '../../../../tc-core/core/snapshot/snapshot.ts'
 import { branchId, State } from '../../../../tc-core/core/state/state.ts'
 import { BranchType } from '../../../../tc-core/wire/messages/codes.ts'
 import { longTest } from '../../../support/long-test.ts'
 import { firstOrAll, IS_LONG } from '../../../support/runs.ts'
-import { restore } from '../../../support/state.ts'
+import { restore, stateHash } from '../../../support/state.ts'
 import { Harness } from '../harness.ts'
 
 function chunksOf(state: State, chunkBytes?: number): Buffer[] {
