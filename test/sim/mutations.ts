@@ -22,6 +22,7 @@ const MISPLACED = /the log (changes|removes)|was added|carried out twice|is not 
 /** A node led or read with a state that differs from the log. Either breach may follow. */
 const ASTRAY = new RegExp(`${LOST.source}|${MISPLACED.source}`)
 
+const FALSE_LOSS = /says: the store has lost data/
 const FINISHED = /the TM was told 15, and the log says null|was said to be 15/
 
 /** The expected breach for each mutation. Other breaches do not count, because they would be other bugs. */
@@ -39,7 +40,8 @@ export const BREACHES: Readonly<Record<Mutation, RegExp>> = {
   'one-direction': /as if it were committed, and its engine goes back/,
   'sure-commit': /is told to commit branch \d+, which it said cannot be/,
   'lead-stays': LOST,
-  'claim-checks': LOST,
+  // The other nodes take the second leader's log for a fork.
+  'claim-checks': FALSE_LOSS,
   'snapshot-wins': ASTRAY,
   seal: MISPLACED,
   'ack-in-order': LOST,
@@ -51,7 +53,7 @@ export const BREACHES: Readonly<Record<Mutation, RegExp>> = {
   'reply-after-log': LOST,
   'prove-reads': /was said to be|were lockable/,
   // The record that the reader has passed is its next anchor, so it takes the hole for a loss of the store.
-  'stop-at-hole': /says: the store has lost data/,
+  'stop-at-hole': FALSE_LOSS,
   'same-index': LOST,
   anchored: /behind records that the store has lost/,
   'proven-finished': FINISHED,

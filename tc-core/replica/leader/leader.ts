@@ -72,6 +72,8 @@ export class Leader {
   #draining = false
   /** Calls that were not sent because this leader is being drained. */
   #skippedCalls = 0
+  /** The log has to reach this index, even if nothing changes. */
+  #requestedIndex = 0
   readonly #tracing: LeaderTracing | null
   /** Requests since this node became the leader. */
   requests = 0
@@ -92,6 +94,7 @@ export class Leader {
       ...options,
       policy: options.snapshots,
       protocol: options.fragment.settings.protocol,
+      requestRecord: () => this.#requestRecord(),
       onFailure: failed
     })
     options.metrics?.leadChanged(options.fragment.state, 1)
@@ -315,7 +318,8 @@ export class Leader {
   /** Reads wait for proof of the leadership, and no append gives it. If the store's reads may be stale, only an empty record can. */
   #proveReads(): void {
     const reads = this.#outbox.takeReads()!
-    if (!this.#options.storage.linearizableReads) return this.#append({ ...reads, payload: NO_EFFECTS })
+    if (!this.#options.storage.linearizableReads || this.#appender.next <= this.#requestedIndex)
+      return this.#append({ ...reads, payload: NO_EFFECTS })
     this.#unconfirmed.push(reads)
     void this.proof.prove(reads.steps, (isProven) => {
       this.#unconfirmed = this.#unconfirmed.filter((one) => one !== reads)
@@ -323,6 +327,13 @@ export class Leader {
       else this.#outbox.returnReads(reads)
       this.#rounds.schedule(this.#onTurn)
     })
+  }
+
+  #requestRecord(): number {
+    // A draining leader's next record is the one that transfers the lead.
+    if (!this.#draining) this.#outbox.awaitLog(this.#options.clock.steady())
+    this.#rounds.schedule(this.#onTurn)
+    return (this.#requestedIndex = this.#appender.next)
   }
 
   /** Sets the alarm for the next deadline: of the state, a waiting request or idle effects. */

@@ -177,6 +177,11 @@ export class Outbox {
     this.#isOpenAwaited = false
   }
 
+  /** Waits for the log like a read, without any output. */
+  awaitLog(now: number): void {
+    this.#obtainParcel('confirmed', this.#open !== null, now)
+  }
+
   /** Takes out the next record to append; null when there are no effects. */
   next(): Batch | null {
     if (this.#closed.length === 0 && this.#effects.pos > 0) this.#close()

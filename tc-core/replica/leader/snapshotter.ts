@@ -20,6 +20,7 @@ import { SLICE_BYTES, SnapshotPace } from './snapshot-pace.ts'
 const TIDY_MS = 2_000
 /** A delta is little work, so it ends long before the next snapshot is due. */
 const DELTA_HASTE = 8
+const POLL_MS = 5
 
 export interface SnapshotterOptions {
   readonly log: LogContext
@@ -28,6 +29,8 @@ export interface SnapshotterOptions {
   readonly policy: SnapshotPolicy
   readonly protocol: Pick<Protocol, 'inUse'>
   readonly recorder?: Pick<Recorder, 'saved'> | undefined
+  /** Has a record appended soon, an empty one if nothing else is. Returns its index. */
+  requestRecord(): number
   onFailure(error: unknown): void
 }
 
@@ -87,6 +90,7 @@ export class Snapshotter {
       this.#base ??= new SnapshotBase(manifest, bytes)
       const reused = state.records.reduce((sum, { inBase }) => sum + inBase, 0)
       this.#notBefore = clock.steady() + Math.floor(reused / (policy.readRate ?? Number.POSITIVE_INFINITY))
+      await this.#waitForNextRecord()
       await this.#trim()
       logger.info({ fragment: state.fragment, index, bytes, base: base?.chunks.index }, 'snapshot saved, log trimmed')
     } catch (error) {
@@ -113,6 +117,17 @@ export class Snapshotter {
       return snapshot.next()
     }
     return { next }
+  }
+
+  /**
+   * A deletion may arrive just after the store has lost the manifest, and leave a gap in the log. With a record between the two, that record is lost
+   * as well, which every node notices. An embedded store loses nothing while this process runs.
+   */
+  async #waitForNextRecord(): Promise<void> {
+    const { log, requestRecord } = this.#options
+    if (log.storage?.embedded !== false) return
+    for (const index = requestRecord(); log.position.index < index; await log.sleep(POLL_MS))
+      if (log.abandoned()) throw new Abandoned()
   }
 
   /** Finishes a trim that an earlier process did not complete, and looks for chunks that earlier versions left behind. */

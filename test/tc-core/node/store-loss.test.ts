@@ -6,7 +6,7 @@ import { Keys } from '../../../tc-core/replication/keys.ts'
 import { encodeRecord, RecordKind } from '../../../tc-core/replication/record.ts'
 import { StorageError } from '../../../tc-core/storage/common/port.ts'
 import { MemoryData, openMemory } from '../../../tc-core/storage/memory.ts'
-import { controlled } from '../../support/storage.ts'
+import { controlled, gate } from '../../support/storage.ts'
 import { VirtualCluster } from '../cluster/virtual-cluster.ts'
 
 const LOST = /the store has lost data that it had confirmed/
@@ -97,6 +97,34 @@ for (const [moment, kind, part] of [
   })
 }
 
+for (const linearizableReads of [true, false])
+  test(`a deletion that arrives after the loss of its manifest is noticed; linearizable reads: ${linearizableReads}`, async (t) => {
+    const cluster = new VirtualCluster({ fragments: 1 })
+    const deletions = gate()
+    let restore = () => {}
+    const before = (call: string, key: string) => {
+      if (call === 'setIfAbsent' && key.startsWith('{test:0}:s:')) restore = cluster.backUp()
+      return call === 'delete' && key.startsWith('{test:0}:e:') ? deletions.pass() : undefined
+    }
+    const storage = { ...controlled(cluster.data, { before }), embedded: false, linearizableReads }
+    // The first deletion leaves the last records alone.
+    const options = { storage, snapshots: { records: 50 } }
+    const leader = await cluster.node(1, options)
+    await cluster.node(2, options)
+    const { client } = await cluster.gatewayTo([1, 2])
+    await cluster.advance(2_500)
+    deletions.close()
+    while (deletions.waiting === 0) {
+      await client.begin()
+      await cluster.advance(20)
+    }
+    leader.kill()
+    restore()
+    deletions.open()
+    await cluster.advance(5_000)
+    t.is((await client.ask(BEGIN)).resultCode, 0)
+  })
+
 /** Goes back to the older copy. Then a late write brings back the newest record of fragment 0. */
 function restoreBeforeLateWrite({ data: { values } }: VirtualCluster, restore: () => void) {
   const newest = [...values].findLast(([key]) => key.startsWith('{test:0}:e:'))!
@@ -174,7 +202,7 @@ test('a leader notices a loss although a late attempt has written the manifest o
     await client.begin()
     await cluster.advance(200)
   }
-  t.is(health().snapshotIndex, health().index)
+  t.is(health().index, health().snapshotIndex + 1)
   const manifest = [...values].find(([key]) => key.startsWith('{test:0}:s:'))!
   restore()
   values.set(...manifest)

@@ -37,7 +37,15 @@ function leader(transactions: number) {
   const failures: unknown[] = []
   const protocol = { inUse: NEWEST_PROTOCOL }
   const onFailure = (error: unknown) => failures.push(error)
-  const options = { log, clock, policy, protocol, logger: recordingLog(), onFailure }
+  const options = {
+    log,
+    clock,
+    policy,
+    protocol,
+    logger: recordingLog(),
+    requestRecord: () => position.index,
+    onFailure
+  }
   const { state } = core
   const snapshotter = new Snapshotter(options)
   const take = () => snapshotter.take(state, position.index, Promise.resolve())
