@@ -4,21 +4,21 @@ import { SeataError } from '../base/errors.ts'
 import { Fragment } from '../core/fragment.ts'
 import type { Input } from '../core/model/inputs.ts'
 import type { HomeMessage } from '../core/model/lock-messages.ts'
-import { stateHash } from '../core/snapshot/snapshot.ts'
 import type { State } from '../core/state/state.ts'
 import { FragmentHistory } from '../history/fragment-history.ts'
 import type { LinkRequest } from '../link/contract.ts'
 import { isNearlyFull } from '../link/room.ts'
 import { reportLoss } from '../replication/anchor.ts'
-import { claim } from '../replication/claim.ts'
+import { checkClaim, claim } from '../replication/claim.ts'
 import { catchUp } from '../replication/follow.ts'
+import { furthest, type LogEnd, lacks, NO_RECORDS } from '../replication/log-end.ts'
 import { indexOf } from '../replication/record.ts'
 import { Abandoned } from '../replication/slot.ts'
+import { endOf, isForked } from '../replication/terms.ts'
 import type { StorageError } from '../storage/common/port.ts'
 import { memory } from '../telemetry/memory.ts'
 import type { FragmentHealth, Role } from './common/fragment-health.ts'
 import type { ReplicaOptions, TransferTarget } from './common/replica-options.ts'
-import { furthest, type LogEnd, lacks, NO_RECORDS } from './follower/log-end.ts'
 import { LogView, type ViewEvents } from './follower/log-view.ts'
 import { RecordBuffer } from './follower/record-buffer.ts'
 import { Admission } from './leader/admission.ts'
@@ -77,8 +77,10 @@ export class Replica {
 
   /** The last record that this replica has known, also before it began to read the log again or to load a snapshot. */
   get reached(): LogEnd {
-    const { dropped, index, term } = this.#phase.view.position
-    return furthest(furthest(this.#reached, dropped), { index, term })
+    const { position } = this.#phase.view
+    const before = furthest(this.#reached, position.dropped)
+    // Other nodes learn of a fork from the end of the lost history.
+    return isForked(position, before) ? before : furthest(before, endOf(position))
   }
 
   /** This replica has read the log again, and has not found all records that it had before. */
@@ -106,9 +108,9 @@ export class Replica {
     return this.#history
   }
 
-  /** A digest of the state, equal on all replicas at the same index. It reads the whole state: only for tests. */
-  get hash(): string {
-    return stateHash(this.#phase.view.complete())
+  /** Only for tests: the state with all records applied, equal on all replicas at the same index. */
+  get state(): State {
+    return this.#phase.view.complete()
   }
 
   /** The only place that changes the phase. */
@@ -153,14 +155,22 @@ export class Replica {
     const { view } = phase
     try {
       await catchUp(view.log)
-      const { fragment, storage } = this.#options
-      const [end, had] = [view.position, this.#reached].map(({ index, term }) => `record ${index} of term ${term}`)
-      if (lacks(view.position, this.#reached) && storage.linearizableReads)
-        throw reportLoss(view.log, `fragment ${fragment} ends at ${end}, and had ${had}`)
+      const isShort = lacks(view.position, this.#reached) && this.#options.storage.linearizableReads
+      if (isShort || isForked(view.position, this.#reached)) throw this.#reportLoss(this.#reached, 'this node')
       if (this.#phase === phase) this.#enter({ name: 'follower', view, reading: null })
     } catch (error) {
       this.#fail(view, error)
     }
+  }
+
+  /** Stops the use of the store if another node has had a record that this log cannot have. */
+  compare(end: LogEnd, node: string): void {
+    if (isForked(this.#phase.view.position, end)) this.#reportLoss(end, `node ${node}`)
+  }
+
+  #reportLoss(had: LogEnd, by: string): StorageError {
+    const [own, other] = [this, had].map(({ index, term }) => `record ${index} of term ${term}`)
+    return reportLoss(this.#phase.view.log, `fragment ${this.#options.fragment} ends at ${own}, and ${by} had ${other}`)
   }
 
   /** Reads the records that other nodes wrote. */
@@ -193,6 +203,7 @@ export class Replica {
   /** Accepts a record received from the leader. False: earlier records are missing, and `readOn` has to fetch them. */
   appended(bytes: Buffer): boolean {
     const phase = this.#phase
+    if (phase.name === 'candidate') phase.buffer.add(bytes)
     if (phase.name !== 'follower') return false
     if (phase.reading) {
       phase.reading.buffer.add(bytes)
@@ -230,7 +241,7 @@ export class Replica {
     const previous = this.#phase
     if (previous.name !== 'follower' || previous.reading) return false
     const { view } = previous
-    const phase: Phase = this.#enter({ name: 'candidate', view })
+    const phase = this.#enter({ name: 'candidate', view, buffer: new RecordBuffer() })
     const { term } = this
     const until = this.#options.clock.steady() + this.#maxDecisionAge
     try {
@@ -242,8 +253,13 @@ export class Replica {
       const isCurrent = this.term === term && !lacks(this, this.reached)
       const won = inTime && isCurrent && this.#phase === phase && (await claim(view.log))
       if (this.#phase !== phase) return false
-      if (won) this.#lead(view)
-      else this.#enter({ name: 'follower', view, reading: null })
+      if (won) {
+        checkClaim(view.log, phase.buffer.take())
+        this.#lead(view)
+      } else {
+        this.#enter({ name: 'follower', view, reading: null })
+        for (const bytes of phase.buffer.take()) this.appended(bytes)
+      }
       return won
     } catch (error) {
       this.#fail(view, error)
@@ -341,11 +357,14 @@ export class Replica {
     else request.refuse('unavailable')
   }
 
-  /** Looks in the log whether another node leads. `isClaimed`: another node says so; a leader whose store does not answer believes it. */
-  verify(isClaimed = false): void {
-    const leader = leaderOf(this.#phase)
-    if (leader && isClaimed && !this.leading) this.#deposed(this.#phase.view)
-    else leader?.proof.verify()
+  /** Looks in the log whether another node leads. */
+  verify(): void {
+    leaderOf(this.#phase)?.proof.verify()
+  }
+
+  /** Another node leads in a later term. The log is not asked: it may have lost that node's claim. */
+  stepDown(): void {
+    if (leaderOf(this.#phase)) this.#deposed(this.#phase.view)
   }
 
   /** Lets an idle leader notice a store that has lost records. */

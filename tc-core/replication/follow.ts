@@ -1,13 +1,14 @@
 // Reads the log forward: the newest snapshot first, then all records up to the end.
 import { SeataError } from '../base/errors.ts'
 import { isExpected } from '../storage/common/port.ts'
-import { anchorOf, explainMissing } from './anchor.ts'
+import { anchorOf, explainMissing, reportLoss } from './anchor.ts'
 import { type LogContext, MAX_BATCH, type Position } from './context.ts'
 import { loadSnapshot } from './load-snapshot.ts'
 import { decodeRecord, type Record, RecordKind } from './record.ts'
 import { keeps } from './rules.ts'
 import { retry } from './slot.ts'
 import { chunksOf, type Manifest, manifestAt, newestManifest, readHint } from './snapshots.ts'
+import { beginTerm, endOf, isForked, loadTerms } from './terms.ts'
 
 /** Reads from the current position to the end of the log. Throws SEATA_RECORD_CORRUPT and SEATA_SNAPSHOT_CORRUPT. */
 export async function catchUp(log: LogContext): Promise<void> {
@@ -82,7 +83,7 @@ export function passRecord(log: LogContext, record: Record): boolean {
   advance(position, record)
   if (record.kind === RecordKind.Lead) position.leads.push(record.index)
   if (record.term < position.term && keeps(log, 'stale-skipped')) return false
-  position.term = Math.max(position.term, record.term)
+  if (record.term > position.term) beginTerm(position, record)
   return record.kind !== RecordKind.Seal
 }
 
@@ -108,7 +109,7 @@ export function noteManifest(log: LogContext, manifest: Manifest): void {
 
 async function loadNewestSnapshot(log: LogContext, newest: Manifest): Promise<boolean> {
   let manifest = newest
-  log.position.dropped = { index: log.position.index, term: log.position.term }
+  log.position.dropped = endOf(log.position)
   // The first chunk replaces the previous state, and other nodes read from the position how much this replica has.
   log.position.index = 0
   while (!(await loadSnapshot(log, manifest))) {
@@ -119,7 +120,10 @@ async function loadNewestSnapshot(log: LogContext, newest: Manifest): Promise<bo
     manifest = newer
   }
   const { index, term } = manifest
-  Object.assign(log.position, { index, last: null, term, records: 0, bytes: 0, from: index, barriers: [index] })
+  const terms = await loadTerms(log, index)
+  if (isForked({ terms }, log.position.dropped))
+    throw reportLoss(log, `${log.keys.manifest(manifest.k)} lacks record ${log.position.dropped.index} of this node`)
+  Object.assign(log.position, { index, last: null, term, terms, records: 0, bytes: 0, from: index, barriers: [index] })
   noteManifest(log, manifest)
   return true
 }

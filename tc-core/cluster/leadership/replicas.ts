@@ -5,8 +5,8 @@ import type { Clock } from '../../base/runtime.ts'
 import type { LinkRequest } from '../../link/contract.ts'
 import * as f from '../../link/link-frames.ts'
 import type { FragmentHealth } from '../../replica/common/fragment-health.ts'
-import { lacks } from '../../replica/follower/log-end.ts'
 import type { Replica } from '../../replica/replica.ts'
+import { lacks } from '../../replication/log-end.ts'
 import { memory } from '../../telemetry/memory.ts'
 import type { Peer } from '../peers/peers.ts'
 import type { Reachability } from '../peers/reachability.ts'
@@ -141,7 +141,8 @@ export class Replicas {
     const reached: f.FragmentEnd[] = []
     for (const [fragment, { replica }] of this.#replicas) {
       // Whatever the replica is doing: the store may have lost records, and a node that starts must hear of them.
-      reached.push({ fragment, ...replica.reached })
+      const { index, term } = replica.reached
+      reached.push({ fragment, index, term })
       // Nothing is transferred to a node that is stopping.
       if (this.#stopping || replica.role === 'starting' || replica.role === 'stopped') continue
       list.push({ fragment, mark: replica.index })
@@ -177,6 +178,7 @@ export class Replicas {
     for (const status of this.#replicas.values()) status.observeService(now, this.#options.storeSilence())
     if (this.#stopping) return
     for (const [fragment, status] of this.#replicas) {
+      this.#compare(fragment, status)
       const { role } = status.replica
       if (role === 'leader' && reachability.isUnreachable) {
         void this.#transferLead(fragment, status, undefined)
@@ -268,10 +270,16 @@ export class Replicas {
     try {
       if (this.#nodeAhead(fragment, status)) await status.replica.readOn()
       if (!this.#isBehind(fragment, status) && (await status.replica.lead())) status.acceptUntil = 0
+      // Before the new leader answers anything.
+      this.#compare(fragment, status)
     } finally {
       status.moving = false
       status.leaderlessSince = 0
     }
+  }
+
+  #compare(fragment: number, { replica }: ReplicaStatus): void {
+    for (const peer of this.#options.peers.all) replica.compare(peer.reached(fragment), peer.name)
   }
 
   #nodeAhead(fragment: number, { replica }: ReplicaStatus): Peer | undefined {
@@ -321,7 +329,7 @@ export class Replicas {
     const { clock, cluster, name, peers } = this.#options
     const { replica } = status
     if ((peers.leaderOf(fragment)?.term ?? 0) > replica.term) {
-      replica.verify(true)
+      replica.stepDown()
       return true
     }
     const now = clock.steady()

@@ -12,6 +12,7 @@ import { writeBody } from '../../../tc-core/wire/messages/index.ts'
 import type { TestContext } from '../../support/context.ts'
 import { eventually } from '../../support/eventually.ts'
 import { recordingLog } from '../../support/log.ts'
+import { stateHash } from '../../support/state.ts'
 import { controlled } from '../../support/storage.ts'
 import { clientOf } from '../core/harness.ts'
 
@@ -19,6 +20,7 @@ import { clientOf } from '../core/harness.ts'
 function world(t: TestContext) {
   const data = new MemoryData()
   const pushed: Buffer[] = []
+  const losses: string[] = []
   let readings = 0
   const control: { before: (node: string, kind: string) => Promise<void> | void } = { before: () => {} }
   const replica = (node: string): Replica => {
@@ -43,12 +45,13 @@ function world(t: TestContext) {
       downstream: () => null,
       sendHomeMessage: () => {},
       changed: () => {},
+      onLoss: ({ message }) => void losses.push(`${node}: ${message}`),
       confirmed: (bytes) => void pushed.push(bytes)
     })
     t.teardown(() => host.stop(0))
     return host
   }
-  return { data, pushed, control, replica, count: () => readings }
+  return { data, pushed, losses, control, replica, count: () => readings }
 }
 
 let lastId = 0
@@ -98,7 +101,7 @@ test('records that arrive over a link are applied once, in order, and without ga
   t.true(follower.appended(first), 'nothing is missing when it comes again')
   t.true(follower.appended(second))
   t.is(follower.index, leader.index)
-  t.is(follower.hash, leader.hash)
+  t.is(stateHash(follower.state), stateHash(leader.state))
   t.is(count(), before, 'without a reading')
 })
 
@@ -119,7 +122,7 @@ test('records that arrive while the log is being read are applied afterwards and
   answer!()
   await reading
   t.is(follower.index, leader.index)
-  t.is(follower.hash, leader.hash)
+  t.is(stateHash(follower.state), stateHash(leader.state))
   t.is(count(), readings + 1)
 })
 
@@ -162,10 +165,10 @@ test('the lead is transferred in the log: the target leads without a claim, and 
   t.is(follower.role, 'leader')
   t.is(follower.index, index, 'nothing was written besides')
   t.is(count() - readings, 1, 'the one that found nothing')
-  t.is(follower.hash, leader.hash)
+  t.is(stateHash(follower.state), stateHash(leader.state))
   await write(follower)
   for (const bytes of pushed) leader.appended(Buffer.from(bytes))
-  t.is(leader.hash, follower.hash)
+  t.is(stateHash(leader.state), stateHash(follower.state))
   t.is([...data.values.keys()].filter((key) => key.includes(':e:')).length, follower.index)
   // A restarted process of the same name is a different one.
   const passed = await follower.transferLead(1000, stranger)
@@ -183,7 +186,7 @@ test('a deposed leader continues as a follower and has the same state as the new
   await eventually(() => leader.role === 'follower')
   await leader.readOn()
   t.is(leader.index, follower.index)
-  t.is(leader.hash, follower.hash)
+  t.is(stateHash(leader.state), stateHash(follower.state))
   t.is(leader.lastLeader, 'b')
 })
 
@@ -211,5 +214,60 @@ test('a claim that was stuck and given up does not change the state that was rea
   t.false(await claimed)
   await c.follow()
   t.is(b.index, c.index)
-  t.is(b.hash, c.hash)
+  t.is(stateHash(b.state), stateHash(c.state))
+})
+
+/** `a` confirms a begin while `b` is about to claim the lead. The store loses that record, and the claim takes its index. */
+async function claimInPlaceOfLostRecord(t: TestContext, isHeard: boolean) {
+  const { data, pushed, losses, control, replica } = world(t)
+  const [a, b] = [replica('a'), replica('b')]
+  await a.start()
+  await b.follow()
+  const copy = new Map(data.values)
+  control.before = async (node, kind) => {
+    if (node !== 'b' || kind !== 'setIfAbsent') return
+    control.before = () => {}
+    await write(a)
+    if (isHeard) b.appended(pushed.at(-1)!)
+    data.values.clear()
+    for (const [key, value] of copy) data.values.set(key, value)
+  }
+  return { a, b, losses, leads: await b.lead() }
+}
+
+test('a candidate does not lead if it has received another record for the index of its claim', async (t) => {
+  const { leads, losses } = await claimInPlaceOfLostRecord(t, true)
+  t.false(leads)
+  t.regex(String(losses), /^b: the store has lost data.* \{test:0\}:e:\d+ was confirmed, and is free again/)
+})
+
+test('both nodes notice a claim in place of a lost record, although the log is long enough', async (t) => {
+  const { a, b, losses } = await claimInPlaceOfLostRecord(t, false)
+  await write(b)
+  t.deepEqual(losses, [])
+  b.compare(a.reached, 'a')
+  await a.follow()
+  t.regex(losses[0]!, /^b: .*, and node a had record \d+ of term 1/)
+  t.regex(losses[1]!, /^a: .*, and this node had record \d+ of term 1/)
+})
+
+test('a candidate that does not win keeps the records that it has received', async (t) => {
+  const { data, pushed, control, replica } = world(t)
+  const [a, b] = [replica('a'), replica('b')]
+  await a.start()
+  await b.follow()
+  control.before = async (node) => {
+    if (node !== 'b') return
+    control.before = () => {}
+    // A new term makes the candidate give up.
+    await a.transferLead(60_000, null)
+    await a.start()
+    const copy = new Map(data.values)
+    await write(a)
+    b.appended(pushed.at(-1)!)
+    data.values.clear()
+    for (const [key, value] of copy) data.values.set(key, value)
+  }
+  t.false(await b.lead())
+  t.is(b.index, a.index)
 })

@@ -4,6 +4,8 @@ export interface LogEnd {
   readonly index: number
   /** The highest term up to that record; 0 if it is not known. */
   readonly term: number
+  /** The process that led in that term, if known. */
+  readonly writer?: bigint | undefined
 }
 
 export const NO_RECORDS: LogEnd = { index: 0, term: 0 }
