@@ -38,7 +38,12 @@ function wrap(original: Dispatcher): Dispatcher {
     return next(options, handler)
   }
   const wrapper = new Proxy(original, {
-    get: (target, key) => (key === 'dispatch' ? dispatch : Reflect.get(target, key))
+    get(target, key) {
+      if (key === 'dispatch') return dispatch
+      const member = Reflect.get(target, key)
+      // Some dispatchers use private fields in these, which a proxy does not have.
+      return key === 'close' || key === 'destroy' ? member?.bind(target) : member
+    }
   })
   originals.set(wrapper, original)
   return wrapper

@@ -2,7 +2,7 @@
 import type { FastifyReply } from 'fastify'
 import { hasCode, SeataError } from '../common/errors.ts'
 import type { ManagedTransaction } from '../transactions/transaction.ts'
-import { checkSendable, discard, guardRaw, type Head, headOf, restoreHead, unpack } from './response.ts'
+import { checkSendable, discard, guardRaw, type Head, headOf, hold, restoreHead, unpack } from './response.ts'
 
 type Done = (error: Error | null, payload?: unknown) => void
 
@@ -13,7 +13,7 @@ export class Exchange {
   readonly #initialHead: Head
   #phase: 'working' | 'deciding' | 'decided' = 'working'
   #isAnswered = false
-  #isTimedOut = false
+  #isAbandoned = false
   /** Before the decision: a rollback also marks the transaction. */
   #wasRollbackOnly = false
   /** An error handler may answer 200, so the status does not show every failure. */
@@ -42,9 +42,13 @@ export class Exchange {
     reply.raw.once('close', () => {
       if (this.#phase !== 'decided') void transaction.rollback(this.#closedEarly())
     })
-    transaction.onAbort((reason) => {
-      if (hasCode(reason, 'SEATA_TIMEOUT')) this.#timeOut()
-    })
+    const stopListening = transaction.onAbort(() => this.#abandonHandler())
+    const { commit } = transaction
+    transaction.commit = () => {
+      // The handler learns the outcome from this call, and answers itself.
+      if (transaction.isLauncher) stopListening()
+      return commit.call(transaction).catch((error: Error) => Promise.reject(withStatus(error)))
+    }
   }
 
   /** `reply.send` has been called, although its response may not have left yet. */
@@ -67,7 +71,7 @@ export class Exchange {
       },
       (error: unknown) => {
         if (!this.#isAnswered) throw error
-        if (!this.#isTimedOut) reply.log.error({ err: error }, 'the handler failed after it had answered')
+        if (!this.#isAbandoned) reply.log.error({ err: error }, 'the handler failed after it had answered')
         if (!this.transaction.isEnded) this.transaction.setRollbackOnly(error)
         return reply
       }
@@ -91,6 +95,7 @@ export class Exchange {
     const head = headOf(reply)
     checkSendable(head, body)
     this.#phase = 'deciding'
+    hold(body)
     void this.#decide(head.status).then((error) => {
       this.#phase = 'decided'
       if (reply.raw.headersSent) return discard(body)
@@ -124,7 +129,7 @@ export class Exchange {
       return undefined
     } catch (error) {
       this.#wasRollbackOnly ||= transaction.isRollbackOnly
-      return Object.assign(error as Error, { statusCode: hasCode(error, 'SEATA_ROLLED_BACK') ? 503 : 500 })
+      return withStatus(error as Error)
     }
   }
 
@@ -132,20 +137,19 @@ export class Exchange {
     const { statusCode } = this.#reply
     const { isLauncher, outcome } = this.transaction
     if (isLauncher) {
-      // Proxies and clients repeat a request that got 503.
       if (statusCode === 503 && outcome !== 'rolledBack') this.#reply.code(500)
       // The handler still runs, and may set a status of its own.
-      if (statusCode < 400 && this.#isTimedOut) this.#reply.code(503)
+      if (statusCode < 400 && this.#isAbandoned) this.#reply.code(503)
     } else if ((statusCode < 400 && this.#failure) || (statusCode < 500 && this.#wasRollbackOnly)) {
       // The status is all that the launcher learns.
       this.#reply.code(500)
     }
   }
 
-  /** Answers in place of the handler. The commit of this empty response fails, so it becomes the error of a rollback. */
-  #timeOut(): void {
-    if (this.#isAnswered || this.#reply.sent) return
-    this.#isTimedOut = true
+  /** Answers in place of the handler, as at the timeout. The commit of this empty response fails, so it becomes the error of a rollback. */
+  #abandonHandler(): void {
+    if (this.#isAnswered || this.#reply.sent || isCallerGone(this.#reply)) return
+    this.#isAbandoned = true
     this.#isAnswered = true
     queueMicrotask(() => void this.#reply.code(200).send())
   }
@@ -166,6 +170,11 @@ export class Exchange {
   #closedEarly(): Error {
     return new Error(this.#reply.raw.headersSent ? 'the route answered with an error' : 'the caller hung up')
   }
+}
+
+/** Proxies and clients repeat a request that got 503, so only a certain rollback has that status. */
+function withStatus(error: Error): Error {
+  return Object.assign(error, { statusCode: hasCode(error, 'SEATA_ROLLED_BACK') ? 503 : 500 })
 }
 
 export function isCallerGone({ raw, request }: FastifyReply): boolean {

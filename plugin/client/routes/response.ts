@@ -41,6 +41,11 @@ export function checkSendable({ headers }: Head, payload: unknown): void {
     throw new TypeError(`a payload of type ${typeof payload} cannot be sent`)
 }
 
+/** A stream that fails while nobody listens would crash the process. Fastify still sees the failure when it sends the stream. */
+export function hold(payload: unknown): void {
+  if (isStream(payload)) payload.on('error', ignore)
+}
+
 export function discard(payload: unknown): void {
   if (isStream(payload)) payload.on('error', ignore).destroy?.()
   else if (isWebStream(payload)) payload.cancel().catch(ignore)

@@ -114,6 +114,32 @@ export const DECISION_CASES: Record<string, Case> = {
     /SEATA_ROLLED_BACK.*timeout/,
     'rolled back'
   ),
+  'a timeout also answers after setRollbackOnly': answers(
+    (request, _reply, service) => {
+      request.transaction.setRollbackOnly()
+      return new Promise(() => service.expire())
+    },
+    503,
+    /SEATA_ROLLED_BACK/,
+    'rolled back'
+  ),
+  'an early commit that fails is left to the handler': answers(
+    async ({ transaction }, reply) => {
+      transaction.setRollbackOnly()
+      const error = await transaction.commit().catch((error) => error)
+      return reply.code(409).send(`${error.code} ${error.statusCode}`)
+    },
+    409,
+    /^SEATA_ROLLED_BACK 503$/,
+    'rolled back'
+  ),
+  'a stream that fails during the commit is an error, not a crash': answers(
+    () => new Readable({ construct: (done) => setImmediate(done, new Error('unreadable')) }),
+    500,
+    /unreadable/,
+    'committed'
+  ),
+  'callNotFound() rolls back': answers((_, reply) => reply.callNotFound(), 404, /not found/, 'rolled back'),
   'a success after the timeout is not sent': answers(
     (_request, reply, service) => {
       service.expire()
