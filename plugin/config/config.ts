@@ -148,7 +148,8 @@ function shownValue(value: unknown): string {
 /** The beginning of a PEM file, also in base64 as in a Kubernetes secret. */
 const PEM = /-----BEGIN |^LS0tLS1CRUdJTi/
 
-/** A private key in the place of its file's name would be logged, and quoted as a file that does not exist. */
+/** A private key or a secret in the place of its file's name would be logged, and quoted as a file that does not exist. */
 function pastedFiles(config: Values): string[] {
-  return ['tlsCert', 'tlsKey', 'tlsCa'].filter((key) => PEM.test(String(config[key])))
+  const pems = ['tlsCert', 'tlsKey', 'tlsCa'].filter((key) => PEM.test(String(config[key])))
+  return /whsec_|:\/\//.test(String(config.participants)) ? [...pems, 'participants'] : pems
 }

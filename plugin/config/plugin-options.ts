@@ -6,8 +6,8 @@ export type PluginOptions = {
   host?: string
   /** Port for Seata clients. 0 takes a free port. Allowed: a whole number, 0 to 65535. Default: `8091`. */
   port?: Integer
-  /** The groups of HTTP routes that are served. `console` includes `api`. See the plugin (docs/plugin.md#routes). Allowed: all, none, or some of health,metrics,discovery,api,console. Default: `all`. */
-  routes?: Choices<'all' | 'none' | 'health' | 'metrics' | 'discovery' | 'api' | 'console'>
+  /** The groups of HTTP routes that are served. `console` includes `api`. See the plugin (docs/plugin.md#routes). Allowed: all, none, or some of health,metrics,discovery,api,console,services. Default: `all`. */
+  routes?: Choices<'all' | 'none' | 'health' | 'metrics' | 'discovery' | 'api' | 'console' | 'services'>
   /** Serves the HTTP routes at an address of their own, and adds none to the app. The port 0 takes a free one. Allowed: HOST:PORT. */
   routesAddress?: string
   /** Name of this process. The name of a node must be unique in the cluster and stay the same after a restart. Default: the host name. Allowed: up to 64 letters, digits, dots, dashes and underscores. */
@@ -44,6 +44,10 @@ export type PluginOptions = {
   tlsCa?: string
   /** Users, tokens and rules for clients (YAML or JSON). Without it, everybody who reaches a port may use it. Read again when it changes. Allowed: the path of a file. */
   access?: string
+  /** Lets services take part in transactions over plain HTTP (docs/http-participants.md): their names, URLs and secrets (YAML or JSON). Read again when it changes. Allowed: the path of a file. */
+  participants?: string
+  /** The transaction group of the transactions that services begin over HTTP. Allowed: a name without spaces, colons and commas. Default: `default_tx_group`. */
+  participantsGroup?: string
   /** Records every action and every refused access here, as lines of JSON. `-` writes them to the standard output. Allowed: the path of a file. */
   auditLog?: string
   /** Further names under which browsers reach this server, such as that of a proxy. Without logins, requests from pages of other origins are refused. Allowed: NAME,NAME:PORT,…. */

@@ -11,10 +11,13 @@ export const PAGE_HEADER = 'x-seata-page'
 export const ROLES = ['viewer', 'operator', 'admin'] as const
 export type Role = (typeof ROLES)[number]
 
+/** The role of programs that take part in transactions over HTTP. It may do nothing else, and no other role may do that. */
+export const SERVICE = 'service'
+
 export interface Caller {
   /** Empty if only the key is known: then callers say themselves who they are. */
   readonly name: string
-  readonly role: Role
+  readonly role: Role | typeof SERVICE
 }
 
 /** With this header, a gateway that signs a request says for whom. */

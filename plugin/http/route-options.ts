@@ -1,13 +1,13 @@
 // What a route says of itself in its options: the role that it needs, and its description for OpenAPI.
 import type { FastifyInstance, FastifyRequest } from 'fastify'
 import { object, type Schema, text } from '../../tc-core/base/json-schema.ts'
-import type { Role } from './caller.ts'
+import type { Caller } from './caller.ts'
 
 /** Kinds of routes that the access file can open to everybody. Otherwise they need a viewer. */
 export const OPENABLE = ['health', 'metrics', 'discovery'] as const
 export type Openable = (typeof OPENABLE)[number]
 
-export type Need = 'nobody' | Openable | Role
+export type Need = 'nobody' | Openable | Caller['role']
 
 // The names begin with "seata", because the routes of an app share this type, and its hooks see our routes.
 declare module 'fastify' {

@@ -5,7 +5,7 @@ import type { Logger } from '../../tc-core/base/logger.ts'
 import { belowPrefix } from './route-name.ts'
 
 /** These yield to every route of the app that matches. The others have been ours since 0.1, and yield only to a route with the same path. */
-const YIELDS_TO_PATTERNS = /^\/(ui|api\/v1|metadata\/v1\/(groups|changeCluster))(\/|$)/
+const YIELDS_TO_PATTERNS = /^\/(ui|transactions|api\/v1|metadata\/v1\/(groups|changeCluster))(\/|$)/
 const OUTER_SLASHES = /^\/|\/$/g
 const SAME_URLS =
   'the app and fastify-seata have the same URLs: the app answers `routes`, and fastify-seata answers `shadowing`. Give it a `routesAddress` or a `prefix`'

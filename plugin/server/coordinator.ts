@@ -5,7 +5,6 @@ import type { FastifyBaseLogger, FastifyInstance, RegisterOptions } from 'fastif
 import { parseAddress } from '../../tc-core/base/address.ts'
 import { gatewayAlerts } from '../alerts/open.ts'
 import type { Config } from '../config/config.ts'
-import type { RouteGroup } from '../config/options/routes.ts'
 import { announceOnStart } from './announcement.ts'
 import { decorate } from './decorator.ts'
 import { openContext, registerFeatures, warnIfOpen } from './features.ts'
@@ -28,8 +27,8 @@ export interface Coordinator {
   start(): Promise<void>
 }
 
-/** Loads the features that serve these groups of routes. */
-async function featuresOf(groups: ReadonlySet<RouteGroup>, { loginRoutes }: Security) {
+/** Loads the features that the options ask for. */
+async function featuresOf({ served: groups, security: { loginRoutes }, config }: GatewayContext) {
   // Seata's clients log in before they ask for discovery.
   const needsLogin = groups.has('api') || groups.has('discovery')
   return [
@@ -39,6 +38,7 @@ async function featuresOf(groups: ReadonlySet<RouteGroup>, { loginRoutes }: Secu
     groups.has('api') && (await import('../admin/gateway-api.ts')).gatewayApi,
     groups.has('console') && (await import('../ui/routes.ts')).uiRoutes,
     needsLogin && (loginRoutes ?? (await import('../admin/seata-console/routes.ts')).loginOfNobody),
+    config.participants !== '' && (await import('../participants/feature.ts')).httpParticipants,
     gatewayAlerts
   ].filter((feature) => feature !== false)
 }
@@ -57,7 +57,7 @@ export async function mount(
   app.addHook('onClose', () => shutdown.run())
   decorate(app, context)
   const start = await announceOnStart(context)
-  registerFeatures(server, context, await featuresOf(served, security), registerOptions)
+  registerFeatures(server, context, await featuresOf(context), registerOptions)
   const ownHost = server === app ? null : await listenOnOwnPort(context)
   if (served.has('api')) warnIfOpen(context, isCommand ? config.host : ownHost)
   return { tls: security.tls, open: () => backend.open(), start }

@@ -1,5 +1,5 @@
 // Sends an HTTP request and reads its answer, within a time limit and a size limit. Requests to our own processes use gateway/http/peer-fetch.ts.
-import http, { type IncomingMessage } from 'node:http'
+import http, { type Agent, type IncomingMessage } from 'node:http'
 import https from 'node:https'
 import { proxyFor, throughProxy } from './proxy.ts'
 
@@ -7,6 +7,8 @@ import { proxyFor, throughProxy } from './proxy.ts'
 const MAX_ANSWER_BYTES = 256 * 1024 * 1024
 /** A connection to a proxy that stays silent is closed after this time (ms). The signal of a request does not reach it. */
 const TUNNEL_MS = 30_000
+/** An unused connection is closed after this time (ms), which is before common servers do so. */
+const IDLE_MS = 1_000
 
 export interface HttpRequest {
   /** Default: GET. */
@@ -33,7 +35,7 @@ export interface HttpAnswer {
 }
 
 /** Resolves when the headers of the answer have arrived. The signal also ends the reading of the body. `fetch` is such a function. */
-type Transport = (
+export type Transport = (
   url: string,
   init: { method: string; headers: Record<string, string>; body: string | null; signal: AbortSignal }
 ) => Promise<Pick<HttpAnswer, 'status' | 'headers'> & { body: AsyncIterable<Uint8Array> | null }>
@@ -97,16 +99,36 @@ export function reasonOf(error: unknown): string {
   return reason.replace(/\/\/\S*@/, '//')
 }
 
-/**
- * Goes through the proxy that Node.js was told to use. Unlike `fetch`, it accepts every port and a login in the URL, and follows no redirects. Each
- * request has its own connection, because one that is kept between rare requests is mostly found closed.
- */
-const outside: Transport = async (url, { body, ...options }) => {
+const moduleOf = (url: string) => (/^https:/i.test(url) ? https : http)
+
+/** Each request has its own connection, because one that is kept between rare requests is mostly found closed. */
+const outside: Transport = (url, init) =>
+  send(url, init, new (moduleOf(url).Agent)({ ...throughProxy(proxyFor(new URL(url))), timeout: TUNNEL_MS }))
+
+/** For frequent requests to a few services outside the cluster. `close` also ends the requests that are under way. */
+export function keptConnections(): { readonly transport: Transport; close(): void } {
+  const agents = new Map<string, Agent>()
+  const transport: Transport = (url, init) => {
+    const parsed = new URL(url)
+    const proxy = proxyFor(parsed)
+    const key = parsed.protocol + proxy
+    if (!agents.has(key)) {
+      const options = { ...throughProxy(proxy), keepAlive: true, timeout: proxy === '' ? IDLE_MS : TUNNEL_MS }
+      agents.set(key, new (moduleOf(url).Agent)(options))
+    }
+    return send(url, init, agents.get(key)!)
+  }
+  const close = () => {
+    for (const agent of agents.values()) agent.destroy()
+  }
+  return { transport, close }
+}
+
+/** Goes through the proxy that Node.js was told to use. Unlike `fetch`, it accepts every port and a login in the URL, and follows no redirects. */
+async function send(url: string, { body, ...options }: Parameters<Transport>[1], agent: Agent): ReturnType<Transport> {
   const { signal } = options
   const { promise, resolve, reject } = Promise.withResolvers<IncomingMessage>()
-  const { Agent, request } = /^https:/i.test(url) ? https : http
-  const agent = new Agent({ ...throughProxy(proxyFor(new URL(url))), timeout: TUNNEL_MS })
-  const sent = request(url, { ...options, agent }, resolve)
+  const sent = moduleOf(url).request(url, { ...options, agent }, resolve)
   // The process may end before a slow service answers.
   sent.on('socket', (socket) => socket.unref())
   sent.on('error', reject)

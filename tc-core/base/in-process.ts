@@ -43,6 +43,10 @@ export function connectingInProcess(runtime: Runtime): Runtime {
   }
 }
 
+export function isInProcess(stream: ByteStream): boolean {
+  return stream instanceof End
+}
+
 function pair(clock: Clock): [End, End] {
   const near = new End(clock)
   const far = new End(clock)

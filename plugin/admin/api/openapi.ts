@@ -3,7 +3,7 @@
 import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
 import type { FastifyInstance, FastifySchema, RouteOptions } from 'fastify'
-import { needs } from '../../http/route-options.ts'
+import { type Need, needs } from '../../http/route-options.ts'
 
 export interface Route {
   readonly method: string
@@ -11,14 +11,18 @@ export interface Route {
   readonly schema: FastifySchema
 }
 
-/** @param routes all of ours, as they were added */
-export async function openapiRoute(
-  scope: FastifyInstance,
-  { routes }: { routes: readonly RouteOptions[] }
-): Promise<void> {
+export interface OpenapiOptions {
+  /** All of ours, as they were added. */
+  readonly routes: readonly RouteOptions[]
+  /** For a document with only the routes that have one tag. */
+  readonly part?: { readonly tag: string; readonly url: string; readonly need: Need }
+}
+
+export async function openapiRoute(scope: FastifyInstance, { routes, part }: OpenapiOptions): Promise<void> {
   let document: Promise<string> | undefined
-  scope.get('/api/v1/openapi.json', needs('viewer'), async (_request, reply) => {
-    document ??= describe(routes.flatMap(described)).catch((error: unknown) => {
+  const isInPart = ({ schema }: RouteOptions) => !part || schema?.tags?.includes(part.tag)
+  scope.get(part?.url ?? '/api/v1/openapi.json', needs(part?.need ?? 'viewer'), async (_request, reply) => {
+    document ??= describe(routes.filter(isInPart).flatMap(described)).catch((error: unknown) => {
       // The system may have refused the thread. The next request tries again.
       document = undefined
       throw error

@@ -6,7 +6,7 @@ import type { AnyMessage, MessageOf } from '../../../tc-core/base/schema.ts'
 import { BranchStatus, ResultCode } from '../../../tc-core/wire/messages/codes.ts'
 import { BranchCommit, BranchRollback } from '../../../tc-core/wire/messages/index.ts'
 import type { Settings } from '../common/options.ts'
-import { endSpan, inSpan, startServerSpan } from '../common/tracing.ts'
+import { endSpan, inSpan, startServerSpan, traceparentOf } from '../common/tracing.ts'
 import type { Connection } from './connection.ts'
 import type { PhaseTwoResult, Resource } from './resource.ts'
 
@@ -94,7 +94,7 @@ export class PhaseTwo {
         : startServerSpan(`seata.client.${direction}`, traceparent, attributesOf(call))
     let result: PhaseTwoResult = 'again'
     try {
-      result = await inSpan(span, () => resource[direction](call))
+      result = await inSpan(span, () => resource[direction](call, traceparentOf(span) || (traceparent ?? '')))
     } catch (err) {
       this.#log('warn', { ...about(call), err }, `the ${direction} of a branch failed, and will be repeated`)
     }

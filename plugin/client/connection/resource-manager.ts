@@ -87,9 +87,8 @@ export class ResourceManager implements Resources {
     this.#isSealed = true
   }
 
-  async register(branch: NewBranch): Promise<bigint> {
+  async register(branch: NewBranch, traceparent = this.#traceparent()): Promise<bigint> {
     const request = requestFor(BranchRegister.code, branch)
-    const traceparent = this.#traceparent()
     const { branchId } = await this.#request<MessageOf<typeof BranchRegisterResult>>(request, this.#once, traceparent)
     if (traceparent !== '') this.phaseTwo.trace(branchId, traceparent)
     return branchId

@@ -22,8 +22,9 @@ export interface Resource {
   readonly id: string
   /** Calls for other types of branches are answered with `again`. */
   readonly branchTypes: readonly number[]
-  commit(branch: Branch): Promise<PhaseTwoResult>
-  rollback(branch: Branch): Promise<PhaseTwoResult>
+  /** @param traceparent for calls that the handler makes; empty if the branch is not traced */
+  commit(branch: Branch, traceparent: string): Promise<PhaseTwoResult>
+  rollback(branch: Branch, traceparent: string): Promise<PhaseTwoResult>
 }
 
 export interface NewBranch {
@@ -44,7 +45,7 @@ export interface Resources {
    * Resolves with the branch id. Only after SEATA_NO_ANSWER can the branch exist nevertheless: the caller must then make the transaction
    * rollback-only. Other codes: SEATA_TRANSACTION_ENDED, SEATA_LOCK_CONFLICT, SEATA_UNAVAILABLE, SEATA_REFUSED, SEATA_CLIENT_CLOSED.
    */
-  register(branch: NewBranch): Promise<bigint>
+  register(branch: NewBranch, traceparent?: string): Promise<bigint>
   /** @param status see BranchStatus. Non-empty application data replaces that of the registration. */
   report(branch: Branch, status: number): Promise<void>
   /** Whether no other transaction holds one of the rows. */

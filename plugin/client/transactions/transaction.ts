@@ -73,10 +73,10 @@ export interface Verdict {
 /** The requests of a TM, without context or timers: for callers that keep no state. They repeat a request that got no usable answer. */
 export interface TransactionRequests {
   /** Resolves with the XID. */
-  begin(name: string, timeout: number): Promise<string>
+  begin(name: string, timeout: number, traceparent?: string): Promise<string>
   /** These three reject if there was no usable answer in the end; the outcome is then unknown. Only `status` resolves with `open`. */
-  commit(xid: string): Promise<Verdict>
-  rollback(xid: string): Promise<Verdict>
+  commit(xid: string, traceparent?: string): Promise<Verdict>
+  rollback(xid: string, traceparent?: string): Promise<Verdict>
   status(xid: string): Promise<Verdict>
 }
 

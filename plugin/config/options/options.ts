@@ -234,6 +234,21 @@ const TABLE = [
     'access',
     'Users, tokens and rules for clients (YAML or JSON). Without it, everybody who reaches a port may use it. Read again when it changes.'
   ),
+  text({
+    key: 'participants',
+    form: 'the path of a file',
+    doc: 'Lets services take part in transactions [over plain HTTP](http-participants.md): their names, URLs and secrets (YAML or JSON). Read again when it changes.',
+    of: FRONT
+  }),
+  {
+    key: 'participantsGroup',
+    type: 'string',
+    default: 'default_tx_group',
+    pattern: '^[^\\s:,]{1,128}$',
+    form: 'a name without spaces, colons and commas',
+    doc: 'The transaction group of the transactions that services begin over HTTP.',
+    of: FRONT
+  },
   file(
     'auditLog',
     'Records every action and every refused access here, as lines of JSON. `-` writes them to the standard output.'

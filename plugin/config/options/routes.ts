@@ -1,7 +1,7 @@
 // The options that say which HTTP routes are served, and where; see docs/plugin.md.
 import type { Option } from './option.ts'
 
-const ROUTE_GROUPS = ['health', 'metrics', 'discovery', 'api', 'console'] as const
+const ROUTE_GROUPS = ['health', 'metrics', 'discovery', 'api', 'console', 'services'] as const
 export type RouteGroup = (typeof ROUTE_GROUPS)[number]
 
 const GROUP = `(${ROUTE_GROUPS.join('|')})`

@@ -2,7 +2,7 @@
 
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { Audit } from '../../../tc-core/base/audit.ts'
-import { type Caller, PAGE_HEADER, ROLES, setCaller } from '../../http/caller.ts'
+import { type Caller, PAGE_HEADER, ROLES, SERVICE, setCaller } from '../../http/caller.ts'
 import { refusedRequest, routeOf } from '../../http/route-name.ts'
 import { type Need, needOf, type Openable } from '../../http/route-options.ts'
 import { Identities, type Identity } from './identity.ts'
@@ -79,8 +79,8 @@ function refusalOf(request: FastifyRequest, need: Need, caller: Identity | null,
   const { open = OPEN } = rules
   if (need === 'nobody' || open.some((one) => one === need)) return null
   if (!caller) return UNKNOWN
-  const role = ROLES.find((one) => one === need) ?? 'viewer'
-  if (ROLES.indexOf(caller.role) < ROLES.indexOf(role))
+  const role = need === SERVICE ? need : (ROLES.find((one) => one === need) ?? 'viewer')
+  if (!includesRole(caller.role, role))
     return { status: 403, error: `this needs the role ${role}, and ${caller.name} is ${caller.role}` }
   const isRead = request.method === 'GET' || request.method === 'HEAD'
   if (caller.isCookie && !isRead && request.headers[PAGE_HEADER] === undefined)
@@ -89,6 +89,10 @@ function refusalOf(request: FastifyRequest, need: Need, caller: Identity | null,
       error: `a login with a cookie is only for the pages: send a token, or the header ${PAGE_HEADER}`
     }
   return null
+}
+
+function includesRole(own: Caller['role'], needed: Caller['role']): boolean {
+  return own === SERVICE || needed === SERVICE ? own === needed : ROLES.indexOf(own) >= ROLES.indexOf(needed)
 }
 
 /** How people can log in. */

@@ -1,22 +1,18 @@
 // The parts of the access file that are about HTTP. docs/access.md explains them.
 
-import { ROLES, type Role } from '../../http/caller.ts'
+import { type Caller, ROLES, type Role, SERVICE } from '../../http/caller.ts'
 import { OPENABLE, type Openable } from '../../http/route-options.ts'
 import { isPasswordHash } from './password-hash.ts'
 import { isTokenHash } from './tokens.ts'
 
-interface Named {
-  readonly name: string
+export interface User extends Caller {
   readonly role: Role
-}
-
-export interface User extends Named {
   /** As `fastify-seata password` prints it. */
   readonly password: string
 }
 
 /** For a program. */
-export interface Token extends Named {
+export interface Token extends Caller {
   /** As `fastify-seata token` prints it. */
   readonly hash: string
 }
@@ -47,7 +43,7 @@ const MAX_ENTRIES = 10_000
 const TEXT = { type: 'string', minLength: 1, maxLength: 1_000 } as const
 const ROLE = { type: 'string', enum: ROLES } as const
 
-const listOf = (secret: string) =>
+const listOf = (secret: string, roles: readonly string[]) =>
   ({
     type: 'array',
     maxItems: MAX_ENTRIES,
@@ -55,13 +51,13 @@ const listOf = (secret: string) =>
       type: 'object',
       additionalProperties: false,
       required: ['name', 'role', secret],
-      properties: { name: TEXT, role: ROLE, [secret]: { type: 'string' } }
+      properties: { name: TEXT, role: { ...ROLE, enum: roles }, [secret]: { type: 'string' } }
     }
   }) as const
 
 export const HTTP_PROPERTIES = {
-  users: listOf('password'),
-  tokens: listOf('hash'),
+  users: listOf('password', ROLES),
+  tokens: listOf('hash', [...ROLES, SERVICE]),
   oidc: {
     type: 'object',
     additionalProperties: false,

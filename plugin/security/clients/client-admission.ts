@@ -4,6 +4,7 @@ import type { ClientSession } from '../../../gateway/clients/client-session.ts'
 import { type ClientIdentity, LATER } from '../../../gateway/clients/registration.ts'
 import type { Audit } from '../../../tc-core/base/audit.ts'
 import { certificateOf } from '../../../tc-core/base/certificate.ts'
+import { isInProcess } from '../../../tc-core/base/in-process.ts'
 import { type Logger, RateLimited } from '../../../tc-core/base/logger.ts'
 import type { Clock } from '../../../tc-core/base/runtime.ts'
 import type { AnyMessage, MessageOf } from '../../../tc-core/base/schema.ts'
@@ -13,7 +14,7 @@ import { type AccessKeys, readAccessKeys } from './access-key.ts'
 import { EarlyRms } from './early-rms.ts'
 import { notAllowed } from './names.ts'
 import { Rate } from './rates.ts'
-import { type Admitted, type Candidate, Rules } from './rules.ts'
+import { type Admitted, type Candidate, HTTP_APPLICATION, Rules } from './rules.ts'
 import type { ClientRules, RateLimit } from './schema.ts'
 import { isValid, keyOfTm, type SharedKey, type ShownKey, ShownKeys } from './shown-keys.ts'
 
@@ -82,7 +83,8 @@ export class ClientAdmission implements Admission {
       transactionServiceGroup,
       address: session.ip,
       certificate: certificateOf(session.stream),
-      keys: namesOf(shown)
+      keys: namesOf(shown),
+      isGateway: applicationId === HTTP_APPLICATION && isInProcess(session.stream)
     }
     const result = admit(this.#rules, candidate, resourceIds)
     if (typeof result === 'string') {

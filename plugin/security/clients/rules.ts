@@ -4,6 +4,9 @@ import { anyOf, type Fits, type ResourcePattern, resourcePattern } from './names
 import { Networks } from './networks.ts'
 import type { ClientRule, ClientRules } from './schema.ts'
 
+/** The application as which a gateway acts for services that speak HTTP. It is in stored branches, so it must never change. */
+export const HTTP_APPLICATION = 'fastify-seata-http'
+
 /** What is known of a client that registers. */
 export interface Candidate {
   readonly applicationId: string
@@ -12,6 +15,8 @@ export interface Candidate {
   readonly certificate: PeerCertificate | null
   /** The access keys that it counts as having. */
   readonly keys: readonly string[]
+  /** It is this gateway itself, which has checked the role of the services that it acts for. */
+  readonly isGateway?: boolean
 }
 
 /** What an admitted client may do. */
@@ -41,7 +46,7 @@ export class Rules {
 
   /** Returns null if no rule fits. A client may use the resources of all rules that fit. */
   admit(candidate: Candidate): Admitted | null {
-    if (this.#rules === null) return EVERYTHING
+    if (this.#rules === null || candidate.isGateway) return EVERYTHING
     const fitting = this.#rules.filter(({ fits }) => fits(candidate))
     if (fitting.length === 0) return null
     const resources = fitting.map((rule) => rule.resources)

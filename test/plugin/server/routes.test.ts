@@ -12,6 +12,7 @@ import { connect } from '../../support/app.ts'
 import { eventually } from '../../support/eventually.ts'
 import { silentServer } from '../../support/ports.ts'
 import { startJava } from '../backend/java-server.ts'
+import { participantsFile } from '../participants/services.ts'
 import { accessFile, bearer, TOKENS } from '../security/access-files.ts'
 import { portOf, send } from '../security/http.ts'
 
@@ -39,7 +40,12 @@ test('every route has the role that it was released with', async (t) => {
   const options = { ...protection, name: 'n1', kv: 'memory:', link: '127.0.0.1:0', httpPort: 0, fragments: 1 }
   const { link } = await startNode(configure(options, 'node'), nodeApp)
   const upstream = `${await startJava(t, () => [])}&groups=orders`
-  const { app, routes: gateway } = await start(t, { ...protection, nodes: link, upstream })
+  const { app, routes: gateway } = await start(t, {
+    ...protection,
+    nodes: link,
+    upstream,
+    participants: participantsFile(t, {})
+  })
   const { routes: coordinator } = await start(t, {})
 
   const found = Object.entries({ coordinator, gateway, node }).flatMap(([kind, routes]) =>

@@ -1,0 +1,99 @@
+// A service that speaks only HTTP, as a TCC resource of this gateway: phase two becomes a callback.
+import { isDeepStrictEqual } from 'node:util'
+import { httpRequest, type Transport } from '../../tc-core/base/http-client.ts'
+import { type Logger, RateLimited } from '../../tc-core/base/logger.ts'
+import type { Clock } from '../../tc-core/base/runtime.ts'
+import { BranchType } from '../../tc-core/wire/messages/codes.ts'
+import type { Branch, PhaseTwoResult, Resource } from '../client/connection/resource.ts'
+import { type Callback, callbackOf, type Decision, signedHeaders } from './callback.ts'
+import { type Attempt, Pacing } from './pacing.ts'
+import type { Endpoint } from './participants-file.ts'
+
+export interface ParticipantOptions {
+  readonly clock: Pick<Clock, 'now' | 'steady'>
+  readonly logger: Logger
+  readonly transport: Transport
+}
+
+/** What overloaded services and the proxies in front of dead ones answer. */
+const DOWN = [429, 502, 503, 504]
+/** The body of an answer means nothing. A short one is read, so that the connection can be used again. */
+const MAX_ANSWER_BYTES = 16 * 1024
+
+export class Participant implements Resource {
+  readonly id: string
+  readonly branchTypes = [BranchType.TCC]
+  readonly #name: string
+  readonly #options: ParticipantOptions
+  readonly #pacing: Pacing
+  readonly #failureLog = new RateLimited()
+  #endpoint: Endpoint | undefined
+
+  constructor(name: string, options: ParticipantOptions) {
+    this.id = `http:${name}`
+    this.#name = name
+    this.#options = options
+    this.#pacing = new Pacing(options.clock)
+  }
+
+  /** Undefined while the file does not name the participant. */
+  get endpoint(): Endpoint | undefined {
+    return this.#endpoint
+  }
+
+  set endpoint(endpoint: Endpoint | undefined) {
+    // The change may be the remedy for what has failed.
+    if (!isDeepStrictEqual(endpoint, this.#endpoint)) this.#pacing.reset()
+    this.#endpoint = endpoint
+  }
+
+  commit(branch: Branch, traceparent = ''): Promise<PhaseTwoResult> {
+    return this.#finish('commit', branch, traceparent)
+  }
+
+  rollback(branch: Branch, traceparent = ''): Promise<PhaseTwoResult> {
+    return this.#finish('rollback', branch, traceparent)
+  }
+
+  async #finish(decision: Decision, branch: Branch, traceparent: string): Promise<PhaseTwoResult> {
+    const about = { participant: this.#name, xid: branch.xid, branchId: String(branch.branchId), decision }
+    const callback = callbackOf(decision, branch)
+    if (!callback) return this.#needsOperator(about, 'the data of the branch is not JSON')
+    if (!this.#endpoint) return this.#again(about, 'the file of participants no longer names it')
+    if (!this.#pacing.begin(callback.id)) return 'again'
+    let attempt: Attempt = 'down'
+    try {
+      const status = await this.#send(this.#endpoint, callback, traceparent)
+      attempt = 'ended'
+      if (status === 200 || status === 204) return 'done'
+      if (status === 409) return this.#needsOperator(about, 'it answered 409')
+      attempt = DOWN.includes(status) ? 'down' : 'failed'
+      return status === 202 ? 'again' : this.#again(about, `it answered ${status}`)
+    } catch (error) {
+      return this.#again(about, (error as Error).message)
+    } finally {
+      this.#pacing.end(callback.id, attempt)
+    }
+  }
+
+  /** Resolves with the status. A redirect is not followed: only the operator says where signed requests go. */
+  async #send({ url, keys, timeout }: Endpoint, callback: Callback, traceparent: string): Promise<number> {
+    const { clock, transport } = this.#options
+    const headers = { ...signedHeaders(callback, keys, clock.now()), ...(traceparent !== '' && { traceparent }) }
+    const limits = { timeoutMs: timeout, maxBytes: MAX_ANSWER_BYTES, allowPartial: true }
+    return (await httpRequest(url, { method: 'POST', headers, body: callback.body, ...limits }, transport)).status
+  }
+
+  #again(about: object, reason: string): PhaseTwoResult {
+    const { clock, logger } = this.#options
+    this.#failureLog.pass(clock.steady(), (held) =>
+      logger.warn({ ...about, reason, held }, 'a callback to a participant failed, and will be repeated')
+    )
+    return 'again'
+  }
+
+  #needsOperator(about: object, reason: string): PhaseTwoResult {
+    this.#options.logger.error({ ...about, reason }, 'a participant cannot carry out a decision, and needs an operator')
+    return 'needsOperator'
+  }
+}
