@@ -11,7 +11,7 @@ const app = Fastify({ logger: { level: 'warn' } })
 await app.register(seataClient, { servers: [COORDINATOR!], applicationId: 'gateway' })
 
 const orders = { upstream: ORDERS_URL!, prefix: '/orders', rewritePrefix: '/orders', httpMethods: ['POST'] }
-await app.register(proxy, app.seata.proxied(orders, { name: 'order', timeout: 20_000 }))
+await app.register(proxy, app.seata.proxied(orders, { name: 'order', timeout: 30_000 }))
 
 await app.listen({ host: '127.0.0.1', port: Number(PORT) })
 console.log(`listening on ${PORT}`)

@@ -29,7 +29,7 @@ test.serial('shop: one order commits, one is rolled back everywhere, and each is
  * coordinator rolls such a branch back.
  */
 const VICTIMS: readonly Service[] = ['gateway', 'orders', 'payment', 'shipping', 'coordinator', 'postgres']
-const PHASES = ['one', 'commit', 'rollback'] as const
+const PHASES = ['open', 'committing', 'rolling-back'] as const
 const CALLERS = 4
 const RISKY_QUANTITY = 11
 /** Java's client looks for a lost coordinator only once a minute at first. */
@@ -158,20 +158,20 @@ longTest('shop: each process is killed in each phase under load; money and stock
 
   for (const name of VICTIMS) {
     for (const phase of PHASES) {
-      const details = { customer: 20, item: 20, quantity: phase === 'rollback' ? RISKY_QUANTITY : 1, address: 'here' }
+      const details = { customer: 20, item: 20, quantity: phase === 'rolling-back' ? RISKY_QUANTITY : 1, address: 'here' }
       const probe = await gate.hold(() => customers.place(details, 'probe'))
       const victim = shop.programs.get(name)!
       // A participant that stands still keeps phase two from ending.
       const frozen = shop.programs.get(name === 'payment' || name === 'shipping' ? name : 'orders')!
-      if (phase !== 'one') {
+      if (phase !== 'open') {
         frozen.signal('SIGSTOP')
         probe.pass()
         await eventually(async () => (await stageOf(probe.xid)) !== 'open', 'the decision')
       }
-      t.log(`${name} is killed while ${probe.xid} is ${await stageOf(probe.xid)}`)
+      t.is(await stageOf(probe.xid), phase, name)
       await victim.kill()
       frozen.signal('SIGCONT')
-      if (phase === 'one') probe.pass()
+      if (phase === 'open') probe.pass()
       await victim.start(name === 'gateway' ? { ORDERS_URL: gate.origin } : {})
       await probe.answered
     }
