@@ -29,6 +29,8 @@ export interface ParticipantsContext {
 
 /** How long a commit is repeated before the service is told that the outcome is unknown (ms). It can then repeat the request itself. */
 const COMMIT_MS = 10_000
+/** How long a stop waits for callbacks that no request waits for (ms). The coordinator repeats those that are cut off. */
+const LAST_CALLBACKS_MS = 1_000
 
 /** Rejects with SEATA_OPTION_INVALID. */
 export async function httpParticipants(scope: FastifyInstance, context: ParticipantsContext): Promise<void> {
@@ -40,6 +42,7 @@ export async function httpParticipants(scope: FastifyInstance, context: Particip
       transactionGroup: config.participantsGroup,
       failFast: false,
       commitTimeout: COMMIT_MS,
+      closeTimeout: LAST_CALLBACKS_MS,
       // Each participant has a limit of its own, so that a slow one holds up no other.
       maxPhaseTwo: MAX_PARTICIPANTS * MAX_RUNNING,
       logger

@@ -1,5 +1,5 @@
 // One TCC action: registers its branches, runs their phase one, and serves their phase two.
-import type { Logger } from '../../../tc-core/base/logger.ts'
+import { type Logger, RateLimited } from '../../../tc-core/base/logger.ts'
 import { BranchStatus, BranchType } from '../../../tc-core/wire/messages/codes.ts'
 import { hasCode } from '../common/errors.ts'
 import type { Branch, PhaseTwoResult, Resource, Resources } from '../connection/resource.ts'
@@ -26,6 +26,8 @@ export class TccAction implements Resource {
   readonly id: string
   readonly branchTypes = [BranchType.TCC]
   readonly #parts: TccParts
+  /** The coordinator repeats each call every second. */
+  readonly #waitLog = new RateLimited()
   #checked: Promise<void> | undefined
 
   constructor(name: string, parts: TccParts) {
@@ -105,7 +107,9 @@ export class TccAction implements Resource {
       }
       const result = await fence[decision](branch, run)
       if (result === 'again')
-        log.warn(about, `the ${decision} of a branch waits, because its phase one has not succeeded`)
+        this.#waitLog.pass(performance.now(), (held) =>
+          log.warn({ ...about, held }, `the ${decision} of a branch waits, because its phase one has not succeeded`)
+        )
       if (result === 'needsOperator')
         log.error(about, `the fence refuses the ${decision} of a branch that has ended the other way`)
       return result

@@ -163,6 +163,15 @@ test('nothing is served until participants are configured', async (t) => {
   t.is(app.seata.health().connections, 0)
 })
 
+test("the routes work on an app's own server, below a prefix", async (t) => {
+  const { app, stock } = await start(t, { routesAddress: '', prefix: '/seata' })
+  const post = (path: string, body?: object) => app.inject({ method: 'POST', url: `/seata/transactions${path}`, body })
+  const { xid } = (await post('')).json()
+  await post(`/${xid}/branches`, { participant: 'stock' })
+  t.like((await post(`/${xid}/commit`)).json(), SETTLED)
+  t.is(stock.received.length, 1)
+})
+
 test('a stop lets a running commit end', async (t) => {
   const { app, service, stock } = await start(t)
   const xid = await service.begin()

@@ -2,3 +2,4 @@
 import './fence-cases.ts'
 import './action-cases.ts'
 import '../routes/context-cases.ts'
+import './page-cases.ts'

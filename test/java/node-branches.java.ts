@@ -1,0 +1,130 @@
+// TCC actions, saga steps and HTTP participants on real Java servers.
+import test, { type ExecutionContext } from 'ava'
+import pg from 'pg'
+import { FenceStatus, fenceSql } from '../../plugin/client/branches/fence/table.ts'
+import { NeedsOperator } from '../../plugin/client/index.ts'
+import { participantsFile, serviceAt, startCallbackServer } from '../plugin/participants/services.ts'
+import { runSql, startPostgres } from '../support/databases.ts'
+import { eventually } from '../support/eventually.ts'
+import { longTest } from '../support/long-test.ts'
+import { startClient } from '../support/node-client.ts'
+import { ServerProcess } from '../support/processes.ts'
+import { type JavaServers, type Mode, startJavaServers } from './java-servers.ts'
+
+const { Committed, RolledBack, Suspended } = FenceStatus
+
+test.serial('file: actions, steps and HTTP participants', (t) => checkAll(t, 'file'))
+longTest('db: actions, steps and HTTP participants', (t) => checkAll(t, 'db'))
+
+async function checkAll(t: ExecutionContext, mode: Mode): Promise<void> {
+  const java = await startJavaServers(t, mode)
+  await checkActions(t, java, mode)
+  await checkParticipants(t, java)
+}
+
+async function checkActions(t: ExecutionContext, java: JavaServers, mode: Mode): Promise<void> {
+  const postgres = await startPostgres()
+  t.teardown(postgres.stop)
+  const connectionString = await postgres.createDatabase()
+  await runSql(connectionString, `${fenceSql('postgres')} CREATE TABLE notes (id SERIAL, note TEXT)`)
+  const pool = new pg.Pool({ connectionString })
+  t.teardown(() => pool.end())
+  const { api: seata } = await startClient(t, undefined, { servers: [`${java.host}:${java.port}`] })
+
+  const noting =
+    (handler: string) =>
+    async (input: string, { client }: { client: pg.PoolClient }) => {
+      const note = `${handler} ${input}`
+      await client.query('INSERT INTO notes (note) VALUES ($1)', [note])
+      if (note === 'prepare fails') throw new Error('no')
+      if (note === 'commit broken') throw new NeedsOperator('never')
+    }
+  const action = seata.tcc('action', {
+    fence: pool,
+    prepare: noting('prepare'),
+    commit: noting('commit'),
+    rollback: noting('rollback')
+  })
+  const step = seata.step('step', { fence: pool, run: noting('run'), compensate: noting('compensate') })
+  const expect = async (notes: string[], statuses: number[]) => {
+    await eventually(
+      async () => (await pool.query('SELECT 1 FROM tcc_fence_log WHERE status = 1')).rowCount === 0,
+      'phase two'
+    )
+    t.deepEqual(
+      (await pool.query('SELECT note FROM notes ORDER BY id')).rows.map(({ note }) => note),
+      notes
+    )
+    t.deepEqual(
+      (await pool.query('SELECT status FROM tcc_fence_log ORDER BY 1')).rows.map(({ status }) => status),
+      statuses
+    )
+    await pool.query('TRUNCATE notes, tcc_fence_log')
+  }
+
+  await seata.transaction({}, async () => {
+    await action('tea')
+    await t.throwsAsync(action('fails'), { message: 'no' })
+    await step('a')
+  })
+  await expect(['prepare tea', 'run a', 'commit tea'], [Committed, Committed, Suspended])
+
+  const failing = seata.transaction({}, async () => {
+    await step('a')
+    await action('b')
+    await step('c')
+    throw new Error('no')
+  })
+  await t.throwsAsync(failing, { message: 'no' })
+  // Servers 2.0.0 roll back in the order of the registrations, unlike ours.
+  await expect(['run a', 'prepare b', 'run c', 'compensate a', 'rollback b', 'compensate c'], Array(3).fill(RolledBack))
+
+  if (mode === 'db') {
+    await t.throwsAsync(
+      seata.transaction({}, () => action('x'.repeat(2_000))),
+      { message: /the coordinator answered/ }
+    )
+    await expect([], [])
+  }
+  t.like(await t.throwsAsync(seata.transaction({}, () => action('broken'))), {
+    code: 'SEATA_NEEDS_OPERATOR',
+    outcome: 'committed'
+  })
+}
+
+async function checkParticipants(t: ExecutionContext, java: JavaServers): Promise<void> {
+  const stock = await startCallbackServer(t)
+  const file = participantsFile(t, { stock: { url: stock.url, secrets: stock.secrets } })
+  const args = ['gateway', '--upstream', `${java.url}?groups=orders`, '--port', '0', '--http-port', '0']
+  const gateway = new ServerProcess(t, [...args, '--participants', file, '--participants-group', 'orders'])
+  const service = serviceAt((await gateway.ready()).httpPort)
+  const types = () => stock.received.splice(0).map(({ body }) => JSON.parse(body).type)
+  const begin = async () => {
+    const xid = await service.begin()
+    t.is((await service.register(xid, { participant: 'stock', data: ['tea'] })).status, 201)
+    return xid
+  }
+
+  const committed = await begin()
+  t.like(await service.status(committed), { outcome: 'open' })
+  stock.answers.push(202)
+  t.like(await service.commit(committed), { status: 200, outcome: 'committed', settled: false })
+  await eventually(() => stock.received.length === 2, 'the second callback')
+  t.deepEqual(JSON.parse(stock.received[1]!.body).data, ['tea'])
+  t.deepEqual(types(), ['commit', 'commit'])
+
+  const rolledBack = await begin()
+  t.like(await service.rollback(rolledBack), { status: 200, outcome: 'rolled-back' })
+  t.like(await service.commit(rolledBack), { status: 409, outcome: 'rolled-back' })
+  t.like(await service.register(rolledBack), { status: 409 })
+  t.deepEqual(types(), ['rollback'])
+
+  // Java forgets a transaction that has ended, and without a branch the gateway has seen no phase two either.
+  const forgotten = await service.begin()
+  t.like(await service.commit(forgotten), { status: 200, outcome: 'committed' })
+  await eventually(async () => (await service.status(forgotten)).outcome === 'unknown', 'the end')
+  t.like(await service.commit(forgotten), { status: 404, outcome: 'unknown' })
+
+  stock.answers.push(409)
+  t.like(await service.commit(await begin()), { status: 200, outcome: 'committed', needsOperator: true })
+}
