@@ -1,4 +1,4 @@
-// Proxy, service, callees and coordinator continue the trace of the caller.
+// Proxy, service, callees and coordinator continue the trace of the caller. The SDK stays in the process, so this cannot share a worker.
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
 import { get } from 'node:http'
