@@ -158,7 +158,12 @@ longTest('shop: each process is killed in each phase under load; money and stock
 
   for (const name of VICTIMS) {
     for (const phase of PHASES) {
-      const details = { customer: 20, item: 20, quantity: phase === 'rolling-back' ? RISKY_QUANTITY : 1, address: 'here' }
+      const details = {
+        customer: 20,
+        item: 20,
+        quantity: phase === 'rolling-back' ? RISKY_QUANTITY : 1,
+        address: 'here'
+      }
       const probe = await gate.hold(() => customers.place(details, 'probe'))
       const victim = shop.programs.get(name)!
       // A participant that stands still keeps phase two from ending.

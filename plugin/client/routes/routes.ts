@@ -30,6 +30,8 @@ const OPTIONS = ['name', 'timeout', 'propagation', 'commitIf', 'bufferLimit']
 const BAD_REQUEST = ['SEATA_XID_INVALID', 'SEATA_NO_TRANSACTION', 'SEATA_IN_TRANSACTION']
 const MAX_NAME_LENGTH = 128
 
+/** Not told by HAS_HOOKS, because a plugin that declares a copy of a route also copies its config. */
+const served = new WeakSet<object>()
 const exchanges = new WeakMap<FastifyRequest, Exchange>()
 
 export function addTransactionalRoutes(app: FastifyInstance, services: RouteServices): void {
@@ -39,8 +41,10 @@ export function addTransactionalRoutes(app: FastifyInstance, services: RouteServ
     }
   })
   app.addHook('onRoute', function (route) {
-    const asked = unserved(route.config)
-    if (asked !== undefined) addHooks(this, route, optionsOf(asked), services)
+    const asked = askedBy(route.config)
+    if (asked === undefined || served.has(route)) return
+    served.add(route)
+    addHooks(this, route, optionsOf(asked), services)
   })
   app.addHook('onRequest', (request, _reply, done) => {
     hideXid(request)
@@ -50,14 +54,14 @@ export function addTransactionalRoutes(app: FastifyInstance, services: RouteServ
   if (root !== app) root.addHook('onRequest', (request, _reply, done) => done(missedRoute(request)))
 }
 
-/** The transaction that a route asks for, unless it has its hooks already. */
-function unserved(config: RouteConfig = {}): RouteTransaction | true | undefined {
-  return config.transaction === false || config[HAS_HOOKS] ? undefined : config.transaction
+function askedBy(config: RouteConfig | undefined): RouteTransaction | true | undefined {
+  return config?.transaction === false ? undefined : config?.transaction
 }
 
 /** Fastify tells a plugin only of the routes that come after it, and in its scope. The others must not run without their transaction. */
 function missedRoute(request: FastifyRequest): Error | undefined {
-  if (unserved(request.routeOptions.config) === undefined) return undefined
+  const config: RouteConfig = request.routeOptions.config
+  if (askedBy(config) === undefined || config[HAS_HOOKS]) return undefined
   return new SeataError(
     'SEATA_OPTION_INVALID',
     'this route asks for a transaction, so it must be declared after `await app.register(seataClient)`, and in the scope of that plugin'

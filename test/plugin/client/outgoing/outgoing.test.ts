@@ -1,10 +1,14 @@
 // The XID on outgoing calls, without Fastify.
 import { once } from 'node:events'
 import { Agent as HttpAgent, request as httpRequest, type IncomingMessage, type RequestOptions } from 'node:http'
+import { createServer as createHttpsServer, get as httpsGet } from 'node:https'
+import type { AddressInfo } from 'node:net'
+import { text } from 'node:stream/consumers'
 import test, { type ExecutionContext } from 'ava'
 import { Agent, getGlobalDispatcher, interceptors, Pool, request, setGlobalDispatcher } from 'undici'
 import { createClient } from '../../../../plugin/client/index.ts'
 import { turns } from '../../../support/eventually.ts'
+import { createCertificate } from '../../security/tls/certificates.ts'
 import { sharedCoordinator, startCallee, xidsIn } from '../routes/service.ts'
 
 const server = sharedCoordinator()
@@ -178,6 +182,19 @@ test.serial(
     })
   }
 )
+
+test.serial('node:https carries the XID', async (t) => {
+  const { cert, key } = createCertificate()
+  const callee = createHttpsServer({ cert, key }, ({ headers }, response) => response.end(headers.tx_xid))
+  t.teardown(() => callee.close().closeAllConnections())
+  await once(callee.listen(0, '127.0.0.1'), 'listening')
+  const origin = `https://127.0.0.1:${(callee.address() as AddressInfo).port}`
+  const seata = await start(t, origin)
+  await seata.transaction({}, async ({ xid }) => {
+    const [response] = await once(httpsGet(origin, { ca: cert }), 'response')
+    t.is(await text(response), xid)
+  })
+})
 
 test.serial('the last client to close restores the global dispatcher', async (t) => {
   const { origin, requests } = await startCallee(t)

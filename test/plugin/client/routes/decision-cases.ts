@@ -8,7 +8,7 @@ import type { ExecutionContext } from 'ava'
 import type { FastifyReply, FastifyRequest } from 'fastify'
 import { TcpProxy } from '../../../e2e/proxy.ts'
 import { eventually, turns } from '../../../support/eventually.ts'
-import { createService, type Fate, type Service, TRANSACTIONAL } from './service.ts'
+import { createService, type Fate, HOUR_MS, type Service, TRANSACTIONAL } from './service.ts'
 
 export type Case = (t: ExecutionContext, server: string) => Promise<void>
 type Handler = (request: FastifyRequest, reply: FastifyReply, service: Service) => unknown
@@ -45,7 +45,7 @@ function answers(
 }
 
 /** The coordinator hears nothing from the moment when the handler answers. */
-function holdsBack(answer: Handler, during: (reply: FastifyReply) => unknown = () => {}): Case {
+function holdsBack(answer: Handler): Case {
   return async (t, server) => {
     const network = await TcpProxy.start(t, server)
     const service = await createService(t, network.address)
@@ -57,8 +57,6 @@ function holdsBack(answer: Handler, during: (reply: FastifyReply) => unknown = (
     })
     const response = post(service)
     const { reply } = await reached.promise
-    await turns()
-    during(reply)
     await turns(50)
     t.is((reply.raw.socket as Socket).bytesWritten, 0)
     network.mend()
@@ -182,11 +180,30 @@ export const DECISION_CASES: Record<string, Case> = {
     reply.send('success')
     fail()
   }),
-  // That is what Fastify's handlerTimeout does.
-  'an error during a slow commit does not change the success': holdsBack(
-    () => 'success',
-    (reply) => reply.send(Object.assign(new Error('timed out'), { statusCode: 503 }))
-  ),
+
+  async 'a handlerTimeout during a slow commit does not change the success'(t, server) {
+    const network = await TcpProxy.start(t, server)
+    const service = await createService(t, network.address)
+    const reached = Promise.withResolvers<FastifyRequest>()
+    service.app.get('/', { ...TRANSACTIONAL, handlerTimeout: HOUR_MS }, async (request, reply) => {
+      await service.work()
+      network.cut('all')
+      reached.resolve(request)
+      return reply.code(201).send('success')
+    })
+    const response = fetch(await service.listen())
+    const request = await reached.promise
+    // Fastify takes no clock, so its timer is run by hand.
+    const timer = Object.getOwnPropertySymbols(request).find(({ description }) => /timeoutTimer/i.test(description!))
+    Reflect.get(request, timer!)._onTimeout()
+    t.true(request.signal.aborted)
+    await turns()
+    network.mend()
+    const { status, headers } = await response
+    t.deepEqual([status, headers.get('content-type')], [201, 'text/plain; charset=utf-8'])
+    t.is(await (await response).text(), 'success')
+    t.is(await service.fate(), 'committed')
+  },
 
   async 'an error that the error handler answers with 200 rolls back'(t, server) {
     const service = await createService(t, server)

@@ -53,6 +53,13 @@ test('HEAD, both spellings of a prefix, and routes that share their hooks each g
   t.is(shared.preHandler.length, 1)
 })
 
+test('a copy of a route that another plugin declares has a transaction too', async (t) => {
+  const { app } = await createService(t, server())
+  app.addHook('onRoute', (route) => void (route.url === '/' && app.route({ ...route, url: '/alias' })))
+  app.post('/', TRANSACTIONAL, describe)
+  t.true((await app.inject({ method: 'POST', url: '/alias' })).json().isLauncher)
+})
+
 test('the transaction begins after validation and after all preHandler hooks', async (t) => {
   const { app } = await createService(t, server())
   const seen: unknown[] = []
