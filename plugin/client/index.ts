@@ -1,11 +1,12 @@
 // `fastify-seata/client`: a TM and an RM for any Seata-compatible server. It loads nothing of the coordinator.
 import './instance/attach.ts'
 
+export type { AtOptions, RowKey } from './at/definitions.ts'
+export { atRemovalSql, atSql } from './at/migration.ts'
 export {
   type Action,
   type BranchContext,
   type ClientOf,
-  type FencePool,
   NeedsOperator,
   type PrepareContext,
   type StepDefinition,
@@ -15,6 +16,7 @@ export { fenceSql } from './branches/fence/table.ts'
 export type { AfterJson } from './branches/input.ts'
 export { type Outcome, SeataError, type SeataErrorCode } from './common/errors.ts'
 export type { ClientOptions, RegistryOptions } from './common/options.ts'
+export type { DatabasePool } from './databases/database.ts'
 export { type Client, createClient } from './instance/client.ts'
 export type { Trust } from './routes/incoming.ts'
 export { type SeataClientOptions, seataClient as default, seataClient } from './routes/plugin.ts'

@@ -1,6 +1,7 @@
 // `fastify-seata fence-sql`: prints the SQL for the table of the fence.
-import type { Dialect } from '../client/branches/fence/database.ts'
+
 import { fenceSql } from '../client/branches/fence/table.ts'
+import type { Dialect } from '../client/databases/database.ts'
 import type { Command, Context } from './common/command.ts'
 
 const HELP = `fastify-seata fence-sql postgres|mysql     prints the SQL that creates the table tcc_fence_log

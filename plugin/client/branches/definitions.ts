@@ -1,10 +1,6 @@
 // What users write to declare a TCC action or a saga step.
+import type { DatabasePool } from '../databases/database.ts'
 import type { AfterJson } from './input.ts'
-
-/** A pool of `pg`, of `mysql2` or of `mysql2/promise`. The drivers are optional, so their types cannot be imported. */
-export type FencePool =
-  | { readonly totalCount: number; connect(): Promise<unknown> }
-  | { getConnection(...args: never[]): unknown }
 
 /** The connection that handlers get from a pool. With `mysql2` it has promises, even if the pool has callbacks. */
 export type ClientOf<Pool> = Pool extends { promise(): infer Promises }
@@ -65,12 +61,12 @@ export interface Action<Input, Result> {
 
 export interface Declarations {
   /** Declares a TCC action. Every instance of the application must declare it at its start, under the same name. */
-  tcc<Input = void, Result = void, Pool extends FencePool | false = false>(
+  tcc<Input = void, Result = void, Pool extends DatabasePool | false = false>(
     name: string,
     definition: TccDefinition<Input, Result, Pool>
   ): Action<Input, Result>
   /** Declares a saga step: it takes effect at once, and is compensated if the transaction is rolled back. */
-  step<Input = void, Result = void, Pool extends FencePool | false = false>(
+  step<Input = void, Result = void, Pool extends DatabasePool | false = false>(
     name: string,
     definition: StepDefinition<Input, Result, Pool>
   ): Action<Input, Result>

@@ -34,6 +34,12 @@ export type SeataErrorCode =
   | 'SEATA_CALL_FAILED'
   /** A route tried to bypass Fastify's hooks before its transaction was committed. */
   | 'SEATA_NOT_COMMITTED'
+  /** A change is refused, because automatic rollback could not undo it. */
+  | 'SEATA_CANNOT_UNDO'
+  /** The migration for automatic rollback is missing, or its database cannot be reached. */
+  | 'SEATA_AT_UNAVAILABLE'
+  /** A statement would control a local transaction in a way that automatic rollback cannot follow. */
+  | 'SEATA_STATEMENT_UNSUPPORTED'
   | 'SEATA_CLIENT_CLOSED'
   | 'SEATA_XID_INVALID'
   | 'SEATA_OPTION_INVALID'

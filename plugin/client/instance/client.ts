@@ -1,7 +1,10 @@
 // Puts a client together: a TM, an RM, and what users call.
+
 import type { Logger } from '../../../tc-core/base/logger.ts'
 import { type ByteStream, type Runtime, systemRuntime } from '../../../tc-core/base/runtime.ts'
 import { withDeadline } from '../../../tc-core/base/timing.ts'
+import type { AtApi } from '../at/definitions.ts'
+import { AtPools } from '../at/pools.ts'
 import { Actions } from '../branches/actions.ts'
 import type { Declarations } from '../branches/definitions.ts'
 import { clientClosed, invalidOption } from '../common/errors.ts'
@@ -22,7 +25,7 @@ type AlwaysInTransaction = TransactionOptions & {
   readonly propagation?: 'required' | 'requiresNew' | 'mandatory' | undefined
 }
 
-export interface Client extends Declarations, OutgoingApi {
+export interface Client extends Declarations, AtApi, OutgoingApi {
   /**
    * Runs the work in a transaction. If this call has begun it, it resolves after the commit. It rejects with the error of the work after a rollback,
    * or with a SeataError whose `outcome` says what happened.
@@ -44,6 +47,7 @@ export interface ClientParts {
   readonly transactions: Transactions
   readonly resources: Resources
   readonly outgoing: Outgoing
+  readonly pools: AtPools
   readonly log: Logger
   /** Connects. If that fails, the client is closed. */
   start(): Promise<void>
@@ -83,6 +87,7 @@ export function openClient(options: ClientOptions, environment: Environment = {}
   const transactions = new TransactionManager(servers)
   const resources = new ResourceManager(network, () => transactions.traceparent())
   const actions = new Actions(transactions, resources, log)
+  const pools = new AtPools(transactions, resources, log)
   const outgoing = new Outgoing(transactions, options.propagateTo)
   let discovery: Discovery | undefined
   let closing: Promise<void> | undefined
@@ -103,7 +108,12 @@ export function openClient(options: ClientOptions, environment: Environment = {}
     else found(isLocal ? LOCAL : { addresses: settings.servers })
     if (!settings.failFast) return
     try {
-      await Promise.all([servers.connected(), resources.hasResources && resources.servers.connected(), actions.ready()])
+      await Promise.all([
+        servers.connected(),
+        resources.hasResources && resources.servers.connected(),
+        actions.ready(),
+        pools.ready()
+      ])
     } catch (error) {
       await close()
       throw error
@@ -122,13 +132,14 @@ export function openClient(options: ClientOptions, environment: Environment = {}
     servers.close()
     resources.servers.close()
     // A handler that never ends keeps its database connection.
-    await withDeadline(runtime, LAST_ROLLBACKS_MS, actions.close())
+    await withDeadline(runtime, LAST_ROLLBACKS_MS, Promise.all([actions.close(), pools.close()]))
   }
 
   const close = () => (closing ??= stop())
 
   const api: Client = {
     ...actions.api,
+    ...pools.api,
     ...outgoing.api,
     transaction<T>(options: TransactionOptions, work: Work<T, never>) {
       outgoing.install()
@@ -145,5 +156,5 @@ export function openClient(options: ClientOptions, environment: Environment = {}
     },
     close
   }
-  return { api, transactions, resources, outgoing, log, start, close }
+  return { api, transactions, resources, outgoing, pools, log, start, close }
 }

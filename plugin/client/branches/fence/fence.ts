@@ -1,7 +1,7 @@
 // The fence: a row for each branch, written in the local transaction of its handlers. It makes repeated, early and late calls harmless.
 import { SeataError } from '../../common/errors.ts'
 import type { Branch, PhaseTwoResult } from '../../connection/resource.ts'
-import type { Database, Dialect, Session } from './database.ts'
+import type { Database, Dialect, Session } from '../../databases/database.ts'
 import { FenceStatus } from './table.ts'
 
 const { Tried, Committed, RolledBack, Suspended, Started } = FenceStatus

@@ -1,10 +1,12 @@
 // The fences of one client, one for each pool: opens their connections for phase two, checks their tables, and deletes old rows.
+
 import type { Logger } from '../../../../tc-core/base/logger.ts'
 import { invalidOption } from '../../common/errors.ts'
-import type { Database } from './database.ts'
+import type { Database } from '../../databases/database.ts'
+import { MysqlDatabase, mysqlPoolOf } from '../../databases/mysql.ts'
+import { plainPoolOf } from '../../databases/plain-pool.ts'
+import { isPgPool, PostgresDatabase } from '../../databases/postgres.ts'
 import { Fence } from './fence.ts'
-import { MysqlDatabase, mysqlPoolOf } from './mysql.ts'
-import { isPgPool, PostgresDatabase } from './postgres.ts'
 
 export const CLEAN_INTERVAL_MS = 60_000
 
@@ -34,7 +36,7 @@ export class Fences {
   of(pool: unknown): Fence {
     let fence = this.#byPool.get(pool)
     if (!fence) {
-      const database = databaseOf(pool)
+      const database = databaseOf(plainPoolOf(pool))
       const own = database.duplicate()
       this.#ownPools.push(own)
       fence = new Fence(database, own)

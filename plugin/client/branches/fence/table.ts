@@ -1,6 +1,6 @@
 // The table of the fence. It is the one of Seata's Java client, so services in both languages can share it.
 import { invalidOption } from '../../common/errors.ts'
-import type { Dialect } from './database.ts'
+import type { Dialect } from '../../databases/database.ts'
 
 export const FenceStatus = {
   Tried: 1,

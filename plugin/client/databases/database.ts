@@ -1,4 +1,9 @@
-// What the fence needs from a database, whatever its driver.
+// What the fence and automatic rollback need from a database, whatever its driver.
+
+/** A pool of `pg`, of `mysql2` or of `mysql2/promise`. The drivers are optional, so their types cannot be imported. */
+export type FencePool =
+  | { readonly totalCount: number; connect(): Promise<unknown> }
+  | { getConnection(...args: never[]): unknown }
 
 export type Dialect = 'postgres' | 'mysql'
 

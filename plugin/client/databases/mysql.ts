@@ -1,6 +1,6 @@
 // Local transactions on a pool of `mysql2`, with callbacks or promises. The driver is never imported: these types describe the part of it that is used.
 import type { EventEmitter } from 'node:events'
-import { SeataError } from '../../common/errors.ts'
+import { SeataError } from '../common/errors.ts'
 import type { Database, Session } from './database.ts'
 
 interface Connection {

@@ -1,6 +1,6 @@
 // Local transactions on a pool of `pg`. The driver is never imported: these types describe the part of it that is used.
 import type { EventEmitter } from 'node:events'
-import { SeataError } from '../../common/errors.ts'
+import { SeataError } from '../common/errors.ts'
 import type { Database, Session } from './database.ts'
 
 interface PgClient extends EventEmitter {

@@ -1,0 +1,74 @@
+// The row changes of a local transaction, their net effect, and the format in which `undo_log` keeps them.
+
+/** Each value as the database writes it, by column. No value ever becomes a JavaScript number or date. */
+export type Row = Readonly<Record<string, string | null>>
+
+export interface Change {
+  /** As it is written in SQL. */
+  readonly table: string
+  /** Changes of one statement have the same number. */
+  readonly statement: number
+  /** Null for an insert. */
+  readonly before: Row | null
+  /** Null for a delete. */
+  readonly after: Row | null
+}
+
+export type NetChange = Omit<Change, 'statement'>
+
+/** The columns of a table's primary key. */
+export type KeyOf = (table: string) => readonly string[]
+
+/**
+ * The column `context`. Java's client does not know this serializer, so it leaves such a branch to us. Another format needs another name, and every
+ * later release has to read this one.
+ */
+export const UNDO_CONTEXT = 'serializer=fastify-seata-1&compressorType=NONE'
+
+export function encodeChanges(changes: readonly Change[]): Buffer {
+  return Buffer.from(JSON.stringify({ changes }))
+}
+
+export function decodeChanges(bytes: Buffer): Change[] {
+  return JSON.parse(bytes.toString()).changes
+}
+
+export function valuesOf(row: Row, columns: readonly string[]): (string | null)[] {
+  return columns.map((column) => row[column] ?? null)
+}
+
+/** Equal for all versions of a row that have the same primary key. */
+export function idOf(table: string, row: Row, keyOf: KeyOf): string {
+  return JSON.stringify([table, valuesOf(row, keyOf(table))])
+}
+
+/** Compares the columns of `image`. The table may have got further ones since. */
+export function isSameRow(image: Row | null, row: Row | null): boolean {
+  if (!image || !row) return image === row
+  return Object.entries(image).every(([column, value]) => row[column] === value)
+}
+
+/**
+ * The first and the last version of each row that has changed, by its id. A version that one change wrote and another one replaced cancels out. So
+ * the order does not matter, which nested triggers do not keep.
+ */
+export function netOf(changes: readonly NetChange[], keyOf: KeyOf): Map<string, NetChange> {
+  const versions = new Map<string, { table: string; row: Row; count: number }>()
+  function count(table: string, row: Row | null, step: number): void {
+    if (!row) return
+    const text = JSON.stringify([table, row])
+    const version = versions.get(text)
+    if (!version) versions.set(text, { table, row, count: step })
+    else if ((version.count += step) === 0) versions.delete(text)
+  }
+  for (const { table, before, after } of changes) {
+    count(table, before, -1)
+    count(table, after, 1)
+  }
+  const net = new Map<string, NetChange>()
+  for (const { table, row, count } of versions.values()) {
+    const id = idOf(table, row, keyOf)
+    net.set(id, { table, before: null, after: null, ...net.get(id), [count < 0 ? 'before' : 'after']: row })
+  }
+  return net
+}

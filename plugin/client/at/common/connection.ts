@@ -1,0 +1,178 @@
+// One connection of a wrapped pool. Each of its local transactions inside a global one becomes a branch when it commits.
+
+import { hasCode, SeataError } from '../../common/errors.ts'
+import type { Dialect } from '../../databases/database.ts'
+import type { ManagedTransaction } from '../../transactions/transaction.ts'
+import type { Capture, Captured, Send, UndoRecord } from './engine.ts'
+import { type Kind, kindsOf } from './statements.ts'
+
+/** What a connection needs from its resource. */
+export interface Branches {
+  current(): ManagedTransaction | undefined
+  /** Resolves when the migration is known to be there. */
+  ready(): Promise<void>
+  /** Locks the rows at the coordinator. Undefined if nothing has changed. @param holdsRows the caller keeps its database locks while it retries */
+  register(transaction: ManagedTransaction, captured: Captured, holdsRows: boolean): Promise<UndoRecord | undefined>
+  /** Repeats the work after a conflict about a row, as often as the options allow. */
+  retry<T>(transaction: ManagedTransaction | undefined, work: () => Promise<T>): Promise<T>
+}
+
+const ignore = () => {}
+
+export class AtConnection {
+  readonly #capture: Capture
+  readonly #branches: Branches
+  readonly #dialect: Dialect
+  /** The open local transaction: the global one that it belongs to, or `plain`. */
+  #local: ManagedTransaction | 'plain' | undefined
+  /** A statement takes several steps, and those of the next one must not come between them. */
+  #last: Promise<unknown> = Promise.resolve()
+  #queued = 0
+
+  constructor(capture: Capture, branches: Branches, dialect: Dialect) {
+    this.#capture = capture
+    this.#branches = branches
+    this.#dialect = dialect
+  }
+
+  get #owner(): ManagedTransaction | undefined {
+    return this.#local === 'plain' ? undefined : this.#local
+  }
+
+  /** True if the statement has nothing to do with a global transaction. The caller must then send it as it is, and at once. */
+  passes(sql: string): boolean {
+    if (this.#queued > 0 || this.#owner || this.#branches.current()) return false
+    this.#notePlain(kindsOf(sql, this.#dialect))
+    return true
+  }
+
+  /** Throws unless a cursor or a stream may be sent now. Its end is not known, so it cannot get a local transaction of its own. */
+  checkStream(sql: string): void {
+    const transaction = this.#branches.current() ?? this.#owner
+    if (this.#queued > 0 || transaction !== this.#owner || this.#kindOf(sql) !== 'other')
+      throw unsupported(
+        'a cursor or a stream needs an explicit local transaction, and no running statement',
+        transaction
+      )
+    transaction!.assertOpen()
+  }
+
+  /** Runs a statement for the transaction of the calling code. */
+  run(sql: string, send: Send): Promise<unknown> {
+    const transaction = this.#branches.current() ?? this.#owner
+    const kind = this.#kindOf(sql)
+    const run = () => this.runTracked(transaction, sql, send, kind)
+    if (!transaction || kind === 'rollback') return run()
+    if (kind !== 'commit' || !transaction.isEnded) return transaction.track(run)
+    // Whoever gets an error for a COMMIT takes the local transaction for ended.
+    return this.#enqueue(async () => {
+      if (!this.#owner) return this.#step(undefined, sql, send, kind)
+      await this.#rollback()
+      transaction.assertOpen()
+    })
+  }
+
+  /** Like `run`, for a caller whose transaction waits for the statement already. */
+  runTracked(transaction: ManagedTransaction | undefined, sql: string, send: Send, kind = this.#kindOf(sql)) {
+    return this.#enqueue(() => this.#step(transaction, sql, send, kind))
+  }
+
+  /** Calls `release` when all statements have ended. A connection with an unfinished branch must be closed, or its next user would continue that. */
+  release(release: (mustClose: boolean) => void, isClosing = false): void {
+    // Closing a connection is a way to end its statement.
+    if (this.#queued > 0 && !isClosing) return void this.#last.then(() => this.release(release))
+    const owner = this.#owner
+    if (owner) {
+      owner.setRollbackOnly(unsupported('a connection was released in the middle of a local transaction', owner))
+      this.#local = undefined
+    }
+    release(owner !== undefined)
+  }
+
+  #enqueue(work: Send): Promise<unknown> {
+    this.#queued++
+    const result = this.#last.then(work).finally(() => this.#queued--)
+    this.#last = result.catch(ignore)
+    return result
+  }
+
+  async #step(caller: ManagedTransaction | undefined, sql: string, send: Send, kind: Kind): Promise<unknown> {
+    const owner = this.#owner
+    const transaction = caller ?? owner
+    if (!transaction || (!owner && (kind === 'commit' || kind === 'rollback'))) {
+      this.#notePlain(kindsOf(sql, this.#dialect))
+      return send()
+    }
+    if (kind === 'rollback') return this.#rollback()
+    if (kind === 'unsupported' || (owner && kind === 'begin'))
+      throw unsupported('send BEGIN, COMMIT and ROLLBACK alone and in their simple forms, and do not nest them', caller)
+    if (this.#local && this.#local !== transaction)
+      throw unsupported('the local transaction of this connection began outside of this global transaction', caller)
+    if (owner) return kind === 'commit' ? this.#commitExplicit(owner) : this.#capture.send(send)
+    await this.#branches.ready()
+    if (kind === 'other') return this.#branches.retry(transaction, () => this.#alone(transaction, send))
+    const result = await this.#orRollback(() => this.#capture.begin(sql))
+    this.#local = transaction
+    return result
+  }
+
+  /** After a conflict the statement is rolled back and repeated, so it holds no row that a rollback of the other transaction would need. */
+  #alone(transaction: ManagedTransaction, send: Send): Promise<unknown> {
+    return this.#orRollback(async () => {
+      await this.#capture.begin()
+      const result = await this.#capture.send(send)
+      await this.#commit(transaction, await this.#branches.register(transaction, await this.#capture.take(), false))
+      return result
+    })
+  }
+
+  #commitExplicit(transaction: ManagedTransaction): Promise<unknown> {
+    this.#local = undefined
+    return this.#orRollback(async () => {
+      const captured = await this.#capture.take()
+      const register = () => this.#branches.register(transaction, captured, true)
+      return this.#commit(transaction, await this.#branches.retry(transaction, register))
+    })
+  }
+
+  async #commit(transaction: ManagedTransaction, record: UndoRecord | undefined): Promise<unknown> {
+    try {
+      return await this.#capture.commit(record)
+    } catch (error) {
+      // The caller takes the work for failed, so it must not stay.
+      const isCertain = hasCode(error, 'SEATA_TRANSACTION_ENDED') || this.#capture.isRolledBack(error)
+      if (record && !isCertain) transaction.setRollbackOnly(error)
+      throw error
+    }
+  }
+
+  async #orRollback(work: Send): Promise<unknown> {
+    try {
+      return await work()
+    } catch (error) {
+      await this.#rollback().catch(ignore)
+      throw error
+    }
+  }
+
+  #rollback(): Promise<unknown> {
+    this.#local = undefined
+    return this.#capture.rollback()
+  }
+
+  #kindOf(sql: string): Kind {
+    const kinds = kindsOf(sql, this.#dialect)
+    if (kinds.length === 1) return kinds[0]!
+    return kinds.every((kind) => kind === 'other') ? 'other' : 'unsupported'
+  }
+
+  #notePlain(kinds: readonly Kind[]): void {
+    const last = kinds.findLast((kind) => kind !== 'other')
+    if (last === 'begin') this.#local = 'plain'
+    else if (last === 'commit' || last === 'rollback') this.#local = undefined
+  }
+}
+
+export function unsupported(message: string, transaction?: { readonly xid: string }): SeataError {
+  return new SeataError('SEATA_STATEMENT_UNSUPPORTED', message, { xid: transaction?.xid })
+}

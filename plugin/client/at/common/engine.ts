@@ -1,0 +1,100 @@
+// What automatic rollback needs from a kind of database and its driver.
+
+import { SeataError } from '../../common/errors.ts'
+import type { Database, Session } from '../../databases/database.ts'
+import type { Change, Row } from './changes.ts'
+
+export interface Table {
+  /** As it is written in SQL. */
+  readonly name: string
+  /** As Java's client writes it in lock keys. */
+  readonly lockName: string
+  readonly columns: readonly { readonly name: string }[]
+  readonly key: readonly string[]
+  /** The text of each key column is the one that Java's client uses. */
+  readonly hasJavaKey: boolean
+  /** Why changes of this table cannot be undone. It completes the sentence "… because". */
+  readonly problem: string | null
+}
+
+export interface Captured {
+  /** In the order in which they were made, as far as the database tells it. */
+  readonly changes: readonly Change[]
+  /** All tables that may have been written. */
+  readonly tables: readonly Table[]
+}
+
+export interface UndoRecord {
+  readonly xid: string
+  readonly branchId: bigint
+  readonly changes: Buffer
+}
+
+/** Sends a statement of the user as it is. */
+export type Send = () => Promise<unknown>
+
+/** The local transactions of one connection. Each method resolves with what the user's statement would have. */
+export interface Capture {
+  /** Begins a local transaction whose changes are recorded. @param sql the user's own statement for that, if there is one */
+  begin(sql?: string): Promise<unknown>
+  /** Sends a statement in that transaction, and explains the errors of our triggers. */
+  send(send: Send): Promise<unknown>
+  /** Returns the changes, and removes them from the database. Rejects if the transaction cannot be committed. */
+  take(): Promise<Captured>
+  commit(record?: UndoRecord): Promise<unknown>
+  /** Whether the local transaction is certainly not committed after this error of `commit`. */
+  isRolledBack(error: unknown): boolean
+  /** Closes the connection if it fails. */
+  rollback(): Promise<unknown>
+}
+
+export interface Installation {
+  /** Made by the migration. It tells databases apart that have the same resource id by mistake. */
+  readonly id: string
+  /** The name of `undo_log` in SQL. */
+  readonly undoLog: string
+  /** The tables that have our triggers. */
+  readonly tables: readonly Table[]
+  /** The names of the others. */
+  readonly otherTables: readonly string[]
+}
+
+/** The steps of a rollback, in the local transaction of `session`. They reject with SEATA_CANNOT_UNDO if only a person can help. */
+export interface Restorer {
+  /** Null if there is no such table. */
+  describe(table: string): Promise<Table | null>
+  /** Locks and returns the rows that have the keys of these. */
+  lock(table: string, rows: readonly Row[]): Promise<Row[]>
+  /** Undoes exactly these changes, and changes no other row. */
+  restore(changes: readonly Change[]): Promise<void>
+}
+
+export interface Engine {
+  /** The one that a Java service would have. */
+  readonly resourceId: string
+  /** Connections for phase two, which requests cannot use up. */
+  readonly database: Database
+  /** Rejects with SEATA_AT_UNAVAILABLE if the migration is missing or outdated. */
+  inspect(): Promise<Installation>
+  /** To be called first in a local transaction of `database`. */
+  restorer(session: Session): Promise<Restorer>
+}
+
+export interface Limits {
+  /** Row changes of one local transaction. */
+  readonly maxRows: number
+  /** Bytes of their images. */
+  readonly maxBytes: number
+}
+
+/** @param reason completes the sentence "… because" */
+export function cannotUndo(table: string, reason: string, cause?: unknown): SeataError {
+  return new SeataError('SEATA_CANNOT_UNDO', `changes of ${table} cannot be undone, because ${reason}`, { cause })
+}
+
+export function notInstalled(reason: string): SeataError {
+  return new SeataError(
+    'SEATA_AT_UNAVAILABLE',
+    `${reason}: apply the SQL from "fastify-seata at-sql URL" or atSql(pool)`
+  )
+}

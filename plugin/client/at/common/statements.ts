@@ -1,0 +1,74 @@
+// Finds the statements that begin or end a local transaction. No other SQL is ever parsed.
+import type { Dialect } from '../../databases/database.ts'
+
+/** `unsupported` controls transactions in a way that would get past the wrapper. */
+export type Kind = 'begin' | 'commit' | 'rollback' | 'unsupported' | 'other'
+
+interface Syntax {
+  /** Finds the next comment or quoted text. A group named `comment` or `nested` marks a comment. */
+  readonly skipped: RegExp
+  /** The first that matches counts. */
+  readonly kinds: readonly (readonly [Kind, RegExp])[]
+}
+
+const SYNTAX: Readonly<Record<Dialect, Syntax>> = {
+  postgres: {
+    skipped:
+      /(?<comment>--[^\r\n]*)|(?<nested>\/\*)|(?<![\w$])e'[^'\\]*(?:(?:\\.|'')[^'\\]*)*'|'[^']*'|"[^"]*"|(?<![\w$])(?<tag>\$(?:[\p{L}_][\p{L}\w]*)?\$).*?\k<tag>/gisu,
+    kinds: [
+      ['begin', /^(begin|start transaction)\b/i],
+      ['commit', /^(commit|end)( work| transaction)?( and no chain)?$/i],
+      ['rollback', /^(rollback|abort)( work| transaction)?( and no chain)?$/i],
+      ['other', /^rollback( work| transaction)? to\b/i],
+      ['unsupported', /^(commit|end|rollback|abort|prepare transaction)\b/i]
+    ]
+  },
+  mysql: {
+    skipped: /(?<comment>(?:#|--\s)[^\n]*|\/\*.*?\*\/)|'[^'\\]*(?:\\.[^'\\]*)*'|"[^"\\]*(?:\\.[^"\\]*)*"|`[^`]*`/gs,
+    kinds: [
+      ['begin', /^(begin( work)?$|start transaction\b)/i],
+      ['commit', /^commit( work)?( and no chain)?( no release)?$/i],
+      ['rollback', /^rollback( work)?( and no chain)?( no release)?$/i],
+      ['other', /^rollback( work)? to\b/i],
+      ['unsupported', /^(commit|rollback|xa)\b|^set\b.*\bautocommit\b/i]
+    ]
+  }
+}
+
+/** Nearly all statements are like this, and need no closer look unless they have a semicolon. */
+const ORDINARY = /^\s*(select|insert|update|delete|with)\b/i
+
+/** One for each statement in the text. */
+export function kindsOf(sql: string, dialect: Dialect): Kind[] {
+  if (ORDINARY.test(sql) && !sql.includes(';')) return ['other']
+  const { skipped, kinds } = SYNTAX[dialect]
+  const statements = bare(sql, skipped).replace(/\s+/g, ' ').split(';')
+  return statements
+    .map((statement) => statement.trim())
+    .filter((statement) => statement !== '')
+    .map((statement) => kinds.find(([, pattern]) => pattern.test(statement))?.[0] ?? 'other')
+}
+
+/** The text without comments, and with a question mark in place of everything that is quoted. */
+function bare(sql: string, skipped: RegExp): string {
+  let text = ''
+  for (let at = 0; ; ) {
+    skipped.lastIndex = at
+    const found = skipped.exec(sql)
+    if (!found) return text + sql.slice(at)
+    const { comment, nested } = found.groups!
+    text += sql.slice(at, found.index) + (comment || nested ? ' ' : '?')
+    at = nested ? endOfComment(sql, skipped.lastIndex) : skipped.lastIndex
+  }
+}
+
+function endOfComment(sql: string, from: number): number {
+  const marks = /\/\*|\*\//g
+  marks.lastIndex = from
+  for (let depth = 1; depth > 0; ) {
+    const mark = marks.exec(sql)
+    if (!mark) return sql.length
+    depth += mark[0] === '/*' ? 1 : -1
+  }
+  return marks.lastIndex
+}

@@ -1,0 +1,77 @@
+// The table `undo_log` in phase two. It is the one of Java's client, so services in both languages can share it.
+
+import { SeataError } from '../../common/errors.ts'
+import type { Dialect, Session } from '../../databases/database.ts'
+import { UNDO_CONTEXT } from './changes.ts'
+
+export const UndoStatus = {
+  Changes: 0,
+  /** The rollback came first. The row makes a late local commit fail on the unique key. */
+  Guard: 1
+} as const
+
+export interface LoggedBranch {
+  readonly xid: string
+  readonly branchId: bigint
+}
+
+export interface UndoRow {
+  readonly status: number
+  readonly context: string
+  readonly changes: Buffer
+}
+
+/** How many rows one statement deletes or lists. */
+export const BATCH = 200
+
+export function rollbackCameFirst(xid: string, cause: unknown): SeataError {
+  return new SeataError('SEATA_TRANSACTION_ENDED', `${xid} was rolled back before the local commit`, { xid, cause })
+}
+
+export class UndoLog {
+  readonly #table: string
+  readonly #isMysql: boolean
+  /** MySQL may compare a text with a number as floating-point numbers, which cannot tell neighbouring ids apart. */
+  readonly #id: string
+
+  constructor(table: string, dialect: Dialect) {
+    this.#table = table
+    this.#isMysql = dialect === 'mysql'
+    this.#id = `CAST(? AS ${this.#isMysql ? 'SIGNED' : 'BIGINT'})`
+  }
+
+  /** Inserts a guard before it locks: that waits for a local commit that is under way, and locks no gap in MySQL. */
+  async lockOrGuard(session: Session, branch: LoggedBranch): Promise<UndoRow | undefined> {
+    const ifAbsent = this.#isMysql ? 'ON DUPLICATE KEY UPDATE log_status = log_status' : 'ON CONFLICT DO NOTHING'
+    await session.query(
+      `INSERT INTO ${this.#table} (xid, branch_id, context, rollback_info, log_status, log_created, log_modified)
+       VALUES (?, ${this.#id}, '${UNDO_CONTEXT}', '{}', ${UndoStatus.Guard}, LOCALTIMESTAMP, LOCALTIMESTAMP) ${ifAbsent}`,
+      keyOf(branch)
+    )
+    const [row] = await session.query(
+      `SELECT log_status, context, rollback_info FROM ${this.#table} WHERE xid = ? AND branch_id = ${this.#id} FOR UPDATE`,
+      keyOf(branch)
+    )
+    return row && { status: Number(row[0]), context: String(row[1]), changes: row[2] as Buffer }
+  }
+
+  async delete(session: Session, branches: readonly LoggedBranch[]): Promise<void> {
+    const rows = branches.map(() => `(xid = ? AND branch_id = ${this.#id})`).join(' OR ')
+    await session.query(`DELETE FROM ${this.#table} WHERE ${rows}`, branches.flatMap(keyOf))
+  }
+
+  /** Some of our rows that are older than `age` ms, in the order of their XIDs, from behind `after`. */
+  async old(session: Session, age: number, after: string): Promise<(LoggedBranch & { status: number })[]> {
+    const interval = this.#isMysql ? 'INTERVAL ? SECOND' : 'make_interval(secs => ?)'
+    const rows = await session.query(
+      `SELECT xid, CONCAT(branch_id, ''), log_status FROM ${this.#table}
+       WHERE xid > ? AND context = '${UNDO_CONTEXT}' AND log_created < LOCALTIMESTAMP - ${interval} ORDER BY xid LIMIT ${BATCH}`,
+      [after, Math.ceil(age / 1000)]
+    )
+    return rows.map(([xid, id, status]) => ({ xid: String(xid), branchId: BigInt(String(id)), status: Number(status) }))
+  }
+}
+
+function keyOf({ xid, branchId }: LoggedBranch): string[] {
+  return [xid, String(branchId)]
+}

@@ -1,0 +1,39 @@
+// Wraps the pools and connections of drivers. ORMs test their classes, so the result has to be one of them.
+import { AsyncResource } from 'node:async_hooks'
+
+type Callback = (error: unknown, ...results: unknown[]) => void
+
+/** The same object with some members replaced. Its other methods run on the original, so they do not call the replacements. */
+export function withMembers<T extends object>(target: T, members: Readonly<Record<PropertyKey, unknown>>): T {
+  const wrapper = new Proxy(target, {
+    get(_, name) {
+      if (Object.hasOwn(members, name)) return members[name]
+      const value = Reflect.get(target, name)
+      if (typeof value !== 'function' || name === 'constructor' || Object.hasOwn(target, name)) return value
+      return (...args: unknown[]) => {
+        const result = value.apply(target, args)
+        // Methods such as `on` return their object, which must stay wrapped.
+        return result === target ? wrapper : result
+      }
+    }
+  })
+  return wrapper
+}
+
+/**
+ * Keeps a callback in the transaction of the calling code. Drivers call it from a socket or a queue, in the context of whichever request happened to
+ * open that.
+ */
+export function inCallerContext<T>(callback: T): T {
+  return typeof callback === 'function' ? (AsyncResource.bind(callback as Callback) as T) : callback
+}
+
+/** Returns the promise, or passes its result to the callback if there is one. */
+export function deliver(result: Promise<unknown>, callback: unknown): Promise<unknown> | undefined {
+  if (typeof callback !== 'function') return result
+  // Outside the promise, so that an error of the callback is thrown as the driver would.
+  result.then(
+    (value) => process.nextTick(callback, null, value),
+    (error) => process.nextTick(callback, error)
+  )
+}

@@ -1,0 +1,64 @@
+// What users write for automatic rollback.
+
+import { invalidOption } from '../common/errors.ts'
+import { checkKeys } from '../common/options.ts'
+import type { DatabasePool } from '../databases/database.ts'
+
+export interface AtOptions {
+  /** Equal in all services that write to this database, and different for each database. Default: its JDBC URL without parameters. */
+  readonly resourceId?: string | undefined
+  /** Java services write to the same tables. Keys that they would lock under another text are then refused. Default: false. */
+  readonly sharedWithJava?: boolean | undefined
+  /** How often a conflict about a row is retried. Default: 30. */
+  readonly lockRetries?: number | undefined
+  /** The pause before each retry, in ms. Default: 10. */
+  readonly lockRetryInterval?: number | undefined
+  /** The most row changes of one local transaction. Default: 10,000. */
+  readonly maxRows?: number | undefined
+  /** The most bytes of its undo log. Default: 8 MiB. */
+  readonly maxBytes?: number | undefined
+  /** The age at which undo logs of ended transactions are deleted if phase two has left them, in ms. Default: 7 days. */
+  readonly retention?: number | undefined
+}
+
+type KeyValue = string | number | bigint
+/** The value of a primary key as the database writes it, or its values by column. */
+export type RowKey = KeyValue | Readonly<Record<string, KeyValue>>
+
+export interface AtApi {
+  /** Returns the pool with automatic rollback: its changes in a global transaction are undone with that. The given pool stays as it is. */
+  at<Pool extends DatabasePool>(pool: Pool, options?: AtOptions): Pool
+  /**
+   * Resolves when no other global transaction holds one of these rows, so that their values are final. Select them FOR UPDATE first. Rejects with
+   * SEATA_LOCK_CONFLICT after the retries.
+   * @param pool a result of `at`
+   */
+  waitForRows(pool: DatabasePool, table: string, keys: readonly RowKey[]): Promise<void>
+}
+
+const MIB = 1024 * 1024
+const DAY_MS = 86_400_000
+
+const NUMBERS = {
+  lockRetries: { initial: 30, min: 0, max: 10_000 },
+  lockRetryInterval: { initial: 10, min: 1, max: 60_000 },
+  maxRows: { initial: 10_000, min: 1, max: 1_000_000 },
+  maxBytes: { initial: 8 * MIB, min: 1024, max: 128 * MIB },
+  retention: { initial: 7 * DAY_MS, min: DAY_MS / 24, max: 3_650 * DAY_MS }
+}
+
+export type AtSettings = Record<keyof typeof NUMBERS, number> &
+  Pick<AtOptions, 'resourceId'> & { sharedWithJava: boolean }
+
+export function readAtOptions(options: AtOptions = {}): AtSettings {
+  checkKeys('the options of at', options, ['resourceId', 'sharedWithJava', ...Object.keys(NUMBERS)])
+  const { resourceId, sharedWithJava = false } = options
+  if (typeof sharedWithJava !== 'boolean') throw invalidOption('sharedWithJava', 'true or false')
+  const numbers = Object.entries(NUMBERS).map(([name, { initial, min, max }]) => {
+    const value = options[name as keyof typeof NUMBERS] ?? initial
+    if (!Number.isInteger(value) || value < min || value > max)
+      throw invalidOption(name, `a whole number from ${min} to ${max}`)
+    return [name, value]
+  })
+  return { ...Object.fromEntries(numbers), resourceId, sharedWithJava }
+}

@@ -1,0 +1,123 @@
+// Phase one of a database with automatic rollback: turns the changes of a local transaction into a branch that locks their rows.
+import { setTimeout as sleep } from 'node:timers/promises'
+import { BranchType } from '../../../tc-core/wire/messages/codes.ts'
+import { hasCode, invalidOption, SeataError } from '../common/errors.ts'
+import type { Resources } from '../connection/resource.ts'
+import type { ManagedTransaction, Transactions } from '../transactions/transaction.ts'
+import { encodeChanges, type Row } from './common/changes.ts'
+import type { Branches } from './common/connection.ts'
+import { type Captured, cannotUndo, type Table, type UndoRecord } from './common/engine.ts'
+import { lockKeysOf } from './common/lock-keys.ts'
+import type { AtSettings, RowKey } from './definitions.ts'
+import type { Schema } from './schema.ts'
+
+export interface AtParts {
+  readonly resourceId: string
+  readonly settings: AtSettings
+  readonly schema: Schema
+  readonly transactions: Transactions
+  readonly resources: Resources
+}
+
+export class PhaseOne implements Branches {
+  readonly #parts: AtParts
+
+  constructor(parts: AtParts) {
+    this.#parts = parts
+  }
+
+  current(): ManagedTransaction | undefined {
+    return this.#parts.transactions.current()
+  }
+
+  async ready(): Promise<void> {
+    await this.#parts.schema.installation()
+  }
+
+  async register(
+    transaction: ManagedTransaction,
+    captured: Captured,
+    holdsRows: boolean
+  ): Promise<UndoRecord | undefined> {
+    const { resources, resourceId, schema } = this.#parts
+    const { xid } = transaction
+    try {
+      for (const { name, problem } of captured.tables) if (problem) throw cannotUndo(name, problem)
+      if (captured.changes.length === 0) return undefined
+      const changes = this.#encode(captured)
+      // With `autoCommit: false` the coordinator fails fast if the holder of a row is rolling back, for which it needs our database locks.
+      const applicationData = JSON.stringify({ autoCommit: !holdsRows, database: (await schema.installation()).id })
+      const lockKeys = this.#lockKeysOf(captured)
+      const branchId = await resources.register({
+        xid,
+        branchType: BranchType.AT,
+        resourceId,
+        lockKeys,
+        applicationData
+      })
+      return { xid, branchId, changes }
+    } catch (error) {
+      if (hasCode(error, 'SEATA_NO_ANSWER')) transaction.setRollbackOnly(error)
+      throw error
+    }
+  }
+
+  #encode({ changes }: Captured): Buffer {
+    const { maxBytes } = this.#parts.settings
+    const bytes = encodeChanges(changes)
+    if (bytes.length <= maxBytes) return bytes
+    throw cannotUndo(changes.at(-1)!.table, 'the local transaction exceeds the limit maxBytes')
+  }
+
+  #lockKeysOf({ changes, tables }: Captured): string {
+    const rowsOf = Array.from(
+      Map.groupBy(changes, ({ table }) => table),
+      ([table, own]) => {
+        const rows = own.flatMap(({ before, after }) => [before, after]).filter((row) => row !== null)
+        return [tables.find(({ name }) => name === table)!, rows] as const
+      }
+    )
+    return lockKeysOf(rowsOf, this.#parts.settings.sharedWithJava)
+  }
+
+  async retry<T>(transaction: ManagedTransaction | undefined, work: () => Promise<T>): Promise<T> {
+    const { lockRetries, lockRetryInterval } = this.#parts.settings
+    for (let retries = 0; ; retries++) {
+      try {
+        return await work()
+      } catch (error) {
+        const mayPass =
+          hasCode(error, 'SEATA_LOCK_CONFLICT') &&
+          (error.cause as { code?: string })?.code !== 'LockKeyConflictFailFast'
+        if (!mayPass || retries === lockRetries || transaction?.signal.aborted) throw error
+        await sleep(lockRetryInterval)
+      }
+    }
+  }
+
+  async waitForRows(name: string, keys: readonly RowKey[]): Promise<void> {
+    const { resources, resourceId, settings, schema } = this.#parts
+    const transaction = this.current()
+    transaction?.assertOpen()
+    if (!Array.isArray(keys) || keys.length > settings.maxRows)
+      throw invalidOption('keys', 'an array of at most maxRows keys')
+    const table = (await schema.installation()).tables.find((one) => one.lockName === name || one.name === name)
+    if (!table) throw invalidOption(String(name), 'the name of a table with the triggers for automatic rollback')
+    if (keys.length === 0) return
+    const lockKeys = lockKeysOf([[table, keys.map((key) => rowOf(table, key))]], settings.sharedWithJava)
+    const xid = transaction?.xid
+    await this.retry(transaction, async () => {
+      if (await resources.isLockable({ xid: xid ?? '', branchType: BranchType.AT, resourceId, lockKeys })) return
+      throw new SeataError('SEATA_LOCK_CONFLICT', `another global transaction holds a row of ${name}`, { xid })
+    })
+  }
+}
+
+function rowOf({ lockName, key: columns }: Table, key: RowKey): Row {
+  const values = columns.map((column) =>
+    typeof key === 'object' ? key?.[column] : columns.length === 1 ? key : undefined
+  )
+  if (!values.every((value) => ['string', 'number', 'bigint'].includes(typeof value)))
+    throw invalidOption(`a key of ${lockName}`, `texts or numbers for ${columns.join(', ')}`)
+  return Object.fromEntries(columns.map((column, i) => [column, String(values[i])]))
+}

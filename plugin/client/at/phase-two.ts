@@ -1,0 +1,100 @@
+// Phase two of a database with automatic rollback: a commit deletes the undo log, and a rollback carries it out.
+import { fieldsOf } from '../../../tc-core/base/http-client.ts'
+import type { Logger } from '../../../tc-core/base/logger.ts'
+import { BranchType } from '../../../tc-core/wire/messages/codes.ts'
+import { hasCode } from '../common/errors.ts'
+import type { Branch, PhaseTwoResult, Resource } from '../connection/resource.ts'
+import { decodeChanges, UNDO_CONTEXT } from './common/changes.ts'
+import type { Engine } from './common/engine.ts'
+import { BATCH, type LoggedBranch, UndoLog, UndoStatus } from './common/undo-log.ts'
+import type { AtParts } from './phase-one.ts'
+import { undo } from './undo.ts'
+
+export class PhaseTwo implements Resource {
+  readonly id: string
+  readonly branchTypes = [BranchType.AT]
+  readonly #parts: AtParts
+  readonly #engine: Engine
+  readonly #log: Logger
+  /** Commits that wait for the deletion before theirs. They share one statement. */
+  #batch: { readonly branches: LoggedBranch[]; readonly deleted: Promise<void> } | undefined
+  #lastDeletion: Promise<unknown> = Promise.resolve()
+
+  constructor(parts: AtParts, engine: Engine, log: Logger) {
+    this.id = parts.resourceId
+    this.#parts = parts
+    this.#engine = engine
+    this.#log = log
+  }
+
+  async commit(branch: Branch): Promise<PhaseTwoResult> {
+    if (!this.#batch || this.#batch.branches.length === BATCH) {
+      const branches: LoggedBranch[] = []
+      const deleted = this.#lastDeletion.then(() => {
+        if (this.#batch?.branches === branches) this.#batch = undefined
+        return this.#delete(branches)
+      })
+      this.#batch = { branches, deleted }
+      this.#lastDeletion = deleted.catch(() => {})
+    }
+    this.#batch.branches.push(branch)
+    await this.#batch.deleted
+    return 'done'
+  }
+
+  async rollback(branch: Branch): Promise<PhaseTwoResult> {
+    try {
+      return await this.#rollback(branch)
+    } catch (error) {
+      if (!hasCode(error, 'SEATA_CANNOT_UNDO')) throw error
+      this.#log.error({ err: error, xid: branch.xid, branchId: String(branch.branchId) }, 'a rollback needs a person')
+      return 'needsOperator'
+    }
+  }
+
+  async #rollback(branch: Branch): Promise<PhaseTwoResult> {
+    const undoLog = await this.#undoLog()
+    const { id } = await this.#parts.schema.installation()
+    return this.#engine.database.transaction(async (session) => {
+      const restorer = await this.#engine.restorer(session)
+      const row = await undoLog.lockOrGuard(session, branch)
+      if (row?.status === UndoStatus.Guard) {
+        const { database = id } = fieldsOf(branch.applicationData)
+        if (database !== id)
+          throw new Error(`the branch was written to another database with the resource id ${this.id}`)
+        return 'done'
+      }
+      // A Java service or a later release has written it, and gets the call when it is back.
+      if (row?.context !== UNDO_CONTEXT) return 'again'
+      await undo(restorer, decodeChanges(row.changes))
+      await undoLog.delete(session, [branch])
+      return 'done'
+    })
+  }
+
+  /** Deletes old guards, and old undo logs whose transactions have ended. Without its log, the rollback of a stuck one would change nothing. */
+  async deleteOld(isClosed: () => boolean): Promise<void> {
+    const { settings, transactions } = this.#parts
+    const undoLog = await this.#undoLog()
+    for (let after = ''; !isClosed(); ) {
+      const rows = await this.#engine.database.transaction((session) => undoLog.old(session, settings.retention, after))
+      if (rows.length === 0) return
+      const ended: LoggedBranch[] = []
+      for (const row of rows) {
+        if (row.status === UndoStatus.Guard || (await transactions.requests.status(row.xid)).outcome === 'unknown')
+          ended.push(row)
+      }
+      if (ended.length > 0) await this.#delete(ended)
+      after = rows.at(-1)!.xid
+    }
+  }
+
+  async #delete(branches: readonly LoggedBranch[]): Promise<void> {
+    const undoLog = await this.#undoLog()
+    await this.#engine.database.transaction((session) => undoLog.delete(session, branches))
+  }
+
+  async #undoLog(): Promise<UndoLog> {
+    return new UndoLog((await this.#parts.schema.installation()).undoLog, this.#engine.database.dialect)
+  }
+}

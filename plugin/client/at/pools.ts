@@ -1,0 +1,92 @@
+// `at` of a client: makes a resource of each pool, and looks after it in the background.
+import type { Logger } from '../../../tc-core/base/logger.ts'
+import { invalidOption } from '../common/errors.ts'
+import type { Resources } from '../connection/resource.ts'
+import { PLAIN_POOL, plainPoolOf } from '../databases/plain-pool.ts'
+import type { Transactions } from '../transactions/transaction.ts'
+import type { Engine } from './common/engine.ts'
+import { withMembers } from './common/wrap.ts'
+import { type AtApi, readAtOptions } from './definitions.ts'
+import { driverOf } from './engines.ts'
+import { PhaseOne } from './phase-one.ts'
+import { PhaseTwo } from './phase-two.ts'
+import { Schema } from './schema.ts'
+
+export const MAINTENANCE_INTERVAL_MS = 60_000
+
+interface Wrapped {
+  readonly engine: Engine
+  readonly schema: Schema
+  readonly phaseOne: PhaseOne
+  readonly phaseTwo: PhaseTwo
+}
+
+export class AtPools {
+  readonly #transactions: Transactions
+  readonly #resources: Resources
+  readonly #log: Logger
+  readonly #wrapped = new Map<object, Wrapped>()
+  #timer: NodeJS.Timeout | undefined
+  #maintaining: Promise<void> | undefined
+  #isClosed = false
+
+  constructor(transactions: Transactions, resources: Resources, log: Logger) {
+    this.#transactions = transactions
+    this.#resources = resources
+    this.#log = log
+  }
+
+  readonly api: AtApi = {
+    at: (given, options) => {
+      const settings = readAtOptions(options)
+      const pool = plainPoolOf(given)
+      const engine = driverOf(pool).engine()
+      const schema = new Schema(engine, this.#log)
+      const resourceId = settings.resourceId ?? engine.resourceId
+      const parts = { resourceId, settings, schema, transactions: this.#transactions, resources: this.#resources }
+      const [phaseOne, phaseTwo] = [new PhaseOne(parts), new PhaseTwo(parts, engine, this.#log)]
+      this.#resources.declare(phaseTwo)
+      const wrapper = withMembers(pool, { ...engine.membersOfPool(phaseOne, settings), [PLAIN_POOL]: pool })
+      this.#wrapped.set(wrapper, { engine, schema, phaseOne, phaseTwo })
+      this.#timer ??= this.#transactions.outside(() =>
+        setInterval(() => this.maintain(), MAINTENANCE_INTERVAL_MS).unref()
+      )
+      return wrapper
+    },
+
+    waitForRows: async (pool, table, keys) => {
+      const wrapped = this.#wrapped.get(pool)
+      if (!wrapped) throw invalidOption('the pool of waitForRows', 'a result of at')
+      return wrapped.phaseOne.waitForRows(table, keys)
+    }
+  }
+
+  /** Checks the migrations of all pools so far. */
+  async ready(): Promise<void> {
+    for (const { schema } of this.#wrapped.values()) await schema.check()
+  }
+
+  /** Looks for changes of the schemas, and deletes old undo logs. */
+  maintain(): Promise<void> {
+    return (this.#maintaining ??= this.#maintain().finally(() => (this.#maintaining = undefined)))
+  }
+
+  async #maintain(): Promise<void> {
+    for (const { schema, phaseTwo } of this.#wrapped.values()) {
+      try {
+        await schema.refresh()
+        await phaseTwo.deleteOld(() => this.#isClosed)
+      } catch (error) {
+        if (!this.#isClosed) this.#log.warn({ err: error }, 'the check of a database with automatic rollback failed')
+      }
+    }
+  }
+
+  /** Call it when no more phase two can come. The pools of the user stay open. */
+  async close(): Promise<void> {
+    this.#isClosed = true
+    clearInterval(this.#timer)
+    await this.#maintaining
+    await Promise.allSettled([...this.#wrapped.values()].map(({ engine }) => engine.database.close()))
+  }
+}

@@ -1,0 +1,48 @@
+// Checks foreign keys after an undo during which PostgreSQL did not, because triggers were turned off.
+import { type NetChange, valuesOf } from '../common/changes.ts'
+import { cannotUndo } from '../common/engine.ts'
+import { type PgClient, select, selectJson } from './images.ts'
+import { quoted, valueAt, valuesIn } from './undo-statement.ts'
+
+interface Side {
+  /** The name in images: that of the root, for a partition. */
+  readonly root: string
+  /** For a FROM clause. */
+  readonly from: string
+  readonly columns: readonly string[]
+  readonly types: readonly string[]
+}
+
+const side = (relation: string, columns: string) => `(
+  SELECT json_build_object(
+    'root', seata.describe(${relation}) ->> 'name',
+    'from', (SELECT CASE WHEN relkind = 'p' THEN '' ELSE 'ONLY ' END || oid::regclass FROM pg_class WHERE oid = ${relation}),
+    'columns', json_agg(attname ORDER BY place), 'types', json_agg(format_type(atttypid, atttypmod) ORDER BY place))
+  FROM unnest(${columns}) WITH ORDINALITY AS k (number, place) JOIN pg_attribute ON attrelid = ${relation} AND attnum = number)`
+
+const FOREIGN_KEYS = `SELECT json_agg(json_build_object('name', conname, 'child', ${side('conrelid', 'conkey')}, 'parent', ${side('confrelid', 'confkey')}))
+  FROM pg_constraint WHERE contype = 'f' AND conparentid = 0 AND EXISTS (
+    SELECT FROM json_array_elements_text($1) root
+    WHERE root::regclass IN (conrelid, confrelid, pg_partition_root(conrelid), pg_partition_root(confrelid)))`
+
+/** Rejects with SEATA_CANNOT_UNDO if a restored row has lost its parent, or a row of somebody else has. */
+export async function checkForeignKeys(client: PgClient, undone: readonly NetChange[]): Promise<void> {
+  const byTable = Map.groupBy(undone, ({ table }) => table)
+  type ForeignKeys = { name: string; child: Side; parent: Side }[] | null
+  const keys = await selectJson<ForeignKeys>(client, FOREIGN_KEYS, [JSON.stringify([...byTable.keys()])])
+  for (const { name, child, parent } of keys ?? []) {
+    const restored = (byTable.get(child.root) ?? []).flatMap(({ before }) =>
+      before ? [valuesOf(before, child.columns)] : []
+    )
+    const removed = (byTable.get(parent.root) ?? []).flatMap(({ after }) =>
+      after ? [valuesOf(after, parent.columns)] : []
+    )
+    const rowsOf = ({ from, columns }: Side) =>
+      `SELECT FROM ${from} AS found WHERE ${columns.map((column, i) => `found.${quoted(column)} = ${valueAt(i, parent.types[i]!)}`).join(' AND ')}`
+    // As in PostgreSQL's own check, the lock keeps the parent until the commit.
+    const orphans = `SELECT given.list::text FROM ${valuesIn(1)}
+      WHERE CASE WHEN EXISTS (${rowsOf(parent)} FOR KEY SHARE) THEN false ELSE EXISTS (${rowsOf(child)}) END LIMIT 1`
+    const [orphan] = await select(client, orphans, [JSON.stringify([...restored, ...removed])])
+    if (orphan) throw cannotUndo(child.root, `the foreign key ${name} would have no parent row for ${orphan[0]}`)
+  }
+}

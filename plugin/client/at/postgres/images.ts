@@ -1,0 +1,110 @@
+// Reads what the functions in objects.ts return: descriptions of tables, and rows in PostgreSQL's text for records.
+import { SeataError } from '../../common/errors.ts'
+import type { Change, Row } from '../common/changes.ts'
+import type { Table } from '../common/engine.ts'
+import { REFUSED } from './objects.ts'
+
+export interface PgResult {
+  readonly rows: (string | null)[][]
+}
+
+export interface PgClient {
+  query(query: string | object): Promise<PgResult | PgResult[]>
+}
+
+export interface PgColumn {
+  readonly name: string
+  readonly type: string
+  /** `s`: stored, `v`: virtual, or empty. */
+  readonly generated: string
+  /** `a`: GENERATED ALWAYS, `d`: BY DEFAULT, or empty. */
+  readonly identity: string
+}
+
+export interface PgTable extends Table {
+  /** The oid. A partition has its own, and the name of its root. */
+  readonly relation: string
+  readonly columns: readonly PgColumn[]
+  readonly isPartitioned: boolean
+  /** Triggers or rules of the user. */
+  readonly hasTriggers: boolean | null
+  readonly hasDeferrableKey: boolean | null
+}
+
+export type Image = readonly [relation: string, statement: string, before: string | null, after: string | null]
+
+const JAVA_KEY_TYPE = /^(smallint|integer|bigint|numeric|text|character varying|uuid)(\(.*\))?$/
+/** The application may have replaced the driver's parsers. */
+const AS_TEXT = { getTypeParser: () => String }
+
+/** Resolves with the rows of the last statement. */
+export async function select(client: PgClient, text: string, values?: readonly string[]): Promise<PgResult['rows']> {
+  const results = await client.query({ text, values, rowMode: 'array', types: AS_TEXT })
+  return [results].flat().at(-1)!.rows
+}
+
+export async function selectJson<T>(client: PgClient, text: string, values?: readonly string[]): Promise<T> {
+  return JSON.parse((await select(client, text, values))[0]![0] ?? 'null')
+}
+
+export function tableOf(described: Omit<PgTable, 'hasJavaKey'>): PgTable {
+  const { key, columns } = described
+  return {
+    ...described,
+    hasJavaKey: columns.every(({ name, type }) => !key.includes(name) || JAVA_KEY_TYPE.test(type))
+  }
+}
+
+export function changesOf(images: readonly Image[], tables: readonly PgTable[]): Change[] {
+  const readers = new Map(tables.map((table) => [table.relation, { table: table.name, read: rowReader(table) }]))
+  let statement = 0
+  return images.map(([relation, time, before, after], i) => {
+    const { table, read } = readers.get(relation)!
+    if (time !== images[i - 1]?.[1]) statement++
+    return {
+      table,
+      statement,
+      before: before === null ? null : read(before),
+      after: after === null ? null : read(after)
+    }
+  })
+}
+
+/** The columns are sorted, because partitions may have them in different orders. Triggers do not see virtual ones. */
+export function rowReader({ columns }: PgTable): (record: string) => Row {
+  const places = [...columns.entries()].filter(([, { generated }]) => generated !== 'v')
+  places.sort(([, a], [, b]) => (a.name < b.name ? -1 : 1))
+  return (record) => {
+    const fields = fieldsOf(record)
+    return Object.fromEntries(places.map(([place, { name }]) => [name, fields[place] as string | null]))
+  }
+}
+
+/** Reads `(1,,"a ""b""")`. An empty field is null. In quotes, quotes and backslashes are doubled. */
+function fieldsOf(record: string): (string | null)[] {
+  const fields: (string | null)[] = []
+  const last = record.length - 1
+  for (let start = 1, end = 0; start <= last; start = end + 1) {
+    if (record[start] === '"') {
+      end = start
+      do end = record.indexOf('"', end + 1) + 1
+      while (record[end] === '"')
+      fields.push(record.slice(start + 1, end - 1).replace(/(["\\])\1/g, '$1'))
+    } else {
+      end = record.indexOf(',', start)
+      if (end < 0) end = last
+      fields.push(end === start ? null : record.slice(start, end))
+    }
+  }
+  return fields
+}
+
+export function codeOf(error: unknown): string {
+  return String((error as NodeJS.ErrnoException | undefined)?.code)
+}
+
+/** Gives the refusals of our functions the code that the client has for them. */
+export function explain(error: unknown): never {
+  if (codeOf(error) !== REFUSED) throw error
+  throw new SeataError('SEATA_CANNOT_UNDO', (error as Error).message, { cause: error })
+}

@@ -1,0 +1,48 @@
+// Undoes the changes of one branch, unless somebody else has written its rows.
+import { type Change, idOf, isSameRow, type KeyOf, netOf } from './common/changes.ts'
+import { cannotUndo, type Restorer, type Table } from './common/engine.ts'
+
+/** Rejects with SEATA_CANNOT_UNDO if only a person can help. The caller must then roll its local transaction back. */
+export async function undo(restorer: Restorer, changes: readonly Change[]): Promise<void> {
+  const tables = new Map<string, Table>()
+  for (const change of changes) if (!tables.has(change.table)) tables.set(change.table, await tableOf(restorer, change))
+  const keyOf: KeyOf = (table) => tables.get(table)!.key
+
+  const restoredAlready = new Set<string>()
+  for (const [table, net] of Map.groupBy(netOf(changes, keyOf), ([, { table }]) => table)) {
+    const rows = await restorer.lock(
+      table,
+      net.map(([, { before, after }]) => (after ?? before)!)
+    )
+    const current = new Map(rows.map((row) => [idOf(table, row, keyOf), row]))
+    for (const [id, { before, after }] of net) {
+      const row = current.get(id) ?? null
+      if (isSameRow(after, row)) continue
+      if (!isSameRow(before, row)) throw cannotUndo(table, `the row ${id} was written outside of global transactions`)
+      restoredAlready.add(id)
+    }
+  }
+
+  const open = (table: string, row: Change['before']) =>
+    row && !restoredAlready.has(idOf(table, row, keyOf)) ? row : null
+  const left = changes
+    .map((change) => ({
+      ...change,
+      before: open(change.table, change.before),
+      after: open(change.table, change.after)
+    }))
+    .filter(({ before, after }) => before || after)
+  if (left.length > 0) await restorer.restore(left)
+}
+
+/** The schema may have changed since phase one. An added column does no harm. */
+async function tableOf(restorer: Restorer, { table: name, before, after }: Change): Promise<Table> {
+  const table = await restorer.describe(name)
+  if (!table) throw cannotUndo(name, 'it no longer exists')
+  if (table.problem) throw cannotUndo(name, table.problem)
+  const imaged = Object.keys((before ?? after)!)
+  const gone = imaged.find((column) => !table.columns.some(({ name }) => name === column))
+  if (gone !== undefined) throw cannotUndo(name, `its column ${gone} no longer exists`)
+  if (!table.key.every((column) => imaged.includes(column))) throw cannotUndo(name, 'its primary key has changed')
+  return table
+}
