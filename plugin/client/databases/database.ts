@@ -1,7 +1,7 @@
 // What the fence and automatic rollback need from a database, whatever its driver.
 
 /** A pool of `pg`, of `mysql2` or of `mysql2/promise`. The drivers are optional, so their types cannot be imported. */
-export type FencePool =
+export type DatabasePool =
   | { readonly totalCount: number; connect(): Promise<unknown> }
   | { getConnection(...args: never[]): unknown }
 
