@@ -1,0 +1,4 @@
+// Automatic rollback on real databases. One file runs all these tests, so that each database server starts once.
+import './common-cases.ts'
+import './postgres-cases.ts'
+import './postgres-random-cases.ts'

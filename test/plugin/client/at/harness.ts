@@ -1,0 +1,153 @@
+// A coordinator, a client and a real database with automatic rollback. MySQL is among the databases if MYSQLD is the path of its server.
+import test, { type ExecutionContext } from 'ava'
+import pg from 'pg'
+import type { AtOptions } from '../../../../plugin/client/at/definitions.ts'
+import { atSql } from '../../../../plugin/client/at/migration.ts'
+import type { Dialect } from '../../../../plugin/client/databases/database.ts'
+import { startApp } from '../../../support/app.ts'
+import { type DatabaseServer, runSql, startPostgres } from '../../../support/databases.ts'
+import { eventually } from '../../../support/eventually.ts'
+import { startClient, type TestClient } from '../../../support/node-client.ts'
+
+interface Driver {
+  readonly name: string
+  readonly dialect: Dialect
+  start(): Promise<DatabaseServer>
+  /** With promises. */
+  pool(url: string, size: number): any
+  connect(pool: any): Promise<any>
+  /** Every table of the test, in a text that shows each byte of each value. */
+  dump(url: string): Promise<string>
+}
+
+const DRIVERS: Driver[] = [
+  {
+    name: 'PostgreSQL',
+    dialect: 'postgres',
+    start: startPostgres,
+    pool: (connectionString, max) => new pg.Pool({ connectionString, max }),
+    connect: (pool) => pool.connect(),
+    async dump(url) {
+      const tables = await runSql(
+        url,
+        `SELECT oid::regclass::text AS name FROM pg_class WHERE relkind = 'r' AND relname <> 'undo_log'
+         AND relnamespace::regnamespace::text NOT IN ('seata', 'pg_catalog', 'information_schema') ORDER BY 1`
+      )
+      // The binary form does not depend on the texts that the product uses.
+      const rows = tables.map(
+        ({ name }, i) => `SELECT ${i} || ' ' || encode(record_send(t.*), 'hex') AS line FROM ONLY ${name} t`
+      )
+      return (await runSql(url, `${rows.join(' UNION ALL ')} ORDER BY 1`)).map(({ line }) => line).join('\n')
+    }
+  }
+]
+
+export interface Service extends TestClient {
+  /** With automatic rollback. */
+  readonly pool: any
+  readonly plain: any
+  /** Runs the statements on one connection. */
+  onConnection<T>(work: (connection: any) => Promise<T>): Promise<T>
+  commit(work: () => unknown): Promise<void>
+  /** Resolves when the coordinator has tried to undo the work, with whether that needs a person. Rejects if the work does. */
+  rollBack(work: (xid: string) => unknown): Promise<'rolledBack' | 'needsOperator'>
+}
+
+export interface AtDatabase {
+  readonly dialect: Dialect
+  readonly url: string
+  /** The port of the coordinator. */
+  readonly port: number
+  /** On a connection of its own. */
+  sql(text: string): Promise<any[]>
+  dump(): Promise<string>
+  undoLogs(): Promise<number>
+  /** A plain pool, which is closed at the end of the test. */
+  pool(size?: number, url?: string): any
+  /** Runs the SQL, and then the migration for automatic rollback. */
+  migrate(sql?: string, tables?: string[]): Promise<void>
+  service(options?: AtOptions & { size?: number; url?: string }): Promise<Service>
+}
+
+const servers = new Map<string, Promise<DatabaseServer>>()
+
+test.after.always(async () => {
+  await Promise.allSettled([...servers.values()].map(async (server) => (await server).stop()))
+})
+
+/** Declares the test once for each database, or for those of one dialect. Each gets an empty database. */
+export function atTest(
+  title: string,
+  run: (t: ExecutionContext, database: AtDatabase) => Promise<void>,
+  only?: Dialect
+) {
+  for (const driver of DRIVERS.filter(({ dialect }) => dialect === (only ?? dialect))) {
+    test.serial(`${driver.name}: ${title}`, async (t) => {
+      if (!servers.has(driver.name)) servers.set(driver.name, driver.start())
+      const url = await (await servers.get(driver.name)!).createDatabase()
+      await run(t, databaseOf(t, driver, url, (await startApp(t, { retryPeriod: 100 })).port))
+    })
+  }
+}
+
+function databaseOf(t: ExecutionContext, driver: Driver, url: string, port: number): AtDatabase {
+  const sql = (text: string) => runSql(url, text)
+  function pool(size = 4, at = url) {
+    const created = driver.pool(at, size)
+    t.teardown(() => created.end())
+    return created
+  }
+  return {
+    dialect: driver.dialect,
+    url,
+    port,
+    sql,
+    pool,
+    dump: () => driver.dump(url),
+    undoLogs: async () => (await sql('SELECT xid FROM undo_log')).length,
+    async migrate(before, tables) {
+      if (before) await sql(before)
+      const own = pool(1)
+      for (const statement of await atSql(own, tables)) await own.query(statement)
+    },
+    async service({ size, url: at, ...options } = {}) {
+      const plain = pool(size, at)
+      const client = await startClient(t, port)
+      const wrapped = client.api.at(plain, options)
+      await client.pools.ready()
+      return serviceOf(client, driver, wrapped, plain)
+    }
+  }
+}
+
+const ROLL_BACK = new Error('roll back')
+
+function serviceOf(client: TestClient, driver: Driver, pool: any, plain: any): Service {
+  return {
+    ...client,
+    pool,
+    plain,
+    async onConnection(work) {
+      const connection = await driver.connect(pool)
+      return work(connection).finally(() => connection.release())
+    },
+    commit: (work) => client.api.transaction({}, async () => void (await work())),
+    async rollBack(work) {
+      let xid = ''
+      const failing = client.api.transaction({}, async (transaction) => {
+        await work((xid = transaction.xid))
+        throw ROLL_BACK
+      })
+      await failing.catch((error) => {
+        if (error !== ROLL_BACK && error.code !== 'SEATA_NEEDS_OPERATOR') throw error
+      })
+      let needsOperator = false
+      await eventually(async () => {
+        const verdict = await client.transactions.requests.status(xid)
+        needsOperator = verdict.needsOperator
+        return needsOperator || verdict.outcome === 'unknown'
+      }, 'the end of the rollback')
+      return needsOperator ? 'needsOperator' : 'rolledBack'
+    }
+  }
+}
