@@ -130,7 +130,7 @@ atTest(
           for (const branch of branches) await service.onConnection((connection) => runAll(connection, branch))
           if ((await database.dump()) !== before) changed++
         })
-        if (result !== 'rolledBack') throw service.lines.at(-1)?.fields?.err
+        if (result !== 'rolledBack') throw service.lines.findLast(({ fields }) => fields?.err)?.fields?.err
         if ((await database.dump()) !== before) throw new Error('the tables differ')
       }
     )
