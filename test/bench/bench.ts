@@ -152,6 +152,11 @@ async function runWorkload(
   return results
 }
 
+if (process.argv[2] === 'clients') {
+  const { compareClients } = await import('./clients/compare.ts')
+  process.exit((await compareClients(process.argv.slice(3))) ? 0 : 1)
+}
+
 const options = optionsOrExit()
 mkdirSync(options.dir, { recursive: true })
 const collector = options.traced.length > 0 ? await startCollector() : null

@@ -1,0 +1,33 @@
+// Launches transactions and takes part in them, as the lines of its input say. It answers each with a line that begins with "done".
+import java.util.Scanner;
+import org.apache.seata.core.context.RootContext;
+import org.apache.seata.tm.api.GlobalTransaction;
+import org.apache.seata.tm.api.GlobalTransactionContext;
+
+public final class Partner {
+    public static void main(String[] args) throws Exception {
+        Payment payment = Payment.connect(args[0], (direction, amount) -> System.out.println(direction + " " + amount));
+        GlobalTransaction transaction = null;
+        for (var input = new Scanner(System.in); input.hasNext(); ) {
+            String result = "";
+            switch (input.next()) {
+                case "begin" -> {
+                    transaction = GlobalTransactionContext.createNew();
+                    transaction.begin(600_000, "java");
+                    result = transaction.getXid();
+                }
+                case "pay" -> payment.prepare(null, input.nextInt());
+                case "join" -> {
+                    RootContext.bind(input.next());
+                    payment.prepare(null, input.nextInt());
+                    RootContext.unbind();
+                }
+                case "commit" -> transaction.commit();
+                case "rollback" -> transaction.rollback();
+                default -> throw new IllegalArgumentException("unknown command");
+            }
+            System.out.println("done " + result);
+        }
+        System.exit(0);
+    }
+}

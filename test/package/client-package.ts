@@ -1,0 +1,72 @@
+// Builds the client as a package of its own: the files that its entry imports, and only their dependencies.
+import { copyFileSync, existsSync, globSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { compile } from '../upgrade/packages.ts'
+
+const ROOT = join(import.meta.dirname, '../..')
+const ENTRY = 'dist/plugin/client/index'
+const DEPENDENCIES = ['@opentelemetry/api', 'fastify-plugin']
+/** The last is only needed for a Java server that compresses with bzip2. */
+const OPTIONAL = ['fastify', 'seek-bzip']
+
+const README = `# fastify-seata-client
+
+Global transactions for Node, with any Seata-compatible coordinator. This is \`fastify-seata/client\` without the coordinator.
+The manual is \`docs/node-client.md\` of fastify-seata.
+`
+
+/** @param folder exists and is empty */
+export function buildClientPackage(folder: string): void {
+  const config = join(folder, 'tsconfig.json')
+  const compilerOptions = { outDir: 'dist', rootDir: ROOT, typeRoots: [join(ROOT, 'node_modules/@types')] }
+  const files = ['plugin/client/index.ts', 'tc-core/wire/compression/seek-bzip.d.ts'].map((file) => join(ROOT, file))
+  writeFileSync(
+    config,
+    JSON.stringify({ extends: join(ROOT, '.tsconfig.build.json'), compilerOptions, files, include: [] })
+  )
+  compile(ROOT, '-p', config)
+  rmSync(config)
+
+  const manifest = manifestOf(JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')))
+  const types = typesFrom(join(folder, `${ENTRY}.d.ts`))
+  // The types must also compile in a project without the optional packages.
+  const optional = new RegExp(
+    `^.*(from |import\\()['"](${Object.keys(manifest.peerDependencies).join('|')})[/'"]`,
+    'gm'
+  )
+  for (const file of globSync(join(folder, 'dist/**/*.d.ts'))) {
+    if (types.has(file)) writeFileSync(file, readFileSync(file, 'utf8').replace(optional, '// @ts-ignore\n$&'))
+    else rmSync(file)
+  }
+  writeFileSync(join(folder, 'package.json'), `${JSON.stringify(manifest, null, 2)}\n`)
+  writeFileSync(join(folder, 'README.md'), README)
+  copyFileSync(join(ROOT, 'LICENSE'), join(folder, 'LICENSE'))
+}
+
+/** The declarations that users can reach. */
+function typesFrom(file: string, found = new Set<string>()): Set<string> {
+  if (found.has(file) || !existsSync(file)) return found
+  found.add(file)
+  for (const [, path] of readFileSync(file, 'utf8').matchAll(/['"](\.[^'"]*)\.[jt]s['"]/g))
+    typesFrom(join(dirname(file), `${path}.d.ts`), found)
+  return found
+}
+
+function manifestOf({ version, license, engines, dependencies, peerDependencies }: any) {
+  const versionsOf = (names: string[]) => Object.fromEntries(names.map((name) => [name, dependencies[name]]))
+  const peers: Record<string, string> = { ...versionsOf(OPTIONAL), fastify: '^5.0.0', ...peerDependencies }
+  return {
+    name: 'fastify-seata-client',
+    version,
+    description: 'Global transactions for Node and Fastify, with any Seata-compatible coordinator',
+    license,
+    type: 'module',
+    engines,
+    main: `${ENTRY}.js`,
+    types: `${ENTRY}.d.ts`,
+    exports: { '.': { types: `./${ENTRY}.d.ts`, default: `./${ENTRY}.js` }, './package.json': './package.json' },
+    dependencies: versionsOf(DEPENDENCIES),
+    peerDependencies: peers,
+    peerDependenciesMeta: Object.fromEntries(Object.keys(peers).map((name) => [name, { optional: true }]))
+  }
+}
