@@ -1,23 +1,37 @@
-// A set of things in progress that somebody can wait for.
+// Things in progress, by key and oldest first. Somebody can wait until all have ended.
 
-export class Running<T> implements Iterable<T> {
-  readonly #items = new Set<T>()
+const MIN_DELETIONS = 256
+
+export class Running<Key, Value = Key> {
+  #items = new Map<Key, Value>()
+  #deletions = 0
   #empty: PromiseWithResolvers<void> | undefined
 
   get size(): number {
     return this.#items.size
   }
 
-  [Symbol.iterator](): Iterator<T> {
-    return this.#items.values()
+  /** A copy, so that items can be deleted meanwhile. */
+  entries(): [Key, Value][] {
+    return [...this.#items]
   }
 
-  add(item: T): void {
-    this.#items.add(item)
+  get(key: Key): Value | undefined {
+    return this.#items.get(key)
   }
 
-  delete(item: T): void {
-    this.#items.delete(item)
+  set(key: Key, value: Value): void {
+    this.#items.set(key, value)
+  }
+
+  delete(key: Key): void {
+    this.#items.delete(key)
+    // V8 links each outgrown table of a Map to the next. Once one is in the old generation, all later ones survive every scavenge with their
+    // contents, and the heap grows several times as large. A new Map ends that chain.
+    if (++this.#deletions > MIN_DELETIONS + 4 * this.#items.size) {
+      this.#items = new Map(this.#items)
+      this.#deletions = 0
+    }
     if (this.#items.size > 0) return
     this.#empty?.resolve()
     this.#empty = undefined

@@ -9,6 +9,7 @@ import { type Frame, FrameReader, MAX_FRAME_BYTES, writeFrame } from '../../../t
 import { Codec, MessageType, serializerName } from '../../../tc-core/wire/messages/codes.ts'
 import { BatchResult, MergedWarp, MergeResult, readBody, writeBody } from '../../../tc-core/wire/messages/index.ts'
 import { SeataError } from '../common/errors.ts'
+import { Running } from '../common/running.ts'
 
 const DIALECT: Dialect = { version: 1, shortMsg: false }
 /** Silence is counted in heartbeats, so that a pause of this process is not blamed on the server. */
@@ -57,8 +58,7 @@ interface Pending {
 export class Connection {
   readonly #stream: ByteStream
   readonly #owner: ConnectionOwner
-  /** Oldest first. */
-  readonly #pending = new Map<number, Pending>()
+  readonly #pending = new Running<number, Pending>()
   readonly #reader = new Reader(NO_BODY)
   readonly #stopHeartbeats: () => void
   #stopExpiry: (() => void) | undefined
@@ -90,10 +90,6 @@ export class Connection {
     })
     stream.on('error', (error) => this.close(error))
     stream.on('close', () => this.close(new Error('the server closed the connection')))
-  }
-
-  get isIdle(): boolean {
-    return this.#pending.size === 0
   }
 
   /** Rejects with SEATA_NO_ANSWER, or with SEATA_REFUSED if the request is too large to be sent. */
@@ -197,7 +193,7 @@ export class Connection {
   #expire(): void {
     const { runtime, requestTimeout } = this.#owner
     this.#stopExpiry = undefined
-    for (const [id, { deadline }] of this.#pending) {
+    for (const [id, { deadline }] of this.#pending.entries()) {
       const left = deadline - runtime.steady()
       if (left > 0) {
         this.#stopExpiry = runtime.timer(left, () => this.#expire())
@@ -221,6 +217,6 @@ export class Connection {
     this.#stopHeartbeats()
     this.#stopExpiry?.()
     this.#owner.closed(this, reason)
-    for (const id of this.#pending.keys()) this.#fail(id, reason)
+    for (const [id] of this.#pending.entries()) this.#fail(id, reason)
   }
 }

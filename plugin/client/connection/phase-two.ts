@@ -6,6 +6,7 @@ import type { AnyMessage, MessageOf } from '../../../tc-core/base/schema.ts'
 import { BranchStatus, ResultCode } from '../../../tc-core/wire/messages/codes.ts'
 import { BranchCommit, BranchRollback } from '../../../tc-core/wire/messages/index.ts'
 import type { Settings } from '../common/options.ts'
+import { Running } from '../common/running.ts'
 import { endSpan, inSpan, startServerSpan, traceparentOf } from '../common/tracing.ts'
 import type { Connection } from './connection.ts'
 import type { PhaseTwoResult, Resource } from './resource.ts'
@@ -38,13 +39,12 @@ export class PhaseTwo {
   readonly #settings: Settings
   readonly #clock: Clock
   /** By direction, branch and XID. */
-  readonly #running = new Map<string, Caller>()
+  readonly #running = new Running<string, Caller>()
   /** A socket inherits the context of whoever caused it to be opened. Handlers get that of the client's creation, which has no transaction. */
   readonly #outside = AsyncLocalStorage.snapshot()
   readonly #logLimits = new Map<string, RateLimited>()
   /** By branch id, oldest first. Calls carry no trace context, so that of the registration is kept. */
   readonly #traceparents = new Map<bigint, string>()
-  #idle: PromiseWithResolvers<void> | undefined
 
   constructor(resources: ReadonlyMap<string, Resource>, settings: Settings, clock: Clock) {
     this.#resources = resources
@@ -102,14 +102,11 @@ export class PhaseTwo {
     if (traceparent !== undefined && result !== 'again') this.#traceparents.delete(call.branchId)
     answer(this.#running.get(key)!, call, result)
     this.#running.delete(key)
-    if (this.#running.size > 0) return
-    this.#idle?.resolve()
-    this.#idle = undefined
   }
 
   /** Resolves as soon as no handler is running. */
-  async idle(): Promise<void> {
-    if (this.#running.size > 0) await (this.#idle ??= Promise.withResolvers()).promise
+  idle(): Promise<void> {
+    return this.#running.ended()
   }
 
   /** The coordinator repeats each call every second, so each text has a rate limit. */

@@ -47,7 +47,7 @@ export abstract class Scope implements ManagedTransaction {
     this.xid = xid
     this.shared = shared
     this.span = span
-    shared.open.add(this)
+    shared.open.set(this, this)
   }
 
   /** Carries out a successful end. Never rejects. */

@@ -103,7 +103,7 @@ export class TransactionManager implements Transactions {
     const span = startSpan('seata.client.transaction')?.setAttribute('seata.transaction.name', name)
     const startedAt = this.#shared.clock.steady()
     const begin = this.requests.begin(name, timeout, traceparentOf(span))
-    this.#beginning.add(begin)
+    this.#beginning.set(begin, begin)
     try {
       const scope = new Launcher(await begin, this.#shared, span, startedAt, timeout)
       if (signal) scope.follow(signal)
@@ -125,7 +125,7 @@ export class TransactionManager implements Transactions {
 
   /** Rolls back what is not decided yet. */
   abandonAll(): void {
-    for (const scope of [...this.#shared.open]) void scope.abandon(clientClosed(scope.xid))
+    for (const [scope] of this.#shared.open.entries()) void scope.abandon(clientClosed(scope.xid))
   }
 }
 

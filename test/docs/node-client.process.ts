@@ -1,0 +1,30 @@
+// Runs the programs of docs/node-client.md as they are printed, with other ports. Each has to end by itself.
+import { readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import test from 'ava'
+import { CLIENT_OPTIONS } from '../../plugin/client/common/options.ts'
+import { startApp } from '../support/app.ts'
+import { temporaryDirectory } from '../support/directory.ts'
+import { NodeProgram } from '../support/processes.ts'
+
+const ROOT = join(import.meta.dirname, '../..')
+const page = readFileSync(join(ROOT, 'docs/node-client.md'), 'utf8')
+
+test('the client alone, and beside the coordinator', async (t) => {
+  const { port } = await startApp(t)
+  const folder = temporaryDirectory(t)
+  symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'))
+  const outputs = [...page.matchAll(/```ts\n(.*?)```/gs)].map(async ([, code], i) => {
+    const file = join(folder, `${i}.mts`)
+    writeFileSync(file, code!.replace('127.0.0.1:8091', `127.0.0.1:${port}`).replace('port: 8091', 'port: 0'))
+    const program = new NodeProgram(t, ['--import', './test/docs/from-source.ts', file])
+    t.is((await program.exited).code, 0, program.stderr)
+    return program.stdout
+  })
+  t.deepEqual(await Promise.all(outputs), ['reserved 3\nsold 3\n', 'true\n'])
+})
+
+test('it names every option and every error code', (t) => {
+  const errors = readFileSync(join(ROOT, 'plugin/client/common/errors.ts'), 'utf8')
+  for (const name of [...CLIENT_OPTIONS, ...errors.match(/SEATA_\w+/g)!]) t.true(page.includes(`\`${name}\``), name)
+})
