@@ -35,6 +35,8 @@ export interface Result extends AnyMessage {
   readonly transactionExceptionCode: number
   /** The name of that code, whose numbers depend on the server's version. Set only if the request has failed. */
   exception?: ExceptionName
+  /** The request was sent before, and may have been executed then. */
+  isRepeated?: boolean
 }
 
 export interface ConnectionOwner {

@@ -48,6 +48,7 @@ export class Discovery {
     this.#runtime = runtime
     this.#listener = listener
     this.#urls = registry.urls
+    listener.failed(new Error('discovery has not answered yet'))
     void this.#follow()
   }
 
@@ -63,9 +64,9 @@ export class Discovery {
         await this.#watch(url, term)
       } catch (error) {
         if (signal.aborted) return
-        if (failures++ < this.#urls.length)
-          this.#settings.log.warn({ url, reason: (error as Error).message }, 'discovery failed, trying again')
-        this.#listener.failed(error as Error)
+        const reason = (error as Error).message
+        if (failures++ < this.#urls.length) this.#settings.log.warn({ url, reason }, 'discovery failed, trying again')
+        this.#listener.failed(error instanceof SeataError ? error : new Error(`discovery at ${url}: ${reason}`))
         this.#token = undefined
         url = this.#urls[(this.#urls.indexOf(url) + 1) % this.#urls.length]!
       }
@@ -92,7 +93,7 @@ export class Discovery {
     const members = (Array.isArray(nodes) ? (nodes as (Node | null)[]) : [])
       .filter((node): node is Node => node?.role !== 'LEARNER' && isAddress(node?.transaction))
       .slice(0, MAX_SERVERS)
-    if (members.length === 0) throw new Error(`${url} names no servers for the group ${this.#registry.group}`)
+    if (members.length === 0) throw new Error(`it names no servers for the group ${this.#registry.group}`)
     const addressOf = ({ transaction }: Node) => pick(transaction as Address)
     const leader = members.find(({ role }) => role === 'LEADER')
     this.#listener.found({ addresses: members.map(addressOf), leader: leader && addressOf(leader) })
@@ -137,9 +138,9 @@ export class Discovery {
 
 function checked(answer: HttpAnswer): HttpAnswer {
   if (answer.ok) return answer
-  const text = `${answer.url} answers with the status ${answer.status}`
-  if (answer.status !== 401 && answer.status !== 403) throw new Error(text)
-  throw new SeataError('SEATA_REFUSED', `${text}: check registry.username and registry.password`)
+  const text = `answers with the status ${answer.status}`
+  if (answer.status !== 401 && answer.status !== 403) throw new Error(`it ${text}`)
+  throw new SeataError('SEATA_REFUSED', `${answer.url} ${text}: check registry.username and registry.password`)
 }
 
 function isAddress(value: unknown): value is Address {

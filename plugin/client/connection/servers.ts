@@ -50,7 +50,7 @@ export class Servers implements ServerOwner {
   readonly dial: Dial
   readonly #xidAddresses: Map<string, string>
   /** Why no server is known. */
-  #discoveryFailure: Error | undefined
+  #discoveryFailure = new Error('the client has not started, because the app is not ready yet')
   #servers: readonly Server[] = []
   #leader: Server | undefined
   /** Servers that have left the cluster, with the timers that close them. */
@@ -78,7 +78,6 @@ export class Servers implements ServerOwner {
     const next = leader && this.#servers.find(({ name }) => name === formatAddress(leader))
     if (next && next !== this.#leader) next.avoidedUntil = 0
     this.#leader = next
-    this.#discoveryFailure = undefined
   }
 
   /** What is in progress there gets time to end. */
@@ -141,7 +140,7 @@ export class Servers implements ServerOwner {
     const failures = this.#failures()
     const reasons = failures.map((failure, index) => {
       const reason = failure?.message || (failure as NodeJS.ErrnoException | undefined)?.code || 'no answer yet'
-      return `${this.#servers[index]?.name ?? 'discovery'}: ${reason}`
+      return this.#servers[index] ? `${this.#servers[index].name}: ${reason}` : reason
     })
     const cause = failures.find((failure) => failure)
     return new SeataError('SEATA_UNAVAILABLE', `no coordinator can be reached (${reasons.join('; ')})`, { xid, cause })
@@ -168,6 +167,7 @@ export class Servers implements ServerOwner {
         if (server) {
           try {
             const answer = await server.connection!.request<Answer>(request, traceparent)
+            if (cause) answer.isRepeated = true
             if (this.#isServed(server, answer) && policy.isFinal(answer)) return answer
             cause = new Error(answer.msg || 'its answer decides nothing')
           } catch (error) {

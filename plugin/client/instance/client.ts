@@ -99,10 +99,10 @@ export function openClient(options: ClientOptions, environment: Environment = {}
 
   async function start(): Promise<void> {
     if (closing) throw clientClosed()
-    if (registry) discovery = new Discovery(registry, settings, runtime, { found, failed })
-    else found(isLocal ? LOCAL : { addresses: settings.servers })
-    if (!settings.failFast) return
     try {
+      if (registry) discovery = new Discovery(registry, settings, runtime, { found, failed })
+      else found(isLocal ? LOCAL : { addresses: settings.servers })
+      if (!settings.failFast) return
       await Promise.all([servers.connected(), resources.hasResources && resources.servers.connected(), actions.ready()])
     } catch (error) {
       await close()

@@ -52,7 +52,11 @@ test('each scope can have a client of its own', async (t) => {
 
 test('without a coordinator it needs servers, and a second client in a scope is refused', async (t) => {
   const app = newApp(t)
-  attachClient(app, {})
+  attachClient(app, { connectTimeout: 1 })
+  await t.throwsAsync(
+    app.seata.transaction({}, () => {}),
+    { message: /the app is not ready yet/ }
+  )
   t.throws(() => attachClient(app, {}), { message: /registered twice/ })
   await t.throwsAsync(async () => app.ready(), { code: 'SEATA_OPTION_INVALID', message: /^servers or registry/ })
 })

@@ -66,6 +66,19 @@ test('a commit is repeated until an answer decides', async (t) => {
   t.is(server.named('GlobalCommit').length, undecided.length + 1)
 })
 
+test("Java's TimeoutRollbacking for a repeated commit is checked, because the first one may have succeeded", async (t) => {
+  const { api, server, clock } = await scripted(t)
+  for (const [globalStatus, expected] of [
+    [GlobalStatus.CommitRetrying, 'result'],
+    [GlobalStatus.TimeoutRollbacked, 'SEATA_ROLLED_BACK rolledBack'],
+    [GlobalStatus.Finished, 'SEATA_OUTCOME_UNKNOWN unknown']
+  ]) {
+    server.script.GlobalCommit = inTurn('hang up', { globalStatus: GlobalStatus.TimeoutRollbacking })
+    server.script.GlobalRollback = () => ({ globalStatus })
+    t.is(await clock.run(summary(api.transaction({}, nothing))), expected)
+  }
+})
+
 test('a failed result that reports a failed branch proves the commit', async (t) => {
   const { api, server, clock } = await scripted(t)
   server.script.GlobalCommit = inTurn(failed('Unknown', { globalStatus: GlobalStatus.CommitRetrying }), 'hang up')
