@@ -24,9 +24,9 @@ const COORDINATOR = Symbol.for('fastify-seata.coordinator')
 
 /** Adds members to `app.seata`, including getters. Those added in an encapsulated scope are visible only there. */
 export function extendSeata(app: FastifyInstance, members: object): void {
-  if (!Object.hasOwn(app, 'seata')) app.decorate('seata', Object.create(app.seata ?? Object.prototype))
-  const repeated = Object.keys(members).find((name) => Object.hasOwn(app.seata, name))
-  if (repeated) throw new Error(`app.seata.${repeated} exists already: the plugin is registered twice`)
+  const isShared = Object.hasOwn(app, 'seata') && !Object.keys(members).some((name) => Object.hasOwn(app.seata, name))
+  // For a plugin that is registered twice, this throws Fastify's own error.
+  if (!isShared) app.decorate('seata', Object.create(app.seata ?? Object.prototype))
   Object.defineProperties(app.seata, Object.getOwnPropertyDescriptors(members))
 }
 

@@ -55,7 +55,7 @@ export class ServiceRequests {
   }
 
   #track<T>(request: Promise<T>): Promise<T> {
-    this.#running.add(request)
+    this.#running.set(request, request)
     return request.finally(() => this.#running.delete(request))
   }
 }

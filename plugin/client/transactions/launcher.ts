@@ -40,7 +40,7 @@ export class Launcher extends Scope {
   protected async succeed(): Promise<Decision> {
     let verdict: Verdict
     try {
-      verdict = await this.shared.requests.commit(this.xid, traceparentOf(this.span))
+      verdict = await this.shared.requests.commit(this.xid, traceparentOf(this.span), true)
     } catch (cause) {
       return this.#end(this.#unknown(cause))
     }

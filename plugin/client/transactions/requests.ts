@@ -96,11 +96,12 @@ export class Requests implements TransactionRequests {
     })
   }
 
-  async commit(xid: string, traceparent = ofCaller()): Promise<Verdict> {
+  /** @param isFirst the caller knows that no commit was sent before */
+  async commit(xid: string, traceparent = ofCaller(), isFirst = false): Promise<Verdict> {
     const request = { type: GlobalCommit.code, xid }
     const { globalStatus, isRepeated } = await this.#servers.request(request, this.#commit, traceparent)
     // Past the timeout, Java's server gives this answer even if an earlier attempt has committed. A rollback gets the real status, and undoes no commit.
-    if (isRepeated && globalStatus === Status.TimeoutRollbacking) return this.rollback(xid, traceparent)
+    if ((isRepeated || !isFirst) && globalStatus === Status.TimeoutRollbacking) return this.rollback(xid, traceparent)
     return verdictOf(globalStatus)
   }
 

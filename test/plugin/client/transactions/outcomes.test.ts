@@ -67,7 +67,7 @@ test('a commit is repeated until an answer decides', async (t) => {
 })
 
 test("Java's TimeoutRollbacking for a repeated commit is checked, because the first one may have succeeded", async (t) => {
-  const { api, server, clock } = await scripted(t)
+  const { api, client, server, clock } = await scripted(t)
   for (const [globalStatus, expected] of [
     [GlobalStatus.CommitRetrying, 'result'],
     [GlobalStatus.TimeoutRollbacked, 'SEATA_ROLLED_BACK rolledBack'],
@@ -77,6 +77,9 @@ test("Java's TimeoutRollbacking for a repeated commit is checked, because the fi
     server.script.GlobalRollback = () => ({ globalStatus })
     t.is(await clock.run(summary(api.transaction({}, nothing))), expected)
   }
+  // A caller without state may be repeating its own commit.
+  server.script.GlobalRollback = () => ({ globalStatus: GlobalStatus.CommitRetrying })
+  t.like(await client.transactions.requests.commit('a:1:2'), { outcome: 'committed' })
 })
 
 test('a failed result that reports a failed branch proves the commit', async (t) => {
