@@ -13,6 +13,7 @@ const member = async () => (await import('./operate/member-command.ts')).defineM
 const move = async () => (await import('./operate/move-command.ts')).defineMove
 const testAlert = async () => (await import('./test-alert.ts')).defineTestAlert
 const fenceSql = async () => (await import('./fence-sql.ts')).defineFenceSql
+const atSql = async () => (await import('./at-sql.ts')).defineAtSql
 const secrets = () => import('./secret-commands.ts')
 
 /** Each usage begins with the name of the command. */
@@ -32,6 +33,7 @@ const COMMANDS: readonly (readonly [usage: string, summary: string, load: () => 
   ['confirm-upgrade', 'use what only the new version understands, once every process has it', member],
   ['test-alert', 'send a test alert, and show what the receiver answers', testAlert],
   ['fence-sql DATABASE', 'the table that TCC actions and saga steps need, for postgres or mysql', fenceSql],
+  ['at-sql URL', 'the table and the triggers that automatic rollback needs in a database', atSql],
   ['password', 'a password for the access file', async () => (await secrets()).definePassword],
   ['token', 'a token for the access file', async () => (await secrets()).defineToken]
 ]

@@ -74,7 +74,7 @@ export class AtConnection {
 
   /** Like `run`, for a caller whose transaction waits for the statement already. */
   runTracked(transaction: ManagedTransaction | undefined, sql: string, send: Send, kind = this.#kindOf(sql)) {
-    return this.#enqueue(() => this.#step(transaction, sql, send, kind))
+    return this.#enqueue(() => this.#step(transaction, sql, send, kind).catch((error) => withXid(error, transaction)))
   }
 
   /** Calls `release` when all statements have ended. A connection with an unfinished branch must be closed, or its next user would continue that. */
@@ -171,6 +171,11 @@ export class AtConnection {
     if (last === 'begin') this.#local = 'plain'
     else if (last === 'commit' || last === 'rollback') this.#local = undefined
   }
+}
+
+function withXid(error: unknown, transaction: ManagedTransaction | undefined): never {
+  if (!(error instanceof SeataError) || error.xid || !transaction) throw error
+  throw new SeataError(error.code, error.message, { xid: transaction.xid, cause: error.cause })
 }
 
 export function unsupported(message: string, transaction?: { readonly xid: string }): SeataError {

@@ -1,5 +1,5 @@
 // The SQL that locks and restores rows in PostgreSQL. Values travel as texts in JSON arrays, and are cast to the types of their columns.
-import { type Change, idOf, type KeyOf, type NetChange, netOf, valuesOf } from '../common/changes.ts'
+import { idOf, type KeyOf, type NetChange, netOf, valuesOf } from '../common/changes.ts'
 import type { PgColumn, PgTable } from './images.ts'
 
 export function quoted(name: string): string {
@@ -30,7 +30,7 @@ export function lockStatement(table: PgTable): string {
 }
 
 /** One statement that undoes the net effect of the changes; null if they have none. */
-export function undoStatement(changes: readonly Change[], tables: ReadonlyMap<string, PgTable>) {
+export function undoStatement(changes: readonly NetChange[], tables: ReadonlyMap<string, PgTable>) {
   const deletes: string[] = []
   const updates: string[] = []
   const inserts: string[] = []
@@ -78,7 +78,7 @@ function namesOf(columns: readonly PgColumn[]): string[] {
 }
 
 /** A row whose key has changed stays one row. Deleting it and inserting the old one would cascade to rows that refer to another of its columns. */
-function rowsOf(changes: readonly Change[], tables: ReadonlyMap<string, PgTable>): NetChange[] {
+function rowsOf(changes: readonly NetChange[], tables: ReadonlyMap<string, PgTable>): NetChange[] {
   const keyOf: KeyOf = (table) => tables.get(table)!.key
   const net = netOf(changes, keyOf)
   for (const { table, before, after } of changes) {

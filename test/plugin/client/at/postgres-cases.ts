@@ -1,5 +1,8 @@
 // Automatic rollback on PostgreSQL: what it restores exactly, what it refuses beforehand, and what stops it.
+
 import pg from 'pg'
+import type { SeataError } from '../../../../plugin/client/common/errors.ts'
+import { runCommand } from '../../../support/command.ts'
 import { runSql } from '../../../support/databases.ts'
 import { type AtDatabase, atTest } from './harness.ts'
 
@@ -37,6 +40,11 @@ const RESTORED: Record<string, [schema: string, ...branches: string[]]> = {
   'swapped unique values beside a cascade': [
     FAMILY,
     "UPDATE parent SET code = 't' WHERE id = 1; UPDATE parent SET code = 'a' WHERE id = 2; UPDATE parent SET code = 'b' WHERE id = 1"
+  ],
+  'shifted unique values that cascade': [
+    `CREATE TABLE seat (id int PRIMARY KEY, place int UNIQUE); CREATE TABLE guest (id int PRIMARY KEY, place int REFERENCES seat (place) ON UPDATE CASCADE);
+     INSERT INTO seat SELECT n, n FROM generate_series(1, 4) n; INSERT INTO guest SELECT n, n FROM generate_series(1, 4) n`,
+    'UPDATE seat SET place = place - 1'
   ],
   'upserts, MERGE, joins, writing CTEs, functions and procedures': [
     `${FAMILY} CREATE FUNCTION f() RETURNS void LANGUAGE sql AS 'UPDATE parent SET total = total + 1';
@@ -167,10 +175,11 @@ for (const [title, [migration, statement, message]] of Object.entries(REFUSED)) 
     const service = await database.service({ url })
     await database.sql(migration.replace('FROM ROLE', `FROM ${role}`))
     const before = await database.dump()
-    await t.throwsAsync(
+    const error = await t.throwsAsync<SeataError>(
       service.commit(() => service.pool.query(statement)),
       { code: 'SEATA_CANNOT_UNDO', message }
     )
+    t.regex(error.xid!, /^127/)
     t.is(await database.dump(), before)
   })
 }
@@ -334,4 +343,42 @@ pgTest('100,000 rows are refused, and the most that are allowed are undone', asy
   )
   t.is(await service.rollBack(() => service.pool.query('UPDATE big SET v = 0 WHERE id <= 10000')), 'rolledBack')
   t.deepEqual(await database.sql('SELECT id FROM big WHERE v <> id'), [])
+})
+
+pgTest('at-sql prints a script for chosen tables, and one that removes it', async (t, database) => {
+  await database.sql(FAMILY)
+  const run = async (...words: string[]) => (await runCommand(['at-sql', ...words])).join('\n')
+  await database.sql(await run(database.url, 'child'))
+  const service = await database.service()
+  t.is(await service.rollBack(() => service.pool.query('DELETE FROM child')), 'rolledBack')
+  await t.throwsAsync(
+    service.commit(() => service.pool.query('DELETE FROM friend')),
+    { message: /friend.*at-sql/ }
+  )
+  await database.sql(await run(database.url, '--remove'))
+  t.deepEqual(await database.sql("SELECT FROM pg_trigger WHERE tgname = 'seata_capture'"), [])
+  await t.throwsAsync(run(database.url, 'chlid'), { message: /chlid must be a table/ })
+  await t.throwsAsync(run('shop'), { message: /must begin with postgres/ })
+  await t.throwsAsync(run(`${database.url}-missing`), { message: /database .* does not exist/ })
+})
+
+// Later releases have to undo this text, so it is never changed.
+pgTest('an undo log of format 1 is undone', async (t, database) => {
+  await database.migrate(FAMILY)
+  const service = await database.service({ resourceId: 'shop' })
+  const before = await database.dump()
+  const changes = `{"changes":[{"table":"public.child","statement":1,"before":{"id":"20","parent":"2"},"after":null},
+    {"table":"public.friend","statement":2,"before":{"code":"a","id":"1"},"after":{"code":null,"id":"1"}}]}`
+  const result = await service.rollBack(async (xid) => {
+    const id = await service.resources.register({
+      xid,
+      branchType: 0,
+      resourceId: 'shop',
+      lockKeys: 'child:20;friend:1'
+    })
+    await database.sql(`DELETE FROM child WHERE id = 20; UPDATE friend SET code = NULL;
+      INSERT INTO undo_log VALUES (1, ${id}, '${xid}', 'serializer=fastify-seata-1&compressorType=NONE', '${changes}', 0, now(), now())`)
+  })
+  t.is(result, 'rolledBack')
+  t.is(await database.dump(), before)
 })
