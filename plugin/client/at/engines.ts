@@ -1,8 +1,12 @@
 // Chooses the code for a pool's kind of database.
 
 import { invalidOption } from '../common/errors.ts'
+import { mysqlPoolOf } from '../databases/mysql.ts'
 import { plainPoolOf } from '../databases/plain-pool.ts'
 import { isPgPool } from '../databases/postgres.ts'
+import type { Pool } from './mysql/driver.ts'
+import { MysqlEngine } from './mysql/engine.ts'
+import { mysqlMigration, mysqlRemoval } from './mysql/migration.ts'
 import { PostgresEngine, postgresMigration, postgresRemoval } from './postgres/engine.ts'
 
 export function driverOf(given: unknown) {
@@ -12,6 +16,14 @@ export function driverOf(given: unknown) {
       engine: () => new PostgresEngine(pool),
       migration: (tables?: readonly string[]) => postgresMigration(pool, tables),
       removal: postgresRemoval
+    }
+  }
+  const inner = typeof pool === 'object' && pool !== null && (mysqlPoolOf(pool) as Pool | undefined)
+  if (inner) {
+    return {
+      engine: () => new MysqlEngine(pool, inner),
+      migration: (tables?: readonly string[]) => mysqlMigration(inner, tables),
+      removal: () => mysqlRemoval(inner)
     }
   }
   throw invalidOption('the pool', 'one of pg or mysql2')

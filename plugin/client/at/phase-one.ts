@@ -62,11 +62,12 @@ export class PhaseOne implements Branches {
     }
   }
 
-  #encode({ changes }: Captured): Buffer {
+  #encode({ changes, maxBytes: accepted = Infinity }: Captured): Buffer {
     const { maxBytes } = this.#parts.settings
     const bytes = encodeChanges(changes)
-    if (bytes.length <= maxBytes) return bytes
-    throw cannotUndo(changes.at(-1)!.table, 'the local transaction exceeds the limit maxBytes')
+    if (bytes.length <= Math.min(maxBytes, accepted)) return bytes
+    const limit = bytes.length > maxBytes ? 'maxBytes' : 'max_allowed_packet of the database'
+    throw cannotUndo(changes.at(-1)!.table, `the local transaction exceeds the limit ${limit}`)
   }
 
   #lockKeysOf({ changes, tables }: Captured): string {

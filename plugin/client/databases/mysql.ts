@@ -2,6 +2,7 @@
 import type { EventEmitter } from 'node:events'
 import { SeataError } from '../common/errors.ts'
 import type { Database, Session } from './database.ts'
+import { plainPoolOf } from './plain-pool.ts'
 
 interface Connection {
   query(sql: string): Promise<[{ serverStatus: number }]>
@@ -17,7 +18,7 @@ interface CallbackPool extends EventEmitter {
 
 /** A pool with promises wraps one with callbacks. Undefined if this is neither. */
 export function mysqlPoolOf(pool: object): CallbackPool | undefined {
-  const inner = ('pool' in pool ? pool.pool : pool) as Partial<CallbackPool> | undefined
+  const inner = plainPoolOf('pool' in pool ? pool.pool : pool) as Partial<CallbackPool> | undefined
   return inner?.promise && inner.config?.connectionConfig ? (inner as CallbackPool) : undefined
 }
 
@@ -61,20 +62,24 @@ export class MysqlDatabase implements Database {
   }
 
   duplicate(): Database {
-    const { config } = this.#pool
-    const Pool = this.#pool.constructor as new (options: object) => CallbackPool
-    // A pool writes to the settings of its connections, so the copy gets its own.
-    const copy = new Pool({
-      config: { ...config, connectionConfig: Object.create(...partsOf(config.connectionConfig)) }
-    })
-    // Users prepare their connections in this event, for example with SET time_zone.
-    copy.on('connection', (connection) => this.#pool.emit('connection', connection))
-    return new MysqlDatabase(copy)
+    return new MysqlDatabase(duplicatePool(this.#pool))
   }
 
   close(): Promise<void> {
     return this.#promises.end()
   }
+}
+
+/** Opens a second pool with the settings of this one. */
+export function duplicatePool<Pool extends CallbackPool>(pool: Pool): Pool {
+  const { config } = pool
+  const Class = pool.constructor as new (options: object) => Pool
+  // A pool writes to the settings of its connections, so the copy gets its own.
+  const copy = new Class({
+    config: { ...config, connectionConfig: Object.create(...partsOf(config.connectionConfig)) }
+  })
+  // Users prepare their connections in this event, for example with SET time_zone.
+  return copy.on('connection', (connection) => pool.emit('connection', connection))
 }
 
 function partsOf(object: object): [object, PropertyDescriptorMap] {

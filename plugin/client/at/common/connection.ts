@@ -104,23 +104,24 @@ export class AtConnection {
       return send()
     }
     if (kind === 'rollback') return this.#rollback()
+    if (kind === 'setting') return send()
     if (kind === 'unsupported' || (owner && kind === 'begin'))
       throw unsupported('send BEGIN, COMMIT and ROLLBACK alone and in their simple forms, and do not nest them', caller)
     if (this.#local && this.#local !== transaction)
       throw unsupported('the local transaction of this connection began outside of this global transaction', caller)
-    if (owner) return kind === 'commit' ? this.#commitExplicit(owner) : this.#capture.send(send)
+    if (owner) return kind === 'commit' ? this.#commitExplicit(owner) : this.#capture.send(send, sql)
     await this.#branches.ready()
-    if (kind === 'other') return this.#branches.retry(transaction, () => this.#alone(transaction, send))
+    if (kind === 'other') return this.#branches.retry(transaction, () => this.#alone(transaction, sql, send))
     const result = await this.#orRollback(() => this.#capture.begin(sql))
     this.#local = transaction
     return result
   }
 
   /** After a conflict the statement is rolled back and repeated, so it holds no row that a rollback of the other transaction would need. */
-  #alone(transaction: ManagedTransaction, send: Send): Promise<unknown> {
+  #alone(transaction: ManagedTransaction, sql: string, send: Send): Promise<unknown> {
     return this.#orRollback(async () => {
       await this.#capture.begin()
-      const result = await this.#capture.send(send)
+      const result = await this.#capture.send(send, sql)
       await this.#commit(transaction, await this.#branches.register(transaction, await this.#capture.take(), false))
       return result
     })
@@ -167,7 +168,7 @@ export class AtConnection {
   }
 
   #notePlain(kinds: readonly Kind[]): void {
-    const last = kinds.findLast((kind) => kind !== 'other')
+    const last = kinds.findLast((kind) => kind !== 'other' && kind !== 'setting')
     if (last === 'begin') this.#local = 'plain'
     else if (last === 'commit' || last === 'rollback') this.#local = undefined
   }

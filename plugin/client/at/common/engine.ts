@@ -22,6 +22,8 @@ export interface Captured {
   readonly changes: readonly Change[]
   /** All tables that may have been written. */
   readonly tables: readonly Table[]
+  /** The largest undo log that the database accepts, if it has a limit. */
+  readonly maxBytes?: number
 }
 
 export interface UndoRecord {
@@ -38,7 +40,7 @@ export interface Capture {
   /** Begins a local transaction whose changes are recorded. @param sql the user's own statement for that, if there is one */
   begin(sql?: string): Promise<unknown>
   /** Sends a statement in that transaction, and explains the errors of our triggers. */
-  send(send: Send): Promise<unknown>
+  send(send: Send, sql: string): Promise<unknown>
   /** Returns the changes, and removes them from the database. Rejects if the transaction cannot be committed. */
   take(): Promise<Captured>
   commit(record?: UndoRecord): Promise<unknown>

@@ -1,8 +1,8 @@
 // Finds the statements that begin or end a local transaction. No other SQL is ever parsed.
 import type { Dialect } from '../../databases/database.ts'
 
-/** `unsupported` controls transactions in a way that would get past the wrapper. */
-export type Kind = 'begin' | 'commit' | 'rollback' | 'unsupported' | 'other'
+/** `unsupported` controls transactions in a way that would get past the wrapper. A `setting` is for the next transaction, so it needs none of its own. */
+export type Kind = 'begin' | 'commit' | 'rollback' | 'setting' | 'unsupported' | 'other'
 
 interface Syntax {
   /** Finds the next comment or quoted text. A group named `comment` or `nested` marks a comment. */
@@ -30,7 +30,8 @@ const SYNTAX: Readonly<Record<Dialect, Syntax>> = {
       ['commit', /^commit( work)?( and no chain)?( no release)?$/i],
       ['rollback', /^rollback( work)?( and no chain)?( no release)?$/i],
       ['other', /^rollback( work)? to\b/i],
-      ['unsupported', /^(commit|rollback|xa)\b|^set\b.*\bautocommit\b/i]
+      ['setting', /^set (session |local )?transaction\b/i],
+      ['unsupported', /^(commit|rollback|xa|use)\b|^set\b.*\bautocommit\b/i]
     ]
   }
 }

@@ -1,11 +1,12 @@
 // A coordinator, a client and a real database with automatic rollback. MySQL is among the databases if MYSQLD is the path of its server.
 import test, { type ExecutionContext } from 'ava'
+import mysql from 'mysql2/promise'
 import pg from 'pg'
 import type { AtOptions } from '../../../../plugin/client/at/definitions.ts'
 import { atSql } from '../../../../plugin/client/at/migration.ts'
 import type { Dialect } from '../../../../plugin/client/databases/database.ts'
 import { startApp } from '../../../support/app.ts'
-import { type DatabaseServer, runSql, startPostgres } from '../../../support/databases.ts'
+import { type DatabaseServer, runSql, startMariaDb, startMySql, startPostgres } from '../../../support/databases.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { startClient, type TestClient } from '../../../support/node-client.ts'
 
@@ -39,8 +40,41 @@ const DRIVERS: Driver[] = [
       )
       return (await runSql(url, `${rows.join(' UNION ALL ')} ORDER BY 1`)).map(({ line }) => line).join('\n')
     }
-  }
+  },
+  mysqlDriver('MariaDB', startMariaDb),
+  ...(process.env.MYSQLD ? [mysqlDriver('MySQL', () => startMySql(process.env.MYSQLD!))] : [])
 ]
+
+function mysqlDriver(name: string, start: Driver['start']): Driver {
+  return {
+    name,
+    dialect: 'mysql',
+    start,
+    pool: (uri, connectionLimit) => mysql.createPool({ uri, connectionLimit }),
+    connect: (pool) => pool.getConnection(),
+    async dump(uri) {
+      const connection = await mysql.createConnection({ uri, rowsAsArray: true, dateStrings: true, jsonStrings: true })
+      const rowsOf = async (sql: string) => (await connection.execute<any[]>(sql))[0]
+      await connection.query("SET time_zone = '+00:00'")
+      const columns = await rowsOf(`SELECT table_name, column_name, data_type FROM information_schema.columns
+        WHERE table_schema = DATABASE() AND table_name <> 'undo_log' ORDER BY 1, 2`)
+      const lines: string[] = []
+      for (const [table, own] of Map.groupBy(columns, ([table]) => table)) {
+        // Floating-point numbers come in their binary form, which does not depend on the texts that the product uses.
+        const values = own.map(([, column, type]) => {
+          const id = mysql.escapeId(column, true)
+          if (/float|double/.test(type)) return id
+          return /enum|set/.test(type) ? `CONCAT(${id} + 0)` : `HEX(CAST(CONCAT(${id}) AS BINARY))`
+        })
+        const rows = await rowsOf(`SELECT ${values} FROM ${mysql.escapeId(table, true)}`)
+        for (const row of rows)
+          lines.push(`${table} ${row.map((one: unknown) => (Object.is(one, -0) ? '-0' : `${one}`))}`)
+      }
+      await connection.end()
+      return lines.sort().join('\n')
+    }
+  }
+}
 
 export interface Service extends TestClient {
   /** With automatic rollback. */

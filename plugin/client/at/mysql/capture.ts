@@ -1,0 +1,207 @@
+// Phase one on a connection of `mysql2`. The local transaction is an XA transaction with one phase, in which the server refuses all implicit commits.
+import { randomUUID } from 'node:crypto'
+import { hasCode, SeataError } from '../../common/errors.ts'
+import type { Change } from '../common/changes.ts'
+import { unsupported } from '../common/connection.ts'
+import { type Capture, type Captured, cannotUndo, type Limits, type Send, type UndoRecord } from '../common/engine.ts'
+import { rollbackCameFirst } from '../common/undo-log.ts'
+import type { Catalog, MysqlTable } from './catalog.ts'
+import { errnoOf, type Queryable, query, quoted, type Rows, textLiteral } from './driver.ts'
+import { type Names, namesIn } from './names.ts'
+import { LOG, REFUSED, STOP_CAPTURE, startCapture, TAKE } from './objects.ts'
+import { checkChanges, checkNames } from './refusals.ts'
+import { rowOf } from './values.ts'
+import type { CatalogWatch } from './watch.ts'
+
+export interface CapturedConnection extends Queryable {
+  destroy(): void
+}
+
+/** A bit of `serverStatus`. */
+const AUTOCOMMIT = 2
+const DUPLICATE_KEY = 1062
+const DEADLOCK = 1213
+const NO_SUCH_XA = 1397
+const WRONG_XA_STATE = 1399
+const OTHER_TRANSACTION_OPEN = 1400
+/** XA_RBROLLBACK, XA_RBTIMEOUT and XA_RBDEADLOCK. */
+const XA_ROLLED_BACK = [1402, 1613, 1614]
+/** Room in a packet for the SQL around the images. */
+const PACKET_RESERVE = 65_536
+
+interface Local {
+  /** A random number. It names the XA transaction, and its rows in seata_images. */
+  readonly id: string
+  /** Those of all its statements. */
+  readonly names: Names
+  /** The error with which the server has rolled it back. */
+  lostBy?: unknown
+}
+
+export class MysqlCapture implements Capture {
+  readonly #connection: CapturedConnection
+  readonly #watch: CatalogWatch
+  readonly #limits: Limits
+  #local: Local | undefined
+
+  constructor(connection: CapturedConnection, watch: CatalogWatch, limits: Limits) {
+    this.#connection = connection
+    this.#watch = watch
+    this.#limits = limits
+  }
+
+  async begin(sql = ''): Promise<unknown> {
+    const id = String(BigInt(`0x${randomUUID().replaceAll('-', '').slice(-15)}`))
+    const access = /\bread\s+(only|write)\b/i.exec(sql)
+    if (access) await this.#run(`SET TRANSACTION ${access[0]}`)
+    this.#local = { id, names: namesIn('') }
+    const header = await this.#run(
+      `XA START 'seata${id}'`,
+      startCapture(id, this.#limits.maxRows, this.#maxBytes)
+    ).catch((error) => {
+      if (errnoOf(error) !== OTHER_TRANSACTION_OPEN) throw error
+      this.#local = undefined
+      throw unsupported('the connection has a local transaction or table locks from outside this global transaction')
+    })
+    // Each statement would be committed at once, although the application expects to decide that.
+    if (!sql && !(header.serverStatus & AUTOCOMMIT))
+      throw unsupported('with autocommit = 0, begin each local transaction explicitly')
+    if (/\bconsistent\s+snapshot\b/i.test(sql)) await this.#run('SELECT 1 FROM undo_log LIMIT 1')
+    return [header]
+  }
+
+  async send(send: Send, sql: string): Promise<unknown> {
+    const local = this.#alive()
+    const names = namesIn(sql)
+    // This comes first because a table of another engine would keep the write. Only a current catalog may refuse.
+    try {
+      checkNames(this.#watch.last, names)
+    } catch {
+      checkNames(await this.#watch.refresh(), names)
+    }
+    for (const name of names.all) local.names.all.add(name)
+    for (const name of names.targets) local.names.targets.add(name)
+    try {
+      return await send()
+    } catch (error) {
+      if (errnoOf(error) === DEADLOCK) local.lostBy = error
+      throw await this.#explained(error, names)
+    }
+  }
+
+  async take(): Promise<Captured> {
+    const { id, names } = this.#alive()
+    const call = `CALL ${TAKE}(${id}, ${textLiteral(this.#watch.last.database)})`
+    const taken = query<Rows[] | object>(this.#connection, call).catch(async (error) => {
+      throw await this.#explained(error, names)
+    })
+    // The transaction holds the metadata locks of its tables, so they stay as this catalog describes them.
+    const [results, catalog] = await Promise.all([taken, this.#watch.current()])
+    checkNames(catalog, names)
+    const captured = capturedOf(Array.isArray(results) ? results[0] : [], catalog)
+    checkChanges(catalog, captured.changes)
+    // The undo log is sent as base64.
+    return { ...captured, maxBytes: (catalog.maxPacket - PACKET_RESERVE) * 0.75 }
+  }
+
+  async commit(record?: UndoRecord): Promise<unknown> {
+    const xa = `'seata${this.#local!.id}'`
+    const steps = [`XA END ${xa}`, `XA COMMIT ${xa} ONE PHASE`]
+    if (record) {
+      const { xid, branchId, changes } = record
+      steps.unshift(`CALL ${LOG}(${textLiteral(xid)}, ${branchId}, FROM_BASE64('${changes.toString('base64')}'))`)
+    }
+    try {
+      const header = await this.#run(...steps)
+      this.#local = undefined
+      return [header]
+    } catch (error) {
+      if (record && errnoOf(error) === DUPLICATE_KEY) throw rollbackCameFirst(record.xid, error)
+      throw XA_ROLLED_BACK.includes(errnoOf(error)) ? lost(error) : error
+    }
+  }
+
+  isRolledBack(error: unknown): boolean {
+    return errnoOf(error) === DEADLOCK || hasCode(error, 'SEATA_LOCAL_TRANSACTION_LOST')
+  }
+
+  async rollback(): Promise<unknown> {
+    if (!this.#local) return undefined
+    const xa = `'seata${this.#local.id}'`
+    this.#local = undefined
+    try {
+      // It fails if the server has rolled the transaction back already.
+      await this.#run(`XA END ${xa}`).catch(() => {})
+      await this.#run(`XA ROLLBACK ${xa}`).catch((error) => {
+        if (![NO_SUCH_XA, ...XA_ROLLED_BACK].includes(errnoOf(error))) throw error
+      })
+      return [await this.#run(STOP_CAPTURE)]
+    } catch (error) {
+      this.#connection.destroy()
+      throw error
+    }
+  }
+
+  /** MariaDB runs several statements in one round trip. Resolves with the header of the last. */
+  async #run(...steps: string[]): Promise<{ serverStatus: number }> {
+    const isBlock = steps.length > 1 && this.#watch.last.isMariaDb
+    let header: unknown
+    for (const sql of isBlock ? [`BEGIN NOT ATOMIC ${steps.join('; ')}; END`] : steps)
+      header = await query(this.#connection, sql)
+    return header as { serverStatus: number }
+  }
+
+  /** A rollback sends each byte as two digits, and a row must fit into one packet. */
+  get #maxBytes(): number {
+    return Math.min(this.#limits.maxBytes, (this.#watch.last.maxPacket - PACKET_RESERVE) >> 1)
+  }
+
+  #nameOf(limit: string): string {
+    const isLowered = limit === 'maxBytes' && this.#maxBytes < this.#limits.maxBytes
+    return isLowered ? 'maxBytes, which is at most half of max_allowed_packet' : limit
+  }
+
+  #alive(): Local {
+    const local = this.#local!
+    if (local.lostBy) throw lost(local.lostBy)
+    return local
+  }
+
+  async #explained(error: unknown, { targets }: Names): Promise<unknown> {
+    const { sqlState, message } = error as { sqlState?: string; message: string }
+    if (sqlState === REFUSED) {
+      const [, signature, limit] = /^(\w+) (max\w+)$/.exec(message) ?? []
+      const { database, signed } = limit ? await this.#watch.current() : this.#watch.last
+      const cause = limit ? `the local transaction exceeds the limit ${this.#nameOf(limit)}` : message
+      return cannotUndo(signed.get(signature!)?.name ?? quoted(database), cause, error)
+    }
+    if (errnoOf(error) !== WRONG_XA_STATE) return error
+    if (message.includes('ROLLBACK ONLY')) return lost(error)
+    const { database, tables } = this.#watch.last
+    const table = tables.values().find(({ lockName }) => targets.has(lockName.toLowerCase()))
+    const cause = 'TRUNCATE, DDL, LOCK TABLES or a COMMIT in a procedure would commit them without a branch'
+    return cannotUndo(table?.name ?? quoted(database), cause, error)
+  }
+}
+
+function lost(cause: unknown): SeataError {
+  const text = 'the database has rolled the local transaction back, after a deadlock or a lock timeout'
+  return new SeataError('SEATA_LOCAL_TRANSACTION_LOST', text, { cause })
+}
+
+function capturedOf(images: Rows, { signed, database }: Catalog): Captured {
+  const tables = new Set<MysqlTable>()
+  const changes: Change[] = []
+  for (const [signature, before, after] of images) {
+    const table = signed.get(signature!)
+    if (!table) throw cannotUndo(quoted(database), `no table has the triggers seata_${signature}_*`)
+    if (table.problem) throw cannotUndo(table.name, table.problem)
+    // An outdated trigger that was left beside the current one.
+    if (table.signature !== signature) continue
+    tables.add(table)
+    const read = (image: string | null | undefined) => (typeof image === 'string' ? rowOf(table.columns, image) : null)
+    // Triggers cannot tell statements apart, and the undo does not need to.
+    changes.push({ table: table.name, statement: 0, before: read(before), after: read(after) })
+  }
+  return { changes, tables: [...tables] }
+}

@@ -1,0 +1,175 @@
+// The schema of a database at one moment, and which of its tables can be undone.
+import type { Table } from '../common/engine.ts'
+import { quoted, type Rows } from './driver.ts'
+import { type Names, namesIn } from './names.ts'
+import { OWN_TABLES, OWN_TRIGGER, signatureOf, triggerNamesOf, UNDOING } from './objects.ts'
+import { type Column, codecOf } from './values.ts'
+
+export interface MysqlTable extends Table {
+  /** Sorted by name, and without virtual ones. */
+  readonly columns: readonly Column[]
+  readonly signature: string
+  /** Our triggers on it, also outdated ones. */
+  readonly triggers: readonly string[]
+  /** The `problem`, if it is one that new triggers would not solve. */
+  readonly defect: string | null
+}
+
+export interface ForeignKey {
+  readonly name: string
+  readonly child: KeySide
+  readonly parent: KeySide
+  /** The action, if it changes rows of the child. */
+  readonly onUpdate: string | undefined
+  readonly onDelete: string | undefined
+}
+
+export interface KeySide {
+  /** As it is written in SQL. It has a qualifier only in another database. */
+  readonly table: string
+  readonly columns: readonly string[]
+}
+
+/** A routine, a view, or the triggers that the application has on a table. */
+export interface Program {
+  readonly kind: 'routine' | 'view' | 'trigger'
+  readonly schema: string
+  readonly name: string
+  /** Null if its text is hidden. */
+  names(): Names | null
+}
+
+export interface Catalog {
+  readonly database: string
+  readonly isMariaDb: boolean
+  readonly maxPacket: number
+  /** By their names in SQL. */
+  readonly tables: ReadonlyMap<string, MysqlTable>
+  /** By the signatures of the triggers that they have. */
+  readonly signed: ReadonlyMap<string, MysqlTable>
+  readonly foreignKeys: readonly ForeignKey[]
+  /** The tables of all databases that must not be written, by `pathOf`. */
+  readonly refused: ReadonlyMap<string, Pick<Table, 'name' | 'problem'>>
+  /** By `pathOf`. */
+  readonly programs: ReadonlyMap<string, readonly Program[]>
+}
+
+type Texts = string[][]
+
+/** Connector/J reads TINYINT(1) as a boolean. */
+const JAVA_KEY_TYPE = /^(?!tinyint\(1\))((tiny|small|medium|big)?int|decimal|(var)?char|uuid)\b/
+export const NO_TRIGGERS = 'it has no triggers for automatic rollback: apply the SQL from at-sql'
+
+export function pathOf(schema: string, name: string): string {
+  return `${schema}.${name}`.toLowerCase()
+}
+
+/** @param results those of CATALOG_QUERIES */
+export function catalogOf(results: readonly Rows[]): Catalog {
+  const [server, own, all, columns, keys, rules, triggers, routines, views] = results as Texts[]
+  const [database, version, maxPacket] = server![0] as [string, string, string]
+  const byTable = (rows: Texts, place = 0) => Map.groupBy(rows, (row) => row[place]!)
+  const primary = keys!.filter(([schema, , name]) => schema === database && name === 'PRIMARY')
+  const [columnsOf, keyOf, triggersOf] = [byTable(columns!), byTable(primary, 1), byTable(triggers!)]
+  const tables = own!
+    .filter(([, type]) => type !== 'VIEW' && type !== 'SEQUENCE')
+    .map((row) => tableOf(row, ...([columnsOf, keyOf, triggersOf].map((of) => of.get(row[0]!) ?? []) as Three)))
+
+  const elsewhere = all!
+    .filter(([schema]) => schema !== database)
+    .map(([schema, name]) => {
+      const table = { name: `${quoted(schema!)}.${quoted(name!)}`, problem: 'it is not in the database of the pool' }
+      return [pathOf(schema!, name!), table] as const
+    })
+  const unfit = tables.filter(({ problem }) => problem).map((one) => [pathOf(database, one.lockName), one] as const)
+  const programs = [
+    ...routines!.map(([schema, name, text]) => programOf('routine', schema!, name!, text)),
+    ...views!.map(([name, text]) => programOf('view', database, name!, text)),
+    ...triggers!.flatMap(([table, name, text]) =>
+      OWN_TRIGGER.test(name!) ? [] : programOf('trigger', database, table!, text)
+    )
+  ]
+  return {
+    database,
+    isMariaDb: version.includes('MariaDB'),
+    maxPacket: Number(maxPacket),
+    tables: new Map(tables.map((table) => [table.name, table])),
+    signed: new Map(tables.flatMap((table) => table.triggers.map((name) => [OWN_TRIGGER.exec(name)![1]!, table]))),
+    foreignKeys: foreignKeysOf(database, keys!, rules!),
+    refused: new Map([...elsewhere, ...unfit]),
+    programs: Map.groupBy(programs, ({ schema, name }) => pathOf(schema, name))
+  }
+}
+
+type Three = [Texts, Texts, Texts]
+
+function tableOf([name, type, engine]: string[], columnRows: Texts, keyRows: Texts, triggerRows: Texts): MysqlTable {
+  const stored = columnRows.filter(([, , , , , extra]) => !/VIRTUAL/i.test(extra!))
+  stored.sort(([, a], [, b]) => (a! < b! ? -1 : 1))
+  const columns = stored.map(([, name, type, , charset, extra]) => ({
+    name: name!,
+    codec: codecOf(type!, charset!),
+    isGenerated: /STORED/i.test(extra!),
+    isUpdatedAutomatically: /on update/i.test(extra!)
+  }))
+  const key = keyRows.map(([, , , column]) => column!)
+  const signature = signatureOf(name!, columns)
+  const triggers = triggerRows.map(([, name]) => name!).filter((name) => OWN_TRIGGER.test(name))
+
+  function defectOf(): string | null {
+    const unknown = stored.find((_, i) => !columns[i]!.codec)
+    const firing = triggerRows.find(([, name, text]) => !triggers.includes(name!) && !text?.includes(UNDOING))
+    if (engine !== 'InnoDB') return `its engine is ${engine}, and not InnoDB`
+    if (OWN_TABLES.includes(name!)) return 'it belongs to Seata'
+    if (type !== 'BASE TABLE') return 'it is system-versioned, so its history would stay'
+    if (key.length === 0) return 'it has no primary key'
+    if (unknown) return `its column ${unknown[1]} has the unsupported type ${unknown[2]}`
+    return firing ? `its trigger ${firing[1]} would fire again: put its body inside IF ${UNDOING} IS NULL` : null
+  }
+
+  const defect = defectOf()
+  const isCurrent = triggerNamesOf(signature).every((name) => triggers.includes(name))
+  const outdated = triggers.length > 0 ? 'its triggers are outdated: apply the SQL from at-sql again' : NO_TRIGGERS
+  return {
+    name: quoted(name!),
+    lockName: name!,
+    columns,
+    key,
+    hasJavaKey: stored.every(
+      ([, name, , type], i) => !key.includes(name!) || (JAVA_KEY_TYPE.test(type!) && !columns[i]!.codec?.isBinary)
+    ),
+    signature,
+    triggers,
+    defect,
+    problem: defect ?? (isCurrent ? null : outdated)
+  }
+}
+
+function foreignKeysOf(database: string, keys: Texts, rules: Texts): ForeignKey[] {
+  const idOf = (row: string[]) => JSON.stringify(row.slice(0, 3))
+  const referring = keys.filter(([, , , , , parent]) => parent !== null)
+  const columnsOf = Map.groupBy(referring, idOf)
+  const action = (rule = '') => (/CASCADE|SET/.test(rule) ? rule : undefined)
+  return rules.flatMap((rule) => {
+    const rows = columnsOf.get(idOf(rule))
+    if (!rows) return []
+    const side = (schema: number, table: number, column: number) => ({
+      table: (rows[0]![schema] === database ? '' : `${quoted(rows[0]![schema]!)}.`) + quoted(rows[0]![table]!),
+      columns: rows.map((row) => row[column]!)
+    })
+    const [, , name, onUpdate, onDelete] = rule
+    const actions = { onUpdate: action(onUpdate), onDelete: action(onDelete) }
+    return { name: name!, child: side(0, 1, 3), parent: side(4, 5, 6), ...actions }
+  })
+}
+
+/** Most programs are never used in a global transaction, so their texts are read on demand. */
+function programOf(kind: Program['kind'], schema: string, name: string, text: string | undefined): Program {
+  let names: Names | undefined
+  return { kind, schema, name, names: () => (text ? (names ??= namesIn(text)) : null) }
+}
+
+/** Column names are not case-sensitive, and a foreign key may spell them in its own way. */
+export function columnsNamed({ columns }: MysqlTable, names: readonly string[]): Column[] {
+  return names.map((wanted) => columns.find(({ name }) => name.toLowerCase() === wanted.toLowerCase())!)
+}

@@ -1,0 +1,53 @@
+// The part of `mysql2` that automatic rollback uses, and how it sends its own statements. The driver is never imported.
+import type { EventEmitter } from 'node:events'
+
+export type Callback = (error: unknown, ...results: any[]) => void
+
+export interface Queryable {
+  query(query: object, callback?: Callback): unknown
+}
+
+export interface ConnectionConfig {
+  readonly host: string
+  readonly port: number
+  readonly database?: string
+  readonly queryFormat?: unknown
+}
+
+/** A pool with callbacks. */
+export interface Pool extends Queryable, EventEmitter {
+  readonly config: { readonly connectionConfig: ConnectionConfig; readonly resetOnRelease?: boolean }
+  getConnection(callback: Callback): void
+  end(callback: Callback): void
+  promise(promiseClass?: unknown): any
+}
+
+export type Rows = (string | null)[][]
+
+/** These override whatever the application has set for its own queries. */
+const AS_TEXT = {
+  rowsAsArray: true,
+  nestTables: false,
+  namedPlaceholders: false,
+  typeCast: (field: { string(): string | null }) => field.string()
+}
+
+/** Resolves with rows of texts, with one such list for each result of a procedure, or with the header of a statement that has no rows. */
+export function query<T = Rows>(target: Queryable, sql: string): Promise<T> {
+  return new Promise((resolve, reject) => {
+    target.query({ sql, ...AS_TEXT }, (error, result) => (error ? reject(error) : resolve(result)))
+  })
+}
+
+export function errnoOf(error: unknown): number {
+  return (error as { errno?: number } | undefined)?.errno ?? 0
+}
+
+export function quoted(name: string): string {
+  return `\`${name.replaceAll('`', '``')}\``
+}
+
+/** A literal that means the same in every character set and SQL mode. */
+export function textLiteral(text: string): string {
+  return `_utf8mb4 X'${Buffer.from(text).toString('hex')}'`
+}

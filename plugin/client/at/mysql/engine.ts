@@ -1,0 +1,66 @@
+// Automatic rollback for MySQL and MariaDB, with the driver `mysql2`.
+import type { Database, Session } from '../../databases/database.ts'
+import { duplicatePool, MysqlDatabase } from '../../databases/mysql.ts'
+import type { Branches } from '../common/connection.ts'
+import { type Engine, type Installation, type Limits, notInstalled, type Restorer } from '../common/engine.ts'
+import { MysqlCapture } from './capture.ts'
+import type { Pool, Queryable } from './driver.ts'
+import { OWN_TABLES } from './objects.ts'
+import { poolMembers } from './pool.ts'
+import { MysqlRestorer } from './restorer.ts'
+import { CatalogWatch } from './watch.ts'
+
+/** READ COMMITTED locks no gaps, in which rollbacks that insert rows would wait for each other. */
+const OWN_SESSION = ['SET autocommit = 1', 'SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED']
+
+export class MysqlEngine implements Engine {
+  readonly resourceId: string
+  readonly database: Database
+  readonly #given: object
+  readonly #pool: Pool
+  readonly #watch: CatalogWatch
+
+  /** @param given `pool`, or its form with promises */
+  constructor(given: object, pool: Pool) {
+    this.#given = given
+    this.#pool = pool
+    const [forPhaseTwo, forWatch] = [ownPool(pool), ownPool(pool)]
+    const database = new MysqlDatabase(forPhaseTwo)
+    this.database = {
+      dialect: 'mysql',
+      transaction: (work) => database.transaction(work),
+      duplicate: () => database.duplicate(),
+      close: async () => void (await Promise.all([database.close(), forWatch.promise().end()]))
+    }
+    this.#watch = new CatalogWatch(forWatch)
+    const { host, port, database: name = '' } = pool.config.connectionConfig
+    this.resourceId = `jdbc:mysql://${host.includes(':') ? `[${host}]` : host}:${port}/${name}`
+  }
+
+  membersOfPool(branches: Branches, limits: Limits): Record<string, unknown> {
+    return poolMembers(this.#given, this.#pool, branches, (one) => new MysqlCapture(one, this.#watch, limits))
+  }
+
+  async inspect(): Promise<Installation> {
+    const { id, tables } = await this.#watch.refresh()
+    const { defect } = tables.get('`undo_log`')!
+    if (defect!.includes('InnoDB')) throw notInstalled(`undo_log must be dropped, because ${defect}`)
+    const own = [...tables.values()].filter(({ lockName }) => !OWN_TABLES.includes(lockName))
+    return {
+      id,
+      undoLog: 'undo_log',
+      tables: own.filter(({ triggers }) => triggers.length > 0),
+      otherTables: own.filter(({ triggers }) => triggers.length === 0).map(({ name }) => name)
+    }
+  }
+
+  restorer(session: Session): Promise<Restorer> {
+    return MysqlRestorer.open((session.client as { connection: Queryable }).connection, this.#watch)
+  }
+}
+
+function ownPool(pool: Pool): Pool {
+  return duplicatePool(pool).on('connection', (connection) => {
+    for (const sql of OWN_SESSION) connection.query(sql, (error: unknown) => error && connection.destroy())
+  })
+}

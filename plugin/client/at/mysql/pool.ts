@@ -1,0 +1,185 @@
+// A pool of `mysql2` whose statements take part in the global transaction of the code that sends them.
+import type { EventEmitter } from 'node:events'
+import { PLAIN_POOL } from '../../databases/plain-pool.ts'
+import { AtConnection, type Branches, unsupported } from '../common/connection.ts'
+import type { Capture } from '../common/engine.ts'
+import { inCallerContext, withMembers } from '../common/wrap.ts'
+import type { CapturedConnection } from './capture.ts'
+import type { Callback, ConnectionConfig, Pool } from './driver.ts'
+import {
+  type Arguments,
+  type Command,
+  callbackOf,
+  callPlainly,
+  type Start,
+  Statement,
+  withCallback
+} from './statement.ts'
+
+type Method = 'query' | 'execute'
+type Sender = Record<Method, (...args: Arguments) => Command>
+
+interface Connection extends Sender, EventEmitter {
+  readonly config: ConnectionConfig & { readonly gracefulEnd?: boolean }
+  format(sql: string, values: unknown): string
+  prepare(options: unknown, callback?: Callback): unknown
+  changeUser(...args: unknown[]): unknown
+  reset(...args: unknown[]): unknown
+  promise(promiseClass?: unknown): unknown
+  release(): void
+  end(callback?: unknown): void
+  destroy(): void
+}
+
+interface Prepared {
+  readonly query: string
+  execute(values?: unknown, callback?: unknown): Command
+}
+
+type CaptureOf = (connection: CapturedConnection) => Capture
+
+/** Errors after which the driver's pool drops the connection, because its server is no longer the primary. */
+const READ_ONLY = [1290, 1792, 1836]
+
+/** @returns the members that replace those of `given`, which is `pool` or its form with promises */
+export function poolMembers(given: object, pool: Pool, branches: Branches, captureOf: CaptureOf) {
+  // The wrapper of a connection stays the same, because ORMs recognize their connections by it.
+  const known = new WeakMap<Connection, WrappedConnection>()
+
+  function getConnection(callback: (error: unknown, connection?: WrappedConnection) => void): void {
+    pool.getConnection((error, connection: Connection) => {
+      if (error) return callback(error)
+      if (!known.has(connection)) known.set(connection, new WrappedConnection(connection, pool, branches, captureOf))
+      callback(null, known.get(connection))
+    })
+  }
+
+  function send(method: Method, args: Arguments): Command {
+    const transaction = branches.current()
+    if (!transaction) return callPlainly((...args) => (pool as unknown as Sender)[method](...args), args)
+    const statement = new Statement(commandOf(pool, args), callbackOf(args))
+    const outcome = transaction.track(async () => {
+      const wrapped = await new Promise<WrappedConnection>((resolve, reject) =>
+        getConnection((error, wrapped) => (error ? reject(error) : resolve(wrapped!)))
+      )
+      const { connection } = wrapped
+      try {
+        const start: Start = (callback) => connection[method](...withCallback(args, callback))
+        const sql = sqlOf(connection, method, args)
+        return await wrapped.at.runTracked(transaction, sql, () => statement.send(connection, start))
+      } catch (error) {
+        if (READ_ONLY.includes((error as { errno: number }).errno)) connection.destroy()
+        throw error
+      } finally {
+        wrapped.release()
+      }
+    })
+    return statement.report(outcome, (error) => transaction.setRollbackOnly(error))
+  }
+
+  const members = {
+    getConnection(callback: Callback) {
+      const bound = inCallerContext(callback)
+      getConnection((error, wrapped) => bound(error, wrapped?.wrapper))
+    },
+    releaseConnection: (connection: Connection) => connection.release(),
+    query: (...args: Arguments) => send('query', args),
+    execute: (...args: Arguments) => send('execute', args),
+    promise: (promiseClass?: unknown): unknown => pool.promise.call(wrapper, promiseClass)
+  }
+  const wrapper: Pool = withMembers(pool, { ...members, [PLAIN_POOL]: pool })
+  if (given === pool) return members
+  // The driver's classes with promises only call those with callbacks.
+  const promises = pool.promise.call(wrapper, (given as { Promise?: unknown }).Promise)
+  const methods = ['getConnection', 'query', 'execute'].map((name) => [name, promises[name].bind(promises)])
+  return { ...Object.fromEntries(methods), pool: wrapper }
+}
+
+class WrappedConnection {
+  readonly connection: Connection
+  readonly wrapper: Connection
+  at: AtConnection
+  readonly #pool: Pool
+  readonly #branches: Branches
+  readonly #capture: Capture
+
+  constructor(connection: Connection, pool: Pool, branches: Branches, captureOf: CaptureOf) {
+    this.connection = connection
+    this.#pool = pool
+    this.#branches = branches
+    this.#capture = captureOf(connection as unknown as CapturedConnection)
+    this.at = new AtConnection(this.#capture, branches, 'mysql')
+    const send = (method: Method, ...args: Arguments) =>
+      this.#send(sqlOf(connection, method, args), args, (...args) => connection[method](...args))
+    this.wrapper = withMembers(connection, {
+      query: (...args: Arguments) => send('query', ...args),
+      execute: (...args: Arguments) => send('execute', ...args),
+      beginTransaction: (callback: unknown) => send('query', 'START TRANSACTION', callback),
+      commit: (callback: unknown) => send('query', 'COMMIT', callback),
+      rollback: (callback: unknown) => send('query', 'ROLLBACK', callback),
+      prepare: (options: unknown, callback?: Callback) => this.#prepare(options, inCallerContext(callback)),
+      changeUser: (...args: unknown[]) => this.#reset('changeUser', args),
+      reset: (...args: unknown[]) => this.#reset('reset', args),
+      promise: (promiseClass?: unknown) => connection.promise.call(this.wrapper, promiseClass),
+      release: () => this.release(),
+      [Symbol.dispose]: () => this.release(),
+      end: (callback: unknown) => this.release(() => connection.end(inCallerContext(callback))),
+      destroy: () => this.at.release(() => connection.destroy(), true)
+    })
+  }
+
+  release(release = () => this.connection.release()): void {
+    this.at.release((mustClose) => {
+      if (mustClose) this.connection.destroy()
+      // The pool then ends a local transaction without a statement.
+      if (this.#pool.config.resetOnRelease) this.at = new AtConnection(this.#capture, this.#branches, 'mysql')
+      release()
+    })
+  }
+
+  #send(sql: string, args: Arguments, call: (...args: Arguments) => Command): Command {
+    if (this.at.passes(sql)) return callPlainly(call, args)
+    const transaction = this.#branches.current()
+    const statement = new Statement(commandOf(this.#pool, args), callbackOf(args))
+    const start: Start = (callback) => call(...withCallback(args, callback))
+    const outcome = this.at.run(sql, () => statement.send(this.connection, start))
+    return statement.report(outcome, (error) =>
+      transaction ? transaction.setRollbackOnly(error) : this.connection.emit('error', error)
+    )
+  }
+
+  #prepare(options: unknown, callback: Callback | undefined): unknown {
+    return this.connection.prepare(options, (error, prepared?: Prepared) => {
+      if (!prepared) return callback?.(error)
+      const execute = (values: unknown, callback: unknown) =>
+        this.#send(prepared.query, [prepared.query, values, callback], (_, ...rest) => prepared.execute(...rest))
+      callback?.(error, withMembers(prepared, { execute }))
+    })
+  }
+
+  /** Both methods roll the local transaction back, and clear the variables that our triggers read. */
+  #reset(method: 'changeUser' | 'reset', args: unknown[]): unknown {
+    if (this.at.passes('ROLLBACK')) return this.connection[method](...args.map(inCallerContext))
+    const error = unsupported(`${method} cannot be used in a global transaction`, this.#branches.current())
+    const callback = args.find((one) => typeof one === 'function')
+    if (!callback) throw error
+    return process.nextTick(callback, error)
+  }
+}
+
+/** The text in which statements and tables are looked for. The values of a query can add names to it. */
+function sqlOf(connection: Connection, method: Method, [sql, given]: Arguments): string {
+  const text = String(typeof sql === 'string' ? sql : sql?.sql)
+  const values = given === undefined || typeof given === 'function' ? (sql as Command)?.values : given
+  if (method === 'execute' || values === undefined || values === null) return text
+  const isRaw = (value: unknown) => typeof (value as { toSqlString?: unknown })?.toSqlString === 'function'
+  const hasRaw = isRaw(values) || (typeof values === 'object' && Object.values(values).some(isRaw))
+  return text.includes('??') || hasRaw || connection.config.queryFormat ? connection.format(text, values) : text
+}
+
+/** A command of the driver's own class, which has `stream`. The pool makes it, and never gets a connection to send it on. */
+function commandOf(pool: Pool, [sql, values]: Arguments): Command {
+  if ((sql as Command)._queryOptions) return sql as Command
+  const idle = { config: pool.config, getConnection() {} }
+  return pool.query.call(idle, sql as object, (typeof values === 'function' ? undefined : values) as never) as Command
+}

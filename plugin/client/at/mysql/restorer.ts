@@ -1,0 +1,125 @@
+// Undoes row changes in MySQL and MariaDB, in reverse order. The result counts only if the rows read as they did before, and no other has changed.
+import { type Change, idOf, isSameRow, type KeyOf, type NetChange, netOf, type Row } from '../common/changes.ts'
+import { cannotUndo, type Restorer } from '../common/engine.ts'
+import { type Catalog, columnsNamed, type KeySide, type MysqlTable } from './catalog.ts'
+import { errnoOf, type Queryable, query, quoted } from './driver.ts'
+import { UNDOING } from './objects.ts'
+import { batchesOf, matching, undoStatements } from './undo-statements.ts'
+import { imageSql, rowOf } from './values.ts'
+import type { CatalogWatch } from './watch.ts'
+
+/** After this many seconds the connection is free for other rollbacks, and the coordinator repeats this one. */
+const LOCK_TIMEOUT = 10
+
+/**
+ * Every value that a table can hold must be accepted again: zero dates, and 0 in an AUTO_INCREMENT column. Foreign keys are checked afterwards,
+ * because their cascades would change the rows of others unnoticed.
+ */
+const SETTINGS = `SET SESSION sql_mode = 'NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES', time_zone = '+00:00', foreign_key_checks = 0, unique_checks = 1,
+  sql_auto_is_null = 0, sql_safe_updates = 0, sql_select_limit = 18446744073709551615,
+  innodb_lock_wait_timeout = ${LOCK_TIMEOUT}, lock_wait_timeout = ${LOCK_TIMEOUT}, ${UNDOING} = 0`
+
+const NO_SUCH_TABLE = 1146
+/** Bad values, violated constraints, or an error that a trigger raised. Another attempt would fail as well. */
+const PERMANENT_STATE = /^(22|23|45)/
+const CHECK_VIOLATED = 3819
+
+export class MysqlRestorer implements Restorer {
+  readonly #connection: Queryable
+  readonly #watch: CatalogWatch
+  #catalog: Catalog
+  readonly #keyOf: KeyOf = (table) => this.#table(table).key
+
+  private constructor(connection: Queryable, watch: CatalogWatch) {
+    this.#connection = connection
+    this.#watch = watch
+    this.#catalog = watch.last
+  }
+
+  static async open(connection: Queryable, watch: CatalogWatch): Promise<MysqlRestorer> {
+    await query(connection, SETTINGS)
+    return new MysqlRestorer(connection, watch)
+  }
+
+  async describe(name: string): Promise<MysqlTable | null> {
+    try {
+      // No migration may change the table between its description and the undo.
+      await query(this.#connection, `SELECT 1 FROM ${name} WHERE FALSE FOR UPDATE`)
+    } catch (error) {
+      if (errnoOf(error) === NO_SUCH_TABLE) return null
+      throw error
+    }
+    this.#catalog = await this.#watch.current()
+    const table = this.#catalog.tables.get(name)
+    // The undo needs no current triggers.
+    return table ? { ...table, problem: table.defect } : null
+  }
+
+  async lock(name: string, rows: readonly Row[]): Promise<Row[]> {
+    const table = this.#table(name)
+    const key = columnsNamed(table, table.key)
+    const found: Row[] = []
+    for (const batch of batchesOf(rows.map((row) => matching(key, row)))) {
+      const sql = `SELECT ${imageSql(table.columns, 'target')} FROM ${name} AS target FORCE INDEX (PRIMARY)
+        WHERE ${batch.join(' OR ')} FOR UPDATE`
+      for (const [image] of await query(this.#connection, sql)) {
+        if (!image) throw cannotUndo(name, 'a row has grown beyond max_allowed_packet')
+        found.push(rowOf(table.columns, image))
+      }
+    }
+    return found
+  }
+
+  async restore(changes: readonly Change[]): Promise<void> {
+    const byTable = Map.groupBy(changes, ({ table }) => table)
+    for (const [name, own] of byTable) {
+      for (const sql of undoStatements(this.#table(name), own)) {
+        await query(this.#connection, sql).catch((error) => {
+          const isPermanent = PERMANENT_STATE.test(error.sqlState) || errnoOf(error) === CHECK_VIOLATED
+          throw isPermanent ? cannotUndo(name, error.message, error) : error
+        })
+      }
+    }
+    const [[count] = []] = await query(this.#connection, `SELECT ${UNDOING}`)
+    if (Number(count) > changes.filter(({ before, after }) => !isSameRow(before, after)).length)
+      throw cannotUndo([...byTable.keys()].join(', '), 'a trigger of the application would change other rows')
+    for (const [name, own] of byTable) {
+      const net = netOf(own, this.#keyOf)
+      await this.#checkRows(name, net)
+      await this.#checkForeignKeys(this.#table(name), [...net.values()])
+    }
+  }
+
+  async #checkRows(name: string, net: ReadonlyMap<string, NetChange>): Promise<void> {
+    const keys = Array.from(net.values(), ({ before, after }) => (before ?? after)!)
+    const rows = new Map((await this.lock(name, keys)).map((row) => [idOf(name, row, this.#keyOf), row]))
+    for (const [id, { before }] of net) {
+      if (!isSameRow(before, rows.get(id) ?? null)) throw cannotUndo(name, `the row ${id} would not be as before`)
+    }
+  }
+
+  /** Rejects if a restored row has lost its parent, or a row of somebody else has. */
+  async #checkForeignKeys(table: MysqlTable, net: readonly NetChange[]): Promise<void> {
+    for (const { name, child, parent } of this.#catalog.foreignKeys) {
+      const conditions = (side: KeySide, image: 'before' | 'after') => {
+        if (side.table !== table.name) return []
+        const columns = columnsNamed(table, side.columns)
+        return net
+          .filter(({ before, after }) => columns.some(({ name }) => before?.[name] !== after?.[name]))
+          .flatMap(({ [image]: row }) => (row ? matching(columns, row, child.columns) : []))
+      }
+      const joined = child.columns.map((name, i) => `target.${quoted(name)} = parent.${quoted(parent.columns[i]!)}`)
+      for (const batch of batchesOf(new Set([...conditions(child, 'before'), ...conditions(parent, 'after')]))) {
+        // As in the server's own check, the lock keeps the parent until the commit.
+        const orphans = `SELECT 1 FROM ${child.table} AS target LEFT JOIN ${parent.table} AS parent ON ${joined.join(' AND ')}
+          WHERE (${batch.join(' OR ')}) AND parent.${quoted(parent.columns[0]!)} IS NULL LIMIT 1 LOCK IN SHARE MODE`
+        if ((await query(this.#connection, orphans)).length > 0)
+          throw cannotUndo(table.name, `a row of ${child.table} would have no parent for the foreign key ${name}`)
+      }
+    }
+  }
+
+  #table(name: string): MysqlTable {
+    return this.#catalog.tables.get(name)!
+  }
+}

@@ -1,0 +1,102 @@
+// One call of `query` or `execute` inside a global transaction. Its caller learns the result only after the local commit, if the statement has its own.
+import type { EventEmitter } from 'node:events'
+import { unsupported } from '../common/connection.ts'
+import { inCallerContext } from '../common/wrap.ts'
+import type { Callback } from './driver.ts'
+
+/** What `query` and `execute` return. Without a callback, it emits the rows. */
+export interface Command extends EventEmitter {
+  readonly sql: string
+  readonly values?: unknown
+  readonly onResult?: Callback
+  readonly _queryOptions?: object
+  /** A stream of the rows pauses this. */
+  _connection?: unknown
+}
+
+export type Arguments = [sql: string | Partial<Command>, values?: unknown, callback?: unknown]
+/** Passes the statement to the driver. */
+export type Start = (callback?: Callback) => Command
+
+export function callbackOf([sql, values, callback]: Arguments): Callback | undefined {
+  return [callback, values, (sql as Command)?.onResult].find((one) => typeof one === 'function') as Callback | undefined
+}
+
+/** The arguments with another callback. */
+export function withCallback([sql, values]: Arguments, callback: Callback | undefined): Arguments {
+  const options = (sql as Command)._queryOptions ?? sql
+  if (values !== undefined && typeof values !== 'function') return [options, values, callback]
+  return [options, callback]
+}
+
+/** Calls the driver directly. Callbacks and listeners stay in the context of the caller. */
+export function callPlainly(call: (...args: Arguments) => Command, [sql, values, callback]: Arguments): Command {
+  const own = (sql as Command)?.onResult
+  if (own) Object.assign(sql, { onResult: inCallerContext(own) })
+  const command = call(sql, inCallerContext(values), inCallerContext(callback))
+  if (command && !command.onResult) command.emit = inCallerContext(command.emit)
+  return command
+}
+
+export class Statement {
+  /** For the caller. It is never sent, so it emits only what is passed on to it. */
+  readonly command: Command
+  readonly #callback: Callback | undefined
+  readonly #emit: (event: string, ...args: unknown[]) => boolean
+  #hasRows = false
+
+  constructor(command: Command, callback: Callback | undefined) {
+    this.command = command
+    this.#callback = inCallerContext(callback)
+    this.#emit = inCallerContext(command.emit.bind(command))
+  }
+
+  /** Resolves with the arguments of the callback after the error, or with the headers that are still to be emitted. */
+  send(connection: EventEmitter, start: Start): Promise<unknown[]> {
+    return new Promise((resolve, reject) => {
+      if (this.#callback) return void start((error, ...results) => (error ? reject(error) : resolve(results)))
+      if (this.#hasRows) throw unsupported('a statement that has streamed rows cannot be repeated after a conflict')
+      const headers: unknown[] = []
+      let isHeader = false
+      // The driver tells only the connection when it breaks during a statement without a callback.
+      connection.once('error', reject)
+      this.command._connection = connection
+      start()
+        .on('fields', (fields) => (isHeader = !fields) || this.#emit('fields', fields))
+        .on('result', (row, index) => {
+          if (isHeader) return headers.push(row)
+          this.#hasRows = true
+          return this.#emit('result', row, index)
+        })
+        .on('error', reject)
+        .on('end', () => {
+          connection.off('error', reject)
+          resolve(headers)
+        })
+    })
+  }
+
+  /**
+   * Reports the outcome outside of the promise, so that an error of the caller's code is thrown as the driver would.
+   * @param unheard gets an error for which nobody listens
+   */
+  report(outcome: Promise<unknown>, unheard: (error: unknown) => void): Command {
+    const finish = (error: unknown, results: unknown[] = []) => {
+      if (this.#callback) this.#callback(error, ...results)
+      else if (error && this.command.listenerCount('error') === 0) unheard(error)
+      else if (error) this.#emit('error', error)
+      else for (const header of results) this.#emitHeader(header)
+      this.#emit('end')
+    }
+    outcome.then(
+      (results) => process.nextTick(finish, null, results),
+      (error) => process.nextTick(finish, error)
+    )
+    return this.command
+  }
+
+  #emitHeader(header: unknown): void {
+    this.#emit('fields', undefined)
+    this.#emit('result', header)
+  }
+}

@@ -1,0 +1,69 @@
+// The SQL that restores the rows of one table in MySQL and MariaDB.
+import { type Change, isSameRow, type Row } from '../common/changes.ts'
+import { columnsNamed, type MysqlTable } from './catalog.ts'
+import { quoted } from './driver.ts'
+import { type Column, literalOf } from './values.ts'
+
+const MAX_BATCH_ROWS = 200
+const MAX_BATCH_LENGTH = 500_000
+
+/** A condition on the table `target`. @param names those of its columns, if they are other ones */
+export function matching(columns: readonly Column[], row: Row, names = columns.map(({ name }) => name)): string {
+  return `(${columns.map((column, i) => `target.${quoted(names[i]!)} = ${literalOf(column, row)}`).join(' AND ')})`
+}
+
+/** Divides parts of SQL into lists that fit into one statement each. */
+export function* batchesOf(parts: Iterable<string>): Generator<string[]> {
+  let batch: string[] = []
+  let length = 0
+  for (const part of parts) {
+    if (batch.length === MAX_BATCH_ROWS || (length > 0 && length + part.length > MAX_BATCH_LENGTH)) {
+      yield batch
+      ;[batch, length] = [[], 0]
+    }
+    batch.push(part)
+    length += part.length
+  }
+  if (batch.length > 0) yield batch
+}
+
+/** The server checks unique keys row by row. So each state on the way back is one that the table has been in, and is valid. */
+export function* undoStatements(table: MysqlTable, changes: readonly Change[]): Generator<string> {
+  const key = columnsNamed(table, table.key)
+  const image = (changes[0]!.before ?? changes[0]!.after)!
+  const written = table.columns.filter(({ name, isGenerated }) => !isGenerated && Object.hasOwn(image, name))
+  const target = `${table.name} AS target FORCE INDEX (PRIMARY)`
+
+  function update({ before, after }: Change): string {
+    const assigned = table.columns.flatMap((column) => {
+      const { name, isUpdatedAutomatically } = column
+      const isChanged = written.includes(column) && before![name] !== after![name]
+      // An assignment keeps ON UPDATE CURRENT_TIMESTAMP from changing the column.
+      if (!isChanged && !isUpdatedAutomatically) return []
+      return `${quoted(name)} = ${isChanged ? literalOf(column, before!) : quoted(name)}`
+    })
+    return `UPDATE ${target} SET ${assigned.join(', ')} WHERE ${matching(key, after!)}`
+  }
+
+  for (const run of runsOf(changes.filter(({ before, after }) => !isSameRow(before, after)).reverse())) {
+    if (!run[0]!.before) {
+      for (const batch of batchesOf(run.values().map(({ after }) => matching(key, after!))))
+        yield `DELETE target FROM ${target} WHERE ${batch.join(' OR ')}`
+    } else if (!run[0]!.after) {
+      const rows = run.values().map(({ before }) => `(${written.map((column) => literalOf(column, before!))})`)
+      for (const batch of batchesOf(rows))
+        yield `INSERT INTO ${table.name} (${written.map(({ name }) => quoted(name))}) VALUES ${batch}`
+    } else yield* run.values().map(update)
+  }
+}
+
+/** Groups neighbours that are all inserts, all updates or all deletes. */
+function runsOf(changes: readonly Change[]): Change[][] {
+  const runs: Change[][] = []
+  for (const change of changes) {
+    const last = runs.at(-1)?.[0]
+    if (last && !last.before === !change.before && !last.after === !change.after) runs.at(-1)!.push(change)
+    else runs.push([change])
+  }
+  return runs
+}

@@ -1,0 +1,72 @@
+// Keeps the catalog current. Triggers name their columns, so each local commit has to know that no migration has outdated them.
+import { notInstalled } from '../common/engine.ts'
+import { type Catalog, catalogOf } from './catalog.ts'
+import { errnoOf, type Queryable, query, type Rows } from './driver.ts'
+import { DESCRIBE, VERSION } from './objects.ts'
+
+export interface InstalledCatalog extends Catalog {
+  readonly id: string
+}
+
+/**
+ * Reading the catalog is slow, so these counters of the server tell when it is needed. After DDL, the server must load the table's definition again
+ * before any statement can use it. Routines are not among those definitions.
+ */
+const COUNTERS = `SHOW GLOBAL STATUS WHERE Variable_name IN
+  ('Opened_table_definitions', 'Com_alter_table', 'Com_create_table', 'Com_create_view', 'Com_create_procedure', 'Com_create_function')`
+
+/** No database is selected, or a table or procedure does not exist. */
+const MISSING = [1046, 1146, 1305]
+
+export class CatalogWatch {
+  readonly #pool: Queryable
+  #catalog: InstalledCatalog | undefined
+  #counters: string | undefined
+  #isForced = false
+  #running: Promise<unknown> = Promise.resolve()
+  #next: Promise<InstalledCatalog> | undefined
+
+  /** @param pool one for this purpose alone, because the callers hold rows for which other connections may wait */
+  constructor(pool: Queryable) {
+    this.#pool = pool
+  }
+
+  /** It may be outdated, and is there only after `current` has resolved once. */
+  get last(): InstalledCatalog {
+    return this.#catalog!
+  }
+
+  /** Reads the catalog, whatever the counters say. They miss DDL on a table that nobody has used since. */
+  refresh(): Promise<InstalledCatalog> {
+    this.#isForced = true
+    return this.current()
+  }
+
+  /** Describes each table that was used before this call as it was then, or later. Callers that wait at the same time share one query. */
+  current(): Promise<InstalledCatalog> {
+    if (!this.#next) {
+      this.#next = this.#running.then(() => {
+        this.#next = undefined
+        if (this.#isForced) this.#counters = undefined
+        this.#isForced = false
+        return this.#look()
+      })
+      this.#running = this.#next.catch(() => {})
+    }
+    return this.#next
+  }
+
+  async #look(): Promise<InstalledCatalog> {
+    const counters = String(await query(this.#pool, COUNTERS))
+    if (counters === this.#counters) return this.last
+    const [installation, ...results] = await query<Rows[]>(this.#pool, `CALL ${DESCRIBE}()`).catch((error) => {
+      if (!MISSING.includes(errnoOf(error))) throw error
+      throw notInstalled(`the database is not prepared for version ${VERSION} of automatic rollback`)
+    })
+    const catalog = catalogOf(results)
+    if (!installation?.[0] || !catalog.tables.has('`undo_log`'))
+      throw notInstalled('the database is not prepared for automatic rollback')
+    this.#counters = counters
+    return (this.#catalog = { ...catalog, id: installation[0][0]! })
+  }
+}
