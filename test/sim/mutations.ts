@@ -40,9 +40,9 @@ export const BREACHES: Readonly<Record<Mutation, RegExp>> = {
   'one-direction': /as if it were committed, and its engine goes back/,
   'sure-commit': /is told to commit branch \d+, which it said cannot be/,
   'lead-stays': LOST,
-  // The other nodes take the second leader's log for a fork.
+  // With this and the next, other nodes take the wrong log for a fork.
   'claim-checks': FALSE_LOSS,
-  'snapshot-wins': ASTRAY,
+  'snapshot-wins': FALSE_LOSS,
   seal: MISPLACED,
   'ack-in-order': LOST,
   'stale-skipped': ASTRAY,
