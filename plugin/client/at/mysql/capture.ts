@@ -178,7 +178,7 @@ export class MysqlCapture implements Capture {
     if (errnoOf(error) !== WRONG_XA_STATE) return error
     if (message.includes('ROLLBACK ONLY')) return lost(error)
     const { database, tables } = this.#watch.last
-    const table = tables.values().find(({ lockName }) => targets.has(lockName.toLowerCase()))
+    const table = [...tables.values()].find(({ lockName }) => targets.has(lockName.toLowerCase()))
     const cause = 'TRUNCATE, DDL, LOCK TABLES or a COMMIT in a procedure would commit them without a branch'
     return cannotUndo(table?.name ?? quoted(database), cause, error)
   }

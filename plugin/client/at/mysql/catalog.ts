@@ -96,7 +96,7 @@ export function catalogOf(results: readonly Rows[]): Catalog {
     tables: new Map(tables.map((table) => [table.name, table])),
     signed: new Map(tables.flatMap((table) => table.triggers.map((name) => [OWN_TRIGGER.exec(name)![1]!, table]))),
     foreignKeys: foreignKeysOf(database, keys!, rules!),
-    refused: new Map([...elsewhere, ...unfit]),
+    refused: new Map<string, Pick<Table, 'name' | 'problem'>>([...elsewhere, ...unfit]),
     programs: Map.groupBy(programs, ({ schema, name }) => pathOf(schema, name))
   }
 }

@@ -1,7 +1,7 @@
 // The part of `mysql2` that automatic rollback uses, and how it sends its own statements. The driver is never imported.
 import type { EventEmitter } from 'node:events'
 
-export type Callback = (error: unknown, ...results: any[]) => void
+export type Callback = (error: unknown, ...results: unknown[]) => void
 
 export interface Queryable {
   query(query: object, callback?: Callback): unknown
@@ -14,12 +14,13 @@ export interface ConnectionConfig {
   readonly queryFormat?: unknown
 }
 
+type PromisePool = Record<'getConnection' | 'query' | 'execute' | 'end', () => Promise<unknown>>
+
 /** A pool with callbacks. */
 export interface Pool extends Queryable, EventEmitter {
   readonly config: { readonly connectionConfig: ConnectionConfig; readonly resetOnRelease?: boolean }
   getConnection(callback: Callback): void
-  end(callback: Callback): void
-  promise(promiseClass?: unknown): any
+  promise(promiseClass?: unknown): PromisePool
 }
 
 export type Rows = (string | null)[][]
@@ -35,7 +36,7 @@ const AS_TEXT = {
 /** Resolves with rows of texts, with one such list for each result of a procedure, or with the header of a statement that has no rows. */
 export function query<T = Rows>(target: Queryable, sql: string): Promise<T> {
   return new Promise((resolve, reject) => {
-    target.query({ sql, ...AS_TEXT }, (error, result) => (error ? reject(error) : resolve(result)))
+    target.query({ sql, ...AS_TEXT }, (error, result) => (error ? reject(error) : resolve(result as T)))
   })
 }
 

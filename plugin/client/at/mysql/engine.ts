@@ -25,7 +25,7 @@ export class MysqlEngine implements Engine {
     this.#given = given
     this.#pool = pool
     const [forPhaseTwo, forWatch] = [ownPool(pool), ownPool(pool)]
-    const database = new MysqlDatabase(forPhaseTwo)
+    const database = new MysqlDatabase(forPhaseTwo as never)
     this.database = {
       dialect: 'mysql',
       transaction: (work) => database.transaction(work),
@@ -60,7 +60,7 @@ export class MysqlEngine implements Engine {
 }
 
 function ownPool(pool: Pool): Pool {
-  return duplicatePool(pool).on('connection', (connection) => {
+  return (duplicatePool(pool as never) as Pool).on('connection', (connection) => {
     for (const sql of OWN_SESSION) connection.query(sql, (error: unknown) => error && connection.destroy())
   })
 }

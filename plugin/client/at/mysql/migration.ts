@@ -30,7 +30,7 @@ export async function mysqlMigration(pool: Pool, names?: readonly string[]): Pro
 
 export async function mysqlRemoval(pool: Pool): Promise<string[]> {
   const { tables } = await readCatalog(pool)
-  return [...tables.values().flatMap(({ triggers }) => triggers.map(dropTrigger)), ...REMOVAL]
+  return [...[...tables.values()].flatMap(({ triggers }) => triggers.map(dropTrigger)), ...REMOVAL]
 }
 
 /** The programs `mysql` and `mariadb` would end a trigger or procedure at its first semicolon. */

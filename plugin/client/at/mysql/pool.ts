@@ -47,7 +47,8 @@ export function poolMembers(given: object, pool: Pool, branches: Branches, captu
   const known = new WeakMap<Connection, WrappedConnection>()
 
   function getConnection(callback: (error: unknown, connection?: WrappedConnection) => void): void {
-    pool.getConnection((error, connection: Connection) => {
+    pool.getConnection((error, result) => {
+      const connection = result as Connection
       if (error) return callback(error)
       if (!known.has(connection)) known.set(connection, new WrappedConnection(connection, pool, branches, captureOf))
       callback(null, known.get(connection))
@@ -91,7 +92,7 @@ export function poolMembers(given: object, pool: Pool, branches: Branches, captu
   if (given === pool) return members
   // The driver's classes with promises only call those with callbacks.
   const promises = pool.promise.call(wrapper, (given as { Promise?: unknown }).Promise)
-  const methods = ['getConnection', 'query', 'execute'].map((name) => [name, promises[name].bind(promises)])
+  const methods = (['getConnection', 'query', 'execute'] as const).map((name) => [name, promises[name].bind(promises)])
   return { ...Object.fromEntries(methods), pool: wrapper }
 }
 
@@ -149,7 +150,8 @@ class WrappedConnection {
   }
 
   #prepare(options: unknown, callback: Callback | undefined): unknown {
-    return this.connection.prepare(options, (error, prepared?: Prepared) => {
+    return this.connection.prepare(options, (error, result) => {
+      const prepared = result as Prepared | undefined
       if (!prepared) return callback?.(error)
       const execute = (values: unknown, callback: unknown) =>
         this.#send(prepared.query, [prepared.query, values, callback], (_, ...rest) => prepared.execute(...rest))

@@ -8,7 +8,11 @@ const MAX_BATCH_ROWS = 200
 const MAX_BATCH_LENGTH = 500_000
 
 /** A condition on the table `target`. @param names those of its columns, if they are other ones */
-export function matching(columns: readonly Column[], row: Row, names = columns.map(({ name }) => name)): string {
+export function matching(
+  columns: readonly Column[],
+  row: Row,
+  names: readonly string[] = columns.map(({ name }) => name)
+): string {
   return `(${columns.map((column, i) => `target.${quoted(names[i]!)} = ${literalOf(column, row)}`).join(' AND ')})`
 }
 
@@ -47,13 +51,13 @@ export function* undoStatements(table: MysqlTable, changes: readonly Change[]): 
 
   for (const run of runsOf(changes.filter(({ before, after }) => !isSameRow(before, after)).reverse())) {
     if (!run[0]!.before) {
-      for (const batch of batchesOf(run.values().map(({ after }) => matching(key, after!))))
+      for (const batch of batchesOf(run.map(({ after }) => matching(key, after!))))
         yield `DELETE target FROM ${target} WHERE ${batch.join(' OR ')}`
     } else if (!run[0]!.after) {
-      const rows = run.values().map(({ before }) => `(${written.map((column) => literalOf(column, before!))})`)
+      const rows = run.map(({ before }) => `(${written.map((column) => literalOf(column, before!))})`)
       for (const batch of batchesOf(rows))
         yield `INSERT INTO ${table.name} (${written.map(({ name }) => quoted(name))}) VALUES ${batch}`
-    } else yield* run.values().map(update)
+    } else yield* run.map(update)
   }
 }
 
