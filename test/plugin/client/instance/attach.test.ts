@@ -57,6 +57,6 @@ test('without a coordinator it needs servers, and a second client in a scope is 
     app.seata.transaction({}, () => {}),
     { message: /the app is not ready yet/ }
   )
-  t.throws(() => attachClient(app, {}), { code: 'FST_ERR_DEC_ALREADY_PRESENT' })
+  t.throws(() => attachClient(app, {}), { any: true, code: 'FST_ERR_DEC_ALREADY_PRESENT' })
   await t.throwsAsync(async () => app.ready(), { code: 'SEATA_OPTION_INVALID', message: /^servers or registry/ })
 })
