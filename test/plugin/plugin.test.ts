@@ -132,6 +132,8 @@ function sample(key: string): string {
     tlsKey: file,
     tlsCa: file,
     access: file,
+    participants: file,
+    participantsGroup: 'services',
     auditLog: file,
     allowedHosts: 'seata.example,proxy.example:8443',
     alertUrl: 'https://a.example/b?token=1',
