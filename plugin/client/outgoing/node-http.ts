@@ -64,7 +64,10 @@ function listedOrigin(
   transaction: ManagedTransaction,
   origins: ReadonlySet<string>
 ): string | undefined {
-  const { protocol, host } = request
+  const { protocol, host, path } = request
+  // A request to a forward proxy has the whole URL of its target as the path.
+  const target = URL.parse(path)?.origin
+  if (target) return origins.has(target) ? target : undefined
   const symbol = Object.getOwnPropertySymbols(request).find(({ description }) => description === 'kAuthority')
   const url = URL.parse(`${protocol}//${symbol ? Reflect.get(request, symbol) : request.getHeader('host')}`)
   const hostname = URL.parse(`${protocol}//${host.includes(':') ? `[${host}]` : host}`)?.hostname

@@ -1,9 +1,10 @@
 // One request in a transaction: holds its response back until the transaction is decided, and decides once.
-import type { FastifyReply } from 'fastify'
+import type { FastifyError, FastifyReply } from 'fastify'
 import { hasCode, SeataError } from '../common/errors.ts'
 import type { ManagedTransaction } from '../transactions/transaction.ts'
 import { checkSendable, discard, guardRaw, type Head, headOf, hold, restoreHead, unpack } from './response.ts'
 
+type HttpError = Error & { readonly statusCode: number }
 type Done = (error: Error | null, payload?: unknown) => void
 
 export class Exchange {
@@ -12,22 +13,52 @@ export class Exchange {
   /** As the hooks before the handler left it. An error that replaces a success starts from here. */
   readonly #initialHead: Head
   #phase: 'working' | 'deciding' | 'decided' = 'working'
-  #isAnswered = false
+  #wasSent = false
+  /** The transaction was rolled back while the handler still ran, and the caller is answered in its place. */
   #isAbandoned = false
-  /** Before the decision: a rollback also marks the transaction. */
-  #wasRollbackOnly = false
   /** An error handler may answer 200, so the status does not show every failure. */
   #failure: { readonly cause: unknown } | undefined
+  /** Set by the proxy, from its request until it has the answer. */
+  awaitsUpstream = false
 
   constructor(reply: FastifyReply, transaction: ManagedTransaction) {
     this.transaction = transaction
     this.#reply = reply
     this.#initialHead = headOf(reply)
+    this.#watchReply()
+    this.#bindBodyEvents()
+    const stopListening = transaction.onAbort(() => this.#abandonHandler())
+    const { commit } = transaction
+    transaction.commit = () => {
+      // The handler learns the outcome from this call, and answers itself.
+      if (transaction.isLauncher) stopListening()
+      return commit.call(transaction).catch((error: Error) => Promise.reject(withStatus(error)))
+    }
+  }
 
-    const { send, hijack } = reply
+  /** Covers every way in which a handler can answer. */
+  #watchReply(): void {
+    const { transaction } = this
+    const reply = this.#reply
+    const { send, callNotFound, hijack } = reply
     reply.send = (...args) => {
-      this.#isAnswered = true
-      return send.apply(reply, args)
+      const wasSent = this.#wasSent
+      this.#wasSent = true
+      // Our onError hook is not enough: Fastify skips it if an earlier one fails.
+      if (args[0] instanceof Error) this.fail(args[0])
+      try {
+        // A callback may answer from the context of another request, and hooks and streams would inherit that.
+        return transaction.enter(() => send.apply(reply, args))
+      } catch (error) {
+        // Fastify throws while onError hooks run. A handler cannot know that we have answered for it, so this must not crash its callback.
+        if (this.#isAbandoned && (error as FastifyError).code === 'FST_ERR_SEND_INSIDE_ONERR') return reply
+        this.#wasSent = wasSent
+        throw error
+      }
+    }
+    reply.callNotFound = () => {
+      this.fail(new Error('the route called the not-found handler'))
+      return callNotFound.call(reply)
     }
     reply.hijack = () => {
       if (transaction.outcome !== 'committed') throw this.#notCommitted('reply.hijack()')
@@ -42,18 +73,20 @@ export class Exchange {
     reply.raw.once('close', () => {
       if (this.#phase !== 'decided') void transaction.rollback(this.#closedEarly())
     })
-    const stopListening = transaction.onAbort(() => this.#abandonHandler())
-    const { commit } = transaction
-    transaction.commit = () => {
-      // The handler learns the outcome from this call, and answers itself.
-      if (transaction.isLauncher) stopListening()
-      return commit.call(transaction).catch((error: Error) => Promise.reject(withStatus(error)))
-    }
   }
 
-  /** `reply.send` has been called, although its response may not have left yet. */
+  /** The events of a body that is still arriving come from the socket. Their listeners, such as a parser of uploads, would work without the transaction. */
+  #bindBodyEvents(): void {
+    const { transaction } = this
+    const { raw } = this.#reply.request
+    if (raw.readableEnded) return
+    const { emit } = raw
+    raw.emit = (...args: unknown[]) => transaction.enter(() => Reflect.apply(emit, raw, args))
+  }
+
+  /** A response is on its way, although it may not have left yet. */
   get isAnswered(): boolean {
-    return this.#isAnswered
+    return this.#wasSent || this.#isAbandoned
   }
 
   fail(cause: unknown): void {
@@ -65,12 +98,15 @@ export class Exchange {
     const reply = this.#reply
     return Promise.resolve(result).then(
       (payload) => {
-        if (!this.#isAnswered) return payload
+        if (!this.isAnswered) return payload
         discard(payload)
         return reply
       },
       (error: unknown) => {
-        if (!this.#isAnswered) throw error
+        if (!this.isAnswered) {
+          this.fail(error)
+          throw error
+        }
         if (!this.#isAbandoned) reply.log.error({ err: error }, 'the handler failed after it had answered')
         if (!this.transaction.isEnded) this.transaction.setRollbackOnly(error)
         return reply
@@ -99,12 +135,14 @@ export class Exchange {
     void this.#decide(head.status).then((error) => {
       this.#phase = 'decided'
       if (reply.raw.headersSent) return discard(body)
-      // A second response, such as that of Fastify's handlerTimeout, may have changed the head in the meantime.
-      restoreHead(reply, error ? this.#initialHead : head)
       if (error) {
+        // An error handler need not set a status.
+        restoreHead(reply, { ...this.#initialHead, status: error.statusCode })
         discard(body)
         return done(error)
       }
+      // A second response, such as that of Fastify's handlerTimeout, may have changed the head in the meantime.
+      restoreHead(reply, head)
       this.#correctStatus()
       try {
         done(null, body)
@@ -115,9 +153,15 @@ export class Exchange {
   }
 
   /** Resolves with the error that must replace the response, if any. */
-  async #decide(status: number): Promise<Error | undefined> {
+  async #decide(status: number): Promise<HttpError | undefined> {
     const { transaction } = this
-    this.#wasRollbackOnly = transaction.isRollbackOnly
+    if (this.awaitsUpstream)
+      transaction.setRollbackOnly(this.#failure?.cause ?? new Error('the route answered before its upstream'))
+    if (!transaction.isLauncher && status >= 400 && status < 500) {
+      // The launcher may still commit, so running branches and calls must end first. If one fails, the status becomes 500.
+      await transaction.complete().catch(() => {})
+      return undefined
+    }
     if (status >= 400) this.fail(new Error(`the route answered ${status}`))
     else if (isCallerGone(this.#reply)) this.fail(this.#closedEarly())
     if (this.#failure) {
@@ -128,30 +172,35 @@ export class Exchange {
       await transaction.complete()
       return undefined
     } catch (error) {
-      this.#wasRollbackOnly ||= transaction.isRollbackOnly
       return withStatus(error as Error)
     }
   }
 
+  /** Keeps the status from telling the caller a wrong outcome. */
   #correctStatus(): void {
     const { statusCode } = this.#reply
-    const { isLauncher, outcome } = this.transaction
+    const { isLauncher, isRollbackOnly, outcome } = this.transaction
     if (isLauncher) {
+      // 503 invites the caller to repeat the request.
       if (statusCode === 503 && outcome !== 'rolledBack') this.#reply.code(500)
       // The handler still runs, and may set a status of its own.
       if (statusCode < 400 && this.#isAbandoned) this.#reply.code(503)
-    } else if ((statusCode < 400 && this.#failure) || (statusCode < 500 && this.#wasRollbackOnly)) {
+    } else if ((statusCode < 400 && this.#failure) || (statusCode < 500 && isRollbackOnly)) {
       // The status is all that the launcher learns.
       this.#reply.code(500)
     }
   }
 
-  /** Answers in place of the handler, as at the timeout. The commit of this empty response fails, so it becomes the error of a rollback. */
+  /** Answers in place of the handler, as at the timeout. It sends an empty success, which `send` replaces by the error of the rollback. */
   #abandonHandler(): void {
-    if (this.#isAnswered || this.#reply.sent || isCallerGone(this.#reply)) return
+    if (this.isAnswered || this.#reply.sent || isCallerGone(this.#reply)) return
     this.#isAbandoned = true
-    this.#isAnswered = true
-    queueMicrotask(() => void this.#reply.code(200).send())
+    queueMicrotask(() => {
+      // A listener of the transaction's signal may have answered in the meantime.
+      if (this.#wasSent) return
+      this.#reply.raw.statusCode = 200
+      this.#reply.send()
+    })
   }
 
   #refuseRawWrite(): SeataError {
@@ -173,7 +222,7 @@ export class Exchange {
 }
 
 /** Proxies and clients repeat a request that got 503, so only a certain rollback has that status. */
-function withStatus(error: Error): Error {
+function withStatus(error: Error): HttpError {
   return Object.assign(error, { statusCode: hasCode(error, 'SEATA_ROLLED_BACK') ? 503 : 500 })
 }
 

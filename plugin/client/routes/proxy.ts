@@ -52,7 +52,7 @@ export function forwardInTransaction(reply: FastifyReply, exchange: Exchange, op
   proxyReply.from = (source, given = {}) => {
     exchange.transaction.assertOpen()
     const head = headOf(reply)
-    return from.call(reply, source, {
+    const result = from.call(reply, source, {
       ...given,
       // A second attempt with the same XID would add the branches of both.
       retryDelay: () => null,
@@ -66,21 +66,23 @@ export function forwardInTransaction(reply: FastifyReply, exchange: Exchange, op
       },
       onResponse: (_request, _reply, response) => relay(reply, exchange, response, head, { ...options, ...given })
     })
+    exchange.awaitsUpstream = true
+    return result
   }
 }
 
 function withXid(headers: Headers, xid: string, { commitIf }: ProxyOptions): Headers {
+  const sent = inLowerCase(headers)
   // The proxy would remove the headers that Connection names.
-  const kept = Object.entries(headers).filter(
-    ([name]) => !['connection', ...XID_SPELLINGS].includes(name.toLowerCase())
-  )
-  return {
-    ...Object.fromEntries(kept),
-    // Otherwise the caller could choose whether commitIf gets a compressed body.
-    ...(commitIf && { 'accept-encoding': 'identity' }),
-    ...traceHeadersForUndici(),
-    ...xidHeaders(xid)
-  }
+  for (const name of ['connection', ...XID_SPELLINGS]) delete sent[name]
+  // Otherwise the caller could choose whether commitIf gets a compressed body.
+  if (commitIf) sent['accept-encoding'] = 'identity'
+  return { ...sent, ...inLowerCase({ ...traceHeadersForUndici(), ...xidHeaders(xid) }) }
+}
+
+/** For an HTTP/2 upstream, the proxy drops every header whose name has a capital letter. */
+function inLowerCase(headers: Headers): Headers {
+  return Object.fromEntries(Object.entries(headers).map(([name, value]) => [name.toLowerCase(), value]))
 }
 
 /** @param head of the reply before the proxy gave it that of the upstream */
@@ -91,22 +93,27 @@ async function relay(
   head: Head,
   { commitIf, bufferLimit = DEFAULT_BUFFER_LIMIT, onResponse }: ProxyOptions & FromOptions
 ): Promise<void> {
-  const { statusCode, headers, stream } = response
+  const { statusCode, headers } = response
+  let { stream } = response
   try {
     if (exchange.isAnswered || isCallerGone(reply)) return discard(stream)
     if (statusCode >= 400) {
-      exchange.fail(new Error(`the upstream answered ${statusCode}`))
-      if (onResponse) await onResponse(reply.request, reply, response)
-      else reply.send(stream)
-      return
+      const failure = new Error(`the upstream answered ${statusCode}`)
+      if (statusCode >= 500) exchange.transaction.setRollbackOnly(failure)
+      exchange.fail(failure)
+    } else {
+      const body = await readBody(stream, bufferLimit, exchange)
+      if (commitIf && (await commitIf({ statusCode, headers, body }, reply.request)) !== true)
+        exchange.fail(new Error('commitIf refused the answer of the upstream'))
+      if (exchange.isAnswered) return
+      // A stream, as from a plain proxy, so that the upstream's headers still fit.
+      stream = Readable.from([body], { objectMode: false })
     }
-    const body = await readBody(stream, bufferLimit, exchange)
-    if (commitIf && (await commitIf({ statusCode, headers, body }, reply.request)) !== true)
-      exchange.fail(new Error('commitIf refused the answer of the upstream'))
-    if (exchange.isAnswered) return
-    reply.removeHeader('transfer-encoding')
-    if (onResponse) await onResponse(reply.request, reply, { ...response, stream: Readable.from([body]) })
-    else reply.send(body.length > 0 ? body : undefined)
+    exchange.awaitsUpstream = false
+    // Trailers are not passed on, and Node.js throws if they are announced for a body that is not chunked.
+    reply.removeHeader('trailer')
+    if (onResponse) await onResponse(reply.request, reply, { ...response, stream })
+    else reply.send(stream)
   } catch (error) {
     if (exchange.isAnswered) return
     restoreHead(reply, head)
@@ -114,7 +121,7 @@ async function relay(
   }
 }
 
-/** A body can break off after its status, when a commit could not be taken back. */
+/** Reads the whole body before the commit, because it can still break off after a status of 200. */
 async function readBody(stream: Readable, limit: number, { transaction }: Exchange): Promise<Buffer> {
   const chunks: Buffer[] = []
   let length = 0

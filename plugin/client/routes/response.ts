@@ -17,7 +17,9 @@ export function headOf(reply: FastifyReply): Head {
 
 export function restoreHead(reply: FastifyReply, { status, headers }: Head): void {
   for (const name of Object.keys(reply.getHeaders())) reply.removeHeader(name)
-  reply.code(status).headers(headers)
+  reply.headers(headers)
+  // After reply.code(), a redirect by the error handler would keep this status.
+  reply.raw.statusCode = status
 }
 
 /** Fastify applies the status and headers of a `Response` only after the last hook. Returns its body, or any other payload as it is. */

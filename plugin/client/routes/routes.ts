@@ -30,7 +30,7 @@ const OPTIONS = ['name', 'timeout', 'propagation', 'commitIf', 'bufferLimit']
 const BAD_REQUEST = ['SEATA_XID_INVALID', 'SEATA_NO_TRANSACTION', 'SEATA_IN_TRANSACTION']
 const MAX_NAME_LENGTH = 128
 
-/** Not told by HAS_HOOKS, because a plugin that declares a copy of a route also copies its config. */
+/** The routes that have our hooks. HAS_HOOKS cannot tell here, because a plugin that copies a route also copies its config. */
 const served = new WeakSet<object>()
 const exchanges = new WeakMap<FastifyRequest, Exchange>()
 
@@ -46,12 +46,14 @@ export function addTransactionalRoutes(app: FastifyInstance, services: RouteServ
     served.add(route)
     addHooks(this, route, optionsOf(asked), services)
   })
-  app.addHook('onRequest', (request, _reply, done) => {
+  // On the root, because a proxy outside the plugin's scope must not forward an XID either.
+  rootOf(app).addHook('onRequest', (request, _reply, done) => {
     hideXid(request)
-    done(missedRoute(request))
+    const { transactions } = services
+    // A request from app.inject starts in the context of its caller.
+    if (transactions.current()) transactions.outside(() => done(missedRoute(request)))
+    else done(missedRoute(request))
   })
-  const root = rootOf(app)
-  if (root !== app) root.addHook('onRequest', (request, _reply, done) => done(missedRoute(request)))
 }
 
 function askedBy(config: RouteConfig | undefined): RouteTransaction | true | undefined {
@@ -98,6 +100,9 @@ function addHooks(
   }
 
   async function begin(request: FastifyRequest, reply: FastifyReply, done: HookHandlerDoneFunction): Promise<void> {
+    // Node.js leaves the socket of an upgrade without a listener, so a caller that resets it during the begin would crash the process.
+    if (request.raw.headers.upgrade && request.raw.socket.listenerCount('error') === 0)
+      request.raw.socket.on('error', () => {})
     const name = options.name ?? `${request.method} ${url}`.slice(0, MAX_NAME_LENGTH)
     let transaction: ManagedTransaction | undefined
     try {

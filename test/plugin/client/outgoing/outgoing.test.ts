@@ -183,6 +183,19 @@ test.serial(
   }
 )
 
+test.serial('node:http: behind a forward proxy, as axios uses one, the origin of the target counts', async (t) => {
+  const [proxy, listed, unlisted] = [await startCallee(t), await startCallee(t), await startCallee(t)]
+  const seata = await start(t, listed.origin)
+  await seata.transaction({}, async ({ xid }) => {
+    for (const { origin } of [listed, unlisted])
+      await nodeHttp(proxy.origin, { path: `${origin}/`, headers: { host: new URL(origin).host } })
+    t.deepEqual(
+      proxy.requests.map(({ headers }) => headers.tx_xid),
+      [xid, undefined]
+    )
+  })
+})
+
 test.serial('node:https carries the XID', async (t) => {
   const { cert, key } = createCertificate()
   const callee = createHttpsServer({ cert, key }, ({ headers }, response) => response.end(headers.tx_xid))

@@ -72,6 +72,12 @@ export const DECISION_CASES: Record<string, Case> = {
   'an error rolls back': answers(fail, 500, /failed/, 'rolled back'),
   'status 400 rolls back without an error': answers((_, reply) => reply.code(400).send('no'), 400, /no/, 'rolled back'),
   'a failed serialization rolls back': answers(() => ({ id: 1n }), 500, /BigInt/, 'rolled back'),
+  'a reply.send() that throws rolls back, and is answered': answers(
+    (_, reply) => reply.type('a/b').serializer(fail).send('success'),
+    500,
+    /failed/,
+    'rolled back'
+  ),
   'a header that cannot be sent rolls back': answers(
     (_, reply) => reply.header('location', 'a\nb').send('success'),
     500,
@@ -138,6 +144,67 @@ export const DECISION_CASES: Record<string, Case> = {
     'committed'
   ),
   'callNotFound() rolls back': answers((_, reply) => reply.callNotFound(), 404, /not found/, 'rolled back'),
+  'callNotFound() rolls back also if a fallback page answers 200': answers(
+    (_, reply) => reply.callNotFound(),
+    200,
+    /index/,
+    'rolled back',
+    ({ app }) => app.setNotFoundHandler(async () => 'index')
+  ),
+  'an error rolls back also if an onError hook fails, and the error handler answers 200': answers(
+    fail,
+    200,
+    /sorry/,
+    'rolled back',
+    ({ app }) => app.addHook('onError', async () => fail()).setErrorHandler(async () => 'sorry')
+  ),
+  'a failed commit is no success, also if the error handler sets no status': answers(
+    (request) => request.transaction.setRollbackOnly(),
+    503,
+    /sorry/,
+    'rolled back',
+    ({ app }) => app.setErrorHandler(async () => 'sorry')
+  ),
+  'a failed commit is no success, also if a second response has used up the error handlers': answers(
+    (request, reply) => {
+      request.transaction.setRollbackOnly()
+      return reply.send('success').send(new Error('as from handlerTimeout'))
+    },
+    503,
+    /SEATA_ROLLED_BACK/,
+    'rolled back'
+  ),
+  'the error handler can redirect after a failed commit': answers(
+    (request) => request.transaction.setRollbackOnly(),
+    302,
+    /^$/,
+    'rolled back',
+    ({ app }) => app.setErrorHandler((_error, _request, reply) => reply.redirect('/sorry'))
+  ),
+  'a callback that answers at the timeout, while an onError hook waits, is no crash': answers(
+    ({ transaction: { signal } }, reply, service) => {
+      signal.onabort = () => void reply.code(504).send(new Error('too slow'))
+      service.expire()
+      return reply
+    },
+    504,
+    /too slow/,
+    'rolled back',
+    ({ app }) => app.addHook('onError', () => turns())
+  ),
+  'a callback that answers after the timeout, while an onError hook waits, is no crash': answers(
+    (_request, _reply, service) => new Promise(() => service.expire()),
+    503,
+    /SEATA_ROLLED_BACK/,
+    'rolled back',
+    ({ app }) =>
+      app.addHook('onError', (_request, reply, _error, done) => {
+        setImmediate(() => {
+          reply.send('success')
+          done()
+        })
+      })
+  ),
   'a success after the timeout is not sent': answers(
     (_request, reply, service) => {
       service.expire()
@@ -211,6 +278,15 @@ export const DECISION_CASES: Record<string, Case> = {
     route(service, fail)
     t.is(await (await post(service)).text(), 'sorry')
     t.is(await service.fate(), 'rolled back')
+  },
+
+  async 'hooks run in the transaction of their request, whoever calls reply.send()'(t, server) {
+    const service = await createService(t, server)
+    const { app } = service
+    app.addHook('onSend', async ({ transaction }) => `${app.seata.current() === transaction}`)
+    // Like the callback of a connection that another request has opened.
+    route(service, (_, reply) => app.seata.transaction({ propagation: 'requiresNew' }, () => void reply.send()))
+    t.is(await (await post(service)).text(), 'true')
   },
 
   async 'an onSend hook of a later onRoute hook runs before the decision'(t, server) {

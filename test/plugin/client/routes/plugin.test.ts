@@ -1,9 +1,10 @@
 // The client as a plugin: which routes get a transaction, who may join, and what is refused at the start.
+import { PassThrough } from 'node:stream'
 import test from 'ava'
 import Fastify, { type FastifyInstance, type FastifyRequest } from 'fastify'
 import seataClient, { type RouteTransaction } from '../../../../plugin/client/index.ts'
 import { turns } from '../../../support/eventually.ts'
-import { createService, type Fate, sharedCoordinator, TRANSACTIONAL, xidsIn } from './service.ts'
+import { createService, type Fate, sharedCoordinator, startCallee, TRANSACTIONAL, xidsIn } from './service.ts'
 
 const server = sharedCoordinator()
 const XID = '127.0.0.1:1:1'
@@ -110,6 +111,38 @@ test('a route without a transaction has one hook, and sees no XID', async (t) =>
   t.deepEqual(app.printRoutes({ method: 'GET', includeHooks: true }).match(/\((on|pre)\w+\)/g), ['(onRequest)'])
 })
 
+test('no route sees an XID, also outside the scope of the plugin', async (t) => {
+  const app = Fastify()
+  t.teardown(() => app.close())
+  app.register(async (before) => before.get('/', async ({ headers }) => xidsIn(headers)))
+  app.register(async (scope) => {
+    await scope.register(seataClient, { servers: [server()], applicationId: 'scoped', trust: () => true })
+    scope.get('/joins', MANDATORY, describe)
+  })
+  const get = async (url: string) => (await app.inject({ url, headers: { TX_XID: XID } })).json()
+  t.deepEqual([await get('/'), await get('/joins')], [[], { xid: XID, isLauncher: false }])
+})
+
+test('a request that a handler injects does not inherit its transaction', async (t) => {
+  const { app } = await createService(t, server())
+  app.get('/inner', async () => app.seata.current()?.xid ?? 'none')
+  app.get('/', TRANSACTIONAL, async () => (await app.inject('/inner')).body)
+  t.is((await app.inject('/')).body, 'none')
+})
+
+test('the events of a body that the handler reads run in its transaction', async (t) => {
+  const { app, listen } = await createService(t, server())
+  const body = new PassThrough()
+  app.addContentTypeParser('*', (_request, _payload, done) => done(null))
+  app.post('/', TRANSACTIONAL, ({ raw, transaction }, reply) => {
+    raw.resume().on('end', () => reply.send(app.seata.current() === transaction))
+    body.end('last')
+  })
+  body.write('first')
+  const init = { method: 'POST', body, duplex: 'half', headers: { 'content-type': 'a/b' } } as const
+  t.is(await (await fetch(await listen(), init)).text(), 'true')
+})
+
 test('an XID joins only if trust returns true, after authentication', async (t) => {
   const users = new WeakMap<FastifyRequest, unknown>()
   const trust = async (request: FastifyRequest) => users.get(request) as boolean
@@ -170,6 +203,22 @@ test('a participant whose work has failed never answers with a success', async (
     t.is(await callee.fate(callee.xids.length - 1), fate, how)
     t.is(statusCode, fate === 'committed' ? 200 : 503, how)
   }
+})
+
+test('a participant that answers 4xx waits for its running work, because the launcher may commit', async (t) => {
+  const reached = Promise.withResolvers<void>()
+  const next = await startCallee(t, async (_, response) => {
+    reached.resolve()
+    await turns(50)
+    response.writeHead(500).end()
+  })
+  const { app } = await createService(t, server(), { trust: () => true, propagateTo: [next.origin] })
+  app.get('/', MANDATORY, async (_, reply) => {
+    void fetch(next.origin)
+    await reached.promise
+    return reply.code(409).send('no')
+  })
+  t.like(await app.inject({ url: '/', headers: { TX_XID: XID } }), { statusCode: 500, body: 'no' })
 })
 
 test('bad options stop the start', async (t) => {

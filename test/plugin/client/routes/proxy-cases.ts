@@ -1,10 +1,14 @@
 // The transactional proxy. These cases run against our coordinator and against a Java server.
 import { once } from 'node:events'
 import { request as httpRequest, type IncomingMessage, type RequestListener } from 'node:http'
+import { createServer as createHttp2Server } from 'node:http2'
+import type { AddressInfo, Socket } from 'node:net'
 import { text } from 'node:stream/consumers'
 import proxy from '@fastify/http-proxy'
 import type { ExecutionContext } from 'ava'
+import type { FastifyReply, FastifyRequest } from 'fastify'
 import type { RouteTransaction } from '../../../../plugin/client/index.ts'
+import { TcpProxy } from '../../../e2e/proxy.ts'
 import { turns } from '../../../support/eventually.ts'
 import type { Case } from './decision-cases.ts'
 import { createService, type Fate, HOUR_MS, startCallee, xidsIn } from './service.ts'
@@ -61,6 +65,13 @@ const codeIsZero: RouteTransaction = { commitIf: ({ body }) => JSON.parse(body.t
 export const PROXY_CASES: Record<string, Case> = {
   'a success of the upstream commits': relays(says(201, 'made'), {}, 201, /^made$/, 'committed'),
   'an answer without a body commits': relays(says(204, ''), {}, 204, /^$/, 'committed'),
+  'an answer with trailers commits': relays(
+    (_, response) => response.writeHead(200, { trailer: 'digest' }).end('made'),
+    {},
+    200,
+    /^made$/,
+    'committed'
+  ),
   'a 409 of the upstream rolls back': relays(says(409, 'sold out'), {}, 409, /^sold out$/, 'rolled back'),
   'a GET that gets 503 is not repeated': relays(says(503, 'busy'), {}, 503, /^busy$/, 'rolled back'),
   'an upstream that does not answer rolls back': relays(
@@ -126,6 +137,63 @@ export const PROXY_CASES: Record<string, Case> = {
     t.is((await call()).body, 'MADE')
     t.like(upstream.requests[0]!.headers, { user: 'u', tx_xid: xids[0] })
     t.is(await fate(), 'committed')
+  },
+
+  async 'an answer that is passed on as a stream keeps its framing'(t, server) {
+    const replyOptions = {
+      onResponse: (_: unknown, reply: FastifyReply, { stream }: { stream: unknown }) => reply.send(stream)
+    }
+    const { call } = await startProxy(t, server, says(200, 'made'), {}, { replyOptions })
+    t.like(await call(), { body: 'made', headers: { 'transfer-encoding': 'chunked' } })
+  },
+
+  async 'an HTTP/2 upstream gets the XID, and each answer is judged in its own transaction'(t, server) {
+    const upstream = createHttp2Server(({ headers }, response) => response.end(`${headers.tx_xid}`))
+    await once(upstream.listen(0, '127.0.0.1'), 'listening')
+    t.teardown(() => void upstream.close())
+    const { app } = await createService(t, server)
+    const origin = `http://127.0.0.1:${(upstream.address() as AddressInfo).port}`
+    const xids: unknown[] = []
+    const commitIf = () => xids.push(app.seata.current()?.xid) > 0
+    await app.register(proxy, app.seata.proxied({ upstream: origin, http2: true }, { commitIf }))
+    t.deepEqual([(await app.inject('/')).body, (await app.inject('/')).body], xids)
+  },
+
+  async 'a WebSocket is refused, and a caller that resets it during the begin is no crash'(t, server) {
+    const network = await TcpProxy.start(t, server)
+    let onUpgrade = (_socket: Socket) => {}
+    const more = {
+      websocket: true,
+      preHandler: ({ raw }: FastifyRequest, _: unknown, done: () => void) => {
+        done()
+        onUpgrade(raw.socket)
+      }
+    }
+    const { call, send, upstream } = await startProxy(t, network.address, says(200, ''), {}, more)
+    const headers = { connection: 'upgrade', upgrade: 'websocket' }
+    t.regex((await call('/shop', headers)).body, /SEATA_NOT_COMMITTED/)
+
+    network.cut('all')
+    const request = send('/shop', headers).on('error', () => {})
+    await new Promise((resolve) => {
+      onUpgrade = (socket) => {
+        socket.once('close', resolve)
+        request.socket!.resetAndDestroy()
+      }
+    })
+    network.mend()
+    t.is(upstream.requests.length, 0)
+  },
+
+  async 'a handler that answers before its upstream rolls back'(t, server) {
+    const prepared = Promise.withResolvers<void>()
+    async function handler(_: unknown, reply: FastifyReply, path: string) {
+      reply.from(path)
+      await prepared.promise
+    }
+    const { call, fate } = await startProxy(t, server, () => prepared.resolve(), {}, { handler })
+    t.is((await call()).status, 503)
+    t.is(await fate(), 'rolled back')
   },
 
   async 'a caller that hangs up rolls back, and the upstream cannot add branches any more'(t, server) {

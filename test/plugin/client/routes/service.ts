@@ -8,7 +8,7 @@ import { addClient, type SeataClientOptions } from '../../../../plugin/client/ro
 import { type Runtime, systemRuntime } from '../../../../tc-core/base/runtime.ts'
 import { startApp } from '../../../support/app.ts'
 import type { TestContext } from '../../../support/context.ts'
-import { eventually } from '../../../support/eventually.ts'
+import { eventually, PATIENCE_MS } from '../../../support/eventually.ts'
 
 export type Fate = 'committed' | 'rolled back'
 
@@ -49,7 +49,7 @@ export async function createService(
   }
   addClient(
     app,
-    { servers: [server], applicationId: `service-${services++}`, ...options },
+    { servers: [server], applicationId: `service-${services++}`, connectTimeout: PATIENCE_MS, ...options },
     { runtime: { ...systemRuntime, timer } }
   )
   await app.after()
