@@ -5,6 +5,7 @@ import type { Client, ClientOptions, SeataError } from '../../plugin/client/inde
 import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { findTool } from '../interop/processes.ts'
 import { losingFirstCommit } from '../plugin/client/lossy-proxy.ts'
+import { createService } from '../plugin/client/routes/service.ts'
 import { startApp } from '../support/app.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually, PATIENCE_MS } from '../support/eventually.ts'
@@ -59,6 +60,29 @@ async function eachSideLaunches(t: ExecutionContext, classPath: string, address:
   )
   t.deepEqual(calls, expected)
   await api.close()
+  await javaCallsRoute(t, java, address)
+}
+
+async function javaCallsRoute(t: ExecutionContext, java: Dialogue, address: string): Promise<void> {
+  const { app, listen, work, xids, fate } = await createService(t, address, { trust: () => true })
+  app.get('/:how', { config: { transaction: { propagation: 'mandatory' } } }, async ({ url, transaction }) => {
+    await work()
+    if (url === '/fails') transaction.setRollbackOnly()
+    return 'success'
+  })
+  const origin = await listen()
+  const rounds = [
+    ['/succeeds', '200', 'commit', 'committed'],
+    ['/succeeds', '200', 'rollback', 'rolled back'],
+    ['/fails', '500', 'rollback', 'rolled back']
+  ] as const
+  for (const [index, [path, answer, decision, expected]] of rounds.entries()) {
+    const xid = await java.ask('begin')
+    t.is(await java.ask(`call ${origin}${path}`), answer)
+    await java.ask(decision)
+    t.deepEqual([xids[index], await fate(index)], [xid, expected])
+  }
+  await app.close()
 }
 
 /** Resolves with what the client makes of a commit whose answer was lost, when the server has ended the transaction. */

@@ -1,4 +1,7 @@
 // Launches transactions and takes part in them, as the lines of its input say. It answers each with a line that begins with "done".
+import java.net.HttpURLConnection;
+import java.net.Proxy;
+import java.net.URI;
 import java.util.Scanner;
 import org.apache.seata.core.context.RootContext;
 import org.apache.seata.tm.api.GlobalTransaction;
@@ -21,6 +24,12 @@ public final class Partner {
                     RootContext.bind(input.next());
                     payment.prepare(null, input.nextInt());
                     RootContext.unbind();
+                }
+                case "call" -> {
+                    // The same header as from the interceptors of Feign and RestTemplate.
+                    var call = (HttpURLConnection) URI.create(input.next()).toURL().openConnection(Proxy.NO_PROXY);
+                    call.setRequestProperty(RootContext.KEY_XID, RootContext.getXID());
+                    result = String.valueOf(call.getResponseCode());
                 }
                 case "commit" -> transaction.commit();
                 case "rollback" -> transaction.rollback();
