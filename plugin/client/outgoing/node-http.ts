@@ -65,9 +65,9 @@ function listedOrigin(
   origins: ReadonlySet<string>
 ): string | undefined {
   const { protocol, host, path } = request
-  // A request to a forward proxy has the whole URL of its target as the path.
-  const target = URL.parse(path)?.origin
-  if (target) return origins.has(target) ? target : undefined
+  // A request to a forward proxy names its target twice: in the path, which is a whole URL, and in Host.
+  const target = URL.parse(path)
+  if (target && target.host === request.getHeader('host') && origins.has(target.origin)) return target.origin
   const symbol = Object.getOwnPropertySymbols(request).find(({ description }) => description === 'kAuthority')
   const url = URL.parse(`${protocol}//${symbol ? Reflect.get(request, symbol) : request.getHeader('host')}`)
   const hostname = URL.parse(`${protocol}//${host.includes(':') ? `[${host}]` : host}`)?.hostname

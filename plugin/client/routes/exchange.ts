@@ -66,7 +66,8 @@ export class Exchange {
     }
     guardRaw(
       reply,
-      () => this.#phase === 'decided' || transaction.outcome === 'committed',
+      // An error handler may answer 200 after a rollback, but a handler that is still running may not.
+      () => transaction.outcome === 'committed' || (this.#phase === 'decided' && !this.#isAbandoned),
       () => this.#refuseRawWrite()
     )
     // The hooks onRequestAbort and onResponse miss some callers that hang up.
@@ -114,7 +115,7 @@ export class Exchange {
     )
   }
 
-  /** The last `onSend` hook. A second response that overtakes the first is dropped. */
+  /** The last `onSend` hook. It runs again for the error of a failed commit. A further response that arrives during the decision is dropped. */
   send(payload: unknown, done: Done): void {
     const reply = this.#reply
     if (this.#phase === 'deciding' || reply.raw.headersSent) {

@@ -189,9 +189,12 @@ test.serial('node:http: behind a forward proxy, as axios uses one, the origin of
   await seata.transaction({}, async ({ xid }) => {
     for (const { origin } of [listed, unlisted])
       await nodeHttp(proxy.origin, { path: `${origin}/`, headers: { host: new URL(origin).host } })
+    // The path alone does not choose the origin: a program may have taken it from its own caller.
+    await nodeHttp(proxy.origin, { path: `${listed.origin}/` })
+    await nodeHttp(listed.origin, { path: `${unlisted.origin}/` })
     t.deepEqual(
-      proxy.requests.map(({ headers }) => headers.tx_xid),
-      [xid, undefined]
+      [...proxy.requests, ...listed.requests].map(({ headers }) => headers.tx_xid),
+      [xid, undefined, undefined, xid]
     )
   })
 })

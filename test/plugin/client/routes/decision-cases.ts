@@ -205,6 +205,13 @@ export const DECISION_CASES: Record<string, Case> = {
         })
       })
   ),
+  'a raw success after the timeout is not sent': answers(
+    (_request, _reply, service) => new Promise(() => service.expire()),
+    500,
+    /SEATA_NOT_COMMITTED/,
+    'rolled back',
+    ({ app }) => app.setErrorHandler((_error, _request, reply) => void reply.raw.writeHead(200).end('success'))
+  ),
   'a success after the timeout is not sent': answers(
     (_request, reply, service) => {
       service.expire()
