@@ -132,6 +132,9 @@ longTest('raft: discovery and a list both find the leader, and the next one; a f
     t.is((await transactions.requests.status(xid)).outcome, 'open')
   })
 
+  // A new Java leader rolls back all open transactions, and may have forgotten them by the time that the commit arrives.
+  const isNoSuccess = async (work: Promise<void>) =>
+    t.regex((await t.throwsAsync<any>(work)).code, /^SEATA_(ROLLED_BACK|OUTCOME_UNKNOWN)$/)
   const [first, second] = [shops[0]!, shops[1]!]
   const across = first.api.transaction({ timeout: 600_000 }, async () => {
     await first.reserve(3)
@@ -141,10 +144,9 @@ longTest('raft: discovery and a list both find the leader, and the next one; a f
       leader.kill('SIGKILL')
       await once(leader, 'exit')
     })
-    await t.throwsAsync(inner, { code: 'SEATA_ROLLED_BACK' })
+    await isNoSuccess(inner)
   })
-  // A new Java leader rolls back all open transactions. Java's own TM takes its answer for a successful commit.
-  await t.throwsAsync(across, { code: 'SEATA_ROLLED_BACK' })
+  await isNoSuccess(across)
   for (const { api, reserve, calls } of shops) {
     await api.transaction({}, () => reserve(4))
     await eventually(() => calls.length >= 2)
