@@ -183,6 +183,22 @@ test.serial(
   }
 )
 
+test.serial('node:http: behind a forward proxy, as axios uses one, the origin of the target counts', async (t) => {
+  const [proxy, listed, unlisted] = [await startCallee(t), await startCallee(t), await startCallee(t)]
+  const seata = await start(t, listed.origin)
+  await seata.transaction({}, async ({ xid }) => {
+    for (const { origin } of [listed, unlisted])
+      await nodeHttp(proxy.origin, { path: `${origin}/`, headers: { host: new URL(origin).host } })
+    // The path alone does not choose the origin: a program may have taken it from its own caller.
+    await nodeHttp(proxy.origin, { path: `${listed.origin}/` })
+    await nodeHttp(listed.origin, { path: `${unlisted.origin}/` })
+    t.deepEqual(
+      [...proxy.requests, ...listed.requests].map(({ headers }) => headers.tx_xid),
+      [xid, undefined, undefined, xid]
+    )
+  })
+})
+
 test.serial('node:https carries the XID', async (t) => {
   const { cert, key } = createCertificate()
   const callee = createHttpsServer({ cert, key }, ({ headers }, response) => response.end(headers.tx_xid))
