@@ -1,4 +1,5 @@
 // One request in a transaction: holds its response back until the transaction is decided, and decides once.
+import { AsyncLocalStorage } from 'node:async_hooks'
 import type { FastifyError, FastifyReply } from 'fastify'
 import { hasCode, SeataError } from '../common/errors.ts'
 import type { ManagedTransaction } from '../transactions/transaction.ts'
@@ -6,6 +7,9 @@ import { checkSendable, discard, guardRaw, type Head, headOf, hold, restoreHead,
 
 type HttpError = Error & { readonly statusCode: number }
 type Done = (error: Error | null, payload?: unknown) => void
+
+/** Tells an error handler that answers for an abandoned handler from that handler, which still has the same reply. */
+const answering = new AsyncLocalStorage<Exchange>()
 
 export class Exchange {
   readonly transaction: ManagedTransaction
@@ -16,6 +20,8 @@ export class Exchange {
   #wasSent = false
   /** The transaction was rolled back while the handler still ran, and the caller is answered in its place. */
   #isAbandoned = false
+  /** The error that has replaced the response. */
+  #error: HttpError | undefined
   /** An error handler may answer 200, so the status does not show every failure. */
   #failure: { readonly cause: unknown } | undefined
   /** Set by the proxy, from its request until it has the answer. */
@@ -40,7 +46,8 @@ export class Exchange {
   #watchReply(): void {
     const { transaction } = this
     const reply = this.#reply
-    const { send, callNotFound, hijack } = reply
+    const { send, header, callNotFound, hijack } = reply
+    reply.header = (name: string, value: unknown) => (this.#isLate ? reply : header.call(reply, name, value))
     reply.send = (...args) => {
       const wasSent = this.#wasSent
       this.#wasSent = true
@@ -125,8 +132,9 @@ export class Exchange {
     }
     const body = unpack(reply, payload)
     if (this.#phase === 'decided') {
+      const sent = this.#isLate ? answering.run(this, () => this.#errorInsteadOf(body)) : body
       this.#correctStatus()
-      done(null, body)
+      done(null, sent)
       return
     }
     const head = headOf(reply)
@@ -140,7 +148,8 @@ export class Exchange {
         // An error handler need not set a status.
         restoreHead(reply, { ...this.#initialHead, status: error.statusCode })
         discard(body)
-        return done(error)
+        this.#error = error
+        return this.#isAbandoned ? answering.run(this, done, error) : done(error)
       }
       // A second response, such as that of Fastify's handlerTimeout, may have changed the head in the meantime.
       restoreHead(reply, head)
@@ -151,6 +160,19 @@ export class Exchange {
         done(failure as Error)
       }
     })
+  }
+
+  /** The calling code is a handler whose request has been given to the error handler. */
+  get #isLate(): boolean {
+    return this.#isAbandoned && this.#error !== undefined && answering.getStore() !== this
+  }
+
+  #errorInsteadOf(body: unknown): string {
+    const { statusCode, code, message } = this.#error as HttpError & { code?: string }
+    discard(body)
+    restoreHead(this.#reply, { ...this.#initialHead, status: statusCode })
+    this.#reply.type('application/json; charset=utf-8')
+    return JSON.stringify({ statusCode, code, message })
   }
 
   /** Resolves with the error that must replace the response, if any. */

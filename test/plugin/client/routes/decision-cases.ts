@@ -205,6 +205,31 @@ export const DECISION_CASES: Record<string, Case> = {
         })
       })
   ),
+  'a success that comes after the timeout, while the error handler waits, is not sent': async (t, server) => {
+    const service = await createService(t, server)
+    const isHandling = Promise.withResolvers<void>()
+    service.app.setErrorHandler(async () => {
+      isHandling.resolve()
+      await turns()
+      return 'failed'
+    })
+    route(service, async (_request, reply) => {
+      service.expire()
+      await isHandling.promise
+      return reply.header('location', '/orders/1').code(201).send('success')
+    })
+    const response = await post(service)
+    t.deepEqual([response.status, response.headers.get('location')], [503, null])
+    t.regex(await response.text(), /SEATA_ROLLED_BACK/)
+  },
+  'an error handler that waits may answer a timeout': answers(
+    (_request, _reply, service) => new Promise(() => service.expire()),
+    504,
+    /too slow/,
+    'rolled back',
+    ({ app }) =>
+      app.setErrorHandler((_error, _request, reply) => void setImmediate(() => reply.code(504).send('too slow')))
+  ),
   'a raw success after the timeout is not sent': answers(
     (_request, _reply, service) => new Promise(() => service.expire()),
     500,
