@@ -25,6 +25,11 @@ type KeyValue = string | number | bigint
 /** The value of a primary key as the database writes it, or its values by column. */
 export type RowKey = KeyValue | Readonly<Record<string, KeyValue>>
 
+export interface PrismaExtension {
+  readonly name: string
+  readonly query: { $allOperations<A, R>(call: { args: A; query(args: A): PromiseLike<R> }): Promise<R> }
+}
+
 export interface AtApi {
   /** Returns the pool with automatic rollback: its changes in a global transaction are undone with that. The given pool stays as it is. */
   at<Pool extends DatabasePool>(pool: Pool, options?: AtOptions): Pool
@@ -34,6 +39,8 @@ export interface AtApi {
    * @param pool a result of `at`
    */
   waitForRows(pool: DatabasePool, table: string, keys: readonly RowKey[]): Promise<void>
+  /** For `prisma.$extends`, after all other extensions. It keeps each query in the global transaction of its caller. */
+  prismaExtension(): PrismaExtension
 }
 
 const MIB = 1024 * 1024

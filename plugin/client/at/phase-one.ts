@@ -9,6 +9,7 @@ import type { Branches } from './common/connection.ts'
 import { type Captured, cannotUndo, type Table, type UndoRecord } from './common/engine.ts'
 import { lockKeysOf } from './common/lock-keys.ts'
 import type { AtSettings, RowKey } from './definitions.ts'
+import type { Prisma } from './prisma.ts'
 import type { Schema } from './schema.ts'
 
 export interface AtParts {
@@ -17,6 +18,7 @@ export interface AtParts {
   readonly schema: Schema
   readonly transactions: Transactions
   readonly resources: Resources
+  readonly prisma: Prisma
 }
 
 export class PhaseOne implements Branches {
@@ -31,6 +33,7 @@ export class PhaseOne implements Branches {
   }
 
   async ready(): Promise<void> {
+    this.#parts.prisma.check()
     await this.#parts.schema.installation()
   }
 

@@ -1,4 +1,5 @@
 // `at` of a client: makes a resource of each pool, and looks after it in the background.
+import type { EventEmitter } from 'node:events'
 import type { Logger } from '../../../tc-core/base/logger.ts'
 import { invalidOption } from '../common/errors.ts'
 import type { Resources } from '../connection/resource.ts'
@@ -10,6 +11,7 @@ import { type AtApi, readAtOptions } from './definitions.ts'
 import { driverOf } from './engines.ts'
 import { PhaseOne } from './phase-one.ts'
 import { PhaseTwo } from './phase-two.ts'
+import { Prisma } from './prisma.ts'
 import { Schema } from './schema.ts'
 
 export const MAINTENANCE_INTERVAL_MS = 60_000
@@ -25,6 +27,7 @@ export class AtPools {
   readonly #transactions: Transactions
   readonly #resources: Resources
   readonly #log: Logger
+  readonly #prisma: Prisma
   readonly #wrapped = new Map<object, Wrapped>()
   #timer: NodeJS.Timeout | undefined
   #maintaining: Promise<void> | undefined
@@ -34,6 +37,7 @@ export class AtPools {
     this.#transactions = transactions
     this.#resources = resources
     this.#log = log
+    this.#prisma = new Prisma(transactions)
   }
 
   readonly api: AtApi = {
@@ -43,10 +47,18 @@ export class AtPools {
       const engine = driverOf(pool).engine()
       const schema = new Schema(engine, this.#log)
       const resourceId = settings.resourceId ?? engine.resourceId
-      const parts = { resourceId, settings, schema, transactions: this.#transactions, resources: this.#resources }
+      const parts = {
+        resourceId,
+        settings,
+        schema,
+        transactions: this.#transactions,
+        resources: this.#resources,
+        prisma: this.#prisma
+      }
       const [phaseOne, phaseTwo] = [new PhaseOne(parts), new PhaseTwo(parts, engine, this.#log)]
       this.#resources.declare(phaseTwo)
-      const wrapper = withMembers(pool, { ...engine.membersOfPool(phaseOne, settings), [PLAIN_POOL]: pool })
+      const on = this.#prisma.watch(pool as unknown as EventEmitter, (): unknown => wrapper)
+      const wrapper = withMembers(pool, { ...engine.membersOfPool(phaseOne, settings), on, [PLAIN_POOL]: pool })
       this.#wrapped.set(wrapper, { engine, schema, phaseOne, phaseTwo })
       this.#timer ??= this.#transactions.outside(() =>
         setInterval(() => this.maintain(), MAINTENANCE_INTERVAL_MS).unref()
@@ -58,7 +70,9 @@ export class AtPools {
       const wrapped = this.#wrapped.get(pool)
       if (!wrapped) throw invalidOption('the pool of waitForRows', 'a result of at')
       return wrapped.phaseOne.waitForRows(table, keys)
-    }
+    },
+
+    prismaExtension: () => this.#prisma.extension()
   }
 
   /** Checks the migrations of all pools so far. */

@@ -1,0 +1,152 @@
+// Automatic rollback under real ORMs, and the walk-through of docs/node-at.md. The first run installs the ORMs from the npm registry.
+import { exec } from 'node:child_process'
+import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import type { ExecutionContext } from 'ava'
+import Fastify from 'fastify'
+import client from '../../../../../plugin/client/index.ts'
+import { temporaryDirectory } from '../../../../support/directory.ts'
+import { eventually } from '../../../../support/eventually.ts'
+import { NodeProgram } from '../../../../support/processes.ts'
+import { IS_LONG } from '../../../../support/runs.ts'
+import { type AtDatabase, atTest } from '../harness.ts'
+import { install } from './install.ts'
+import { ORMS, type Orm, PAGE } from './orms.ts'
+
+const ROOT = join(import.meta.dirname, '../../../../..')
+const REQUESTS = 200
+const FATES = ['commit', 'rollback', 'none'] as const
+const BROKEN = new Error('broken')
+
+/** Each leaves the rows `id` and `id + 1`. */
+const STYLES: ((orm: Orm, id: number) => PromiseLike<unknown>)[] = [
+  ({ db, insert }, id) => Promise.all([insert(db, id), insert(db, id + 1)]),
+  ({ insert, transaction }, id) => transaction(async (db) => [await insert(db, id), await insert(db, id + 1)]),
+  ({ db, insert, batch }, id) => (batch ?? Promise.all.bind(Promise))([insert(db, id), insert(db, id + 1)]),
+  async ({ db, insert, transaction }, id) => {
+    await transaction(async (db) => insert(db, id + 2).then(() => Promise.reject(BROKEN))).catch((error) => {
+      if (error !== BROKEN) throw error
+    })
+    return [await insert(db, id), await insert(db, id + 1)]
+  }
+]
+
+/** Resolves for all requests at once, when the last has called it. */
+function barrier(action: () => Promise<unknown> = async () => {}): () => Promise<unknown> {
+  const all = Promise.withResolvers<void>()
+  const passed = all.promise.then(action)
+  let count = 0
+  return () => {
+    if (++count === REQUESTS) all.resolve()
+    return passed
+  }
+}
+
+async function concurrentRequests(t: ExecutionContext, database: AtDatabase, name: string): Promise<void> {
+  await database.migrate('CREATE TABLE entry (id INT PRIMARY KEY)')
+  const app = Fastify()
+  const plain = database.pool(2)
+  t.teardown(() => app.close())
+  await app.register(client, { applicationId: 'shop', servers: [`127.0.0.1:${database.port}`] })
+  const orm = await ORMS[name]!(app.seata.at(plain.pool ?? plain), database.dialect, app.seata)
+
+  const expected: string[] = []
+  const logged: string[] = []
+  // An ORM that collects the queries of one tick may send them all in the context of the first.
+  const start = barrier()
+  const beforeDecisions = barrier(async () => {
+    for (const { xid, rollback_info } of await database.sql('SELECT * FROM undo_log'))
+      for (const { after } of JSON.parse(rollback_info).changes) logged.push(`${after.id} ${xid}`)
+  })
+  for (const fate of FATES) {
+    const options = {
+      config: fate === 'none' ? {} : { transaction: { timeout: 600_000 } },
+      preSerialization: () => beforeDecisions().then(() => ({}))
+    }
+    app.post<{ Params: { n: string } }>(`/${fate}/:n`, options, async (request, reply) => {
+      const n = Number(request.params.n)
+      if (fate !== 'none') expected.push(...idsOf(n).map((id) => `${id} ${request.transaction.xid}`))
+      await start()
+      await STYLES[n % STYLES.length]!(orm, n * 10)
+      reply.code(fate === 'rollback' ? 422 : 200)
+      // A lazy query runs only when Fastify awaits it.
+      return orm.insert(orm.db, n * 10 + 5)
+    })
+  }
+  const idsOf = (n: number) => [n * 10, n * 10 + 1, n * 10 + 5]
+  const origin = await app.listen({ host: '127.0.0.1', port: 0 })
+
+  const requests = Array.from({ length: REQUESTS }, (_, n) => ({ n, fate: FATES[n % FATES.length] }))
+  await Promise.all(
+    requests.map(async ({ n, fate }) => {
+      const response = await fetch(`${origin}/${fate}/${n}`, { method: 'POST' })
+      const body = await response.text()
+      if (response.status === (fate === 'rollback' ? 422 : 200)) return
+      throw new Error(`${fate} ${n} answered ${response.status}: ${body}`)
+    })
+  )
+  t.deepEqual(logged.sort(), expected.sort())
+  await eventually(async () => (await database.undoLogs()) === 0, 'phase two')
+  t.deepEqual(
+    (await database.sql('SELECT id FROM entry ORDER BY id')).map(({ id }) => id),
+    requests.flatMap(({ n, fate }) => (fate === 'rollback' ? [] : idsOf(n)))
+  )
+}
+
+for (const name of IS_LONG ? Object.keys(ORMS) : ['Drizzle']) {
+  atTest(
+    `${name}: of ${REQUESTS} requests over 2 connections, each row is in its own transaction or in none`,
+    (t, database) => concurrentRequests(t, database, name),
+    name === 'Prisma' || !IS_LONG ? 'postgres' : undefined
+  )
+}
+
+async function prismaWithoutExtension(t: ExecutionContext, database: AtDatabase): Promise<void> {
+  await database.migrate('CREATE TABLE entry (id INT PRIMARY KEY)')
+  const { pool, commit } = await database.service()
+  const { db, insert } = await ORMS.Prisma!(pool, 'postgres', { prismaExtension: () => ({}) })
+  await insert(db, 1)
+  await t.throwsAsync(
+    commit(() => insert(db, 2)),
+    { message: /prismaExtension/ }
+  )
+  t.deepEqual(await database.sql('SELECT id FROM entry'), [{ id: 1 }])
+}
+
+if (IS_LONG) atTest('Prisma is refused without the extension', prismaWithoutExtension, 'postgres')
+
+async function walkThrough(t: ExecutionContext, database: AtDatabase): Promise<void> {
+  await database.sql("CREATE TABLE stock (item text PRIMARY KEY, free integer); INSERT INTO stock VALUES ('tea', 10)")
+  const cwd = temporaryDirectory(t)
+  mkdirSync(join(cwd, 'node_modules/.bin'), { recursive: true })
+  const link = (name: string, target: string) => symlinkSync(target, join(cwd, 'node_modules', name))
+  link('drizzle-orm', join(await install('drizzle-orm'), 'node_modules/drizzle-orm'))
+  for (const name of ['fastify', 'pg']) link(name, join(ROOT, 'node_modules', name))
+  const command = `#!/bin/sh\nexec "${process.execPath}" "${ROOT}/plugin/cli.ts" "$@"\n`
+  writeFileSync(join(cwd, 'node_modules/.bin/fastify-seata'), command, { mode: 0o755 })
+  writeFileSync(join(cwd, 'package.json'), '{ "type": "module" }')
+
+  const section = /^## From a Drizzle app.*?(?=^## )/ms.exec(PAGE)![0]
+  const commands = section.match(/(?<=^ {7})\S.*/gm)!
+  const env = { ...process.env, DATABASE_URL: database.url, PORT: '0', npm_config_offline: 'true' }
+  const shell = async (line: string) => (await promisify(exec)(line, { cwd, env })).stdout
+  const curl = commands.pop()!
+  for (const line of commands) await shell(line)
+  writeFileSync(join(cwd, 'app.js'), /```js\n(.*?)```/s.exec(section)![1]!)
+  const app = new NodeProgram(t, ['--import', join(ROOT, 'test/docs/from-source.ts'), 'app.js'], env, cwd)
+  const [, port] = await app.line(/http:\S+:(\d+)\n/)
+  const order = curl.replace('localhost:3000', `localhost:${port}`)
+
+  const stock = async () => (await database.sql('SELECT free, xmin::text AS version FROM stock'))[0]
+  const before = await stock()
+  t.regex(await shell(order), /the payment was refused/)
+  const after = await stock()
+  t.is(after.free, 10)
+  t.not(after.version, before.version)
+  t.is(await shell(order.replace('expired', 'valid')), '{"ordered":true}')
+  t.is((await stock()).free, 9)
+  await app.kill('SIGKILL')
+}
+
+if (IS_LONG) atTest('the walk-through of the manual works as it is printed', walkThrough, 'postgres')

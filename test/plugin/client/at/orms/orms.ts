@@ -1,0 +1,88 @@
+// Each ORM, set up with the code that docs/node-at.md shows, and its ways to insert rows.
+import { readFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import { join } from 'node:path'
+import mysql from 'mysql2'
+import pg from 'pg'
+import type { Dialect } from '../../../../../plugin/client/databases/database.ts'
+import { install, installPrisma } from './install.ts'
+
+export const PAGE = readFileSync(new URL('../../../../../docs/node-at.md', import.meta.url), 'utf8')
+
+export interface Orm {
+  readonly db: any
+  /** Returns the query without awaiting it. @param db the ORM, or one of its transactions */
+  insert(db: any, id: number): PromiseLike<unknown>
+  transaction(work: (db: any) => Promise<unknown>): Promise<unknown>
+  /** A transaction of queries that were made beforehand. */
+  batch?(queries: unknown[]): Promise<unknown>
+}
+
+/** Evaluates the cell of the page's table with these variables. */
+function asDocumented(name: string, dialect: Dialect, variables: object): any {
+  const row = PAGE.split('\n').find((line) => line.startsWith(`| ${name} `))!
+  const code = /`(.*)`/.exec(row.split('|')[dialect === 'postgres' ? 2 : 3]!)![1]
+  return new Function('variables', `with (variables) return ${code}`)({ pg, mysql, ...variables })
+}
+
+const requireIn = (folder: string) => createRequire(join(folder, 'package.json'))
+
+/** @param pool one of `pg`, or one of `mysql2` with callbacks */
+export const ORMS: Record<string, (pool: unknown, dialect: Dialect, seata?: unknown) => Promise<Orm>> = {
+  async Drizzle(pool, dialect) {
+    const require = requireIn(await install('drizzle-orm'))
+    const [driver, core] = dialect === 'postgres' ? ['node-postgres', 'pg-core'] : ['mysql2', 'mysql-core']
+    const { pgTable, mysqlTable, integer, int } = require(`drizzle-orm/${core}`)
+    const entry = (pgTable ?? mysqlTable)('entry', { id: (integer ?? int)() })
+    const db = asDocumented('Drizzle', dialect, { ...require(`drizzle-orm/${driver}`), pool })
+    return { db, insert: (db, id) => db.insert(entry).values({ id }), transaction: (work) => db.transaction(work) }
+  },
+
+  async Kysely(pool, dialect) {
+    const db = asDocumented('Kysely', dialect, { ...requireIn(await install('kysely'))('kysely'), pool })
+    return {
+      db,
+      insert: (db, id) => db.insertInto('entry').values({ id }).execute(),
+      transaction: (work) => db.transaction().setIsolationLevel('read committed').execute(work)
+    }
+  },
+
+  async Knex(pool, dialect) {
+    const db = asDocumented('Knex', dialect, { knex: requireIn(await install('knex'))('knex'), pool })
+    return {
+      db,
+      insert: (db, id) => db('entry').insert({ id }),
+      transaction: (work) => db.transaction(work, { isolationLevel: 'read committed' })
+    }
+  },
+
+  async TypeORM(pool, dialect) {
+    const { DataSource, EntitySchema } = requireIn(await install('typeorm'))('typeorm')
+    const entities = [new EntitySchema({ name: 'entry', columns: { id: { type: 'int', primary: true } } })]
+    const source = asDocumented('TypeORM', dialect, { DataSource, pool }).setOptions({ entities, database: 'any' })
+    await source.initialize()
+    return {
+      db: source.manager,
+      // `save` reads first, and has a transaction of its own.
+      insert: (db, id) => db[id % 2 ? 'save' : 'insert']('entry', { id }),
+      transaction: (work) => source.transaction('READ COMMITTED', work)
+    }
+  },
+
+  async Prisma(pool, dialect, seata) {
+    const require = requireIn(await installPrisma())
+    const db = asDocumented('Prisma', dialect, {
+      ...require('./generated'),
+      ...require('@prisma/adapter-pg'),
+      pool,
+      app: { seata }
+    })
+    const patience = { maxWait: 600_000, timeout: 600_000 }
+    return {
+      db,
+      insert: (db, id) => db.entry.create({ data: { id } }),
+      transaction: (work) => db.$transaction(work, patience),
+      batch: (queries) => db.$transaction(queries, patience)
+    }
+  }
+}
