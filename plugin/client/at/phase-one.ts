@@ -49,7 +49,9 @@ export class PhaseOne implements Branches {
       if (captured.changes.length === 0) return undefined
       const changes = this.#encode(captured)
       // With `autoCommit: false` the coordinator fails fast if the holder of a row is rolling back, for which it needs our database locks.
-      const applicationData = JSON.stringify({ autoCommit: !holdsRows, database: (await schema.installation()).id })
+      // The console chooses the SQL of its repair guide by `undoLog`.
+      const { id: database } = await schema.installation()
+      const applicationData = JSON.stringify({ autoCommit: !holdsRows, undoLog: `node-${schema.dialect}`, database })
       const lockKeys = this.#lockKeysOf(captured)
       const branchId = await resources.register({
         xid,

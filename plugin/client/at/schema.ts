@@ -1,6 +1,7 @@
 // What the client knows of a database: whether its migration is there, and which tables can be undone.
 import type { Logger } from '../../../tc-core/base/logger.ts'
 import { SeataError } from '../common/errors.ts'
+import type { Dialect } from '../databases/database.ts'
 import { cannotUndo, type Engine, type Installation } from './common/engine.ts'
 
 /** A log line names no more tables. */
@@ -15,6 +16,10 @@ export class Schema {
   constructor(engine: Engine, log: Logger) {
     this.#engine = engine
     this.#log = log
+  }
+
+  get dialect(): Dialect {
+    return this.#engine.database.dialect
   }
 
   /** The result of the last inspection. Rejects with SEATA_AT_UNAVAILABLE, and then tries again at the next call. */

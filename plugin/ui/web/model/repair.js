@@ -15,25 +15,26 @@ function databaseOf(resource) {
 /**
  * A text as a literal of SQL. Backslashes escape in MySQL, and in PostgreSQL if an old setting says so, or after an E.
  * @param {string} text
- * @param {string} resource
+ * @param {string} database
  */
-export function literal(text, resource) {
-  const database = databaseOf(resource)
+function literal(text, database) {
   const safe = text.replaceAll("'", "''")
   if (database === 'other' || !text.includes('\\')) return `'${safe}'`
   return `${database === 'postgresql' ? 'E' : ''}'${safe.replaceAll('\\', '\\\\')}'`
 }
 
 /**
- * MySQL's clients report the plain name, which may be a reserved word, all others report what the application wrote in its SQL.
+ * MySQL's clients and our Node client report the plain name, which may be a reserved word. All others report what the application wrote in its SQL.
  * @param {string} table
- * @param {string} resource
+ * @param {string} database
+ * @param {boolean} isNode
  */
-function tableName(table, resource) {
-  if (databaseOf(resource) === 'mysql')
+function tableName(table, database, isNode) {
+  const quote = database === 'mysql' ? '`' : '"'
+  if (database === 'mysql' || isNode)
     return table
       .split('.')
-      .map((part) => `\`${part.replaceAll('`', '``')}\``)
+      .map((part) => quote + part.replaceAll(quote, quote + quote) + quote)
       .join('.')
   return /^("[^"]+"|[\w$]+)(\.("[^"]+"|[\w$]+))*$/.test(table) ? table : `"${table.replaceAll('"', '""')}"`
 }
@@ -62,27 +63,61 @@ FROM undo_log, JSON_TABLE(CONVERT(rollback_info USING utf8mb4), '$.sqlUndoLogs[1
   NESTED PATH '$.beforeImage.rows[1][*].fields[1][*]' COLUMNS (b TEXT PATH '$.name', x JSON PATH '$.value'),
   NESTED PATH '$.afterImage.rows[1][*].fields[1][*]' COLUMNS (a TEXT PATH '$.name', y JSON PATH '$.value'))) AS images`
 
+/** The undo log of our Node client as a table, with a line for each column of each change. */
+const NODE_IMAGES = {
+  postgresql: `SELECT n AS change, c ->> 'table' AS "table", k AS "column", c -> 'before' ->> k AS "beforeImage", c -> 'after' ->> k AS "afterImage"
+FROM undo_log, json_array_elements(convert_from(rollback_info, 'UTF8')::json -> 'changes') WITH ORDINALITY AS changes (c, n),
+  json_object_keys(COALESCE(c ->> 'before', c ->> 'after')::json) AS k`,
+  mysql: `SELECT n AS \`change\`, t AS \`table\`, k AS \`column\`,
+  ${nodeValue('before')} AS beforeImage,
+  ${nodeValue('after')} AS afterImage
+FROM undo_log, JSON_TABLE(CONVERT(rollback_info USING utf8mb4), '$.changes[*]' COLUMNS (n FOR ORDINALITY, t TEXT CHARSET utf8mb4 PATH '$.table', c JSON PATH '$')) AS changes,
+  JSON_TABLE(COALESCE(JSON_KEYS(c, '$.before'), JSON_KEYS(c, '$.after')), '$[*]' COLUMNS (k TEXT CHARSET utf8mb4 PATH '$')) AS names`
+}
+
+/** @param {string} image */
+function nodeValue(image) {
+  const value = `JSON_EXTRACT(c, CONCAT('$.${image}.', JSON_QUOTE(k)))`
+  return `IF(JSON_TYPE(${value}) = 'STRING', JSON_UNQUOTE(${value}), NULL)`
+}
+
 /**
- * `images` is empty if the database has no such command. `missing` counts the rows that are not in the command `current`.
+ * Our Node client names its kind of database in the application data, because its resource id may be any text.
+ * @param {string | undefined} applicationData
+ */
+function nodeDatabaseOf(applicationData = '') {
+  if (applicationData.includes('"undoLog":"node-mysql"')) return 'mysql'
+  return applicationData.includes('"undoLog":"node-postgres"') ? 'postgresql' : undefined
+}
+
+/**
+ * `images` is empty if the database has no such command. `missing` counts the rows that are not in the command `current`. `isEncoded`: some types
+ * have other texts in the images than in the database.
  * @param {string} xid
  * @param {BranchDetail} branch
  */
-export function commandsFor(xid, { id, resource, rows, rowCount }) {
-  const where = `WHERE xid = ${literal(xid, resource)} AND branch_id = ${id.replace(/\D/g, '')}`
-  const images = {
+export function commandsFor(xid, { id, resource, rows, rowCount, applicationData }) {
+  const node = nodeDatabaseOf(applicationData)
+  const database = node ?? databaseOf(resource)
+  const where = `WHERE xid = ${literal(xid, database)} AND branch_id = ${id.replace(/\D/g, '')}`
+  const stored = {
     mysql: 'CONVERT(rollback_info USING utf8mb4)',
     postgresql: "convert_from(rollback_info, 'UTF8')",
     other: 'rollback_info'
-  }[databaseOf(resource)]
-  const listed = rows.filter(({ table, key }) => isWhole(table) && isWhole(key))
+  }[database]
+  // The Node client escapes separators in keys, and writes bytes as digits. Such a key would match no row.
+  const isPlain = (/** @type {string} */ text) => isWhole(text) && !(node && /%([0-9a-f]{2}|$)|^\\x/.test(text))
+  const listed = rows.filter(({ table, key }) => isPlain(table) && isPlain(key))
   const current = [...Map.groupBy(listed, ({ table }) => table)].map(([table, all]) => {
     // A row is listed again for each statement that has changed it.
-    const keys = [...new Set(all.map(({ key }) => literal(key, resource)))].join(', ')
-    return `SELECT * FROM ${tableName(table, resource)} WHERE id IN (${keys});`
+    const keys = [...new Set(all.map(({ key }) => literal(key, database)))].join(', ')
+    return `SELECT * FROM ${tableName(table, database, Boolean(node))} WHERE id IN (${keys});`
   })
+  const javaImages = /^jdbc:(mysql|mariadb):/.test(resource) ? `${IMAGES}\n${where};` : ''
   return {
-    images: /^jdbc:(mysql|mariadb):/.test(resource) ? `${IMAGES}\n${where};` : '',
-    undoLog: `SELECT context, ${images} FROM undo_log ${where};`,
+    images: node ? `${NODE_IMAGES[node]}\n${where} ORDER BY n, k;` : javaImages,
+    isEncoded: node === 'mysql',
+    undoLog: `SELECT context, ${stored} FROM undo_log ${where};`,
     current: current.join('\n'),
     missing: rowCount - listed.length,
     forget: `DELETE FROM undo_log ${where};`

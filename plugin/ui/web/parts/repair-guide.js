@@ -11,14 +11,14 @@ import { html } from './html.js'
 
 /** @param {{ of: TransactionDetail, branch: BranchDetail, onAct: (wanted: Wanted) => void }} props */
 export function RepairGuide({ of, branch, onAct }) {
-  const { images, undoLog, current, missing, forget } = commandsFor(of.xid, branch)
+  const { images, isEncoded, undoLog, current, missing, forget } = commandsFor(of.xid, branch)
   const { xid } = of
   return html`<section class="guide">
     <h2>${t('repair.title')}</h2>
     <p>${t('repair.what')} <${Name} text=${branch.resource} whole mono /></p>
     <ol>
       <li>
-        <p>${t('repair.undoLog')}</p>
+        <p>${t('repair.undoLog')} ${isEncoded && t('repair.encoded')}</p>
         ${
           images === ''
             ? html`<${Command} text=${undoLog} />`

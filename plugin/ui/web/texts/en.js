@@ -262,6 +262,8 @@ export const en = {
     'The RM cannot undo this branch, most likely because somebody changed its rows outside of Seata. Work in the database of',
   'repair.undoLog':
     'Look at the undo log. For each row it has the values before the transaction (beforeImage) and after it (afterImage).',
+  'repair.encoded':
+    'A TIMESTAMP is shown in seconds since 1970: use FROM_UNIXTIME. After \\x come bytes in hexadecimal digits: use UNHEX.',
   'repair.stored': 'If this fails or shows no row: the undo log as it is stored',
   'repair.current':
     'Compare them with the current values. Replace id by the primary key of the table. What differs from afterImage was changed by somebody else.',

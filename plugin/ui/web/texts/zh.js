@@ -256,6 +256,8 @@ export const zh = {
   'repair.title': '修复脏数据',
   'repair.what': 'RM 无法撤销此分支，很可能是因为有人在 Seata 之外修改了这些行。请在以下数据库中操作：',
   'repair.undoLog': '查看回滚日志。其中有每一行在事务之前（beforeImage）和之后（afterImage）的值。',
+  'repair.encoded':
+    'TIMESTAMP 显示为自 1970 年起的秒数，请用 FROM_UNIXTIME 转换；\\x 之后是十六进制的字节，请用 UNHEX 转换。',
   'repair.stored': '如果执行失败或没有结果：查看原始的回滚日志',
   'repair.current': '与当前值比较。请把 id 替换为该表的主键列。与 afterImage 不同的值，是被他人修改过的。',
   'repair.moreRows': '另有 {count} 行未列出，回滚日志中有全部的行。',

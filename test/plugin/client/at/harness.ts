@@ -5,7 +5,7 @@ import pg from 'pg'
 import type { AtOptions } from '../../../../plugin/client/at/definitions.ts'
 import { atSql } from '../../../../plugin/client/at/migration.ts'
 import type { Dialect } from '../../../../plugin/client/databases/database.ts'
-import { startApp } from '../../../support/app.ts'
+import { type App, startApp } from '../../../support/app.ts'
 import { type DatabaseServer, runSql, startMariaDb, startMySql, startPostgres } from '../../../support/databases.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { startClient, type TestClient } from '../../../support/node-client.ts'
@@ -64,7 +64,7 @@ function mysqlDriver(name: string, start: Driver['start']): Driver {
         const values = own.map(([, column, type]) => {
           const id = mysql.escapeId(column, true)
           if (/float|double/.test(type)) return id
-          return /enum|set/.test(type) ? `CONCAT(${id} + 0)` : `HEX(CAST(CONCAT(${id}) AS BINARY))`
+          return /enum|set/.test(type) ? `CONCAT(${id} + 0)` : `HEX(CAST(${id} AS BINARY))`
         })
         const rows = await rowsOf(`SELECT ${values} FROM ${mysql.escapeId(table, true)}`)
         for (const row of rows)
@@ -90,7 +90,9 @@ export interface Service extends TestClient {
 export interface AtDatabase {
   readonly dialect: Dialect
   readonly url: string
-  /** The port of the coordinator. */
+  /** The coordinator. */
+  readonly app: App['app']
+  /** Its port. */
   readonly port: number
   /** On a connection of its own. */
   sql(text: string): Promise<any[]>
@@ -119,12 +121,12 @@ export function atTest(
     test.serial(`${driver.name}: ${title}`, async (t) => {
       if (!servers.has(driver.name)) servers.set(driver.name, driver.start())
       const url = await (await servers.get(driver.name)!).createDatabase()
-      await run(t, databaseOf(t, driver, url, (await startApp(t, { retryPeriod: 100 })).port))
+      await run(t, databaseOf(t, driver, url, await startApp(t, { retryPeriod: 100 })))
     })
   }
 }
 
-function databaseOf(t: ExecutionContext, driver: Driver, url: string, port: number): AtDatabase {
+function databaseOf(t: ExecutionContext, driver: Driver, url: string, { app, port }: App): AtDatabase {
   const sql = (text: string) => runSql(url, text)
   function pool(size = 4, at = url) {
     const created = driver.pool(at, size)
@@ -134,6 +136,7 @@ function databaseOf(t: ExecutionContext, driver: Driver, url: string, port: numb
   return {
     dialect: driver.dialect,
     url,
+    app,
     port,
     sql,
     pool,
