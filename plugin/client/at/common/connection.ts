@@ -35,21 +35,22 @@ export class AtConnection {
     this.#dialect = dialect
   }
 
-  get #owner(): ManagedTransaction | undefined {
+  /** The global transaction of the open local one. */
+  get owner(): ManagedTransaction | undefined {
     return this.#local === 'plain' ? undefined : this.#local
   }
 
   /** True if the statement has nothing to do with a global transaction. The caller must then send it as it is, and at once. */
   passes(sql: string): boolean {
-    if (this.#queued > 0 || this.#owner || this.#branches.current()) return false
+    if (this.#queued > 0 || this.owner || this.#branches.current()) return false
     this.#notePlain(kindsOf(sql, this.#dialect))
     return true
   }
 
   /** Throws unless a cursor or a stream may be sent now. Its end is not known, so it cannot get a local transaction of its own. */
   checkStream(sql: string): void {
-    const transaction = this.#branches.current() ?? this.#owner
-    if (this.#queued > 0 || transaction !== this.#owner || this.#kindOf(sql) !== 'other')
+    const transaction = this.#branches.current() ?? this.owner
+    if (this.#queued > 0 || transaction !== this.owner || this.#kindOf(sql) !== 'other')
       throw unsupported(
         'a cursor or a stream needs an explicit local transaction, and no running statement',
         transaction
@@ -59,14 +60,14 @@ export class AtConnection {
 
   /** Runs a statement for the transaction of the calling code. */
   run(sql: string, send: Send): Promise<unknown> {
-    const transaction = this.#branches.current() ?? this.#owner
+    const transaction = this.#branches.current() ?? this.owner
     const kind = this.#kindOf(sql)
     const run = () => this.runTracked(transaction, sql, send, kind)
     if (!transaction || kind === 'rollback') return run()
     if (kind !== 'commit' || !transaction.isEnded) return transaction.track(run)
     // Whoever gets an error for a COMMIT takes the local transaction for ended.
     return this.#enqueue(async () => {
-      if (!this.#owner) return this.#step(undefined, sql, send, kind)
+      if (!this.owner) return this.#step(undefined, sql, send, kind)
       await this.#rollback()
       transaction.assertOpen()
     })
@@ -81,7 +82,7 @@ export class AtConnection {
   release(release: (mustClose: boolean) => void, isClosing = false): void {
     // Closing a connection is a way to end its statement.
     if (this.#queued > 0 && !isClosing) return void this.#last.then(() => this.release(release))
-    const owner = this.#owner
+    const owner = this.owner
     if (owner) {
       owner.setRollbackOnly(unsupported('a connection was released in the middle of a local transaction', owner))
       this.#local = undefined
@@ -97,7 +98,7 @@ export class AtConnection {
   }
 
   async #step(caller: ManagedTransaction | undefined, sql: string, send: Send, kind: Kind): Promise<unknown> {
-    const owner = this.#owner
+    const owner = this.owner
     const transaction = caller ?? owner
     if (!transaction || (!owner && (kind === 'commit' || kind === 'rollback'))) {
       this.#notePlain(kindsOf(sql, this.#dialect))

@@ -3,9 +3,17 @@ import { randomUUID } from 'node:crypto'
 import { hasCode, SeataError } from '../../common/errors.ts'
 import type { Change } from '../common/changes.ts'
 import { unsupported } from '../common/connection.ts'
-import { type Capture, type Captured, cannotUndo, type Limits, type Send, type UndoRecord } from '../common/engine.ts'
+import {
+  type Capture,
+  type Captured,
+  cannotUndo,
+  type Limits,
+  notInstalled,
+  type Send,
+  type UndoRecord
+} from '../common/engine.ts'
 import { rollbackCameFirst } from '../common/undo-log.ts'
-import type { Catalog, MysqlTable } from './catalog.ts'
+import { type Catalog, type MysqlTable, pathOf } from './catalog.ts'
 import { errnoOf, type Queryable, query, quoted, type Rows, textLiteral } from './driver.ts'
 import { type Names, namesIn } from './names.ts'
 import { LOG, REFUSED, STOP_CAPTURE, startCapture, TAKE } from './objects.ts'
@@ -19,8 +27,12 @@ export interface CapturedConnection extends Queryable {
 
 /** A bit of `serverStatus`. */
 const AUTOCOMMIT = 2
+const NO_SUCH_COLUMN = 1054
 const DUPLICATE_KEY = 1062
+const NO_SUCH_TABLE = 1146
 const DEADLOCK = 1213
+const PACKET_OVERFLOW = 1301
+const NO_SUCH_PROCEDURE = 1305
 const NO_SUCH_XA = 1397
 const WRONG_XA_STATE = 1399
 const OTHER_TRANSACTION_OPEN = 1400
@@ -73,12 +85,7 @@ export class MysqlCapture implements Capture {
   async send(send: Send, sql: string): Promise<unknown> {
     const local = this.#alive()
     const names = namesIn(sql)
-    // This comes first because a table of another engine would keep the write. Only a current catalog may refuse.
-    try {
-      checkNames(this.#watch.last, names)
-    } catch {
-      checkNames(await this.#watch.refresh(), names)
-    }
+    await this.#checkBefore(sql, names)
     for (const name of names.all) local.names.all.add(name)
     for (const name of names.targets) local.names.targets.add(name)
     try {
@@ -100,6 +107,10 @@ export class MysqlCapture implements Capture {
     checkNames(catalog, names)
     const captured = capturedOf(Array.isArray(results) ? results[0] : [], catalog)
     checkChanges(catalog, captured.changes)
+    for (const { name } of captured.tables) {
+      const denial = this.#watch.denied.get(name)
+      if (denial) throw cannotUndo(name, denial)
+    }
     // The undo log is sent as base64.
     return { ...captured, maxBytes: (catalog.maxPacket - PACKET_RESERVE) * 0.75 }
   }
@@ -161,13 +172,24 @@ export class MysqlCapture implements Capture {
     return isLowered ? 'maxBytes, which is at most half of max_allowed_packet' : limit
   }
 
+  /** A table of another engine would keep a write that is refused only at the commit. */
+  async #checkBefore(sql: string, names: Names): Promise<void> {
+    const catalog = namesKnownTable(this.#watch.last, sql, names) ? this.#watch.last : await this.#watch.current()
+    try {
+      checkNames(catalog, names)
+    } catch {
+      // The migration may have been applied meanwhile.
+      checkNames(await this.#watch.refresh(), names)
+    }
+  }
+
   #alive(): Local {
     const local = this.#local!
     if (local.lostBy) throw lost(local.lostBy)
     return local
   }
 
-  async #explained(error: unknown, { targets }: Names): Promise<unknown> {
+  async #explained(error: unknown, names: Names): Promise<unknown> {
     const { sqlState, message } = error as { sqlState?: string; message: string }
     if (sqlState === REFUSED) {
       const [, signature, limit] = /^(\w+) (max\w+)$/.exec(message) ?? []
@@ -175,13 +197,28 @@ export class MysqlCapture implements Capture {
       const cause = limit ? `the local transaction exceeds the limit ${this.#nameOf(limit)}` : message
       return cannotUndo(signed.get(signature!)?.name ?? quoted(database), cause, error)
     }
-    if (errnoOf(error) !== WRONG_XA_STATE) return error
-    if (message.includes('ROLLBACK ONLY')) return lost(error)
+    const errno = errnoOf(error)
+    if (XA_ROLLED_BACK.includes(errno) || (errno === WRONG_XA_STATE && message.includes('ROLLBACK ONLY')))
+      return lost(error)
+    if (errno === NO_SUCH_PROCEDURE && message.includes(TAKE))
+      return notInstalled('the current database of the connection is not prepared for automatic rollback')
+    // An outdated trigger may name a column or table that is gone.
+    if (errno === NO_SUCH_COLUMN || errno === NO_SUCH_TABLE) checkNames(await this.#watch.current(), names)
+    const isTooLarge = errno === PACKET_OVERFLOW && /hex|concat/.test(message)
+    if (errno !== WRONG_XA_STATE && !isTooLarge) return error
     const { database, tables } = this.#watch.last
-    const table = [...tables.values()].find(({ lockName }) => targets.has(lockName.toLowerCase()))
-    const cause = 'TRUNCATE, DDL, LOCK TABLES or a COMMIT in a procedure would commit them without a branch'
+    const table = [...tables.values()].find(({ lockName }) => names.targets.has(lockName.toLowerCase()))
+    const cause = isTooLarge
+      ? 'a row exceeds half of max_allowed_packet'
+      : 'TRUNCATE, DDL, LOCK TABLES or a COMMIT in a procedure would commit them without a branch'
     return cannotUndo(table?.name ?? quoted(database), cause, error)
   }
+}
+
+/** False if the statement writes a table that the catalog lacks. */
+function namesKnownTable({ paths, database }: Catalog, sql: string, { targets }: Names): boolean {
+  if (!/^\s*(insert|replace|update|delete)\b/i.test(sql)) return true
+  return [...targets].some((name) => paths.has(name) || paths.has(pathOf(database, name)))
 }
 
 function lost(cause: unknown): SeataError {

@@ -48,6 +48,8 @@ export interface Catalog {
   /** By the signatures of the triggers that they have. */
   readonly signed: ReadonlyMap<string, MysqlTable>
   readonly foreignKeys: readonly ForeignKey[]
+  /** Of the tables and views of all databases. */
+  readonly paths: ReadonlySet<string>
   /** The tables of all databases that must not be written, by `pathOf`. */
   readonly refused: ReadonlyMap<string, Pick<Table, 'name' | 'problem'>>
   /** By `pathOf`. */
@@ -96,6 +98,7 @@ export function catalogOf(results: readonly Rows[]): Catalog {
     tables: new Map(tables.map((table) => [table.name, table])),
     signed: new Map(tables.flatMap((table) => table.triggers.map((name) => [OWN_TRIGGER.exec(name)![1]!, table]))),
     foreignKeys: foreignKeysOf(database, keys!, rules!),
+    paths: new Set(all!.map(([schema, name]) => pathOf(schema!, name!))),
     refused: new Map<string, Pick<Table, 'name' | 'problem'>>([...elsewhere, ...unfit]),
     programs: Map.groupBy(programs, ({ schema, name }) => pathOf(schema, name))
   }
@@ -113,7 +116,7 @@ function tableOf([name, type, engine]: string[], columnRows: Texts, keyRows: Tex
     isUpdatedAutomatically: /on update/i.test(extra!)
   }))
   const key = keyRows.map(([, , , column]) => column!)
-  const signature = signatureOf(name!, columns)
+  const signature = signatureOf({ name: quoted(name!), columns, key })
   const triggers = triggerRows.map(([, name]) => name!).filter((name) => OWN_TRIGGER.test(name))
 
   function defectOf(): string | null {

@@ -42,7 +42,7 @@ export class MysqlEngine implements Engine {
   }
 
   async inspect(): Promise<Installation> {
-    const { id, tables } = await this.#watch.refresh()
+    const { id, tables } = await this.#watch.inspect()
     const { defect } = tables.get('`undo_log`')!
     if (defect!.includes('InnoDB')) throw notInstalled(`undo_log must be dropped, because ${defect}`)
     const own = [...tables.values()].filter(({ lockName }) => !OWN_TABLES.includes(lockName))

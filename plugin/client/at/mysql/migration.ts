@@ -24,18 +24,13 @@ export async function mysqlMigration(pool: Pool, names?: readonly string[]): Pro
     const old = table.triggers.filter((name) => !triggerNamesOf(table.signature).includes(name))
     return !named || chosen.includes(table) ? old : old.filter((name) => wanted.has(name))
   })
-  const triggers = chosen.flatMap(({ name, columns, signature }) => triggersOn(name, columns, signature))
+  const triggers = chosen.flatMap(triggersOn)
   return [...OBJECTS, ...outdated.map(dropTrigger), ...triggers]
 }
 
 export async function mysqlRemoval(pool: Pool): Promise<string[]> {
   const { tables } = await readCatalog(pool)
   return [...[...tables.values()].flatMap(({ triggers }) => triggers.map(dropTrigger)), ...REMOVAL]
-}
-
-/** The programs `mysql` and `mariadb` would end a trigger or procedure at its first semicolon. */
-export function mysqlScript(statements: readonly string[]): string {
-  return `SET NAMES utf8mb4;\nDELIMITER //\n\n${statements.map((sql) => `${sql} //\n\n`).join('')}DELIMITER ;\n`
 }
 
 async function readCatalog(pool: Pool): Promise<Catalog> {

@@ -113,25 +113,42 @@ export const REMOVAL: readonly string[] = [
   'DROP TABLE IF EXISTS seata_images, seata_installation'
 ]
 
+export interface Recorded {
+  /** As it is written in SQL. */
+  readonly name: string
+  readonly columns: readonly Column[]
+  readonly key: readonly string[]
+}
+
 /** It is in the names of a table's triggers and in their images, and changes whenever the triggers would have to. */
-export function signatureOf(table: string, columns: readonly Column[]): string {
-  const known = columns.filter(({ codec }) => codec)
-  const text = JSON.stringify([VERSION, table, imageSql(known, '')])
+export function signatureOf(table: Recorded): string {
+  const known = { ...table, columns: table.columns.filter(({ codec }) => codec) }
+  const text = JSON.stringify([VERSION, table.name, imageStatement(known, 'update', 'new')])
   return createHash('sha256').update(text).digest('hex').slice(0, 16)
+}
+
+/** If an UPDATE changes nothing, MariaDB shows the trigger a new ON UPDATE CURRENT_TIMESTAMP that it has not stored. So such a row is read again. */
+function imageStatement({ name, columns, key }: Recorded, event: string, image: string): string {
+  if (event !== 'update' || image === 'old' || !columns.some(({ isUpdatedAutomatically }) => isUpdatedAutomatically))
+    return `SET ${image}_image = ${imageSql(columns, image.toUpperCase())}`
+  const isRow = key.map(quoted).map((column) => `target.${column} = NEW.${column}`)
+  return `SELECT ${imageSql(columns, 'target')} INTO new_image
+    FROM ${name} AS target WHERE ${isRow.join(' AND ')} LOCK IN SHARE MODE`
 }
 
 export function triggerNamesOf(signature: string): string[] {
   return EVENTS.map((event) => `seata_${signature}_${event}`)
 }
 
-export function triggersOn(table: string, columns: readonly Column[], signature: string): string[] {
+export function triggersOn(table: Recorded): string[] {
+  const signature = signatureOf(table)
   return EVENTS.map((event, i) => {
     const images = [...(event === 'insert' ? [] : ['old']), ...(event === 'delete' ? [] : ['new'])]
     const size = images.map((image) => `LENGTH(${image}_image)`).join(' + ')
-    return `CREATE TRIGGER IF NOT EXISTS ${triggerNamesOf(signature)[i]} AFTER ${event.toUpperCase()} ON ${table} FOR EACH ROW
+    return `CREATE TRIGGER IF NOT EXISTS ${triggerNamesOf(signature)[i]} AFTER ${event.toUpperCase()} ON ${table.name} FOR EACH ROW
 IF @seata_capture IS NOT NULL THEN BEGIN
   DECLARE old_image, new_image LONGBLOB;
-${images.map((image) => `  SET ${image}_image = ${imageSql(columns, image.toUpperCase())};`).join('\n')}
+${images.map((image) => `  ${imageStatement(table, event, image)};`).join('\n')}
   IF @seata_rows >= @seata_max_rows THEN SIGNAL SQLSTATE '${REFUSED}' SET MESSAGE_TEXT = '${signature} maxRows'; END IF;
   IF (${size} <= @seata_digits_left) IS NOT TRUE THEN SIGNAL SQLSTATE '${REFUSED}' SET MESSAGE_TEXT = '${signature} maxBytes'; END IF;
   SET @seata_rows = @seata_rows + 1, @seata_digits_left = @seata_digits_left - (${size});

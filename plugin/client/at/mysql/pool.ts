@@ -75,7 +75,7 @@ export function poolMembers(given: object, pool: Pool, branches: Branches, captu
         wrapped.release()
       }
     })
-    return statement.report(outcome, (error) => transaction.setRollbackOnly(error))
+    return statement.report(outcome, transaction)
   }
 
   const members = {
@@ -140,13 +140,11 @@ class WrappedConnection {
 
   #send(sql: string, args: Arguments, call: (...args: Arguments) => Command): Command {
     if (this.at.passes(sql)) return callPlainly(call, args)
-    const transaction = this.#branches.current()
+    const transaction = this.#branches.current() ?? this.at.owner
     const statement = new Statement(commandOf(this.#pool, args), callbackOf(args))
     const start: Start = (callback) => call(...withCallback(args, callback))
     const outcome = this.at.run(sql, () => statement.send(this.connection, start))
-    return statement.report(outcome, (error) =>
-      transaction ? transaction.setRollbackOnly(error) : this.connection.emit('error', error)
-    )
+    return statement.report(outcome, transaction)
   }
 
   #prepare(options: unknown, callback: Callback | undefined): unknown {

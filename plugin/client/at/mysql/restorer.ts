@@ -81,7 +81,7 @@ export class MysqlRestorer implements Restorer {
       }
     }
     const [[count] = []] = await query(this.#connection, `SELECT ${UNDOING}`)
-    if (Number(count) > changes.filter(({ before, after }) => !isSameRow(before, after)).length)
+    if (Number(count) > changes.reduce((sum, change) => sum + this.#firingsOf(change), 0))
       throw cannotUndo([...byTable.keys()].join(', '), 'a trigger of the application would change other rows')
     for (const [name, own] of byTable) {
       const net = netOf(own, this.#keyOf)
@@ -90,11 +90,21 @@ export class MysqlRestorer implements Restorer {
     }
   }
 
+  /** How many of our triggers count the undo of a change. A table may have outdated ones beside the current one. */
+  #firingsOf({ table, before, after }: Change): number {
+    if (isSameRow(before, after)) return 0
+    const event = !before ? 'delete' : !after ? 'insert' : 'update'
+    return this.#table(table).triggers.filter((name) => name.endsWith(event)).length
+  }
+
   async #checkRows(name: string, net: ReadonlyMap<string, NetChange>): Promise<void> {
     const keys = Array.from(net.values(), ({ before, after }) => (before ?? after)!)
     const rows = new Map((await this.lock(name, keys)).map((row) => [idOf(name, row, this.#keyOf), row]))
     for (const [id, { before }] of net) {
-      if (!isSameRow(before, rows.get(id) ?? null)) throw cannotUndo(name, `the row ${id} would not be as before`)
+      const row = rows.get(id) ?? null
+      if (isSameRow(before, row)) continue
+      const column = before && row && Object.keys(before).find((column) => before[column] !== row[column])
+      throw cannotUndo(name, `${column ? `the column ${column} of ` : ''}the row ${id} would not be as before`)
     }
   }
 

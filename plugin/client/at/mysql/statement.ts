@@ -1,5 +1,6 @@
 // One call of `query` or `execute` inside a global transaction. Its caller learns the result only after the local commit, if the statement has its own.
 import type { EventEmitter } from 'node:events'
+import type { ManagedTransaction } from '../../transactions/transaction.ts'
 import { unsupported } from '../common/connection.ts'
 import { inCallerContext } from '../common/wrap.ts'
 import type { Callback } from './driver.ts'
@@ -77,21 +78,24 @@ export class Statement {
   }
 
   /**
-   * Reports the outcome outside of the promise, so that an error of the caller's code is thrown as the driver would.
-   * @param unheard gets an error for which nobody listens
+   * Reports the outcome outside of the promise, so that an error of the caller's code is thrown as the driver would. An error for which nobody
+   * listens makes the transaction roll back.
    */
-  report(outcome: Promise<unknown>, unheard: (error: unknown) => void): Command {
+  report(outcome: Promise<unknown>, transaction: ManagedTransaction | undefined): Command {
     const finish = (error: unknown, results: unknown[] = []) => {
       if (this.#callback) this.#callback(error, ...results)
-      else if (error && this.command.listenerCount('error') === 0) unheard(error)
-      else if (error) this.#emit('error', error)
-      else for (const header of results) this.#emitHeader(header)
+      else if (!error) for (const header of results) this.#emitHeader(header)
+      else if (this.command.listenerCount('error') > 0) this.#emit('error', error)
       this.#emit('end')
     }
-    outcome.then(
+    const reported = outcome.then(
       (results) => process.nextTick(finish, null, results),
-      (error) => process.nextTick(finish, error)
+      (error) => {
+        if (!this.#callback && this.command.listenerCount('error') === 0) transaction?.setRollbackOnly(error)
+        process.nextTick(finish, error)
+      }
     )
+    if (!this.#callback && transaction && !transaction.isEnded) void transaction.track(() => reported)
     return this.command
   }
 

@@ -1,5 +1,5 @@
 // How values of each column type get into an image and back. An image does not depend on the time zone or character set of any session.
-import { isUtf8 } from 'node:buffer'
+import { isAscii, isUtf8 } from 'node:buffer'
 import type { Row } from '../common/changes.ts'
 import { quoted, textLiteral } from './driver.ts'
 
@@ -32,9 +32,9 @@ const number = (text: string) => (/^-?[\d.]+(e[+-]?\d+)?$/.test(text) ? text : t
 
 /** The addition removes the padding of ZEROFILL. */
 const NUMBER: Codec = { read: (value) => `CONCAT(${value} + 0)`, write: number }
-/** The text of a FLOAT is rounded, and that of a DOUBLE is exact. */
+/** The text of a FLOAT is rounded, and MySQL cuts that of a DOUBLE after 22 characters, except in JSON. */
 const FLOAT: Codec = {
-  read: (value) => `CONCAT(${value} * 1e0)`,
+  read: (value) => `REPLACE(REPLACE(JSON_ARRAY(${value} * 1e0), '[', ''), ']', '')`,
   write: (text) => number(text.includes('e') ? text : `${text}e0`)
 }
 const PRINTED: Codec = { read: (value) => `CONCAT(${value})`, write: literal }
@@ -57,7 +57,13 @@ const JSON_DOCUMENT: Codec = {
 function textIn(charset: string): Codec {
   if (charset === 'binary') return BINARY
   if (charset === 'latin1') return { read: (value) => `CONVERT(${value} USING utf8mb4)`, write: literal }
-  if (/^(utf8|ascii)/.test(charset)) return { read: (value) => value, write: literal }
+  if (charset.startsWith('utf8')) return { read: (value) => value, write: literal }
+  // Such a column may hold other bytes too, which a conversion would replace.
+  if (charset === 'ascii')
+    return {
+      read: (value) => value,
+      write: (text) => (isAscii(Buffer.from(text)) ? literal(text) : `X'${Buffer.from(text).toString('hex')}'`)
+    }
   // The conversion of other character sets to Unicode cannot always be reversed.
   return { ...BINARY, write: (text) => (text.startsWith(BYTES) ? `_${charset} ${literal(text)}` : literal(text)) }
 }

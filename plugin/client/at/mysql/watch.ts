@@ -3,6 +3,7 @@ import { notInstalled } from '../common/engine.ts'
 import { type Catalog, catalogOf } from './catalog.ts'
 import { errnoOf, type Queryable, query, type Rows } from './driver.ts'
 import { DESCRIBE, VERSION } from './objects.ts'
+import { deniedTables } from './privileges.ts'
 
 export interface InstalledCatalog extends Catalog {
   readonly id: string
@@ -19,6 +20,8 @@ const COUNTERS = `SHOW GLOBAL STATUS WHERE Variable_name IN
 const MISSING = [1046, 1146, 1305]
 
 export class CatalogWatch {
+  /** The result of the last `inspect`: why the user could not undo changes, by table. */
+  denied: ReadonlyMap<string, string> = new Map()
   readonly #pool: Queryable
   #catalog: InstalledCatalog | undefined
   #counters: string | undefined
@@ -34,6 +37,13 @@ export class CatalogWatch {
   /** It may be outdated, and is there only after `current` has resolved once. */
   get last(): InstalledCatalog {
     return this.#catalog!
+  }
+
+  /** Also reads the privileges, whose changes no counter shows. */
+  async inspect(): Promise<InstalledCatalog> {
+    const catalog = await this.refresh()
+    this.denied = await deniedTables(this.#pool, catalog)
+    return catalog
   }
 
   /** Reads the catalog, whatever the counters say. They miss DDL on a table that nobody has used since. */

@@ -2,3 +2,7 @@
 import './common-cases.ts'
 import './postgres-cases.ts'
 import './postgres-random-cases.ts'
+import './mysql-cases.ts'
+import './mysql-driver-cases.ts'
+import './mysql-random-cases.ts'
+import './repair-cases.ts'

@@ -1,0 +1,30 @@
+// Finds the tables on which the user of the pool could make a change, but not its undo: for example an insert without the DELETE privilege.
+import type { Catalog } from './catalog.ts'
+import { errnoOf, type Queryable, query, quoted } from './driver.ts'
+
+const DENIED = [1142, 1143]
+const FULL_GRANT = /^GRANT (?:ALL PRIVILEGES|SELECT, INSERT, UPDATE, DELETE\b.*?) ON (\S+)\.\* TO /
+
+/** Resolves with the reason for each such table, by its name in SQL. Roles and patterns make grants hard to read, so in doubt they are tried. */
+export async function deniedTables(pool: Queryable, catalog: Catalog): Promise<Map<string, string>> {
+  const scopes = (await query(pool, 'SHOW GRANTS')).map(([grant]) => FULL_GRANT.exec(grant!)?.[1])
+  const denied = new Map<string, string>()
+  if (scopes.includes('*') || scopes.includes(quoted(catalog.database))) return denied
+  for (const { name, key, problem } of catalog.tables.values()) {
+    if (problem) continue
+    const related = catalog.foreignKeys
+      .map(({ child, parent }) => [child.table, parent.table])
+      .filter((tables) => tables.includes(name))
+    const trials = [
+      `REPLACE INTO ${name} () VALUES ()`,
+      `UPDATE ${name} SET ${quoted(key[0]!)} = ${quoted(key[0]!)} WHERE FALSE`,
+      ...Array.from(new Set(related.flat()), (table) => `SELECT * FROM ${table} WHERE FALSE`)
+    ]
+    for (const sql of trials) {
+      await query(pool, `EXPLAIN ${sql}`).catch((error) => {
+        if (DENIED.includes(errnoOf(error))) denied.set(name, `the rollback lacks a privilege: ${error.message}`)
+      })
+    }
+  }
+  return denied
+}
