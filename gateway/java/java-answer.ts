@@ -72,3 +72,10 @@ function statusOfCommit({ resultCode, globalStatus = GlobalStatus.UnKnown }: Any
   const isUnknown = resultCode === ResultCode.Failed && globalStatus <= GlobalStatus.Committing
   return isUnknown ? GlobalStatus.Finished : answerToCommit(globalStatus)
 }
+
+/** The status for a commit that came after the timeout, from the result of a request for the real status. */
+export function statusAfterTimeout({ resultCode, globalStatus = GlobalStatus.UnKnown }: AnyResult): number {
+  if (resultCode === ResultCode.Failed || globalStatus === GlobalStatus.UnKnown) return GlobalStatus.Finished
+  if (globalStatus === GlobalStatus.Begin) return GlobalStatus.TimeoutRollbacking
+  return globalStatus === GlobalStatus.AsyncCommitting ? GlobalStatus.Committed : answerToCommit(globalStatus)
+}

@@ -4,12 +4,26 @@ import { RecentMap } from '../../tc-core/base/collections.ts'
 import { type Logger, RateLimited } from '../../tc-core/base/logger.ts'
 import type { Runtime } from '../../tc-core/base/runtime.ts'
 import type { CallOutcome, Client, Downstream, LinkRequest } from '../../tc-core/link/contract.ts'
+import { ask } from '../../tc-core/link/own-requests.ts'
 import { anyClientOf } from '../../tc-core/wire/client-id.ts'
-import { BranchStatus, BranchType, ResultCode } from '../../tc-core/wire/messages/codes.ts'
-import { BranchCommit, BranchRegister, GlobalBegin } from '../../tc-core/wire/messages/index.ts'
+import {
+  BranchStatus,
+  BranchType,
+  ResultCode,
+  GlobalStatus as Status,
+  statusFor
+} from '../../tc-core/wire/messages/codes.ts'
+import {
+  BranchCommit,
+  BranchRegister,
+  GlobalBegin,
+  GlobalCommit,
+  GlobalRollback,
+  GlobalStatus
+} from '../../tc-core/wire/messages/index.ts'
 import { prefixOf } from '../../tc-core/wire/xid.ts'
 import { endsTransaction } from '../clients/treatment.ts'
-import { type AnyResult, answerFor, isNotLeader, succeeded } from './java-answer.ts'
+import { type AnyResult, answerFor, isNotLeader, statusAfterTimeout, succeeded } from './java-answer.ts'
 import type { JavaCall, JavaConnection } from './java-connection.ts'
 import { JavaServer } from './java-server.ts'
 import { type JavaUrl, nameOf } from './java-url.ts'
@@ -198,11 +212,26 @@ export class JavaUpstream {
     }
     this.#raft?.confirmed(server)
     if (succeeded(body)) {
+      if (type === GlobalCommit.code && result.globalStatus === Status.TimeoutRollbacking)
+        return void this.#checkTimeout(request, Buffer.from(body))
       if (type === GlobalBegin.code) this.#remember(xid, server)
       if (type === BranchRegister.code) this.#clientIds.set(branchId!, request.client.clientId)
       if (endsTransaction(type)) body = this.#outcomes.complete(type, xidOf(request), body)
     }
     request.answer(answerFor(request, result, body, server.version))
+  }
+
+  /**
+   * Past the timeout, a server answers every commit with TimeoutRollbacking, even if an earlier attempt of the client or of this gateway has committed.
+   * So the real status is asked for. If our own attempt may still be running there, a rollback asks: it waits for that decision, and undoes no commit.
+   */
+  async #checkTimeout(commit: LinkRequest, body: Buffer): Promise<void> {
+    const xid = xidOf(commit)
+    const type = commit.isRetry ? GlobalRollback.code : GlobalStatus.code
+    const result = await ask<AnyResult>(this, { type, xid, extraData: '' }, {})
+    if (typeof result === 'string') return commit.refuse('lost')
+    body[body.length - 1] = statusFor(statusAfterTimeout(result), commit.client.version)
+    commit.answer(this.#outcomes.complete(GlobalCommit.code, xid, body))
   }
 
   /** Phase two. If no client can carry it out, the server is told at once, and tries again later. */

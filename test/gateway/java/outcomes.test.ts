@@ -5,7 +5,7 @@ import { World } from './world.ts'
 
 const { PhaseTwo_Committed, PhaseTwo_Rollbacked } = BranchStatus
 const { Finished, Committed, Rollbacked, TimeoutRollbacked } = GlobalStatus
-const [COMMIT, ROLLBACK] = [7, 9]
+const [COMMIT, ROLLBACK, STATUS] = [7, 9, 15]
 
 /** The call of the server, the RM's answers in turn, the request of the client, and the status that it gets. */
 const CASES = [
@@ -73,4 +73,48 @@ test('a commit that fails is not answered like a success', async (t) => {
     const { resultCode, globalStatus } = await client.commit('x')
     t.deepEqual([resultCode, globalStatus], [0, told])
   }
+})
+
+/** A server past the timeout of a transaction: it answers every commit with TimeoutRollbacking, and only other requests with the real status. */
+async function pastTimeout() {
+  const world = new World()
+  const java = world.java()
+  const client = await world.client({ gateway: await world.gateway(`java:file://${java.address}`) })
+  const answers = (type: number, fields: object) =>
+    java.on.set(type, (_, id, from) => from.answer(id, { type: type + 1, resultCode: 1, ...fields }))
+  answers(COMMIT, { globalStatus: GlobalStatus.TimeoutRollbacking })
+  return { world, java, client, answers }
+}
+
+test('TimeoutRollbacking is checked, because the client may be repeating a commit that succeeded', async (t) => {
+  const { java, client, answers } = await pastTimeout()
+  const { Begin, CommitRetrying, AsyncCommitting, RollbackRetrying, TimeoutRollbacking } = GlobalStatus
+  for (const [real, told] of [
+    [{ globalStatus: CommitRetrying }, CommitRetrying],
+    [{ globalStatus: AsyncCommitting }, Committed],
+    [{ globalStatus: Begin }, TimeoutRollbacking],
+    [{ globalStatus: TimeoutRollbacking }, TimeoutRollbacking],
+    [{ globalStatus: RollbackRetrying }, TimeoutRollbacking],
+    [{ globalStatus: Finished }, Finished],
+    [{ globalStatus: Begin, resultCode: 0, msg: 'the store fails', transactionExceptionCode: 18 }, Finished]
+  ] as const) {
+    answers(STATUS, real)
+    t.is((await client.commit('x')).globalStatus, told, JSON.stringify(real))
+  }
+  t.is(java.count(ROLLBACK), 0)
+})
+
+test('a commit that the gateway repeats past the timeout gets the outcome of its first attempt', async (t) => {
+  const { world, java, client, answers } = await pastTimeout()
+  // The connection is lost during the commit, and then during its check.
+  for (const type of [COMMIT, ROLLBACK]) {
+    const globalStatus = type === COMMIT ? GlobalStatus.TimeoutRollbacking : GlobalStatus.CommitRetrying
+    java.on.set(type, (_message, _id, from) => {
+      answers(type, { globalStatus })
+      from.stream.destroy()
+    })
+  }
+  t.is((await client.commit('x')).globalStatus, GlobalStatus.CommitRetrying)
+  await world.advance(1_000)
+  t.deepEqual([java.count(COMMIT), java.count(ROLLBACK)], [3, 2])
 })
