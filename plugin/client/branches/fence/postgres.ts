@@ -4,7 +4,7 @@ import { SeataError } from '../../common/errors.ts'
 import type { Database, Session } from './database.ts'
 
 interface PgClient extends EventEmitter {
-  query(query: string | object): Promise<{ command: string; rows: unknown[][] }>
+  query(query: string | object): Promise<{ rows: unknown[][] }>
   release(destroy?: boolean): void
 }
 
@@ -36,12 +36,9 @@ export class PostgresDatabase implements Database {
     try {
       await client.query('BEGIN')
       const result = await work(sessionOf(client))
-      const { command } = await client.query('COMMIT')
-      if (command === 'COMMIT') return result
-      throw new SeataError(
-        'SEATA_LOCAL_TRANSACTION_LOST',
-        'PostgreSQL rolled the local transaction back, because a statement in it had failed: do not catch such errors without a savepoint'
-      )
+      // COMMIT alone reports no error if the transaction has failed or ended. SAVEPOINT does.
+      await client.query('SAVEPOINT seata_fence; COMMIT').catch(explainLostTransaction)
+      return result
     } catch (error) {
       await client.query('ROLLBACK').catch(() => (isBroken = true))
       throw error
@@ -66,6 +63,16 @@ export class PostgresDatabase implements Database {
   close(): Promise<void> {
     return this.#pool.end()
   }
+}
+
+function explainLostTransaction(cause: { code?: string }): never {
+  // in_failed_sql_transaction, no_active_sql_transaction
+  if (cause.code !== '25P02' && cause.code !== '25P01') throw cause
+  throw new SeataError(
+    'SEATA_LOCAL_TRANSACTION_LOST',
+    'the local transaction ended inside the handler: by an error that was caught without a savepoint, or by COMMIT or ROLLBACK',
+    { cause }
+  )
 }
 
 function sessionOf(client: PgClient): Session {

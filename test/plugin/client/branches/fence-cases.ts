@@ -149,6 +149,15 @@ databaseTest(
   'postgres'
 )
 
+databaseTest('a handler that has rolled back the row of the fence is no success', async (t, database) => {
+  const fence = fenceOf(t, database)
+  const rollsBack = (client: unknown) => (client as Queryable).query('ROLLBACK')
+  await t.throwsAsync(fence.prepare(BRANCH, rollsBack), LOST)
+  await fence.prepare(BRANCH, () => {})
+  await t.throwsAsync(fence.commit(BRANCH, rollsBack), LOST)
+  t.deepEqual(await database.statuses(), [Tried])
+})
+
 databaseTest(
   'after a caught deadlock, later statements are not committed without the earlier ones',
   async (t, database) => {
