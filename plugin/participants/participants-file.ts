@@ -1,5 +1,6 @@
 // The file of the option `participants`: the services that get phase two over HTTP. No message quotes a value, because URLs may be secrets too.
 import { readFileSync } from 'node:fs'
+import { urlToHttpOptions } from 'node:url'
 import { bareSecret } from '../../tc-core/base/secrets.ts'
 import { decoded } from '../config/files/config-file.ts'
 import { parseYamlDocuments } from '../config/files/yaml-document.ts'
@@ -54,6 +55,7 @@ function endpointOf(name: string, block: unknown, secretFiles: string[]): Endpoi
   const { url, secrets, timeout = DEFAULT_TIMEOUT_MS } = block
   if (typeof url !== 'string' || !/^https?:\/\//.test(url) || !URL.canParse(url))
     throw new Error(`${name}.url must be http://… or https://…`)
+  if (!hasReadableLogin(url)) throw new Error(`the login in ${name}.url must be percent-encoded`)
   if (typeof timeout !== 'number' || !Number.isInteger(timeout) || timeout < 1 || timeout > MAX_TIMEOUT_MS)
     throw new Error(`${name}.timeout must be a whole number of milliseconds, 1 to ${MAX_TIMEOUT_MS}`)
   if (!Array.isArray(secrets) || secrets.length === 0 || secrets.length > MAX_SECRETS)
@@ -63,6 +65,16 @@ function endpointOf(name: string, block: unknown, secretFiles: string[]): Endpoi
     return keyOf(place, readSecret(place, source, secretFiles))
   })
   return { url, keys, timeout }
+}
+
+/** Node.js would fail on a stray % at every callback. */
+function hasReadableLogin(url: string): boolean {
+  try {
+    urlToHttpOptions(new URL(url))
+    return true
+  } catch {
+    return false
+  }
 }
 
 function readSecret(place: string, source: unknown, secretFiles: string[]): string {

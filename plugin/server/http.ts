@@ -40,6 +40,8 @@ export function createServer(logging: Pick<FastifyServerOptions, 'logger' | 'log
     // The time of a start depends on the store and the log.
     pluginTimeout: 0,
     requestTimeout: REQUEST_MS,
+    // Fastify's default of 100 is too short for an XID with a long host name.
+    routerOptions: { maxParamLength: 256 },
     http: HTTP_TIMEOUTS
   })
   // Otherwise Fastify reads and parses the body of a request to an unknown path.

@@ -37,6 +37,7 @@ test('each mistake is named without its value', (t) => {
     [{ [secret]: STOCK }, /the name of a participant/],
     [stock({ [secret]: null }), /only these keys: url, secrets, timeout/],
     [stock({ url: 'ftp://user:hidden@stock.test' }), /stock.url must be/],
+    [stock({ url: 'http://user:hidden%@stock.test' }), /login in stock.url must be percent-encoded/],
     [stock({ timeout: 14_001 }), /stock.timeout must be/],
     ...[[], secret, Array(6).fill(secret)].map((secrets): [unknown, RegExp] => [
       stock({ secrets }),

@@ -56,6 +56,12 @@ test('a transaction that the coordinator does not know is unknown, and neither c
   t.like(await service.status(xid), { status: 200, ...UNKNOWN })
 })
 
+test('an XID may have an IPv6 address, or a host name up to its limit', async (t) => {
+  const { service } = await start(t)
+  for (const xid of ['fe80::1%eth0:8091:7', '[::1]:8091:7', ':8091:7'.padStart(128, 'host.')])
+    t.like(await service.status(xid), { status: 200, xid, outcome: 'unknown' })
+})
+
 test('a transaction past its timeout is rolled back', async (t) => {
   const { service } = await start(t)
   const xid = await service.begin({ name: 'short', timeout: 1 })
