@@ -50,6 +50,8 @@ export class TccAction implements Resource {
     await this.ready()
     const branch = await this.#register(transaction, applicationData)
     try {
+      // The rollback may have run already, and without a fence nothing would undo the prepare.
+      if (transaction.signal.aborted) transaction.assertOpen()
       return await this.#prepare(branch, input, transaction.signal)
     } catch (error) {
       // The caller may catch the error and go on. A branch that is not prepared must then not be committed.

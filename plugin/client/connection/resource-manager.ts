@@ -31,6 +31,9 @@ const CERTAIN_FAILURES: Partial<Record<ExceptionName, SeataErrorCode>> = {
   FailedToAddBranch: 'SEATA_REFUSED'
 }
 
+/** Java's server sends FailedToAddBranch with this text when its store has thrown, which may have written the branch nevertheless. */
+const STORE_FAILED = /Failed to store branch xid = \S+ branchId = /
+
 export class ResourceManager implements Resources {
   readonly servers: Servers
   readonly phaseTwo: PhaseTwo
@@ -113,7 +116,7 @@ export class ResourceManager implements Resources {
     const answer = await this.servers.request<Answer>(request, policy, traceparent)
     const { exception, msg } = answer
     if (exception === undefined) return answer
-    const code = CERTAIN_FAILURES[exception] ?? 'SEATA_NO_ANSWER'
+    const code = (!STORE_FAILED.test(msg) && CERTAIN_FAILURES[exception]) || 'SEATA_NO_ANSWER'
     const cause = Object.assign(new Error(msg), { code: exception })
     throw new SeataError(code, `the coordinator answered ${exception}: ${msg}`, { xid: request.xid, cause })
   }

@@ -22,6 +22,7 @@ export class TransactionManager implements Transactions {
   readonly #shared: Shared
   readonly #beginning = new Running<object>()
   #isClosing = false
+  #isAbandoned = false
 
   constructor(servers: Servers) {
     this.requests = new Requests(servers)
@@ -106,7 +107,8 @@ export class TransactionManager implements Transactions {
     this.#beginning.set(begin, begin)
     try {
       const scope = new Launcher(await begin, this.#shared, span, startedAt, timeout)
-      if (signal) scope.follow(signal)
+      if (this.#isAbandoned) void scope.abandon(clientClosed(scope.xid))
+      else if (signal) scope.follow(signal)
       return scope
     } catch (error) {
       if (span) endSpan(span, {}, true)
@@ -123,8 +125,9 @@ export class TransactionManager implements Transactions {
     await this.#shared.open.ended()
   }
 
-  /** Rolls back what is not decided yet. */
+  /** Rolls back what is not decided yet, and what is still beginning. */
   abandonAll(): void {
+    this.#isAbandoned = true
     for (const [scope] of this.#shared.open.entries()) void scope.abandon(clientClosed(scope.xid))
   }
 }

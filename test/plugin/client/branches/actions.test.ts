@@ -9,6 +9,7 @@ import { startApp } from '../../../support/app.ts'
 import { runCommand } from '../../../support/command.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { startClient } from '../../../support/node-client.ts'
+import { scripted } from '../scripted-server.ts'
 
 const nothing = () => {}
 const HANDLERS = { fence: false, prepare: nothing, commit: nothing, rollback: nothing } as const
@@ -103,6 +104,20 @@ test('an action never runs outside a transaction, or in one that has ended', asy
     seata.join(xid, () => action()),
     { code: 'SEATA_TRANSACTION_ENDED' }
   )
+})
+
+test('a prepare does not start if the transaction was rolled back during the registration', async (t) => {
+  const { api, server, clock } = await scripted(t)
+  const action = api.tcc('stock', { ...HANDLERS, prepare: () => t.fail() })
+  const controller = new AbortController()
+  server.script.BranchRegister = () => {
+    controller.abort()
+    return {}
+  }
+  let called!: Promise<unknown>
+  const result = api.transaction({ signal: controller.signal }, () => (called = action()))
+  await t.throwsAsync(clock.run(result))
+  await t.throwsAsync(called, { code: 'SEATA_TRANSACTION_ENDED' })
 })
 
 test('input that JSON would lose, or that is too large, is refused before a branch exists', async (t) => {

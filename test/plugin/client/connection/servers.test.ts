@@ -114,6 +114,11 @@ test('a registration of a branch is never sent twice, and its error says whether
     [failed('LockKeyConflict'), 'SEATA_LOCK_CONFLICT'],
     [failed('LockKeyConflictFailFast'), 'SEATA_LOCK_CONFLICT'],
     [failed('GlobalTransactionNotActive'), 'SEATA_TRANSACTION_ENDED'],
+    // Java's server, when its database has failed: the INSERT may have lost only its answer.
+    [
+      failed('FailedToAddBranch', { msg: `TransactionException[Failed to store branch xid = ${XID} branchId = 8]` }),
+      'SEATA_NO_ANSWER'
+    ],
     [failed('FailedToAddBranch'), 'SEATA_REFUSED']
   ] as const
   for (const [answer, code] of cases) {

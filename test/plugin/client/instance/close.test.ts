@@ -48,3 +48,15 @@ test('after closeTimeout, running work is rolled back, and a commit without an a
   t.is(server.named('GlobalRollback').length, 1)
   t.is(clock.timers, 0)
 })
+
+test('a transaction whose begin is answered after closeTimeout is rolled back without running', async (t) => {
+  const { api, server, clock } = await scripted(t, { closeTimeout: 300 })
+  server.script.GlobalBegin = (_, peer, id) => {
+    clock.timer(400, () => peer.send({ type: 2, resultCode: 1, xid: 'a:1:2' }, { messageType: 1, id }))
+    return 'silence'
+  }
+  const late = t.throwsAsync(api.transaction({}, () => t.fail()))
+  await clock.run(api.close())
+  t.like(await late, { code: 'SEATA_ROLLED_BACK', cause: closed })
+  t.deepEqual([server.names, clock.timers], [['GlobalBegin', 'GlobalRollback'], 0])
+})
