@@ -24,7 +24,7 @@ const SYNTAX: Readonly<Record<Dialect, Syntax>> = {
     ]
   },
   mysql: {
-    skipped: /(?<comment>(?:#|--\s)[^\n]*|\/\*.*?\*\/)|'[^'\\]*(?:\\.[^'\\]*)*'|"[^"\\]*(?:\\.[^"\\]*)*"|`[^`]*`/gs,
+    skipped: /(?<comment>(?:#|--(?=\s))[^\n]*|\/\*.*?\*\/)|'[^'\\]*(?:\\.[^'\\]*)*'|"[^"\\]*(?:\\.[^"\\]*)*"|`[^`]*`/gs,
     kinds: [
       ['begin', /^(begin( work)?$|start transaction\b)/i],
       ['commit', /^commit( work)?( and no chain)?( no release)?$/i],

@@ -10,10 +10,10 @@ export interface Names {
   isDynamic: boolean
 }
 
-const NAME = /`[^`]*(?:``[^`]*)*`|"[^"]*(?:""[^"]*)*"|[\w$\x80-\uffff]+/
+const NAME = /`[^`]*(?:``[^`]*)*`|"[^"\\]*(?:(?:""|\\.)[^"\\]*)*"|[\w$\x80-\uffff]+/
 /** Comments and texts, which are skipped, then names and marks. The server runs what is in a comment that begins with `!`. */
 const TOKEN = new RegExp(
-  String.raw`(?:#|--\s)[^\n]*|/\*M?!\d*|/\*.*?\*/|'[^'\\]*(?:\\.[^'\\]*)*'|(${NAME.source}|[();.])`,
+  String.raw`(?:#|--(?=\s))[^\n]*|/\*M?!\d*|/\*.*?\*/|'[^'\\]*(?:\\.[^'\\]*)*'|(${NAME.source}|[();.])`,
   'gs'
 )
 
@@ -28,7 +28,7 @@ const END_OF_TARGETS: ReadonlyMap<string, readonly string[]> = new Map([
   ['call', ['call']]
 ])
 /** In a stored program, a statement may follow these. */
-const BEFORE_STATEMENT = [';', 'begin', 'atomic', 'then', 'else', 'do', 'loop', 'repeat']
+const BEFORE_STATEMENT = [';', 'begin', 'atomic', 'then', 'else', 'do', 'loop', 'repeat', 'for']
 
 export function namesIn(sql: string): Names {
   const names: Names = { all: new Set(), targets: new Set(), isDynamic: false }

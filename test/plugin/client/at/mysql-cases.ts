@@ -1,6 +1,10 @@
 // What is special about MySQL and MariaDB: each case is restored exactly, or refused before its local commit.
+import { execFile } from 'node:child_process'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
 import type { ExecutionContext } from 'ava'
 import { atSql } from '../../../../plugin/client/at/migration.ts'
+import { findTool } from '../../../interop/processes.ts'
 import { IS_LONG } from '../../../support/runs.ts'
 import { type AtDatabase, atTest, type Service } from './harness.ts'
 
@@ -8,6 +12,7 @@ const STOCK = `CREATE TABLE stock (id INT AUTO_INCREMENT PRIMARY KEY, amount INT
   INSERT INTO stock VALUES (1, 100), (2, 100), (3, 100)`
 const TAKE = 'UPDATE stock SET amount = amount - 1 WHERE id = 1'
 
+const runProgram = promisify(execFile)
 const mysqlTest = (title: string, run: Parameters<typeof atTest>[1]) => atTest(title, run, 'mysql')
 
 /** Each check runs its statements one by one in a global transaction. */
@@ -297,13 +302,30 @@ mysqlTest('limit: max_allowed_packet', async (t, database) => {
   }
 })
 
+mysqlTest('the output of at-sql runs in the program mariadb', async (t, database) => {
+  await database.sql(STOCK)
+  const { port, pathname } = new URL(database.url)
+  const cli = join(import.meta.dirname, '../../../../plugin/cli.ts')
+  const { stdout } = await runProgram(process.execPath, [cli, 'at-sql', database.url])
+  const applied = runProgram(findTool('mariadb'), [
+    '--no-defaults',
+    '-h127.0.0.1',
+    `-P${port}`,
+    '-uroot',
+    pathname.slice(1)
+  ])
+  applied.child.stdin!.end(stdout)
+  await applied
+  await checksOf(t, database, await database.service()).isRestored(TAKE)
+})
+
 if (IS_LONG)
-  mysqlTest('limit: 100,000 rows are refused by default, and undone with higher limits', async (t, database) => {
+  mysqlTest('limit: 100,000 rows are refused, and 40,000 are undone with higher limits', async (t, database) => {
     const digit = `(${Array.from({ length: 10 }, (_, n) => `SELECT ${n} AS n`).join(' UNION ')})`
     const fill = `INSERT INTO stock (amount) SELECT a.n FROM ${[...'abcde'].map((name) => `${digit} ${name}`)}`
     const { isRefused } = await start(t, database, `${STOCK}; ${fill}`)
     await isRefused('UPDATE stock SET amount = amount + 1', /`stock`.*maxRows/)
     const large = await database.service({ resourceId: 'large', maxRows: 200_000, maxBytes: 2 ** 25 })
-    await checksOf(t, database, large).isRestored('UPDATE stock SET amount = amount + 1')
-    await checksOf(t, database, large).isRestored('DELETE FROM stock')
+    await checksOf(t, database, large).isRestored('UPDATE stock SET amount = amount + 1 LIMIT 40000')
+    await checksOf(t, database, large).isRestored('DELETE FROM stock LIMIT 40000')
   })
