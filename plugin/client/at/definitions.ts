@@ -51,7 +51,8 @@ const NUMBERS = {
   lockRetryInterval: { initial: 10, min: 1, max: 60_000 },
   maxRows: { initial: 10_000, min: 1, max: 1_000_000 },
   maxBytes: { initial: 8 * MIB, min: 1024, max: 128 * MIB },
-  retention: { initial: 7 * DAY_MS, min: DAY_MS / 24, max: 3_650 * DAY_MS }
+  // The times in `undo_log` have no zone, and the zones of two sessions may be 26 hours apart.
+  retention: { initial: 7 * DAY_MS, min: 2 * DAY_MS, max: 3_650 * DAY_MS }
 }
 
 export type AtSettings = Record<keyof typeof NUMBERS, number> &

@@ -15,6 +15,10 @@ export async function undo(restorer: Restorer, changes: readonly Change[]): Prom
       net.map(([, { before, after }]) => (after ?? before)!)
     )
     const current = new Map(rows.map((row) => [idOf(table, row, keyOf), row]))
+    // Its key is equal for the database, but has another text: the type of the key may have changed. It must not pass for deleted.
+    const ids = new Set(net.map(([id]) => id))
+    const respelled = [...current.keys()].find((id) => !ids.has(id))
+    if (respelled) throw cannotUndo(table, `the row ${respelled} was written outside of global transactions`)
     for (const [id, { before, after }] of net) {
       const row = current.get(id) ?? null
       if (isSameRow(after, row)) continue

@@ -41,13 +41,18 @@ const ORDINARY = /^\s*(select|insert|update|delete|with)\b/i
 
 /** One for each statement in the text. */
 export function kindsOf(sql: string, dialect: Dialect): Kind[] {
-  if (ORDINARY.test(sql) && !sql.includes(';')) return ['other']
-  const { skipped, kinds } = SYNTAX[dialect]
-  const statements = bare(sql, skipped).replace(/\s+/g, ' ').split(';')
-  return statements
-    .map((statement) => statement.trim())
-    .filter((statement) => statement !== '')
-    .map((statement) => kinds.find(([, pattern]) => pattern.test(statement))?.[0] ?? 'other')
+  const { kinds } = SYNTAX[dialect]
+  return statementsOf(sql, dialect).map(
+    (statement) => kinds.find(([, pattern]) => pattern.test(statement))?.[0] ?? 'other'
+  )
+}
+
+/** The statements in the text, far enough to tell their kinds. */
+export function statementsOf(sql: string, dialect: Dialect): string[] {
+  const ordinary = !sql.includes(';') && ORDINARY.exec(sql)
+  if (ordinary) return [ordinary[1]!]
+  const statements = bare(sql, SYNTAX[dialect].skipped).replace(/\s+/g, ' ').split(';')
+  return statements.map((statement) => statement.trim()).filter((statement) => statement !== '')
 }
 
 /** The text without comments, and with a question mark in place of everything that is quoted. */

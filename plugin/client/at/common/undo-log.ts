@@ -48,11 +48,19 @@ export class UndoLog {
        VALUES (?, ${this.#id}, '${UNDO_CONTEXT}', '{}', ${UndoStatus.Guard}, LOCALTIMESTAMP, LOCALTIMESTAMP) ${ifAbsent}`,
       keyOf(branch)
     )
+    // The application may have replaced the parser of pg for bytea.
+    const changes = this.#isMysql ? 'rollback_info' : "encode(rollback_info, 'base64')"
     const [row] = await session.query(
-      `SELECT log_status, context, rollback_info FROM ${this.#table} WHERE xid = ? AND branch_id = ${this.#id} FOR UPDATE`,
+      `SELECT log_status, context, ${changes} FROM ${this.#table} WHERE xid = ? AND branch_id = ${this.#id} FOR UPDATE`,
       keyOf(branch)
     )
-    return row && { status: Number(row[0]), context: String(row[1]), changes: row[2] as Buffer }
+    return (
+      row && {
+        status: Number(row[0]),
+        context: String(row[1]),
+        changes: this.#isMysql ? (row[2] as Buffer) : Buffer.from(String(row[2]), 'base64')
+      }
+    )
   }
 
   async delete(session: Session, branches: readonly LoggedBranch[]): Promise<void> {

@@ -1,10 +1,12 @@
 // Phase one on a connection of `pg`. Our statements travel together with BEGIN and COMMIT, so a local transaction costs one more round trip.
 import { SeataError } from '../../common/errors.ts'
 import { UNDO_CONTEXT } from '../common/changes.ts'
-import type { Capture, Captured, Limits, Send, UndoRecord } from '../common/engine.ts'
+import { type Capture, type Captured, cannotUndo, type Limits, type Send, type UndoRecord } from '../common/engine.ts'
+import { statementsOf } from '../common/statements.ts'
 import { rollbackCameFirst, UndoStatus } from '../common/undo-log.ts'
 import { changesOf, codeOf, explain, type Image, type PgClient, type PgTable, selectJson, tableOf } from './images.ts'
 import { startCapture } from './objects.ts'
+import { tryUndo } from './trial.ts'
 
 export interface CapturedClient extends PgClient {
   escapeLiteral(text: string): string
@@ -22,12 +24,15 @@ export interface CaptureOptions {
 const NOTHING: Captured = { changes: [], tables: [] }
 const UNIQUE_VIOLATION = '23505'
 const IN_FAILED_TRANSACTION = '25P02'
-/** Violated constraints, serialization failures and deadlocks. */
-const ROLLED_BACK = /^(23|40(?!003))/
+/** Violated constraints, serialization failures, deadlocks, and our own refusals. */
+const ROLLED_BACK = /^(23|40(?!003)|SEATA_CANNOT_UNDO)/
+/** `seata.take` finds DDL by its locks. Functions, types and privileges are changed without one. */
+const DDL = /^(create(?! (or replace |global |local )?temp)|alter|drop|grant|revoke|comment)\b/i
 
 export class PgCapture implements Capture {
   readonly #client: CapturedClient
   readonly #options: CaptureOptions
+  #hasSentDdl = false
 
   constructor(client: CapturedClient, options: CaptureOptions) {
     this.#client = client
@@ -36,11 +41,13 @@ export class PgCapture implements Capture {
 
   async begin(sql = 'BEGIN'): Promise<unknown> {
     const { maxRows, maxBytes } = this.#options.limits
+    this.#hasSentDdl = false
     // The line break ends a comment.
     return [await this.#client.query(`${sql}\n; ${startCapture(maxRows, maxBytes)}`)].flat()[0]
   }
 
-  send(send: Send): Promise<unknown> {
+  send(send: Send, sql: string): Promise<unknown> {
+    this.#hasSentDdl ||= statementsOf(sql, 'postgres').some((statement) => DDL.test(statement))
     return send().catch(explain)
   }
 
@@ -52,18 +59,22 @@ export class PgCapture implements Capture {
       throw new SeataError('SEATA_LOCAL_TRANSACTION_LOST', text, { cause })
     })
     if (!taken) return NOTHING
+    if (this.#hasSentDdl) throw cannotUndo('the schema', 'DDL is not recorded')
     const tables = this.#options.judge(taken.tables.map(tableOf))
-    return { tables, changes: changesOf(taken.images, tables) }
+    const changes = changesOf(taken.images, tables)
+    await tryUndo(this.#client, changes, tables)
+    return { tables, changes }
   }
 
   async commit(record?: UndoRecord): Promise<unknown> {
     const client = this.#client
-    if (!record) return client.query('COMMIT')
+    if (!record) return client.query('COMMIT').catch(explain)
     const { xid, branchId, changes } = record
     const insert = `INSERT INTO ${this.#options.undoLog()} (xid, branch_id, context, rollback_info, log_status, log_created, log_modified)
       VALUES (${client.escapeLiteral(xid)}, ${branchId}, '${UNDO_CONTEXT}', decode('${changes.toString('base64')}', 'base64'), ${UndoStatus.Changes}, LOCALTIMESTAMP, LOCALTIMESTAMP)`
     const results = await client.query(`${insert}; COMMIT`).catch((cause) => {
-      throw codeOf(cause) === UNIQUE_VIOLATION ? rollbackCameFirst(xid, cause) : cause
+      if (codeOf(cause) === UNIQUE_VIOLATION) throw rollbackCameFirst(xid, cause)
+      return explain(cause)
     })
     return [results].flat()[1]
   }

@@ -5,8 +5,9 @@ import type { Database, Session } from '../../databases/database.ts'
 import { type PgPool, PostgresDatabase } from '../../databases/postgres.ts'
 import type { Branches } from '../common/connection.ts'
 import { type Engine, type Installation, type Limits, notInstalled, type Restorer } from '../common/engine.ts'
+import { TRIGGER } from './describe.ts'
 import { type PgClient, type PgTable, select, selectJson, tableOf } from './images.ts'
-import { OBJECTS, REMOVAL, TRIGGER, triggerOn, VERSION } from './objects.ts'
+import { OBJECTS, REMOVAL, VERSION } from './objects.ts'
 import { type Pool, poolMembers } from './pool.ts'
 import { PgRestorer } from './restorer.ts'
 
@@ -14,7 +15,8 @@ import { PgRestorer } from './restorer.ts'
 const TABLES = `SELECT c.oid, format('%I.%I', nspname, relname) AS name,
     EXISTS (SELECT FROM pg_constraint WHERE conrelid = c.oid AND contype = 'p') AS has_key,
     EXISTS (SELECT FROM pg_trigger WHERE tgrelid = c.oid AND tgname = '${TRIGGER}') AS has_trigger,
-    nspname = ANY (current_schemas(false)) AS is_in_path
+    nspname = ANY (current_schemas(false)) AS is_in_path,
+    format('CALL seata.watch(%L)', format('%I.%I', nspname, relname)) AS migration
   FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
   WHERE relkind IN ('r', 'p') AND NOT relispartition AND relpersistence <> 't' AND relname NOT IN ('undo_log', 'tcc_fence_log')
     AND nspname NOT IN ('seata', 'pg_catalog', 'information_schema')
@@ -26,8 +28,13 @@ const UNDO_LOG = `SELECT format('%I.%I', nspname, relname), to_regclass('seata.i
 
 const INSPECT = `SELECT json_build_object(
     'tables', coalesce(json_agg(seata.describe(oid)) FILTER (WHERE has_trigger), '[]'),
+    'readOnly', coalesce(json_agg(name) FILTER (WHERE NOT has_table_privilege(oid, 'INSERT, UPDATE, DELETE')), '[]'),
     'otherTables', coalesce(json_agg(name) FILTER (WHERE is_in_path AND NOT has_trigger), '[]'))
   FROM (${TABLES}) AS tables`
+
+/** After this time the connection is free for other rollbacks, and the coordinator repeats this one. */
+const LOCK_TIMEOUT_MS = 10_000
+const UNDO_TIMEOUT_MS = 600_000
 
 export class PostgresEngine implements Engine {
   readonly resourceId: string
@@ -59,12 +66,18 @@ export class PostgresEngine implements Engine {
       if (Number(version) !== VERSION) throw notInstalled(`the triggers have version ${version}, and not ${VERSION}`)
       // Hosted databases have their own rules for this privilege, so it is tried.
       await client.query('SAVEPOINT trial')
-      const trial = client.query('SET LOCAL session_replication_role = replica')
+      const trial = client.query('SET LOCAL ROLE NONE; SET LOCAL session_replication_role = replica')
       this.#mayTurnOffTriggers = await trial.then(Boolean, () => false)
       await client.query('ROLLBACK TO SAVEPOINT trial')
       this.#undoLog = undoLog
-      const { tables, otherTables } = await selectJson<{ tables: PgTable[]; otherTables: string[] }>(client, INSPECT)
-      return { id: id!, undoLog, tables: tables.flatMap((table) => this.#judge([tableOf(table)])), otherTables }
+      type Inspected = { tables: PgTable[]; readOnly: string[]; otherTables: string[] }
+      const { tables, readOnly, otherTables } = await selectJson<Inspected>(client, INSPECT)
+      // A table that this user only reads must not fail the start.
+      const judged = tables
+        .flatMap((table) => this.#judge([tableOf(table)]))
+        .map((table) => (readOnly.includes(table.name) ? { ...table, problem: null } : table))
+      // Services with other search paths may each have an `undo_log`, and cannot stand in for each other.
+      return { id: `${id} ${undoLog}`, undoLog, tables: judged, otherTables }
     })
   }
 
@@ -82,8 +95,16 @@ export class PostgresEngine implements Engine {
     return tables.map((table) => ({ ...table, problem: problemOf(table) }))
   }
 
-  restorer(session: Session): Promise<Restorer> {
-    return PgRestorer.open(session.client as PgClient)
+  /** One rollback may take longer than the limits that the application has chosen for each of its statements. */
+  async restorer(session: Session): Promise<Restorer> {
+    const client = session.client as PgClient
+    await client.query(
+      `SET TRANSACTION ISOLATION LEVEL READ COMMITTED; SET LOCAL lock_timeout = ${LOCK_TIMEOUT_MS}; SET LOCAL statement_timeout = ${UNDO_TIMEOUT_MS}`
+    )
+    return PgRestorer.open({
+      query: (query) =>
+        client.query({ ...(typeof query === 'string' ? { text: query } : query), query_timeout: UNDO_TIMEOUT_MS })
+    })
   }
 }
 
@@ -100,7 +121,7 @@ export async function postgresMigration(pool: PgPool, names?: readonly string[])
     if (!table) throw invalidOption(name, 'a table with a primary key, and no partition')
     chosen.push(table)
   }
-  return [...OBJECTS, ...chosen.flatMap(([, name]) => triggerOn(name!))]
+  return [...OBJECTS, ...chosen.map((table) => table.at(-1)!)]
 }
 
 export async function postgresRemoval(): Promise<string[]> {

@@ -9,6 +9,8 @@ interface Side {
   readonly root: string
   /** For a FROM clause. */
   readonly from: string
+  /** FOR KEY SHARE needs the privilege UPDATE. */
+  readonly mayLock: boolean
   readonly columns: readonly string[]
   readonly types: readonly string[]
 }
@@ -17,6 +19,7 @@ const side = (relation: string, columns: string) => `(
   SELECT json_build_object(
     'root', seata.describe(${relation}) ->> 'name',
     'from', (SELECT CASE WHEN relkind = 'p' THEN '' ELSE 'ONLY ' END || oid::regclass FROM pg_class WHERE oid = ${relation}),
+    'mayLock', has_any_column_privilege(${relation}, 'UPDATE'),
     'columns', json_agg(attname ORDER BY place), 'types', json_agg(format_type(atttypid, atttypmod) ORDER BY place))
   FROM unnest(${columns}) WITH ORDINALITY AS k (number, place) JOIN pg_attribute ON attrelid = ${relation} AND attnum = number)`
 
@@ -25,24 +28,31 @@ const FOREIGN_KEYS = `SELECT json_agg(json_build_object('name', conname, 'child'
     SELECT FROM json_array_elements_text($1) root
     WHERE root::regclass IN (conrelid, confrelid, pg_partition_root(conrelid), pg_partition_root(confrelid)))`
 
+/** The values of these columns that only one version of the rows has, each as a JSON array. A key with a null refers to nothing. */
+function onlyIn(version: 'before' | 'after', changes: readonly NetChange[] = [], columns: readonly string[]): string[] {
+  const valuesAt = (version: 'before' | 'after') => {
+    const lists = changes.map((change) => valuesOf(change[version] ?? {}, columns))
+    return new Set(lists.filter((list) => !list.includes(null)).map((list) => JSON.stringify(list)))
+  }
+  const others = valuesAt(version === 'before' ? 'after' : 'before')
+  return [...valuesAt(version)].filter((list) => !others.has(list))
+}
+
 /** Rejects with SEATA_CANNOT_UNDO if a restored row has lost its parent, or a row of somebody else has. */
 export async function checkForeignKeys(client: PgClient, undone: readonly NetChange[]): Promise<void> {
   const byTable = Map.groupBy(undone, ({ table }) => table)
   type ForeignKeys = { name: string; child: Side; parent: Side }[] | null
   const keys = await selectJson<ForeignKeys>(client, FOREIGN_KEYS, [JSON.stringify([...byTable.keys()])])
   for (const { name, child, parent } of keys ?? []) {
-    const restored = (byTable.get(child.root) ?? []).flatMap(({ before }) =>
-      before ? [valuesOf(before, child.columns)] : []
-    )
-    const removed = (byTable.get(parent.root) ?? []).flatMap(({ after }) =>
-      after ? [valuesOf(after, parent.columns)] : []
-    )
+    const restored = onlyIn('before', byTable.get(child.root), child.columns)
+    const removed = onlyIn('after', byTable.get(parent.root), parent.columns)
+    if (restored.length + removed.length === 0) continue
     const rowsOf = ({ from, columns }: Side) =>
       `SELECT FROM ${from} AS found WHERE ${columns.map((column, i) => `found.${quoted(column)} = ${valueAt(i, parent.types[i]!)}`).join(' AND ')}`
     // As in PostgreSQL's own check, the lock keeps the parent until the commit.
     const orphans = `SELECT given.list::text FROM ${valuesIn(1)}
-      WHERE CASE WHEN EXISTS (${rowsOf(parent)} FOR KEY SHARE) THEN false ELSE EXISTS (${rowsOf(child)}) END LIMIT 1`
-    const [orphan] = await select(client, orphans, [JSON.stringify([...restored, ...removed])])
+      WHERE CASE WHEN EXISTS (${rowsOf(parent)} ${parent.mayLock ? 'FOR KEY SHARE' : ''}) THEN false ELSE EXISTS (${rowsOf(child)}) END LIMIT 1`
+    const [orphan] = await select(client, orphans, [`[${[...restored, ...removed]}]`])
     if (orphan) throw cannotUndo(child.root, `the foreign key ${name} would have no parent row for ${orphan[0]}`)
   }
 }

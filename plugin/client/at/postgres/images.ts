@@ -19,6 +19,10 @@ export interface PgColumn {
   readonly generated: string
   /** `a`: GENERATED ALWAYS, `d`: BY DEFAULT, or empty. */
   readonly identity: string
+  /** A unique index or an exclusion constraint depends on it. */
+  readonly isUnique: boolean | null
+  /** By a foreign key. */
+  readonly isReferenced: boolean | null
 }
 
 export interface PgTable extends Table {
@@ -29,6 +33,12 @@ export interface PgTable extends Table {
   /** Triggers or rules of the user. */
   readonly hasTriggers: boolean | null
   readonly hasDeferrableKey: boolean | null
+  /** Existing rows may violate it, because it is NOT VALID or reads the clock. */
+  readonly hasUnprovenConstraint: boolean | null
+  /** A table that it cascades to has statement triggers or rules, which also fire if no row matches. */
+  readonly hasChildTriggers: boolean | null
+  /** The user cannot read all rows of a table at the other end of a foreign key. */
+  readonly hasHiddenRelative: boolean | null
 }
 
 export type Image = readonly [relation: string, statement: string, before: string | null, after: string | null]
@@ -55,8 +65,10 @@ export function tableOf(described: Omit<PgTable, 'hasJavaKey'>): PgTable {
   }
 }
 
-export function changesOf(images: readonly Image[], tables: readonly PgTable[]): Change[] {
+/** @param newestFirst the result of `seata.take_images` */
+export function changesOf(newestFirst: readonly Image[], tables: readonly PgTable[]): Change[] {
   const readers = new Map(tables.map((table) => [table.relation, { table: table.name, read: rowReader(table) }]))
+  const images = newestFirst.toReversed()
   let statement = 0
   return images.map(([relation, time, before, after], i) => {
     const { table, read } = readers.get(relation)!

@@ -3,27 +3,27 @@
 import { SeataError } from '../../common/errors.ts'
 import { type Change, type KeyOf, netOf, type Row, valuesOf } from '../common/changes.ts'
 import { cannotUndo, type Restorer } from '../common/engine.ts'
+import { TRIGGER } from './describe.ts'
 import { checkForeignKeys } from './foreign-keys.ts'
 import { changesOf, type Image, type PgClient, type PgTable, rowReader, select, selectJson, tableOf } from './images.ts'
-import { TEXT_SETTINGS, TRIGGER } from './objects.ts'
+import { TEXT_SETTINGS } from './objects.ts'
 import { isPermanent, Replay } from './replay.ts'
 import { lockStatement } from './undo-statement.ts'
 
-/** After this time the connection is free for other rollbacks, and the coordinator repeats this one. */
-const LOCK_TIMEOUT = '10s'
-
+/** A role that the application sets on its connections may see only some rows, and a row that is not seen would count as deleted. */
 const SETTINGS = [
   ...TEXT_SETTINGS,
   'xmloption = content',
   'array_nulls = on',
-  `lock_timeout = '${LOCK_TIMEOUT}'`,
+  'ROLE NONE',
+  'row_security = off',
   'seata.committing = on'
 ]
 
-const HAS_TRIGGERS = `WITH tree AS (
-    SELECT coalesce(relid, root::regclass) AS id FROM json_array_elements_text($1) root LEFT JOIN pg_partition_tree(root::regclass) ON true)
-  SELECT FROM pg_trigger, tree WHERE tgrelid = id AND NOT tgisinternal AND tgname <> '${TRIGGER}' AND tgenabled <> 'D'
-  UNION ALL SELECT FROM pg_rewrite, tree WHERE ev_class = id AND ev_enabled <> 'D'`
+/** A cascade to a table without our trigger leaves no images, but it shows in the statistics of this connection. */
+const UNRECORDED_CHANGES = `SELECT DISTINCT conrelid::regclass, pg_stat_get_xact_tuples_deleted(conrelid) + pg_stat_get_xact_tuples_updated(conrelid) AS count
+  FROM pg_constraint WHERE contype = 'f' AND NOT ARRAY[confdeltype, confupdtype] <@ '{a,r}'
+    AND NOT EXISTS (SELECT FROM pg_trigger WHERE tgrelid = conrelid AND tgname = '${TRIGGER}' AND tgenabled = 'A')`
 
 export class PgRestorer implements Restorer {
   readonly #client: PgClient
@@ -39,7 +39,7 @@ export class PgRestorer implements Restorer {
 
   static async open(client: PgClient): Promise<PgRestorer> {
     const settings = SETTINGS.map((setting) => `SET LOCAL ${setting}`).join('; ')
-    await client.query(`SET TRANSACTION ISOLATION LEVEL READ COMMITTED; SET CONSTRAINTS ALL DEFERRED; ${settings}`)
+    await client.query(`SET CONSTRAINTS ALL DEFERRED; ${settings}`)
     return new PgRestorer(client)
   }
 
@@ -70,8 +70,9 @@ export class PgRestorer implements Restorer {
     const client = this.#client
     const names = [...this.#tables.keys()]
     // Triggers of the user would change the restored rows, or write others. Turning them off turns off foreign keys as well.
-    const hasTriggers = (await select(client, HAS_TRIGGERS, [JSON.stringify(names)])).length > 0
+    const hasTriggers = [...this.#tables.values()].some(({ hasTriggers }) => hasTriggers)
     if (hasTriggers) await client.query('SET LOCAL session_replication_role = replica')
+    const counts = new Map((await select(client, UNRECORDED_CHANGES)) as [string, string][])
     try {
       await new Replay(changes, { client, tables: this.#tables, take: () => this.#take() }).run()
       if (hasTriggers) await checkForeignKeys(client, [...netOf(changes, this.#keyOf).values()])
@@ -80,6 +81,9 @@ export class PgRestorer implements Restorer {
       if (error instanceof SeataError || !isPermanent(error)) throw error
       throw cannotUndo(names.join(', '), (error as Error).message, error)
     }
+    for (const [table, count] of await select(client, UNRECORDED_CHANGES))
+      if (count !== (counts.get(table!) ?? '0'))
+        throw cannotUndo(names.join(', '), `that would cascade to rows of somebody else in ${table}`)
   }
 
   async #take(): Promise<Change[]> {

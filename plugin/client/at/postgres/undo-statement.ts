@@ -26,7 +26,7 @@ function hasKey({ key, columns }: PgTable): string {
 }
 
 export function lockStatement(table: PgTable): string {
-  return `SELECT ROW(target.*)::text FROM ${target(table)}, ${valuesIn(1)} WHERE ${hasKey(table)} FOR UPDATE OF target`
+  return `SELECT seata.text_of(ROW(target.*)) FROM ${target(table)}, ${valuesIn(1)} WHERE ${hasKey(table)} FOR UPDATE OF target`
 }
 
 /** One statement that undoes the net effect of the changes; null if they have none. */
@@ -78,7 +78,7 @@ function namesOf(columns: readonly PgColumn[]): string[] {
 }
 
 /** A row whose key has changed stays one row. Deleting it and inserting the old one would cascade to rows that refer to another of its columns. */
-function rowsOf(changes: readonly NetChange[], tables: ReadonlyMap<string, PgTable>): NetChange[] {
+export function rowsOf(changes: readonly NetChange[], tables: ReadonlyMap<string, PgTable>): NetChange[] {
   const keyOf: KeyOf = (table) => tables.get(table)!.key
   const net = netOf(changes, keyOf)
   for (const { table, before, after } of changes) {

@@ -1,12 +1,32 @@
 // Automatic rollback on PostgreSQL: what it restores exactly, what it refuses beforehand, and what stops it.
 
 import pg from 'pg'
+import { atSql } from '../../../../plugin/client/at/migration.ts'
 import type { SeataError } from '../../../../plugin/client/common/errors.ts'
 import { runCommand } from '../../../support/command.ts'
 import { runSql } from '../../../support/databases.ts'
+import { IS_LONG } from '../../../support/runs.ts'
 import { type AtDatabase, atTest } from './harness.ts'
 
-const pgTest: typeof atTest = (title, run) => atTest(title, run, 'postgres')
+/** Parts of titles, one for each mechanism. The other cases run only with LONG_TESTS=1. */
+const IN_EVERY_RUN = [
+  'restores shifted unique values',
+  'restores moves between partitions',
+  'restores triggers of the user',
+  'refuses TRUNCATE',
+  'refuses a cascade to a table without a key',
+  'refuses a constraint that old rows violate',
+  'a new child of an inserted row',
+  'a role of the pool',
+  'a COMMIT after a caught error',
+  'a write takes 4 round trips',
+  'at-sql prints',
+  'format 1'
+]
+
+const pgTest: typeof atTest = (title, run) => {
+  if (IS_LONG || IN_EVERY_RUN.some((part) => title.includes(part))) atTest(title, run, 'postgres')
+}
 
 const FAMILY = `CREATE TABLE parent (id int PRIMARY KEY, code text UNIQUE, total int DEFAULT 0);
   CREATE TABLE child (id int PRIMARY KEY, parent int REFERENCES parent ON DELETE CASCADE ON UPDATE CASCADE);
@@ -15,6 +35,8 @@ const FAMILY = `CREATE TABLE parent (id int PRIMARY KEY, code text UNIQUE, total
 const TOUCHED = `ALTER TABLE parent ADD updated_at timestamptz;
   CREATE FUNCTION touch() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN NEW.updated_at = clock_timestamp(); RETURN NEW; END $$;
   CREATE TRIGGER touch BEFORE INSERT OR UPDATE ON parent FOR EACH ROW EXECUTE FUNCTION touch();`
+const SAME =
+  'CREATE TRIGGER same BEFORE UPDATE ON child FOR EACH ROW EXECUTE FUNCTION suppress_redundant_updates_trigger();'
 
 /** A user that may read and write all tables, and nothing more. */
 async function asApplication({ sql, url }: AtDatabase): Promise<{ url: string; role: string }> {
@@ -99,6 +121,29 @@ const RESTORED: Record<string, [schema: string, ...branches: string[]]> = {
     'UPDATE parent SET total = 50',
     'DELETE FROM parent WHERE id = 1'
   ],
+  'rows that satisfy a constraint that is NOT VALID': [
+    `${FAMILY} ALTER TABLE child ADD CHECK (id > 10) NOT VALID`,
+    'DELETE FROM child WHERE id = 20'
+  ],
+  'extension types, and partial, expression and exclusion indexes': [
+    `CREATE EXTENSION citext; CREATE EXTENSION hstore;
+     CREATE TABLE room (name citext PRIMARY KEY, tags hstore, during int4range, mail text, main bool, EXCLUDE USING gist (during WITH &&));
+     CREATE UNIQUE INDEX ON room (lower(mail)); CREATE UNIQUE INDEX ON room ((true)) WHERE main;
+     INSERT INTO room VALUES ('a', 'k=>NULL', '[1,3)', 'A', true), ('b', '"x y"=>"\\""', '[3,5)', 'B', false)`,
+    "UPDATE room SET main = false, mail = 'c', during = '[7,9)' WHERE main; UPDATE room SET main = true, mail = 'a', during = '[1,4)' WHERE name = 'B'",
+    "UPDATE room SET name = upper(name), tags = tags || 'n=>1'"
+  ],
+  'writes through views with triggers and rules': [
+    `${FAMILY} CREATE VIEW ruled AS SELECT id FROM parent; CREATE RULE r AS ON DELETE TO ruled DO INSTEAD UPDATE parent SET total = -1 WHERE id = OLD.id;
+     CREATE FUNCTION adopt() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN INSERT INTO child VALUES (NEW.id, 1); RETURN NEW; END $$;
+     CREATE TRIGGER adopt INSTEAD OF INSERT ON ruled FOR EACH ROW EXECUTE FUNCTION adopt()`,
+    'DELETE FROM ruled; INSERT INTO ruled VALUES (77)'
+  ],
+  'a name of a table as a value, under another search path': [
+    `CREATE SCHEMA tenant; GRANT USAGE ON SCHEMA tenant TO PUBLIC; CREATE TABLE tenant.job (id int); CREATE TABLE job (id int PRIMARY KEY, target regclass);
+     INSERT INTO job VALUES (1, 'tenant.job')`,
+    'SET LOCAL search_path = tenant; UPDATE public.job SET id = 2'
+  ],
   'a session with other formats': [
     `CREATE TABLE v (id int PRIMARY KEY, d date, z timestamptz, i interval, f float8, b bytea);
      INSERT INTO v VALUES (1, '2024-02-03', now(), '-1 day +2 hours', 0.1 + 0.2::float8, '\\x005c')`,
@@ -155,7 +200,7 @@ const REFUSED: Record<string, [migration: string, statement: string, reason: Reg
   'a constraint that old rows violate': [
     'ALTER TABLE child ADD CHECK (id > 100) NOT VALID',
     'DELETE FROM child',
-    /child.*NOT VALID/
+    /child.*child_id_check/
   ],
   'row-level security': [
     'ALTER TABLE child ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY; CREATE POLICY p ON child USING (id < 20)',
@@ -163,6 +208,40 @@ const REFUSED: Record<string, [migration: string, statement: string, reason: Reg
     /child.*row-level/
   ],
   'a missing privilege': ['REVOKE INSERT ON child FROM ROLE', 'DELETE FROM child', /child.*lacks/],
+  'a deleted large object': [
+    'SELECT lo_create(7); ALTER LARGE OBJECT 7 OWNER TO ROLE',
+    'SELECT lo_unlink(7)',
+    /pg_largeobject 7/
+  ],
+  'a new index': ['GRANT CREATE ON SCHEMA public TO ROLE', 'CREATE INDEX ON child (parent)', /child.*DDL/],
+  'a grant': ['', 'GRANT SELECT ON child TO PUBLIC', /DDL/],
+  'a row that has outlived a constraint on the time': [
+    `ALTER TABLE child ADD due timestamptz CHECK (due >= now()); UPDATE child SET due = now()`,
+    'DELETE FROM child',
+    /child.*child_due_check/
+  ],
+  'an insert whose undo would fire a statement trigger of a child table': [
+    `CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN UPDATE friend SET id = id + 1; RETURN NULL; END $$;
+     CREATE TRIGGER note AFTER DELETE ON child EXECUTE FUNCTION note()`,
+    'INSERT INTO parent VALUES (3)',
+    /parent.*friend/
+  ],
+  'a new identity of a row with children': [
+    'ALTER TABLE parent ADD n int GENERATED ALWAYS AS IDENTITY',
+    'UPDATE parent SET n = DEFAULT',
+    /cascade/
+  ],
+  'a partition beside one with a trigger': [
+    `CREATE TABLE sale (id int PRIMARY KEY) PARTITION BY LIST (id); CREATE TABLE one PARTITION OF sale FOR VALUES IN (1); CREATE TABLE two PARTITION OF sale DEFAULT;
+     GRANT ALL ON sale, one TO ROLE; ${SAME.replace('child', 'two')}`,
+    'INSERT INTO one VALUES (1)',
+    /sale.*GRANT SET/
+  ],
+  'a function that writes during the commit': [
+    "CREATE FUNCTION f() RETURNS int LANGUAGE sql AS 'DELETE FROM child RETURNING 1'",
+    'UPDATE parent SET total = 1; DECLARE late CURSOR WITH HOLD FOR SELECT f()',
+    /child.*COMMIT/
+  ],
   'a reset setting': ['', 'RESET ALL; DELETE FROM child', /seata.capture was reset/],
   'SET CONSTRAINTS ALL IMMEDIATE': ['', 'SET CONSTRAINTS ALL IMMEDIATE; DELETE FROM child', /child.*SET CONSTRAINTS/]
 }
@@ -173,7 +252,8 @@ for (const [title, [migration, statement, message]] of Object.entries(REFUSED)) 
     const { url, role } = await asApplication(database)
     await database.sql(`ALTER TABLE child OWNER TO ${role}; ALTER TABLE friend OWNER TO ${role}`)
     const service = await database.service({ url })
-    await database.sql(migration.replace('FROM ROLE', `FROM ${role}`))
+    await database.sql(migration.replaceAll('ROLE', role))
+    if (migration.includes('PARTITION')) await database.migrate()
     const before = await database.dump()
     const error = await t.throwsAsync<SeataError>(
       service.commit(() => service.pool.query(statement)),
@@ -189,15 +269,18 @@ const STOPPED: Record<string, [branch: string, other: string]> = {
   'a new child of an inserted row': ["INSERT INTO parent VALUES (3, 'c')", 'INSERT INTO child VALUES (30, 3)'],
   'a deleted parent of a deleted row': ['DELETE FROM child WHERE id = 20', 'DELETE FROM parent WHERE id = 2'],
   'a unique value that was taken': ["UPDATE parent SET code = 'x' WHERE id = 2", "INSERT INTO parent VALUES (3, 'b')"],
+  'a new child in a table without our trigger': [
+    "INSERT INTO parent VALUES (3, 'c')",
+    'CREATE TABLE tag (parent int REFERENCES parent ON DELETE CASCADE); INSERT INTO tag VALUES (3)'
+  ],
+  'a key of another type': ['INSERT INTO child VALUES (30, 1)', 'ALTER TABLE child ALTER id TYPE numeric(9, 2)'],
   'a dropped column': ['UPDATE parent SET total = 1', 'ALTER TABLE parent DROP total']
 }
 
 for (const [title, [branch, other]] of Object.entries(STOPPED))
   for (const hasTriggers of [false, true])
     pgTest(`${title} stops the rollback${hasTriggers ? ', also with triggers off' : ''}`, async (t, database) => {
-      const onChild =
-        'CREATE TRIGGER same BEFORE UPDATE ON child FOR EACH ROW EXECUTE FUNCTION suppress_redundant_updates_trigger()'
-      await database.migrate(FAMILY + (hasTriggers ? TOUCHED + onChild : ''))
+      await database.migrate(FAMILY + (hasTriggers ? TOUCHED + SAME : ''))
       const service = await database.service()
       let left = ''
       const result = await service.rollBack(async () => {
@@ -209,7 +292,7 @@ for (const [title, [branch, other]] of Object.entries(STOPPED))
       t.is(await database.dump(), left)
     })
 
-pgTest('a column that was added meanwhile does not stop the rollback', async (t, database) => {
+pgTest('a column or a constraint that was added meanwhile does not stop the rollback', async (t, database) => {
   await database.migrate(FAMILY)
   const service = await database.service()
   const before = await database.dump()
@@ -217,7 +300,7 @@ pgTest('a column that was added meanwhile does not stop the rollback', async (t,
     await service.pool.query(
       "UPDATE parent SET total = 5; DELETE FROM parent WHERE id = 1; INSERT INTO parent VALUES (3, 'c')"
     )
-    await database.sql('ALTER TABLE parent ADD added int NOT NULL DEFAULT 7')
+    await database.sql('ALTER TABLE parent ADD added int NOT NULL DEFAULT 7, ADD CHECK (id > 0) NOT VALID')
   })
   t.is(result, 'rolledBack')
   await database.sql('ALTER TABLE parent DROP added')
@@ -229,11 +312,11 @@ pgTest(
   async (t, database) => {
     await database.migrate(FAMILY)
     const service = await database.service()
-    await database.sql('ALTER TABLE child ADD CHECK (id > 0) NOT VALID; CREATE TABLE fresh (id int PRIMARY KEY)')
+    await database.sql('ALTER TABLE child DROP CONSTRAINT child_pkey; CREATE TABLE fresh (id int PRIMARY KEY)')
     await service.pools.maintain()
     await service.pools.maintain()
     const warnings = service.lines.filter(({ level }) => level === 'warn').map(({ fields }) => String(fields?.tables))
-    t.regex(warnings.join('|'), /^public.child: .*NOT VALID.*public.fresh: it has no triggers[^|]*$/)
+    t.regex(warnings.join('|'), /^public.child: .*primary key.*public.fresh: it has no triggers[^|]*$/)
     await t.throwsAsync(database.service(), { code: 'SEATA_CANNOT_UNDO', message: /child/ })
   }
 )
@@ -360,6 +443,105 @@ pgTest('at-sql prints a script for chosen tables, and one that removes it', asyn
   await t.throwsAsync(run(database.url, 'chlid'), { message: /chlid must be a table/ })
   await t.throwsAsync(run('shop'), { message: /must begin with postgres/ })
   await t.throwsAsync(run(`${database.url}-missing`), { message: /database .* does not exist/ })
+})
+
+pgTest('a table with triggers is undone although its parent may only be read', async (t, database) => {
+  await database.migrate(FAMILY + SAME)
+  const { url, role } = await asApplication(database)
+  await database.sql(
+    `GRANT SET ON PARAMETER session_replication_role TO ${role}; REVOKE INSERT, UPDATE, DELETE ON parent FROM ${role}`
+  )
+  const service = await database.service({ url })
+  const before = await database.dump()
+  const remove = () => service.pool.query('DELETE FROM child')
+  t.is(await service.rollBack(remove), 'rolledBack')
+  await database.sql(`REVOKE SELECT ON parent FROM ${role}`)
+  await t.throwsAsync(service.commit(remove), { code: 'SEATA_CANNOT_UNDO', message: /child.*denied.*parent/ })
+  t.is(await service.rollBack(() => service.pool.query('UPDATE child SET id = id + 100')), 'rolledBack')
+  t.is(await database.dump(), before)
+})
+
+pgTest('a role of the pool does not hide rows from the rollback', async (t, database) => {
+  await database.migrate(`${FAMILY} ALTER TABLE child ENABLE ROW LEVEL SECURITY;
+    CREATE POLICY tenant ON child USING (parent::text = current_setting('app.tenant', true))`)
+  const { role } = await asApplication(database)
+  const service = await database.service({ url: `${database.url}?options=-c role=${role}` })
+  const before = await database.dump()
+  const insert = () => service.pool.query("SET LOCAL app.tenant = '1'; INSERT INTO child VALUES (12, 1)")
+  t.is(await service.rollBack(insert), 'rolledBack')
+  t.is(await database.dump(), before)
+})
+
+pgTest('a service with an undo_log in another schema does not answer "rolled back"', async (t, database) => {
+  await database.migrate(FAMILY)
+  await database.sql('CREATE SCHEMA other; CREATE TABLE other.undo_log (LIKE undo_log INCLUDING ALL)')
+  const first = await database.service()
+  const second = await database.service({ url: `${database.url}?options=-c search_path=other` })
+  first.resources.register = (branch) => second.resources.register(branch)
+  const xid = await first.transactions.requests.begin('elsewhere', 600_000)
+  await first.api.join(xid, () => first.pool.query('DELETE FROM child'))
+  t.like(await first.transactions.requests.rollback(xid), { settled: false })
+})
+
+pgTest('serializable transactions on different rows do not fail each other', async (t, database) => {
+  await database.migrate(FAMILY)
+  const service = await database.service()
+  // Each has read its changes, and not committed yet, when the next one writes.
+  const { resources } = service
+  const register = resources.register.bind(resources)
+  const insert = (id: number) =>
+    service.onConnection(async (connection) => {
+      for (const sql of ['BEGIN ISOLATION LEVEL SERIALIZABLE', `INSERT INTO parent VALUES (${id})`, 'COMMIT'])
+        await connection.query(sql)
+    })
+  let id = 3
+  resources.register = async (branch) => {
+    if (++id < 6) await insert(id)
+    return register(branch)
+  }
+  await service.commit(() => insert(id))
+  t.is((await database.sql('SELECT FROM parent')).length, 5)
+})
+
+for (const migration of ['ADD added int', 'DROP total, ADD added int'])
+  pgTest(`a transaction whose snapshot is older than "${migration}" is refused`, async (t, database) => {
+    await database.migrate(FAMILY)
+    const service = await database.service()
+    await service.commit(() =>
+      service.onConnection(async (connection) => {
+        await connection.query('BEGIN ISOLATION LEVEL REPEATABLE READ')
+        await connection.query('SELECT 1')
+        await database.sql(`ALTER TABLE parent ${migration}`)
+        await connection.query('UPDATE parent SET added = 1')
+        await t.throwsAsync(connection.query('COMMIT'), { code: 'SEATA_CANNOT_UNDO', message: /parent.*columns/ })
+      })
+    )
+  })
+
+pgTest('the migration is repeated without waiting for a transaction that writes', async (t, database) => {
+  await database.migrate(FAMILY)
+  const service = await database.service()
+  const script = ["SET lock_timeout = '1ms'", ...(await atSql(service.plain))].join(';')
+  const result = await service.rollBack(() =>
+    service.onConnection(async (connection) => {
+      for (const sql of ['BEGIN', 'DELETE FROM child']) await connection.query(sql)
+      await database.sql(script).finally(() => connection.query('COMMIT'))
+    })
+  )
+  t.is(result, 'rolledBack')
+})
+
+pgTest('the time limits and type parsers of the pool do not stop a rollback', async (t, database) => {
+  await database.migrate(`CREATE FUNCTION slow() RETURNS bool LANGUAGE sql AS 'SELECT pg_sleep(0.6) IS NOT NULL';
+    CREATE TABLE item (id int PRIMARY KEY); INSERT INTO item SELECT generate_series(1, 10); ALTER TABLE item ADD CHECK (slow())`)
+  const types = { getTypeParser: () => (text: string) => text }
+  const limits = { statement_timeout: 5_000, query_timeout: 5_000 }
+  const plain = new pg.Pool({ connectionString: database.url, types, ...limits })
+  t.teardown(() => plain.end())
+  const service = await database.service()
+  const pool = service.api.at(plain, { resourceId: 'impatient' })
+  t.is(await service.rollBack(() => pool.query('DELETE FROM item')), 'rolledBack')
+  t.is((await database.sql('SELECT FROM item')).length, 10)
 })
 
 // Later releases have to undo this text, so it is never changed.

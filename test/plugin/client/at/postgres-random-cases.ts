@@ -1,6 +1,8 @@
 // Random statements over all kinds of columns: after the rollback, the tables are the same byte for byte. SEED and RUNS choose other runs.
 import fc from 'fast-check'
-import { atTest } from './harness.ts'
+import { atSql } from '../../../../plugin/client/at/migration.ts'
+import { IS_LONG } from '../../../support/runs.ts'
+import { type AtDatabase, atTest, type Service } from './harness.ts'
 
 const text = fc.oneof(
   fc.string({ unit: 'binary', maxLength: 8 }).map((one) => one.replaceAll('\0', '')),
@@ -114,6 +116,20 @@ async function runAll(connection: any, list: [string, unknown[]][]): Promise<voi
   await connection.query('COMMIT')
 }
 
+async function assertUndone(database: AtDatabase, service: Service, work: (before: string) => Promise<unknown>) {
+  const before = await database.dump()
+  const result = await service.rollBack(() => work(before))
+  if (result !== 'rolledBack') throw service.lines.findLast(({ fields }) => fields?.err)?.fields?.err
+  if ((await database.dump()) !== before) throw new Error('the tables differ')
+}
+
+const RUNS = {
+  seed: Number(process.env.SEED ?? 1),
+  numRuns: Number(process.env.RUNS ?? (IS_LONG ? 100 : 10)),
+  endOnFailure: true,
+  includeErrorInReport: true
+}
+
 atTest(
   'random statements over all types of columns are undone byte for byte',
   async (t, database) => {
@@ -125,23 +141,87 @@ atTest(
       fc.array(statements, { minLength: 1, maxLength: 3 }),
       async (fill, branches) => {
         await service.onConnection((connection) => runAll(connection, fill))
-        const before = await database.dump()
-        const result = await service.rollBack(async () => {
+        await assertUndone(database, service, async (before) => {
           for (const branch of branches) await service.onConnection((connection) => runAll(connection, branch))
           if ((await database.dump()) !== before) changed++
         })
-        if (result !== 'rolledBack') throw service.lines.findLast(({ fields }) => fields?.err)?.fields?.err
-        if ((await database.dump()) !== before) throw new Error('the tables differ')
       }
     )
-    const numRuns = Number(process.env.RUNS ?? 25)
-    await fc.assert(property, {
-      seed: Number(process.env.SEED ?? 1),
-      numRuns,
-      endOnFailure: true,
-      includeErrorInReport: true
-    })
-    t.true(changed > numRuns / 2)
+    await fc.assert(property, RUNS)
+    t.true(changed > RUNS.numRuns / 2)
+  },
+  'postgres'
+)
+
+const action = of('NO ACTION', 'RESTRICT', 'CASCADE', 'SET NULL', 'SET DEFAULT')
+const actions = fc
+  .tuple(action, action, of('', '', 'DEFERRABLE INITIALLY DEFERRED'))
+  .map(([onDelete, onUpdate, timing]) => `ON DELETE ${onDelete} ON UPDATE ${onUpdate} ${timing}`)
+const trigger =
+  'CREATE TRIGGER same BEFORE UPDATE ON node FOR EACH ROW EXECUTE FUNCTION suppress_redundant_updates_trigger()'
+const graph = fc.tuple(actions, actions, actions, actions, of('', '', '', trigger)).map(
+  ([a, b, c, d, trigger]) => `DROP TABLE IF EXISTS node, edge, leaf;
+    CREATE TABLE node (id int PRIMARY KEY, place int UNIQUE, up int DEFAULT 1 REFERENCES node ${a});
+    CREATE TABLE edge (id int PRIMARY KEY, node int DEFAULT 1 REFERENCES node ${b}, place int DEFAULT 1 REFERENCES node (place) ${c}, UNIQUE (node, place));
+    CREATE TABLE leaf (id int PRIMARY KEY, node int, place int, FOREIGN KEY (node, place) REFERENCES edge (node, place) ${d});
+    CREATE UNIQUE INDEX ON leaf ((node + place)) WHERE id > 2;
+    INSERT INTO node SELECT n, n, nullif(n / 2, 0) FROM generate_series(1, 4) n;
+    INSERT INTO edge SELECT n, n, n FROM generate_series(1, 3) n; INSERT INTO leaf SELECT * FROM edge WHERE id > 1; ${trigger}`
+)
+const step = fc
+  .tuple(
+    of(
+      'INSERT INTO node VALUES (A, B, C)',
+      'INSERT INTO edge VALUES (A, B, C)',
+      'INSERT INTO leaf SELECT A, node, place FROM edge WHERE id = B',
+      'UPDATE node SET id = A WHERE id = B',
+      'UPDATE node SET place = A WHERE id = B',
+      'UPDATE node SET place = place - 1',
+      'UPDATE node SET id = id - 1',
+      'UPDATE node SET up = A WHERE id >= B',
+      'UPDATE edge SET node = A, place = B WHERE id = C',
+      'UPDATE edge SET place = NULL WHERE id <= A',
+      'DELETE FROM node WHERE id = A',
+      'DELETE FROM edge WHERE id = A',
+      'DELETE FROM leaf WHERE id <= A'
+    ),
+    fc.record({ A: id, B: id, C: id })
+  )
+  .map(([sql, ids]) => sql.replace(/\b[ABC]\b/g, (name) => String(ids[name as 'A'])))
+/** The steps of a block are one statement, like those of a function. */
+const block = fc
+  .array(step, { minLength: 1, maxLength: 14, size: 'max' })
+  .map((steps) => steps.map((sql) => `BEGIN ${sql}; EXCEPTION WHEN integrity_constraint_violation THEN END;`))
+  .map((steps): [string, unknown[]] => [`DO $$ BEGIN ${steps.join(' ')} END $$`, []])
+
+atTest(
+  'random statements over all actions of foreign keys are undone or refused',
+  async (t, database) => {
+    await database.migrate()
+    const service = await database.service()
+    const counts = { undone: 0, refused: 0 }
+    const property = fc.asyncProperty(
+      graph,
+      fc.array(block, { minLength: 1, maxLength: 3 }),
+      async (schema, blocks) => {
+        await database.sql(schema)
+        await database.sql((await atSql(service.plain)).join(';'))
+        await assertUndone(database, service, () =>
+          service
+            .onConnection((connection) => runAll(connection, blocks))
+            .then(
+              () => counts.undone++,
+              (error) => {
+                if (error.code === 'SEATA_CANNOT_UNDO') counts.refused++
+                else if (!/^23/.test(error.code)) throw error
+              }
+            )
+        )
+      }
+    )
+    await fc.assert(property, RUNS)
+    t.log(counts)
+    t.true(counts.undone > 2 * counts.refused)
   },
   'postgres'
 )
