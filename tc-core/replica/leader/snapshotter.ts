@@ -90,7 +90,6 @@ export class Snapshotter {
       this.#base ??= new SnapshotBase(manifest, bytes)
       const reused = state.records.reduce((sum, { inBase }) => sum + inBase, 0)
       this.#notBefore = clock.steady() + Math.floor(reused / (policy.readRate ?? Number.POSITIVE_INFINITY))
-      await this.#waitForNextRecord()
       await this.#trim()
       logger.info({ fragment: state.fragment, index, bytes, base: base?.chunks.index }, 'snapshot saved, log trimmed')
     } catch (error) {
@@ -157,6 +156,8 @@ export class Snapshotter {
     const { log } = this.#options
     if (!this.#tidied) await findLeads(log)
     this.#tidied = true
+    // A new leader waits too: the manifest of its predecessor may have arrived after the claim.
+    if (log.position.trimmed < log.position.snapshot) await this.#waitForNextRecord()
     await trim(log)
   }
 }

@@ -125,6 +125,38 @@ for (const linearizableReads of [true, false])
     t.is((await client.ask(BEGIN)).resultCode, 0)
   })
 
+test('a deletion is noticed also if the lost manifest was of the previous leader, and arrived after the claim', async (t) => {
+  const cluster = new VirtualCluster({ fragments: 1, replicas: 3 })
+  const [manifests, deletions] = [gate(), gate()]
+  const before = (call: string, key: string) => {
+    if (call === 'setIfAbsent' && key.startsWith('{test:0}:s:')) return manifests.pass()
+    return call === 'delete' && key.startsWith('{test:0}:e:') ? deletions.pass() : undefined
+  }
+  const storage = { ...controlled(cluster.data, { before }), embedded: false }
+  const options = { storage, snapshots: { records: 50 } }
+  const nodes = [await cluster.node(1, options), await cluster.node(2, options), await cluster.node(3, options)]
+  const leader = () => nodes.find((node) => node.leads() === 1)
+  const { client } = await cluster.gatewayTo([1, 2, 3])
+  await cluster.advance(2_500)
+  manifests.close()
+  deletions.close()
+  while (manifests.waiting === 0) {
+    await client.begin()
+    await cluster.advance(20)
+  }
+  leader()!.kill()
+  await cluster.until(() => leader() !== undefined, 'the failover')
+  const restore = cluster.backUp()
+  manifests.open()
+  await cluster.until(() => deletions.waiting > 0, 'the trim')
+  await cluster.advance(20)
+  leader()!.kill()
+  restore()
+  deletions.open()
+  await cluster.advance(5_000)
+  t.is((await client.ask(BEGIN)).resultCode, 0)
+})
+
 /** Goes back to the older copy. Then a late write brings back the newest record of fragment 0. */
 function restoreBeforeLateWrite({ data: { values } }: VirtualCluster, restore: () => void) {
   const newest = [...values].findLast(([key]) => key.startsWith('{test:0}:e:'))!
