@@ -1,7 +1,8 @@
 // Asks an upstream whether transactions of some groups still hold rows there, or may lock some.
 import type { Upstream } from '../../tc-core/link/contract.ts'
 import type { GroupRecord, OpenInFragment } from '../../tc-core/link/group-state.ts'
-import { findTransaction } from '../../tc-core/link/own-requests.ts'
+import { ask } from '../../tc-core/link/own-requests.ts'
+import { GlobalStatus } from '../../tc-core/wire/messages/index.ts'
 import { allFragments } from '../routing/route.ts'
 
 export interface OpenTransactions {
@@ -52,6 +53,6 @@ export function sum(list: readonly OpenTransactions[]): OpenTransactions {
 
 /** Resolves when the leader of the fragment has answered, which it does when everything before is in its log. */
 async function confirmed(nodes: Upstream, fragment: number): Promise<void> {
-  if ((await findTransaction(nodes, fragment, '')) === 'no answer')
-    throw new Error(`fragment ${fragment} does not answer`)
+  const answer = await ask(nodes, { type: GlobalStatus.code, xid: '', extraData: '' }, { fragment })
+  if (typeof answer === 'string') throw new Error(`fragment ${fragment} does not answer: ${answer}`)
 }

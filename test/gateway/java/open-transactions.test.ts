@@ -17,7 +17,7 @@ function start(fragments: number) {
   }
   const none = { term: 1, open: 0, oldest: 0, wait: 0, xids: [] }
   const openTransactions = async () => Array.from({ length: cluster.led }, (_, fragment) => ({ fragment, ...none }))
-  return { cluster, ask: openAtNodes(nodes, { openTransactions } as unknown as GroupRecord) }
+  return { cluster, nodes, ask: openAtNodes(nodes, { openTransactions } as unknown as GroupRecord) }
 }
 
 test('all fragments have answered, and none was added meanwhile', async (t) => {
@@ -29,4 +29,10 @@ test('all fragments have answered, and none was added meanwhile', async (t) => {
   cluster.led = 2
   cluster.whileConfirming = () => void (cluster.fragments = 3)
   await t.throwsAsync(ask(['shop']), { message: 'the cluster has added or removed a fragment' })
+})
+
+test('the reason is named if a leader refuses to confirm its count', async (t) => {
+  const { nodes, ask } = start(1)
+  nodes.on = (request) => request.refuse('lost')
+  await t.throwsAsync(ask(['shop']), { message: 'fragment 0 does not answer: lost' })
 })
