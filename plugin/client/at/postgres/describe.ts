@@ -15,8 +15,11 @@ const hidesRows = (table: string) => `${table}.relrowsecurity AND NOT (u.rolsupe
 /**
  * A partition has the name of its root, and its own order of columns. Privileges are those of the user who has logged in, because a rollback
  * takes no other role. Foreign keys are found through their internal triggers, because `pg_constraint` has no index for the referenced table.
+ * It runs at each commit, and planning or compiling its query would take longer than running it.
  */
-export const DESCRIBE = `CREATE OR REPLACE FUNCTION seata.describe(relation oid) RETURNS json LANGUAGE plpgsql STABLE AS $$
+export const DESCRIBE = `CREATE OR REPLACE FUNCTION seata.describe(relation oid) RETURNS json LANGUAGE plpgsql STABLE
+SET plan_cache_mode = force_generic_plan SET jit = off
+AS $$
 DECLARE
   root oid := coalesce(pg_partition_root(relation), relation);
   family oid[] := ARRAY[relation, root];

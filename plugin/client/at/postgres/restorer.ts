@@ -10,13 +10,16 @@ import { TEXT_SETTINGS } from './objects.ts'
 import { isPermanent, Replay } from './replay.ts'
 import { lockStatement } from './undo-statement.ts'
 
-/** A role that the application sets on its connections may see only some rows, and a row that is not seen would count as deleted. */
 const SETTINGS = [
   ...TEXT_SETTINGS,
   'xmloption = content',
   'array_nulls = on',
+  // A role that the application sets on its connections may see only some rows, and a row that is not seen would count as deleted.
   'ROLE NONE',
   'row_security = off',
+  // A nested loop restores the rows in the order in which they are given.
+  'enable_hashjoin = off',
+  'enable_mergejoin = off',
   'seata.committing = on'
 ]
 

@@ -46,8 +46,10 @@ export function undoStatement(changes: readonly NetChange[], tables: ReadonlyMap
     const isUpdate = ({ before, after }: NetChange) =>
       before && after && written.every(({ name, identity }) => identity !== 'a' || before[name] === after[name])
 
+    // The last change first: rows that have shifted their unique values then usually go back in one statement.
     const updated = net
       .filter(isUpdate)
+      .reverse()
       .map(({ before, after }) => [...valuesOf(after!, table.key), ...valuesOf(before!, namesOf(assigned))])
     const others = net.filter((change) => !isUpdate(change))
     const deleted = others.flatMap(({ after }) => (after ? [valuesOf(after, table.key)] : []))

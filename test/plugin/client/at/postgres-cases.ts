@@ -428,6 +428,18 @@ pgTest('100,000 rows are refused, and the most that are allowed are undone', asy
   t.deepEqual(await database.sql('SELECT id FROM big WHERE v <> id'), [])
 })
 
+pgTest('thousands of shifted unique values are undone without a statement for each', async (t, database) => {
+  await database.migrate(
+    'CREATE TABLE seat (id int PRIMARY KEY, place int UNIQUE); INSERT INTO seat SELECT n, n FROM generate_series(1, 2000) n'
+  )
+  const service = await database.service()
+  let trips = 0
+  service.plain.on('connect', (client: any) => client.connection.on('readyForQuery', () => trips++))
+  t.is(await service.rollBack(() => service.pool.query('UPDATE seat SET place = place - 1')), 'rolledBack')
+  t.deepEqual(await database.sql('SELECT id FROM seat WHERE place <> id'), [])
+  t.true(trips < 100, `${trips} round trips`)
+})
+
 pgTest('at-sql prints a script for chosen tables, and one that removes it', async (t, database) => {
   await database.sql(FAMILY)
   const run = async (...words: string[]) => (await runCommand(['at-sql', ...words])).join('\n')
