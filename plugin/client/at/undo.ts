@@ -25,6 +25,7 @@ export async function undo(restorer: Restorer, changes: readonly Change[]): Prom
       if (!isSameRow(before, row)) throw cannotUndo(table, `the row ${id} was written outside of global transactions`)
       restoredAlready.add(id)
     }
+    if (net.some(([id, { before }]) => !before && restoredAlready.has(id))) await checkDeleted(restorer, table, changes)
   }
 
   const open = (table: string, row: Change['before']) =>
@@ -37,6 +38,14 @@ export async function undo(restorer: Restorer, changes: readonly Change[]): Prom
     }))
     .filter(({ before, after }) => before || after)
   if (left.length > 0) await restorer.restore(left)
+}
+
+/** An inserted row may be missing because its partition was detached, or its table was replaced. It then still exists. */
+async function checkDeleted(restorer: Restorer, table: string, changes: readonly Change[]): Promise<void> {
+  for (const relation of new Set(changes.map((change) => change.table === table && change.relation))) {
+    if (relation && (await restorer.includes?.(table, relation)) === false)
+      throw cannotUndo(table, 'an inserted row is in a table or partition that no longer belongs to it')
+  }
 }
 
 /** The schema may have changed since phase one. An added column does no harm. */

@@ -6,6 +6,8 @@ export type Row = Readonly<Record<string, string | null>>
 export interface Change {
   /** As it is written in SQL. */
   readonly table: string
+  /** On PostgreSQL, the oid of the table or its partition. */
+  readonly relation?: string
   /** Changes of one statement have the same number. */
   readonly statement: number
   /** Null for an insert. */

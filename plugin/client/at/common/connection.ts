@@ -106,7 +106,7 @@ export class AtConnection {
     }
     if (kind === 'rollback') return this.#rollback()
     if (kind === 'setting') return send()
-    if (kind === 'unsupported' || (owner && kind === 'begin'))
+    if (kind === 'unsupported' || kind === 'prepare' || (owner && kind === 'begin'))
       throw unsupported('send BEGIN, COMMIT and ROLLBACK alone and in their simple forms, and do not nest them', caller)
     if (this.#local && this.#local !== transaction)
       throw unsupported('the local transaction of this connection began outside of this global transaction', caller)
@@ -171,7 +171,7 @@ export class AtConnection {
   #notePlain(kinds: readonly Kind[]): void {
     const last = kinds.findLast((kind) => kind !== 'other' && kind !== 'setting')
     if (last === 'begin') this.#local = 'plain'
-    else if (last === 'commit' || last === 'rollback') this.#local = undefined
+    else if (last === 'commit' || last === 'rollback' || last === 'prepare') this.#local = undefined
   }
 }
 

@@ -67,6 +67,8 @@ export interface Restorer {
   describe(table: string): Promise<Table | null>
   /** Locks and returns the rows that have the keys of these. */
   lock(table: string, rows: readonly Row[]): Promise<Row[]>
+  /** Whether the relation of a change is still this table, or one of its partitions. */
+  includes?(table: string, relation: string): Promise<boolean>
   /** Undoes exactly these changes, and changes no other row. */
   restore(changes: readonly Change[]): Promise<void>
 }

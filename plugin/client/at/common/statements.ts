@@ -2,7 +2,7 @@
 import type { Dialect } from '../../databases/database.ts'
 
 /** `unsupported` controls transactions in a way that would get past the wrapper. A `setting` is for the next transaction, so it needs none of its own. */
-export type Kind = 'begin' | 'commit' | 'rollback' | 'setting' | 'unsupported' | 'other'
+export type Kind = 'begin' | 'commit' | 'rollback' | 'prepare' | 'setting' | 'unsupported' | 'other'
 
 interface Syntax {
   /** Finds the next comment or quoted text. A group named `comment` or `nested` marks a comment. */
@@ -20,7 +20,8 @@ const SYNTAX: Readonly<Record<Dialect, Syntax>> = {
       ['commit', /^(commit|end)( work| transaction)?( and no chain)?$/i],
       ['rollback', /^(rollback|abort)( work| transaction)?( and no chain)?$/i],
       ['other', /^rollback( work| transaction)? to\b/i],
-      ['unsupported', /^(commit|end|rollback|abort|prepare transaction)\b/i]
+      ['prepare', /^prepare transaction\b/i],
+      ['unsupported', /^(commit|end|rollback|abort)\b/i]
     ]
   },
   mysql: {

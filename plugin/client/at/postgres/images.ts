@@ -75,6 +75,7 @@ export function changesOf(newestFirst: readonly Image[], tables: readonly PgTabl
     if (time !== images[i - 1]?.[1]) statement++
     return {
       table,
+      relation,
       statement,
       before: before === null ? null : read(before),
       after: after === null ? null : read(after)

@@ -13,7 +13,7 @@ test('statements that control transactions are found, but not in quotes and comm
     'ROLLBACK TO SAVEPOINT a': 'other',
     abort: 'rollback',
     'commit and chain': 'unsupported',
-    "PREPARE TRANSACTION 'a'": 'unsupported',
+    "PREPARE TRANSACTION 'a'": 'prepare',
     "select ';commit', \"; commit\", $$;commit$$, $a$ $$ ;commit $a$, E'\\';commit', 'it''s'": 'other',
     "select '\\'; commit": 'other,commit',
     'select a$b$; commit; select $b$': 'other,commit,other',

@@ -556,6 +556,30 @@ pgTest('the time limits and type parsers of the pool do not stop a rollback', as
   t.is((await database.sql('SELECT FROM item')).length, 10)
 })
 
+pgTest(
+  'an inserted row that was deleted is skipped, but not one that has left with its partition',
+  async (t, database) => {
+    await database.migrate(`CREATE TABLE sale (id int PRIMARY KEY) PARTITION BY RANGE (id);
+    CREATE TABLE early PARTITION OF sale FOR VALUES FROM (0) TO (10)`)
+    const service = await database.service()
+    const insertAnd = (other: string) =>
+      service.rollBack(() => service.pool.query('INSERT INTO sale VALUES (1)').then(() => database.sql(other)))
+    t.is(await insertAnd('DELETE FROM sale'), 'rolledBack')
+    t.is(await insertAnd('ALTER TABLE sale DETACH PARTITION early'), 'needsOperator')
+  }
+)
+
+pgTest('a connection takes part again after PREPARE TRANSACTION', async (t, database) => {
+  await database.migrate(FAMILY)
+  const service = await database.service({ size: 1 })
+  await service.onConnection(async (connection) => {
+    await connection.query('BEGIN')
+    // The server of the tests refuses it, which ends the local transaction as well.
+    await t.throwsAsync(connection.query("PREPARE TRANSACTION 'one'"))
+  })
+  t.is(await service.rollBack(() => service.pool.query('DELETE FROM child')), 'rolledBack')
+})
+
 // Later releases have to undo this text, so it is never changed.
 pgTest('an undo log of format 1 is undone', async (t, database) => {
   await database.migrate(FAMILY)
