@@ -15,7 +15,10 @@ const AMBIGUOUS_TABLE = /[,;:]|^[\d\s.+-]|\s$/g
 export function lockKeysOf(rowsOf: Iterable<readonly [KeyedTable, readonly Row[]]>, isShared: boolean): string {
   return Array.from(rowsOf, ([{ lockName, key, hasJavaKey }, rows]) => {
     if (isShared && !hasJavaKey)
-      throw cannotUndo(lockName, 'Java would spell its key differently: use integers, decimals, texts or UUIDs')
+      throw cannotUndo(
+        lockName,
+        'Java would spell its key differently: use integers, decimals of up to 6 places, texts or the uuid of PostgreSQL'
+      )
     const spell = (text: string, ambiguous: RegExp) =>
       text.replace(ambiguous, (found) => {
         if (isShared) throw cannotUndo(lockName, `Java cannot lock ${JSON.stringify(text.slice(0, 100))}`)
@@ -27,7 +30,7 @@ export function lockKeysOf(rowsOf: Iterable<readonly [KeyedTable, readonly Row[]
   }).join(';')
 }
 
-/** Java's client joins the parts of a key in the order of a HashMap of the column names. */
+/** Java's client joins the parts of a key in the order of a HashMap of the column names. Within a bucket, that is the order of the primary key. */
 function inJavaOrder(columns: readonly string[]): string[] {
   const buckets = columns.length > 24 ? 64 : columns.length > 12 ? 32 : 16
   function bucketOf(name: string): number {

@@ -58,8 +58,8 @@ export interface Catalog {
 
 type Texts = string[][]
 
-/** Connector/J reads TINYINT(1) as a boolean. */
-const JAVA_KEY_TYPE = /^(?!tinyint\(1\))((tiny|small|medium|big)?int|decimal|(var)?char|uuid)\b/
+/** Connector/J reads TINYINT(1) as a boolean, and Java cannot update a row by MariaDB's UUID. With more than six decimal places, Java writes small numbers with an exponent. */
+const JAVA_KEY_TYPE = /^(?!tinyint\(1\))(((tiny|small|medium|big)?int|(var)?char)\b|decimal\(\d+,[0-6]\))/
 export const NO_TRIGGERS = 'it has no triggers for automatic rollback: apply the SQL from at-sql'
 
 export function pathOf(schema: string, name: string): string {

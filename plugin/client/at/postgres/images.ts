@@ -43,7 +43,8 @@ export interface PgTable extends Table {
 
 export type Image = readonly [relation: string, statement: string, before: string | null, after: string | null]
 
-const JAVA_KEY_TYPE = /^(smallint|integer|bigint|numeric|text|character varying|uuid)(\(.*\))?$/
+/** With more than six decimal places, Java writes small numbers with an exponent. */
+const JAVA_KEY_TYPE = /^(smallint|integer|bigint|numeric\(\d+,[0-6]\)|text|character varying(\(\d+\))?|uuid)$/
 /** The application may have replaced the driver's parsers. */
 const AS_TEXT = { getTypeParser: () => String }
 
