@@ -35,7 +35,9 @@ export class NodeProgram {
     return new Promise((resolve, reject) => {
       const look = () => {
         const found = pattern.exec(this.stdout)
-        if (found) resolve(found)
+        if (!found) return
+        this.child.stdout!.off('data', look)
+        resolve(found)
       }
       this.child.stdout!.on('data', look)
       void this.exited.then(({ code }) => reject(new Error(`ended with ${code}: ${this.stderr}`)))
