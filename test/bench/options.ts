@@ -38,7 +38,7 @@ export const USAGE = `npm run bench -- [PART] [options]
 Parts, each a set of options whose results go to test/bench/results/PART.json:
 ${parts.join('\n')}
 npm run bench -- clients [--only LIST] [--callers N] [--rounds N] [--seconds S] [--first-warmup S] [--peer-jvm=OPTIONS]
-  the client for Node beside Java's, on one coordinator; 4 minutes
+  the client for Node beside Java's, on one coordinator: empty, tcc, and deduct with AT on MariaDB; 7 minutes
 Options, also beside a part's own:
   --sides LIST           of ${SIDES.join(',')}; default ours,peer:
                          ours in one process; ours in a cluster of three nodes and a gateway over etcd or redis; ours in one process

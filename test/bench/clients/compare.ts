@@ -8,40 +8,51 @@ import { buildClientPackage } from '../../package/client-package.ts'
 import { describeMachine, sampleProcesses } from '../proc.ts'
 import { makeDir, ours, started, stop } from '../servers.ts'
 import { WORKLOADS } from '../workloads.ts'
+import { type Stock, startInventory } from './inventory.ts'
 
 const DATA = join(import.meta.dirname, '../data')
-/** The others need AT. */
-const SUPPORTED = ['empty', 'tcc']
+/** With their default numbers of callers. That of `deduct` is the one in Seata's published scenario. */
+const CALLERS: Readonly<Record<string, string>> = { empty: '64', tcc: '64', deduct: '32' }
+const SUPPORTED = Object.keys(CALLERS)
 
 interface Round {
   readonly perSecond: number
   readonly cpuMicros: number
+  readonly databaseMicros: number
 }
 
 function readOptions(args: string[]) {
   const option = (value: string) => ({ type: 'string', default: value }) as const
-  const numbers = { callers: option('64'), rounds: option('5'), seconds: option('5'), 'first-warmup': option('20') }
+  const numbers = {
+    callers: { type: 'string' } as const,
+    rounds: option('5'),
+    seconds: option('5'),
+    'first-warmup': option('20')
+  }
   const { values } = parseArgs({
     args,
     options: { ...numbers, only: option(SUPPORTED.join()), 'peer-jvm': option('') }
   })
   const workloads = values.only.split(',')
-  if (!workloads.every((name) => SUPPORTED.includes(name))) throw new Error(`--only takes ${SUPPORTED.join(' and ')}`)
+  if (!workloads.every((name) => SUPPORTED.includes(name))) throw new Error(`--only takes ${SUPPORTED.join(', ')}`)
   for (const name of Object.keys(numbers) as (keyof typeof numbers)[])
-    if (!(Number(values[name]) > 0)) throw new Error(`--${name} takes a positive number`)
+    if (!(Number(values[name] ?? 1) > 0)) throw new Error(`--${name} takes a positive number`)
   return { ...values, workloads, jvm: values['peer-jvm'].split(' ').filter(Boolean) }
 }
 
 /** Rejects if a transaction fails, or if a branch gets no phase two. */
-async function runRound(client: Dialogue, seconds: number, branches: number): Promise<Round> {
-  const cpu = () => sampleProcesses([client.child.pid!])!.cpuSeconds
-  const [cpuBefore, start] = [cpu(), performance.now()]
+async function runRound(client: Dialogue, seconds: number, branches: number, stock?: Stock): Promise<Round> {
+  const cpu = (pid?: number) => (pid ? sampleProcesses([pid])!.cpuSeconds : 0)
+  const [cpuBefore, databaseBefore, start] = [cpu(client.child.pid), cpu(stock?.pid), performance.now()]
   const [committed = 0, failed, phaseTwo] = (await client.ask(String(seconds * 1000))).split(' ').map(Number)
-  if (failed !== 0 || phaseTwo !== committed * branches)
+  const perSecond = (committed * 1000) / (performance.now() - start)
+  if (failed !== 0 || (!stock && phaseTwo !== committed * branches))
     throw new Error(`${committed} transactions committed, ${failed} failed, and ${phaseTwo} branches were called`)
+  await stock?.settle(committed)
   return {
-    perSecond: (committed * 1000) / (performance.now() - start),
-    cpuMicros: ((cpu() - cpuBefore) * 1e6) / committed
+    perSecond,
+    cpuMicros: ((cpu(client.child.pid) - cpuBefore) * 1e6) / committed,
+    databaseMicros: ((cpu(stock?.pid) - databaseBefore) * 1e6) / committed
   }
 }
 
@@ -73,19 +84,23 @@ async function compare(options: ReturnType<typeof readOptions>): Promise<void> {
   console.log(`${cores} cores (${cpu}), node ${node}, load average ${loadAverage.toFixed(1)} before the start`)
 
   for (const name of options.workloads) {
-    const { what, branches } = WORKLOADS[name]!
-    console.log(`\n${name}: ${what}; ${options.callers} callers, ${options.rounds} rounds of ${options.seconds} s`)
+    const { what, branches, hot } = WORKLOADS[name]!
+    const callers = options.callers ?? CALLERS[name]!
+    console.log(`\n${name}: ${what}; ${callers} callers, ${options.rounds} rounds of ${options.seconds} s`)
     const server = await ours(DATA).start()
-    const common = [`${server.host}:${server.port}`, options.callers, String(branches)]
+    const inventory = name === 'deduct' ? await startInventory(makeDir(DATA, 'mariadb'), hot) : undefined
+    const stocks = [inventory?.node, inventory?.java]
+    const common = [`${server.host}:${server.port}`, callers, String(branches)]
+    const [forNode, forJava] = stocks.map((stock) => (stock ? [...common, stock.url, String(hot)] : common))
     const sides = Object.entries({
-      Node: new Dialogue(process.execPath, [join(built, 'load.js'), ...common]),
-      Java: new Dialogue(findTool('java'), [...options.jvm, '-cp', classPath, 'Load', ...common])
-    }).map(([name, client]) => ({ name, client, rounds: [] as Round[] }))
+      Node: new Dialogue(process.execPath, [join(built, 'load.js'), ...forNode!]),
+      Java: new Dialogue(findTool('java'), [...options.jvm, '-cp', classPath, 'Load', ...forJava!])
+    }).map(([name, client], i) => ({ name, client, stock: stocks[i], rounds: [] as Round[] }))
     for (const { client } of sides) started.add(client.child.pid!)
-    for (const { client } of sides) await runRound(client, Number(options['first-warmup']), branches)
+    for (const { client, stock } of sides) await runRound(client, Number(options['first-warmup']), branches, stock)
     for (let round = 0; round < Number(options.rounds); round++) {
-      for (const { client, rounds } of round % 2 === 0 ? sides : sides.toReversed())
-        rounds.push(await runRound(client, Number(options.seconds), branches))
+      for (const { client, rounds, stock } of round % 2 === 0 ? sides : sides.toReversed())
+        rounds.push(await runRound(client, Number(options.seconds), branches, stock))
     }
 
     const memory = sides.map(({ client }) => sampleProcesses([client.child.pid!])!.peakMb)
@@ -93,6 +108,7 @@ async function compare(options: ReturnType<typeof readOptions>): Promise<void> {
       const speed = spread(rounds.map(({ perSecond }) => perSecond))
       const cost = spread(rounds.map(({ cpuMicros }) => cpuMicros))
       console.log(`  ${name}: ${speed} tx/s, ${cost} µs of CPU per transaction, at most ${memory[i]!.toFixed(0)} MB`)
+      if (inventory) console.log(`    and ${spread(rounds.map(({ databaseMicros }) => databaseMicros))} µs in MariaDB`)
     }
     const ratios = sides[0]!.rounds.map(({ perSecond }, i) => perSecond / sides[1]!.rounds[i]!.perSecond)
     console.log(
@@ -100,5 +116,6 @@ async function compare(options: ReturnType<typeof readOptions>): Promise<void> {
     )
     for (const { client } of sides) await stop(client.child, 'SIGKILL')
     await server.stop()
+    await inventory?.stop()
   }
 }

@@ -2,14 +2,19 @@
 import { createInterface } from 'node:readline'
 import { createClient } from 'fastify-seata-client'
 
-const [address, callers, branches] = process.argv.slice(2)
+const [address, callers, branches, uri, rows] = process.argv.slice(2)
 const seata = await createClient({ applicationId: 'node', servers: [address] })
 let phaseTwo = 0
 const count = () => void phaseTwo++
 const pay = seata.tcc('payment', { fence: false, prepare() {}, commit: count, rollback: count })
 
+const plain = uri && (await import('mysql2/promise')).createPool({ uri, connectionLimit: Number(callers) })
+const pool = plain && seata.at(plain)
+const deduct = () =>
+  pool.query('UPDATE stock SET amount = amount - 1 WHERE id = ?', [1 + Math.floor(Math.random() * rows)])
+
 async function work() {
-  for (let i = 0; i < Number(branches); i++) await pay({ amount: 7 })
+  for (let i = 0; i < Number(branches); i++) await (pool ? deduct() : pay({ amount: 7 }))
 }
 
 for await (const ms of createInterface(process.stdin)) {
@@ -21,8 +26,8 @@ for await (const ms of createInterface(process.stdin)) {
       try {
         await seata.transaction({ name: 'bench' }, work)
         committed++
-      } catch {
-        failed++
+      } catch (error) {
+        if (failed++ === 0) console.error(error)
       }
     }
   }
@@ -31,3 +36,4 @@ for await (const ms of createInterface(process.stdin)) {
   phaseTwo = 0
 }
 await seata.close()
+await plain?.end()
