@@ -1,7 +1,7 @@
-// The shop's order service: reserves stock in PostgreSQL with a TCC action, and calls the payment and shipping services.
+// The shop's order service: takes stock with automatic rollback, records the order with a TCC action, and calls the payment and shipping services.
 import Fastify from 'fastify'
 import pg from 'pg'
-import seataClient, { fenceSql } from '../../plugin/client/index.ts'
+import seataClient, { atSql, fenceSql } from '../../plugin/client/index.ts'
 import { startTracing } from './tracing.ts'
 
 export interface Order {
@@ -28,38 +28,35 @@ await app.register(seataClient, {
 
 const pool = new pg.Pool({ connectionString: DATABASE_URL })
 pool.on('error', (error) => app.log.warn(error, 'a connection to PostgreSQL broke'))
-await pool.query(fenceSql('postgres'))
 await pool.query(`
-  CREATE TABLE IF NOT EXISTS stock (item int PRIMARY KEY, available int NOT NULL, reserved int NOT NULL);
+  CREATE TABLE IF NOT EXISTS stock (item int PRIMARY KEY, available int NOT NULL);
   CREATE TABLE IF NOT EXISTS orders (id text PRIMARY KEY, quantity int NOT NULL, confirmed boolean NOT NULL);
-  INSERT INTO stock SELECT item, 10000, 0 FROM generate_series(1, 20) item ON CONFLICT DO NOTHING`)
+  INSERT INTO stock SELECT item, 10000 FROM generate_series(1, 20) item ON CONFLICT DO NOTHING`)
+// In production, these statements belong in a migration.
+for (const statement of [fenceSql('postgres'), ...(await atSql(pool))]) await pool.query(statement)
 
 const refusal = (statusCode: number, message: string) => Object.assign(new Error(message), { statusCode })
 
-const reserve = app.seata.tcc('stock', {
+/** Whatever a global transaction changes through this pool is undone with it. */
+const db = app.seata.at(pool)
+
+async function takeStock({ item, quantity }: Order): Promise<void> {
+  const sql = 'UPDATE stock SET available = available - $2 WHERE item = $1 AND available >= $2'
+  if ((await db.query(sql, [item, quantity])).rowCount === 0) throw refusal(409, 'sold out')
+}
+
+/** A TCC action, because an order must not look confirmed before the decision. */
+const record = app.seata.tcc('order', {
   fence: pool,
-  async prepare({ order, item, quantity }: Order, { client }) {
-    const added = await client.query('INSERT INTO orders VALUES ($1, $2, false) ON CONFLICT DO NOTHING', [
-      order,
-      quantity
-    ])
-    if (added.rowCount === 0) throw refusal(409, 'this order exists already')
-    const taken = await client.query(
-      'UPDATE stock SET available = available - $2, reserved = reserved + $2 WHERE item = $1 AND available >= $2',
-      [item, quantity]
-    )
-    if (taken.rowCount === 0) throw refusal(409, 'sold out')
+  async prepare({ order, quantity }: Order, { client }) {
+    const sql = 'INSERT INTO orders VALUES ($1, $2, false) ON CONFLICT DO NOTHING'
+    if ((await client.query(sql, [order, quantity])).rowCount === 0) throw refusal(409, 'this order exists already')
   },
-  async commit({ order, item, quantity }, { client }) {
+  async commit({ order }, { client }) {
     await client.query('UPDATE orders SET confirmed = true WHERE id = $1', [order])
-    await client.query('UPDATE stock SET reserved = reserved - $2 WHERE item = $1', [item, quantity])
   },
-  async rollback({ order, item, quantity }, { client }) {
+  async rollback({ order }, { client }) {
     await client.query('DELETE FROM orders WHERE id = $1', [order])
-    await client.query('UPDATE stock SET available = available + $2, reserved = reserved - $2 WHERE item = $1', [
-      item,
-      quantity
-    ])
   }
 })
 
@@ -82,7 +79,8 @@ app.post<{ Body: Order }>(
   async (request, reply) => {
     const { order, customer, quantity, address } = request.body
     const { xid, signal } = request.transaction
-    await reserve(request.body)
+    await record(request.body)
+    await takeStock(request.body)
     await post(`${SHIPPING_URL}/shipments`, { order, address }, signal)
     await post(`${PAYMENT_URL}/payments`, { order, customer, amount: quantity * PRICE }, signal)
     // The check comes last so that the example has an order that all three services must undo.

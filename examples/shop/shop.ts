@@ -15,7 +15,7 @@ export type Service = (typeof SERVICES)[number]
 type Ports = Record<Service | 'console', number>
 
 export interface Books {
-  readonly stock: { item: number; available: number; reserved: number }[]
+  readonly stock: { item: number; available: number }[]
   readonly orders: { order: string; quantity: number; confirmed: boolean }[]
   readonly accounts: { id: number; balance: number }[]
   readonly payments: { order: string; amount: number }[]

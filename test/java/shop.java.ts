@@ -128,7 +128,6 @@ function checkBooks(t: ExecutionContext, before: Books, after: Books, customers:
     sum([...stock.map((row) => row.available), ...orders.map((row) => row.quantity)])
   t.is(money(after), money(before))
   t.is(goods(after), goods(before))
-  t.true(after.stock.every(({ reserved }) => reserved === 0))
   t.true(after.orders.every(({ confirmed, quantity }) => confirmed && quantity < RISKY_QUANTITY))
   t.true(after.shipments.every(({ state }) => state === 'shipped'))
   const ordered = idsOf(after.orders)
