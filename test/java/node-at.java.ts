@@ -232,7 +232,6 @@ const KEYS: Record<'both' | AtDatabase['dialect'], Key[]> = {
     of('DECIMAL(10, 7)', '0.0000001', true),
     of('DECIMAL(20, 10)', '0', true),
     of('VARCHAR(20)', "' Grüße_茶:x '"),
-    of('VARCHAR(20)', "'\\\\x41'"),
     of('DATE', "'2024-01-02'", true),
     of('TIMESTAMP', "'2024-01-02 03:04:00'", true)
   ],
@@ -244,6 +243,7 @@ const KEYS: Record<'both' | AtDatabase['dialect'], Key[]> = {
   ],
   mysql: [
     of('TINYINT', '-1'),
+    of('VARCHAR(20)', "'\\\\x41'", true),
     of('TINYINT(1)', '1', true),
     of('BIGINT UNSIGNED', '9223372036854775807'),
     of('INT(5) ZEROFILL', '42'),

@@ -6,6 +6,8 @@ export type KeyedTable = Pick<Table, 'lockName' | 'key' | 'hasJavaKey'>
 
 /** They separate keys and tables. A coordinator also skips a key that is blank. */
 const AMBIGUOUS_KEY = /[,;]|^\s*$/g
+/** In an image of MySQL, a text that begins like this is stored in hexadecimal digits. */
+const ENCODED = /^\\x/
 const AMBIGUOUS_TABLE = /[,;:]|^[\d\s.+-]|\s$/g
 
 /**
@@ -25,7 +27,9 @@ export function lockKeysOf(rowsOf: Iterable<readonly [KeyedTable, readonly Row[]
         return `%${Buffer.from(found).toString('hex')}`
       })
     const columns = inJavaOrder(key)
-    const keys = new Set(rows.map((row) => spell(columns.map((column) => row[column]).join('_'), AMBIGUOUS_KEY)))
+    const partOf = (text: Row[string] | undefined) => (isShared ? spell(text ?? '', ENCODED) : text)
+    const keyOf = (row: Row) => spell(columns.map((column) => partOf(row[column])).join('_'), AMBIGUOUS_KEY)
+    const keys = new Set(rows.map(keyOf))
     return `${spell(lockName, AMBIGUOUS_TABLE)}:${[...keys].join(',')}`
   }).join(';')
 }
