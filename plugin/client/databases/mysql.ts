@@ -25,6 +25,8 @@ export function mysqlPoolOf(pool: object): CallbackPool | undefined {
 /** A bit of `serverStatus`. */
 const AUTOCOMMIT = 2
 const NO_SUCH_SAVEPOINT = 1305
+/** These override whatever the application has set for its own queries. Only a function replaces its `typeCast` function. */
+const OWN_OPTIONS = { rowsAsArray: true, nestTables: false, typeCast: (_: unknown, next: () => unknown) => next() }
 
 export class MysqlDatabase implements Database {
   readonly dialect = 'mysql'
@@ -99,7 +101,7 @@ function sessionOf(connection: Connection): Session {
   return {
     client: connection,
     async query(sql, values = []) {
-      const [rows] = await connection.execute({ sql, rowsAsArray: true, nestTables: false }, values)
+      const [rows] = await connection.execute({ sql, ...OWN_OPTIONS }, values)
       return Array.isArray(rows) ? rows : []
     }
   }

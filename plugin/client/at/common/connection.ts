@@ -75,7 +75,7 @@ export class AtConnection {
 
   /** Like `run`, for a caller whose transaction waits for the statement already. */
   runTracked(transaction: ManagedTransaction | undefined, sql: string, send: Send, kind = this.#kindOf(sql)) {
-    return this.#enqueue(() => this.#step(transaction, sql, send, kind).catch((error) => withXid(error, transaction)))
+    return this.#enqueue(() => this.#step(transaction, sql, send, kind).catch((error) => rethrow(error, transaction)))
   }
 
   /** Calls `release` when all statements have ended. A connection with an unfinished branch must be closed, or its next user would continue that. */
@@ -152,7 +152,9 @@ export class AtConnection {
     try {
       return await work()
     } catch (error) {
-      await this.#rollback().catch(ignore)
+      await this.#rollback().catch((failure) => {
+        if (hasCode(failure, 'SEATA_NEEDS_OPERATOR')) throw failure
+      })
       throw error
     }
   }
@@ -175,9 +177,11 @@ export class AtConnection {
   }
 }
 
-function withXid(error: unknown, transaction: ManagedTransaction | undefined): never {
+function rethrow(error: unknown, transaction: ManagedTransaction | undefined): never {
+  // A part of the local transaction has stayed, so the caller must not go on as if nothing had happened.
+  if (hasCode(error, 'SEATA_NEEDS_OPERATOR')) transaction?.setRollbackOnly(error)
   if (!(error instanceof SeataError) || error.xid || !transaction) throw error
-  throw new SeataError(error.code, error.message, { xid: transaction.xid, cause: error.cause })
+  throw new SeataError(error.code, error.message, { ...error, xid: transaction.xid, cause: error.cause })
 }
 
 export function unsupported(message: string, transaction?: { readonly xid: string }): SeataError {

@@ -46,7 +46,7 @@ export interface Capture {
   commit(record?: UndoRecord): Promise<unknown>
   /** Whether the local transaction is certainly not committed after this error of `commit`. */
   isRolledBack(error: unknown): boolean
-  /** Closes the connection if it fails. */
+  /** Closes the connection if it fails. Rejects with SEATA_NEEDS_OPERATOR if a change has stayed. */
   rollback(): Promise<unknown>
 }
 

@@ -15,18 +15,27 @@ import {
 import { rollbackCameFirst } from '../common/undo-log.ts'
 import { type Catalog, type MysqlTable, pathOf } from './catalog.ts'
 import { errnoOf, type Queryable, query, quoted, type Rows, textLiteral } from './driver.ts'
-import { type Names, namesIn } from './names.ts'
+import { type Names, namesIn, noNames } from './names.ts'
 import { LOG, REFUSED, STOP_CAPTURE, startCapture, TAKE } from './objects.ts'
-import { checkChanges, checkNames } from './refusals.ts'
+import { checkChanges, checkNames, firstTable } from './refusals.ts'
 import { rowOf } from './values.ts'
 import type { CatalogWatch } from './watch.ts'
 
 export interface CapturedConnection extends Queryable {
+  /** After its last statement. Older versions of the driver lack it. */
+  readonly serverStatus?: number
   destroy(): void
 }
 
-/** A bit of `serverStatus`. */
+interface Header {
+  readonly serverStatus: number
+  readonly warningStatus: number
+}
+
+/** Bits of `serverStatus`. */
 const AUTOCOMMIT = 2
+const NO_BACKSLASH_ESCAPES = 512
+
 const NO_SUCH_COLUMN = 1054
 const DUPLICATE_KEY = 1062
 const NO_SUCH_TABLE = 1146
@@ -55,6 +64,7 @@ export class MysqlCapture implements Capture {
   readonly #watch: CatalogWatch
   readonly #limits: Limits
   #local: Local | undefined
+  #statusAtBegin = 0
 
   constructor(connection: CapturedConnection, watch: CatalogWatch, limits: Limits) {
     this.#connection = connection
@@ -66,7 +76,7 @@ export class MysqlCapture implements Capture {
     const id = String(BigInt(`0x${randomUUID().replaceAll('-', '').slice(-15)}`))
     const access = /\bread\s+(only|write)\b/i.exec(sql)
     if (access) await this.#run(`SET TRANSACTION ${access[0]}`)
-    this.#local = { id, names: namesIn('') }
+    this.#local = { id, names: noNames() }
     const header = await this.#run(
       `XA START 'seata${id}'`,
       startCapture(id, this.#limits.maxRows, this.#maxBytes)
@@ -75,6 +85,7 @@ export class MysqlCapture implements Capture {
       this.#local = undefined
       throw unsupported('the connection has a local transaction or table locks from outside this global transaction')
     })
+    this.#statusAtBegin = header.serverStatus
     // Each statement would be committed at once, although the application expects to decide that.
     if (!sql && !(header.serverStatus & AUTOCOMMIT))
       throw unsupported('with autocommit = 0, begin each local transaction explicitly')
@@ -84,7 +95,8 @@ export class MysqlCapture implements Capture {
 
   async send(send: Send, sql: string): Promise<unknown> {
     const local = this.#alive()
-    const names = namesIn(sql)
+    const status = this.#connection.serverStatus ?? this.#statusAtBegin
+    const names = namesIn(sql, status & NO_BACKSLASH_ESCAPES ? 'standard' : 'backslash')
     await this.#checkBefore(sql, names)
     for (const name of names.all) local.names.all.add(name)
     for (const name of names.targets) local.names.targets.add(name)
@@ -138,28 +150,46 @@ export class MysqlCapture implements Capture {
 
   async rollback(): Promise<unknown> {
     if (!this.#local) return undefined
-    const xa = `'seata${this.#local.id}'`
+    const { id, names } = this.#local
     this.#local = undefined
-    try {
-      // It fails if the server has rolled the transaction back already.
-      await this.#run(`XA END ${xa}`).catch(() => {})
-      await this.#run(`XA ROLLBACK ${xa}`).catch((error) => {
-        if (![NO_SUCH_XA, ...XA_ROLLED_BACK].includes(errnoOf(error))) throw error
-      })
-      return [await this.#run(STOP_CAPTURE)]
-    } catch (error) {
+    const { header, hasWarned } = await this.#abort(`'seata${id}'`).catch((error) => {
       this.#connection.destroy()
       throw error
+    })
+    if (hasWarned) await this.#checkNothingStays(names)
+    return [header]
+  }
+
+  async #abort(xa: string): Promise<{ header: Header; hasWarned: boolean }> {
+    // It fails if the server has rolled the transaction back already.
+    await this.#run(`XA END ${xa}`).catch(() => {})
+    const rolledBack = await this.#run(`XA ROLLBACK ${xa}`).catch((error) => {
+      if (![NO_SUCH_XA, ...XA_ROLLED_BACK].includes(errnoOf(error))) throw error
+    })
+    return { header: await this.#run(STOP_CAPTURE), hasWarned: Boolean(rolledBack?.warningStatus) }
+  }
+
+  /**
+   * The server warns if it could not roll a table back. That is a temporary one, or one whose engine has changed since the catalog was last read.
+   * Reading the catalog before each statement would cost another round trip.
+   */
+  async #checkNothingStays(names: Names): Promise<void> {
+    const catalog = await this.#watch.current()
+    try {
+      checkNames(catalog, names)
+    } catch (cause) {
+      const text = `${(cause as Error).message}. That was noticed too late, so the write stays`
+      throw new SeataError('SEATA_NEEDS_OPERATOR', text, { outcome: 'rolledBack', cause })
     }
   }
 
   /** MariaDB runs several statements in one round trip. Resolves with the header of the last. */
-  async #run(...steps: string[]): Promise<{ serverStatus: number }> {
+  async #run(...steps: string[]): Promise<Header> {
     const isBlock = steps.length > 1 && this.#watch.last.isMariaDb
     let header: unknown
     for (const sql of isBlock ? [`BEGIN NOT ATOMIC ${steps.join('; ')}; END`] : steps)
       header = await query(this.#connection, sql)
-    return header as { serverStatus: number }
+    return header as Header
   }
 
   /** A rollback sends each byte as two digits, and a row must fit into one packet. */
@@ -167,9 +197,11 @@ export class MysqlCapture implements Capture {
     return Math.min(this.#limits.maxBytes, (this.#watch.last.maxPacket - PACKET_RESERVE) >> 1)
   }
 
-  #nameOf(limit: string): string {
-    const isLowered = limit === 'maxBytes' && this.#maxBytes < this.#limits.maxBytes
-    return isLowered ? 'maxBytes, which is at most half of max_allowed_packet' : limit
+  /** @param word the one with which a trigger has reported its failure */
+  #causeOf(word: string): string {
+    if (word === 'failed') return 'a row could not be recorded, and that error was ignored'
+    const isLowered = word === 'maxBytes' && this.#maxBytes < this.#limits.maxBytes
+    return `the local transaction exceeds the limit ${word}${isLowered ? ', which is at most half of max_allowed_packet' : ''}`
   }
 
   /** A table of another engine would keep a write that is refused only at the commit. */
@@ -192,10 +224,9 @@ export class MysqlCapture implements Capture {
   async #explained(error: unknown, names: Names): Promise<unknown> {
     const { sqlState, message } = error as { sqlState?: string; message: string }
     if (sqlState === REFUSED) {
-      const [, signature, limit] = /^(\w+) (max\w+)$/.exec(message) ?? []
-      const { database, signed } = limit ? await this.#watch.current() : this.#watch.last
-      const cause = limit ? `the local transaction exceeds the limit ${this.#nameOf(limit)}` : message
-      return cannotUndo(signed.get(signature!)?.name ?? quoted(database), cause, error)
+      const [, signature, word] = /^(\w+) (max\w+|failed)$/.exec(message) ?? []
+      const { database, signed } = word ? await this.#watch.current() : this.#watch.last
+      return cannotUndo(signed.get(signature!)?.name ?? quoted(database), word ? this.#causeOf(word) : message, error)
     }
     const errno = errnoOf(error)
     if (XA_ROLLED_BACK.includes(errno) || (errno === WRONG_XA_STATE && message.includes('ROLLBACK ONLY')))
@@ -206,12 +237,11 @@ export class MysqlCapture implements Capture {
     if (errno === NO_SUCH_COLUMN || errno === NO_SUCH_TABLE) checkNames(await this.#watch.current(), names)
     const isTooLarge = errno === PACKET_OVERFLOW && /hex|concat/.test(message)
     if (errno !== WRONG_XA_STATE && !isTooLarge) return error
-    const { database, tables } = this.#watch.last
-    const table = [...tables.values()].find(({ lockName }) => names.targets.has(lockName.toLowerCase()))
+    const catalog = this.#watch.last
     const cause = isTooLarge
       ? 'a row exceeds half of max_allowed_packet'
       : 'TRUNCATE, DDL, LOCK TABLES or a COMMIT in a procedure would commit them without a branch'
-    return cannotUndo(table?.name ?? quoted(database), cause, error)
+    return cannotUndo(firstTable(catalog, names.targets) ?? quoted(catalog.database), cause, error)
   }
 }
 

@@ -1,7 +1,7 @@
 // The schema of a database at one moment, and which of its tables can be undone.
 import type { Table } from '../common/engine.ts'
 import { quoted, type Rows } from './driver.ts'
-import { type Names, namesIn } from './names.ts'
+import { type Names, namesIn, noNames, type Quoting } from './names.ts'
 import { OWN_TABLES, OWN_TRIGGER, signatureOf, triggerNamesOf, UNDOING } from './objects.ts'
 import { type Column, codecOf } from './values.ts'
 
@@ -73,9 +73,19 @@ export function catalogOf(results: readonly Rows[]): Catalog {
   const byTable = (rows: Texts, place = 0) => Map.groupBy(rows, (row) => row[place]!)
   const primary = keys!.filter(([schema, , name]) => schema === database && name === 'PRIMARY')
   const [columnsOf, keyOf, triggersOf] = [byTable(columns!), byTable(primary, 1), byTable(triggers!)]
+  const foreignKeys = foreignKeysOf(database, keys!, rules!)
+  const sides = foreignKeys.flatMap(({ child, parent }) => [child, parent])
+  const sidesOf = Map.groupBy(sides, ({ table }) => table)
   const tables = own!
     .filter(([, type]) => type !== 'VIEW' && type !== 'SEQUENCE')
-    .map((row) => tableOf(row, ...([columnsOf, keyOf, triggersOf].map((of) => of.get(row[0]!) ?? []) as Three)))
+    .map((row) =>
+      tableOf(row, {
+        columnRows: columnsOf.get(row[0]!) ?? [],
+        keyRows: keyOf.get(row[0]!) ?? [],
+        triggerRows: triggersOf.get(row[0]!) ?? [],
+        linked: (sidesOf.get(quoted(row[0]!)) ?? []).flatMap(({ columns }) => columns)
+      })
+    )
 
   const elsewhere = all!
     .filter(([schema]) => schema !== database)
@@ -84,29 +94,38 @@ export function catalogOf(results: readonly Rows[]): Catalog {
       return [pathOf(schema!, name!), table] as const
     })
   const unfit = tables.filter(({ problem }) => problem).map((one) => [pathOf(database, one.lockName), one] as const)
+  const isMariaDb = version.includes('MariaDB')
+  // information_schema shows the bodies of routines and triggers without their backslash escapes. MySQL even shows 'it''s' as 'it's'.
+  const inBodies: Quoting[] = isMariaDb ? ['standard'] : ['standard', 'unknown']
   const programs = [
-    ...routines!.map(([schema, name, text]) => programOf('routine', schema!, name!, text)),
-    ...views!.map(([name, text]) => programOf('view', database, name!, text)),
+    ...routines!.map(([schema, name, text]) => programOf('routine', schema!, name!, text, inBodies)),
+    ...views!.map(([name, text]) => programOf('view', database, name!, text, ['backslash'])),
     ...triggers!.flatMap(([table, name, text]) =>
-      OWN_TRIGGER.test(name!) ? [] : programOf('trigger', database, table!, text)
+      OWN_TRIGGER.test(name!) ? [] : programOf('trigger', database, table!, text, inBodies)
     )
   ]
   return {
     database,
-    isMariaDb: version.includes('MariaDB'),
+    isMariaDb,
     maxPacket: Number(maxPacket),
     tables: new Map(tables.map((table) => [table.name, table])),
     signed: new Map(tables.flatMap((table) => table.triggers.map((name) => [OWN_TRIGGER.exec(name)![1]!, table]))),
-    foreignKeys: foreignKeysOf(database, keys!, rules!),
+    foreignKeys,
     paths: new Set(all!.map(([schema, name]) => pathOf(schema!, name!))),
     refused: new Map<string, Pick<Table, 'name' | 'problem'>>([...elsewhere, ...unfit]),
     programs: Map.groupBy(programs, ({ schema, name }) => pathOf(schema, name))
   }
 }
 
-type Three = [Texts, Texts, Texts]
+interface TableParts {
+  readonly columnRows: Texts
+  readonly keyRows: Texts
+  readonly triggerRows: Texts
+  /** The columns that are on either side of a foreign key. */
+  readonly linked: readonly string[]
+}
 
-function tableOf([name, type, engine]: string[], columnRows: Texts, keyRows: Texts, triggerRows: Texts): MysqlTable {
+function tableOf([name, type, engine]: string[], { columnRows, keyRows, triggerRows, linked }: TableParts): MysqlTable {
   const stored = columnRows.filter(([, , , , , extra]) => !/VIRTUAL/i.test(extra!))
   stored.sort(([, a], [, b]) => (a! < b! ? -1 : 1))
   const columns = stored.map(([, name, type, , charset, extra]) => ({
@@ -122,11 +141,13 @@ function tableOf([name, type, engine]: string[], columnRows: Texts, keyRows: Tex
   function defectOf(): string | null {
     const unknown = stored.find((_, i) => !columns[i]!.codec)
     const firing = triggerRows.find(([, name, text]) => !triggers.includes(name!) && !text?.includes(UNDOING))
+    const virtual = linked.find((one) => !columns.some(({ name }) => name.toLowerCase() === one.toLowerCase()))
     if (engine !== 'InnoDB') return `its engine is ${engine}, and not InnoDB`
     if (OWN_TABLES.includes(name!)) return 'it belongs to Seata'
     if (type !== 'BASE TABLE') return 'it is system-versioned, so its history would stay'
     if (key.length === 0) return 'it has no primary key'
     if (unknown) return `its column ${unknown[1]} has the unsupported type ${unknown[2]}`
+    if (virtual) return `a foreign key uses its virtual column ${virtual}`
     return firing ? `its trigger ${firing[1]} would fire again: put its body inside IF ${UNDOING} IS NULL` : null
   }
 
@@ -167,9 +188,16 @@ function foreignKeysOf(database: string, keys: Texts, rules: Texts): ForeignKey[
 }
 
 /** Most programs are never used in a global transaction, so their texts are read on demand. */
-function programOf(kind: Program['kind'], schema: string, name: string, text: string | undefined): Program {
+function programOf(
+  kind: Program['kind'],
+  schema: string,
+  name: string,
+  text: string | undefined,
+  quotings: readonly Quoting[]
+): Program {
   let names: Names | undefined
-  return { kind, schema, name, names: () => (text ? (names ??= namesIn(text)) : null) }
+  const read = (text: string) => quotings.reduce((found, quoting) => namesIn(text, quoting, found), noNames())
+  return { kind, schema, name, names: () => (text ? (names ??= read(text)) : null) }
 }
 
 /** Column names are not case-sensitive, and a foreign key may spell them in its own way. */

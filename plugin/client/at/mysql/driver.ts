@@ -3,7 +3,9 @@ import type { EventEmitter } from 'node:events'
 
 export type Callback = (error: unknown, ...results: unknown[]) => void
 
+/** A connection or a pool. */
 export interface Queryable {
+  readonly config: object
   query(query: object, callback?: Callback): unknown
 }
 
@@ -36,7 +38,22 @@ const AS_TEXT = {
 /** Resolves with rows of texts, with one such list for each result of a procedure, or with the header of a statement that has no rows. */
 export function query<T = Rows>(target: Queryable, sql: string): Promise<T> {
   return new Promise((resolve, reject) => {
-    target.query({ sql, ...AS_TEXT }, (error, result) => (error ? reject(error) : resolve(result as T)))
+    if ('getConnection' in target) {
+      return (target as Pool).getConnection((error, result) => {
+        if (error) return reject(error)
+        const connection = result as Queryable & { release(): void }
+        resolve(query<T>(connection, sql).finally(() => connection.release()))
+      })
+    }
+    // No option of a query turns off the application's own placeholders. The driver replaces them before `query` returns.
+    const config = target.config as { queryFormat?: unknown }
+    const { queryFormat } = config
+    config.queryFormat = undefined
+    try {
+      target.query({ sql, ...AS_TEXT }, (error, result) => (error ? reject(error) : resolve(result as T)))
+    } finally {
+      config.queryFormat = queryFormat
+    }
   })
 }
 

@@ -6,16 +6,27 @@ export interface Names {
   readonly all: Set<string>
   /** Those that may be written. */
   readonly targets: Set<string>
-  /** It runs SQL that is built at run time. */
-  isDynamic: boolean
+  /** The forms of statements in it whose changes the triggers may not report correctly. */
+  readonly forms: Set<Form>
 }
 
-const NAME = /`[^`]*(?:``[^`]*)*`|"[^"\\]*(?:(?:""|\\.)[^"\\]*)*"|[\w$\x80-\uffff]+/
-/** Comments and texts, which are skipped, then names and marks. The server runs what is in a comment that begins with `!`. */
-const TOKEN = new RegExp(
-  String.raw`(?:#|--(?=\s))[^\n]*|/\*M?!\d*|/\*.*?\*/|'[^'\\]*(?:\\.[^'\\]*)*'|(${NAME.source}|[();.])`,
-  'gs'
-)
+export type Form = 'EXECUTE' | 'UPDATE IGNORE' | 'FOR PORTION OF'
+
+/** How texts are quoted: a backslash escapes a quote, or it does not, or their ends are not known and they are read as SQL. */
+export type Quoting = 'backslash' | 'standard' | 'unknown'
+
+const TOKENS: Readonly<Record<Quoting, RegExp>> = {
+  backslash: tokenPattern(/'[^'\\]*(?:\\.[^'\\]*)*'/, /"[^"\\]*(?:(?:""|\\.)[^"\\]*)*"/),
+  standard: tokenPattern(/'[^']*'/, /"[^"]*(?:""[^"]*)*"/),
+  unknown: tokenPattern(/'/, /""/)
+}
+
+/** Matches comments and texts, which are skipped, and captures names and marks. The server runs what is in a comment that begins with `!`. */
+function tokenPattern(text: RegExp, doubleQuoted: RegExp): RegExp {
+  const comment = /(?:#|--(?=\s))[^\n]*|\/\*M?!\d*|\/\*.*?\*\//
+  const token = /`[^`]*(?:``[^`]*)*`|[\w$\x80-\uffff]+|[();]|[\s,]?\./
+  return new RegExp(`${comment.source}|${text.source}|(${doubleQuoted.source}|${token.source})`, 'gs')
+}
 
 /** After one of these words outside of parentheses, a statement names no more tables that it writes. */
 const END_OF_TARGETS: ReadonlyMap<string, readonly string[]> = new Map([
@@ -30,31 +41,42 @@ const END_OF_TARGETS: ReadonlyMap<string, readonly string[]> = new Map([
 /** In a stored program, a statement may follow these. */
 const BEFORE_STATEMENT = [';', 'begin', 'atomic', 'then', 'else', 'do', 'loop', 'repeat', 'for']
 
-export function namesIn(sql: string): Names {
-  const names: Names = { all: new Set(), targets: new Set(), isDynamic: false }
-  const tokens = Array.from(sql.matchAll(TOKEN), ([, token]) => token?.toLowerCase()).filter((one) => one !== undefined)
+/** @param names gets those of `sql` added */
+export function namesIn(sql: string, quoting: Quoting = 'backslash', names = noNames()): Names {
+  const tokens = Array.from(sql.matchAll(TOKENS[quoting])).flatMap(([, token]) => token?.toLowerCase() ?? [])
   let verb: string | undefined
   let depth = 0
   let isTarget = true
   for (const [i, token] of tokens.entries()) {
     const previous = tokens[i - 1] ?? ';'
     if (previous === ';') [verb, depth, isTarget] = [undefined, 0, true]
-    const isWord = previous !== '.'
+    const isWord = !previous.endsWith('.')
     // The names in a WITH clause are only read.
     if (verb === 'with' && depth === 0 && isWord && END_OF_TARGETS.has(token)) [verb, isTarget] = [token, true]
     if (token !== '(') verb ??= token
     if (verb === 'with' || ((depth === 0 || token === verb) && isWord && END_OF_TARGETS.get(verb!)?.includes(token)))
       isTarget = false
-    if (token === 'execute' && BEFORE_STATEMENT.includes(previous)) names.isDynamic = true
+    if (token === 'execute' && BEFORE_STATEMENT.includes(previous)) names.forms.add('EXECUTE')
+    if (token === 'portion' && previous === 'for') names.forms.add('FOR PORTION OF')
+    if (token === 'ignore' && tokens[previous === 'low_priority' ? i - 2 : i - 1] === 'update')
+      names.forms.add('UPDATE IGNORE')
     if (token === '(') depth++
     else if (token === ')') depth--
-    else if (token !== ';' && token !== '.') {
-      const name = isWord ? unquoted(token) : `${unquoted(tokens[i - 2] ?? '')}.${unquoted(token)}`
-      names.all.add(name)
-      if (isTarget) names.targets.add(name)
+    else if (token !== ';' && !token.endsWith('.')) {
+      const spellings = isWord ? [] : [`${unquoted(tokens[i - 2] ?? '')}.${unquoted(token)}`]
+      // In MariaDB, `FROM .name` is a table of the current database.
+      if (previous !== '.') spellings.push(unquoted(token))
+      for (const name of spellings) {
+        names.all.add(name)
+        if (isTarget) names.targets.add(name)
+      }
     }
   }
   return names
+}
+
+export function noNames(): Names {
+  return { all: new Set(), targets: new Set(), forms: new Set() }
 }
 
 function unquoted(token: string): string {

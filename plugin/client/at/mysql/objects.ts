@@ -70,6 +70,7 @@ BEGIN
   IF NOT (own <=> @seata_capture AND HEX(expected) = HEX(DATABASE())) THEN
     SIGNAL SQLSTATE '${REFUSED}' SET MESSAGE_TEXT = 'the connection has changed its database or the variable @seata_capture';
   END IF;
+  IF @seata_failed IS NOT NULL THEN SIGNAL SQLSTATE '${REFUSED}' SET MESSAGE_TEXT = @seata_failed; END IF;
   SET @seata_capture = NULL;
   IF remaining > 0 THEN
     SELECT signature, old_row, new_row FROM seata_images FORCE INDEX (PRIMARY) WHERE local_transaction = own ORDER BY place;
@@ -140,6 +141,7 @@ export function triggerNamesOf(signature: string): string[] {
   return EVENTS.map((event) => `seata_${signature}_${event}`)
 }
 
+/** A failure is remembered until the commit: if a stored function or trigger handles the error, the row stays changed without an image. */
 export function triggersOn(table: Recorded): string[] {
   const signature = signatureOf(table)
   return EVENTS.map((event, i) => {
@@ -148,6 +150,7 @@ export function triggersOn(table: Recorded): string[] {
     return `CREATE TRIGGER IF NOT EXISTS ${triggerNamesOf(signature)[i]} AFTER ${event.toUpperCase()} ON ${table.name} FOR EACH ROW
 IF @seata_capture IS NOT NULL THEN BEGIN
   DECLARE old_image, new_image LONGBLOB;
+  DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN SET @seata_failed = '${signature} failed'; RESIGNAL; END;
 ${images.map((image) => `  ${imageStatement(table, event, image)};`).join('\n')}
   IF @seata_rows >= @seata_max_rows THEN SIGNAL SQLSTATE '${REFUSED}' SET MESSAGE_TEXT = '${signature} maxRows'; END IF;
   IF (${size} <= @seata_digits_left) IS NOT TRUE THEN SIGNAL SQLSTATE '${REFUSED}' SET MESSAGE_TEXT = '${signature} maxBytes'; END IF;
@@ -164,7 +167,7 @@ export function dropTrigger(name: string): string {
 
 /** The statement that makes the triggers record the changes of a local transaction. An image has two digits for each byte. */
 export function startCapture(id: string, rows: number, bytes: number): string {
-  return `SET @seata_capture = ${id}, @seata_rows = 0, @seata_max_rows = ${rows}, @seata_digits_left = ${2 * bytes}`
+  return `SET @seata_capture = ${id}, @seata_failed = NULL, @seata_rows = 0, @seata_max_rows = ${rows}, @seata_digits_left = ${2 * bytes}`
 }
 
 export const STOP_CAPTURE = 'SET @seata_capture = NULL'

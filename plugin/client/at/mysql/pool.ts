@@ -21,7 +21,7 @@ type Sender = Record<Method, (...args: Arguments) => Command>
 
 interface Connection extends Sender, EventEmitter {
   readonly config: ConnectionConfig & { readonly gracefulEnd?: boolean }
-  format(sql: string, values: unknown): string
+  format(sql: string, values: unknown, namedPlaceholders?: boolean): string
   prepare(options: unknown, callback?: Callback): unknown
   changeUser(...args: unknown[]): unknown
   reset(...args: unknown[]): unknown
@@ -172,9 +172,16 @@ function sqlOf(connection: Connection, method: Method, [sql, given]: Arguments):
   const text = String(typeof sql === 'string' ? sql : sql?.sql)
   const values = given === undefined || typeof given === 'function' ? (sql as Command)?.values : given
   if (method === 'execute' || values === undefined || values === null) return text
-  const isRaw = (value: unknown) => typeof (value as { toSqlString?: unknown })?.toSqlString === 'function'
-  const hasRaw = isRaw(values) || (typeof values === 'object' && Object.values(values).some(isRaw))
-  return text.includes('??') || hasRaw || connection.config.queryFormat ? connection.format(text, values) : text
+  const addsNames = /\?\?|::/.test(text) || hasRawSql(values) || connection.config.queryFormat
+  return addsNames ? connection.format(text, values, (sql as { namedPlaceholders?: boolean }).namedPlaceholders) : text
+}
+
+/** The driver expands lists of rows, and objects in a list. The limit on the depth ends cycles. */
+function hasRawSql(value: unknown, depth = 4): boolean {
+  if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value)) return false
+  if ('toSqlString' in value) return true
+  const parts = value instanceof Map || value instanceof Set ? [...value.values()] : Object.values(value)
+  return depth > 0 && parts.some((part) => hasRawSql(part, depth - 1))
 }
 
 /** A command of the driver's own class, which has `stream`. The pool makes it, and never gets a connection to send it on. */

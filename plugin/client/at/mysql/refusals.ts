@@ -2,15 +2,23 @@
 import type { Change } from '../common/changes.ts'
 import { cannotUndo } from '../common/engine.ts'
 import { type Catalog, columnsNamed, type Program, pathOf } from './catalog.ts'
-import type { Names } from './names.ts'
+import type { Form, Names } from './names.ts'
 import { isRestorable } from './values.ts'
 
+const MISREPORTED_BY_MARIADB: readonly (readonly [Form, string])[] = [
+  ['UPDATE IGNORE', 'for rows that it has skipped'],
+  ['FOR PORTION OF', 'in an order that cannot be reversed']
+]
+
 /** Follows the names of statements through routines, views and triggers. */
-export function checkNames({ database, refused, programs }: Catalog, statements: Names): void {
+export function checkNames(catalog: Catalog, statements: Names): void {
+  const { database, refused, programs, isMariaDb } = catalog
   const followed = { read: new Set<Program>(), written: new Set<Program>() }
 
-  function check({ all, targets, isDynamic }: Names, schema: string, source: string): void {
-    if (isDynamic) throw cannotUndo(source, 'EXECUTE hides which tables it writes')
+  function check({ all, targets, forms }: Names, schema: string, source: string): void {
+    if (forms.has('EXECUTE')) throw cannotUndo(source, 'EXECUTE hides which tables it writes')
+    for (const [form, how] of isMariaDb ? MISREPORTED_BY_MARIADB : [])
+      if (forms.has(form)) throw cannotUndo(firstTable(catalog, targets) ?? source, `${form} fires triggers ${how}`)
     for (const name of all) {
       const isTarget = targets.has(name)
       // A name with a dot is that of an object in another database, or of a column.
@@ -33,6 +41,12 @@ export function checkNames({ database, refused, programs }: Catalog, statements:
   }
 
   check(statements, database, 'this statement')
+}
+
+/** For a message: the name in SQL of a table that is among these names. */
+export function firstTable({ database, tables }: Catalog, names: ReadonlySet<string>): string | undefined {
+  const isNamed = (name: string) => names.has(name.toLowerCase()) || names.has(pathOf(database, name))
+  return [...tables.values()].find(({ lockName }) => isNamed(lockName))?.name
 }
 
 export function checkChanges({ tables, foreignKeys }: Catalog, changes: readonly Change[]): void {

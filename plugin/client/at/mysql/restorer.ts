@@ -1,4 +1,5 @@
 // Undoes row changes in MySQL and MariaDB, in reverse order. The result counts only if the rows read as they did before, and no other has changed.
+import { hasCode } from '../../common/errors.ts'
 import { type Change, idOf, isSameRow, type KeyOf, type NetChange, netOf, type Row } from '../common/changes.ts'
 import { cannotUndo, type Restorer } from '../common/engine.ts'
 import { type Catalog, columnsNamed, type KeySide, type MysqlTable } from './catalog.ts'
@@ -15,7 +16,8 @@ const LOCK_TIMEOUT = 10
  * Every value that a table can hold must be accepted again: zero dates, and 0 in an AUTO_INCREMENT column. Foreign keys are checked afterwards,
  * because their cascades would change the rows of others unnoticed.
  */
-const SETTINGS = `SET SESSION sql_mode = 'NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES', time_zone = '+00:00', foreign_key_checks = 0, unique_checks = 1,
+const SETTINGS = `SET @seata_zone = IFNULL(@seata_zone, CONCAT(@@time_zone)),
+  SESSION sql_mode = 'NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES', time_zone = '+00:00', foreign_key_checks = 0, unique_checks = 1,
   sql_auto_is_null = 0, sql_safe_updates = 0, sql_select_limit = 18446744073709551615,
   innodb_lock_wait_timeout = ${LOCK_TIMEOUT}, lock_wait_timeout = ${LOCK_TIMEOUT}, ${UNDOING} = 0`
 
@@ -70,7 +72,23 @@ export class MysqlRestorer implements Restorer {
     return found
   }
 
+  /**
+   * Only UTC has a time for each TIMESTAMP. But a generated column such as DATE(created) was computed in the time zone of the pool, so that is
+   * tried next.
+   */
   async restore(changes: readonly Change[]): Promise<void> {
+    const hasGenerated = ({ table }: Change) => this.#table(table).columns.some(({ isGenerated }) => isGenerated)
+    if (!changes.some(hasGenerated)) return this.#restore(changes)
+    await query(this.#connection, 'SAVEPOINT seata_undo')
+    await this.#restore(changes).catch(async (error) => {
+      if (!hasCode(error, 'SEATA_CANNOT_UNDO')) throw error
+      await query(this.#connection, 'ROLLBACK TO seata_undo')
+      await query(this.#connection, `SET time_zone = @seata_zone, ${UNDOING} = 0`)
+      await this.#restore(changes)
+    })
+  }
+
+  async #restore(changes: readonly Change[]): Promise<void> {
     const byTable = Map.groupBy(changes, ({ table }) => table)
     for (const [name, own] of byTable) {
       for (const sql of undoStatements(this.#table(name), own)) {

@@ -14,6 +14,7 @@ const TAKE = 'UPDATE stock SET amount = amount - 1 WHERE id = 1'
 
 const runProgram = promisify(execFile)
 const mysqlTest = (title: string, run: Parameters<typeof atTest>[1]) => atTest(title, run, 'mysql')
+const isMariaDb = async ({ sql }: AtDatabase) => (await sql('SELECT VERSION() AS text'))[0].text.includes('MariaDB')
 
 /** Each check runs its statements one by one in a global transaction. */
 function checksOf(t: ExecutionContext, database: AtDatabase, service: Service) {
@@ -158,13 +159,69 @@ mysqlTest('a table without triggers can be read, but not written in any way', as
   await isRestored('CALL take()', 'SELECT * FROM seen, later', 'INSERT INTO stock SELECT id, id FROM later')
 })
 
+mysqlTest('quotes in the texts of a routine or trigger hide no write', async (t, database) => {
+  const hidden = (text: string) => `SET @a = ${text}; DELETE FROM later; SET @a = 'b'`
+  const schema = `${STOCK}; CREATE TABLE later (id INT); INSERT INTO later VALUES (7);
+    CREATE PROCEDURE quote_mark() BEGIN ${hidden("'it''s'")}; END; CREATE PROCEDURE backslash() BEGIN ${hidden("'a\\\\'")}; END;
+    CREATE TRIGGER own AFTER UPDATE ON stock FOR EACH ROW IF @seata_undoing IS NULL THEN ${hidden("'it\\'s'")}; END IF`
+  const { isRefused } = await start(t, database, schema)
+  for (const sql of ['CALL quote_mark()', 'CALL backslash()', TAKE]) await isRefused(sql, /`later`/)
+})
+
+mysqlTest('IGNORE is undone, except where MariaDB reports updates that it has skipped', async (t, database) => {
+  const { isRestored, isRefused } = await start(t, database, STOCK)
+  await isRestored(
+    'INSERT IGNORE INTO stock VALUES (1, 0), (4, 0)',
+    'INSERT IGNORE INTO stock VALUES (1, 0) ON DUPLICATE KEY UPDATE id = 2',
+    'DELETE IGNORE FROM stock WHERE id = 3'
+  )
+  const skipped = 'UPDATE IGNORE stock SET id = 2 WHERE id = 1'
+  if (await isMariaDb(database)) await isRefused(skipped, /`stock`.*UPDATE IGNORE/)
+  else await isRestored(skipped, TAKE)
+})
+
+mysqlTest('periods and foreign keys on virtual columns, which only MariaDB has, are refused', async (t, database) => {
+  if (!(await isMariaDb(database))) return t.pass()
+  const schema = `${STOCK}; CREATE TABLE line (id INT PRIMARY KEY, a INT, item INT AS (a), KEY (item), FOREIGN KEY (item) REFERENCES stock (id));
+    CREATE TABLE stay (id INT, a DATE, b DATE, PERIOD FOR p (a, b), PRIMARY KEY (id, p WITHOUT OVERLAPS));
+    INSERT INTO line (id, a) VALUES (1, 1); INSERT INTO stay VALUES (1, '2020-01-01', '2021-01-01')`
+  const { isRestored, isRefused } = await start(t, database, schema)
+  await isRefused('DELETE FROM line', /`line`.*foreign key.*virtual column item/)
+  await isRefused(
+    "UPDATE stay FOR PORTION OF p FROM '2020-03-01' TO '2020-05-01' SET id = id",
+    /`stay`.*FOR PORTION OF/
+  )
+  await isRestored('DELETE FROM stay', 'DELETE FROM stock WHERE id = 2')
+})
+
+mysqlTest('a function that ignores the error of a limit leaves no change behind', async (t, database) => {
+  const schema = `${STOCK}; CREATE FUNCTION careless() RETURNS INT DETERMINISTIC
+    BEGIN DECLARE CONTINUE HANDLER FOR SQLEXCEPTION BEGIN END; UPDATE stock SET amount = 0; RETURN 1; END`
+  const { isRestored, isRefused } = await start(t, database, schema, { maxRows: 2, size: 1 })
+  await isRefused('SELECT careless()', /`stock`.*ignored/)
+  await isRestored(TAKE)
+})
+
+mysqlTest(
+  'a write that stays because its table has just left InnoDB is not reported as refused',
+  async (t, database) => {
+    const { commit, pool, isRefused } = await start(t, database, STOCK)
+    await database.sql('ALTER TABLE stock ENGINE = MyISAM')
+    const stays = { code: 'SEATA_NEEDS_OPERATOR', message: /`stock`.*MyISAM.*stays/ }
+    await t.throwsAsync(
+      commit(async () => t.like(await t.throwsAsync(pool.query(TAKE), stays), { outcome: 'rolledBack' })),
+      { code: 'SEATA_ROLLED_BACK' }
+    )
+    await isRefused(TAKE, /`stock`.*MyISAM/)
+  }
+)
+
 mysqlTest('tables that cannot be undone are left out of the migration, and refused', async (t, database) => {
-  const [{ version }] = await database.sql('SELECT VERSION() AS version')
   const tables: [string, string, RegExp][] = [
     ['isam', '(id INT PRIMARY KEY) ENGINE = MyISAM', /`isam`.*engine is MyISAM/],
     ['keyless', '(id INT NOT NULL UNIQUE)', /`keyless`.*no primary key/]
   ]
-  if (version.includes('MariaDB'))
+  if (await isMariaDb(database))
     tables.push(['dated', '(id INT PRIMARY KEY) WITH SYSTEM VERSIONING', /`dated`.*history/])
   const schema = tables.map(([name, rest]) => `CREATE TABLE ${name} ${rest}`).join('; ')
   const { isRefused } = await start(t, database, schema)
@@ -234,9 +291,8 @@ mysqlTest('JSON that its text would not restore is refused', async (t, database)
   const { isRestored, isRefused } = await start(t, database, schema)
   await isRestored('UPDATE docs SET amount = 1', "UPDATE docs SET doc = JSON_OBJECT('price', 1.50) WHERE id = 3")
   // MariaDB stores JSON as text.
-  const [{ version }] = await database.sql('SELECT VERSION() AS version')
   for (const sql of ['DELETE FROM docs WHERE id = 1', "UPDATE docs SET doc = '1' WHERE id = 2"])
-    await (version.includes('MariaDB') ? isRestored(sql) : isRefused(sql, /`docs`.*column doc.*JSON/))
+    await ((await isMariaDb(database)) ? isRestored(sql) : isRefused(sql, /`docs`.*column doc.*JSON/))
 })
 
 mysqlTest('odd names, and both hours at the end of daylight saving time', async (t, database) => {

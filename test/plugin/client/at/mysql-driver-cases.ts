@@ -135,6 +135,44 @@ mysqlTest(
   }
 )
 
+mysqlTest("the pool's queryFormat and typeCast do not apply to the client's own statements", async (t, database) => {
+  const { pool, rollBack } = await start(t, database, {
+    queryFormat: (sql, values) => sql.replace(/[:@](\w+)/g, (_, name) => mysql.escape(values[name])),
+    typeCast: (field) => field.string()
+  })
+  const take = () => pool.promise().query('UPDATE stock SET amount = amount - :n', { n: 1 })
+  t.is(await rollBack(take), 'rolledBack')
+  await take()
+  t.is(await amountOf(database), 99)
+})
+
+mysqlTest('neither values nor NO_BACKSLASH_ESCAPES hide a table without triggers', async (t, database) => {
+  const schema = `${STOCK}; CREATE TABLE later (id INT); INSERT INTO later VALUES (7);
+    CREATE FUNCTION cleared() RETURNS INT DETERMINISTIC BEGIN DELETE FROM later; RETURN 1; END`
+  const { pool, commit } = await start(t, database, { multipleStatements: true }, schema)
+  const run = (...args: unknown[]) => commit(() => pool.promise().query(...args))
+  const refusal = { code: 'SEATA_CANNOT_UNDO', message: /`later`/ }
+  await t.throwsAsync(run({ sql: 'DELETE FROM ::table', namedPlaceholders: true }, { table: 'later' }), refusal)
+  await t.throwsAsync(run('UPDATE stock SET ?', [{ amount: mysql.raw('cleared()') }]), refusal)
+  await run('SELECT ? FROM ??', ["'; DELETE FROM later; '", 'stock'])
+  await pool.promise().query("SET sql_mode = 'NO_BACKSLASH_ESCAPES'")
+  await t.throwsAsync(run("SELECT 'a\\'; DELETE FROM later WHERE 'b' = 'b'"), refusal)
+  t.is((await database.sql('SELECT * FROM later')).length, 1)
+})
+
+mysqlTest("a generated column that depends on the pool's time zone is restored", async (t, database) => {
+  const zone = "SET time_zone = '+09:00'"
+  const schema = `${zone}; CREATE TABLE sales (id INT PRIMARY KEY, at TIMESTAMP NULL, day DATE AS (DATE(at)) STORED);
+    INSERT INTO sales (id, at) VALUES (1, '2020-01-01 01:00')`
+  await database.migrate(schema)
+  const { api, rollBack } = await database.service({ resourceId: 'unused' })
+  const pool = api.at(database.pool().on('connection', (connection: any) => connection.query(zone))) as any
+  const before = await database.dump()
+  for (const sql of ['DELETE FROM sales', 'UPDATE sales SET at = NULL'])
+    t.is(await rollBack(() => pool.query(sql)), 'rolledBack')
+  t.is(await database.dump(), before)
+})
+
 mysqlTest('a connection that is killed in a local transaction leaves nothing, and is replaced', async (t, database) => {
   const { pool, commit } = await start(t, database)
   await commit(async () => {
