@@ -44,7 +44,8 @@ export function postgres(folder: string, port: number): Database {
 }
 
 export function mariadb(folder: string, port: number): Database {
-  const common = ['--no-defaults', `--datadir=${join(folder, 'mariadb')}`, ...(IS_ROOT ? ['--user=root'] : [])]
+  const folders = [`--datadir=${join(folder, 'mariadb')}`, `--tmpdir=${folder}`]
+  const common = ['--no-defaults', ...folders, ...(IS_ROOT ? ['--user=root'] : [])]
   return {
     install: {
       file: 'mariadb-install-db',

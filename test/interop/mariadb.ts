@@ -14,11 +14,12 @@ const START_MS = 60_000
 /** @param durable whether it flushes every commit, as it does by default; tests do not need that */
 export async function startMariaDb(processes: Processes, folder: string, durable = false): Promise<Database> {
   const data = join(folder, 'mariadb')
-  const account = process.getuid?.() === 0 ? ['--user=root'] : []
+  // A MariaDB that starts deletes the temporary tables in its tmpdir, also those of other servers.
+  const common = [`--tmpdir=${folder}`, ...(process.getuid?.() === 0 ? ['--user=root'] : [])]
   const install = ['--no-defaults', `--datadir=${data}`, '--auth-root-authentication-method=normal', '--skip-test-db']
   await processes.run(
     'mariadb-install',
-    { command: findTool('mariadb-install-db'), args: [...install, ...account] },
+    { command: findTool('mariadb-install-db'), args: [...install, ...common] },
     START_MS
   )
 
@@ -27,7 +28,7 @@ export async function startMariaDb(processes: Processes, folder: string, durable
     command: findTool('mariadbd'),
     args: [
       '--no-defaults',
-      ...account,
+      ...common,
       `--datadir=${data}`,
       `--socket=${join(folder, 'mariadb.sock')}`,
       `--pid-file=${join(folder, 'mariadb.pid')}`,
