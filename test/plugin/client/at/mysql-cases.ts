@@ -181,7 +181,7 @@ mysqlTest('IGNORE is undone, except where MariaDB reports updates that it has sk
 })
 
 mysqlTest('periods and foreign keys on virtual columns, which only MariaDB has, are refused', async (t, database) => {
-  if (!(await isMariaDb(database))) return t.pass()
+  if (!(await isMariaDb(database))) return void t.pass()
   const schema = `${STOCK}; CREATE TABLE line (id INT PRIMARY KEY, a INT, item INT AS (a), KEY (item), FOREIGN KEY (item) REFERENCES stock (id));
     CREATE TABLE stay (id INT, a DATE, b DATE, PERIOD FOR p (a, b), PRIMARY KEY (id, p WITHOUT OVERLAPS));
     INSERT INTO line (id, a) VALUES (1, 1); INSERT INTO stay VALUES (1, '2020-01-01', '2021-01-01')`
