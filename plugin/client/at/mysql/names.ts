@@ -47,16 +47,20 @@ export function namesIn(sql: string, quoting: Quoting = 'backslash', names = noN
   let verb: string | undefined
   let depth = 0
   let isTarget = true
+  let isHandler = false
   for (const [i, token] of tokens.entries()) {
     const previous = tokens[i - 1] ?? ';'
-    if (previous === ';') [verb, depth, isTarget] = [undefined, 0, true]
+    if (previous === ';') [verb, depth, isTarget, isHandler] = [undefined, 0, true, false]
     const isWord = !previous.endsWith('.')
     // The names in a WITH clause are only read.
     if (verb === 'with' && depth === 0 && isWord && END_OF_TARGETS.has(token)) [verb, isTarget] = [token, true]
     if (token !== '(') verb ??= token
     if (verb === 'with' || ((depth === 0 || token === verb) && isWord && END_OF_TARGETS.get(verb!)?.includes(token)))
       isTarget = false
-    if (token === 'execute' && BEFORE_STATEMENT.includes(previous)) names.forms.add('EXECUTE')
+    isHandler ||= previous === 'handler' && token === 'for'
+    const isExecute = token === 'execute' && (isHandler || BEFORE_STATEMENT.includes(previous))
+    // The catalog lacks the routines of `sys`.
+    if (isExecute || unquoted(token) === 'execute_prepared_stmt') names.forms.add('EXECUTE')
     if (token === 'portion' && previous === 'for') names.forms.add('FOR PORTION OF')
     if (token === 'ignore' && tokens[previous === 'low_priority' ? i - 2 : i - 1] === 'update')
       names.forms.add('UPDATE IGNORE')
@@ -72,7 +76,9 @@ export function namesIn(sql: string, quoting: Quoting = 'backslash', names = noN
       }
     }
   }
-  return names
+  // The server skips such a comment if it names a later version, or the other product.
+  const skipped = sql.replace(/\/\*M?!.*?(\*\/|$)/gs, ' ')
+  return skipped === sql ? names : namesIn(skipped, quoting, names)
 }
 
 export function noNames(): Names {

@@ -3,7 +3,7 @@ import { hasCode } from '../../common/errors.ts'
 import { type Change, idOf, isSameRow, type KeyOf, type NetChange, netOf, type Row } from '../common/changes.ts'
 import { cannotUndo, type Restorer } from '../common/engine.ts'
 import { type Catalog, columnsNamed, type KeySide, type MysqlTable } from './catalog.ts'
-import { errnoOf, type Queryable, query, quoted } from './driver.ts'
+import { errnoOf, type Queryable, query, quoted, type Rows } from './driver.ts'
 import { UNDOING } from './objects.ts'
 import { batchesOf, matching, undoStatements } from './undo-statements.ts'
 import { imageSql, rowOf } from './values.ts'
@@ -22,7 +22,7 @@ const SETTINGS = `SET @seata_zone = IFNULL(@seata_zone, CONCAT(@@time_zone)),
   innodb_lock_wait_timeout = ${LOCK_TIMEOUT}, lock_wait_timeout = ${LOCK_TIMEOUT}, ${UNDOING} = 0`
 
 const NO_SUCH_TABLE = 1146
-/** Bad values, violated constraints, or an error that a trigger raised. Another attempt would fail as well. */
+/** Bad values, violated constraints, or an error that a trigger raised. */
 const PERMANENT_STATE = /^(22|23|45)/
 const CHECK_VIOLATED = 3819
 
@@ -91,12 +91,7 @@ export class MysqlRestorer implements Restorer {
   async #restore(changes: readonly Change[]): Promise<void> {
     const byTable = Map.groupBy(changes, ({ table }) => table)
     for (const [name, own] of byTable) {
-      for (const sql of undoStatements(this.#table(name), own)) {
-        await query(this.#connection, sql).catch((error) => {
-          const isPermanent = PERMANENT_STATE.test(error.sqlState) || errnoOf(error) === CHECK_VIOLATED
-          throw isPermanent ? cannotUndo(name, error.message, error) : error
-        })
-      }
+      for (const sql of undoStatements(this.#table(name), own)) await this.#query(name, sql)
     }
     const [[count] = []] = await query(this.#connection, `SELECT ${UNDOING}`)
     if (Number(count) > changes.reduce((sum, change) => sum + this.#firingsOf(change), 0))
@@ -141,10 +136,19 @@ export class MysqlRestorer implements Restorer {
         // As in the server's own check, the lock keeps the parent until the commit.
         const orphans = `SELECT 1 FROM ${child.table} AS target LEFT JOIN ${parent.table} AS parent ON ${joined.join(' AND ')}
           WHERE (${batch.join(' OR ')}) AND parent.${quoted(parent.columns[0]!)} IS NULL LIMIT 1 LOCK IN SHARE MODE`
-        if ((await query(this.#connection, orphans)).length > 0)
+        if ((await this.#query(table.name, orphans)).length > 0)
           throw cannotUndo(table.name, `a row of ${child.table} would have no parent for the foreign key ${name}`)
       }
     }
+  }
+
+  /** Rejects with SEATA_CANNOT_UNDO if another attempt would fail as well. */
+  #query(table: string, sql: string): Promise<Rows> {
+    return query(this.#connection, sql).catch((error) => {
+      const isPermanent =
+        PERMANENT_STATE.test(error.sqlState) || [CHECK_VIOLATED, NO_SUCH_TABLE].includes(errnoOf(error))
+      throw isPermanent ? cannotUndo(table, error.message, error) : error
+    })
   }
 
   #table(name: string): MysqlTable {

@@ -46,6 +46,8 @@ export function* undoStatements(table: MysqlTable, changes: readonly Change[]): 
       if (!isChanged && !isUpdatedAutomatically) return []
       return `${quoted(name)} = ${isChanged ? literalOf(column, before!) : quoted(name)}`
     })
+    // If only a generated column has changed, assigning the others makes the server compute it again.
+    if (assigned.length === 0) assigned.push(...written.map(({ name }) => `${quoted(name)} = ${quoted(name)}`))
     return `UPDATE ${target} SET ${assigned.join(', ')} WHERE ${matching(key, after!)}`
   }
 

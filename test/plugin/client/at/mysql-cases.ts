@@ -73,6 +73,7 @@ mysqlTest('a change that could cascade is refused, also for a foreign key that i
   await isRestored(TAKE, 'INSERT INTO stock VALUES (4, 1)', 'INSERT INTO line VALUES (2, 4)', 'DELETE FROM line')
   await needsOperator('INSERT INTO stock VALUES (5, 1)', 'INSERT INTO line VALUES (3, 5)', /`line`.*no parent.*of_item/)
   await needsOperator('DELETE FROM line WHERE id = 1', 'DELETE FROM stock WHERE id = 1', /`line`.*no parent/)
+  await needsOperator('DELETE FROM line', 'SET foreign_key_checks = 0; DROP TABLE stock', /`line`.*stock.*exist/)
 })
 
 mysqlTest('another database is not written, neither directly nor by a cascade', async (t, database) => {

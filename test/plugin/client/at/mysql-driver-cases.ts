@@ -163,12 +163,17 @@ mysqlTest('neither values nor NO_BACKSLASH_ESCAPES hide a table without triggers
 mysqlTest("a generated column that depends on the pool's time zone is restored", async (t, database) => {
   const zone = "SET time_zone = '+09:00'"
   const schema = `${zone}; CREATE TABLE sales (id INT PRIMARY KEY, at TIMESTAMP NULL, day DATE AS (DATE(at)) STORED);
-    INSERT INTO sales (id, at) VALUES (1, '2020-01-01 01:00')`
+    INSERT INTO sales (id, at) VALUES (1, '2020-01-01 01:00');
+    SET time_zone = '+00:00'; INSERT INTO sales (id, at) VALUES (2, '2020-01-01 23:00')`
   await database.migrate(schema)
   const { api, rollBack } = await database.service({ resourceId: 'unused' })
   const pool = api.at(database.pool().on('connection', (connection: any) => connection.query(zone))) as any
   const before = await database.dump()
-  for (const sql of ['DELETE FROM sales', 'UPDATE sales SET at = NULL'])
+  for (const sql of [
+    'DELETE FROM sales WHERE id = 1',
+    'UPDATE sales SET at = NULL WHERE id = 1',
+    'UPDATE sales SET at = at WHERE id = 2'
+  ])
     t.is(await rollBack(() => pool.query(sql)), 'rolledBack')
   t.is(await database.dump(), before)
 })

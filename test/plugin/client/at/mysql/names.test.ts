@@ -14,6 +14,7 @@ test('a table counts as written wherever a statement could write it', (t) => {
     'SELECT "\\" \'"; DELETE FROM t WHERE a = \'\'',
     '--\nDELETE FROM t',
     'DELETE FROM .t',
+    '/*!999999 SELECT */ DELETE FROM t',
     '/*!50000 DELETE FROM t */',
     "LOAD DATA LOCAL INFILE 'a' INTO TABLE t",
     'BEGIN IF 1 THEN UPDATE t SET n = 1; END IF; END'
@@ -35,7 +36,13 @@ test('a table that is only read, or is in a text or comment, does not', (t) => {
 })
 
 test('EXECUTE is dynamic as a statement, but not as a column', (t) => {
-  for (const sql of ['EXECUTE one', 'IF 1 THEN EXECUTE IMMEDIATE @a; END IF', 'SET STATEMENT a = 1 FOR EXECUTE one'])
+  for (const sql of [
+    'EXECUTE one',
+    'DECLARE EXIT HANDLER FOR 1062 EXECUTE one',
+    'CALL sys.execute_prepared_stmt(@a)',
+    'IF 1 THEN EXECUTE IMMEDIATE @a; END IF',
+    'SET STATEMENT a = 1 FOR EXECUTE one'
+  ])
     t.true(namesIn(sql).forms.has('EXECUTE'), sql)
   t.false(namesIn('SELECT execute FROM t').forms.has('EXECUTE'))
 })
