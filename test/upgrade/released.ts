@@ -1,6 +1,17 @@
 // Released versions, checked out of this repository's own history so that they can run beside the working tree.
+
 import { execFileSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
+import { hash } from 'node:crypto'
+import {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { runs } from '../support/runs.ts'
@@ -20,12 +31,25 @@ export function checkout(commit: string): string {
   mkdirSync(folder)
   const archive = execFileSync('git', ['-C', root, 'archive', commit], { maxBuffer: 2 ** 30 })
   execFileSync('tar', ['-x', '-C', folder], { input: archive })
-  // Installing takes half a minute: if we have all of its packages in the same versions, ours do.
-  const ours = new Set(packagesOf(root))
-  if (packagesOf(folder).every((one) => ours.has(one)))
-    symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'))
-  else execFileSync('npm', ['ci', '--no-audit', '--no-fund'], { cwd: folder, stdio: 'ignore' })
+  symlinkSync(dependenciesOf(folder), join(folder, 'node_modules'))
   return folder
+}
+
+/** Installing takes half a minute. So our own packages serve if they have the same versions, and otherwise all test files share one installation. */
+function dependenciesOf(sources: string): string {
+  const [ours, needed] = [new Set(packagesOf(root)), packagesOf(sources)]
+  if (needed.every((one) => ours.has(one))) return join(root, 'node_modules')
+  const cache = join(root, 'node_modules/.cache', `released-${hash('sha256', needed.join()).slice(0, 16)}`)
+  const installed = join(cache, 'node_modules')
+  if (existsSync(installed)) return installed
+  mkdirSync(cache, { recursive: true })
+  // An installation that is interrupted must not be found later.
+  const unfinished = mkdtempSync(join(cache, 'unfinished-'))
+  for (const file of ['package.json', 'package-lock.json']) copyFileSync(join(sources, file), join(unfinished, file))
+  execFileSync('npm', ['ci', '--ignore-scripts', '--no-audit', '--no-fund'], { cwd: unfinished, stdio: 'ignore' })
+  if (!existsSync(installed)) renameSync(join(unfinished, 'node_modules'), installed)
+  rmSync(unfinished, { recursive: true })
+  return installed
 }
 
 /** Place and version of each package in the lock file, except the project itself. */
