@@ -30,7 +30,7 @@ const SILENT_MS = 3_000
 const MAX_UNSENT_BYTES = 128 * 1024 * 1024
 const OUT_BYTES = 64 * 1024
 /** Frames that are not urgent wait this long for others, to leave in the same write (ms). */
-const BATCH_DELAY_MS = 10
+export const BATCH_DELAY_MS = 10
 
 /** The reason of a link that the other side closed. */
 export const CLOSED_BY_OTHER = 'the other side closed the link'

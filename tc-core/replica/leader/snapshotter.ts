@@ -7,6 +7,7 @@ import { Delta, NewBase } from '../../core/snapshot/reuse.ts'
 import { Snapshot } from '../../core/snapshot/snapshot.ts'
 import type { State } from '../../core/state/state.ts'
 import type { Recorder } from '../../history/recorder.ts'
+import { BATCH_DELAY_MS } from '../../link/link-connection.ts'
 import { DELTA_PROTOCOL, type Protocol } from '../../link/protocol.ts'
 import { findLeads, type SnapshotSource, saveSnapshot, trim } from '../../replication/barrier.ts'
 import { searchLeftovers } from '../../replication/chunk-sweep.ts'
@@ -127,6 +128,8 @@ export class Snapshotter {
     if (log.storage?.embedded !== false) return
     for (const index = requestRecord(); log.position.index < index; await log.sleep(POLL_MS))
       if (log.abandoned()) throw new Abandoned()
+    // Followers get records in batches, and only one that has this record can miss it.
+    await log.sleep(2 * BATCH_DELAY_MS)
   }
 
   /** Finishes a trim that an earlier process did not complete, and looks for chunks that earlier versions left behind. */

@@ -100,27 +100,34 @@ for (const [moment, kind, part] of [
 for (const linearizableReads of [true, false])
   test(`a deletion that arrives after the loss of its manifest is noticed; linearizable reads: ${linearizableReads}`, async (t) => {
     const cluster = new VirtualCluster({ fragments: 1 })
-    const deletions = gate()
-    let restore = () => {}
-    const before = (call: string, key: string) => {
-      if (call === 'setIfAbsent' && key.startsWith('{test:0}:s:')) restore = cluster.backUp()
-      return call === 'delete' && key.startsWith('{test:0}:e:') ? deletions.pass() : undefined
+    let restore: (() => void) | undefined
+    let isLost = false
+    const before = (call: string, key: string): Promise<void> | undefined => {
+      if (call === 'setIfAbsent' && key.startsWith('{test:0}:s:')) {
+        restore = cluster.backUp()
+        // Earlier records have left by then, so the next one waits for a batch of its own.
+        return leader.machine.sleep(30)
+      }
+      if (call !== 'delete' || !key.startsWith('{test:0}:e:') || isLost) return
+      // The leader ends at once, so its follower has only what was sent before the trim.
+      leader.kill()
+      restore!()
+      isLost = true
     }
-    const storage = { ...controlled(cluster.data, { before }), embedded: false, linearizableReads }
+    const properties = { embedded: false, linearizableReads }
     // The first deletion leaves the last records alone.
-    const options = { storage, snapshots: { records: 50 } }
-    const leader = await cluster.node(1, options)
-    await cluster.node(2, options)
+    const snapshots = { records: 50 }
+    const leader = await cluster.node(1, {
+      storage: { ...controlled(cluster.data, { before }), ...properties },
+      snapshots
+    })
+    await cluster.node(2, { storage: { ...openMemory(cluster.data), ...properties }, snapshots })
     const { client } = await cluster.gatewayTo([1, 2])
     await cluster.advance(2_500)
-    deletions.close()
-    while (deletions.waiting === 0) {
+    while (!isLost) {
       await client.begin()
-      await cluster.advance(20)
+      await cluster.advance(100)
     }
-    leader.kill()
-    restore()
-    deletions.open()
     await cluster.advance(5_000)
     t.is((await client.ask(BEGIN)).resultCode, 0)
   })
