@@ -66,10 +66,14 @@ export function pathOf(schema: string, name: string): string {
   return `${schema}.${name}`.toLowerCase()
 }
 
-/** @param results those of CATALOG_QUERIES */
-export function catalogOf(results: readonly Rows[]): Catalog {
-  const [server, own, all, columns, keys, rules, triggers, routines, views] = results as Texts[]
+/**
+ * @param results those of CATALOG_QUERIES
+ * @param reachable that of REACHABLE
+ */
+export function catalogOf(results: readonly Rows[], reachable: Rows = []): Catalog {
+  const [server, own, listed, columns, keys, rules, triggers, routines, views] = results as Texts[]
   const [database, version, maxPacket] = server![0] as [string, string, string]
+  const all = [...listed!, ...(reachable as Texts).filter(([, , kind]) => kind !== 'routine')]
   const byTable = (rows: Texts, place = 0) => Map.groupBy(rows, (row) => row[place]!)
   const primary = keys!.filter(([schema, , name]) => schema === database && name === 'PRIMARY')
   const [columnsOf, keyOf, triggersOf] = [byTable(columns!), byTable(primary, 1), byTable(triggers!)]
@@ -87,7 +91,7 @@ export function catalogOf(results: readonly Rows[]): Catalog {
       })
     )
 
-  const elsewhere = all!
+  const elsewhere = all
     .filter(([schema]) => schema !== database)
     .map(([schema, name]) => {
       const table = { name: `${quoted(schema!)}.${quoted(name!)}`, problem: 'it is not in the database of the pool' }
@@ -99,11 +103,15 @@ export function catalogOf(results: readonly Rows[]): Catalog {
   const inBodies: Quoting[] = isMariaDb ? ['standard'] : ['standard', 'unknown']
   const programs = [
     ...routines!.map(([schema, name, text]) => programOf('routine', schema!, name!, text, inBodies)),
-    ...views!.map(([name, text]) => programOf('view', database, name!, text, ['backslash'])),
+    ...views!.map(([schema, name, text]) => programOf('view', schema!, name!, text, ['backslash'])),
     ...triggers!.flatMap(([table, name, text]) =>
       OWN_TRIGGER.test(name!) ? [] : programOf('trigger', database, table!, text, inBodies)
     )
   ]
+  const described = new Set(programs.map(({ kind, schema, name }) => `${kind} ${pathOf(schema, name)}`))
+  for (const [schema, name, kind] of reachable as [string, string, 'table' | Program['kind']][])
+    if (kind !== 'table' && !described.has(`${kind} ${pathOf(schema, name)}`))
+      programs.push(programOf(kind, schema, name, undefined, []))
   return {
     database,
     isMariaDb,
@@ -111,7 +119,7 @@ export function catalogOf(results: readonly Rows[]): Catalog {
     tables: new Map(tables.map((table) => [table.name, table])),
     signed: new Map(tables.flatMap((table) => table.triggers.map((name) => [OWN_TRIGGER.exec(name)![1]!, table]))),
     foreignKeys,
-    paths: new Set(all!.map(([schema, name]) => pathOf(schema!, name!))),
+    paths: new Set(all.map(([schema, name]) => pathOf(schema!, name!))),
     refused: new Map<string, Pick<Table, 'name' | 'problem'>>([...elsewhere, ...unfit]),
     programs: Map.groupBy(programs, ({ schema, name }) => pathOf(schema, name))
   }

@@ -38,8 +38,14 @@ export const CATALOG_QUERIES: readonly string[] = [
   `SELECT event_object_table, trigger_name, action_statement FROM information_schema.triggers
     WHERE event_object_schema = DATABASE()`,
   `SELECT routine_schema, routine_name, routine_definition FROM information_schema.routines WHERE routine_schema NOT IN ${SYSTEM}`,
-  'SELECT table_name, view_definition FROM information_schema.views WHERE table_schema = DATABASE()'
+  `SELECT table_schema, table_name, view_definition FROM information_schema.views WHERE table_schema NOT IN ${SYSTEM}`
 ]
+
+/** What the application can reach in other databases. The account of the migration may not see all of it. */
+export const REACHABLE = `SELECT table_schema, table_name, IF(table_type = 'VIEW', 'view', 'table') FROM information_schema.tables
+    WHERE table_schema NOT IN ${SYSTEM} AND table_schema <> DATABASE()
+  UNION ALL SELECT routine_schema, routine_name, 'routine' FROM information_schema.routines
+    WHERE routine_schema NOT IN ${SYSTEM} AND routine_schema <> DATABASE()`
 
 /** The table of Java's client. Its unique key is the primary one here, which some hosted databases require. */
 const UNDO_LOG = `CREATE TABLE IF NOT EXISTS undo_log (

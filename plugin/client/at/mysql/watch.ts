@@ -2,7 +2,7 @@
 import { notInstalled } from '../common/engine.ts'
 import { type Catalog, catalogOf } from './catalog.ts'
 import { errnoOf, type Queryable, query, type Rows } from './driver.ts'
-import { DESCRIBE, VERSION } from './objects.ts'
+import { DESCRIBE, REACHABLE, VERSION } from './objects.ts'
 import { deniedTables } from './privileges.ts'
 
 export interface InstalledCatalog extends Catalog {
@@ -73,7 +73,7 @@ export class CatalogWatch {
       if (!MISSING.includes(errnoOf(error))) throw error
       throw notInstalled(`the database is not prepared for version ${VERSION} of automatic rollback`)
     })
-    const catalog = catalogOf(results)
+    const catalog = catalogOf(results, await query(this.#pool, REACHABLE))
     if (!installation?.[0] || !catalog.tables.has('`undo_log`'))
       throw notInstalled('the database is not prepared for automatic rollback')
     this.#counters = counters

@@ -96,6 +96,38 @@ mysqlTest('another database is not written, neither directly nor by a cascade', 
   t.is((await database.sql(`SELECT * FROM ${own}_b.line`)).length, 1)
 })
 
+/** A second database whose view calls a function that writes to a table without triggers. */
+async function withWritingView({ url, sql }: AtDatabase) {
+  const own = new URL(url).pathname.slice(1)
+  const other = `other${own}`
+  await sql(`CREATE DATABASE ${other}; CREATE TABLE ${other}.visit (id INT AUTO_INCREMENT PRIMARY KEY);
+    CREATE FUNCTION ${other}.note() RETURNS INT BEGIN INSERT INTO ${other}.visit VALUES (); RETURN 1; END;
+    CREATE VIEW ${other}.noting AS SELECT ${other}.note() AS one; CREATE VIEW ${other}.harmless AS SELECT 1 AS one`)
+  return { own, other, visits: async () => (await sql(`SELECT * FROM ${other}.visit`)).length }
+}
+
+mysqlTest('a write behind a view of another database is refused', async (t, database) => {
+  const { other, visits } = await withWritingView(database)
+  const { isRestored, isRefused } = await start(t, database, STOCK)
+  await isRefused(`SELECT * FROM ${other}.noting`, /`visit`.*not in the database of the pool/)
+  await isRestored(`UPDATE stock SET amount = (SELECT one FROM ${other}.harmless)`)
+  t.is(await visits(), 0)
+})
+
+mysqlTest('a database that the account of the migration cannot see is not written', async (t, database) => {
+  const { own, other, visits } = await withWritingView(database)
+  const account = `migrator${own}`
+  await database.sql(`${STOCK}; CREATE USER ${account}@'127.0.0.1'; GRANT ALL ON ${own}.* TO ${account}@'127.0.0.1'`)
+  const migrator = database.pool(1, database.url.replace('root', account))
+  for (const statement of await atSql(migrator)) await migrator.query(statement)
+  const { isRestored, isRefused } = checksOf(t, database, await database.service())
+  await isRefused(`INSERT INTO ${other}.visit VALUES ()`, /`visit`.*not in the database of the pool/)
+  await isRefused(`SELECT ${other}.note()`, /note.*may not read this routine/)
+  await isRefused(`SELECT * FROM ${other}.noting`, /noting.*may not read this view/)
+  await isRestored(TAKE)
+  t.is(await visits(), 0)
+})
+
 mysqlTest(
   'right after a schema change, outdated triggers refuse writes until the SQL is applied again',
   async (t, database) => {
