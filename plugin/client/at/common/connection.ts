@@ -2,9 +2,9 @@
 
 import { hasCode, SeataError } from '../../common/errors.ts'
 import type { Dialect } from '../../databases/database.ts'
+import { type Kind, kindsOf } from '../../databases/statements.ts'
 import type { ManagedTransaction } from '../../transactions/transaction.ts'
 import type { Capture, Captured, Send, UndoRecord } from './engine.ts'
-import { type Kind, kindsOf } from './statements.ts'
 
 /** What a connection needs from its resource. */
 export interface Branches {

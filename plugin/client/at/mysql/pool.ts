@@ -1,9 +1,9 @@
 // A pool of `mysql2` whose statements take part in the global transaction of the code that sends them.
 import type { EventEmitter } from 'node:events'
 import { PLAIN_POOL } from '../../databases/plain-pool.ts'
+import { inCallerContext, withMembers } from '../../databases/wrap.ts'
 import { AtConnection, type Branches, unsupported } from '../common/connection.ts'
 import type { Capture } from '../common/engine.ts'
-import { inCallerContext, withMembers } from '../common/wrap.ts'
 import type { CapturedConnection } from './capture.ts'
 import type { Callback, ConnectionConfig, Pool } from './driver.ts'
 import {

@@ -1,8 +1,8 @@
 // One call of `query` or `execute` inside a global transaction. Its caller learns the result only after the local commit, if the statement has its own.
 import type { EventEmitter } from 'node:events'
+import { inCallerContext } from '../../databases/wrap.ts'
 import type { ManagedTransaction } from '../../transactions/transaction.ts'
 import { unsupported } from '../common/connection.ts'
-import { inCallerContext } from '../common/wrap.ts'
 import type { Callback } from './driver.ts'
 
 /** What `query` and `execute` return. Without a callback, it emits the rows. */

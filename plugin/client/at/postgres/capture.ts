@@ -1,8 +1,8 @@
 // Phase one on a connection of `pg`. Our statements travel together with BEGIN and COMMIT, so a local transaction costs one more round trip.
 import { SeataError } from '../../common/errors.ts'
+import { statementsOf } from '../../databases/statements.ts'
 import { UNDO_CONTEXT } from '../common/changes.ts'
 import { type Capture, type Captured, cannotUndo, type Limits, type Send, type UndoRecord } from '../common/engine.ts'
-import { statementsOf } from '../common/statements.ts'
 import { rollbackCameFirst, UndoStatus } from '../common/undo-log.ts'
 import { changesOf, codeOf, explain, type Image, type PgClient, type PgTable, selectJson, tableOf } from './images.ts'
 import { startCapture } from './objects.ts'

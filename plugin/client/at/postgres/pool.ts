@@ -1,7 +1,7 @@
 // A pool of `pg` whose statements take part in the global transaction of the code that sends them.
 import type { EventEmitter } from 'node:events'
+import { deliver, inCallerContext, withMembers } from '../../databases/wrap.ts'
 import { AtConnection, type Branches, unsupported } from '../common/connection.ts'
-import { deliver, inCallerContext, withMembers } from '../common/wrap.ts'
 import { type CapturedClient, type CaptureOptions, PgCapture } from './capture.ts'
 
 interface Config {

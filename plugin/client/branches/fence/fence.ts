@@ -1,7 +1,9 @@
 // The fence: a row for each branch, written in the local transaction of its handlers. It makes repeated, early and late calls harmless.
+
 import { SeataError } from '../../common/errors.ts'
 import type { Branch, PhaseTwoResult } from '../../connection/resource.ts'
 import type { Database, Dialect, Session } from '../../databases/database.ts'
+import { handlerClient } from './handler-client.ts'
 import { FenceStatus } from './table.ts'
 
 const { Tried, Committed, RolledBack, Suspended, Started } = FenceStatus
@@ -67,7 +69,7 @@ export class Fence {
   prepare<T>(branch: FencedBranch, handler: Handler<T>): Promise<T> {
     return this.#phaseOne.transaction(async (session) => {
       await this.#insert(session, branch, Tried)
-      return handler(session.client)
+      return handler(handlerClient(session.client, this.#phaseOne.dialect))
     })
   }
 
@@ -78,7 +80,7 @@ export class Fence {
       // The lock makes a rollback wait until the handler has ended.
       if ((await this.#lock(session, branch)) !== Started) throw tooLate(branch)
       await this.#update(session, branch, Tried)
-      return handler(session.client)
+      return handler(handlerClient(session.client, this.#phaseOne.dialect))
     })
   }
 
@@ -95,7 +97,7 @@ export class Fence {
       if (status === undefined || status === Started) return 'again'
       if (status !== Tried) return 'needsOperator'
       await this.#update(session, branch, Committed)
-      await handler(session.client)
+      await handler(handlerClient(session.client, this.#phaseOne.dialect))
       return 'done'
     })
   }
@@ -108,7 +110,7 @@ export class Fence {
       if (status === undefined) return 'again'
       if (status !== Tried && status !== Started) return 'needsOperator'
       await this.#update(session, branch, RolledBack)
-      await handler(session.client)
+      await handler(handlerClient(session.client, this.#phaseOne.dialect))
       return 'done'
     })
   }

@@ -2,8 +2,8 @@
 import test from 'ava'
 import { netOf } from '../../../../plugin/client/at/common/changes.ts'
 import { lockKeysOf } from '../../../../plugin/client/at/common/lock-keys.ts'
-import { kindsOf } from '../../../../plugin/client/at/common/statements.ts'
 import { readAtOptions } from '../../../../plugin/client/at/definitions.ts'
+import { kindsOf } from '../../../../plugin/client/databases/statements.ts'
 import { readLockKey } from '../../../../tc-core/core/model/lock-key.ts'
 
 test('statements that control transactions are found, but not in quotes and comments', (t) => {

@@ -27,6 +27,11 @@ function fenceOf(t: ExecutionContext, database: TestDatabase, pool = database.po
   return fences.of(pool)
 }
 
+/** Sends a statement past the check of the handler's connection. */
+function unguarded(client: unknown, sql: string): Promise<unknown> {
+  return Object.getPrototypeOf(client).query.call(client, sql)
+}
+
 /** A handler that writes, and then waits until the test lets it go on. */
 function held(text: string) {
   const entered = Promise.withResolvers<void>()
@@ -133,8 +138,7 @@ databaseTest('the rollback of a failed prepare is certain only if nothing of it 
   const fence = fenceOf(t, database)
   await t.throwsAsync(fence.prepare(BRANCH, () => Promise.reject(new Error('no'))))
   t.true(await fence.suspend(BRANCH))
-  const commitsItself = (client: unknown) =>
-    (client as Queryable).query('COMMIT').then(() => Promise.reject(new Error('no')))
+  const commitsItself = (client: unknown) => unguarded(client, 'COMMIT').then(() => Promise.reject(new Error('no')))
   await t.throwsAsync(fence.prepare(branchOf(1), commitsItself))
   t.false(await fence.suspend(branchOf(1)))
 })
@@ -149,9 +153,30 @@ databaseTest(
   'postgres'
 )
 
+databaseTest('a handler cannot commit a part of its work, so a failed one runs again', async (t, database) => {
+  const fence = fenceOf(t, database)
+  await fence.prepare(BRANCH, () => {})
+  const ends = [(client: any) => client.query('COMMIT'), (client: any) => client.query({ text: 'begin', sql: 'begin' })]
+  if (database.dialect === 'mysql')
+    ends.push(
+      (client) => client.commit(),
+      (client) => client.beginTransaction()
+    )
+  for (const end of ends) {
+    const commitsHalf = async (client: unknown) => {
+      await note(client, 'half')
+      await end(client)
+      throw new Error('the other half fails')
+    }
+    await t.throwsAsync(fence.commit(BRANCH, commitsHalf), { code: 'SEATA_STATEMENT_UNSUPPORTED' })
+  }
+  t.is(await fence.commit(BRANCH, writes('all')), 'done')
+  t.deepEqual(await database.notes(), ['all'])
+})
+
 databaseTest('a handler that has rolled back the row of the fence is no success', async (t, database) => {
   const fence = fenceOf(t, database)
-  const rollsBack = (client: unknown) => (client as Queryable).query('ROLLBACK')
+  const rollsBack = (client: unknown) => unguarded(client, 'ROLLBACK')
   await t.throwsAsync(fence.prepare(BRANCH, rollsBack), LOST)
   await fence.prepare(BRANCH, () => {})
   await t.throwsAsync(fence.commit(BRANCH, rollsBack), LOST)

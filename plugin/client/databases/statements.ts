@@ -1,5 +1,5 @@
 // Finds the statements that begin or end a local transaction. No other SQL is ever parsed.
-import type { Dialect } from '../../databases/database.ts'
+import type { Dialect } from './database.ts'
 
 /** `unsupported` controls transactions in a way that would get past the wrapper. A `setting` is for the next transaction, so it needs none of its own. */
 export type Kind = 'begin' | 'commit' | 'rollback' | 'prepare' | 'setting' | 'unsupported' | 'other'
