@@ -67,6 +67,16 @@ export class PhaseOne implements Branches {
     }
   }
 
+  async reportStayed(transaction: ManagedTransaction, error: SeataError): Promise<void> {
+    const { resources, resourceId } = this.#parts
+    transaction.setRollbackOnly(error)
+    const applicationData = JSON.stringify({ stayed: error.message })
+    // If this fails too, only the caller learns of it.
+    await resources
+      .register({ xid: transaction.xid, branchType: BranchType.AT, resourceId, applicationData })
+      .catch(() => {})
+  }
+
   #encode({ changes, maxBytes: accepted = Infinity }: Captured): Buffer {
     const { maxBytes } = this.#parts.settings
     const bytes = encodeChanges(changes)

@@ -2,7 +2,7 @@
 import { fieldsOf } from '../../../tc-core/base/http-client.ts'
 import type { Logger } from '../../../tc-core/base/logger.ts'
 import { BranchType } from '../../../tc-core/wire/messages/codes.ts'
-import { hasCode } from '../common/errors.ts'
+import { hasCode, SeataError } from '../common/errors.ts'
 import type { Branch, PhaseTwoResult, Resource } from '../connection/resource.ts'
 import { decodeChanges, UNDO_CONTEXT } from './common/changes.ts'
 import type { Engine } from './common/engine.ts'
@@ -55,11 +55,12 @@ export class PhaseTwo implements Resource {
   async #rollback(branch: Branch): Promise<PhaseTwoResult> {
     const undoLog = await this.#undoLog()
     const { id } = await this.#parts.schema.installation()
+    const { database = id, stayed } = fieldsOf(branch.applicationData)
+    if (stayed) throw new SeataError('SEATA_CANNOT_UNDO', String(stayed))
     return this.#engine.database.transaction(async (session) => {
       const restorer = await this.#engine.restorer(session)
       const row = await undoLog.lockOrGuard(session, branch)
       if (row?.status === UndoStatus.Guard) {
-        const { database = id } = fieldsOf(branch.applicationData)
         if (database !== id)
           throw new Error(`the branch was written to another database with the resource id ${this.id}`)
         return 'done'

@@ -13,6 +13,8 @@ export interface Branches {
   ready(): Promise<void>
   /** Locks the rows at the coordinator. Undefined if nothing has changed. @param holdsRows the caller keeps its database locks while it retries */
   register(transaction: ManagedTransaction, captured: Captured, holdsRows: boolean): Promise<UndoRecord | undefined>
+  /** Adds a branch whose rollback needs a person, because a change has stayed without an undo log. Never rejects. */
+  reportStayed(transaction: ManagedTransaction, error: SeataError): Promise<void>
   /** Repeats the work after a conflict about a row, as often as the options allow. */
   retry<T>(transaction: ManagedTransaction | undefined, work: () => Promise<T>): Promise<T>
 }
@@ -75,7 +77,17 @@ export class AtConnection {
 
   /** Like `run`, for a caller whose transaction waits for the statement already. */
   runTracked(transaction: ManagedTransaction | undefined, sql: string, send: Send, kind = this.#kindOf(sql)) {
-    return this.#enqueue(() => this.#step(transaction, sql, send, kind).catch((error) => rethrow(error, transaction)))
+    return this.#enqueue(() =>
+      this.#step(transaction, sql, send, kind).catch((error) => this.#rethrow(error, transaction))
+    )
+  }
+
+  async #rethrow(error: unknown, transaction: ManagedTransaction | undefined): Promise<never> {
+    if (!transaction || !(error instanceof SeataError)) throw error
+    if (error.code === 'SEATA_NEEDS_OPERATOR') await this.#branches.reportStayed(transaction, error)
+    throw error.xid
+      ? error
+      : new SeataError(error.code, error.message, { ...error, xid: transaction.xid, cause: error.cause })
   }
 
   /** Calls `release` when all statements have ended. A connection with an unfinished branch must be closed, or its next user would continue that. */
@@ -175,13 +187,6 @@ export class AtConnection {
     if (last === 'begin') this.#local = 'plain'
     else if (last === 'commit' || last === 'rollback' || last === 'prepare') this.#local = undefined
   }
-}
-
-function rethrow(error: unknown, transaction: ManagedTransaction | undefined): never {
-  // A part of the local transaction has stayed, so the caller must not go on as if nothing had happened.
-  if (hasCode(error, 'SEATA_NEEDS_OPERATOR')) transaction?.setRollbackOnly(error)
-  if (!(error instanceof SeataError) || error.xid || !transaction) throw error
-  throw new SeataError(error.code, error.message, { ...error, xid: transaction.xid, cause: error.cause })
 }
 
 export function unsupported(message: string, transaction?: { readonly xid: string }): SeataError {

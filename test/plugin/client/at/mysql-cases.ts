@@ -238,13 +238,14 @@ mysqlTest('a function that ignores the error of a limit leaves no change behind'
 mysqlTest(
   'a write that stays because its table has just left InnoDB is not reported as refused',
   async (t, database) => {
-    const { commit, pool, isRefused } = await start(t, database, STOCK)
+    const { commit, pool, isRefused, transactions } = await start(t, database, STOCK)
     await database.sql('ALTER TABLE stock ENGINE = MyISAM')
     const stays = { code: 'SEATA_NEEDS_OPERATOR', message: /`stock`.*MyISAM.*stays/ }
-    await t.throwsAsync(
+    const { xid } = await t.throwsAsync<any>(
       commit(async () => t.like(await t.throwsAsync(pool.query(TAKE), stays), { outcome: 'rolledBack' })),
-      { code: 'SEATA_ROLLED_BACK' }
+      { code: 'SEATA_NEEDS_OPERATOR' }
     )
+    t.like(await transactions.requests.status(xid), { outcome: 'rolledBack', needsOperator: true })
     await isRefused(TAKE, /`stock`.*MyISAM/)
   }
 )
