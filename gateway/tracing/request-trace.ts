@@ -1,9 +1,9 @@
 // The spans of one request, from its frame to its answer: the request itself, the time it is parked, and each hop over a link.
 
 import type { Span, SpanContext } from '@opentelemetry/api'
+import { formatTraceparent, isSampled } from '../../tc-core/base/traceparent.ts'
 import type { Refusal } from '../../tc-core/link/contract.ts'
 import { shownMessage } from '../../tc-core/link/shown-resource.ts'
-import { formatTraceparent, isSampled } from '../../tc-core/telemetry/trace-context.ts'
 import {
   Attribute,
   EventName,

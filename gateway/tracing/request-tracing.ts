@@ -2,9 +2,10 @@
 
 import type { SpanContext } from '@opentelemetry/api'
 import { RecentMap } from '../../tc-core/base/collections.ts'
+import { isSampled, parseTraceparent } from '../../tc-core/base/traceparent.ts'
 import type { BranchCall, CallDone, Upstream } from '../../tc-core/link/contract.ts'
 import { shownResource } from '../../tc-core/link/shown-resource.ts'
-import { isSampled, parseTraceparent, rootSpanIdOf } from '../../tc-core/telemetry/trace-context.ts'
+import { rootSpanIdOf } from '../../tc-core/telemetry/trace-context.ts'
 import { Attribute, EventName, markFailed, SpanKind, type Tracing, traceTime } from '../../tc-core/telemetry/tracing.ts'
 import { timeOf } from '../../tc-core/wire/xid.ts'
 import type { Pending } from '../clients/pending.ts'

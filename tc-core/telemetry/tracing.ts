@@ -3,10 +3,11 @@
 import type { Context, Link, Span, SpanContext, Tracer, TracerProvider } from '@opentelemetry/api'
 import { lazy } from '../base/lazy.ts'
 import { unixNow } from '../base/runtime.ts'
+import { isSampled, parseTraceparent } from '../base/traceparent.ts'
 import { GlobalStatus } from '../wire/messages/codes.ts'
 import { isTraced } from '../wire/xid.ts'
 import { SharedLimit } from './shared-limit.ts'
-import { isSampled, parseTraceparent, rankOf, rootSpanIdOf, traceIdOf } from './trace-context.ts'
+import { rankOf, rootSpanIdOf, traceIdOf } from './trace-context.ts'
 
 /** The API has 50 modules, so it is loaded only if there is an SDK. This is its CommonJS build, which prom-client loads as well. */
 export const openTelemetry = lazy<typeof import('@opentelemetry/api')>(import.meta, '@opentelemetry/api')

@@ -44,7 +44,7 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
 
 /** The npm packages of each folder. Node's own modules are free, except in the core. */
 const PACKAGES: Readonly<Record<string, readonly string[]>> = {
-  'tc-core/base': ['typebox'],
+  'tc-core/base': ['@opentelemetry/api', 'typebox'],
   'tc-core/wire': ['@napi-rs/lzma', 'protobufjs', 'seek-bzip'],
   'tc-core/telemetry': ['@opentelemetry/api'],
   'tc-core/link': ['hashring'],

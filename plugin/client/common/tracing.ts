@@ -1,4 +1,5 @@
 // The client's spans, and the W3C `traceparent` that links them to the coordinator's. Without an OpenTelemetry SDK in the process there are none.
+
 import {
   type Attributes,
   context,
@@ -9,10 +10,10 @@ import {
   SpanStatusCode,
   trace
 } from '@opentelemetry/api'
+import { formatTraceparent, parseTraceparent } from '../../../tc-core/base/traceparent.ts'
 
 /** Looked up each time, because the app may set up its SDK later. */
 const tracer = () => trace.getTracer('fastify-seata/client')
-const TRACEPARENT = /^00-([\da-f]{32})-([\da-f]{16})-([\da-f]{2})$/
 
 const ifValid = (span: Span | undefined) => (span && isSpanContextValid(span.spanContext()) ? span : undefined)
 
@@ -27,9 +28,8 @@ export function startSpan(name: string): Span | undefined {
 
 /** A span for a call of the coordinator. */
 export function startServerSpan(name: string, traceparent: string, attributes: Attributes): Span | undefined {
-  const [, traceId, spanId, flags] = TRACEPARENT.exec(traceparent) ?? []
-  if (!traceId || !spanId || !flags) return undefined
-  const parent = { traceId, spanId, traceFlags: Number.parseInt(flags, 16), isRemote: true }
+  const parent = parseTraceparent(traceparent)
+  if (!parent) return undefined
   const options = { kind: SpanKind.SERVER, attributes }
   return ifValid(tracer().startSpan(name, options, trace.setSpanContext(ROOT_CONTEXT, parent)))
 }
@@ -46,7 +46,5 @@ export function endSpan(span: Span, attributes: Attributes, hasFailed: boolean):
 
 /** Empty without a span. */
 export function traceparentOf(span: Span | undefined): string {
-  if (!span) return ''
-  const { traceId, spanId, traceFlags } = span.spanContext()
-  return `00-${traceId}-${spanId}-0${traceFlags & 1}`
+  return span ? formatTraceparent(span.spanContext()) : ''
 }

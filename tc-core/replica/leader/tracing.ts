@@ -2,6 +2,7 @@
 // not know about tracing: the spans are made from its inputs and outputs.
 
 import type { Attributes, Span, SpanContext } from '@opentelemetry/api'
+import { formatTraceparent, parseTraceparent } from '../../base/traceparent.ts'
 import { SessionEnded, StatusChanged } from '../../core/model/effects.ts'
 import type { Session } from '../../core/model/global-session.ts'
 import type { Input } from '../../core/model/inputs.ts'
@@ -12,7 +13,7 @@ import type { Ended, Outputs } from '../../core/step/outputs.ts'
 import { XID_TAKEN } from '../../core/transactions/tm.ts'
 import type { BranchCall, LinkRequest } from '../../link/contract.ts'
 import { shownResource } from '../../link/shown-resource.ts'
-import { formatTraceparent, parseTraceparent, traceIdOf } from '../../telemetry/trace-context.ts'
+import { traceIdOf } from '../../telemetry/trace-context.ts'
 import {
   Attribute,
   EventName,

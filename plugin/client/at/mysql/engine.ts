@@ -1,4 +1,5 @@
 // Automatic rollback for MySQL and MariaDB, with the driver `mysql2`.
+import { formatAddress } from '../../../../tc-core/base/address.ts'
 import type { Database, Session } from '../../databases/database.ts'
 import { duplicatePool, MysqlDatabase } from '../../databases/mysql.ts'
 import type { Branches } from '../common/connection.ts'
@@ -34,7 +35,7 @@ export class MysqlEngine implements Engine {
     }
     this.#watch = new CatalogWatch(forWatch)
     const { host, port, database: name = '' } = pool.config.connectionConfig
-    this.resourceId = `jdbc:mysql://${host.includes(':') ? `[${host}]` : host}:${port}/${name}`
+    this.resourceId = `jdbc:mysql://${formatAddress({ host, port })}/${name}`
   }
 
   membersOfPool(branches: Branches, limits: Limits): Record<string, unknown> {

@@ -1,5 +1,6 @@
 // Automatic rollback for PostgreSQL and the driver `pg`.
 
+import { formatAddress } from '../../../../tc-core/base/address.ts'
 import { invalidOption } from '../../common/errors.ts'
 import type { Database, Session } from '../../databases/database.ts'
 import { type PgPool, PostgresDatabase } from '../../databases/postgres.ts'
@@ -49,7 +50,7 @@ export class PostgresEngine implements Engine {
     // A client that is not connected knows the address, whether it is in a URL, the options or the environment.
     const { Client } = pool as unknown as { Client: new (options: object) => Record<string, string> }
     const { host = '', port, database } = new Client(pool.options)
-    this.resourceId = `jdbc:postgresql://${host.includes(':') ? `[${host}]` : host}:${port}/${database}`
+    this.resourceId = `jdbc:postgresql://${formatAddress({ host, port: Number(port) })}/${database}`
   }
 
   membersOfPool(branches: Branches, limits: Limits): Record<string, unknown> {
