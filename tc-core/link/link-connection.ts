@@ -5,7 +5,7 @@ import { OWN_DIALECT } from '../base/fields.ts'
 import { type ByteStream, type Clock, every } from '../base/runtime.ts'
 import { type MessageOf, readFields, writeFields } from '../base/schema.ts'
 import { Hello, type LinkFrame, linkFrames, MAX_LINK_FRAME_BYTES, Ping } from './link-frames.ts'
-import { OLDEST_PROTOCOL, Protocol } from './protocol.ts'
+import { BATCH_DELAY_MS, OLDEST_PROTOCOL, Protocol } from './protocol.ts'
 
 export interface LinkHandler {
   /** The frame is valid only during the call. */
@@ -29,8 +29,6 @@ const SILENT_MS = 3_000
 /** The link is closed if more bytes than this wait for the other side to read them. */
 const MAX_UNSENT_BYTES = 128 * 1024 * 1024
 const OUT_BYTES = 64 * 1024
-/** Frames that are not urgent wait this long for others, to leave in the same write (ms). */
-export const BATCH_DELAY_MS = 10
 
 /** The reason of a link that the other side closed. */
 export const CLOSED_BY_OTHER = 'the other side closed the link'

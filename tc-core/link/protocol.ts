@@ -49,3 +49,6 @@ export class Protocol {
     return `it supports only protocol ${newest}, and the cluster uses ${this.inUse}: upgrade it`
   }
 }
+
+/** Frames that are not urgent wait this long for others, to leave in the same write (ms). */
+export const BATCH_DELAY_MS = 10
