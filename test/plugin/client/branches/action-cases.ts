@@ -1,4 +1,5 @@
 // Actions with a fence in a real database, driven by a coordinator. branches.kv.ts runs these tests.
+
 import { mock } from 'node:test'
 import type { ExecutionContext } from 'ava'
 import { CLEAN_INTERVAL_MS } from '../../../../plugin/client/branches/fence/fences.ts'
@@ -10,7 +11,7 @@ import { startApp } from '../../../support/app.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { silentLog } from '../../../support/log.ts'
 import { startClient } from '../../../support/node-client.ts'
-import { databaseTest, note } from './drivers.ts'
+import { databaseTest, note, unguarded } from './drivers.ts'
 
 const { Committed, RolledBack, Suspended } = FenceStatus
 const ROLLED_BACK = { code: 'SEATA_ROLLED_BACK' }
@@ -68,7 +69,7 @@ databaseTest(
       async run(_input: null, { client }: any) {
         await note(client, 'run')
         // To the client, this is the same as a COMMIT whose answer is lost.
-        await client.query('COMMIT')
+        await unguarded(client, 'COMMIT')
         throw new Error('no')
       },
       compensate: (_input, { client }) => note(client, 'compensate')

@@ -26,6 +26,11 @@ export interface TestDatabase {
   isBlocked(): Promise<boolean>
 }
 
+/** Sends a statement past the check of the handler's connection. */
+export function unguarded(client: unknown, sql: string): Promise<unknown> {
+  return Object.getPrototypeOf(client).query.call(client, sql)
+}
+
 export function note(client: unknown, text: string): Promise<unknown> {
   return (client as Queryable).query(`INSERT INTO notes (note) VALUES ('${text}')`)
 }

@@ -1,11 +1,12 @@
 // The fence on real databases, called directly in each order that a coordinator can cause. branches.kv.ts runs these tests.
+
 import type { ExecutionContext } from 'ava'
 import { CLEAN_BATCH } from '../../../../plugin/client/branches/fence/fence.ts'
 import { Fences } from '../../../../plugin/client/branches/fence/fences.ts'
 import { FenceStatus, fenceSql } from '../../../../plugin/client/branches/fence/table.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { silentLog } from '../../../support/log.ts'
-import { databaseTest, note, type Queryable, type TestDatabase } from './drivers.ts'
+import { databaseTest, note, type Queryable, type TestDatabase, unguarded } from './drivers.ts'
 
 const { Tried, Committed, RolledBack, Suspended, Started } = FenceStatus
 
@@ -25,11 +26,6 @@ function fenceOf(t: ExecutionContext, database: TestDatabase, pool = database.po
   const fences = new Fences(silentLog)
   t.teardown(() => fences.close())
   return fences.of(pool)
-}
-
-/** Sends a statement past the check of the handler's connection. */
-function unguarded(client: unknown, sql: string): Promise<unknown> {
-  return Object.getPrototypeOf(client).query.call(client, sql)
 }
 
 /** A handler that writes, and then waits until the test lets it go on. */
