@@ -12,16 +12,18 @@ export const NOTES_PROTOCOL = 5
 export const AUTOMATION_PROTOCOL = 5
 /** Since this one, a snapshot may be a delta. */
 export const DELTA_PROTOCOL = 5
+/** Since this one, the homes of rows can move, and every node gets a fragment. */
+export const MOVES_PROTOCOL = 6
 /**
  * Raise it with the first new frame, field, effect or record of a release. Whoever writes the new format must check `Protocol.inUse`; whoever reads it
  * need not.
  */
-export const NEWEST_PROTOCOL = 5
+export const NEWEST_PROTOCOL = 6
 /**
  * Up to this one, earlier versions notice new formats by themselves, and refuse to read them. So a single process does not mark a store for it: users can go
  * back to the earlier version, unless something new was written.
  */
-export const UNMARKED_PROTOCOL = 5
+export const UNMARKED_PROTOCOL = 6
 
 /** The cluster uses a protocol that this process does not support. */
 export class UnsupportedProtocol extends Error {}
