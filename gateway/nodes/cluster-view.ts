@@ -17,6 +17,8 @@ export interface ClusterView {
   readonly lockParts: number
   /** See tc-core/link/protocol.ts. Nodes of the first release do not send it. */
   readonly protocol?: number
+  /** The number of stores. Nodes before version 0.3 do not send it. */
+  readonly stores?: number
   readonly members: readonly {
     readonly name: string
     readonly link: string

@@ -160,6 +160,11 @@ export class Links implements Upstream, NodeLinkOwner {
     return leaderless.length === 0 ? [] : [...leaderless, ...this.#refusals.values()]
   }
 
+  /** With several stores, some fragments may be without a leader for long. Clients must stay, because the others work, and no gateway could do more. */
+  get isDegraded(): boolean {
+    return !this.#isTied && (this.#view.stores ?? 1) > 1 && this.leaders.some(({ leader }) => leader !== null)
+  }
+
   #link(address: string): void {
     if (!this.#links.has(address)) this.#links.set(address, new NodeLink(address, this))
   }

@@ -84,6 +84,8 @@ export interface Backend {
   stop(ms: number): Promise<void>
   /** What is wrong, in words. */
   troubles(): string[]
+  /** The troubles concern only some stores of the cluster, and the gateway is ready in spite of them. */
+  isDegraded?(): boolean
   health(): NodeHealth | ClusterHealth
 }
 

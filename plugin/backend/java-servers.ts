@@ -75,6 +75,7 @@ export function withJavaServers(own: NodesBackend | null, { config, logger, meta
       await own?.stop(ms)
     },
     troubles,
+    isDegraded: () => own?.isDegraded?.() === true && troubles().length === own.troubles().length,
     health: () => ({ ...(own?.health() ?? NO_NODES), ok: troubles().length === 0, upstreams: health() })
   }
 }

@@ -123,6 +123,7 @@ function describeGiven(config: Config, names: ReadonlyMap<string, string>): Reco
   const given = Object.fromEntries([...names.keys()].map((key) => [key, shown(key)]))
   const folder = folderOf(config.kv ?? '')
   if (given.upstream !== undefined) given.upstream = urlsOf(config.upstream).map(withoutLogin).join(' ')
+  if (given.stores !== undefined) given.stores = urlsOf(config.stores).map(withoutLogin).join(' ')
   if (given.registry !== undefined) {
     const registries = urlsOf(config.registry).flatMap(parseRegistryUrl)
     given.registry = registries.map(({ shown }) => shown).join(' ')

@@ -3,6 +3,7 @@
 import { parseRegistryUrl } from '../../gateway/discovery/registry/url.ts'
 import { overlapsOf, parseJavaUrl } from '../../gateway/java/java-url.ts'
 import { withoutLogin } from '../../tc-core/base/secrets.ts'
+import { MAX_STORES } from '../../tc-core/base/limits.ts'
 import { invalid } from '../system/invalid.ts'
 import { ANY_NAME, PEER_ABOVE_LINK } from './options/managed-etcd.ts'
 import {
@@ -52,6 +53,8 @@ export function configure(given: Readonly<Values>, kind: Kind, nameOf = (key: st
   mistakes.push(...registryMistakes(config.registry).map((why) => `${nameOf('registry')}: ${why}`))
   mistakes.push(...javaMistakes(config.upstream).map((why) => `${nameOf('upstream')} ${why}`))
   mistakes.push(...etcdMistakes(config, kind, nameOf))
+  if (urlsOf(String(config.stores ?? '')).length >= MAX_STORES)
+    mistakes.push(`${nameOf('stores')} may have at most ${MAX_STORES - 1} URLs`)
   mistakes.push(...pastedFiles(config).map((key) => `${nameOf(key)} must be the name of a file, not its contents`))
   const hasUpstream = config.nodes !== '' || config.upstream !== ''
   if (kind === 'gateway' && !hasUpstream) mistakes.push(wrong('nodes', config, nameOf))

@@ -54,7 +54,7 @@ export async function openGateway(app: FastifyInstance, common: Context, prefix:
 
   const state = () => ({ ...backend.health(), ...worker.clients })
   const health = {
-    troubles: () => [...backend.troubles(), ...worker.troubles],
+    troubles: () => [...(backend.isDegraded?.() ? [] : backend.troubles()), ...worker.troubles],
     detail: () => ({ version: VERSION, ...state(), ...security.health() })
   }
   const led: LedFragments = {

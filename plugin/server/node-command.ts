@@ -3,6 +3,9 @@
 import { hostname } from 'node:os'
 import type { FastifyInstance } from 'fastify'
 import { formatAddress, parseAddress, reachable } from '../../tc-core/base/address.ts'
+import type { Logger } from '../../tc-core/base/logger.ts'
+import { systemRuntime } from '../../tc-core/base/runtime.ts'
+import { withDeadline } from '../../tc-core/base/timing.ts'
 import { nameWithPort } from '../../tc-core/cluster/metadata/default-name.ts'
 import { HistorySettings } from '../../tc-core/history/settings.ts'
 import { clusterFamilies } from '../../tc-core/node/cluster-metrics.ts'
@@ -10,7 +13,6 @@ import { ClusterNode } from '../../tc-core/node/cluster-node.ts'
 import { DeferredStorage } from '../../tc-core/node/deferred-storage.ts'
 import { fragmentSettingsOf } from '../../tc-core/node/settings.ts'
 import { warmUp } from '../../tc-core/node/warm-up.ts'
-import { troublesOf } from '../../tc-core/replica/common/fragment-health.ts'
 import { NodeMetrics } from '../../tc-core/replica/common/metrics.ts'
 import { measureBusy } from '../../tc-core/telemetry/busy.ts'
 import { memory } from '../../tc-core/telemetry/memory.ts'
@@ -18,7 +20,7 @@ import { nodeApi } from '../admin/node-api.ts'
 import { nodeAlerts } from '../alerts/open.ts'
 import type { LedFragments } from '../backend/led-overviews.ts'
 import type { Config } from '../config/config.ts'
-import { isManagedEtcd } from '../config/options/values.ts'
+import { isManagedEtcd, urlsOf } from '../config/options/values.ts'
 import { ManagedEtcd } from '../managed-etcd/managed-etcd.ts'
 import { findTopology, withListenAddress } from '../managed-etcd/topology.ts'
 import { CLOSE_TIMEOUT_MS, DRAIN_TIMEOUT_MS } from '../system/shutdown.ts'
@@ -33,6 +35,8 @@ import { WorkerContext } from './worker-context.ts'
 
 /** How long a stop waits for its own etcd, which transfers its lead, too (ms). */
 const ETCD_STOP_MS = 6_000
+/** How long a start waits for further stores (ms). The others work without them. */
+const FURTHER_STORES_MS = 2_000
 const NOTHING = () => {}
 
 export interface NodeCommand {
@@ -57,6 +61,7 @@ export async function startNode(
   const topology = isManagedEtcd(given.kv) ? await findTopology(given) : null
   const config = topology ? withListenAddress(topology, given) : given
   const storage = new DeferredStorage(config.kv)
+  const stores = urlsOf(config.stores).map((url) => new DeferredStorage(url))
   const { host, port } = parseAddress(config.link)!
   const metrics = new NodeMetrics()
   const name = config.name || (topology?.isShared ? nameWithPort(hostname(), port) : hostname())
@@ -73,6 +78,7 @@ export async function startNode(
     // A port that the system chooses tells nobody which node it is.
     hasDefaultName: config.name === '' && port !== 0,
     storage,
+    stores,
     storeId: config.storeId,
     metrics,
     busy: measureBusy(),
@@ -99,10 +105,7 @@ export async function startNode(
     ...(runtime && { runtime }),
     ...(config.advertise !== '' && { advertise: config.advertise })
   })
-  worker.setNodeHealth(() => {
-    const { trouble, fragments } = node.health
-    return [trouble ?? [], troublesOf(fragments)].flat()
-  })
+  worker.setNodeHealth(() => node.troubles)
   const health = {
     troubles: () => worker.troubles,
     detail: () => ({ version: VERSION, ...node.health, ...(etcd && { etcd: etcd.health }), ...security.health() })
@@ -125,7 +128,7 @@ export async function startNode(
   shutdown.addLimited('drain', 'transferring the leaderships', DRAIN_TIMEOUT_MS + CLOSE_TIMEOUT_MS, () =>
     node.stop(DRAIN_TIMEOUT_MS)
   )
-  shutdown.addLimited('store', 'closing the store', CLOSE_TIMEOUT_MS, () => storage.close())
+  shutdown.addLimited('store', 'closing the store', CLOSE_TIMEOUT_MS, () => Promise.all([storage, ...stores].map((one) => one.close())))
   if (etcd) shutdown.addLimited('store', 'stopping etcd', ETCD_STOP_MS, () => etcd.stop())
   app.addHook('preClose', () => shutdown.run())
   await warmUp(app.log).catch((error: unknown) => app.log.warn({ err: error }, 'the warm-up failed'))
@@ -136,8 +139,15 @@ export async function startNode(
   worker.addUrl(`http://${http}`)
   await listening?.(formatAddress(links), tls)
   await storage.open(app.log, await etcd?.start())
+  await openFurther(stores, app.log)
   memory.watch(app.log)
   await node.start(formatAddress({ ...parseAddress(http)!, host: reachable(config.host) }))
   void etcd?.follow(() => node.health.members)
   return { node, app, link: formatAddress(links), http, store: storage.url }
+}
+
+/** Rejects if a store has a wrong URL, or refuses the login. If that shows only later, the health of the node tells it. */
+async function openFurther(stores: readonly DeferredStorage[], logger: Logger): Promise<void> {
+  const opened = Promise.all(stores.map((store) => store.open(logger)))
+  await withDeadline(systemRuntime, FURTHER_STORES_MS, opened)
 }

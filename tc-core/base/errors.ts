@@ -158,6 +158,10 @@ export const ERRORS = {
   ),
   SEATA_XID_INVALID: runtime('xid [%s] is not valid'),
   SEATA_STORE_UNAVAILABLE: transaction('FailedStore', 'the store does not answer: %s'),
+  SEATA_LOCK_STORE_DOWN: transaction(
+    'FailedStore',
+    'rows of xid = %s cannot be locked: fragment %s guards them, and its store is down'
+  ),
   SEATA_OVERLOADED: transaction('FailedStore', 'too many requests are waiting (%s), try again later'),
   SEATA_UNAVAILABLE: transaction('FailedStore', 'no leader serves fragment %s, try again later'),
   SEATA_NOT_REGISTERED: runtime('register as TM or RM first'),
@@ -188,6 +192,7 @@ export const ERRORS = {
     effect: 'start refused',
     text: 'the store should have the id %s for the cluster %s, but %s: check the options kv, cluster and storeId, and whether the store has lost its data'
   },
+  SEATA_STORE_REFUSED: { effect: 'start refused', text: 'the store %s must not be used: %s' },
   SEATA_STORE_LOST_DATA: {
     effect: 'process stops serving',
     text: 'the store has lost data that it had confirmed: %s. It was emptied or replaced, or has an older state. Bring back its newest data, or accept the loss, and then restart every node'

@@ -152,3 +152,6 @@ export const MAX_RECORD_BYTES = SIZES.record
 export const CHUNK_BYTES = SIZES.chunk
 /** The largest signed 32-bit integer. Larger option values are reduced to it when they are sent in such a field. */
 export const MAX_I32 = 2 ** 31 - 1
+
+/** The stores of a cluster, with the first one. Every node has connections to each. */
+export const MAX_STORES = 32

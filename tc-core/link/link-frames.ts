@@ -233,6 +233,17 @@ export interface FragmentLoad {
 /** See cluster/peers/notices.ts. Sent since AUTOMATION_PROTOCOL, to nodes. */
 export const Notice = schema(25, 'notice', { json: str32 })
 
+/** What a node can do with each store, as JSON: see StoresSeen. Sent since STORES_PROTOCOL, to nodes, if there is more than the first store. */
+export const Stores = schema(30, 'stores', { json: str32 })
+
+/** @see Stores */
+export interface StoresSeen {
+  /** The ids of the further stores that answer it, also of those that the cluster does not use yet. */
+  readonly reached: readonly string[]
+  /** The numbers of the stores whose fragments it could not lead now. */
+  readonly unready: readonly number[]
+}
+
 export const linkFrames = new Registry([
   Hello,
   Ping,
@@ -257,6 +268,7 @@ export const linkFrames = new Registry([
   Proof,
   Relay,
   Loads,
+  Stores,
   Notice
 ])
 

@@ -12,6 +12,8 @@ export const NOTES_PROTOCOL = 5
 export const AUTOMATION_PROTOCOL = 5
 /** Since this one, a snapshot may be a delta. */
 export const DELTA_PROTOCOL = 5
+/** Since this one, a cluster may have several stores. */
+export const STORES_PROTOCOL = 6
 /** Since this one, the homes of rows can move, and every node gets a fragment. */
 export const MOVES_PROTOCOL = 6
 /**

@@ -25,13 +25,15 @@ import { Peers } from '../cluster/peers/peers.ts'
 import { Reachability } from '../cluster/peers/reachability.ts'
 import { RmDirectory } from '../cluster/peers/rm-directory.ts'
 import { StoreHeartbeat } from '../cluster/peers/store-heartbeat.ts'
+import type { StoreHealth } from '../cluster/stores/store-health.ts'
+import { Stores } from '../cluster/stores/stores.ts'
 import { type HomeMessage, RowsFreed, readHomeMessage, writeHomeMessage } from '../core/model/lock-messages.ts'
 import type { LinkConnection } from '../link/link-connection.ts'
 import * as f from '../link/link-frames.ts'
 import { type LinkEnd, LinkServer } from '../link/link-server.ts'
 import { type LockHomes, lockHomes } from '../link/lock-homes.ts'
-import { Protocol } from '../link/protocol.ts'
-import type { FragmentHealth } from '../replica/common/fragment-health.ts'
+import { Protocol, STORES_PROTOCOL } from '../link/protocol.ts'
+import { type FragmentHealth, troublesOf } from '../replica/common/fragment-health.ts'
 import type { ReplicaOptions } from '../replica/common/replica-options.ts'
 import { Replica } from '../replica/replica.ts'
 import { keeps } from '../replication/rules.ts'
@@ -44,7 +46,10 @@ import { StrayRequests } from './stray-requests.ts'
 export interface ClusterNodeOptions extends NodeOptions, Pick<ReplicaOptions, 'historySettings'> {
   /** Nobody has chosen the name: see default-name.ts. */
   readonly hasDefaultName?: boolean
+  /** The first store, which has the cluster log. */
   readonly storage: Storage
+  /** Further stores, in any order. */
+  readonly stores?: readonly Storage[]
   /** The address on which it accepts links from gateways and other nodes. */
   readonly host: string
   readonly port: number
@@ -70,6 +75,7 @@ export interface ClusterNodeHealth {
   readonly store: string
   /** Empty until the store has been read. */
   readonly storeId: string
+  readonly stores: readonly StoreHealth[]
   /** Why the node as a whole does not work; null when it does. */
   readonly trouble: string | null
   /** The protocol that the cluster uses, and the newest one that this node supports. */
@@ -93,6 +99,7 @@ export class ClusterNode {
   readonly groups: GroupKeeper
   readonly automation: Automation
   readonly notices: Notices
+  readonly stores: Stores
   readonly #options: ClusterNodeOptions
   readonly #runtime: Runtime
   readonly #factory: ReplicaFactory
@@ -113,7 +120,8 @@ export class ClusterNode {
   readonly #announcements = {
     leads: new Announcement((frame) => this.#peers.sendAll(frame)),
     serves: new Announcement((frame) => this.#gateways.sendAll(frame)),
-    follows: new Announcement((frame) => this.#peers.sendAll(frame))
+    follows: new Announcement((frame) => this.#peers.sendAll(frame)),
+    stores: new Announcement((frame) => this.#peers.sendAll(frame))
   }
   #clusterReadAt = 0
   #ticking: (() => void) | null = null
@@ -148,10 +156,22 @@ export class ClusterNode {
       logger,
       runtime,
       changed: () => this.#decideSoon(),
-      up: (peer) => this.#introduce(peer)
+      up: (peer) => {
+        this.#announcements.stores.expire()
+        this.#introduce(peer)
+      }
     })
     this.notices = new Notices({ clock: runtime, protocol, peers: this.#peers })
     const { state } = this.#cluster.log
+    this.stores = new Stores({
+      ...shared,
+      follower: this.#cluster,
+      peers: this.#peers,
+      heartbeats: this.#heartbeats,
+      accessTo: (further, store) => this.#factory.accessTo(further, store),
+      closed: () => this.#closed
+    })
+    for (const further of options.stores ?? []) this.stores.give(further)
     this.#reachability = new Reachability({
       name,
       cluster: state,
@@ -169,7 +189,7 @@ export class ClusterNode {
       peers: this.#peers,
       heartbeats: this.#heartbeats,
       reachability: this.#reachability,
-      storeSilence: () => this.#cluster.log.silence,
+      stores: this.stores,
       create: (fragment) => this.#create(fragment, state)
     })
     const countFragments = () =>
@@ -228,6 +248,8 @@ export class ClusterNode {
       fragment,
       // They never change, and all fragments share them: it takes milliseconds to build them.
       homes: state.fragments > 1 ? (this.#homes ??= lockHomes(state)) : null,
+      store: this.stores.access(state.stores.of(fragment)),
+      isStoreDown: (home) => this.stores.count > 1 && this.stores.isDown(state.stores.of(home)) && !this.#peers.leaderOf(home),
       protocol: this.#protocol,
       limits: sharedLimits(this.#factory.limits, state.settings),
       readRate: READ_RATE,
@@ -346,6 +368,8 @@ export class ClusterNode {
       rules,
       state: this.#cluster.log.state,
       peers: this.#peers,
+      stores: this.stores.health,
+      unusedStores: this.stores.unused,
       holds: new Set(this.#replicas.all().flatMap(([fragment, { role }]) => (role === 'starting' ? [] : fragment))),
       leads: new Set(this.#replicas.ledFragments().map(({ fragment }) => fragment)),
       silence: (member) => this.automation.silence(member),
@@ -389,7 +413,8 @@ export class ClusterNode {
     const { name, rules, learner, advertise, hasDefaultName } = this.#options
     const { address, port } = this.#address!
     const link = advertise ?? formatAddress({ address: reachable(address), port })
-    await this.#cluster.join({ name, link, http }, rules, learner, hasDefaultName)
+    const founding = this.#protocol.newest >= STORES_PROTOCOL ? await this.stores.prepare() : []
+    await this.#cluster.join({ name, link, http }, rules, learner, hasDefaultName, founding)
     this.#tick()
     await this.#replicas.read
   }
@@ -414,6 +439,7 @@ export class ClusterNode {
     if (this.#closed) return
     this.#ticking = this.#runtime.timer(TICK_MS, () => this.#tick())
     this.#directory.sweep()
+    this.stores.tick()
     this.automation.tick()
     const now = this.#runtime.steady()
     if (now - this.#clusterReadAt >= CLUSTER_LOG_POLL_MS) {
@@ -437,6 +463,11 @@ export class ClusterNode {
   #decide(): void {
     this.#replicas.decide()
     // First, so that no node waits for one that is not ready.
+    const { reached } = this.stores
+    if (reached && this.#protocol.inUse >= STORES_PROTOCOL) {
+      const seen: f.StoresSeen = { reached, unready: this.#replicas.unready }
+      this.#announcements.stores.update({ type: f.Stores.code, json: JSON.stringify(seen) })
+    }
     this.#announcements.follows.update(this.#replicas.followsFrame())
     this.#announcements.leads.update({ type: f.Leads.code, list: this.#replicas.ledFragments(true) })
     this.#announcements.serves.update({ type: f.Leads.code, list: this.#replicas.ledFragments() })
@@ -456,6 +487,7 @@ export class ClusterNode {
     this.#closed = this.notices.isClosed = true
     this.#ticking?.()
     this.#heartbeats.stop()
+    this.stores.stop()
     this.#server.close()
     this.#peers.close()
     this.#replicas.abort()
@@ -464,6 +496,15 @@ export class ClusterNode {
   /** The replica of a fragment, if this node has one. */
   fragment(fragment: number): Replica | undefined {
     return this.#replicas.get(fragment)
+  }
+
+  /** Why this node is not ready, in words. One of several stores may be down: all nodes would fail their probes for it, and the others still work. */
+  get troubles(): string[] {
+    const { trouble, fragments, stores } = this.health
+    if (stores.length === 1 || stores.every((store) => store.trouble !== null))
+      return [trouble ?? [], troublesOf(fragments)].flat()
+    const own = this.#reachability.trouble ?? this.#cluster.ownTrouble
+    return [own ?? [], this.stores.mistakes, troublesOf(fragments.filter(({ role }) => role === 'stopped'))].flat()
   }
 
   get health(): ClusterNodeHealth {
@@ -476,6 +517,7 @@ export class ClusterNode {
       name,
       store: storage.url,
       storeId: this.#cluster.log.storeId,
+      stores: this.stores.health,
       trouble: this.#reachability.trouble ?? this.#cluster.trouble,
       protocol: { inUse: this.#protocol.inUse, newest: this.#protocol.newest },
       members,

@@ -16,6 +16,7 @@ export class DeferredStorage extends StorageWrapper {
   #address: string
   readonly #closing = new AbortController()
   #storage: Storage | null = null
+  #trouble = 'the store is being opened'
 
   constructor(address: string) {
     super()
@@ -29,7 +30,12 @@ export class DeferredStorage extends StorageWrapper {
   async open(logger: Logger, address = this.#address): Promise<void> {
     this.#address = address
     const { signal } = this.#closing
-    const storage = await whenStoreAnswers(() => openStorage(this.#address, signal), { logger, signal })
+    const open = () =>
+      openStorage(this.#address, signal).catch((error: Error) => {
+        this.#trouble = error.message
+        throw error
+      })
+    const storage = await whenStoreAnswers(open, { logger, signal })
     if (signal.aborted) await storage.close()
     else this.#storage = storage
   }
@@ -43,7 +49,7 @@ export class DeferredStorage extends StorageWrapper {
     let opened: Lane | undefined
     const lane = () => {
       opened ??= this.#storage?.lane(name)
-      if (!opened) throw new StorageError('the store is being opened')
+      if (!opened) throw new StorageError(this.#trouble)
       return opened
     }
     return {

@@ -4,6 +4,7 @@ import { DEFAULT_SNAPSHOTS } from '../base/defaults.ts'
 import { DEFAULT_LIMITS, type Limits } from '../base/limits.ts'
 import type { Logger } from '../base/logger.ts'
 import { type Runtime, systemRuntime } from '../base/runtime.ts'
+import type { StoreAccess } from '../cluster/stores/stores.ts'
 import { DEFAULT_SETTINGS, type Settings } from '../core/step/settings.ts'
 import { type LockHomes, onlyHome } from '../link/lock-homes.ts'
 import type { NodeMetrics } from '../replica/common/metrics.ts'
@@ -46,6 +47,9 @@ type ReplicaParts = Pick<
   readonly protocol: Settings['protocol']
   readonly limits?: Limits
   readonly readRate?: number
+  /** Default: the first store. */
+  readonly store?: StoreAccess
+  readonly isStoreDown?: Settings['isStoreDown']
 }
 
 export class ReplicaFactory {
@@ -54,24 +58,33 @@ export class ReplicaFactory {
   readonly shared
   /** The limits of this process. */
   readonly limits: Limits
+  readonly #fenced: FencedStorage
 
   constructor(options: NodeOptions, storage: Storage) {
     const { cluster, name: node, logger, metrics, runtime: clock = systemRuntime } = options
-    const fenced = new FencedStorage(storage, logger)
+    const fenced = (this.#fenced = new FencedStorage(storage, logger))
     const measured: Storage = metrics?.measured(fenced) ?? fenced
     this.#options = options
     this.shared = { cluster, node, writer: clock.id(), storage: measured, onLoss: fenced.fence, clock, logger }
     this.limits = options.settings?.limits ?? DEFAULT_LIMITS
   }
 
-  optionsFor({ homes, protocol, limits = this.limits, readRate, ...parts }: ReplicaParts): ReplicaOptions {
+  /** Wraps a further store as the first one is wrapped. */
+  accessTo(storage: Storage, store: number): StoreAccess {
+    const { logger, metrics } = this.#options
+    const fenced = new FencedStorage(storage, logger, this.#fenced)
+    return { storage: metrics?.measured(fenced, store) ?? fenced, onLoss: fenced.fence }
+  }
+
+  optionsFor({ homes, protocol, limits = this.limits, readRate, store, isStoreDown, ...parts }: ReplicaParts): ReplicaOptions {
     const { settings, snapshots, audit, tracing, metrics, without, inflight = INFLIGHT } = this.#options
     return {
       ...this.shared,
+      ...store,
       ...parts,
       window: WINDOW,
       inflight,
-      settings: { ...DEFAULT_SETTINGS, homes: homes ?? onlyHome(parts.fragment), protocol, ...settings, limits },
+      settings: { ...DEFAULT_SETTINGS, homes: homes ?? onlyHome(parts.fragment), protocol, isStoreDown, ...settings, limits },
       snapshots: { ...DEFAULT_SNAPSHOTS, readRate, ...snapshots },
       audit,
       tracing,

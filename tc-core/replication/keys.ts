@@ -37,6 +37,15 @@ export class Keys {
     return `${this.#prefix}:probe:${node}`
   }
 
+  /** Only beside the cluster log, and in its place in further stores: see cluster/stores/identity.ts. */
+  get storeId(): string {
+    return `${this.#prefix}:store-id`
+  }
+
+  get storeOwner(): string {
+    return `${this.#prefix}:store-owner`
+  }
+
   entry(index: number): string {
     return `${this.#prefix}:e:${pad(index)}`
   }

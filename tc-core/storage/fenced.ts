@@ -7,10 +7,13 @@ import { type Lane, type Storage, type StorageError, StorageWrapper } from './co
 export class FencedStorage extends StorageWrapper {
   protected readonly inner: Storage
   readonly #logger: Logger
+  readonly #first: FencedStorage | undefined
   #error: StorageError | null = null
 
-  constructor(storage: Storage, logger: Logger) {
+  /** @param first the store with the cluster log, if this is another one. Without that log, nobody knows which fragment guards a row */
+  constructor(storage: Storage, logger: Logger, first?: FencedStorage) {
     super()
+    this.#first = first
     this.inner = storage
     this.#logger = logger
   }
@@ -21,13 +24,17 @@ export class FencedStorage extends StorageWrapper {
     this.#error = error
     this.#logger.error(
       { store: this.url, reason: error.message },
-      'the store has lost data: this process acknowledges nothing more'
+      `the store has lost data: this process acknowledges nothing more${this.#first ? ' of its fragments' : ''}`
     )
   }
 
   lane(name: string): Lane {
     const lane = this.inner.lane(name)
-    const refusal = () => this.#error && Promise.reject(this.#error)
+    const first = this.#first ?? this
+    const refusal = () => {
+      const error = this.#error ?? first.#error
+      return error && Promise.reject(error)
+    }
     return {
       setIfAbsent: (key, value, after) => refusal() ?? lane.setIfAbsent(key, value, after),
       get: (key) => refusal() ?? lane.get(key),

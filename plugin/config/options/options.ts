@@ -159,6 +159,14 @@ const TABLE = [
     of: CORE
   },
   text({
+    key: 'stores',
+    holds: 'urls',
+    pattern: '^((rediss?|etcds?)://\\S+( (rediss?|etcds?)://\\S+)*)?$',
+    form: 'URLs of etcd or Redis-compatible stores, separated by spaces',
+    doc: 'Further stores besides `kv`, in any order. The logs of the fragments are spread over all of them. See [several stores](kv.md#several-stores).',
+    of: ['node']
+  }),
+  text({
     key: 'storeId',
     pattern: '^([0-9a-f]{4}(-[0-9a-f]{4}){3})?$',
     form: 'four groups of four hex digits, such as 3f9a-07c2-e415-b86d',

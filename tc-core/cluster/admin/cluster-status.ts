@@ -4,6 +4,7 @@ import type { ClusterSettings } from '../metadata/cluster-settings.ts'
 import type { ClusterState, Member } from '../metadata/cluster-state.ts'
 import { effectiveSettings, type PlacementRules } from '../metadata/placement.ts'
 import type { Peers } from '../peers/peers.ts'
+import type { StoreHealth } from '../stores/store-health.ts'
 
 export interface MemberStatus extends Member {
   readonly up: boolean
@@ -16,6 +17,8 @@ export interface MemberStatus extends Member {
 
 export interface FragmentStatus {
   readonly fragment: number
+  /** The number of the store that has its log. */
+  readonly store: number
   /** Null if no node leads it. */
   readonly leader: string | null
   /** The nodes that should have a replica, the preferred leader first. */
@@ -48,9 +51,12 @@ export interface ClusterStatus {
   readonly members: readonly MemberStatus[]
   readonly fragments: readonly FragmentStatus[]
   readonly moves: readonly Move[]
+  readonly stores: readonly StoreHealth[]
+  /** The stores that this node was given and the cluster does not use. */
+  readonly unusedStores: readonly { readonly url: string; readonly reason: string }[]
 }
 
-export interface StatusSources {
+export interface StatusSources extends Pick<ClusterStatus, 'stores' | 'unusedStores'> {
   readonly cluster: string
   /** Name of this node. */
   readonly name: string
@@ -67,13 +73,15 @@ export interface StatusSources {
 }
 
 export function statusOf(sources: StatusSources): ClusterStatus {
-  const { cluster, name, state, rules } = sources
+  const { cluster, name, state, rules, stores, unusedStores } = sources
   const { fragments, lockParts, protocol, total } = state
   const numbers = Array.from({ length: total }, (_, fragment) => fragment)
   return {
     cluster,
     node: name,
     protocol,
+    stores,
+    unusedStores,
     settings: effectiveSettings(state, rules),
     created: { fragments, lockParts: lockParts || 1 },
     members: [...state.members.values()].map((member) => memberOf(member, sources)),
@@ -96,6 +104,7 @@ function fragmentOf(fragment: number, { name: me, state, peers, leads, loads }: 
   const load = loads.get(fragment)
   return {
     fragment,
+    store: state.stores.of(fragment),
     leader,
     nodes: state.candidatesOf(fragment),
     added: fragment >= state.fragments,

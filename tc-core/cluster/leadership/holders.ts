@@ -57,8 +57,9 @@ export class Holders {
 
   /** Whether another node follows the fragment and has caught up with this one. */
   hasCaughtUp(node: string, fragment: number, own: Replica): boolean {
-    const peer = this.#options.peers.get(node)
-    const mark = peer?.ready ? peer.follows.get(fragment) : undefined
+    const { peers, cluster } = this.#options
+    const peer = peers.get(node)
+    const mark = peer?.isReady(cluster.stores.of(fragment)) ? peer.follows.get(fragment) : undefined
     return mark !== undefined && own.index - mark <= MAX_LAG_RECORDS
   }
 }

@@ -10,6 +10,7 @@ import { lacks } from '../../replication/log-end.ts'
 import { memory } from '../../telemetry/memory.ts'
 import type { Peer } from '../peers/peers.ts'
 import type { Reachability } from '../peers/reachability.ts'
+import type { Stores } from '../stores/stores.ts'
 import { type ElectionView, inDoubt, shouldLead } from './election.ts'
 import { Holders, type HoldersOptions } from './holders.ts'
 import { RESERVATION_MS, ReplicaStatus, TROUBLE_MS } from './replica-status.ts'
@@ -17,8 +18,7 @@ import { RESERVATION_MS, ReplicaStatus, TROUBLE_MS } from './replica-status.ts'
 export interface ReplicasOptions extends Omit<HoldersOptions, 'own'> {
   readonly clock: Clock
   readonly reachability: Reachability
-  /** How long the store has not answered this node (ms). */
-  storeSilence(): number
+  readonly stores: Stores
   create(fragment: number): Replica
 }
 
@@ -49,16 +49,17 @@ export class Replicas {
 
   /** Follows the fragments that were newly placed on this node. `decide` removes those that are no longer placed here. */
   placementChanged(): void {
-    const { cluster, name, clock, create } = this.#options
+    const { cluster, name, clock, stores, create } = this.#options
     for (let fragment = 0; fragment < cluster.total && !this.#stopping; fragment++) {
       if (!cluster.nodesOf(fragment).includes(name) || this.#replicas.has(fragment)) continue
       const replica = create(fragment)
       this.#replicas.set(fragment, new ReplicaStatus(replica, clock.steady()))
-      this.#reading = Promise.all([this.#reading, replica.follow()])
+      const down = stores.whenDown(cluster.stores.of(fragment))
+      this.#reading = Promise.all([this.#reading, down ? Promise.race([replica.follow(), down]) : replica.follow()])
     }
   }
 
-  /** Resolves when every current replica has read its log. */
+  /** Resolves when every current replica has read its log, except in further stores that are down. */
   get read(): Promise<unknown> {
     return this.#reading
   }
@@ -124,15 +125,20 @@ export class Replicas {
     return list
   }
 
-  /**
-   * Whether the store answers this node, and it has not stepped aside. If not, the node would soon lose any lead that it takes. A node that is stopping stays ready, so that
-   * others wait for its transfer.
-   */
-  get #ready(): boolean {
-    const troubled = [...this.#replicas.values()].some(
-      ({ troubledSince, replica }) => troubledSince > 0 || replica.missesRecords
+  /** The stores that do not answer this node. It would soon lose any lead that it takes there. */
+  get unready(): number[] {
+    const { cluster, stores } = this.#options
+    const troubled = [...this.#replicas].flatMap(([fragment, { troubledSince, replica }]) =>
+      troubledSince > 0 || replica.missesRecords ? cluster.stores.of(fragment) : []
     )
-    return !troubled && !this.#options.reachability.isUnreachable && this.#options.storeSilence() < TROUBLE_MS
+    const all = Array.from({ length: stores.count }, (_, store) => store)
+    return all.filter((store) => troubled.includes(store) || stores.silence(store) >= TROUBLE_MS)
+  }
+
+  /** Whether some store answers this node, and it has not stepped aside. A node that is stopping stays ready, so that others wait for its transfer. */
+  get #ready(): boolean {
+    const { stores, reachability } = this.#options
+    return this.unready.length < stores.count && !reachability.isUnreachable
   }
 
   /** How far this node has read the fragments that it follows, and written those that it leads. */
@@ -170,12 +176,13 @@ export class Replicas {
 
   /** Checks every replica: should it lead, has it missed records, should its lead go back? To be called whenever something may have changed. */
   decide(): void {
-    const { clock, cluster, name, reachability } = this.#options
+    const { clock, cluster, name, reachability, stores } = this.#options
     this.#watchQuietPeers()
     reachability.look()
     const now = clock.steady()
     if (this.#replicas.size > 0) this.#startedAt ??= now
-    for (const status of this.#replicas.values()) status.observeService(now, this.#options.storeSilence())
+    for (const [fragment, status] of this.#replicas)
+      status.observeService(now, stores.silence(cluster.stores.of(fragment)))
     if (this.#stopping) return
     for (const [fragment, status] of this.#replicas) {
       this.#compare(fragment, status)
@@ -195,13 +202,15 @@ export class Replicas {
     }
   }
 
-  /** When two nodes do not hear each other well, both use heartbeats in the store, so that a dead node is noticed in time. */
+  /** When two nodes do not hear each other well, both use heartbeats in the stores, so that a dead node is noticed in time. */
   #watchQuietPeers(): void {
-    const { peers, heartbeats } = this.#options
+    const { peers, stores } = this.#options
     for (const peer of peers.all) {
       if (!peer.quiet) continue
-      heartbeats.beat()
-      heartbeats.watch(peer.name)
+      for (let store = 0; store < stores.count; store++) {
+        stores.heartbeats(store).beat()
+        stores.heartbeats(store).watch(peer.name)
+      }
     }
   }
 
@@ -241,7 +250,9 @@ export class Replicas {
 
   /** What this node knows about the fragment, as the input of the election. */
   #view(fragment: number, status: ReplicaStatus, isLed: boolean, now: number): ElectionView {
-    const { cluster, name, peers, heartbeats } = this.#options
+    const { cluster, name, peers, stores } = this.#options
+    const store = cluster.stores.of(fragment)
+    const heartbeats = stores.heartbeats(store)
     return {
       now,
       me: name,
@@ -252,7 +263,7 @@ export class Replicas {
       // Do not wait for a node that has died meanwhile.
       reservedUntil: peers.get(status.reservedFor)?.dead ? 0 : status.reservedUntil,
       alive: (peer) => peers.get(peer)?.alive ?? false,
-      ready: (peer) => peers.get(peer)?.ready ?? false,
+      ready: (peer) => peers.get(peer)?.isReady(store) ?? false,
       known: (peer) => peers.get(peer)?.introduced !== false || peers.get(peer)?.dead === true,
       gone: (peer) => peers.get(peer)?.dead !== false || heartbeats.state(peer) === 'still'
     }
@@ -352,7 +363,8 @@ export class Replicas {
   #transferTarget(fragment: number): string | undefined {
     const { cluster, name, peers } = this.#options
     const follows = (node: string) => peers.get(node)?.follows.get(fragment)
-    const living = cluster.candidatesOf(fragment).filter((node) => node !== name && peers.get(node)?.ready)
+    const store = cluster.stores.of(fragment)
+    const living = cluster.candidatesOf(fragment).filter((node) => node !== name && peers.get(node)?.isReady(store))
     return living.find((node) => follows(node) !== undefined) ?? living[0]
   }
 

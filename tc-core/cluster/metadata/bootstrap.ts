@@ -28,6 +28,8 @@ class UsedByCluster extends Error {
   }
 }
 
+export const SEVERAL_STORES = 'its cluster has several stores, which only nodes can use: start a node instead'
+
 /** How long to wait for a store that does not answer before giving up (ms). */
 const STORE_TIMEOUT_MS = 5_000
 
@@ -65,6 +67,7 @@ export async function bootstrap(
   try {
     await log.change((state) => {
       if (state.fragments === 0) return initialLayout(wanted, newest)
+      if (state.stores.count > 1) throw new SeataError('SEATA_STORE_REFUSED', [storage.url, SEVERAL_STORES])
       const others = othersIn(state)
       if (workers && others.length > 0) throw new UsedByCluster(others)
       // They may be running.

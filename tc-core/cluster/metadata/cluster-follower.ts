@@ -3,7 +3,7 @@
 import type { Logger } from '../../base/logger.ts'
 import { UnsupportedProtocol } from '../../link/protocol.ts'
 import { ClusterLog, type ClusterLogOptions } from './cluster-log.ts'
-import type { Member } from './cluster-state.ts'
+import type { ClusterEffect, Member } from './cluster-state.ts'
 import { checkDefaultName } from './default-name.ts'
 import { join, type PlacementRules } from './placement.ts'
 
@@ -27,7 +27,8 @@ export class ClusterFollower {
   #phase: Phase = { kind: 'joining' }
   /** The version of the log that the node has acted on. */
   #applied = 0
-  #storeTrouble: string | null = null
+  /** Why the last call of the first store failed; null if it did not. */
+  storeFailure: string | null = null
   /** The log can be read but not understood, or the node cannot act on it. */
   #failure: string | null = null
 
@@ -35,7 +36,7 @@ export class ClusterFollower {
     this.#options = options
     this.log = new ClusterLog({
       ...options,
-      onTrouble: (error) => this.#onTrouble(error ? `the store: ${error.message}` : null),
+      onTrouble: (error) => this.#onTrouble(error?.message ?? null),
       changed: () => this.#apply()
     })
   }
@@ -46,25 +47,34 @@ export class ClusterFollower {
 
   /** Why the node as a whole does not work; null when it does. */
   get trouble(): string | null {
+    const isOutage = this.storeFailure !== null && this.#phase.kind !== 'expelled'
+    return isOutage ? `the store: ${this.storeFailure}` : this.ownTrouble
+  }
+
+  /** The same without failures of the store. */
+  get ownTrouble(): string | null {
     if (this.#phase.kind === 'expelled')
       return `${this.#phase.reason}: this process no longer takes part in the cluster`
     const joining = this.#phase.kind === 'joining' ? 'the node has not joined the cluster yet' : null
-    return this.#storeTrouble ?? this.#failure ?? joining
+    return this.#failure ?? joining
   }
 
   /**
    * Resolves when the log names this node and the node has acted on it.
    * @param hasDefaultName the name must not take the place of another node on this host: then it rejects with NameTaken
+   * @param founding further effects, if this node creates the cluster
    */
   async join(
     member: Omit<Member, 'role'>,
     rules: PlacementRules,
     learner?: boolean,
-    hasDefaultName = false
+    hasDefaultName = false,
+    founding: readonly ClusterEffect[] = []
   ): Promise<void> {
     await this.log.change((state) => {
       if (hasDefaultName) checkDefaultName(state.members, member)
-      return join(state, member, rules, learner, this.#options.protocol?.newest)
+      const effects = join(state, member, rules, learner, this.#options.protocol?.newest)
+      return state.fragments === 0 ? [...effects, ...founding] : effects
     })
     this.#phase = { kind: 'member', link: member.link }
     this.#apply()
@@ -122,8 +132,8 @@ export class ClusterFollower {
   }
 
   #onTrouble(trouble: string | null): void {
-    const previous = this.#storeTrouble
-    this.#storeTrouble = trouble
+    const previous = this.storeFailure
+    this.storeFailure = trouble
     if ((trouble === null) === (previous === null)) return
     if (trouble === null) this.#options.logger.info({}, 'the store is back')
     else this.#options.logger.warn({ trouble }, 'the store fails')

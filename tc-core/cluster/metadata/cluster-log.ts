@@ -20,6 +20,8 @@ import {
   readClusterEffects,
   writeClusterEffects
 } from './cluster-state.ts'
+import { FIRST_STORE } from './store-layout.ts'
+import { withStores } from './with-stores.ts'
 
 /** Records in one read. With the anchor, this is the number of keys that etcd reads at once. */
 const BATCH = 31
@@ -28,6 +30,8 @@ const LAG_MS = 200
 const LAG_PAUSE_MS = 20
 /** The least time between two such writes (ms): they stay in the log, and any client can cause them. */
 const END_WRITE_MS = 10_000
+
+const NOT_FIRST = 'it is a further store of a cluster, which belongs in the option stores'
 
 export interface ClusterLogOptions extends Omit<LogAccess, 'keys' | 'position'> {
   /** A clock for durations (ms). */
@@ -108,8 +112,12 @@ export class ClusterLog {
       const first = this.#index + 1
       const anchor = this.#anchor
       const names = Array.from({ length: BATCH }, (_, i) => this.#keys.entry(first + i))
-      const values = await retry(options, () => options.lane.getMany(anchor ? [...names, anchor.key] : names))
-      if (anchor && !isExpected(anchor, values.pop())) {
+      const values = await retry(options, () => options.lane.getMany([...names, anchor?.key ?? this.#keys.storeId]))
+      const last = values.pop()
+      // The cluster log is missing in a further store, too.
+      if (!anchor && last && !values[0] && String(last) !== FIRST_STORE)
+        throw new SeataError('SEATA_STORE_REFUSED', ['in the option kv', NOT_FIRST])
+      if (anchor && !isExpected(anchor, last)) {
         if (!options.storage?.linearizableReads) return
         await explainMissing(options, anchor)
         continue
@@ -181,7 +189,7 @@ export class ClusterLog {
       await this.readOn()
       if (expired()) throw new Abandoned()
       this.#checkStoreId()
-      const effects = decide(this.state)
+      const effects = withStores(this.state, decide(this.state))
       if (effects.length === 0 || (await this.#append(effects, expired))) return
     }
   }

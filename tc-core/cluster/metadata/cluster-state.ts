@@ -6,6 +6,7 @@ import { type MessageOf, Registry, readFields, schema, writeFields } from '../..
 import type { InitialLayout } from '../../link/lock-homes.ts'
 import { NEWEST_PROTOCOL, OLDEST_PROTOCOL } from '../../link/protocol.ts'
 import { type ClusterSettings, refuseSetting, type SettingName } from './cluster-settings.ts'
+import { STORE_EFFECTS, type StoreEffect, StoreLayout } from './store-layout.ts'
 
 /** A node joins, or returns with other addresses. */
 export const NodeJoined = schema(1, 'nodeJoined', { name: str16, link: str16, http: str16 })
@@ -55,6 +56,7 @@ export type Role = (typeof ROLES)[number]
 const MAX_EVENTS = 1_000
 
 const effects = new Registry([
+  ...STORE_EFFECTS,
   NodeJoined,
   NodeLeft,
   FragmentsCreated,
@@ -103,8 +105,10 @@ export class ClusterState {
   readonly placement = new Map<number, readonly string[]>()
   /** The number of replicas with which fragments were placed. If every member has one, there may be too few members, so a higher number stays. */
   replicas = 0
+  readonly stores = new StoreLayout()
 
   apply(effect: ClusterEffect): void {
+    if (STORE_EFFECTS.some(({ code }) => code === effect.type)) return this.stores.apply(effect as StoreEffect)
     switch (effect.type) {
       case NodeJoined.code: {
         const { name, link, http } = effect
@@ -120,7 +124,7 @@ export class ClusterState {
         this.members.delete(effect.name)
         return
       case FragmentsCreated.code:
-        this.fragments = this.total = effect.count
+        this.fragments = this.total = this.stores.known = effect.count
         return
       case TablesParted.code:
         this.lockParts = effect.parts
@@ -141,6 +145,7 @@ export class ClusterState {
         return
       case FragmentAdded.code:
         this.total = effect.fragment + 1
+        this.stores.known = Math.max(this.stores.known, this.total)
         this.closed.delete(effect.fragment)
         this.decisions.set(effect.fragment, ++this.#lastDecision)
         return

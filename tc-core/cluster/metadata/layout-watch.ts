@@ -5,7 +5,7 @@ import { type Clock, every } from '../../base/runtime.ts'
 import { reportLoss } from '../../replication/anchor.ts'
 import { Abandoned } from '../../replication/slot.ts'
 import type { Storage, StorageError } from '../../storage/common/port.ts'
-import type { Grown } from './bootstrap.ts'
+import { type Grown, SEVERAL_STORES } from './bootstrap.ts'
 import { ClusterLog } from './cluster-log.ts'
 
 const POLL_INTERVAL_MS = 1_000
@@ -74,6 +74,8 @@ export class LayoutWatch {
       if (isOther && (log.version > 0 || storage.linearizableReads))
         reportLoss(this.#options, `it no longer has the id ${storeId}`)
       if (isOther) return false
+      // The logs of the added fragments are elsewhere, and would look empty here.
+      if (log.state.stores.count > 1) throw new Error(SEVERAL_STORES)
       if (log.version > this.#adopted && adopt(log.state)) this.#adopted = log.version
       return true
     } catch (error) {

@@ -9,5 +9,5 @@ export function viewFrame(log: ClusterLog): f.LinkFrame {
   const members = [...state.members.values()]
   const { growAbove } = settingsOf(state.settings)
   const view = { born, version, fragments, total, closed: [...state.closed], growAbove, lockParts, protocol, members }
-  return { type: f.View.code, json: JSON.stringify(view) }
+  return { type: f.View.code, json: JSON.stringify({ ...view, stores: state.stores.count }) }
 }

@@ -56,6 +56,7 @@ interface PeerState {
   follows: ReadonlyMap<number, number>
   readonly reached: AnnouncedEnds
   loads: readonly f.FragmentLoad[]
+  stores?: f.StoresSeen | undefined
   fullMemory?: MemoryUse | null
 }
 
@@ -167,9 +168,14 @@ export class Peer {
     return this.introduced && this.#link.silence < SILENT_MS
   }
 
-  /** The peer is alive, and its store answers. */
-  get ready(): boolean {
-    return this.alive && this.#state.ready
+  /** The peer is alive, and this store answers it. */
+  isReady(store: number): boolean {
+    return this.alive && this.#state.ready && !this.#state.stores?.unready.includes(store)
+  }
+
+  /** The peer is alive, and the further store with this id answers it. */
+  reaches(id: string): boolean {
+    return this.alive && this.#state.stores?.reached.includes(id) === true
   }
 
   /** Silent for longer than a healthy node usually is. That includes a dead one: it may return at any time, and be unable to link. */
@@ -244,6 +250,7 @@ export class Peers {
     const state = this.#stateOf(name)
     const link = {}
     state.link = link
+    state.stores = undefined
     state.reached.setProcess(writer)
     state.lives.connected(writer, runtime.steady())
     return () => {
@@ -267,6 +274,7 @@ export class Peers {
       state.lives.isActive = frame.list.length > 0
     }
     if (frame.type === f.Loads.code) state.loads = JSON.parse(frame.json) as f.FragmentLoad[]
+    if (frame.type === f.Stores.code) state.stores = JSON.parse(frame.json) as f.StoresSeen
     if (frame.type !== f.Leads.code) return
     state.leads = marks(frame.list)
     state.introduced = true

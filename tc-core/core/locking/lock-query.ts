@@ -9,7 +9,7 @@ import { locksRows } from '../model/modes.ts'
 import { failure, success } from '../step/answers.ts'
 import type { Context } from '../step/context.ts'
 import { checkConflict } from './lock-sweep.ts'
-import { byHome, tooMany } from './remote-locks.ts'
+import { byHome, downHome, tooMany } from './remote-locks.ts'
 import { Round } from './round.ts'
 
 type Query = MessageOf<typeof GlobalLockQuery>
@@ -26,6 +26,9 @@ export function lockQuery(f: Context, request: Request, message: Query): void {
   const { here, away } = byHome(f, resourceId, read.rows)
   const lockable = checkConflict(f, xid, resourceId, here) === null
   if (!lockable || away.size === 0) return f.reply(request, success(message, { lockable }), 'confirmed')
+  const down = downHome(f, away)
+  if (down !== undefined)
+    return f.reply(request, failure(message, request.client, 'SEATA_LOCK_STORE_DOWN', [xid, down]), 'now')
   if (f.rounds.full) return tooMany(f, request)
   new QueryRound(f, request, message, away)
 }

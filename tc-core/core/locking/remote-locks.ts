@@ -127,6 +127,12 @@ export function registerAgain(
   else new LockRound(f, request, session, branch, true)
 }
 
+/** The first of these homes that is not worth asking. A client that waited for it would hold its database's locks and a thread meanwhile. */
+export function downHome({ settings: { isStoreDown } }: Context, homes: ReadonlyMap<number, unknown>): number | undefined {
+  if (isStoreDown) for (const home of homes.keys()) if (isStoreDown(home)) return home
+  return undefined
+}
+
 /** Refuses a request because too many are waiting for homes. */
 export function tooMany(f: Context, request: Request): void {
   const { message, client } = request

@@ -28,6 +28,8 @@ export interface Settings extends OperatorSettings {
   readonly homes: LockHomes
   /** The protocol that the cluster uses now; see link/protocol.ts. */
   readonly protocol: { readonly inUse: number }
+  /** Whether a fragment cannot answer for a long time, because it has no leader and its store is down. Default: never. */
+  readonly isStoreDown?: ((fragment: number) => boolean) | undefined
   /** For tests only: a rule to break. */
   readonly without?: Rule
 }

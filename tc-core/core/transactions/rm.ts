@@ -6,7 +6,7 @@ import type { MessageOf } from '../../base/schema.ts'
 import { BranchStatus, BranchType, GlobalStatus, statusName } from '../../wire/messages/codes.ts'
 import type { BranchRegister, BranchReport } from '../../wire/messages/index.ts'
 import { checkConflict } from '../locking/lock-sweep.ts'
-import { byHome, LockRound, registerAgain, tooMany } from '../locking/remote-locks.ts'
+import { byHome, downHome, LockRound, registerAgain, tooMany } from '../locking/remote-locks.ts'
 import { BranchAdded, BranchChanged } from '../model/effects.ts'
 import { branchBytes, holdingBytes, phaseTwoBytes, textBytes } from '../model/footprint.ts'
 import type { Branch, Session } from '../model/global-session.ts'
@@ -44,6 +44,8 @@ export function register(f: Context, request: Request, message: Register): void 
   if (known) return registerAgain(f, request, message, session!, known)
   const plan = planBranch(f, message, session!, f.newBranchId())
   if (Array.isArray(plan)) return refuse(f, request, plan)
+  const down = downHome(f, plan.away)
+  if (down !== undefined) return refuse(f, request, ['SEATA_LOCK_STORE_DOWN', message.xid, down])
   if (plan.away.size > 0 && f.rounds.full) return tooMany(f, request)
   if (!mayGrow(f, session!, bytesOf(request, message, plan)))
     return refuse(f, request, ['SEATA_BRANCH_MEMORY_FULL', message.xid])

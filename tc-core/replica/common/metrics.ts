@@ -90,6 +90,39 @@ function keyOf({ applicationId, transactionServiceGroup }: Names): string {
   return `${applicationId.length} ${applicationId}${transactionServiceGroup}`
 }
 
+/** The calls of one store. */
+class StoreCalls {
+  readonly durations = new Histograms('operation', SECONDS)
+  readonly errors = new Counters()
+  readonly #answers: StoreAnswers
+
+  constructor(answers = new StoreAnswers()) {
+    this.#answers = answers
+  }
+
+  async time<T>(operation: string, call: () => Promise<T>): Promise<T> {
+    const start = performance.now()
+    this.#answers.called(start)
+    try {
+      const result = await call()
+      this.#answers.answered(performance.now())
+      return result
+    } catch (error) {
+      // Usually the earlier record was trimmed: that is an answer, and no error.
+      if (error instanceof ValueMissing) {
+        this.#answers.answered(performance.now())
+        throw error
+      }
+      if (error instanceof ValueTooLarge) this.#answers.answered(performance.now())
+      else this.#answers.failed((error as Error).message)
+      this.errors.add(`${operation} ${kindOf(error)}`)
+      throw error
+    } finally {
+      this.durations.add(operation, (performance.now() - start) / 1000)
+    }
+  }
+}
+
 export class NodeMetrics {
   readonly #append = new Histograms('fragment', SECONDS)
   readonly #batch = new Histogram(SIZES)
@@ -97,9 +130,10 @@ export class NodeMetrics {
   /** The application that was counted last. The next transaction mostly belongs to the same one. */
   #last: { readonly names: Names; readonly application: Application } | null = null
   #rotatedAt = 0
-  readonly #store = new Histograms('operation', SECONDS)
+  /** Of the first store. */
   readonly storeAnswers = new StoreAnswers()
-  readonly #storeErrors = new Counters()
+  /** By the number of the store. */
+  readonly #stores = new Map([[0, new StoreCalls(this.storeAnswers)]])
   #outages = 0
   #leftOut = 0
 
@@ -174,36 +208,19 @@ export class NodeMetrics {
   }
 
   /** Wraps the store and measures its calls. */
-  measured(storage: Storage): Storage {
-    return new MeasuredStorage(storage, (operation, call) => this.#time(operation, call))
-  }
-
-  async #time<T>(operation: string, call: () => Promise<T>): Promise<T> {
-    const start = performance.now()
-    this.storeAnswers.called(start)
-    try {
-      const result = await call()
-      this.storeAnswers.answered(performance.now())
-      return result
-    } catch (error) {
-      // Usually the earlier record was trimmed: that is an answer, and no error.
-      if (error instanceof ValueMissing) {
-        this.storeAnswers.answered(performance.now())
-        throw error
-      }
-      if (error instanceof ValueTooLarge) this.storeAnswers.answered(performance.now())
-      else this.storeAnswers.failed((error as Error).message)
-      this.#storeErrors.add(`${operation} ${kindOf(error)}`)
-      throw error
-    } finally {
-      this.#store.add(operation, (performance.now() - start) / 1000)
-    }
+  measured(storage: Storage, store = 0): Storage {
+    const calls = this.#stores.get(store) ?? new StoreCalls()
+    this.#stores.set(store, calls)
+    return new MeasuredStorage(storage, (operation, call) => calls.time(operation, call))
   }
 
   families(node: string, fragments: () => readonly FragmentHealth[]): Family[] {
     type Value = (f: FragmentHealth) => number
     const perFragment = (which: typeof fragments, family: typeof gauge) => (name: string, help: string, value: Value) =>
       family(name, help, () => which().map((f) => ({ labels: { node, fragment: f.fragment }, value: value(f) })))
+    // The label `store` is new, and only clusters with several stores need it.
+    const stores = () =>
+      [...this.#stores].map(([store, calls]) => ({ calls, labels: { node, ...(this.#stores.size > 1 && { store }) } }))
     const leaders = () => fragments().filter((f) => f.role === 'leader')
     const replicaGauge = perFragment(fragments, gauge)
     const leaderGauge = perFragment(leaders, gauge)
@@ -234,13 +251,13 @@ export class NodeMetrics {
         this.#batch.samples({ node })
       ),
       histogram('seata_kv_operation_duration_seconds', 'Duration of store operations.', () =>
-        this.#store.samples({ node })
+        stores().flatMap(({ calls, labels }) => calls.durations.samples(labels))
       ),
       counter('seata_kv_errors_total', 'Failed store operations.', () =>
-        this.#storeErrors.entries.map(([name, value]) => {
+        stores().flatMap(({ calls, labels }) => calls.errors.entries.map(([name, value]) => {
           const [operation = '', kind = ''] = name.split(' ')
-          return { labels: { node, operation, kind }, value }
-        })
+          return { labels: { ...labels, operation, kind }, value }
+        }))
       ),
       counter('seata_kv_outages_total', 'Outages of the store, such as failovers.', () => [
         { labels: { node }, value: this.#outages }

@@ -25,6 +25,20 @@ export interface Expected {
   readonly prefix: Buffer
 }
 
+/** A server of a store, as it answers now. Null: it does not tell. */
+export interface StoreMember {
+  readonly name: string
+  readonly address: string
+  readonly role: 'leader' | 'follower' | 'learner' | 'unknown'
+  /** Why the store cannot count on it; null if it can. */
+  readonly trouble: string | null
+  /** Entries of the Raft log that it is behind its leader. */
+  readonly lag: number | null
+  readonly usedBytes: number | null
+  /** The size at which it refuses writes. */
+  readonly quotaBytes: number | null
+}
+
 export interface Storage {
   /** The URL without secrets, for logs and messages. */
   readonly url: string
@@ -38,6 +52,8 @@ export interface Storage {
   readonly flushes?: number
   /** Returns a lane for `name`, a fragment. */
   lane(name: string): Lane
+  /** Asks all servers of a store on the network. Resolves with the members of each shard, and never rejects. */
+  members?(): Promise<StoreMember[][]> | undefined
   close(): Promise<void>
 }
 
@@ -64,6 +80,10 @@ export abstract class StorageWrapper implements Storage {
 
   get embedded(): boolean {
     return this.inner.embedded ?? false
+  }
+
+  members(): Promise<StoreMember[][]> | undefined {
+    return this.inner.members?.()
   }
 
   get flushes(): number {

@@ -1,0 +1,71 @@
+// The stores of a cluster, and the store of each fragment's log, as part of the cluster log. Store 0 is the first one, which holds the cluster log.
+
+import { str16, u8, u16 } from '../../base/fields.ts'
+import { type MessageOf, schema } from '../../base/schema.ts'
+
+// These effects are written only if the cluster uses STORES_PROTOCOL.
+
+/** A further store gets the next number. It is recognized by `id` (see stores/identity.ts); `url` has no login, and is for people and tools. */
+export const StoreAdded = schema(20, 'storeAdded', { id: str16, url: str16 })
+/** The log of a new fragment is in this store for good, also if the fragment is removed and added again. Without this effect it is in the first one. */
+export const FragmentStored = schema(21, 'fragmentStored', { fragment: u16, store: u8 })
+/** A restore has put the logs of all fragments into the first store. */
+export const StoresMerged = schema(22, 'storesMerged', {})
+
+export const STORE_EFFECTS = [StoreAdded, FragmentStored, StoresMerged] as const
+export type StoreEffect = MessageOf<(typeof STORE_EFFECTS)[number]>
+
+/** The id in a first store, if it has one. */
+export const FIRST_STORE = 'first'
+
+export interface AddedStore {
+  readonly id: string
+  readonly url: string
+}
+
+export class StoreLayout {
+  /** The stores from number 1 on. */
+  readonly added: AddedStore[] = []
+  /** The number of fragments that have ever existed. Each may have a log. */
+  known = 0
+  /** The same when the last store was added. */
+  #knownBefore = 0
+  readonly #stores = new Map<number, number>()
+
+  apply(effect: StoreEffect): void {
+    switch (effect.type) {
+      case StoreAdded.code:
+        this.added.push({ id: effect.id, url: effect.url })
+        this.#knownBefore = this.known
+        return
+      case FragmentStored.code:
+        this.#stores.set(effect.fragment, effect.store)
+        return
+      case StoresMerged.code:
+        this.added.length = 0
+        this.#stores.clear()
+    }
+  }
+
+  get count(): number {
+    return this.added.length + 1
+  }
+
+  /** The number of the store that has the log of a fragment. */
+  of(fragment: number): number {
+    return this.#stores.get(fragment) ?? 0
+  }
+
+  /** By store: how many of the fragments below `total` it has. */
+  counts(total: number): number[] {
+    const counts = new Array<number>(this.count).fill(0)
+    for (let fragment = 0; fragment < total; fragment++) counts[this.of(fragment)]!++
+    return counts
+  }
+
+  /** The lowest number of fragments, from `atLeast` on, with which all stores have equally many. Logs do not move, so a new store has to catch up. */
+  evenCount(atLeast: number): number {
+    if (this.count === 1) return atLeast
+    return this.count * Math.max(...this.counts(this.#knownBefore), Math.ceil(atLeast / this.count))
+  }
+}

@@ -1,0 +1,59 @@
+// A store that this node was given besides the first one, and what it last said about itself. Which store of the cluster it is, if any, follows from that.
+
+import type { Clock } from '../../base/runtime.ts'
+import { Keys } from '../../replication/keys.ts'
+import type { Lane, Storage } from '../../storage/common/port.ts'
+import { type Identity, readIdentity } from './identity.ts'
+
+export class GivenStore {
+  readonly storage: Storage
+  /** Null until it has answered. */
+  identity: Identity | null = null
+  /** Why the last call failed; null if it was answered. */
+  failure: string | null = null
+  readonly #lane: Lane
+  readonly #cluster: string
+  readonly #clock: Clock
+  /** When the first call was made after the last answer (ms); null: all are answered. */
+  #silentSince: number | null = null
+  #looking: Promise<void> | null = null
+
+  constructor(storage: Storage, cluster: string, clock: Clock) {
+    this.storage = storage
+    this.#lane = storage.lane('meta')
+    this.#cluster = cluster
+    this.#clock = clock
+  }
+
+  /** For how long it has not answered (ms). */
+  get silence(): number {
+    return this.#silentSince === null ? 0 : this.#clock.steady() - this.#silentSince
+  }
+
+  /** Reads the identity. Never rejects. */
+  look(): Promise<void> {
+    return (this.#looking ??= this.#look().finally(() => {
+      this.#looking = null
+    }))
+  }
+
+  async #look(): Promise<void> {
+    this.#silentSince ??= this.#clock.steady()
+    try {
+      this.identity = await readIdentity(this.#lane, this.#cluster)
+      this.failure = this.#silentSince = null
+    } catch (error) {
+      this.failure = (error as Error).message
+    }
+  }
+
+  /** Writes a key of the identity unless it exists. Another node may be faster, so only `identity` tells the outcome. Never rejects. */
+  async label(key: 'storeId' | 'storeOwner', value: string): Promise<void> {
+    try {
+      await this.#lane.setIfAbsent(new Keys(this.#cluster, 'meta')[key], Buffer.from(value))
+      await this.look()
+    } catch (error) {
+      this.failure = (error as Error).message
+    }
+  }
+}

@@ -1,0 +1,62 @@
+// Tells the stores of a cluster apart by two keys, so that neither the order of their URLs nor their addresses matter. Without that, a wrong or emptied
+// store would look like one in which the logs are still empty. The id is written before the cluster log names the store, the owner before it is used.
+
+import { SeataError } from '../../base/errors.ts'
+import { storeIdOf } from '../../link/store-id.ts'
+import { Keys } from '../../replication/keys.ts'
+import type { Lane, Storage } from '../../storage/common/port.ts'
+import type { ClusterLog } from '../metadata/cluster-log.ts'
+import { FIRST_STORE } from '../metadata/store-layout.ts'
+
+/** What a store says about itself. Empty: the key is missing. */
+export interface Identity {
+  readonly id: string
+  /** The id of the cluster that uses it. */
+  readonly owner: string
+  /** It has a cluster log, or is about to get one. */
+  readonly isFirst: boolean
+}
+
+/** Rejects with StorageError. */
+export async function readIdentity(lane: Lane, cluster: string): Promise<Identity> {
+  const keys = new Keys(cluster, 'meta')
+  const [id, owner, record] = await lane.getMany([keys.storeId, keys.storeOwner, keys.entry(1)])
+  return { id: String(id ?? ''), owner: String(owner ?? ''), isFirst: record !== null || String(id) === FIRST_STORE }
+}
+
+/** Why the cluster with the id `owner` must not use a store as a further one; null if it may. */
+export function refusalOf(identity: Identity, owner: string): string | null {
+  if (identity.isFirst) return 'it is the first store of a cluster, which belongs in the option kv'
+  if (identity.owner === '' || identity.owner === owner) return null
+  const own = owner === '' ? 'the first store is empty' : `the first store has the id ${owner}`
+  return `it belongs to the cluster with the id ${identity.owner}, and ${own}`
+}
+
+export function newStoreId(random: bigint): string {
+  return storeIdOf(random.toString(16))
+}
+
+/** Why a store of the cluster log is among none of those that were given. */
+export function notFound(id: string): string {
+  return `no store in the option stores has its id ${id}: it is not listed, was emptied, or is another one`
+}
+
+/**
+ * For tools: all stores of a cluster by their numbers. Rejects with SEATA_STORE_REFUSED if one is missing, or with StorageError.
+ * @param log has been read from `first`
+ */
+export async function findStores(
+  log: Pick<ClusterLog, 'state' | 'storeId'>,
+  cluster: string,
+  first: Storage,
+  further: readonly Storage[]
+): Promise<Storage[]> {
+  const identities = await Promise.all(further.map((storage) => readIdentity(storage.lane('meta'), cluster)))
+  const found = log.state.stores.added.map(({ id, url }) => {
+    const at = identities.findIndex((identity) => identity.id === id)
+    const refusal = at < 0 ? notFound(id) : refusalOf(identities[at]!, log.storeId)
+    if (refusal !== null) throw new SeataError('SEATA_STORE_REFUSED', [url, refusal])
+    return further[at]!
+  })
+  return [first, ...found]
+}

@@ -1,0 +1,37 @@
+// What a process reports about a store and its members, for health checks, alerts, metrics and operators.
+import { list, object, oneOf, orNull, type TypeOf, text, whole } from '../../base/json-schema.ts'
+
+const MEMBER = object(
+  {
+    name: text('Its name in the store, or its address'),
+    address: text('host:port'),
+    role: oneOf(['leader', 'follower', 'learner', 'unknown'], 'A learner has no vote'),
+    trouble: orNull(text('Why the store cannot count on it; null if it can')),
+    lag: orNull(whole('Entries of the Raft log that it is behind its leader; null if the store does not tell')),
+    usedBytes: orNull(whole('Size of its data; null if it does not tell')),
+    quotaBytes: orNull(whole('The size at which it refuses writes; null if there is none, or it does not tell'))
+  },
+  'A server of the store'
+)
+
+export const STORE = object(
+  {
+    store: whole('Number of the store. 0 is the first one, which has the cluster log'),
+    url: text('Its URL, without secrets'),
+    trouble: orNull(text('Why it cannot be used; null if it can')),
+    fragments: list(whole('Number of a fragment'), 'The fragments whose logs it has'),
+    members: list(MEMBER, 'Its servers; empty if it is embedded, or has not named them yet'),
+    spare: orNull(whole('Further members that may fail before it stops; null if that is not known')),
+    usedBytes: orNull(whole('Of the member that is closest to its quota')),
+    quotaBytes: orNull(whole('Of the same member'))
+  },
+  'A store'
+)
+export type StoreHealth = TypeOf<typeof STORE>
+
+/** What is wrong with the members of a store, in words; null if nothing is. */
+export function memberTrouble({ members, spare }: StoreHealth): string | null {
+  const ill = members.flatMap(({ name, trouble }) => (trouble === null ? [] : `member ${name}: ${trouble}`))
+  if (ill.length === 0) return null
+  return [...ill, ...(spare === 0 ? ['one more failure stops the store'] : [])].join('; ')
+}

@@ -1,0 +1,244 @@
+// The stores of a cluster as one node has them: finds each store of the cluster log among those that the node was given, and knows which of them answer.
+
+import type { StoresSeen } from '../../link/link-frames.ts'
+import type { ReplicaOptions } from '../../replica/common/replica-options.ts'
+import type { Storage, StorageError } from '../../storage/common/port.ts'
+import type { ClusterEffect } from '../metadata/cluster-state.ts'
+import { StoreHeartbeat } from '../peers/store-heartbeat.ts'
+import { type AdmissionOptions, admit, foundingStores } from './admission.ts'
+import { FurtherStore } from './further-store.ts'
+import { GivenStore } from './given-store.ts'
+import { notFound, refusalOf } from './identity.ts'
+import { MemberWatch } from './member-watch.ts'
+import type { StoreHealth } from './store-health.ts'
+
+/** How often stores are read (ms): those in use, and the others. */
+const LOOK_MS = 1_000
+const SEARCH_MS = 200
+/** A store that has not answered for this long is reported (ms). */
+const OUTAGE_MS = 2_000
+/** After this time it is not just electing a leader, and nobody waits for it any more (ms). */
+const DOWN_MS = 3_000
+
+/** How replicas use a store. */
+export type StoreAccess = Required<Pick<ReplicaOptions, 'storage' | 'onLoss'>>
+
+export interface StoresOptions extends AdmissionOptions, StoreAccess {
+  readonly writer: bigint
+  /** Those in the first store. */
+  readonly heartbeats: StoreHeartbeat
+  /** Wraps a further store as the first one is wrapped. */
+  accessTo(storage: Storage, store: number): StoreAccess
+}
+
+/** A store of the cluster log, from number 1 on. */
+interface Further {
+  readonly store: FurtherStore
+  readonly access: StoreAccess
+  readonly heartbeats: StoreHeartbeat
+  readonly members: MemberWatch
+  /** Since when it must not be used (ms); null: it may. */
+  refusedSince: number | null
+  loss: StorageError | null
+  /** Resolves when it is down. */
+  down: PromiseWithResolvers<void>
+}
+
+export class Stores {
+  readonly #options: StoresOptions
+  readonly #given: GivenStore[] = []
+  readonly #further: Further[] = []
+  readonly #firstMembers: MemberWatch
+  /** Why each given store that is not in use is not. */
+  readonly #unused = new Map<GivenStore, string>()
+  readonly #busy = new Set<GivenStore>()
+  readonly #lookedAt = new Map<GivenStore, number>()
+
+  constructor(options: StoresOptions) {
+    this.#options = options
+    this.#firstMembers = new MemberWatch(options.storage, options.clock)
+  }
+
+  /** Gives the node a further store. Whoever has opened it closes it. */
+  give(storage: Storage): void {
+    this.#given.push(new GivenStore(storage, this.#options.cluster, this.#options.clock))
+  }
+
+  /** Before the node joins: the effects that add its stores if it creates the cluster. Rejects with SEATA_STORE_REFUSED. */
+  async prepare(): Promise<ClusterEffect[]> {
+    if (this.#given.length === 0) return []
+    if (this.#options.follower.log.version === 0) return foundingStores(this.#given, this.#options)
+    await Promise.all(this.#given.map((store) => store.look()))
+    return []
+  }
+
+  get count(): number {
+    return this.#layout.count
+  }
+
+  get #layout() {
+    return this.#options.follower.log.state.stores
+  }
+
+  /** Undefined for the first store. */
+  #at(store: number): Further | undefined {
+    while (this.#further.length < this.#layout.added.length) this.#add()
+    return this.#further[store - 1]
+  }
+
+  #add(): void {
+    const { cluster, node: name, writer, clock, accessTo } = this.#options
+    const store = new FurtherStore(this.#layout.added[this.#further.length]!, cluster)
+    const { storage, onLoss } = accessTo(store, this.#further.length + 1)
+    const further: Further = {
+      store,
+      access: {
+        storage,
+        onLoss: (error) => {
+          further.loss ??= error
+          onLoss?.(error)
+        }
+      },
+      heartbeats: new StoreHeartbeat({ lane: storage.lane('pulse'), clock, cluster, name, writer }),
+      members: new MemberWatch(store, clock),
+      refusedSince: null,
+      loss: null,
+      down: Promise.withResolvers()
+    }
+    this.#further.push(further)
+    this.#find(further)
+  }
+
+  access(store: number): StoreAccess {
+    const { storage, onLoss } = this.#at(store)?.access ?? this.#options
+    return { storage, onLoss }
+  }
+
+  /** The counters of all nodes in a store. Only those in the store of a fragment show whether its leader can still write. */
+  heartbeats(store: number): StoreHeartbeat {
+    return this.#at(store)?.heartbeats ?? this.#options.heartbeats
+  }
+
+  /** For how long this node has not been able to use a store (ms). */
+  silence(store: number): number {
+    const further = this.#at(store)
+    if (!further) return this.#options.follower.log.silence
+    if (further.loss) return Number.POSITIVE_INFINITY
+    const refused = further.refusedSince === null ? 0 : this.#options.clock.steady() - further.refusedSince
+    return Math.max(refused, further.store.given?.silence ?? 0)
+  }
+
+  isDown(store: number): boolean {
+    return this.silence(store) >= DOWN_MS
+  }
+
+  /** Resolves when a further store is down. */
+  whenDown(store: number): Promise<void> | undefined {
+    return this.#at(store)?.down.promise
+  }
+
+  /** To be called often. */
+  tick(): void {
+    const { clock, heartbeats } = this.#options
+    this.#firstMembers.tick()
+    for (let store = 1; store < this.count; store++) {
+      const further = this.#at(store)!
+      this.#find(further)
+      further.members.tick()
+      further.heartbeats.isMuted = heartbeats.isMuted
+      if (!this.isDown(store)) continue
+      further.down.resolve()
+      further.down = Promise.withResolvers()
+    }
+    for (const given of this.#given) {
+      const isCalm = this.#isInUse(given) && given.failure === null
+      const since = clock.steady() - (this.#lookedAt.get(given) ?? Number.NEGATIVE_INFINITY)
+      if (!this.#busy.has(given) && since >= (isCalm ? LOOK_MS : SEARCH_MS)) void this.#look(given)
+    }
+  }
+
+  #isInUse(given: GivenStore): boolean {
+    return this.#further.some(({ store }) => store.given === given)
+  }
+
+  /** Uses the given store that has the id of a store of the cluster, once it is known to belong to this cluster. */
+  #find(further: Further): void {
+    const { store } = further
+    const { follower, clock } = this.#options
+    if (!store.given) {
+      const same = this.#given.find((given) => given.identity?.id === store.id)
+      const silent = this.#given.filter(({ identity }) => identity === null)
+      const failures = silent.map(({ storage, failure }) => `${storage.url}: ${failure ?? 'no answer yet'}`)
+      if (same?.identity!.owner === follower.log.storeId) store.given = same
+      else if (same) store.absence = refusalOf(same.identity!, follower.log.storeId) ?? 'its owner is being written'
+      else store.absence = silent.length > 0 ? failures.join('; ') : notFound(store.id)
+    }
+    further.refusedSince = store.refusal === null ? null : (further.refusedSince ?? clock.steady())
+  }
+
+  async #look(given: GivenStore): Promise<void> {
+    const { follower, clock, logger } = this.#options
+    this.#busy.add(given)
+    this.#lookedAt.set(given, clock.steady())
+    await given.look()
+    // The stores of a new cluster get their owner when it has an id.
+    const isNamed = this.#layout.added.some(({ id }) => id === given.identity?.id)
+    if (isNamed && given.identity!.owner === '') await given.label('storeOwner', follower.log.storeId)
+    for (const further of this.#further) this.#find(further)
+    if (this.#isInUse(given)) this.#unused.delete(given)
+    else {
+      const reason = await admit(given, () => this.#isComplete, this.#options)
+      if (reason !== this.#unused.get(given))
+        logger.warn({ store: given.storage.url, reason }, 'a store is not used by the cluster')
+      this.#unused.set(given, reason)
+    }
+    this.#busy.delete(given)
+  }
+
+  get #isComplete(): boolean {
+    return this.#layout.added.every((_, i) => this.#at(i + 1)!.store.refusal === null && !this.isDown(i + 1))
+  }
+
+  /** The ids of the stores that this node reaches, for the other nodes. Null if it has only the first store. */
+  get reached(): StoresSeen['reached'] | null {
+    if (this.#given.length === 0 && this.count === 1) return null
+    return this.#given.flatMap(({ identity, failure }) => (identity?.id && failure === null ? identity.id : []))
+  }
+
+  /** What is wrong with the options of this node: other nodes have a store that it lacks. */
+  get mistakes(): string[] {
+    const peers = [...this.#options.peers.all]
+    return this.#further.flatMap(({ store }, i) => {
+      const isLacking = store.refusal === notFound(store.id) && peers.some((peer) => peer.reaches(store.id))
+      return isLacking ? `store ${i + 1}: ${store.refusal}` : []
+    })
+  }
+
+  /** The given stores that the cluster does not use, and why. */
+  get unused(): { readonly url: string; readonly reason: string }[] {
+    return [...this.#unused].flatMap(([given, reason]) =>
+      this.#isInUse(given) ? [] : { url: given.storage.url, reason }
+    )
+  }
+
+  get health(): StoreHealth[] {
+    const { follower } = this.#options
+    const all = Array.from({ length: follower.log.state.total }, (_, fragment) => fragment)
+    return Array.from({ length: this.count }, (_, store) => {
+      const fragments = all.filter((fragment) => this.#layout.of(fragment) === store)
+      const members = this.#at(store)?.members ?? this.#firstMembers
+      return members.health({ store, fragments, trouble: this.#troubleOf(store) })
+    })
+  }
+
+  #troubleOf(number: number): string | null {
+    if (this.silence(number) < OUTAGE_MS) return null
+    const further = this.#at(number)
+    if (!further) return this.#options.follower.storeFailure ?? 'no answer'
+    return further.loss?.message ?? further.store.refusal ?? further.store.given!.failure ?? 'no answer'
+  }
+
+  stop(): void {
+    for (const { heartbeats } of this.#further) heartbeats.stop()
+  }
+}
