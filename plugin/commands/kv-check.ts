@@ -18,24 +18,29 @@ export async function kvCheck(
   open: Opener = openerOf(url),
   measureMs = MEASURE_MS
 ): Promise<boolean> {
-  const check = new KvCheck(open)
-  const { url: shown, linearizableReads } = await check.about()
+  const { url: shown, linearizableReads, prefixes } = await new KvCheck(open).about()
   out(`Checks the store ${shown}`)
   let kept = 0
   let failed = 0
-  for await (const { name, why, ms, error } of check.conformance()) {
-    if (error === null) kept++
-    else failed++
-    if (error === null) out(`ok      ${name} (${ms.toFixed()} ms)`)
-    else out(`FAILED  ${name}: ${error}. Reason for this check: ${why}.`)
-  }
-  for (const lanes of LANES) {
-    const rate = await check.measure(lanes, measureMs).catch((error: Error) => error)
-    out(rate instanceof Error ? `Appends in ${lanesOf(lanes)} could not be measured: ${rate.message}` : rateOf(rate))
+  let isClean = true
+  for (const [shard, prefix] of prefixes) {
+    if (prefixes.size > 1) out(`The shard at ${shard}:`)
+    const check = new KvCheck(open, prefix)
+    for await (const { name, why, ms, error } of check.conformance()) {
+      if (error === null) kept++
+      else failed++
+      if (error === null) out(`ok      ${name} (${ms.toFixed()} ms)`)
+      else out(`FAILED  ${name}: ${error}. Reason for this check: ${why}.`)
+    }
+    for (const lanes of LANES) {
+      const rate = await check.measure(lanes, measureMs).catch((error: Error) => error)
+      out(rate instanceof Error ? `Appends in ${lanesOf(lanes)} could not be measured: ${rate.message}` : rateOf(rate))
+    }
+    isClean = (await check.clean()) && isClean
   }
   const words = [linearizableReads ? LINEARIZABLE : STALE, shown.startsWith('memory:') ? MEMORY : BEYOND]
   for (const line of words.join('\n').split('\n')) out(line)
-  if (!(await check.clean())) out('The keys of this check, {kv-check:…}, could not be deleted: delete them by hand.')
+  if (!isClean) out('The keys of this check, {kv-check:…}, could not be deleted: delete them by hand.')
   if (failed > 0) out(`NOT SAFE: ${failed} of ${kept + failed} promises are broken. Do not use this store.`)
   else out(`All ${kept} promises are kept.`)
   return failed === 0

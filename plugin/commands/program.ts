@@ -21,7 +21,7 @@ const COMMANDS: readonly (readonly [usage: string, summary: string, load: () => 
   ['start [options]', 'a coordinator in one process', () => defineServer('start')],
   ['node [options]', 'a node of a cluster', () => defineServer('node')],
   ['gateway [options]', 'a gateway of a cluster', () => defineServer('gateway')],
-  ['kv-check URL', 'whether a store keeps what the log needs', () => defineKvCheck],
+  ['kv-check URL…', 'whether each store keeps what the log needs', () => defineKvCheck],
   ['tx list', 'transactions; tx --help shows what can be done with them', async () => (await transactions()).defineTx],
   ['locks', 'locked rows, and who waits for them', async () => (await transactions()).defineLocks],
   ['clients', 'connected clients', async () => (await transactions()).defineClients],
@@ -75,10 +75,13 @@ function defineServer(name: Server): Define {
     })
 }
 
-function defineKvCheck(command: Command, { args: [url], terminal }: Context): void {
+function defineKvCheck(command: Command, { args, terminal }: Context): void {
   command.uncheckedAction(async () => {
-    if (url === undefined || url.startsWith('-')) return terminal.print(HELP)
+    if (args.length === 0 || args.some((arg) => arg.startsWith('-'))) return terminal.print(HELP)
     const { kvCheck } = await import('./kv-check.ts')
-    process.exitCode = (await kvCheck(url, terminal.print)) ? 0 : 1
+    const { urlsOf } = await import('../config/options/values.ts')
+    let isSafe = true
+    for (const url of args.flatMap(urlsOf)) isSafe = (await kvCheck(url, terminal.print)) && isSafe
+    process.exitCode = isSafe ? 0 : 1
   })
 }

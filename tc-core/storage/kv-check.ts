@@ -27,6 +27,8 @@ const CHECK_MS = 60_000
 const MAX_APPENDS = 50_000
 const VALUE = Buffer.alloc(2048, 'x')
 const DELETES_AT_ONCE = 100
+/** So many random prefixes miss no shard that has more than a few slots. */
+const PREFIX_TRIES = 20_000
 
 /** Opens another connection to the same data each time. */
 export type Opener = () => Promise<Storage>
@@ -38,12 +40,25 @@ export function openerOf(url: string): Opener {
   return async () => ({ ...(await one), close: async () => {} })
 }
 
+function newPrefix(): string {
+  return `{kv-check:${randomBytes(6).toString('hex')}}:`
+}
+
+/** For each shard of a store, a prefix whose keys it has. */
+function prefixesOf(storage: Storage): Map<string, string> {
+  const { shardOf } = storage
+  const prefixes = Array.from({ length: shardOf ? PREFIX_TRIES : 1 }, newPrefix)
+  return new Map(prefixes.map((prefix) => [shardOf?.(prefix) ?? '', prefix]))
+}
+
 export class KvCheck {
   readonly #open: Opener
-  readonly #prefix = `{kv-check:${randomBytes(6).toString('hex')}}:`
+  readonly #prefix: string
   readonly #keys = new Set<string>()
 
-  constructor(open: Opener) {
+  /** @param prefix of its keys. It decides which shard is checked */
+  constructor(open: Opener, prefix = newPrefix()) {
+    this.#prefix = prefix
     this.#open = open
   }
 
@@ -54,9 +69,11 @@ export class KvCheck {
   }
 
   /** What the store reports about itself. Rejects if it cannot be opened. */
-  async about(): Promise<Pick<Storage, 'url' | 'linearizableReads'>> {
-    const { url, linearizableReads } = await this.#withStorage(async (storage) => storage)
-    return { url, linearizableReads }
+  async about(): Promise<
+    Pick<Storage, 'url' | 'linearizableReads'> & { readonly prefixes: ReadonlyMap<string, string> }
+  > {
+    const storage = await this.#withStorage(async (storage) => storage)
+    return { url: storage.url, linearizableReads: storage.linearizableReads, prefixes: prefixesOf(storage) }
   }
 
   /** Runs the checks one after the other, each with its own connections. */

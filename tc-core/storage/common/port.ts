@@ -52,6 +52,8 @@ export interface Storage {
   readonly flushes?: number
   /** Returns a lane for `name`, a fragment. */
   lane(name: string): Lane
+  /** Names the shard that has a key now, if the store has shards. */
+  shardOf?(key: string): string
   /** Asks all servers of a store on the network. Resolves with the members of each shard, and never rejects. */
   members?(): Promise<StoreMember[][]> | undefined
   close(): Promise<void>

@@ -7,7 +7,7 @@ import { backoff } from '../../base/timing.ts'
 import { StorageError, ValueTooLarge } from '../common/port.ts'
 import { type Connection, NodeError, type Reply } from './connection.ts'
 import type { Leader } from './leader.ts'
-import { interpretError } from './replies.ts'
+import { interpretError, Redirect } from './replies.ts'
 import type { RedisTuning } from './tuning.ts'
 
 /** The part of a connection that a channel uses. */
@@ -17,6 +17,8 @@ interface Call {
   readonly args: readonly (string | Buffer)[]
   /** A read can be repeated, whatever its outcome was. */
   readonly read: boolean
+  /** It follows an ASK. */
+  readonly asking: boolean
   readonly end: (error: StorageError | null, reply?: Reply) => void
   /** The caller no longer waits for it. */
   ended: boolean
@@ -26,6 +28,7 @@ export class Channel {
   readonly #leader: Leader
   readonly #connect: (node: string) => Promise<Wire>
   readonly #tuning: RedisTuning
+  readonly #isShard: boolean
   #connection: Wire | null = null
   /** In call order: refused and to be repeated, in flight, not sent yet. */
   #refused: Call[] = []
@@ -41,14 +44,16 @@ export class Channel {
   #connecting: Promise<void> | null = null
   #closing: Promise<void> | null = null
 
-  constructor(leader: Leader, connect: (node: string) => Promise<Wire>, tuning: RedisTuning) {
+  /** @param isShard a redirect concerns one slot and not the leader, so it is the reply of its call */
+  constructor(leader: Leader, connect: (node: string) => Promise<Wire>, tuning: RedisTuning, isShard = false) {
+    this.#isShard = isShard
     this.#leader = leader
     this.#connect = connect
     this.#tuning = tuning
   }
 
   /** Sends one command. Ends within `operationMs`; rejects with StorageError. */
-  call(read: boolean, args: readonly (string | Buffer)[]): Promise<Reply> {
+  call(read: boolean, args: readonly (string | Buffer)[], asking = false): Promise<Reply> {
     const { operationMs, maxCalls: maxWaiting, maxCallBytes: maxWaitingBytes } = this.#tuning
     const bytes = args.reduce((sum, arg) => sum + arg.length, 0)
     const waiting = this.#unfinished
@@ -69,7 +74,7 @@ export class Channel {
         else resolve(reply)
         if (--this.#unfinished === 0) this.#onIdle()
       }
-      const call: Call = { args, read, end, ended: false }
+      const call: Call = { args, read, asking, end, ended: false }
       this.#queue.push(call)
     })
     this.#unfinished++
@@ -87,6 +92,8 @@ export class Channel {
     while (this.#queue.length > 0 && this.#inFlight.length < this.#tuning.inFlight) {
       const call = this.#queue.shift()!
       this.#inFlight.push(call)
+      // It holds for the next command of the connection. If it fails, so does that one.
+      if (call.asking) connection.send(['ASKING']).catch(() => {})
       connection.send(call.args).then(
         (reply) => this.#succeeded(call, reply),
         (error: Error) => this.#failed(call, connection.node, error)
@@ -106,6 +113,8 @@ export class Channel {
   }
 
   #failed(call: Call, node: string, error: Error): void {
+    const redirect = this.#isShard && error instanceof NodeError ? Redirect.of(error.message, node) : null
+    if (redirect) return this.#succeeded(call, redirect)
     this.#inFlight.shift()
     const verdict = error instanceof NodeError ? interpretError(error.message, node) : null
     if (verdict?.done === 'no' && verdict.leader) this.#leader.redirect(node, verdict.leader, error.message)

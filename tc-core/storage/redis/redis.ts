@@ -1,7 +1,8 @@
 // The Redis engine, for stores that replicate by consensus: RedisRaft, IceFireDB and others on uhaha, MemoryDB, ElastiCache with durability sync; and
-// for a plain Redis that flushes every write. Only one shard is supported, so one node leads for all keys.
+// for a plain Redis that flushes every write. A Redis Cluster may have several shards; elsewhere one node leads for all keys.
 //
-// It uses SETNX, SET, GET, MGET, DEL, PING, AUTH and CLUSTER SLOTS in RESP 2. All these engines support them, and no other command is needed.
+// It uses SETNX, SET, GET, MGET, DEL, PING, AUTH and CLUSTER SLOTS in RESP 2. All these engines support them. A Redis Cluster also gets CLUSTER MYID and
+// ASKING, and INFO tells the memory of a node that has it.
 //
 // Reads count as linearizable in two cases. Either the user says so with ?reads=linearizable, which is right for RedisRaft with quorum reads,
 // MemoryDB and ElastiCache. Or there is only one copy: the URL has one node, and that node has no CLUSTER SLOTS. (A user without permission for that
@@ -9,27 +10,17 @@
 // store that was taken for a single copy is never left for another node, whatever it replies.
 
 import { SeataError } from '../../base/errors.ts'
-import {
-  checkExpected,
-  checkSize,
-  chunked,
-  type Expected,
-  type Lane,
-  MAX_VALUE_BYTES,
-  type Storage,
-  StorageError,
-  StoreUnavailable
-} from '../common/port.ts'
+import { MAX_VALUE_BYTES, type Storage, type StorageError, StoreUnavailable } from '../common/port.ts'
 import { Channel } from './channel.ts'
-import { Connection, CredentialsRefused, NodeError, type Reply } from './connection.ts'
+import { Connection, CredentialsRefused, NodeError } from './connection.ts'
+import { RedisLane } from './lane.ts'
 import { Leader } from './leader.ts'
-import { leadersIn } from './replies.ts'
+import { ShardedLane } from './sharded-lane.ts'
+import { Shards } from './shards.ts'
+import { rangesIn, type SlotRange } from './slots.ts'
+import { RedisSurvey } from './survey.ts'
 import { REDIS_TUNING, type RedisTuning } from './tuning.ts'
 import { parseRedisUrl, type RedisAddress } from './url.ts'
-
-/** Keys per MGET. Values are at most 1 MiB, so this limits the size of a reply. Replay reads 32 keys at a time. */
-const KEYS_PER_READ = 8
-const KEYS_PER_DELETE = 128
 
 /**
  * Rejects with SEATA_STORE_OPEN_FAILED if the URL is invalid, if no node answers until `signal` or for `openMs`, or if a node refuses the
@@ -41,23 +32,52 @@ export async function openRedis(
   signal?: AbortSignal
 ): Promise<Storage> {
   const address = parseRedisUrl(url)
-  const { first, leaders } = await findLeader(address, tuning, signal)
-  if (leaders !== null && leaders.length > 1) {
-    throw openFailed(address, `its slots have ${leaders.length} leaders, but only one shard is supported`)
-  }
-  const single = address.nodes.length === 1 && leaders === null && address.reads === null
-  const leader = new Leader(address.nodes, leaders?.[0] ?? first, !single)
+  const { first, ranges, isCluster } = await findLeader(address, tuning, signal)
+  if (isCluster) return sharded(address, ranges!, tuning)
+  const single = address.nodes.length === 1 && ranges === null && address.reads === null
+  const leader = new Leader(address.nodes, ranges?.[0]?.nodes[0] ?? first, !single)
   const connect = (node: string) => Connection.open(node, address, tuning)
   const channels = Array.from({ length: address.connections }, () => new Channel(leader, connect, tuning))
+  const survey = new RedisSurvey(connect)
   return {
     url: address.url,
     linearizableReads: single || address.reads === 'linearizable',
     maxValueBytes: MAX_VALUE_BYTES,
     lane: (name) => new RedisLane(channels[hashOf(name) % channels.length]!),
+    members: () => survey.members([address.nodes], (node) => node === leader.node),
     close: async () => {
+      survey.close()
       await Promise.all(channels.map((channel) => channel.close()))
     }
   }
+}
+
+function sharded(address: RedisAddress, ranges: readonly SlotRange[], tuning: RedisTuning): Storage {
+  const connect = (node: string) => Connection.open(node, address, tuning)
+  const shards = new Shards(ranges, { seeds: address.nodes, connections: address.connections, tuning, connect })
+  const survey = new RedisSurvey(connect)
+  const leads = (node: string) => shards.nodes.some(([leader]) => leader === node)
+  return {
+    url: address.url,
+    linearizableReads: address.reads === 'linearizable',
+    maxValueBytes: MAX_VALUE_BYTES,
+    lane: (name) => new ShardedLane(shards, hashOf(name), tuning),
+    shardOf: (key) => shards.ownerOf(key),
+    members: () => shards.refresh().then(() => survey.members(shards.nodes, leads)),
+    close: () => {
+      survey.close()
+      return shards.close()
+    }
+  }
+}
+
+/** What the first node that has answered says about the store. */
+interface Found {
+  readonly first: string
+  /** Null if the node does not support CLUSTER SLOTS. */
+  readonly ranges: readonly SlotRange[] | null
+  /** It has several shards, or may get more at any time. */
+  readonly isCluster: boolean
 }
 
 /** A simple hash that gives consecutive numbers, such as fragment numbers, consecutive results. */
@@ -67,15 +87,8 @@ function hashOf(name: string): number {
   return place
 }
 
-/**
- * Tries the nodes in turn until one answers: each at least once, unless `signal` ends it. `leaders` are the leaders in CLUSTER SLOTS, or null if the
- * node does not support that command.
- */
-async function findLeader(
-  address: RedisAddress,
-  tuning: RedisTuning,
-  signal: AbortSignal | undefined
-): Promise<{ first: string; leaders: readonly string[] | null }> {
+/** Tries the nodes in turn until one answers: each at least once, unless `signal` ends it. */
+async function findLeader(address: RedisAddress, tuning: RedisTuning, signal: AbortSignal | undefined): Promise<Found> {
   const end = performance.now() + tuning.openMs
   const failures = new Map<string, string>()
   for (let i = 0; i < address.nodes.length || performance.now() < end; i++) {
@@ -93,7 +106,7 @@ async function findLeader(
   throw openFailed(address, reasons, new StoreUnavailable(reasons))
 }
 
-async function probeNode(node: string, address: RedisAddress, tuning: RedisTuning) {
+async function probeNode(node: string, address: RedisAddress, tuning: RedisTuning): Promise<Found> {
   const connection = await Connection.open(node, address, tuning)
   try {
     await connection.send(['PING']).catch((error: Error) => {
@@ -103,7 +116,11 @@ async function probeNode(node: string, address: RedisAddress, tuning: RedisTunin
       if (error instanceof NodeError) return MAY_HAVE_COPIES.test(error.message) ? [] : null
       throw error
     })
-    return { first: node, leaders: slots === null ? null : leadersIn(slots, node) }
+    const ranges = slots === null ? null : rangesIn(slots, node)
+    const shards = new Set(ranges?.map(({ nodes }) => nodes[0])).size
+    // Raft stores imitate CLUSTER SLOTS to name their leader, but their nodes have no ids.
+    const id = shards === 1 ? await connection.send(['CLUSTER', 'MYID']).catch(() => null) : null
+    return { first: node, ranges, isCluster: shards > 1 || /^[0-9a-f]{40}$/.test(String(id)) }
   } finally {
     connection.drop('closed')
   }
@@ -114,60 +131,4 @@ const MAY_HAVE_COPIES = /^(?:NOPERM|LOADING|CLUSTERDOWN|NOCLUSTER)|permission/i
 
 function openFailed(address: RedisAddress, why: string, cause?: StorageError): SeataError {
   return new SeataError('SEATA_STORE_OPEN_FAILED', [address.url, why], cause)
-}
-
-class RedisLane implements Lane {
-  readonly #channel: Channel
-
-  constructor(channel: Channel) {
-    this.#channel = channel
-  }
-
-  async setIfAbsent(key: string, value: Uint8Array, after?: Expected): Promise<boolean> {
-    checkSize(value, MAX_VALUE_BYTES)
-    // The read is pipelined behind the write, so it costs no round trip of its own.
-    const [reply, earlier] = await Promise.all([
-      this.#channel.call(false, ['SETNX', key, Buffer.from(value)]),
-      after ? this.get(after.key) : null
-    ])
-    if (reply !== 0 && reply !== 1) throw unexpectedReply('SETNX', reply)
-    if (after) checkExpected(after, earlier)
-    return reply === 1
-  }
-
-  async get(key: string): Promise<Buffer | null> {
-    return bytesIn('GET', await this.#channel.call(true, ['GET', key]))
-  }
-
-  async getMany(keys: readonly string[]): Promise<(Buffer | null)[]> {
-    const parts = chunked(keys, KEYS_PER_READ)
-    const last = parts.pop()
-    const values = await Promise.all(parts.map((part) => this.#mget(part)))
-    return last ? [...values.flat(), ...(await this.#mget(last))] : []
-  }
-
-  async #mget(keys: readonly string[]): Promise<(Buffer | null)[]> {
-    const reply = await this.#channel.call(true, ['MGET', ...keys])
-    if (!Array.isArray(reply) || reply.length !== keys.length) throw unexpectedReply('MGET', reply)
-    return reply.map((value) => bytesIn('MGET', value))
-  }
-
-  async set(key: string, value: Uint8Array): Promise<void> {
-    checkSize(value, MAX_VALUE_BYTES)
-    await this.#channel.call(false, ['SET', key, Buffer.from(value)])
-  }
-
-  /** Ignores the number of deleted keys: some engines return the number of requested ones. */
-  async delete(keys: readonly string[]): Promise<void> {
-    await Promise.all(chunked(keys, KEYS_PER_DELETE).map((part) => this.#channel.call(false, ['DEL', ...part])))
-  }
-}
-
-function bytesIn(command: string, reply: Reply): Buffer | null {
-  if (reply !== null && !Buffer.isBuffer(reply)) throw unexpectedReply(command, reply)
-  return reply
-}
-
-function unexpectedReply(command: string, reply: Reply): StorageError {
-  return new StorageError(`the answer to ${command} cannot be understood: ${String(reply).slice(0, 100)}`)
 }

@@ -33,22 +33,32 @@ const LOST = /\blost\b|shut ?down/i
 /** Interprets an error reply of `node`. */
 export function interpretError(text: string, node: string): Verdict {
   const named = NAMED.exec(text)
-  if (named) {
-    // Without a host, the leader is on the same host at another port.
-    const host = named[1]!.replace(/^\[|\]$/g, '') || node.slice(0, node.lastIndexOf(':'))
-    return { done: 'no', leader: `${host}:${named[2]}` }
-  }
+  if (named) return { done: 'no', leader: addressOf(named[1]!, named[2]!, node) }
   if (NOT_HERE.test(text) && !LOST.test(text)) return { done: 'no', leader: null }
   return { done: TOO_LARGE.test(text) ? 'never' : 'unknown' }
 }
 
-/** All leaders in a CLUSTER SLOTS reply. A store with one shard has one leader. */
-export function leadersIn(slots: unknown, node: string): string[] {
-  if (!Array.isArray(slots)) return []
-  const own = node.slice(0, node.lastIndexOf(':'))
-  const leaders = slots.flatMap((range: unknown) => {
-    const [host, port] = Array.isArray(range) && Array.isArray(range[2]) ? range[2] : []
-    return Number.isInteger(port) ? [`${String(host ?? '') || own}:${port}`] : []
-  })
-  return [...new Set(leaders)]
+/** A node of a Redis Cluster has not executed a command, because its slot has moved, or is moving. */
+export class Redirect {
+  /** MOVED: `node` has the slot. ASK: it has this key, if anybody does. TRYAGAIN: the keys of the command are on two nodes. */
+  readonly kind: 'MOVED' | 'ASK' | 'TRYAGAIN'
+  readonly node: string
+  readonly text: string
+
+  private constructor(kind: string, node: string, text: string) {
+    this.kind = kind as Redirect['kind']
+    this.node = node
+    this.text = text
+  }
+
+  /** Null if this error reply of `node` is no redirect. */
+  static of(text: string, node: string): Redirect | null {
+    const [, kind, host = '', port] = /^(MOVED|ASK) \d+ (\S*):(\d{1,5})$/.exec(text) ?? /^(TRYAGAIN)\b/.exec(text) ?? []
+    return kind ? new Redirect(kind, port ? addressOf(host, port, node) : node, text) : null
+  }
+}
+
+/** Without a host, the other node is on the same host as `node`. */
+function addressOf(host: string, port: string, node: string): string {
+  return `${host.replace(/^\[|\]$/g, '') || node.slice(0, node.lastIndexOf(':'))}:${port}`
 }

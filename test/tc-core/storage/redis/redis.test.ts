@@ -66,13 +66,6 @@ test('the leader in CLUSTER SLOTS is used from the first call on', async (t) => 
   t.true(cluster.seen.filter(({ name }) => name === 'SETNX').every(({ node }) => node === 2))
 })
 
-test('several shards are refused when the store is opened', async (t) => {
-  const cluster = await start(t)
-  const range = (from: number, port: number) => `*3\r\n:${from}\r\n:${from + 1}\r\n*2\r\n$1\r\nh\r\n:${port}`
-  once(cluster, 'CLUSTER', { line: `*2\r\n${range(0, 1)}\r\n${range(2, 2)}` })
-  await t.throwsAsync(open(t, `redis://${cluster.hosts}`), { code: 'SEATA_STORE_OPEN_FAILED', message: /2 leaders/ })
-})
-
 test('the leader in a refusal: without a host it is the same host, and brackets are removed', (t) => {
   const leader = (text: string) => {
     const verdict = interpretError(text, 'asked:1')
