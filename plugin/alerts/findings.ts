@@ -1,4 +1,5 @@
 // What a process that holds fragments finds wrong with them and with the store.
+import { memberTrouble, type StoreHealth, spaceTrouble } from '../../tc-core/cluster/stores/store-health.ts'
 import { isNearlyFull } from '../../tc-core/link/room.ts'
 import type { FragmentHealth } from '../../tc-core/replica/common/fragment-health.ts'
 import type { StoreAnswers } from '../../tc-core/replica/common/store-answers.ts'
@@ -17,12 +18,36 @@ export interface StoreState {
   starting(): string | null
 }
 
-/** @param where what cannot reach the store: `node n1` */
-export function storeFindings({ answers, since, starting }: StoreState, where: string): Finding[] {
+/**
+ * Outages of stores.
+ * @param where what cannot reach them: `node n1`
+ */
+export function storeFindings(
+  { answers, since, starting }: StoreState,
+  stores: readonly StoreHealth[],
+  where: string
+): Finding[] {
+  const outage = (subject: string, reason: string | null): Finding[] =>
+    reason === null ? [] : [{ kind: 'store-outage', subject, detail: `${where}: ${reason}` }]
+  if (stores.length > 1) return stores.flatMap(({ store, trouble }) => outage(`store ${store}`, trouble))
   const now = performance.now()
   const isDown = answers.silence(now) >= OUTAGE_MS
   const reason = isDown ? answers.failure || 'no answer' : now - since >= START_MS ? starting() : null
-  return reason === null ? [] : [{ kind: 'store-outage', subject: 'store', detail: `${where}: ${reason}` }]
+  return outage('store', reason)
+}
+
+/** What may stop a store soon. */
+export function storeRisks(stores: readonly StoreHealth[]): Finding[] {
+  return stores.flatMap((one) => {
+    const subject = stores.length === 1 ? 'store' : `store ${one.store}`
+    const found = (kind: Finding['kind'], detail: string | null) => (detail === null ? [] : [{ kind, subject, detail }])
+    // A store that has stopped is at risk no longer, but being full may be the reason.
+    const members = one.trouble === null ? memberTrouble(one) : null
+    return [
+      ...found(one.spare === 0 ? 'store-at-risk' : 'store-member', members),
+      ...found('store-space', spaceTrouble(one))
+    ]
+  })
 }
 
 export function saturated(fragments: readonly FragmentHealth[]): Finding[] {

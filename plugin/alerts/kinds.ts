@@ -38,13 +38,43 @@ function sentence(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1)
 }
 
+/** `The store` if there is only one; otherwise `Store 2`, or `Stores 1 and 2`. */
+function stores(subjects: readonly string[]): string {
+  const numbered = subjects.filter((subject) => subject !== 'store')
+  return numbered.length === 0 ? 'The store' : sentence(list(numbered))
+}
+
 const KINDS = {
   'store-outage': {
     openMs: 500,
     resolveMs: RESOLVE_MS,
-    title: () => 'The store does not answer',
+    title: (subjects) => `${stores(subjects)} ${subjects.length > 1 ? 'do' : 'does'} not answer`,
     advice:
       'Nothing is lost, but transactions cannot begin or end while no node reaches the store. Check the servers of the store, and the network between them and the nodes.',
+    page: 'cluster'
+  },
+  'store-at-risk': {
+    // Members are asked every two seconds, and an election takes as long.
+    openMs: 5_000,
+    resolveMs: RESOLVE_MS,
+    title: (subjects) => `${stores(subjects)} will stop with one more failure`,
+    advice:
+      'Everything works, but the store has lost members and has none to spare. Stop no other member or node until they are back, or replaced.',
+    page: 'cluster'
+  },
+  'store-member': {
+    openMs: 5_000,
+    resolveMs: RESOLVE_MS,
+    title: (subjects) => `${stores(subjects)} ${subjects.length > 1 ? 'have' : 'has'} lost a member`,
+    advice: 'Everything works, and the store survives a further failure. Start the member again, or replace it.',
+    page: 'cluster'
+  },
+  'store-space': {
+    openMs: 1_000,
+    resolveMs: RESOLVE_MS,
+    title: (subjects) => `${stores(subjects)} ${subjects.length > 1 ? 'are' : 'is'} nearly full`,
+    advice:
+      'At its quota the store refuses writes, and no transaction can begin or end. Compact and defragment etcd, raise the quota, lower historyBytes, or add a store.',
     page: 'cluster'
   },
   'no-leader': {

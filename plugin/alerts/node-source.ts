@@ -4,7 +4,7 @@ import { fieldsOf } from '../../tc-core/base/http-client.ts'
 import type { ClusterStatus } from '../../tc-core/cluster/admin/cluster-status.ts'
 import type { ClusterNode, ClusterNodeHealth } from '../../tc-core/node/cluster-node.ts'
 import type { AlertSource } from './alerts.ts'
-import { type StoreState, saturated, storeFindings, unlessRoom } from './findings.ts'
+import { type StoreState, saturated, storeFindings, storeRisks, unlessRoom } from './findings.ts'
 import { type Finding, isKind, type Kind, readFindings } from './kinds.ts'
 import type { ReportedProblem } from './problems.ts'
 import type { TroubledTransactions } from './transactions.ts'
@@ -48,8 +48,8 @@ export class NodeSource implements AlertSource {
     // Both take milliseconds if there are many fragments.
     const { health, status } = node
     const { name } = health
-    const outage = storeFindings(store, `node ${name}`)
-    this.#own = [...outage, ...transactions.findings, ...saturated(health.fragments)]
+    const outage = storeFindings(store, health.stores, `node ${name}`)
+    this.#own = [...outage, ...storeRisks(health.stores), ...transactions.findings, ...saturated(health.fragments)]
     const heard = new Map([...node.notices.heard].map(([other, json]) => [other, read(json)]))
     const told = [...heard.values()].flatMap((shared) => shared.told)
     const known = [...this.#told, ...told].filter(({ kind }) => kind === 'transactions')
@@ -59,20 +59,28 @@ export class NodeSource implements AlertSource {
       return { findings: transactions.findings, isReporter: true, others: new Map() }
     const findings = [...this.#own, ...[...heard.values()].flatMap((shared) => shared.findings)]
     // Without the store, no fragment can have a leader, and nobody can tell who holds what.
-    if (outage.length === 0) findings.push(...this.#clusterFindings(health, status))
+    if (outage.length < Math.max(1, health.stores.length)) findings.push(...this.#clusterFindings(health, status))
     const others = new Map([...heard].map(([other, { told }]) => [other, told]))
     const open = status.fragments.filter(({ closed }) => !closed).length
     return { findings: unlessRoom(findings, open), isReporter: this.#isReporter(name, heard), others }
   }
 
-  #clusterFindings({ name: me, members, missingReplicas }: ClusterNodeHealth, { fragments }: ClusterStatus): Finding[] {
+  #clusterFindings(
+    { name: me, members, missingReplicas, stores }: ClusterNodeHealth,
+    { fragments }: ClusterStatus
+  ): Finding[] {
     const { startMs = START_MS } = this.#options
     const now = performance.now()
     if (members.some(({ name }) => name === me)) this.#joinedAt ??= now
     if (now - (this.#joinedAt ?? now) < startMs) return []
-    const leaderless = fragments.flatMap(({ leader, fragment }) => (leader === null ? fragment : []))
+    const cutOff = stores.flatMap((store) => (store.trouble === null ? [] : store.fragments))
+    const leaderless = fragments.flatMap(({ leader, fragment }) =>
+      leader === null && !cutOff.includes(fragment) ? fragment : []
+    )
     // A fragment without a leader mostly lacks replicas as well, but that is the smaller problem.
-    const missing = missingReplicas.filter(({ fragment }) => !leaderless.includes(fragment))
+    const missing = missingReplicas.filter(
+      ({ fragment }) => !leaderless.includes(fragment) && !cutOff.includes(fragment)
+    )
     return [
       ...leaderless.map((fragment) => findingOf('no-leader', fragment, '')),
       ...missing.map(({ fragment, has, wants }) =>

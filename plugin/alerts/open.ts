@@ -59,7 +59,11 @@ export async function gatewayAlerts(_scope: FastifyInstance, context: GatewayCon
   const fragments = () => local.health.fragments
   const starting = () => (fragments().length === 0 ? (backend.troubles()[0] ?? null) : null)
   const store = { answers: local.storeAnswers, starting, since: performance.now() }
-  await startAlerts(context, processSource({ fragments, transactions: watchTransactions(context), store }), consoleUrl)
+  await startAlerts(
+    context,
+    processSource({ fragments, stores: () => local.health.stores, transactions: watchTransactions(context), store }),
+    consoleUrl
+  )
 }
 
 function watchTransactions({ led, logger, shutdown }: AlertsContext): TroubledTransactions {

@@ -1,5 +1,6 @@
 // A node in the process of the gateway.
 import type { Audit } from '../../tc-core/base/audit.ts'
+import { storeFamilies } from '../../tc-core/cluster/stores/store-metrics.ts'
 import type { GatewayAddress } from '../../tc-core/link/contract.ts'
 import { DeferredNode } from '../../tc-core/node/deferred-node.ts'
 import { fragmentSettingsOf } from '../../tc-core/node/settings.ts'
@@ -48,7 +49,10 @@ export function localBackend({ config, logger, metadata, tracing, audit }: Local
     leaders: () =>
       node.health.fragments.map(({ fragment, role }) => ({ fragment, leader: role === 'leader' ? 'local' : null })),
     protocol: () => null,
-    families: metrics.families('local', () => node.health.fragments),
+    families: [
+      ...metrics.families('local', () => node.health.fragments),
+      ...storeFamilies('local', () => node.health.stores)
+    ],
     open: () => node.open(),
     start: () => node.start(),
     announce: (transaction, control) => {

@@ -2,8 +2,8 @@
 
 import { parseRegistryUrl } from '../../gateway/discovery/registry/url.ts'
 import { overlapsOf, parseJavaUrl } from '../../gateway/java/java-url.ts'
-import { withoutLogin } from '../../tc-core/base/secrets.ts'
 import { MAX_STORES } from '../../tc-core/base/limits.ts'
+import { withoutLogin } from '../../tc-core/base/secrets.ts'
 import { invalid } from '../system/invalid.ts'
 import { ANY_NAME, PEER_ABOVE_LINK } from './options/managed-etcd.ts'
 import {

@@ -7,6 +7,7 @@ import type { Logger } from '../../tc-core/base/logger.ts'
 import { systemRuntime } from '../../tc-core/base/runtime.ts'
 import { withDeadline } from '../../tc-core/base/timing.ts'
 import { nameWithPort } from '../../tc-core/cluster/metadata/default-name.ts'
+import { memberTrouble, type StoreHealth } from '../../tc-core/cluster/stores/store-health.ts'
 import { HistorySettings } from '../../tc-core/history/settings.ts'
 import { clusterFamilies } from '../../tc-core/node/cluster-metrics.ts'
 import { ClusterNode } from '../../tc-core/node/cluster-node.ts'
@@ -21,7 +22,7 @@ import { nodeAlerts } from '../alerts/open.ts'
 import type { LedFragments } from '../backend/led-overviews.ts'
 import type { Config } from '../config/config.ts'
 import { isManagedEtcd, urlsOf } from '../config/options/values.ts'
-import { ManagedEtcd } from '../managed-etcd/managed-etcd.ts'
+import { type EtcdHealth, ManagedEtcd } from '../managed-etcd/managed-etcd.ts'
 import { findTopology, withListenAddress } from '../managed-etcd/topology.ts'
 import { CLOSE_TIMEOUT_MS, DRAIN_TIMEOUT_MS } from '../system/shutdown.ts'
 import { VERSION } from '../system/version.ts'
@@ -108,7 +109,15 @@ export async function startNode(
   worker.setNodeHealth(() => node.troubles)
   const health = {
     troubles: () => worker.troubles,
-    detail: () => ({ version: VERSION, ...node.health, ...(etcd && { etcd: etcd.health }), ...security.health() })
+    detail: () => {
+      const own = node.health
+      return {
+        version: VERSION,
+        ...own,
+        ...(etcd && { etcd: withMembers(etcd.health, own.stores) }),
+        ...security.health()
+      }
+    }
   }
   families.push(
     ...metrics.families(name, () => node.health.fragments),
@@ -128,7 +137,9 @@ export async function startNode(
   shutdown.addLimited('drain', 'transferring the leaderships', DRAIN_TIMEOUT_MS + CLOSE_TIMEOUT_MS, () =>
     node.stop(DRAIN_TIMEOUT_MS)
   )
-  shutdown.addLimited('store', 'closing the store', CLOSE_TIMEOUT_MS, () => Promise.all([storage, ...stores].map((one) => one.close())))
+  shutdown.addLimited('store', 'closing the store', CLOSE_TIMEOUT_MS, () =>
+    Promise.all([storage, ...stores].map((one) => one.close()))
+  )
   if (etcd) shutdown.addLimited('store', 'stopping etcd', ETCD_STOP_MS, () => etcd.stop())
   app.addHook('preClose', () => shutdown.run())
   await warmUp(app.log).catch((error: unknown) => app.log.warn({ err: error }, 'the warm-up failed'))
@@ -144,6 +155,12 @@ export async function startNode(
   await node.start(formatAddress({ ...parseAddress(http)!, host: reachable(config.host) }))
   void etcd?.follow(() => node.health.members)
   return { node, app, link: formatAddress(links), http, store: storage.url }
+}
+
+/** Operators check `trouble` before they stop the next node, so it also tells of the members that other nodes run. */
+function withMembers({ pid, trouble }: EtcdHealth, stores: readonly StoreHealth[]): EtcdHealth {
+  const others = stores.flatMap((store) => store.trouble ?? memberTrouble(store) ?? [])
+  return { pid, trouble: trouble ?? (others.join('; ') || null) }
 }
 
 /** Rejects if a store has a wrong URL, or refuses the login. If that shows only later, the health of the node tells it. */

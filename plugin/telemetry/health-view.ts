@@ -1,5 +1,6 @@
 // What the health routes answer, as JSON schemas.
 import { flag, list, object, orNull, text, whole } from '../../tc-core/base/json-schema.ts'
+import { STORE } from '../../tc-core/cluster/stores/store-health.ts'
 import { REPLICA } from '../../tc-core/replica/common/fragment-health.ts'
 
 export const REASONS = object(
@@ -71,6 +72,7 @@ export const DETAIL = object(
       'The audit log, if there is one; with workers, the logs of all together'
     ),
     store: text('In one process: URL of the store, without secrets'),
+    stores: list(STORE, 'In a node, and in one process: the stores with their members'),
     storeId: text("The id of the cluster's data in the store; empty until it is known"),
     fsyncs: orNull(whole('In one process: flushes to disk since the start; null if the store does not count them')),
     protocol: object(

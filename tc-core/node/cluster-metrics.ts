@@ -1,6 +1,7 @@
 // What a node reports about the whole cluster, as metrics.
 
 import type { Automation } from '../cluster/automation/automation.ts'
+import { storeFamilies } from '../cluster/stores/store-metrics.ts'
 import { counter, type Family, gauge } from '../telemetry/metrics.ts'
 import type { ClusterNodeHealth } from './cluster-node.ts'
 
@@ -11,6 +12,7 @@ export function clusterFamilies(
 ): Family[] {
   const missing = () => health().missingReplicas.reduce((sum, { has, wants }) => sum + wants - has, 0)
   return [
+    ...storeFamilies(node, () => health().stores),
     gauge('seata_replicas_missing', 'Missing replicas of all fragments in the cluster, as this node sees it.', () => [
       { labels: { node }, value: missing() }
     ]),

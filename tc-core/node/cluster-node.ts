@@ -249,7 +249,8 @@ export class ClusterNode {
       // They never change, and all fragments share them: it takes milliseconds to build them.
       homes: state.fragments > 1 ? (this.#homes ??= lockHomes(state)) : null,
       store: this.stores.access(state.stores.of(fragment)),
-      isStoreDown: (home) => this.stores.count > 1 && this.stores.isDown(state.stores.of(home)) && !this.#peers.leaderOf(home),
+      isStoreDown: (home) =>
+        this.stores.count > 1 && this.stores.isDown(state.stores.of(home)) && !this.#peers.leaderOf(home),
       protocol: this.#protocol,
       limits: sharedLimits(this.#factory.limits, state.settings),
       readRate: READ_RATE,

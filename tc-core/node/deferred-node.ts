@@ -69,7 +69,7 @@ export class DeferredNode implements Upstream {
   }
 
   get health(): NodeHealth {
-    return this.#node?.health ?? { ok: false, store: this.store, storeId: '', fsyncs: null, fragments: [] }
+    return this.#node?.health ?? { ok: false, store: this.store, storeId: '', stores: [], fsyncs: null, fragments: [] }
   }
 
   /** What is wrong, in words. */

@@ -76,7 +76,15 @@ export class ReplicaFactory {
     return { storage: metrics?.measured(fenced, store) ?? fenced, onLoss: fenced.fence }
   }
 
-  optionsFor({ homes, protocol, limits = this.limits, readRate, store, isStoreDown, ...parts }: ReplicaParts): ReplicaOptions {
+  optionsFor({
+    homes,
+    protocol,
+    limits = this.limits,
+    readRate,
+    store,
+    isStoreDown,
+    ...parts
+  }: ReplicaParts): ReplicaOptions {
     const { settings, snapshots, audit, tracing, metrics, without, inflight = INFLIGHT } = this.#options
     return {
       ...this.shared,
@@ -84,7 +92,14 @@ export class ReplicaFactory {
       ...parts,
       window: WINDOW,
       inflight,
-      settings: { ...DEFAULT_SETTINGS, homes: homes ?? onlyHome(parts.fragment), protocol, isStoreDown, ...settings, limits },
+      settings: {
+        ...DEFAULT_SETTINGS,
+        homes: homes ?? onlyHome(parts.fragment),
+        protocol,
+        isStoreDown,
+        ...settings,
+        limits
+      },
       snapshots: { ...DEFAULT_SNAPSHOTS, readRate, ...snapshots },
       audit,
       tracing,

@@ -2,6 +2,8 @@
 
 import { bootstrap, type Grown } from '../cluster/metadata/bootstrap.ts'
 import { LayoutWatch } from '../cluster/metadata/layout-watch.ts'
+import { MemberWatch } from '../cluster/stores/member-watch.ts'
+import type { StoreHealth } from '../cluster/stores/store-health.ts'
 import { DEFAULT_HISTORY, type HistoryOptions, HistorySettings } from '../history/settings.ts'
 import type { Client, Downstream, LinkRequest, Upstream } from '../link/contract.ts'
 import { type LockHomes, lockHomes, tablesHaveHomes } from '../link/lock-homes.ts'
@@ -34,6 +36,8 @@ export interface NodeHealth {
   readonly store: string
   /** Empty until the store has been read. */
   readonly storeId: string
+  /** The only store; none until it is open. */
+  readonly stores: readonly StoreHealth[]
   /** Flushes to disk since the start; null when the store does not report them. */
   readonly fsyncs: number | null
   readonly fragments: readonly FragmentHealth[]
@@ -51,6 +55,7 @@ export class SingleNode implements Upstream {
   readonly #create: (fragment: number) => Standalone
   readonly #historySettings: HistorySettings | undefined
   readonly #layout: LayoutWatch
+  readonly #members: MemberWatch
   readonly #strays: StrayRequests
   #open: readonly number[] = []
   /** While all fragments have room, `openFragments` skips the check this many times. */
@@ -88,6 +93,7 @@ export class SingleNode implements Upstream {
     const factory = new ReplicaFactory(options, options.storage)
     const { shared } = factory
     this.#storage = shared.storage
+    this.#members = new MemberWatch(shared.storage, shared.clock)
     const later = deferredCalls(shared.clock)
     this.groups = new GroupKeeper({
       ...shared,
@@ -148,6 +154,7 @@ export class SingleNode implements Upstream {
   /** Resolves when every fragment serves, or cannot: see `health`. */
   async start(): Promise<void> {
     this.#layout.start()
+    this.#members.start()
     await Promise.all(this.#fragments.map((fragment) => fragment.start()))
   }
 
@@ -155,6 +162,7 @@ export class SingleNode implements Upstream {
   async stop(ms: number): Promise<void> {
     this.#isClosed = true
     this.#layout.stop()
+    this.#members.stop()
     await Promise.all(this.#fragments.map((fragment) => fragment.stop(ms)))
     if (this.#ownsStorage) await this.#storage.close()
   }
@@ -206,6 +214,13 @@ export class SingleNode implements Upstream {
       ok: this.#fragments.every(({ replica }) => replica.serving),
       store: url,
       storeId: this.#storeId,
+      stores: [
+        this.#members.health({
+          store: 0,
+          trouble: this.#layout.storeFailure,
+          fragments: fragments.map(({ fragment }) => fragment)
+        })
+      ],
       fsyncs: flushes ?? null,
       fragments
     }

@@ -300,10 +300,29 @@ export function cluster(): ClusterAnswer {
       replica(fragment, fragment === leads, 18_204 - (i === 2 && fragment === 0 ? 3 : 0))
     )
   })
+  const space = { usedBytes: 412 * 2 ** 20, quotaBytes: 8 * 2 ** 30 }
   return {
     ok: false,
     troubles: ['fragment 2: it has no leader', 'node n3: no link'],
     store: 'etcd://10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379',
+    stores: [
+      {
+        store: 0,
+        url: 'etcd://10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379',
+        trouble: null,
+        fragments: [0, 1, 2],
+        members: (['leader', 'follower', 'follower'] as const).map((role, i) => ({
+          name: `etcd-${i + 1}`,
+          address: `10.0.0.${i + 1}:2379`,
+          role,
+          trouble: null,
+          lag: i * 2,
+          ...space
+        })),
+        spare: 1,
+        ...space
+      }
+    ],
     members: [
       member('n1', 1, 0),
       member('n2', 2, 1),

@@ -1,6 +1,7 @@
 // What GET /api/v1/cluster answers, as a JSON schema.
 
 import { flag, list, object, oneOf, orNull, type TypeOf, text, whole } from '../../../tc-core/base/json-schema.ts'
+import { STORE } from '../../../tc-core/cluster/stores/store-health.ts'
 import { REPLICA } from '../../../tc-core/replica/common/fragment-health.ts'
 
 const FRAGMENT = whole('Number of the fragment')
@@ -23,9 +24,10 @@ const member = object(
 
 export const CLUSTER = object(
   {
-    ok: flag('All is well, as in GET /health'),
+    ok: flag('All is well'),
     troubles: list(text('A reason'), 'What is wrong, in words'),
-    store: text('URL of the store, without secrets'),
+    store: text('URL of the first store, without secrets'),
+    stores: list(STORE, 'All stores with their members, each as the node sees it that has the most trouble with it'),
     members: list(member, 'The nodes'),
     fragments: list(
       object({ fragment: FRAGMENT, leader: orNull(text('Node that leads it; null if none does')) }, 'A fragment'),

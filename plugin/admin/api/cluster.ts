@@ -2,6 +2,7 @@
 
 import type { RefusalLog } from '../../../gateway/http/refusal-log.ts'
 import { signedGet } from '../../../gateway/http/signed-post.ts'
+import { memberTrouble, type StoreHealth } from '../../../tc-core/cluster/stores/store-health.ts'
 import type { ClusterNodeHealth } from '../../../tc-core/node/cluster-node.ts'
 import type { Backend } from '../../backend/backend-port.ts'
 import { VERSION } from '../../system/version.ts'
@@ -16,10 +17,10 @@ export async function reportCluster(backend: ClusterReport, key = '', logRefusal
   const troubles = backend.troubles()
   const common = { ok: troubles.length === 0, troubles, gateways: backend.gateways(), fragments: backend.leaders() }
   if (backend.local) {
-    const { store, fragments: replicas } = backend.local.health
+    const { store, stores, fragments: replicas } = backend.local.health
     const trouble = troubles[0] ?? null
     const member = { name: 'local', address: '', up: true, version: VERSION, trouble, replicas }
-    return { ...common, store, members: [{ ...member, role: 'member' }] }
+    return { ...common, store, stores, members: [{ ...member, role: 'member' }] }
   }
   const nodes = backend.nodes()
   const answers = await Promise.all(nodes.map(({ http }) => askNode(http, key, logRefusal)))
@@ -31,7 +32,15 @@ export async function reportCluster(backend: ClusterReport, key = '', logRefusal
     return { name: node, address, role, up, ...more }
   })
   const store = answers.find((answer) => answer !== null)?.store ?? backend.store
-  return { ...common, store, members }
+  // Nodes before version 0.3 do not report them.
+  return { ...common, store, stores: worstViews(answers.flatMap((answer) => answer?.stores ?? [])), members }
+}
+
+/** One view of each store: that of the node that finds the most wrong with it. */
+function worstViews(views: readonly StoreHealth[]): StoreHealth[] {
+  const weight = (view: StoreHealth) => (view.trouble !== null ? 2 : Number(memberTrouble(view) !== null))
+  const worstLast = views.toSorted((a, b) => weight(a) - weight(b) || a.members.length - b.members.length)
+  return [...new Map(worstLast.map((view) => [view.store, view])).values()].sort((a, b) => a.store - b.store)
 }
 
 /** Null if it does not answer. A node that has troubles answers with status 503, and the same content. */

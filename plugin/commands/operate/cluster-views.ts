@@ -3,6 +3,12 @@
 import type { ClusterStatus, FragmentStatus, MemberStatus } from '../../../tc-core/cluster/admin/cluster-status.ts'
 import { CLUSTER_SETTINGS, SETTING_NAMES } from '../../../tc-core/cluster/metadata/cluster-settings.ts'
 import type { ClusterEvent } from '../../../tc-core/cluster/metadata/cluster-state.ts'
+import {
+  mebibytes,
+  memberTrouble,
+  type StoreHealth,
+  spaceTrouble
+} from '../../../tc-core/cluster/stores/store-health.ts'
 import { AUTOMATION_PROTOCOL } from '../../../tc-core/link/protocol.ts'
 import { duration, plain, short, table } from '../common/terminal.ts'
 
@@ -18,6 +24,7 @@ export function statusText(status: ClusterStatus): string[] {
       fragments.map(fragmentRow)
     ),
     '',
+    ...storesText(status),
     ...operations(status),
     '',
     ...settingsText(status),
@@ -36,6 +43,30 @@ function fragmentRow({ fragment, leader, nodes, added, closed, load }: FragmentS
   const figures = load ? [load.transactions, load.locks, load.requests].map(String) : ['', '', '']
   const state = [added && 'added', closed && 'closed'].filter(Boolean).join(', ')
   return [String(fragment), plain(leader ?? 'none'), nodes.map(plain).join(', '), ...figures, state]
+}
+
+/** Nodes before version 0.3 report no stores. */
+function storesText({ stores = [], unusedStores = [] }: ClusterStatus): string[] {
+  const unused = unusedStores.flatMap(({ url, reason }) => [
+    `The store ${plain(url)} is not used: ${plain(reason)}`,
+    ''
+  ])
+  return [...stores.flatMap(storeText), ...unused]
+}
+
+function storeText(one: StoreHealth): string[] {
+  const { store, url, trouble, fragments, members, spare } = one
+  const troubles = trouble ?? [memberTrouble(one) ?? [], spaceTrouble(one) ?? []].flat().join('; ')
+  const state = troubles || (spare === null ? 'works' : `works, and survives the loss of ${spare} of its members`)
+  const rows = members.map(({ name, role, address, lag, usedBytes, quotaBytes, trouble }) => {
+    const space = [usedBytes, quotaBytes].flatMap((bytes) => (bytes === null ? [] : mebibytes(bytes))).join(' of ')
+    return [plain(name), role, plain(address), String(lag ?? ''), space, short(trouble ?? '')]
+  })
+  return [
+    `Store ${store}, ${plain(url)}, with the fragments ${fragments.join(', ') || 'to come'}: ${plain(state)}`,
+    ...(rows.length > 0 ? table(['MEMBER', 'ROLE', 'ADDRESS', 'LAG', 'SPACE', 'TROUBLE'], rows) : []),
+    ''
+  ]
 }
 
 /** What is going on. */

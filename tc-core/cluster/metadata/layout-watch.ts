@@ -25,6 +25,8 @@ export interface LayoutWatchOptions {
 }
 
 export class LayoutWatch {
+  /** Why the last call of the store failed; null if it did not. */
+  storeFailure: string | null = null
   readonly #options: LayoutWatchOptions
   readonly #log: ClusterLog
   /** The version of the log that the process has acted on. */
@@ -45,8 +47,9 @@ export class LayoutWatch {
       writer,
       now: () => clock.steady(),
       sleep: (ms) => clock.sleep(ms),
-      // The fragments report a failing store.
-      onTrouble: () => {},
+      onTrouble: (error) => {
+        this.storeFailure = error?.message ?? null
+      },
       abandoned: () => this.#isStopped
     })
   }

@@ -32,7 +32,10 @@ export interface AdmissionOptions {
 }
 
 /** The effects that add the stores of a new cluster; none if it exists. Waits until all stores answer. Rejects with SEATA_STORE_REFUSED. */
-export async function foundingStores(given: readonly GivenStore[], options: AdmissionOptions): Promise<ClusterEffect[]> {
+export async function foundingStores(
+  given: readonly GivenStore[],
+  options: AdmissionOptions
+): Promise<ClusterEffect[]> {
   const { cluster, storage, follower, clock, logger, closed } = options
   const reported = new Set<GivenStore>()
   for (; !closed(); await clock.sleep(PAUSE_MS)) {
@@ -100,9 +103,11 @@ export async function admit(store: GivenStore, isComplete: () => boolean, option
       { type: EventNoted.code, at: clock.now(), by: `node ${node}`, ...event }
     ]
   }
-  await log.change(effectsFor, () => clock.steady() > until).catch((error) => {
-    if (!(error instanceof Abandoned)) logger.error({ err: error }, 'a store could not be added')
-  })
+  await log
+    .change(effectsFor, () => clock.steady() > until)
+    .catch((error) => {
+      if (!(error instanceof Abandoned)) logger.error({ err: error }, 'a store could not be added')
+    })
   return 'it is being added'
 }
 

@@ -11,26 +11,25 @@ export class MemberWatch {
   readonly #clock: Clock
   /** By Raft group: a sharded store has several. */
   #groups: readonly (readonly StoreMember[])[] = []
-  #askedAt = Number.NEGATIVE_INFINITY
-  #isAsking = false
+  #isStopped = false
+  #cancel = () => {}
 
   constructor(storage: Storage, clock: Clock) {
     this.#storage = storage
     this.#clock = clock
   }
 
-  /** To be called at least once a second. */
-  tick(): void {
-    const now = this.#clock.steady()
-    if (this.#isAsking || now - this.#askedAt < ASK_MS) return
-    this.#askedAt = now
-    const asked = this.#storage.members?.()
-    if (!asked) return
-    this.#isAsking = true
-    void asked.then((groups) => {
+  /** To be called when the store is open. An embedded one has no members, and is not asked again. */
+  start(): void {
+    void this.#storage.members?.()?.then((groups) => {
       this.#groups = groups
-      this.#isAsking = false
+      if (!this.#isStopped) this.#cancel = this.#clock.timer(ASK_MS, () => this.start())
     })
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#cancel()
   }
 
   health(about: Pick<StoreHealth, 'store' | 'trouble' | 'fragments'>): StoreHealth {

@@ -29,9 +29,22 @@ export const STORE = object(
 )
 export type StoreHealth = TypeOf<typeof STORE>
 
+/** From this share of the quota on, operators are told. Making room in etcd takes one member after the other, and so some time. */
+const NEARLY_FULL = 0.8
+
+/** How much space a store uses, in words, if little is left; otherwise null. */
+export function spaceTrouble({ usedBytes, quotaBytes }: StoreHealth): string | null {
+  if (usedBytes === null || quotaBytes === null || usedBytes < quotaBytes * NEARLY_FULL) return null
+  return `${mebibytes(usedBytes)} of ${mebibytes(quotaBytes)} are used`
+}
+
+export function mebibytes(bytes: number): string {
+  return `${Math.ceil(bytes / 2 ** 20)} MiB`
+}
+
 /** What is wrong with the members of a store, in words; null if nothing is. */
 export function memberTrouble({ members, spare }: StoreHealth): string | null {
   const ill = members.flatMap(({ name, trouble }) => (trouble === null ? [] : `member ${name}: ${trouble}`))
-  if (ill.length === 0) return null
+  if (ill.length === 0 || spare === null) return null
   return [...ill, ...(spare === 0 ? ['one more failure stops the store'] : [])].join('; ')
 }

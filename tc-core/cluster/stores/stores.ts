@@ -66,6 +66,7 @@ export class Stores {
 
   /** Before the node joins: the effects that add its stores if it creates the cluster. Rejects with SEATA_STORE_REFUSED. */
   async prepare(): Promise<ClusterEffect[]> {
+    this.#firstMembers.start()
     if (this.#given.length === 0) return []
     if (this.#options.follower.log.version === 0) return foundingStores(this.#given, this.#options)
     await Promise.all(this.#given.map((store) => store.look()))
@@ -140,11 +141,9 @@ export class Stores {
   /** To be called often. */
   tick(): void {
     const { clock, heartbeats } = this.#options
-    this.#firstMembers.tick()
     for (let store = 1; store < this.count; store++) {
       const further = this.#at(store)!
       this.#find(further)
-      further.members.tick()
       further.heartbeats.isMuted = heartbeats.isMuted
       if (!this.isDown(store)) continue
       further.down.resolve()
@@ -172,6 +171,7 @@ export class Stores {
       if (same?.identity!.owner === follower.log.storeId) store.given = same
       else if (same) store.absence = refusalOf(same.identity!, follower.log.storeId) ?? 'its owner is being written'
       else store.absence = silent.length > 0 ? failures.join('; ') : notFound(store.id)
+      if (store.given) further.members.start()
     }
     further.refusedSince = store.refusal === null ? null : (further.refusedSince ?? clock.steady())
   }
@@ -181,6 +181,7 @@ export class Stores {
     this.#busy.add(given)
     this.#lookedAt.set(given, clock.steady())
     await given.look()
+    if (this.#options.closed()) return
     // The stores of a new cluster get their owner when it has an id.
     const isNamed = this.#layout.added.some(({ id }) => id === given.identity?.id)
     if (isNamed && given.identity!.owner === '') await given.label('storeOwner', follower.log.storeId)
@@ -239,6 +240,10 @@ export class Stores {
   }
 
   stop(): void {
-    for (const { heartbeats } of this.#further) heartbeats.stop()
+    this.#firstMembers.stop()
+    for (const { heartbeats, members } of this.#further) {
+      heartbeats.stop()
+      members.stop()
+    }
   }
 }

@@ -128,7 +128,10 @@ export function registerAgain(
 }
 
 /** The first of these homes that is not worth asking. A client that waited for it would hold its database's locks and a thread meanwhile. */
-export function downHome({ settings: { isStoreDown } }: Context, homes: ReadonlyMap<number, unknown>): number | undefined {
+export function downHome(
+  { settings: { isStoreDown } }: Context,
+  homes: ReadonlyMap<number, unknown>
+): number | undefined {
   if (isStoreDown) for (const home of homes.keys()) if (isStoreDown(home)) return home
   return undefined
 }

@@ -254,10 +254,12 @@ export class NodeMetrics {
         stores().flatMap(({ calls, labels }) => calls.durations.samples(labels))
       ),
       counter('seata_kv_errors_total', 'Failed store operations.', () =>
-        stores().flatMap(({ calls, labels }) => calls.errors.entries.map(([name, value]) => {
-          const [operation = '', kind = ''] = name.split(' ')
-          return { labels: { ...labels, operation, kind }, value }
-        }))
+        stores().flatMap(({ calls, labels }) =>
+          calls.errors.entries.map(([name, value]) => {
+            const [operation = '', kind = ''] = name.split(' ')
+            return { labels: { ...labels, operation, kind }, value }
+          })
+        )
       ),
       counter('seata_kv_outages_total', 'Outages of the store, such as failovers.', () => [
         { labels: { node }, value: this.#outages }

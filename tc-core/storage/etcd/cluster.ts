@@ -8,6 +8,7 @@ import { StorageError, StoreUnavailable, ValueTooLarge } from '../common/port.ts
 import type { EtcdAddress } from './address.ts'
 import { EtcdFailure, EtcdMember } from './member.ts'
 import { authenticateRequest, type Method, RPC, tokenIn } from './messages.ts'
+import { EtcdSurvey } from './survey.ts'
 
 /** Time limit for an answer (ms). After that another member is used, because this one may be frozen. */
 const MEMBER_TIMEOUT_MS = 1000
@@ -26,6 +27,7 @@ const LOST_LEADER_MS = 5000
 const MAX_ATTEMPTS = 3
 
 export class EtcdCluster {
+  readonly survey: EtcdSurvey
   readonly #address: EtcdAddress
   #metadata = new Metadata()
   #member: EtcdMember | null = null
@@ -40,6 +42,7 @@ export class EtcdCluster {
 
   constructor(address: EtcdAddress) {
     this.#address = address
+    this.survey = new EtcdSurvey(address, () => this.#metadata)
   }
 
   /**
@@ -87,7 +90,9 @@ export class EtcdCluster {
   }
 
   async #findMember(hasToken = false): Promise<EtcdMember> {
-    const all = this.#address.members
+    const { members, cluster } = this.#address
+    // Members may have been replaced since the start. With the id of the cluster, no stranger can be taken for a new one.
+    const all = cluster === '' ? members : [...new Set([...members, ...this.survey.addresses])]
     const others = all.filter((address) => address !== this.#failedAddress)
     const candidates = (others.length > 0 ? others : all).map((address) => new EtcdMember(address, this.#address))
     let chosen: EtcdMember | null = null
@@ -145,6 +150,7 @@ export class EtcdCluster {
 
   close(): void {
     this.#closed = true
+    this.survey.close()
     this.#member?.close()
     this.#member = null
   }

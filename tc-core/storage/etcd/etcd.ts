@@ -11,6 +11,7 @@ import {
   type Lane,
   type Storage,
   StorageError,
+  type StoreMember,
   StoreUnavailable
 } from '../common/port.ts'
 import { readEtcdUrl } from './address.ts'
@@ -87,6 +88,11 @@ class EtcdStorage implements Storage {
 
   lane(): Lane {
     return new EtcdLane(this)
+  }
+
+  async members(): Promise<StoreMember[][]> {
+    const members = await this.#cluster.survey.members()
+    return members.length > 0 ? [members] : []
   }
 
   /** Runs a call and counts it until it has ended, which takes at most {@link CALL_MS}. */

@@ -99,9 +99,8 @@ export class EtcdMember {
     this.#cluster = cluster
   }
 
-  /** Resolves when the member answers and knows a leader. Must be called before any other call. */
-  async ready(metadata: Metadata, ms: number): Promise<this> {
-    const end = performance.now() + ms
+  /** Connects. This or `ready` must come before any call. */
+  async open(ms: number): Promise<void> {
     const context = this.#tls && this.#secureContext(this.#tls, ms)
     await probeHttp2(this.address, context, ms).catch((error: NodeJS.ErrnoException) => {
       this.#refusedConnection = error.code === 'ECONNREFUSED'
@@ -112,14 +111,25 @@ export class EtcdMember {
     if (this.#closed) throw this.#failure(status.CANCELLED, 'it was not needed', ms)
     const trust = context ? credentials.createFromSecureContext(context) : credentials.createInsecure()
     this.#channel = new Channel(this.address, trust, OPTIONS)
+  }
+
+  /** Throws if the URL names another cluster. */
+  checkCluster(cluster: string): void {
+    // Decoded ids are rounded to 53 bits.
+    if (this.#cluster !== '' && Number(cluster) !== Number(this.#cluster))
+      throw this.#failure(status.UNAVAILABLE, 'it belongs to another etcd cluster', 0)
+  }
+
+  /** Connects, and resolves when the member answers and knows a leader. */
+  async ready(metadata: Metadata, ms: number): Promise<this> {
+    const end = performance.now() + ms
+    await this.open(ms)
     const left = Math.max(1, end - performance.now())
     const answer = await this.call(RPC.status, statusRequest, metadata, left).catch((error: EtcdFailure) => error)
     if (answer instanceof EtcdFailure && answer.isMemberFault) throw answer
     if (answer instanceof EtcdFailure) return this
     const { cluster, member, leader, isLearner } = statusIn(answer)
-    // Decoded ids are rounded to 53 bits.
-    if (this.#cluster !== '' && Number(cluster) !== Number(this.#cluster))
-      throw this.#failure(status.UNAVAILABLE, 'it belongs to another etcd cluster', ms)
+    this.checkCluster(cluster)
     this.id = member
     this.leader = leader
     if (isLearner) throw this.#failure(status.UNAVAILABLE, 'it is a learner', ms)

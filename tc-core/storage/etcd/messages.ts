@@ -1,4 +1,4 @@
-// The part of etcd's v3 API that is used here: encodes seven kinds of requests, and decodes the needed fields of the answers.
+// The part of etcd's v3 API that is used here: encodes eight kinds of requests, and decodes the needed fields of the answers.
 import protobuf from 'protobufjs/minimal.js'
 import type { Expected } from '../common/port.ts'
 
@@ -10,7 +10,8 @@ export const RPC = {
   put: '/etcdserverpb.KV/Put',
   txn: '/etcdserverpb.KV/Txn',
   authenticate: '/etcdserverpb.Auth/Authenticate',
-  status: '/etcdserverpb.Maintenance/Status'
+  status: '/etcdserverpb.Maintenance/Status',
+  memberList: '/etcdserverpb.Cluster/MemberList'
 } as const
 
 export type Method = (typeof RPC)[keyof typeof RPC]
@@ -30,7 +31,18 @@ const TxnAnswer = { succeeded: number(2), responses: message(3) }
 const OpAnswer = { range: message(1), txn: message(4) }
 const RangeAnswer = { kvs: message(2) }
 const KeyValue = { value: message(5) }
-const StatusAnswer = { header: message(1), leader: number(4), isLearner: number(10) }
+const StatusAnswer = {
+  header: message(1),
+  size: number(3),
+  leader: number(4),
+  index: number(5),
+  applied: number(7),
+  errors: message(8),
+  isLearner: number(10),
+  quota: number(12)
+}
+const ListAnswer = { members: message(2) }
+const Listed = { id: number(1), name: message(2), clientUrls: message(4), isLearner: number(5) }
 const Header = { clusterId: number(1), memberId: number(2) }
 const LoginAnswer = { token: message(2) }
 
@@ -161,9 +173,16 @@ export interface MemberStatus {
   /** Empty if the member knows no leader. */
   readonly leader: string
   readonly isLearner: boolean
+  /** The newest entry of the Raft log that it knows to be committed, and the newest one that it has applied. */
+  readonly index: number
+  readonly applied: number
+  /** Of its database (bytes). Only version 3.6 tells the quota here. */
+  readonly size: number
+  readonly quota: number | null
+  readonly errors: readonly string[]
 }
 
-/** The ids in the answer to a status request. */
+/** Reads the answer to a status request. */
 export function statusIn(answer: Buffer): MemberStatus {
   let cluster = ''
   let leader = ''
@@ -177,7 +196,38 @@ export function statusIn(answer: Buffer): MemberStatus {
   // Omitted if there is no leader.
   eachField(answer, StatusAnswer.leader, (r) => (leader = String(r.uint64())))
   eachField(answer, StatusAnswer.isLearner, (r) => (isLearner = r.bool()))
-  return { cluster, member, leader, isLearner }
+  const [index = 0, applied = 0, size = 0, quota = null] = (['index', 'applied', 'size', 'quota'] as const).map(
+    (name) => fieldsOf(answer, StatusAnswer[name], (r) => Number(r.int64())).find((value) => value > 0)
+  )
+  const errors = fieldsOf(answer, StatusAnswer.errors, (r) => r.string())
+  return { cluster, member, leader, isLearner, index, applied, size, quota, errors }
+}
+
+export interface ListedMember {
+  readonly id: string
+  /** Empty, like its addresses, until it has been started. */
+  readonly name: string
+  /** `host:port` for clients. */
+  readonly addresses: readonly string[]
+  readonly isLearner: boolean
+}
+
+/** Reads the answer to a request for the list of members. */
+export function membersIn(answer: Buffer): ListedMember[] {
+  return fieldsOf(answer, ListAnswer.members, (r) => r.bytes()).map((bytes) => ({
+    id: fieldsOf(bytes, Listed.id, (r) => String(r.uint64()))[0] ?? '',
+    name: fieldsOf(bytes, Listed.name, (r) => r.string())[0] ?? '',
+    addresses: fieldsOf(bytes, Listed.clientUrls, (r) => r.string()).flatMap(
+      (url) => /^https?:\/\/([^/]+)/.exec(url)?.[1] ?? []
+    ),
+    isLearner: fieldsOf(bytes, Listed.isLearner, (r) => r.bool())[0] ?? false
+  }))
+}
+
+function fieldsOf<T>(bytes: Uint8Array, wanted: number, read: (r: protobuf.Reader) => T): T[] {
+  const values: T[] = []
+  eachField(bytes, wanted, (r) => values.push(read(r)))
+  return values
 }
 
 /** Reads every field with this tag and skips the others. Throws RangeError if the bytes are not a valid message. */

@@ -10,6 +10,7 @@ import {
   StorageError,
   type StorageProperties,
   StorageWrapper,
+  type StoreMember,
   StoreUnavailable
 } from '../common/port.ts'
 import { addressOf } from './address.ts'
@@ -47,6 +48,7 @@ class SharedStorage extends StorageWrapper {
       const connection: Connection = new Connection(connect(addressOf(this.#path)), {
         opened: (hello) => {
           this.inner = { ...hello, flushes: hello.flushes ?? undefined }
+          if (hello.hasMembers) this.inner.members = () => new SharedLane(this, 0, 'members').members()
           this.#connection = connection
           resolve()
           if (this.#closing) void connection.close()
@@ -119,6 +121,11 @@ class SharedLane implements Lane {
 
   async delete(keys: readonly string[]): Promise<void> {
     await this.#call(Request.Delete, keys)
+  }
+
+  async members(): Promise<StoreMember[][]> {
+    const [json] = await this.#call<Buffer[]>(Request.Members, ['']).catch(() => ['[]'])
+    return JSON.parse(String(json))
   }
 
   #call<T>(kind: number, keys: readonly string[], value?: Uint8Array, prefix?: Buffer): Promise<T> {

@@ -5,7 +5,16 @@
 import type { Reader, Writer } from '../../base/bytes.ts'
 import { StorageError, StoreUnavailable, ValueMissing, ValueTooLarge } from '../common/port.ts'
 
-export const Request = { SetIfAbsent: 1, Set: 2, Get: 3, GetMany: 4, Delete: 5, SetIfAbsentAfter: 6 } as const
+export const Request = {
+  SetIfAbsent: 1,
+  Set: 2,
+  Get: 3,
+  GetMany: 4,
+  Delete: 5,
+  SetIfAbsentAfter: 6,
+  /** Answered like Get, with the result of `Storage.members` as JSON. */
+  Members: 7
+} as const
 
 export const Answer = {
   /** The first frame of a connection: the store's properties, as JSON. */
@@ -27,6 +36,7 @@ export interface Hello {
   readonly maxValueBytes: number
   readonly embedded: boolean
   readonly flushes: number | null
+  readonly hasMembers: boolean
 }
 
 const MAX_KEY_BYTES = 0xffff

@@ -57,7 +57,14 @@ class Client {
       closed: onClosed
     })
     const { url, linearizableReads, maxValueBytes, embedded = false, flushes = null } = storage
-    const hello: Hello = { url, linearizableReads, maxValueBytes, embedded, flushes }
+    const hello: Hello = {
+      url,
+      linearizableReads,
+      maxValueBytes,
+      embedded,
+      flushes,
+      hasMembers: storage.members !== undefined
+    }
     this.#channel.begin(Answer.Hello, 0).text(JSON.stringify(hello))
     this.#channel.end()
   }
@@ -66,7 +73,7 @@ class Client {
     const served = this.#laneOf(body.i32(), body.text(body.u8()))
     const isRead = kind === Request.Get || kind === Request.GetMany
     const bytes = CALL_BYTES + body.left + (isRead ? READ_BYTES : 0)
-    const result = perform(served.lane, kind, body)
+    const result = kind === Request.Members ? membersOf(this.#storage) : perform(served.lane, kind, body)
     served.calls++
     this.#busyBytes += bytes
     const ended = () => {
@@ -100,7 +107,7 @@ class Client {
 
   #answer(kind: number, id: number, result: unknown): void {
     this.#sendFlushes()
-    if (kind === Request.Get) this.#sendValue(id, result as Buffer | null)
+    if (kind === Request.Get || kind === Request.Members) this.#sendValue(id, result as Buffer | null)
     else if (kind === Request.GetMany) for (const value of result as (Buffer | null)[]) this.#sendValue(id, value)
     else {
       this.#channel.begin(result === false ? Answer.No : Answer.Yes, id)
@@ -132,6 +139,10 @@ class Client {
   close(): void {
     this.#channel.close('the store is closed')
   }
+}
+
+async function membersOf(storage: Storage): Promise<Buffer> {
+  return Buffer.from(JSON.stringify((await storage.members?.()) ?? []))
 }
 
 function perform(lane: Lane, kind: number, body: Reader): Promise<unknown> {

@@ -7,12 +7,24 @@ import { StoreAnswers } from '../../../tc-core/replica/common/store-answers.ts'
 const fragment = (fragment: number, more = {}) => ({ fragment, leader: 'n1', closed: false, ...more })
 const led = (fragment: number, transactions = 0) => ({ fragment, role: 'leader', transactions, maxTransactions: 100 })
 
+const store = (store: number, more = {}) => ({
+  store,
+  trouble: null,
+  fragments: [store],
+  members: [],
+  spare: null,
+  usedBytes: null,
+  quotaBytes: null,
+  ...more
+})
+
 function source({
   fragments = [fragment(0), fragment(1)],
   own = [led(0)] as object[],
   sends = true,
   usable = true,
-  startMs = 0
+  startMs = 0,
+  stores = [store(0)]
 } = {}) {
   const heard = new Map<string, string>()
   const answers = new StoreAnswers()
@@ -20,7 +32,7 @@ function source({
   const members = ['n1', 'n2', 'n3'].map((name) => ({ name, up: true }))
   const sent: string[] = []
   const node = {
-    health: { name: 'n2', fragments: own, missingReplicas, members },
+    health: { name: 'n2', fragments: own, missingReplicas, members, stores },
     status: { fragments, members },
     notices: { heard, usable, send: (json: string) => void sent.push(json) }
   }
@@ -47,6 +59,23 @@ test('it reports fragments without a leader and missing replicas, but only the s
   t.deepEqual(subjects(), ['store-outage store'])
   answers.answered(performance.now())
   t.is(subjects().length, 2)
+})
+
+test('one of several stores that is down is named, and hides only the problems of its own fragments', (t) => {
+  const fragments = [fragment(0, { leader: null }), fragment(1, { leader: null })]
+  const { subjects } = source({ fragments, stores: [store(0), store(1, { trouble: 'no answer' })] })
+  t.deepEqual(subjects(), ['store-outage store 1', 'no-leader fragment 0'])
+})
+
+test('a store that has lost a member, has none to spare, or is nearly full is a problem', (t) => {
+  const found = (more: object) => source({ stores: [store(0, more)] }).subjects()
+  const members = [{ name: 'm1', trouble: 'no answer' }]
+  t.deepEqual(found({ members, spare: 1 }), ['store-member store'])
+  t.deepEqual(found({ members, spare: 0 }), ['store-at-risk store'])
+  t.deepEqual(found({ members, spare: null }), [], 'the node cannot see the members')
+  t.deepEqual(found({ members: [{ name: 'm1', trouble: null }], spare: 0 }), [], 'a single member is a choice')
+  t.deepEqual(found({ usedBytes: 79, quotaBytes: 100 }), [])
+  t.deepEqual(found({ usedBytes: 80, quotaBytes: 100 }), ['store-space store'])
 })
 
 test('full fragments are a problem when no open one has room, whichever nodes lead them', (t) => {

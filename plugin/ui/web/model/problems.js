@@ -13,7 +13,7 @@ export function clusterProblems(cluster) {
   if (cluster === null) return []
   const { members, fragments, troubles } = cluster
   /** @type {Problem[]} */
-  const found = []
+  const found = storeProblems(cluster.stores)
   const leaderless = fragments.filter(({ leader }) => leader === null).map(({ fragment }) => fragment)
   if (leaderless.length > 0) {
     found.push({
@@ -37,6 +37,21 @@ export function clusterProblems(cluster) {
   if (found.length === 0)
     found.push(...troubles.map((text) => ({ tone: /** @type {const} */ ('bad'), text: visible(text) })))
   return found
+}
+
+/**
+ * @param {ClusterAnswer['stores']} stores
+ * @returns {Problem[]}
+ */
+function storeProblems(stores) {
+  return stores.flatMap(({ store: number, trouble, members, spare }) => {
+    const store = stores.length === 1 ? t('store') : t('store.number', { store: number })
+    if (trouble !== null) return { tone: 'bad', text: t('problem.store', { store, text: visible(trouble) }) }
+    const lost = members.filter((member) => member.trouble !== null).map(({ name }) => visible(name))
+    if (lost.length === 0 || spare === null) return []
+    const text = t(spare === 0 ? 'problem.storeAtRisk' : 'problem.storeMember', { store, members: lost.join(', ') })
+    return { tone: spare === 0 ? 'bad' : 'warn', text }
+  })
 }
 
 /**

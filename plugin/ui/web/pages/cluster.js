@@ -4,6 +4,7 @@ import { clusterProblems } from '../model/problems.js'
 import { Name, Notice, Trouble } from '../parts/basic.js'
 import { html } from '../parts/html.js'
 import { MemberDialog } from '../parts/member-dialog.js'
+import { Stores } from '../parts/stores.js'
 import { Table } from '../parts/table.js'
 import { useData } from '../server/live.js'
 import { may } from '../server/login.js'
@@ -29,13 +30,13 @@ export function ClusterPage() {
     return html`<div class="title"><h1>${t('page.cluster')}</h1></div>
       <${Trouble} of=${live} />${live.error === null && html`<p class="quiet" aria-busy="true">${t('loading')}</p>`}`
   }
-  const { members, fragments, gateways, store } = data
+  const { members, fragments, gateways, store, stores } = data
   return html`
     <div class="title"><h1>${t('page.cluster')}</h1></div>
     <${Trouble} of=${live} />
     ${done !== '' && html`<${Notice} tone="good">${done}<//>`}
     ${clusterProblems(data).map(({ tone, text }) => html`<${Notice} key=${text} tone=${tone}>${text}<//>`)}
-    <dl class="facts"><div><dt>${t('store')}</dt><dd><${Name} text=${store} mono whole /></dd></div></dl>
+    ${stores.length === 0 && html`<dl class="facts"><div><dt>${t('store')}</dt><dd><${Name} text=${store} mono whole /></dd></div></dl>`}
     <section>
       <h2>${t('nodes')} <span class="quiet">${count(members.length)}</span></h2>
       <${Table}
@@ -46,6 +47,7 @@ export function ClusterPage() {
         toneOf=${(/** @type {MemberView} */ { up, trouble }) => (up && trouble === null ? '' : 'bad')}
       />
     </section>
+    <${Stores} stores=${stores} />
     <section>
       <h2>${t('fragments')} <span class="quiet">${count(fragments.length)}</span></h2>
       <${Table}

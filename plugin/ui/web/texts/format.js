@@ -75,3 +75,8 @@ export function toInput(ms) {
   const at = new Date(Number(ms))
   return ms === '' || Number.isNaN(at.getTime()) ? '' : `${day(at)}T${pad(at.getHours())}:${pad(at.getMinutes())}`
 }
+
+/** @param {number} value */
+export function bytes(value) {
+  return value < 2 ** 30 ? `${count(Math.ceil(value / 2 ** 20))} MiB` : `${(value / 2 ** 30).toFixed(1)} GiB`
+}

@@ -18,6 +18,7 @@ const member = (name: string, more: Partial<MemberView> = {}): MemberView => ({
 })
 
 const cluster = (members: readonly MemberView[], ...leaders: (string | null)[]): ClusterAnswer => ({
+  stores: [],
   ok: true,
   troubles: [],
   store: 'memory:',

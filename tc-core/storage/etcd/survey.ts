@@ -1,0 +1,138 @@
+// Asks every member of an etcd cluster how it is. It has connections of its own, so it also works while the cluster has no leader.
+
+import type { Metadata } from '@grpc/grpc-js'
+import type { StoreMember } from '../common/port.ts'
+import type { EtcdAddress } from './address.ts'
+import { type EtcdFailure, EtcdMember } from './member.ts'
+import { type ListedMember, type MemberStatus, membersIn, RPC, statusIn, statusRequest } from './messages.ts'
+import { readQuota } from './quota.ts'
+
+const ANSWER_MS = 1_000
+/** A member that is further behind does not help to commit (entries). Members answer at different moments, so a busy one is always a little behind. */
+const MAX_LAG = 10_000
+
+interface Connected {
+  readonly member: EtcdMember
+  /** From its metrics, for versions before 3.6. It changes only with a restart. */
+  quota?: Promise<number | null>
+}
+
+type Answer = MemberStatus & { readonly address: string }
+
+export class EtcdSurvey {
+  readonly #address: EtcdAddress
+  readonly #login: () => Metadata
+  readonly #connections = new Map<string, Connected>()
+  /** As a member named them last. */
+  #listed: readonly ListedMember[] = []
+  #isClosed = false
+
+  constructor(address: EtcdAddress, login: () => Metadata) {
+    this.#address = address
+    this.#login = login
+  }
+
+  /** `host:port` of the members, as they advertise it. */
+  get addresses(): string[] {
+    return this.#listed.flatMap(({ addresses }) => addresses)
+  }
+
+  /** Empty until a member has named the others. */
+  async members(): Promise<StoreMember[]> {
+    const results = new Map<string, Answer | Error>()
+    const ask = (addresses: readonly string[]) =>
+      Promise.all(
+        [...new Set(addresses)].map(async (one) => results.set(one, results.get(one) ?? (await this.#ask(one))))
+      )
+    const answers = () => [...results.values()].filter((result): result is Answer => !(result instanceof Error))
+    const answerOf = ({ id }: ListedMember) => answers().find(({ member }) => member === id)
+    // The addresses in the URL come first: the advertised ones may be for another network.
+    await ask(this.#address.members)
+    if (answers().length === 0) await ask(this.addresses)
+    await this.#list(answers())
+    await ask(this.#listed.flatMap((listed) => (answerOf(listed) ? [] : listed.addresses)))
+    for (const address of this.#connections.keys()) if (!results.has(address)) this.#drop(address)
+    const newest = Math.max(...answers().map(({ index }) => index))
+    return this.#listed.map((listed) => {
+      const answer = answerOf(listed)
+      return answer ? living(listed, answer, newest) : silent(listed, results.get(listed.addresses[0] ?? ''))
+    })
+  }
+
+  async #ask(address: string): Promise<Answer | Error> {
+    try {
+      const connection = this.#connections.get(address) ?? (await this.#connect(address))
+      const status = statusIn(await connection.member.call(RPC.status, statusRequest, this.#login(), ANSWER_MS))
+      connection.member.checkCluster(status.cluster)
+      const quota = status.quota ?? (await (connection.quota ??= readQuota(address, this.#address.tls, ANSWER_MS)))
+      return { ...status, quota, address }
+    } catch (error) {
+      this.#drop(address)
+      return error as Error
+    }
+  }
+
+  async #connect(address: string): Promise<Connected> {
+    if (this.#isClosed) throw new Error('the store is closed')
+    const connection = { member: new EtcdMember(address, this.#address) }
+    this.#connections.set(address, connection)
+    await connection.member.open(ANSWER_MS)
+    return connection
+  }
+
+  #drop(address: string): void {
+    this.#connections.get(address)?.member.close()
+    this.#connections.delete(address)
+  }
+
+  /** The member that has applied the most knows the newest list. A learner does not tell it. */
+  async #list(answers: readonly Answer[]): Promise<void> {
+    const [best] = answers.filter(({ isLearner }) => !isLearner).sort((a, b) => b.applied - a.applied)
+    const member = best && this.#connections.get(best.address)?.member
+    try {
+      if (member) this.#listed = membersIn(await member.call(RPC.memberList, statusRequest, this.#login(), ANSWER_MS))
+    } catch {
+      // The last list stays.
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true
+    for (const address of this.#connections.keys()) this.#drop(address)
+  }
+}
+
+function living({ name, id, isLearner }: ListedMember, status: Answer, newest: number): StoreMember {
+  const { address, leader, errors, size, quota } = status
+  const lag = Math.max(0, newest - status.applied)
+  const behind = lag > MAX_LAG ? `it is ${lag} entries behind` : null
+  // An alarm holds for the whole cluster, and is no fault of a member. The size tells of it.
+  const faults = errors.filter((error) => !error.includes('NOSPACE'))
+  return {
+    name: name || address,
+    address,
+    role: isLearner ? 'learner' : leader === id ? 'leader' : 'follower',
+    trouble: leader === '' ? 'it has no leader' : (faults[0] ?? behind),
+    lag,
+    usedBytes: size,
+    quotaBytes: quota
+  }
+}
+
+function silent(
+  { name, id, addresses: [address = ''], isLearner }: ListedMember,
+  result?: Answer | Error
+): StoreMember {
+  // A member that refuses to tell its status to this user is alive.
+  const isAlive = (result as EtcdFailure | undefined)?.isMemberFault === false
+  const other = result ? 'another member answers at its address' : 'it has not been started'
+  return {
+    name: name || address || id,
+    address,
+    role: isLearner ? 'learner' : 'unknown',
+    trouble: isAlive ? null : result instanceof Error ? result.message.replace(`${address}: `, '') : other,
+    lag: null,
+    usedBytes: null,
+    quotaBytes: null
+  }
+}
