@@ -168,7 +168,7 @@ export class Stores {
       const same = this.#given.find((given) => given.identity?.id === store.id)
       const silent = this.#given.filter(({ identity }) => identity === null)
       const failures = silent.map(({ storage, failure }) => `${storage.url}: ${failure ?? 'no answer yet'}`)
-      if (same?.identity!.owner === follower.log.storeId) store.given = same
+      if (same?.identity?.owner === follower.log.storeId) store.given = same
       else if (same) store.absence = refusalOf(same.identity!, follower.log.storeId) ?? 'its owner is being written'
       else store.absence = silent.length > 0 ? failures.join('; ') : notFound(store.id)
       if (store.given) further.members.start()
