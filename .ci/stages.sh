@@ -5,7 +5,7 @@ root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 touch "$work/times" "$work/counts" "$work/failures" "$work/all.log"
-export FORCE_COLOR=0 PATH=$PATH:$work/consul/bin
+export FORCE_COLOR=0 PATH=$PATH:$work/consul/bin:$work/kubernetes/bin
 
 checkout() {
   git clone --quiet "$root" "$work/checkout" && cd "$work/checkout" || exit 1
@@ -32,6 +32,11 @@ install_tools() {
 # Debian has no Consul. Without micromamba its tests are skipped.
 install_consul() {
   command -v consul > /dev/null || ! command -v micromamba > /dev/null || micromamba create -qy -p "$work/consul" -c conda-forge consul
+}
+
+# Nor Helm and Kubernetes.
+install_kubernetes() {
+  ! command -v micromamba > /dev/null || micromamba create -qy -p "$work/kubernetes" -c conda-forge kubernetes-helm kubernetes-server
 }
 
 # The number of tests with this result, from ava's closing lines ("3 tests passed") or from a line "3 passed, 0 failed".

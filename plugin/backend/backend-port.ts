@@ -86,6 +86,8 @@ export interface Backend {
   troubles(): string[]
   /** The troubles concern only some stores of the cluster, and the gateway is ready in spite of them. */
   isDegraded?(): boolean
+  /** The troubles would be the same at every other gateway, so clients may as well use this one. */
+  servesAnyway?(): boolean
   health(): NodeHealth | ClusterHealth
 }
 

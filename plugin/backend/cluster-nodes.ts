@@ -53,6 +53,7 @@ export function clusterBackend({ config, logger, metadata, transport, shown }: C
     withdraw: () => links.withdraw(),
     stop: async () => links.close(),
     troubles,
+    servesAnyway: () => links.view.fragments > 0,
     isDegraded: () => links.isDegraded,
     health: () => ({
       ok: troubles().length === 0,

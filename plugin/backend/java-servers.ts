@@ -56,6 +56,7 @@ export function withJavaServers(own: NodesBackend | null, { config, logger, meta
     families: own?.families ?? [],
     operations: (options) => operationsWithJava(upstreams, options),
     local: own?.local ?? null,
+    servesAnyway: () => (own ? (own.servesAnyway?.() ?? false) : true),
     nodes: () => own?.nodes() ?? [],
     leaders: () => own?.leaders() ?? [],
     protocol: () => own?.protocol() ?? null,

@@ -55,6 +55,7 @@ export async function openGateway(app: FastifyInstance, common: Context, prefix:
   const state = () => ({ ...backend.health(), ...worker.clients })
   const health = {
     troubles: () => [...(backend.isDegraded?.() ? [] : backend.troubles()), ...worker.troubles],
+    servesAnyway: () => metadata.open && backend.servesAnyway?.() === true,
     detail: () => ({ version: VERSION, ...state(), ...security.health() })
   }
   const led: LedFragments = {

@@ -9,6 +9,8 @@ import { DETAIL, REASONS } from './health-view.ts'
 export interface HealthSource {
   /** What is wrong, in words; empty if all is well. */
   troubles(): string[]
+  /** Whether it serves clients in spite of its troubles. A gateway of a cluster still serves the fragments that have a leader. */
+  servesAnyway?(): boolean
   /** The state of the process, for people and tools. */
   detail(): object
 }
@@ -19,6 +21,10 @@ export const HEALTH_ROUTE = {
   schema: {
     summary: 'Whether the process works, for probes',
     tags: ['health'],
+    querystring: {
+      type: 'object',
+      properties: { probe: text('live: 200 while it answers; ready: while it takes clients') }
+    },
     response: { 200: text('ok'), 503: REASONS }
   }
 }
@@ -35,8 +41,9 @@ export const HEALTH_DETAIL_ROUTE = {
 /** `GET /health` answers 200 and `"ok"`, like Seata's server, or 503 and the reasons. */
 export async function healthRoutes(scope: FastifyInstance, { health }: { health: HealthSource }): Promise<void> {
   neverCache(scope)
-  scope.get(HEALTH_ROUTE.url, HEALTH_ROUTE, (_request, reply) => {
-    const reasons = health.troubles()
+  scope.get<{ Querystring: { probe?: string } }>(HEALTH_ROUTE.url, HEALTH_ROUTE, ({ query: { probe } }, reply) => {
+    const isEnough = probe === 'live' || (probe === 'ready' && health.servesAnyway?.())
+    const reasons = isEnough ? [] : health.troubles()
     if (reasons.length === 0) return reply.type('application/json').send('"ok"')
     return reply.code(503).send({ status: 'not_ok', reasons })
   })

@@ -1,0 +1,68 @@
+{{/* The variables of a process. Takes the root and the component. */}}
+{{- define "seata.env" -}}
+{{- $root := first . -}}
+{{- $component := last . -}}
+{{- $v := $root.Values -}}
+- { name: XDG_CACHE_HOME, value: /tmp }
+- { name: SEATA_CONFIG, value: /etc/seata/options/seata.yml }
+- { name: SEATA_HOST, value: 0.0.0.0 }
+- { name: SEATA_HTTP_PORT, value: "{{ $v.ports.http }}" }
+{{ include "seata.secretVariable" (list $root "SEATA_CLUSTER_KEY" $v.clusterKey "cluster-key" "cluster-key") }}
+
+{{- if ne $component "single" }}
+- { name: SEATA_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
+{{- end }}
+
+{{- if eq $component "node" }}
+- { name: SEATA_LINK, value: "0.0.0.0:{{ $v.ports.link }}" }
+{{- else }}
+- { name: SEATA_PORT, value: "{{ $v.ports.seata }}" }
+{{- if or $v.upstream.url $v.upstream.existingSecret }}
+{{ include "seata.secretVariable" (list $root "SEATA_UPSTREAM" $v.upstream "url" "upstream") }}
+{{- else if eq $v.mode "java" }}
+{{- fail "the mode java needs upstream.url or upstream.existingSecret" }}
+{{- end }}
+{{- end }}
+
+{{- if eq $component "gateway" }}
+{{- if eq $v.mode "cluster" }}
+- { name: SEATA_NODES, value: {{ include "seata.links" $root | quote }} }
+{{- end }}
+{{- else if not (include "seata.hasVolume" $root) }}
+{{ include "seata.secretVariable" (list $root "SEATA_KV" $v.store "url" "store") }}
+{{- if eq $component "node" }}
+{{ include "seata.secretVariable" (list $root "SEATA_STORES" $v.store "more-urls" "more-stores") }}
+      optional: true
+{{- end }}
+{{- else if eq $component "node" }}
+- { name: SEATA_KV, value: "etcd:/data/etcd" }
+- { name: SEATA_JOIN, value: {{ include "seata.links" $root | quote }} }
+- { name: SEATA_ETCD_PORT, value: "{{ $v.ports.etcd }}" }
+{{- else }}
+- { name: SEATA_KV, value: "sqlite:/data/sqlite" }
+{{- end }}
+
+{{- /* The address is a part of every XID, and has room for 44 characters. Otherwise it is that of the pod. */}}
+{{- $service := printf "%s.%s:%d" $root.Release.Name $root.Release.Namespace (int $v.ports.seata) }}
+{{- if and (eq $component "single") (le (len $service) 44) (not $v.options.advertise) }}
+- { name: SEATA_ADVERTISE, value: {{ quote $service }} }
+{{- end }}
+
+{{- if or $v.access.existingSecret $v.access.file }}
+- { name: SEATA_ACCESS, value: /etc/seata/access/access.yml }
+{{- end }}
+
+{{- if $v.tls.existingSecret }}
+- { name: SEATA_TLS, value: {{ $v.tls.mode }} }
+- { name: SEATA_TLS_CERT, value: /etc/seata/tls/tls.crt }
+- { name: SEATA_TLS_KEY, value: /etc/seata/tls/tls.key }
+- { name: SEATA_TLS_CA, value: /etc/seata/tls/ca.crt }
+{{- if ne $component "node" }}
+- { name: SEATA_TLS_CLIENTS, value: {{ $v.tls.clients }} }
+{{- end }}
+{{- end }}
+
+{{- with $v.env }}
+{{ toYaml . }}
+{{- end }}
+{{- end }}

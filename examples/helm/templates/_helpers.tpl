@@ -1,0 +1,59 @@
+{{/* The labels by which pods are selected. Takes the root and a component. */}}
+{{- define "seata.selector" -}}
+app.kubernetes.io/name: fastify-seata
+app.kubernetes.io/instance: {{ (first .).Release.Name | quote }}
+app.kubernetes.io/component: {{ last . }}
+{{- end }}
+
+{{- define "seata.labels" -}}
+{{ include "seata.selector" . }}
+app.kubernetes.io/version: {{ (first .).Chart.AppVersion | quote }}
+app.kubernetes.io/managed-by: {{ (first .).Release.Service }}
+{{- end }}
+
+{{/* Empty if the data is in a store outside of the pods. */}}
+{{- define "seata.hasVolume" -}}
+{{ if not (or .Values.store.url .Values.store.existingSecret) }}true{{ end }}
+{{- end }}
+
+{{/* The full names of all nodes. A pod finds its own in its hosts file, also while DNS still has an earlier address. */}}
+{{- define "seata.links" -}}
+{{- range $i := until (int .Values.nodes.replicas) -}}
+{{ if $i }},{{ end }}{{ $.Release.Name }}-node-{{ $i }}.{{ $.Release.Name }}-nodes.{{ $.Release.Namespace }}.svc.{{ $.Values.clusterDomain }}:{{ $.Values.ports.link }}
+{{- end -}}
+{{- end }}
+
+{{/* A variable from a Secret. Takes the root, the variable, the values with `existingSecret`, the key there, and the key in our own Secret. */}}
+{{- define "seata.secretVariable" -}}
+{{- $existing := (index . 2).existingSecret -}}
+- name: {{ index . 1 }}
+  valueFrom:
+    secretKeyRef:
+      name: {{ $existing | default (first .).Release.Name | quote }}
+      key: {{ if $existing }}{{ index . 3 }}{{ else }}{{ index . 4 }}{{ end }}
+{{- end }}
+
+{{/* Takes the root, and the kind of probe. The kubelet has no client certificate. */}}
+{{- define "seata.probe" -}}
+{{- $tls := (first .).Values.tls -}}
+{{- if and $tls.existingSecret (eq $tls.mode "verified") -}}
+tcpSocket: { port: http }
+{{- else -}}
+httpGet: { path: "/health?probe={{ last . }}", port: http, scheme: {{ if $tls.existingSecret }}HTTPS{{ else }}HTTP{{ end }} }
+{{- end -}}
+{{- end }}
+
+{{/* Maintenance takes one pod at a time. Takes the root and the component. */}}
+{{- define "seata.budget" -}}
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ (first .).Release.Name }}-{{ last . }}
+  labels:
+    {{- include "seata.labels" . | nindent 4 }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      {{- include "seata.selector" . | nindent 6 }}
+{{- end }}

@@ -1,0 +1,116 @@
+{{/* The pod template of all processes. Takes the root and the component: single, node or gateway. */}}
+{{- define "seata.pod" -}}
+{{- $root := first . -}}
+{{- $component := last . -}}
+{{- $v := $root.Values -}}
+{{- $own := eq $component "gateway" | ternary $v.gateways $v.nodes -}}
+{{- $hasAccess := or $v.access.existingSecret $v.access.file -}}
+{{- $hasVolume := and (ne $component "gateway") (include "seata.hasVolume" $root) -}}
+metadata:
+  labels:
+    {{- include "seata.labels" . | nindent 4 }}
+  annotations:
+    # These are read only at the start. Users and certificates are read again when they change.
+    checksum/settings: {{ list $v.options $v.clusterKey $v.store $v.upstream | toJson | sha256sum }}
+    {{- with $own.podAnnotations }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+spec:
+  enableServiceLinks: false
+  automountServiceAccountToken: false
+  terminationGracePeriodSeconds: 30
+  imagePullSecrets: {{ toJson $v.image.pullSecrets }}
+  nodeSelector: {{ toJson $own.nodeSelector }}
+  tolerations: {{ toJson $own.tolerations }}
+  securityContext:
+    runAsNonRoot: true
+    seccompProfile: { type: RuntimeDefault }
+    {{- with $v.podUser }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  {{- if ne $component "single" }}
+  {{- $peers := dict "matchLabels" (include "seata.selector" . | fromYaml) }}
+  {{- $machine := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $peers }}
+  affinity:
+    podAntiAffinity:
+      {{- if eq $own.antiAffinity "required" }}
+      requiredDuringSchedulingIgnoredDuringExecution: [{{ toJson $machine }}]
+      {{- end }}
+      preferredDuringSchedulingIgnoredDuringExecution:
+        - weight: 100
+          podAffinityTerm: {{ toJson $machine }}
+        - weight: 50
+          podAffinityTerm: { topologyKey: topology.kubernetes.io/zone, labelSelector: {{ toJson $peers }} }
+  {{- end }}
+  containers:
+    - name: seata
+      image: {{ printf "%s:%s" (required "set image.repository: see docs/kubernetes.md" $v.image.repository) ($v.image.tag | default $root.Chart.AppVersion) | quote }}
+      imagePullPolicy: {{ $v.image.pullPolicy }}
+      args: [{{ eq $component "single" | ternary "start" $component }}]
+      env:
+        {{- include "seata.env" . | trim | nindent 8 }}
+      ports:
+        - { name: http, containerPort: {{ $v.ports.http }} }
+        {{- if eq $component "node" }}
+        - { name: link, containerPort: {{ $v.ports.link }} }
+        {{- if $hasVolume }}
+        - { name: etcd, containerPort: {{ $v.ports.etcd }} }
+        - { name: etcd-peer, containerPort: {{ add1 $v.ports.etcd }} }
+        {{- end }}
+        {{- else }}
+        - { name: seata, containerPort: {{ $v.ports.seata }} }
+        {{- end }}
+      startupProbe:
+        {{ include "seata.probe" (list $root "live") }}
+        periodSeconds: 2
+        failureThreshold: 60
+      livenessProbe:
+        {{ include "seata.probe" (list $root "live") }}
+        timeoutSeconds: 5
+        failureThreshold: 6
+      readinessProbe:
+        {{ include "seata.probe" (list $root "ready") }}
+        periodSeconds: 2
+        timeoutSeconds: 2
+      {{- if eq $component "gateway" }}
+      # Lets the Service forget the pod before the process refuses connections.
+      lifecycle:
+        preStop:
+          exec: { command: [sleep, "5"] }
+      {{- end }}
+      resources: {{ toJson $own.resources }}
+      securityContext:
+        allowPrivilegeEscalation: false
+        readOnlyRootFilesystem: true
+        capabilities: { drop: [ALL] }
+      volumeMounts:
+        - { name: tmp, mountPath: /tmp }
+        - { name: options, mountPath: /etc/seata/options }
+        {{- if $hasVolume }}
+        - { name: data, mountPath: /data }
+        {{- end }}
+        {{- if $hasAccess }}
+        - { name: access, mountPath: /etc/seata/access }
+        {{- end }}
+        {{- if $v.tls.existingSecret }}
+        - { name: tls, mountPath: /etc/seata/tls }
+        {{- end }}
+        {{- with $v.volumeMounts }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+  volumes:
+    - { name: tmp, emptyDir: {} }
+    - { name: options, configMap: { name: {{ $root.Release.Name | quote }} } }
+    {{- if $hasAccess }}
+    - name: access
+      secret:
+        secretName: {{ $v.access.existingSecret | default $root.Release.Name | quote }}
+        items: [{ key: access.yml, path: access.yml }]
+    {{- end }}
+    {{- with $v.tls.existingSecret }}
+    - { name: tls, secret: { secretName: {{ quote . }} } }
+    {{- end }}
+    {{- with $v.volumes }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+{{- end }}

@@ -1,0 +1,25 @@
+{{- if ne .Values.mode "single" }}
+{{- $pods := list . "gateway" }}
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: {{ .Release.Name }}-gateway
+  labels:
+    {{- include "seata.labels" $pods | nindent 4 }}
+spec:
+  replicas: {{ .Values.gateways.replicas }}
+  strategy:
+    {{- if eq .Values.gateways.antiAffinity "required" }}
+    # An additional pod may find no free machine.
+    rollingUpdate: { maxUnavailable: 1, maxSurge: 0 }
+    {{- else }}
+    rollingUpdate: { maxUnavailable: 0, maxSurge: 1 }
+    {{- end }}
+  selector:
+    matchLabels:
+      {{- include "seata.selector" $pods | nindent 6 }}
+  template:
+    {{- include "seata.pod" $pods | nindent 4 }}
+---
+{{ include "seata.budget" $pods }}
+{{- end }}

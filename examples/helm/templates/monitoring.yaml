@@ -1,0 +1,47 @@
+{{- $monitoring := .Values.monitoring }}
+{{- $labels := merge (include "seata.labels" (list . "monitoring") | fromYaml) $monitoring.labels }}
+{{- if $monitoring.serviceMonitor }}
+{{- $access := .Values.access }}
+{{- if and $access.file (or $access.file.users $access.file.tokens) (not $monitoring.tokenSecret) (not (has "metrics" ($access.file.open | default list))) }}
+{{- fail "the metrics need a login: set monitoring.tokenSecret, or add metrics to access.file.open" }}
+{{- end }}
+apiVersion: monitoring.coreos.com/v1
+kind: ServiceMonitor
+metadata:
+  name: {{ quote .Release.Name }}
+  labels: {{ toJson $labels }}
+spec:
+  # Rules and dashboards take the processes of one job for one cluster.
+  jobLabel: app.kubernetes.io/instance
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: fastify-seata
+      app.kubernetes.io/instance: {{ quote .Release.Name }}
+  endpoints:
+    - port: http
+      interval: {{ $monitoring.interval }}
+      {{- with $monitoring.tokenSecret }}
+      authorization:
+        credentials: { name: {{ quote . }}, key: token }
+      {{- end }}
+      {{- with .Values.tls.existingSecret }}
+      scheme: https
+      tlsConfig:
+        serverName: {{ $monitoring.serverName | default (printf "%s.%s.svc" $.Release.Name $.Release.Namespace) | quote }}
+        ca: { secret: { name: {{ quote . }}, key: ca.crt } }
+        {{- if eq $.Values.tls.mode "verified" }}
+        cert: { secret: { name: {{ quote . }}, key: tls.crt } }
+        keySecret: { name: {{ quote . }}, key: tls.key }
+        {{- end }}
+      {{- end }}
+{{- end }}
+{{- if $monitoring.rules }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: {{ quote .Release.Name }}
+  labels: {{ toJson $labels }}
+spec:
+  {{- .Files.Get "rules.yml" | required "the chart lacks rules.yml" | nindent 2 }}
+{{- end }}

@@ -1,0 +1,15 @@
+{{- $component := eq .Values.mode "single" | ternary "single" "gateway" }}
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ quote .Release.Name }}
+  labels:
+    {{- include "seata.labels" (list . $component) | nindent 4 }}
+  annotations: {{ toJson .Values.service.annotations }}
+spec:
+  type: {{ .Values.service.type }}
+  selector:
+    {{- include "seata.selector" (list . $component) | nindent 4 }}
+  ports:
+    - { name: seata, port: {{ .Values.ports.seata }}, targetPort: seata }
+    - { name: http, port: {{ .Values.ports.http }}, targetPort: http }

@@ -1,0 +1,111 @@
+# single: one process with a volume. cluster: nodes and gateways. java: gateways in front of Seata's own servers.
+mode: single
+
+image:
+  # Required. Build examples/compose/Dockerfile, and push the image to your registry.
+  repository: ""
+  # Default: the version of the chart.
+  tag: ""
+  pullPolicy: IfNotPresent
+  pullSecrets: []
+
+# Each secret is either the name of an existing Secret with the keys that are listed, or values from which the chart makes one.
+
+clusterKey:
+  # Key: cluster-key. Without it and without a value, the chart makes a random key, and keeps it at upgrades.
+  existingSecret: ""
+  value: ""
+
+# The store. Without one, a single process uses SQLite on its volume, and the nodes of a cluster run etcd on theirs.
+store:
+  # Keys: url, and optionally more-urls.
+  existingSecret: ""
+  # etcd://… or redis://…
+  url: ""
+  # Further stores of a cluster.
+  moreUrls: []
+
+# Seata's own servers: required in the mode java, and for a migration in the others.
+upstream:
+  # Key: url.
+  existingSecret: ""
+  # java:MODE://HOST:PORT,…
+  url: ""
+
+# Users, tokens and rules for clients. Without them, whoever reaches the HTTP port can read all transactions.
+access:
+  # Key: access.yml. If it has `open`, that must include `health`, for the probes.
+  existingSecret: ""
+  # The contents of the access file.
+  file: {}
+
+tls:
+  # Keys: tls.crt, tls.key and ca.crt, as cert-manager writes them.
+  existingSecret: ""
+  # optional, required or verified. With verified, probes can only check that the port is open.
+  mode: required
+  # Seata's clients in Java and Go do not speak TLS.
+  clients: optional
+
+# Further options of all processes, by their keys in docs/configuration.md, such as { historyDays: 7 }.
+options: {}
+# Further variables of all processes, as in a container: for options that are secret, and for OpenTelemetry.
+env: []
+volumes: []
+volumeMounts: []
+
+ports:
+  seata: 8091
+  http: 7091
+  link: 9091
+  # The next port is for the members of etcd among themselves.
+  etcd: 2379
+
+# The Service for clients. It has the name of the release.
+service:
+  type: ClusterIP
+  annotations: {}
+
+# The volume of a single process, or of each node that runs etcd.
+persistence:
+  size: 20Gi
+  storageClass: ""
+
+# `nodes` also applies to a single process, except for `replicas` and `antiAffinity`.
+nodes:
+  replicas: 3
+  # required: at most one pod on a machine. preferred: if there are enough machines.
+  antiAffinity: required
+  # With etcd in the pod, the memory is for both processes.
+  resources:
+    requests: { cpu: "1", memory: 2Gi }
+    limits: { memory: 2Gi }
+  nodeSelector: {}
+  tolerations: []
+  podAnnotations: {}
+
+gateways:
+  replicas: 2
+  antiAffinity: preferred
+  resources:
+    requests: { cpu: "1", memory: 512Mi }
+    limits: { memory: 512Mi }
+  nodeSelector: {}
+  tolerations: []
+  podAnnotations: {}
+
+# These need the Prometheus Operator.
+monitoring:
+  serviceMonitor: false
+  rules: false
+  # The labels by which your Prometheus selects both objects.
+  labels: {}
+  interval: 15s
+  # A Secret with the key `token`, if `access` protects the metrics.
+  tokenSecret: ""
+  # With TLS: a name in the certificate. Default: that of the Service, NAME.NAMESPACE.svc.
+  serverName: ""
+
+clusterDomain: cluster.local
+# Set it to null where the platform chooses the user, as OpenShift does.
+podUser: { runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000, fsGroupChangePolicy: OnRootMismatch }

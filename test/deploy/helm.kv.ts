@@ -1,0 +1,136 @@
+// The Helm chart, rendered by the real `helm`. Its pods are started as processes.
+import { existsSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import ava, { type ExecutionContext } from 'ava'
+import { parse } from 'yaml'
+import { VERSION } from '../../plugin/system/version.ts'
+import { EtcdServers } from '../kv/etcd.ts'
+import { RULES } from '../plugin/security/access-files.ts'
+import { createCertificate } from '../plugin/security/tls/certificates.ts'
+import { eventually } from '../support/eventually.ts'
+import { freePort, isFree } from '../support/ports.ts'
+import { ServerProcess } from '../support/processes.ts'
+import { IS_LONG } from '../support/runs.ts'
+import { CHART, helm, isInstalled, render } from './chart.ts'
+import { POD_ADDRESSES, type Pod, Pods } from './pods.ts'
+import { assertCommits } from './transaction.ts'
+
+const test = isInstalled('helm') ? ava.serial : ava.serial.skip
+const longTest = IS_LONG ? test : () => {}
+
+async function freePorts(): Promise<object> {
+  const [seata, http, link, etcd] = [await freePort(), await freePort(), await freePort(), await freePort()]
+  const isUsable = new Set([seata, http, link, etcd, etcd + 1]).size === 5 && (await isFree(etcd + 1))
+  return isUsable ? { seata, http, link, etcd } : freePorts()
+}
+
+async function install(t: ExecutionContext, values: object, secrets: Record<string, object> = {}): Promise<Pods> {
+  const existing = Object.entries(secrets).map(([name, stringData]) => ({
+    kind: 'Secret',
+    metadata: { name },
+    stringData
+  }))
+  const pods = new Pods(t, [...render({ ports: await freePorts(), ...values }), ...existing])
+  await pods.startAll()
+  for (const pod of pods.all) {
+    t.true((await pod.passes('startupProbe')) && (await pod.passes('livenessProbe')), pod.name)
+    t.notRegex(pod.process.stderr, /is not an option/)
+  }
+  return pods
+}
+
+const commits = (t: ExecutionContext, pod: Pod) => assertCommits(t, pod.port('seata'), pod.ip)
+const statusOf = async (pod: Pod, path: string) => (await fetch(`http://${pod.ip}:${pod.port('http')}${path}`)).status
+
+test('one process keeps its data on the volume, takes options, and asks for a login', async (t) => {
+  const values = { access: { file: RULES }, options: { snapshotBytes: 134_217_728 } }
+  const pod = (await install(t, values)).named('seata-0')
+  t.regex(await commits(t, pod), /^seata\.shop:\d+:\d+$/)
+  t.true(existsSync(join(pod.root, 'data/sqlite/seata.db')))
+  t.regex(pod.process.stderr, /"snapshotBytes":134217728/)
+  t.is(await statusOf(pod, '/health/detail'), 401)
+})
+
+test('nodes use an external etcd, and a gateway stays in its Service while they are away', async (t) => {
+  const etcd = await EtcdServers.start(1)
+  t.teardown(() => etcd.stop())
+  const values = {
+    mode: 'cluster',
+    store: { existingSecret: 'store' },
+    clusterKey: { existingSecret: 'key' },
+    nodes: { replicas: 1 },
+    gateways: { replicas: 1 }
+  }
+  const pods = await install(t, values, { store: { url: etcd.url }, key: { 'cluster-key': 'secret\n' } })
+  const gateway = pods.named('seata-gateway-0')
+  await commits(t, gateway)
+  t.like(await pods.named('seata-node-0').process.kill('SIGTERM'), { code: 0 })
+  await eventually(async () => (await statusOf(gateway, '/health')) === 503, 'the loss of the node')
+  t.true((await gateway.passes('readinessProbe')) && (await gateway.passes('livenessProbe')))
+
+  await gateway.process.kill('SIGKILL')
+  pods.start(gateway)
+  await eventually(() => gateway.passes('livenessProbe'), 'the start of the gateway')
+  t.false(await gateway.passes('readinessProbe'), 'it has never reached its cluster')
+})
+
+test('a gateway stands in front of a server that speaks the protocol of Seata', async (t) => {
+  const { port } = await new ServerProcess(t, ['start', '--kv', 'memory:', '--port', '0', '--http-port', '0']).ready()
+  const values = { mode: 'java', upstream: { url: `java:file://127.0.0.1:${port}` }, gateways: { replicas: 1 } }
+  const pods = await install(t, values)
+  t.is(pods.all.length, 1)
+  t.regex(await commits(t, pods.all[0]!), new RegExp(`:${port}:`))
+})
+
+longTest('three nodes run etcd, with users and encryption, and are replaced one by one', async (t) => {
+  const authority = createCertificate()
+  const { cert, key } = createCertificate({ by: authority, names: ['seata.shop.svc', '127.0.0.1', ...POD_ADDRESSES] })
+  const values = { mode: 'cluster', tls: { existingSecret: 'tls' }, access: { existingSecret: 'users' } }
+  const pods = await install(t, values, {
+    tls: { 'tls.crt': cert, 'tls.key': key, 'ca.crt': authority.cert },
+    users: { 'access.yml': JSON.stringify(RULES) }
+  })
+  t.is(pods.all.length, 5)
+  t.not(await statusOf(pods.named('seata-gateway-0'), '/health').catch(() => 0), 200, 'without encryption')
+  for (const i of [2, 1, 0]) {
+    const node = pods.named(`seata-node-${i}`)
+    t.like(await node.process.kill('SIGTERM'), { code: 0 })
+    await commits(t, pods.named(`seata-gateway-${i % 2}`))
+    pods.start(node)
+    await node.ready()
+  }
+})
+
+test('the chart has the version of the product, and its one file of alert rules', (t) => {
+  const monitoring = { serviceMonitor: true, rules: true }
+  t.notThrows(() => helm(['lint', '--strict', CHART], { mode: 'cluster', monitoring }))
+  const objects = render({ mode: 'cluster', monitoring })
+  const all = (kind: string) => objects.filter((one) => one.kind === kind)
+  t.is(all('Deployment')[0].spec.template.spec.containers[0].image, `example.com/fastify-seata:${VERSION}`)
+  t.deepEqual(all('PrometheusRule')[0].spec, parse(readFileSync(join(CHART, '../prometheus/rules.yml'), 'utf8')))
+
+  const selects = (selector: object, labels: any) => Object.entries(selector).every(([k, v]) => labels[k] === v)
+  const [{ spec: monitor }] = all('ServiceMonitor')
+  for (const { spec } of [...all('Deployment'), ...all('StatefulSet')]) {
+    const { labels } = spec.template.metadata
+    t.is(all('PodDisruptionBudget').filter((budget) => selects(budget.spec.selector.matchLabels, labels)).length, 1)
+    const [service, ...more] = all('Service').filter((one) => selects(one.spec.selector, labels))
+    t.deepEqual(more, [])
+    t.true(selects(monitor.selector.matchLabels, service.metadata.labels))
+    t.is(service.metadata.labels[monitor.jobLabel], 'seata')
+  }
+})
+
+test('values that cannot work are refused', (t) => {
+  const refused: [object, RegExp][] = [
+    [{ image: { repository: '' } }, /set image.repository/],
+    [{ mode: 'java' }, /needs upstream.url/],
+    [{ mode: 'clustre' }, /mode/],
+    [{ nodes: { replica: 5 } }, /replica/],
+    [{ store: { url: 'sqlite:/tmp' } }, /url/],
+    [{ store: { moreUrls: ['etcd://a'] } }, /needs the mode cluster/],
+    [{ access: { file: { ...RULES, open: [] } } }, /must include health/],
+    [{ access: { file: RULES }, monitoring: { serviceMonitor: true } }, /the metrics need a login/]
+  ]
+  for (const [values, message] of refused) t.throws(() => render(values), { message })
+})

@@ -1,0 +1,138 @@
+// Starts the pods of rendered objects as processes, as a kubelet would: with their arguments, variables, files and probes.
+// Each pod has a loopback address of its own, which stands in for 0.0.0.0 and for its name in DNS.
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import http from 'node:http'
+import https from 'node:https'
+import { join } from 'node:path'
+import type { TestContext } from '../support/context.ts'
+import { temporaryDirectory } from '../support/directory.ts'
+import { eventually } from '../support/eventually.ts'
+import { ServerProcess } from '../support/processes.ts'
+
+/** The addresses that pods get, in this order. */
+export const POD_ADDRESSES = Array.from({ length: 5 }, (_, i) => `127.0.1.${i + 1}`)
+
+export class Pod {
+  readonly name: string
+  readonly ip: string
+  readonly spec: any
+  readonly root: string
+  process!: ServerProcess
+
+  constructor(name: string, ip: string, spec: any, root: string) {
+    this.name = name
+    this.ip = ip
+    this.spec = spec
+    this.root = root
+  }
+
+  port(name: string): number {
+    return this.spec.containers[0].ports.find((port: any) => port.name === name).containerPort
+  }
+
+  /** Like a kubelet, it has no login and no certificate, and checks none. */
+  passes(probe: 'startupProbe' | 'livenessProbe' | 'readinessProbe'): Promise<boolean> {
+    const { path, port, scheme } = this.spec.containers[0][probe].httpGet
+    const options = { host: this.ip, port: this.port(port), path, rejectUnauthorized: false, agent: false }
+    return new Promise((resolve) => {
+      const request = (scheme === 'HTTPS' ? https : http).get(options, (response) => {
+        resolve(response.resume().statusCode === 200)
+      })
+      request.on('error', () => resolve(false))
+    })
+  }
+
+  async ready(): Promise<void> {
+    await eventually(() => {
+      if (this.process.child.exitCode !== null) throw new Error(`${this.name} has ended: ${this.process.stderr}`)
+      return this.passes('readinessProbe')
+    }, `the readiness of ${this.name}`)
+  }
+}
+
+export class Pods {
+  readonly all: Pod[] = []
+  readonly #t: TestContext
+  readonly #objects: readonly any[]
+  readonly #dns = new Map<string, string>()
+
+  constructor(t: TestContext, objects: readonly any[]) {
+    this.#t = t
+    this.#objects = objects
+    const folder = temporaryDirectory(t)
+    // etcd outlives a node that is killed.
+    t.teardown(() => this.all.forEach(killEtcd))
+    for (const { metadata, spec } of objects.filter(({ spec }) => spec?.template)) {
+      const isHeadless = spec.serviceName && this.#find('Service', spec.serviceName).spec.clusterIP === 'None'
+      for (let i = 0; i < spec.replicas; i++) {
+        const name = `${metadata.name}-${i}`
+        const ip = POD_ADDRESSES[this.all.length]!
+        this.all.push(new Pod(name, ip, spec.template.spec, join(folder, name)))
+        if (isHeadless) this.#dns.set(`${name}.${spec.serviceName}.shop.svc.cluster.local`, ip)
+      }
+    }
+  }
+
+  named(name: string): Pod {
+    return this.all.find((pod) => pod.name === name)!
+  }
+
+  async startAll(): Promise<void> {
+    for (const pod of this.all) this.start(pod)
+    for (const pod of this.all) await pod.ready()
+  }
+
+  start(pod: Pod): void {
+    const [{ args, env, volumeMounts }] = pod.spec.containers
+    for (const { name, mountPath } of volumeMounts) {
+      mkdirSync(join(pod.root, mountPath), { recursive: true })
+      const volume = pod.spec.volumes.find((one: any) => one.name === name)
+      for (const [file, text] of this.#filesOf(volume)) writeFileSync(join(pod.root, mountPath, file), text)
+    }
+    const mounted = new RegExp(`(?<=^|:)(?=(${volumeMounts.map((mount: any) => mount.mountPath).join('|')})(/|$))`)
+    const variables = env.map(({ name, value, valueFrom }: any) => [
+      name,
+      (value ?? this.#valueOf(pod, valueFrom))
+        ?.replace(mounted, pod.root)
+        .replace('0.0.0.0', pod.ip)
+        .replace(/[\w.-]+\.svc\.cluster\.local/g, (host: string) => this.#dns.get(host) ?? fail(`DNS has no ${host}`))
+    ])
+    pod.process = new ServerProcess(this.#t, args, Object.fromEntries(variables), pod.root)
+  }
+
+  #valueOf(pod: Pod, { fieldRef, secretKeyRef }: any): string | undefined {
+    if (fieldRef?.fieldPath === 'metadata.name') return pod.name
+    const { name, key, optional } = secretKeyRef
+    return this.#secret(name).get(key) ?? (optional ? undefined : fail(`the Secret ${name} has no ${key}`))
+  }
+
+  #filesOf({ configMap, secret }: any = {}): Iterable<[string, string]> {
+    if (configMap) return Object.entries(this.#find('ConfigMap', configMap.name).data)
+    if (!secret) return []
+    const data = this.#secret(secret.secretName)
+    return secret.items?.map(({ key, path }: any) => [path, data.get(key)]) ?? data
+  }
+
+  #secret(name: string): Map<string, string> {
+    const { data, stringData } = this.#find('Secret', name)
+    const decoded = Object.entries<string>(data ?? {}).map(([key, text]) => [key, atob(text)] as const)
+    return new Map([...decoded, ...Object.entries<string>(stringData ?? {})])
+  }
+
+  #find(kind: string, name: string): any {
+    return this.#objects.find((one) => one.kind === kind && one.metadata.name === name) ?? fail(`no ${kind} ${name}`)
+  }
+}
+
+function fail(message: string): never {
+  throw new Error(message)
+}
+
+function killEtcd({ root, process: node }: Pod): void {
+  node?.child.kill('SIGKILL')
+  try {
+    process.kill(JSON.parse(readFileSync(join(root, 'data/etcd/node.json'), 'utf8')).etcd.pid, 'SIGKILL')
+  } catch {
+    // The pod has no etcd, or it has ended.
+  }
+}
