@@ -14,6 +14,7 @@ const move = async () => (await import('./operate/move-command.ts')).defineMove
 const testAlert = async () => (await import('./test-alert.ts')).defineTestAlert
 const fenceSql = async () => (await import('./fence-sql.ts')).defineFenceSql
 const atSql = async () => (await import('./at-sql.ts')).defineAtSql
+const backups = () => import('./backup/commands.ts')
 const secrets = () => import('./secret-commands.ts')
 
 /** Each usage begins with the name of the command. */
@@ -31,6 +32,8 @@ const COMMANDS: readonly (readonly [usage: string, summary: string, load: () => 
   ['promote NAME', 'let a learner, or a drained node, lead again', member],
   ['move GROUP --to …', 'move transaction groups between nodes and Java servers', move],
   ['confirm-upgrade', 'use what only the new version understands, once every process has it', member],
+  ['backup FILE', 'copy all data of the stores to a file', async () => (await backups()).defineBackup],
+  ['restore FILE', 'write a backup to an empty store of any kind', async () => (await backups()).defineRestore],
   ['test-alert', 'send a test alert, and show what the receiver answers', testAlert],
   ['fence-sql DATABASE', 'the table that TCC actions and saga steps need, for postgres or mysql', fenceSql],
   ['at-sql URL', 'the table and the triggers that automatic rollback needs in a database', atSql],

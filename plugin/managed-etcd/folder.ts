@@ -16,14 +16,16 @@ async function identityOf(pid: number): Promise<string | null> {
 export interface Notes {
   /** The node that uses the folder. */
   readonly node?: { readonly pid: number; readonly identity: string | null }
-  /** The process id of etcd, and its arguments. */
-  readonly etcd?: { readonly pid: number; readonly args: readonly string[] } | undefined
+  /** The process id of etcd, its arguments, and the folder to which their paths are relative. */
+  readonly etcd?: { readonly pid: number; readonly args: readonly string[]; readonly cwd?: string } | undefined
   /** The ids of etcd's cluster and of this member in it. */
   readonly member?: { readonly cluster: string; readonly id: string } | undefined
   /** `host:port` of all members, for those that are not in `join`. */
   readonly clients?: readonly string[]
   /** The name that etcd required in certificates at its last start. */
   readonly certificateName?: string | undefined
+  /** The data is from a backup, and no other member has a copy yet. */
+  readonly isRestored?: boolean
 }
 
 export class Folder {
@@ -51,6 +53,11 @@ export class Folder {
     } catch (error) {
       throw new SeataError('SEATA_STORE_OPEN_FAILED', [`etcd:${path}`, (error as Error).message], error)
     }
+  }
+
+  /** For tools: changes nothing. */
+  static look(directory: string): Pick<Folder, 'notes' | 'hasData'> {
+    return new Folder(resolve(directory))
   }
 
   get notes(): Notes {

@@ -96,7 +96,7 @@ export class ManagedEtcd {
     const failed = this.#supervise(folder).then(() => new Promise<never>(() => {}))
     // After the start, a failure is only logged: the node has the other members.
     failed.catch((error: Error) => this.#closing.signal.aborted || this.#options.logger.error({}, error.message))
-    await Promise.race([hasData ? this.#waitForOwn() : this.#waitForNew(), failed])
+    await Promise.race([hasData && !folder.notes.isRestored ? this.#waitForOwn() : this.#waitForNew(), failed])
     this.#clearTrouble()
     return this.#url()
   }
@@ -198,7 +198,7 @@ export class ManagedEtcd {
     this.#votes = false
     this.#isLeftOut = false
     this.#clearTrouble()
-    folder.note({ etcd: { pid: this.#process.pid, args }, certificateName })
+    folder.note({ etcd: { pid: this.#process.pid, args, cwd: process.cwd() }, certificateName })
     logAccess(this.#options, certificateName)
     void this.#becomeVoter(folder, this.#process)
   }
@@ -268,19 +268,22 @@ export class ManagedEtcd {
 
   /** A new cluster is used when most of the nodes in `join` have a copy, so that nothing is lost with one disk. */
   async #waitForCopies(): Promise<void> {
-    const { founders, others } = this.#options.topology
+    const { founders, others, own } = this.#options.topology
+    const { isRestored } = this.#folder!.notes
+    const advice = isRestored ? ': this folder has a restored backup, so the other nodes need empty ones' : ''
     const needed = Math.floor(Math.min(founders.length || others.length, MAX_MEMBERS) / 2) + 1
     for (;;) {
-      const members = await this.#etcd.readMembers(this.#clients())
+      // After a restore, the others may still be members of the former cluster.
+      const members = await this.#etcd.readMembers(isRestored ? [own.client] : this.#clients())
       const copies = members?.list.filter(({ isLearner }) => !isLearner).length ?? 0
       if (members && copies >= needed) {
         // From now on it may hold transactions, so this node never begins another one.
-        this.#folder!.note({ clients: clientsOf(members.list) })
+        this.#folder!.note({ clients: clientsOf(members.list), isRestored: false })
         this.#cluster = members.cluster
         return
       }
       if (this.#process)
-        this.#reportTrouble(`the etcd cluster has ${copies} of the ${needed} members that it needs to begin`)
+        this.#reportTrouble(`the etcd cluster has ${copies} of the ${needed} members that it needs to begin${advice}`)
       if (!(await this.#pause(POLL_MS))) this.#closing.signal.throwIfAborted()
     }
   }

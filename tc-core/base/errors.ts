@@ -46,6 +46,7 @@ interface Event {
   readonly effect:
     | 'connection closed'
     | 'start refused'
+    | 'command fails'
     | 'fragment stopped'
     | 'process stops serving'
     | 'retried internally'
@@ -193,6 +194,13 @@ export const ERRORS = {
     text: 'the store should have the id %s for the cluster %s, but %s: check the options kv, cluster and storeId, and whether the store has lost its data'
   },
   SEATA_STORE_REFUSED: { effect: 'start refused', text: 'the store %s must not be used: %s' },
+  SEATA_RESTORE_UNFINISHED: {
+    effect: 'start refused',
+    text: 'the store has a part of a backup: wait for the restore to end, or repeat it if it was interrupted'
+  },
+  SEATA_BACKUP_FAILED: { effect: 'command fails', text: 'no backup was made: %s' },
+  SEATA_BACKUP_DAMAGED: { effect: 'command fails', text: '%s cannot be restored: %s' },
+  SEATA_RESTORE_FAILED: { effect: 'command fails', text: 'the backup was not restored: %s' },
   SEATA_STORE_LOST_DATA: {
     effect: 'process stops serving',
     text: 'the store has lost data that it had confirmed: %s. It was emptied or replaced, or has an older state. Bring back its newest data, or accept the loss, and then restart every node'

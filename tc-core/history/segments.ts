@@ -32,6 +32,18 @@ export class Segments {
     this.#packer = packer
   }
 
+  get newest(): number {
+    return this.#newest
+  }
+
+  /** The numbers that have to be taken, by a segment or by TAKEN, for the search to find the newest one. */
+  get posts(): number[] {
+    const posts: number[] = []
+    let n = 0
+    for (const step of STEPS) while (n + step <= this.#newest) posts.push((n += step))
+    return posts
+  }
+
   /** Finds the newest segment. Rejects with Unreadable, and with Abandoned. */
   async find(): Promise<void> {
     for (let searches = 1; ; searches++) {

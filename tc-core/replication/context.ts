@@ -16,8 +16,8 @@ export interface Machine {
   apply(record: Record): void
   /** The same for several records. Nobody sees the state between them, so this may take shortcuts. */
   applyAll?(records: readonly Record[]): void
-  /** Begins to replace the whole state by a snapshot. */
-  load(): SnapshotLoader
+  /** Begins to replace the whole state by the snapshot that was taken after this record. */
+  load(after: Pick<Header, 'index' | 'term'>): SnapshotLoader
 }
 
 /** Receives the chunks of a snapshot in order. Without a call of `end`, the snapshot is incomplete: another one begins, or reading stops. */

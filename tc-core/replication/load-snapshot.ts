@@ -12,7 +12,7 @@ class Missing extends Error {}
 /** False: the snapshot was replaced and deleted meanwhile, so look up the newest one again. */
 export async function loadSnapshot(log: LogContext, manifest: Manifest): Promise<boolean> {
   const { index, delta } = manifest
-  const loading = log.machine.load()
+  const loading = log.machine.load(manifest)
   let failure: Error | null = null
   const take = (bytes: Buffer) => {
     try {

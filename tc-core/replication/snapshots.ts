@@ -126,7 +126,11 @@ export async function readIndexes(options: SlotOptions, key: string): Promise<nu
 }
 
 export async function writeIndexes(options: SlotOptions, key: string, indexes: readonly number[]): Promise<void> {
+  await retry(options, () => options.lane.set(key, encodeIndexes(indexes)))
+}
+
+export function encodeIndexes(indexes: readonly number[]): Buffer {
   const w = new Writer(16)
   for (const index of indexes) w.u53(index)
-  await retry(options, () => options.lane.set(key, w.written))
+  return w.written
 }

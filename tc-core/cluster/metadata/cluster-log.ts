@@ -33,6 +33,9 @@ const END_WRITE_MS = 10_000
 
 const NOT_FIRST = 'it is a further store of a cluster, which belongs in the option stores'
 
+/** While a backup is restored, a text that begins like this has the place of the first record. */
+export const RESTORING = 'restoring'
+
 export interface ClusterLogOptions extends Omit<LogAccess, 'keys' | 'position'> {
   /** A clock for durations (ms). */
   now(): number
@@ -165,6 +168,7 @@ export class ClusterLog {
 
   #take(bytes: Buffer): void {
     const index = this.#index + 1
+    if (index === 1 && bytes.toString('latin1').startsWith(RESTORING)) throw new SeataError('SEATA_RESTORE_UNFINISHED')
     const record = decodeRecord(bytes, index, this.#keys.entry(index))
     // All or nothing: a record with an effect that this version does not know is read again and again.
     const effects: ClusterEffect[] = []

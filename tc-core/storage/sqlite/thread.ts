@@ -86,9 +86,10 @@ class Transactions {
     return this.#pages
   }
 
-  /** A single read or write is a transaction by itself. */
+  /** A single write is a transaction by itself. So is each read if there are no writes: a backup must not take the lock of the coordinator. */
   #commit(count: number, received: readonly ThreadMessage[], replies: ThreadReply[]): void {
-    const single = count === 1 && received[0]?.kind !== 'delete'
+    const onlyReads = received.length === count && received.every(({ kind }) => kind === 'getMany')
+    const single = onlyReads || (count === 1 && received[0]?.kind !== 'delete')
     if (!single) this.#tables.begin()
     for (let n = 0; n < count; n++) {
       const kind = queue.kind(n)

@@ -251,7 +251,7 @@ test('while a snapshot replaces the state of a replica, its position does not cl
   const during: number[] = []
   const { machine } = follower
   const load = () => {
-    const { take, end } = machine.load()
+    const { take, end } = machine.load({ index: 1, term: 1 })
     const seen = (chunk: Buffer) => {
       during.push(follower.position.index)
       take(chunk)

@@ -38,7 +38,7 @@ test('a state counts once, and only while a view has it', (t) => {
   led.end()
   led.changedState()
   t.is(counted(), bytes)
-  followed.log.machine.load()
+  followed.log.machine.load({ index: 1, term: 1 })
   t.is(counted(), 0, 'a snapshot replaces the state')
   followed.state.isIncomplete = false
   packOwner(followed)

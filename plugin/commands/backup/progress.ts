@@ -1,0 +1,18 @@
+// Tells people how far a backup or a restore has come.
+
+/** Time between two lines (ms). */
+const REPORT_MS = 2_000
+
+/** Returns a function that can be called at any rate. It prints now and then. */
+export function reporter(print: (line: string) => void): (line: () => string) => void {
+  let reportedAt = performance.now()
+  return (line) => {
+    if (performance.now() - reportedAt < REPORT_MS) return
+    reportedAt = performance.now()
+    print(line())
+  }
+}
+
+export function sizeText(bytes: number): string {
+  return bytes < 1024 ** 2 ? `${Math.ceil(bytes / 1024)} KiB` : `${(bytes / 1024 ** 2).toFixed(1)} MiB`
+}

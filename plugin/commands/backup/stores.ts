@@ -1,0 +1,47 @@
+// Opens the stores that the options of `backup` and `restore` name.
+import type { BackupOptions } from '../../../tc-core/backup/backup.ts'
+import type { RestoreOptions } from '../../../tc-core/backup/restore.ts'
+import { SeataError } from '../../../tc-core/base/errors.ts'
+import type { Storage } from '../../../tc-core/storage/common/port.ts'
+import { openStorage } from '../../../tc-core/storage/open.ts'
+import type { Config } from '../../config/config.ts'
+import { folderOf, holdsStore, isManagedEtcd, urlsOf } from '../../config/options/values.ts'
+import { createFolder, type Defer, reachFolder } from '../../managed-etcd/folder-store.ts'
+
+export async function openSources(
+  config: Config,
+  file: string,
+  defer: Defer,
+  warn: (text: string) => void
+): Promise<Pick<BackupOptions, 'first' | 'further'>> {
+  const open = opener(defer)
+  const folder = folderOf(config.kv)
+  if (isManagedEtcd(config.kv)) {
+    const { url, tls } = await reachFolder(folder!, `${file}.${process.pid}.etcd`, defer, warn)
+    const withTls = (url: string) => (tls === '' ? url : `${url}${url.includes('?') ? '&' : '?'}${tls}`)
+    return { first: await open(url), further: (added) => Promise.all(added.map(({ url }) => open(withTls(url)))) }
+  }
+  // Opening it would create an empty one.
+  if (folder !== null && !holdsStore(folder)) throw new SeataError('SEATA_BACKUP_FAILED', [`${folder} has no store`])
+  return { first: await open(config.kv), further: () => Promise.all(urlsOf(config.stores).map(open)) }
+}
+
+export async function openTargets(config: Config, defer: Defer): Promise<Pick<RestoreOptions, 'first' | 'further'>> {
+  const open = opener(defer)
+  if (isManagedEtcd(config.kv))
+    return { first: await open(await createFolder(folderOf(config.kv)!, defer)), further: [] }
+  return { first: await open(config.kv), further: await Promise.all(urlsOf(config.stores).map(open)) }
+}
+
+/** Opens each store once. */
+function opener(defer: Defer): (url: string) => Promise<Storage> {
+  const stores = new Map<string, Storage>()
+  return async (url) => {
+    const known = stores.get(url)
+    if (known) return known
+    const storage = await openStorage(url)
+    defer(() => storage.close())
+    stores.set(url, storage)
+    return storage
+  }
+}

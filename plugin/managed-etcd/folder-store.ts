@@ -1,0 +1,103 @@
+// Reaches the data in the folder of `--kv etcd:DIR` without being its node: through the running members, or through an etcd of its own.
+import { randomUUID } from 'node:crypto'
+import { once } from 'node:events'
+import { cpSync, mkdirSync, rmSync } from 'node:fs'
+import { type AddressInfo, createServer } from 'node:net'
+import { join, resolve } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { SeataError } from '../../tc-core/base/errors.ts'
+import type { TlsFiles } from '../../tc-core/storage/common/tls-files.ts'
+import type { Config } from '../config/config.ts'
+import { argumentsOf, environmentFor } from './arguments.ts'
+import { Folder, type Notes } from './folder.ts'
+import { type EtcdMembers, MemberClient } from './members.ts'
+import { checkVersion, commandOf, lastError, launch, stop } from './process.ts'
+
+/** Takes what has to be undone at the end, in reverse order. */
+export type Defer = (undo: () => void | Promise<void>) => void
+
+const POLL_MS = 100
+
+/**
+ * For a backup. Resolves with the URL of the store, and the options for the URLs of further groups of members.
+ * @param scratch a new folder, for a copy of the data if no member runs. The original must stay a member of its cluster
+ */
+export async function reachFolder(
+  path: string,
+  scratch: string,
+  defer: Defer,
+  warn: (text: string) => void
+): Promise<{ url: string; tls: string }> {
+  const refuse = (why: string) => new SeataError('SEATA_STORE_OPEN_FAILED', [`etcd:${path}`, why])
+  const { notes, hasData } = Folder.look(path)
+  const files = tlsOf(notes)
+  const tls = new URLSearchParams({ ...files }).toString()
+  const own = flagIn(notes, 'advertise-client-urls')
+  const clients = [...new Set([...(own ? [new URL(own).host] : []), ...(notes.clients ?? [])])]
+  const members = await new MemberClient(files).readMembers(clients)
+  if (members && members.cluster === (notes.member?.cluster ?? members.cluster))
+    return {
+      url: `${files ? 'etcds' : 'etcd'}://${clients.join(',')}?cluster=${members.cluster}${tls && `&${tls}`}`,
+      tls
+    }
+  if (!hasData) throw refuse('the folder has no data of etcd')
+  if (notes.etcd && (await commandOf(notes.etcd.pid))?.includes('--data-dir='))
+    throw refuse('its etcd runs, but does not answer or has no majority. Stop this node to back up what its folder has')
+  if (clients.length > 1)
+    warn('no member of etcd answers, so this folder is read. Nodes that stopped later may have newer data')
+  mkdirSync(scratch, { mode: 0o700 })
+  defer(() => rmSync(scratch, { recursive: true, force: true }))
+  cpSync(join(path, 'member'), join(scratch, 'member'), { recursive: true })
+  return { url: (await runAlone(scratch, ['--force-new-cluster'], defer)).url, tls }
+}
+
+/** For a restore: makes the folder that of the only member of a new cluster, which the other nodes will join. Resolves with the URL of the store. */
+export async function createFolder(path: string, defer: Defer): Promise<string> {
+  const { notes, hasData } = Folder.look(path)
+  if (notes.etcd || (hasData && !notes.isRestored))
+    throw new SeataError('SEATA_RESTORE_FAILED', [`etcd:${path} is not empty: a node has used this folder`])
+  const folder = await Folder.open(path)
+  folder.note({ isRestored: true })
+  const { url, members } = await runAlone(path, [`--initial-cluster-token=${randomUUID()}`], defer)
+  folder.note({ member: { cluster: members.cluster, id: members.asked } })
+  return url
+}
+
+/** Runs etcd on free ports of this machine. Resolves when it serves. */
+async function runAlone(folder: string, more: string[], defer: Defer): Promise<{ url: string; members: EtcdMembers }> {
+  await checkVersion()
+  const [client, peer] = (await freeAddresses(2)) as [string, string]
+  const topology = { ip: '127.0.0.1', own: { link: '', client, peer }, others: [], isShared: false, founders: [] }
+  const args = argumentsOf({ tlsCert: '' } as Config, 'restored', topology, folder)
+  const log = join(folder, 'etcd.log')
+  const etcd = await launch([...args, `--initial-cluster=restored=http://${peer}`, ...more], environmentFor(args), log)
+  let hasEnded = false
+  void etcd.ended.then(() => (hasEnded = true))
+  defer(() => (hasEnded ? undefined : stop(etcd)))
+  for (const asker = new MemberClient(null); !hasEnded; await sleep(POLL_MS)) {
+    const members = await asker.readMembers([client])
+    if (members) return { url: `etcd://${client}?cluster=${members.cluster}`, members }
+  }
+  throw new SeataError('SEATA_STORE_OPEN_FAILED', [`etcd:${folder}`, `etcd has ended: ${lastError(etcd, log)}`])
+}
+
+async function freeAddresses(count: number): Promise<string[]> {
+  const servers = Array.from({ length: count }, () => createServer().listen(0, '127.0.0.1'))
+  await Promise.all(servers.map((server) => once(server, 'listening')))
+  const addresses = servers.map((server) => `127.0.0.1:${(server.address() as AddressInfo).port}`)
+  await Promise.all(servers.map((server) => once(server.close(), 'close')))
+  return addresses
+}
+
+function flagIn({ etcd }: Notes, name: string): string | undefined {
+  return etcd?.args.find((arg) => arg.startsWith(`--${name}=`))?.slice(name.length + 3)
+}
+
+/** The certificate of the node. */
+function tlsOf(notes: Notes): TlsFiles | null {
+  const [cert, key, ca] = ['cert-file', 'key-file', 'trusted-ca-file'].map((name) => {
+    const file = flagIn(notes, name)
+    return file && resolve(notes.etcd?.cwd ?? '', file)
+  })
+  return cert && key ? { cert, key, ...(ca && { ca }) } : null
+}

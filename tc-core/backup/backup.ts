@@ -1,0 +1,170 @@
+// Copies a cluster's data from its stores to a file while it runs. Nothing is written to the stores.
+// First all fragments are copied and followed, which takes most of the time. Then their ends are read a few times in quick succession to find a
+// consistent cut. That counts only if the cluster log has not changed meanwhile, so the file has the layout that was valid for the cut.
+import { SeataError } from '../base/errors.ts'
+import type { Clock } from '../base/runtime.ts'
+import type { ClusterLog } from '../cluster/metadata/cluster-log.ts'
+import type { AddedStore } from '../cluster/metadata/store-layout.ts'
+import { findStores } from '../cluster/stores/identity.ts'
+import type { LogAccess } from '../replication/context.ts'
+import { findLast } from '../replication/last-key.ts'
+import { decodeRecord } from '../replication/record.ts'
+import { readAll } from '../replication/slot.ts'
+import { chunked, type Storage } from '../storage/common/port.ts'
+import { consistentCut } from './cut.ts'
+import { type BackupWriter, keysInFile, type Summary } from './file.ts'
+import { FragmentCopy } from './fragment-copy.ts'
+import type { HistoryCopyOptions } from './history-copy.ts'
+import { StoreCalls } from './store-calls.ts'
+
+export interface BackupOptions extends HistoryCopyOptions {
+  readonly cluster: string
+  /** If not empty, a store with another id is refused. */
+  readonly storeId?: string
+  readonly first: Storage
+  /** Opens the further stores, in any order. */
+  further(added: readonly AddedStore[]): Promise<readonly Storage[]>
+  readonly clock: Pick<Clock, 'now' | 'steady' | 'sleep'>
+  /** Called many times a second. */
+  progress(copied: number, fragments: number): void
+}
+
+/** A cut takes three rounds, and more only if locks arrive late. */
+const MAX_ROUNDS = 10
+export const MAX_CUTS = 50
+/** How often fragments that are copied are read on, so that no trim overtakes them (ms). */
+const FOLLOW_MS = 50
+/** Records of the cluster log in one read. */
+const BATCH = 31
+
+/** Finishes the file. Rejects with SEATA_BACKUP_FAILED, or because a store is missing or its data is damaged. */
+export function backUp(file: BackupWriter, options: BackupOptions): Promise<Summary> {
+  const calls = new StoreCalls(options.cluster, options.clock)
+  return calls.run('SEATA_BACKUP_FAILED', () => new Backup(file, options, calls).run())
+}
+
+class Backup {
+  readonly #file: BackupWriter
+  readonly #options: BackupOptions
+  readonly #calls: StoreCalls
+  readonly #log: ClusterLog
+  readonly #groups: LogAccess
+  #groupRecords = 0
+  readonly #copies: FragmentCopy[] = []
+
+  constructor(file: BackupWriter, options: BackupOptions, calls: StoreCalls) {
+    this.#file = file
+    this.#options = options
+    this.#calls = calls
+    this.#log = calls.clusterLog(options.first, 'backup')
+    this.#groups = calls.access(options.first, 'groups')
+  }
+
+  async run(): Promise<Summary> {
+    const { cluster, first, clock } = this.#options
+    const { state } = this.#log
+    await this.#readLayout()
+    this.#checkStore()
+    for (let attempt = 0; attempt < MAX_CUTS; attempt++) {
+      await this.#addFragments()
+      await this.#copyFragments()
+      const version = await this.#readLayout()
+      if (state.stores.known > this.#copies.length) continue
+      const at = clock.now()
+      const cut = await this.#findCut()
+      const isValid = (await this.#readLayout()) === version && cut !== null
+      for (const [fragment, copy] of this.#copies.entries()) copy.release(isValid ? cut[fragment] : undefined)
+      if (!isValid) continue
+      await this.#copyRecords('meta', this.#calls.access(first, 'meta'), this.#log.version)
+      await this.#copyRecords('groups', this.#groups, this.#groupRecords)
+      const summary = { cluster, storeId: this.#log.storeId, at, fragments: state.total, stores: state.stores.count }
+      this.#file.finish(summary)
+      return summary
+    }
+    throw new SeataError('SEATA_BACKUP_FAILED', [`the cluster changed during each of ${MAX_CUTS} attempts: try again`])
+  }
+
+  #checkStore(): void {
+    const { cluster, first, storeId } = this.#options
+    if (this.#log.version === 0) {
+      const why = `${first.url} has no data of the cluster ${cluster}: check the options kv and cluster`
+      throw new SeataError('SEATA_BACKUP_FAILED', [why])
+    }
+    if (storeId && storeId !== this.#log.storeId)
+      throw new SeataError('SEATA_STORE_WRONG', [storeId, cluster, `it has the id ${this.#log.storeId}`])
+  }
+
+  /** Reads the cluster log and the moves of groups. Resolves with a number that grows with each record of theirs. */
+  async #readLayout(): Promise<number> {
+    await this.#log.readOn()
+    const last = await findLast(this.#groups, (n) => this.#groups.keys.entry(n), this.#groupRecords)
+    this.#groupRecords = last?.n ?? this.#groupRecords
+    return this.#log.version + this.#groupRecords
+  }
+
+  /** Removed fragments are copied too: their logs continue if they are added again. */
+  async #addFragments(): Promise<void> {
+    const { cluster, first, further } = this.#options
+    const layout = this.#log.state.stores
+    const stores = await findStores(this.#log, cluster, first, await further(layout.added))
+    for (let fragment = this.#copies.length; fragment < layout.known; fragment++) {
+      const access = this.#calls.access(stores[layout.of(fragment)]!, fragment)
+      this.#copies.push(new FragmentCopy(fragment, access, this.#file, this.#options))
+    }
+  }
+
+  async #copyFragments(): Promise<void> {
+    const { clock, progress } = this.#options
+    const copies = this.#copies
+    let copied = 0
+    let isOver = false
+    const updates = copies.map((copy) => copy.update().then(() => void copied++))
+    const ended = Promise.all(updates).finally(() => (isOver = true))
+    const meanwhile = async (step: () => void | Promise<void>) => {
+      while (!isOver) {
+        await step()
+        await Promise.race([clock.sleep(FOLLOW_MS), ended])
+      }
+    }
+    const following = copies.map((copy, i) => updates[i]!.then(() => meanwhile(() => copy.update())))
+    await Promise.all([ended, ...following, meanwhile(() => progress(copied, copies.length))])
+  }
+
+  /**
+   * How many of the held records belong to the backup; null if that was not found. The first round gives the earliest cut. The causes of a record were
+   * written before it, so the round after the one that has read it reads them all. So a cut is complete if it takes nothing from the last round.
+   */
+  async #findCut(): Promise<number[] | null> {
+    const copies = this.#copies
+    const readRound = async () => {
+      await Promise.all(copies.map((copy) => copy.readOn()))
+      return copies.map(({ held }) => held!.length)
+    }
+    for (const copy of copies) copy.held = []
+    const least = await readRound()
+    for (let round = 1, before = least; round < MAX_ROUNDS; round++) {
+      const ends = await readRound()
+      if (copies.some(({ isRestarted }) => isRestarted)) return null
+      const cut = consistentCut(
+        copies.map(({ held }) => held!),
+        least
+      )
+      if (cut.every((count, fragment) => count <= before[fragment]!)) return cut
+      before = ends
+    }
+    return null
+  }
+
+  /** Of a log that is never trimmed. */
+  async #copyRecords(log: string, access: LogAccess, count: number): Promise<void> {
+    const all = Array.from({ length: count }, (_, i) => access.keys.entry(i + 1))
+    let index = 0
+    for (const names of chunked(all, BATCH)) {
+      for (const [i, bytes] of (await readAll(access, names)).entries()) {
+        if (!bytes) throw new SeataError('SEATA_BACKUP_FAILED', [`${names[i]} is missing`])
+        decodeRecord(bytes, ++index, names[i]!)
+        this.#file.put(keysInFile(log).entry(index), bytes)
+      }
+    }
+  }
+}

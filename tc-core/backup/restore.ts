@@ -1,0 +1,155 @@
+// Writes a backup to empty stores. The first record of the cluster log is written last. Until then a marker has its place, so that no process starts on a
+// part of the data, and only the same restore can continue after an interruption.
+import { SeataError } from '../base/errors.ts'
+import type { Clock } from '../base/runtime.ts'
+import { type ClusterLog, RESTORING } from '../cluster/metadata/cluster-log.ts'
+import { settingsOf } from '../cluster/metadata/cluster-settings.ts'
+import {
+  type ClusterEffect,
+  type ClusterState,
+  NodeLeft,
+  Placed,
+  SettingChanged
+} from '../cluster/metadata/cluster-state.ts'
+import { hasWorkers } from '../cluster/metadata/local-workers.ts'
+import { FIRST_STORE, StoresMerged } from '../cluster/metadata/store-layout.ts'
+import { readAll, retry, writeSlot } from '../replication/slot.ts'
+import type { Storage } from '../storage/common/port.ts'
+import { MemoryData, openMemory } from '../storage/memory.ts'
+import { keyInStore, logOf, readBackup, type Summary, type Trailer } from './file.ts'
+import { type Access, StoreCalls } from './store-calls.ts'
+
+export interface RestoreOptions {
+  readonly cluster: string
+  readonly first: Storage
+  /** None, or as many as the backup had. */
+  readonly further: readonly Storage[]
+  readonly clock: Pick<Clock, 'steady' | 'sleep'>
+  /** Called for each value, with the bytes of the file that were read. */
+  progress(bytes: number): void
+}
+
+/** A file that was read once, and is intact. */
+export interface CheckedBackup extends Trailer {
+  readonly path: string
+  /** The records of the cluster log by their keys in the file. */
+  readonly clusterLog: ReadonlyMap<string, Buffer>
+}
+
+/** Writes in flight. Stores flush those that arrive together at once. */
+const BATCH_VALUES = 512
+const BATCH_BYTES = 2 * 1024 * 1024
+
+/** Rejects with SEATA_BACKUP_DAMAGED. */
+export async function checkBackup(path: string, progress: (bytes: number) => void = () => {}): Promise<CheckedBackup> {
+  const clusterLog = new Map<string, Buffer>()
+  const trailer = await readBackup(path, ({ key, value }, bytes) => {
+    if (logOf(key) === 'meta') clusterLog.set(key, value)
+    progress(bytes)
+  })
+  return { ...trailer, path, clusterLog }
+}
+
+/** Rejects with SEATA_RESTORE_FAILED. */
+export function restore(backup: CheckedBackup, options: RestoreOptions): Promise<void> {
+  const { cluster, first, further, progress } = options
+  const calls = new StoreCalls(cluster, options.clock)
+  return calls.run('SEATA_RESTORE_FAILED', async () => {
+    checkCount(backup.summary, further.length + 1)
+    const { log, records } = await newClusterLog(backup, options, calls)
+    const layout = log.state.stores
+    const metas = [first, ...further].map((storage) => calls.access(storage, 'meta'))
+    const fragments = Array.from({ length: layout.known }, (_, n) =>
+      calls.access([first, ...further][layout.of(n)]!, n)
+    )
+    const groups = calls.access(first, 'groups')
+    const meta = metas[0]!
+    const head = meta.keys.entry(1)
+    const marker = Buffer.from(`${RESTORING} ${backup.checksum} ${metas.length}`)
+    const [found] = await readAll(meta, [head])
+    if (!found?.equals(marker)) for (const access of [...metas, groups, ...fragments]) await checkEmpty(access, cluster)
+    if ((await writeSlot(meta, head, marker)).kind !== 'written') throw notEmpty(meta, cluster)
+    if (further.length > 0) await writeIdentities(metas, log)
+
+    const batch = new Batch()
+    const { checksum } = await readBackup(backup.path, async ({ part, key, value }, bytes) => {
+      const name = logOf(key)
+      const access = name === 'groups' ? groups : fragments[Number(name)]
+      if (access && !backup.dropped.has(part)) await batch.set(access, keyInStore(key, cluster), value)
+      progress(bytes)
+    })
+    if (checksum !== backup.checksum) throw failed(`${backup.path} has changed meanwhile`)
+    for (const [key, value] of records) if (key !== head) await batch.set(meta, key, value)
+    await batch.write()
+    await retry(meta, () => meta.lane.set(head, records.get(head)!))
+  })
+}
+
+const failed = (why: string) => new SeataError('SEATA_RESTORE_FAILED', [why])
+
+function checkCount({ stores }: Summary, given: number): void {
+  if (given === 1 || given === stores) return
+  const fitting = stores === 1 ? 'one store' : `one store or ${stores}`
+  throw failed(`this backup needs ${fitting}, but ${given} are given. A cluster can get further stores afterwards`)
+}
+
+/** The cluster log of the backup, with one more record. It is made in memory, so a log of a later version is refused before anything is written. */
+async function newClusterLog({ clusterLog }: CheckedBackup, { cluster, further }: RestoreOptions, calls: StoreCalls) {
+  const data = new MemoryData()
+  for (const [key, value] of clusterLog) data.values.set(keyInStore(key, cluster), value)
+  const log = calls.clusterLog(openMemory(data), 'restore')
+  await log.change((state) => {
+    const isMerged = further.length === 0 && state.stores.count > 1
+    return [...withoutMembers(state), ...(isMerged ? [{ type: StoresMerged.code } as const] : [])]
+  })
+  return { log, records: data.values }
+}
+
+/** Any nodes may start on the restored data. They neither wait for the former ones, nor call those, which may still run on their own store. */
+function withoutMembers(state: ClusterState): ClusterEffect[] {
+  // Workers record a number of replicas that is meant for one machine.
+  const replicas = { type: SettingChanged.code, name: 'replicas', value: settingsOf({}).replicas } as const
+  return [
+    ...[...state.members.keys()].map((name) => ({ type: NodeLeft.code, name }) as const),
+    ...[...state.placement.keys()].map((fragment) => ({ type: Placed.code, fragment, nodes: '' }) as const),
+    ...(hasWorkers(state) ? [replicas] : [])
+  ]
+}
+
+/** Every log that was ever used has its first record or its first manifest. */
+async function checkEmpty(access: Access, cluster: string): Promise<void> {
+  const { keys } = access
+  const values = await readAll(access, [keys.entry(1), keys.manifest(1), keys.history(1), keys.storeOwner])
+  if (values.some((value) => value !== null)) throw notEmpty(access, cluster)
+}
+
+function notEmpty({ storage }: Access, cluster: string): SeataError {
+  return failed(`${storage.url} is not empty: it has data of the cluster ${cluster}, or a part of another backup`)
+}
+
+/** The further stores take the places of the former ones, in the order in which they are given. */
+async function writeIdentities(metas: readonly Access[], log: ClusterLog): Promise<void> {
+  const ids = [FIRST_STORE, ...log.state.stores.added.map(({ id }) => id)]
+  for (const [i, access] of metas.entries()) {
+    const { keys, storage } = access
+    const outcome = await writeSlot(access, keys.storeId, Buffer.from(ids[i]!))
+    if (outcome.kind !== 'written') throw failed(`${storage.url} is given twice, or is not empty`)
+    if (i > 0) await retry(access, () => access.lane.set(keys.storeOwner, Buffer.from(log.storeId)))
+  }
+}
+
+class Batch {
+  #writes: (() => Promise<void>)[] = []
+  #bytes = 0
+
+  async set(access: Access, key: string, value: Buffer): Promise<void> {
+    this.#writes.push(() => retry(access, () => access.lane.set(key, value)))
+    this.#bytes += value.length
+    if (this.#writes.length >= BATCH_VALUES || this.#bytes >= BATCH_BYTES) await this.write()
+  }
+
+  async write(): Promise<void> {
+    this.#bytes = 0
+    await Promise.all(this.#writes.splice(0).map((write) => write()))
+  }
+}
