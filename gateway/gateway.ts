@@ -10,7 +10,7 @@ import { type Limits, MAX_HELD_BYTES, MAX_TEXT_BYTES, MAX_UNREAD_BYTES } from '.
 import type { Logger } from '../tc-core/base/logger.ts'
 import { type ByteStream, every, exactNow, type Runtime, systemRuntime } from '../tc-core/base/runtime.ts'
 import type { BranchCall, CallDone, Client, Downstream, Refusal, Upstream } from '../tc-core/link/contract.ts'
-import type { LockHomes } from '../tc-core/link/lock-homes.ts'
+import type { TableHomes } from '../tc-core/link/table-homes.ts'
 import type { Family } from '../tc-core/telemetry/metrics.ts'
 import { NO_TRACING, type Tracing } from '../tc-core/telemetry/tracing.ts'
 import type { Failure } from '../tc-core/wire/failure.ts'
@@ -248,7 +248,7 @@ export class Gateway implements Downstream, IntakeTarget {
   }
 
   /** Null if the choice of a fragment does not depend on rows. */
-  get #homes(): LockHomes | null {
+  get #homes(): TableHomes | null {
     return this.#options.nearRows ? this.#options.upstream.tableHomes : null
   }
 

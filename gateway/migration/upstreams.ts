@@ -7,8 +7,8 @@ import type { Runtime } from '../../tc-core/base/runtime.ts'
 import { withDeadline } from '../../tc-core/base/timing.ts'
 import type { Client, Downstream, LinkRequest, Upstream } from '../../tc-core/link/contract.ts'
 import { type GroupRecord, NODES } from '../../tc-core/link/group-state.ts'
-import type { LockHomes } from '../../tc-core/link/lock-homes.ts'
 import { findTransaction, NO_XID } from '../../tc-core/link/own-requests.ts'
+import type { TableHomes } from '../../tc-core/link/table-homes.ts'
 import { BranchRegister, GlobalBegin } from '../../tc-core/wire/messages/index.ts'
 import { fragmentOf, MAX_FRAGMENT, prefixOf } from '../../tc-core/wire/xid.ts'
 import { treatmentOf } from '../clients/treatment.ts'
@@ -121,7 +121,7 @@ export class Upstreams implements Upstream {
     for (const servers of this.java) servers.close()
   }
 
-  get tableHomes(): LockHomes | null {
+  get tableHomes(): TableHomes | null {
     return this.#options.nodes?.tableHomes ?? null
   }
 
@@ -129,12 +129,12 @@ export class Upstreams implements Upstream {
     return this.#options.nodes?.closest ?? []
   }
 
-  takes(fragment: number, waiting: number): boolean {
-    return this.#options.nodes?.takes?.(fragment, waiting) ?? true
+  get closestHomes(): readonly number[] {
+    return this.#options.nodes?.closestHomes ?? []
   }
 
-  fragmentFor(home: number): number {
-    return this.#options.nodes?.fragmentFor?.(home) ?? home
+  takes(fragment: number, waiting: number): boolean {
+    return this.#options.nodes?.takes?.(fragment, waiting) ?? true
   }
 
   /** The Java servers with this name; undefined for our nodes. */

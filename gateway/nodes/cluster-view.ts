@@ -1,11 +1,12 @@
 // What a gateway knows about the cluster: its members and its fixed properties.
+import type { Layout } from '../../tc-core/link/lock-layout.ts'
 
 /** The cluster as a node reports it, see tc-core/cluster/metadata/cluster-state.ts. The highest version is the newest. */
 export interface ClusterView {
   /** Identifies the cluster. It changes if the cluster is created again in an emptied store. */
   readonly born: string
   readonly version: number
-  /** The fragments that the cluster was created with. They guard all rows. */
+  /** The fragments that the cluster was created with. */
   readonly fragments: number
   /** All fragments, numbered from 0. Nodes of the first release do not send it. */
   readonly total?: number
@@ -15,6 +16,8 @@ export interface ClusterView {
   readonly growAbove?: number
   /** See tc-core/link/lock-homes.ts. */
   readonly lockParts: number
+  /** Nodes before version 0.3 do not send it. */
+  readonly layout?: Layout
   /** See tc-core/link/protocol.ts. Nodes of the first release do not send it. */
   readonly protocol?: number
   /** The number of stores. Nodes before version 0.3 do not send it. */

@@ -13,15 +13,16 @@ import type {
 } from '../../tc-core/link/contract.ts'
 import type { LinkIdentity } from '../../tc-core/link/link-attempt.ts'
 import * as f from '../../tc-core/link/link-frames.ts'
-import { type LockHomes, lockHomes, tablesHaveHomes } from '../../tc-core/link/lock-homes.ts'
+import { finalHomes, LockLayout } from '../../tc-core/link/lock-layout.ts'
 import { OLDEST_PROTOCOL, Protocol } from '../../tc-core/link/protocol.ts'
 import { storeIdOf } from '../../tc-core/link/store-id.ts'
+import { type TableHomes, tableHomes } from '../../tc-core/link/table-homes.ts'
 import { type ClusterView, totalOf } from './cluster-view.ts'
-import { HotNode } from './hot-node.ts'
 import { Leaders } from './leaders.ts'
 import { LoadShares } from './load-shares.ts'
 import { NodeLink, type NodeLinkOwner } from './node-link.ts'
 import { AddedFragments, type OpenFragments, openFragments } from './open-fragments.ts'
+import { ownNodes } from './own-nodes.ts'
 import { ServedResources } from './served-resources.ts'
 import { firstChoice, wasMistake } from './store-choice.ts'
 
@@ -71,10 +72,10 @@ export class Links implements Upstream, NodeLinkOwner {
   readonly #rms = new ServedResources()
   #view: ClusterView = { born: '', version: -1, fragments: 0, lockParts: 0, members: [] }
   #open: OpenFragments = { all: [], roomy: [], closest: [] }
-  tableHomes: LockHomes | null = null
+  #layout = new LockLayout()
+  #tableHomes: TableHomes | null = null
   readonly #added: AddedFragments
   readonly #shares = new LoadShares()
-  readonly #hot = new HotNode((fragment) => this.#leaders.of(fragment))
   #closed = false
   /** When a node first reported its cluster (steady ms). */
   #firstViewAt: number | null = null
@@ -200,6 +201,7 @@ export class Links implements Upstream, NodeLinkOwner {
     if (JSON.stringify(list) === JSON.stringify(this.#gateways) && learners === this.learners) return
     this.#gateways = list
     this.learners = learners
+    this.#updateOpenFragments()
     this.onGateways()
   }
 
@@ -281,19 +283,31 @@ export class Links implements Upstream, NodeLinkOwner {
     return this.#open.closest
   }
 
+  get closestHomes(): readonly number[] {
+    const homes = this.#layout.tables
+      .map(finalHomes)
+      .filter(({ length }) => length > 1)
+      .flat()
+    const shared = this.closest.filter((fragment) => homes.includes(fragment))
+    // Its other nodes would get nothing.
+    const nodesOf = (some: readonly number[]) => new Set(some.map((fragment) => this.#leaders.of(fragment))).size
+    return nodesOf(shared) === nodesOf(this.closest) ? shared : []
+  }
+
   takes(fragment: number, waiting: number): boolean {
     return this.#shares.takes(this.#leaders.of(fragment), waiting)
   }
 
-  fragmentFor(home: number): number {
-    // A worker cannot tell which node is hot: it is also busy as a gateway, and requests to its own node do not pass a link, where they are counted.
-    return this.#options.ownNode ? home : this.#hot.fragmentFor(home)
+  get tableHomes(): TableHomes | null {
+    return totalOf(this.#view) > 1 ? this.#tableHomes : null
   }
 
   #updateOpenFragments(): void {
     const leaderOf = (fragment: number) => this.#leaders.of(fragment)
-    const open = openFragments(this.#view, this.#added.known, leaderOf, this.#options.ownNode?.name)
-    this.#hot.fragmentsChanged(open.roomy)
+    const { name, ownNode } = this.#options
+    const gateways = this.#gateways.map((gateway) => gateway.name)
+    const own = (nodes: readonly string[]) => (ownNode ? [ownNode.name] : ownNodes(name, gateways, nodes))
+    const open = openFragments(this.#view, this.#added.known, leaderOf, own)
     if (JSON.stringify(open) === JSON.stringify(this.#open)) return
     this.#open = open
     this.downstream?.fragmentsChanged()
@@ -335,7 +349,8 @@ export class Links implements Upstream, NodeLinkOwner {
     this.#added.see(view)
     this.identity.protocol.inUse = view.protocol ?? OLDEST_PROTOCOL
     if (view.born !== known.born || view.fragments !== known.fragments)
-      this.tableHomes = tablesHaveHomes(view) ? lockHomes(view) : null
+      this.#tableHomes = tableHomes(view, (this.#layout = new LockLayout()))
+    if (view.layout) this.#layout.adopt(view.layout)
     for (const { link } of view.members) this.#link(link)
     this.#prune()
     this.#updateOpenFragments()

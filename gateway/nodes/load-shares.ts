@@ -5,7 +5,9 @@
 const BUSY = 70
 /** By how much another node must be less busy (percent of its time). Otherwise that node could not help. */
 const DIFFERENCE = 20
-/** Percent of what would best begin at a node. With every sample in which it is too busy, its share is halved; with another one it grows. */
+/** So many samples in a row must show that. What gives way makes other nodes busy, so reacting to chance would never end. */
+const SAMPLES = 3
+/** Percent of what would best begin at a node. With every further sample in which it is too busy, its share is halved; with another one it grows. */
 const WHOLE = 100
 const MORE = 10
 const LEAST = 5
@@ -26,6 +28,7 @@ interface Share {
 
 export class LoadShares {
   readonly #shares = new WeakMap<Node, Share>()
+  readonly #samplesTooBusy = new WeakMap<Node, number>()
 
   /** Called when a node has told its load. */
   sample(node: Node, all: readonly Node[]): void {
@@ -33,7 +36,9 @@ export class LoadShares {
     const least = Math.min(...all.flatMap(({ busy }) => busy ?? []))
     const { percent = WHOLE, rest = 0 } = this.#shares.get(node) ?? {}
     const isTooBusy = node.busy >= BUSY && node.busy - least >= DIFFERENCE
-    const next = isTooBusy ? Math.max(LEAST, percent >> 1) : percent + MORE
+    const samples = isTooBusy ? (this.#samplesTooBusy.get(node) ?? 0) + 1 : 0
+    this.#samplesTooBusy.set(node, samples)
+    const next = samples >= SAMPLES ? Math.max(LEAST, percent >> 1) : percent + MORE
     if (next >= WHOLE) this.#shares.delete(node)
     else this.#shares.set(node, { percent: next, rest })
   }

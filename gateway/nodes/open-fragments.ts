@@ -15,7 +15,7 @@ export interface OpenFragments {
   readonly all: readonly number[]
   /** Those that have room; all of them if none has. */
   readonly roomy: readonly number[]
-  /** Those of them that the node in this process leads. */
+  /** Those of them that the gateway's own nodes lead: see Upstream.closest. */
   readonly closest: readonly number[]
 }
 
@@ -54,13 +54,13 @@ export class AddedFragments {
 
 /**
  * @param known see AddedFragments
- * @param ownNode the name of the node in this process, if there is one
+ * @param own chooses among the nodes that lead
  */
 export function openFragments(
   view: ClusterView,
   known: number,
   leaderOf: (fragment: number) => Leader | undefined,
-  ownNode?: string
+  own: (nodes: readonly string[]) => readonly string[]
 ): OpenFragments {
   const { closed = [], growAbove = 100 } = view
   const numbers = Array.from({ length: Math.min(known, totalOf(view)) }, (_, fragment) => fragment)
@@ -71,6 +71,10 @@ export function openFragments(
     const load = leaderOf(fragment)!.loads.get(fragment)
     return load !== undefined && load.transactions * 100 > load.maxTransactions * growAbove
   })
-  const closest = ownNode === undefined ? [] : roomy.filter((fragment) => leaderOf(fragment)!.node === ownNode)
+  const byNode = Map.groupBy(roomy, (fragment) => leaderOf(fragment)!.node)
+  const ofNodes = own([...byNode.keys()]).flatMap((node) => (byNode.has(node) ? [byNode.get(node)!] : []))
+  // A node has the same share however many fragments it leads, and they take turns.
+  const turns = Array.from({ length: Math.max(0, ...ofNodes.map(({ length }) => length)) }, (_, turn) => turn)
+  const closest = turns.flatMap((turn) => ofNodes.map((some) => some[turn % some.length]!))
   return { all: led, roomy, closest }
 }

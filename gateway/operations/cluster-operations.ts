@@ -69,9 +69,14 @@ export class ClusterOperations implements Operations {
 
   async locks(filter: LockFilter, limit: number): Promise<LockPage> {
     const { answers, ...rest } = await this.#queries.askAll({ ask: 'locks', filter, limit })
+    const all = answers.flatMap(({ items }) => items)
+    // A row that was locked while its table moved is at two homes.
+    const items = [
+      ...new Map(all.map((row) => [JSON.stringify([row.xid, row.resource, row.table, row.key]), row])).values()
+    ]
     return {
-      items: answers.flatMap(({ items }) => items).slice(0, limit),
-      matches: answers.reduce((sum, { matches }) => sum + matches, 0),
+      items: items.slice(0, limit),
+      matches: answers.reduce((sum, { matches }) => sum + matches, items.length - all.length),
       ...rest
     }
   }
@@ -86,12 +91,20 @@ export class ClusterOperations implements Operations {
     return this.#planAt(await this.#fragmentFor(action), action)
   }
 
+  async act(action: Action, actor: Actor): Promise<ActionPlan> {
+    const fragment = await this.#fragmentFor(action)
+    const plan = await this.#actAt(fragment, action, actor)
+    if (plan.refused || action.action !== 'release') return plan
+    // A row that was locked while its table moved is free only when its other home has released it too.
+    const other = await this.#homeOf(action).catch(() => null)
+    return other === null ? plan : this.#actAt(other, action, actor)
+  }
+
   /**
    * An action that was carried out is refused the next time, except for `retry`, which is safe to repeat. So if the leader is lost before it answers,
    * the plan of the next leader shows whether the action was carried out.
    */
-  async act(action: Action, actor: Actor): Promise<ActionPlan> {
-    const fragment = await this.#fragmentFor(action)
+  async #actAt(fragment: number, action: Action, actor: Actor): Promise<ActionPlan> {
     const plan = await this.#planAt(fragment, action)
     if (plan.refused) return plan
     const { runtime } = this.#options
@@ -118,9 +131,15 @@ export class ClusterOperations implements Operations {
   }
 
   /** The fragment that an action is for: a row is released where it is guarded. */
-  async #fragmentFor({ action, xid, row }: Action): Promise<number> {
-    const own = await this.#fragmentOf(xid)
-    if (action !== 'release' || !row) return own ?? 0
+  async #fragmentFor(action: Action): Promise<number> {
+    const own = await this.#fragmentOf(action.xid)
+    // The transaction's own fragment says why a row cannot be released.
+    return (await this.#homeOf(action)) ?? own ?? 0
+  }
+
+  /** A fragment at which the transaction holds the row that is to be released; null if there is none. */
+  async #homeOf({ action, xid, row }: Action): Promise<number | null> {
+    if (action !== 'release' || !row) return null
     const { fragments } = this.#queries
     const shown = { ...row, resource: shownResource(row.resource) }
     const filter: LockFilter = { xid, ...shown }
@@ -135,8 +154,7 @@ export class ClusterOperations implements Operations {
       // A fragment that did not answer may be the one that guards the row.
       const silent = errors.find((error) => error instanceof NotAnswered)
       if (silent) throw silent
-      // The transaction's own fragment says why the row cannot be released.
-      return own ?? 0
+      return null
     })
   }
 

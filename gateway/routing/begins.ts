@@ -1,10 +1,10 @@
-// Decides in which fragment a transaction begins: near the rows that it will probably lock, and otherwise in batches.
+// Decides in which fragment a transaction begins: near the rows that it will probably lock, and otherwise in batches at the gateway's own nodes.
 import type { Reader } from '../../tc-core/base/bytes.ts'
 import type { Dialect } from '../../tc-core/base/fields.ts'
 import { readFields, schema } from '../../tc-core/base/schema.ts'
 import type { Upstream } from '../../tc-core/link/contract.ts'
 import { type KindHome, kindOf } from '../../tc-core/link/kinds.ts'
-import type { LockHomes } from '../../tc-core/link/lock-homes.ts'
+import { SPREAD, type TableHomes } from '../../tc-core/link/table-homes.ts'
 import { BranchRegister } from '../../tc-core/wire/messages/index.ts'
 import type { Pending } from '../clients/pending.ts'
 import type { Ring } from './ring.ts'
@@ -14,10 +14,10 @@ export interface BeginContext {
   /** Fragments that take new transactions. */
   readonly open: readonly number[]
   /** Knows which fragments are close, and which are too busy to get all begins. */
-  readonly upstream: Pick<Upstream, 'closest' | 'takes' | 'fragmentFor'>
+  readonly upstream: Pick<Upstream, 'closest' | 'closestHomes' | 'takes'>
   readonly ring: Ring
-  /** Tells which fragment guards the rows of a table. Null if that is not one fragment, or if begins are to be spread in any case. */
-  readonly homes: LockHomes | null
+  /** Tells which fragment guards the rows of a table. Null if that is not known, or if begins are to be spread in any case. */
+  readonly homes: TableHomes | null
   /** Requests that wait for an answer. */
   readonly waiting: number
 }
@@ -43,13 +43,22 @@ const MAX_KINDS = 256
 /** Where the name is in a begin: behind the type, the timeout and its length. */
 const NAME_AT = 8
 
+/** Begins that go to one fragment: how many it still takes, and when it ends (ms). */
+class Batch {
+  fragment = NO_FRAGMENT
+  left = 0
+  until = 0
+  /** Counts the batches, so that the closest fragments take turns. */
+  turn = 0
+}
+
 export class Begins {
-  /** The current batch: its fragment, how many begins it still takes, and when it ends (ms). */
-  readonly #batch = { fragment: NO_FRAGMENT, left: 0, until: 0 }
+  /** One for the transactions of spread tables, and one for all others. */
+  readonly #batches = { spread: new Batch(), other: new Batch() }
   #drawn = 0
   /** Fragments that were full, and until when they get no begins (ms). */
   readonly #full = new Map<number, number>()
-  /** By kind of transaction: the fragment that guards the first rows that one of this kind locked. */
+  /** By kind of transaction: the fragment that guards the first rows that one of this kind locked, or SPREAD. */
   readonly #homeOf = new Map<number, number>()
   /** The kinds of the followed transactions, by XID. */
   readonly #followed = new Map<string, number>()
@@ -60,24 +69,20 @@ export class Begins {
    * A transaction that locks rows in its own fragment needs one log record there and asks no other fragment. A begin does not say which rows will be
    * locked, so we assume that transactions of the same application and name lock rows of the same fragment.
    * All other begins go in batches: those that arrive together go to one fragment and share a log record. So do the next requests of their
-   * transactions, which arrive together as well. Over time every fragment gets its share.
+   * transactions, which arrive together as well.
    */
   pickFragment(pending: Pending, context: BeginContext): number {
     const { homes } = context
     if (context.open.length <= 1) return context.open[0] ?? NO_FRAGMENT
     const open = this.#withRoom(context.open, pending.arrivedAt)
-    if (homes !== null) {
-      const near = this.#homeOf.get(kindOfBegin(pending))
-      if (near === undefined) this.#unknown++
-      else if (open.includes(near)) {
-        const fragment = context.upstream.fragmentFor?.(near) ?? near
-        return fragment === near || open.includes(fragment) ? fragment : near
-      }
-    }
-    const batch = this.#batch
+    const near = homes === null ? NO_FRAGMENT : this.#homeOf.get(kindOfBegin(pending))
+    if (near === undefined) this.#unknown++
+    else if (open.includes(near)) return near
+    const isSpread = homes !== null && near === SPREAD
+    const batch = this.#batches[isSpread ? 'spread' : 'other']
     const now = pending.arrivedAt
     if (batch.left === 0 || now >= batch.until || !open.includes(batch.fragment)) {
-      batch.fragment = this.#draw(now, closestOf(open, context), context.ring)
+      batch.fragment = closestOf(open, context, isSpread, batch.turn++) ?? this.#draw(now, open, context.ring)
       batch.left = BATCH_SIZE
       batch.until = now + BATCH_MS
     }
@@ -126,14 +131,14 @@ export class Begins {
   }
 
   /** Called when a transaction registers a branch; `r` is positioned after the XID. Throws if the rest of the body cannot be read. */
-  learnHome(xid: string, r: Reader, dialect: Dialect, homes: LockHomes): void {
+  learnHome(xid: string, r: Reader, dialect: Dialect, homes: TableHomes): void {
     const kind = this.#followed.get(xid)
     if (kind === undefined) return
     const { resourceId, lockKey } = readFields(AFTER_XID, r, dialect)
     const colon = lockKey.indexOf(':')
     if (colon < 0) return
     this.#followed.delete(xid)
-    remember(this.#homeOf, kind, homes.of(resourceId, lockKey.slice(0, colon), ''), MAX_KINDS)
+    remember(this.#homeOf, kind, homes(resourceId, lockKey.slice(0, colon)), MAX_KINDS)
   }
 
   /** Called with what a leader has seen: the branches may have come through another gateway. */
@@ -143,15 +148,24 @@ export class Begins {
 
   /** Called when the set of open fragments changes. */
   endBatch(): void {
-    this.#batch.left = 0
+    this.#batches.spread.left = this.#batches.other.left = 0
   }
 }
 
-/** The fragments in this process cost least, unless it is too busy. */
-function closestOf(open: readonly number[], { upstream, waiting }: BeginContext): readonly number[] {
-  const closest = (upstream.closest ?? []).filter((fragment) => open.includes(fragment))
-  const isFree = closest[0] !== undefined && (upstream.takes?.(closest[0], waiting) ?? true)
-  return isFree ? closest : open
+/**
+ * Few large messages between a gateway and its own nodes cost least. A transaction of a spread table shares log records with the locks of others, if it
+ * begins at one of the homes. Undefined if the gateway has no nodes of its own, or the next one is too busy.
+ */
+function closestOf(
+  open: readonly number[],
+  { upstream, waiting }: BeginContext,
+  isSpread: boolean,
+  turn: number
+): number | undefined {
+  const homes = (isSpread && upstream.closestHomes) || []
+  const closest = (homes.length > 0 ? homes : (upstream.closest ?? [])).filter((fragment) => open.includes(fragment))
+  const fragment = closest[turn % closest.length]
+  return fragment !== undefined && (upstream.takes?.(fragment, waiting) ?? true) ? fragment : undefined
 }
 
 const { xid: _, ...fields } = BranchRegister.fields

@@ -168,3 +168,25 @@ export const msg: Field<string> = {
     w.bytes[at] = n
   }
 }
+
+/** Shared by all empty lists: most lists of a branch are empty, and they live as long as it does. */
+const NOTHING: readonly never[] = []
+
+/** A list of one field, after an i32 count. */
+export function list<T>(item: Field<T>): Field<readonly T[]> {
+  return {
+    initial: NOTHING,
+    read(r, d) {
+      const length = r.i32()
+      if (length === 0) return NOTHING
+      return length === 1 ? [item.read(r, d)] : Array.from({ length }, () => item.read(r, d))
+    },
+    write(w, items, d) {
+      w.i32(items.length)
+      for (const one of items) item.write(w, one, d)
+    },
+    skip(r) {
+      for (let n = r.i32(); n > 0; n--) item.skip(r)
+    }
+  }
+}

@@ -98,8 +98,8 @@ export interface Sizes {
 
 /** Maximum number of texts with a 16-bit length in one effect: a begin has four. */
 const TEXTS_IN_EFFECT = 4
-/** Numbers and lengths in an effect, and the homes of a branch's rows: up to 1,024 homes of 6 bytes. */
-const EFFECT_NUMBERS = 8 * KiB
+/** Numbers and lengths in an effect, and the homes of a branch's rows: up to 1,024 homes of 6 bytes, twice while tables move. */
+const EFFECT_NUMBERS = 14 * KiB
 /** Size of a record without its effects: index, term, writer, checksum. */
 const RECORD_HEAD = 512
 /** Size of a store request without the value: the key, twice, and the condition that it is absent. */

@@ -6,6 +6,7 @@ import type { AnyMessage, MessageOf } from '../base/schema.ts'
 import { GlobalStatus } from '../wire/messages/codes.ts'
 import * as m from '../wire/messages/index.ts'
 import { MAX_XID_BYTES } from '../wire/xid.ts'
+import { Drains } from './locking/drain.ts'
 import { lockQuery } from './locking/lock-query.ts'
 import { branchNeeded, Sweep } from './locking/lock-sweep.ts'
 import { answerLockQuery, branchNeededResult, lockRows, rollbacking, unlockRows } from './locking/row-home.ts'
@@ -61,6 +62,7 @@ export class Fragment implements Context {
   readonly unlocking = new Progress()
   readonly conflicts = new Conflicts()
   readonly #sweep = new Sweep(this)
+  readonly #drains = new Drains(this)
   /** The term in which this replica leads. */
   term = 0
   ledSince = 0
@@ -89,6 +91,7 @@ export class Fragment implements Context {
     this.term = term
     this.ledSince = now
     this.#sweep.begin(now)
+    this.#drains.follow(now)
     awaitUpgrade(this, now)
     const { sessions } = this.state
     new PackedTimer(this).lead(now)
@@ -121,6 +124,8 @@ export class Fragment implements Context {
         return this.#homeMessage(input)
       case 'closure':
         return this.#decideClosure(input)
+      case 'layout':
+        return this.#drains.follow(now)
       case 'tick':
         this.#tick()
     }
@@ -165,6 +170,7 @@ export class Fragment implements Context {
   #homeMessage({ from, term, message }: Extract<Input, { kind: 'home-message' }>): void {
     if (term < (this.#heard.get(from) ?? 0)) return
     this.#heard.set(from, term)
+    this.state.tableLoads.lockMessages++
     switch (message.type) {
       case home.LockRows.code:
         return lockRows(this, this.#sweep, from, message)
@@ -182,6 +188,9 @@ export class Fragment implements Context {
         return rowsFreed(this, from, message)
       case home.StatusQuery.code:
         return answerStatusQuery(this, from, message)
+      case home.Drained.code:
+        return void this.state.drained.add(message.version)
+      case home.LayoutOutdated.code:
       case home.LockResult.code:
       case home.LockQueryResult.code:
       case home.StatusQueryResult.code:

@@ -2,7 +2,7 @@
 // links carry them.
 import type { Dialect } from '../base/fields.ts'
 import type { KindHome } from './kinds.ts'
-import type { LockHomes } from './lock-homes.ts'
+import type { TableHomes } from './table-homes.ts'
 
 /** A client connection with the data of its registration. */
 export interface Client {
@@ -107,15 +107,15 @@ export interface Upstream {
   clientGone(client: Client): void
   /** The fragments that accept new transactions of this client. Nearly full ones are left out if others have room, unless `all` are wanted. */
   openFragments(client: Client, all?: boolean): readonly number[]
-  /** Open fragments that are served in this process. Missing: none is closer than another. */
+  /** The open fragments in which this gateway prefers to begin, in turn. One that is listed twice gets twice as many. Missing: none. */
   readonly closest?: readonly number[]
+  /** Those of them that guard rows of spread tables. */
+  readonly closestHomes?: readonly number[]
   /**
    * Whether the next transaction that would best begin in this fragment does: fewer do while its leader is much busier than others. Missing: always.
    * @param waiting requests that wait for an answer
    */
   takes?(fragment: number, waiting: number): boolean
-  /** The fragment for the next transaction whose rows `home` guards: another one only if its leader cannot keep up. Missing: always `home`. */
-  fragmentFor?(home: number): number
   /** The fragment that serves a transaction of this client. Missing if the XID always names it, see wire/xid.ts. */
   fragmentOf?(xid: string, client: Client): number | undefined
   /**
@@ -131,10 +131,8 @@ export interface Upstream {
   readonly reachedAt?: number
   /** Whether this is a fragment of our nodes. */
   exists(fragment: number): boolean
-  /**
-   * Finds the home of a table's rows. Null if a table has several homes, if the layout is not known yet, or if every fragment guards its own rows.
-   */
-  readonly tableHomes: LockHomes | null
+  /** Finds the home of a table's rows. Null if the layout is not known yet, or if there is only one fragment. */
+  readonly tableHomes: TableHomes | null
   /** Set by the gateway. */
   downstream: Downstream | null
 }

@@ -1,10 +1,12 @@
 // The frames of a link between gateways and nodes, over TCP. Each frame is a schema, as Seata's messages are.
 //   u32 length of what follows | u8 frame type | fields
+
 import type { Writer } from '../base/bytes.ts'
 import { bool8, type Field, i32, i64, str16, str32, text16, u8, u16, u53 } from '../base/fields.ts'
 import { MAX_I32 } from '../base/limits.ts'
 import { type MessageOf, Registry, schema } from '../base/schema.ts'
 import type { KindHome } from './kinds.ts'
+import type { TableName } from './lock-layout.ts'
 import { OLDEST_PROTOCOL } from './protocol.ts'
 
 /** All remaining bytes of the frame, not copied: valid only as long as the frame. */
@@ -205,6 +207,14 @@ export interface MissingReplicas {
   readonly wants: number
 }
 
+/** The branches per second that have locked rows of a table in a fragment, and their rows. */
+export interface TableLoad extends TableName {
+  /** Those with the first rows of the fragment's own transactions, which would begin elsewhere if the table moved. */
+  readonly first: number
+  readonly others: number
+  readonly rows: number
+}
+
 /** @see Loads */
 export interface FragmentLoad {
   readonly fragment: number
@@ -224,6 +234,13 @@ export interface FragmentLoad {
   readonly finished: number
   /** Kinds of transactions that began here since the last sample, and would better begin elsewhere. */
   readonly misplaced?: readonly KindHome[]
+  /** The busiest tables whose rows it guards. Nodes before version 0.3 send neither this nor the next three. */
+  readonly tables?: readonly TableLoad[]
+  /** Per second: transactions that began, and messages of other fragments about locks. */
+  readonly begins?: number
+  readonly lockMessages?: number
+  /** The moves for which it has no older lock any more, by version. */
+  readonly drained?: readonly number[]
   /** The transactions that ended up to this record are in the history. */
   readonly recorded?: number
   /** Undefined if it has all its replicas. */

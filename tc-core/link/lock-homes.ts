@@ -1,5 +1,6 @@
-// Finds the home of a row: the fragment that guards its lock, by consistent hashing over the initial fragments of the cluster.
-// The result must never change while a cluster exists. Otherwise two transactions could ask two fragments and both get the same row.
+// The first layout of a cluster: finds the home of a row, the fragment that guards its lock, by consistent hashing over the initial fragments.
+// The result must never change while a cluster exists. Otherwise two transactions could ask two fragments and both get the same row. Tables that have
+// moved are exceptions to it: see lock-layout.ts.
 import { crc32 } from 'node:zlib'
 import { lazy } from '../base/lazy.ts'
 
@@ -28,14 +29,6 @@ export interface InitialLayout {
   readonly lockParts: number
 }
 
-/**
- * Whether every table has exactly one home. A single fragment guards everything, so no home is looked up; with several parts, a table has several
- * homes.
- */
-export function tablesHaveHomes({ fragments, lockParts }: InitialLayout): boolean {
-  return fragments > 1 && lockParts === 1
-}
-
 /** What `of` returns for a row of the fragment that asks: no fragment has this number. */
 export const HERE = -1
 
@@ -43,7 +36,7 @@ export const HERE = -1
 export const ALL_HERE: LockHomes = { of: () => HERE }
 
 /** Of a fragment that was added to a cluster with a single one: fragment 0 guards all rows. */
-const ALL_AT_FIRST: LockHomes = { of: () => 0 }
+export const ALL_AT_FIRST: LockHomes = { of: () => 0 }
 
 /** The homes of all rows if a cluster was created with a single fragment, as `fragment` sees them. */
 export function onlyHome(fragment: number): LockHomes {
@@ -57,7 +50,7 @@ const MAX_NAME = 512
 
 /**
  * By default a table has one part. Then all locks of a transaction in one table have one home, which is asked once, and locks that many transactions
- * take at the same time share one log record. Guarding a row costs little; a table that is too much for one fragment can be split into more parts.
+ * take at the same time share one log record. The cluster spreads a table that is too much for one fragment.
  */
 export function lockHomes({ fragments, lockParts }: InitialLayout): LockHomes {
   const names = Array.from({ length: fragments }, (_, fragment) => `home-${fragment}`)

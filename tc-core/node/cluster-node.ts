@@ -8,6 +8,8 @@ import { changeSettings, type SettingsAnswer } from '../cluster/admin/change-set
 import { type ClusterStatus, statusOf } from '../cluster/admin/cluster-status.ts'
 import { confirmUpgrade, type UpgradeAnswer } from '../cluster/admin/confirm-upgrade.ts'
 import { Membership } from '../cluster/admin/membership.ts'
+import { tablesOf } from '../cluster/admin/table-status.ts'
+import type { TableStatus } from '../cluster/admin/table-view.ts'
 import { Automation } from '../cluster/automation/automation.ts'
 import { countersOf } from '../cluster/automation/counters.ts'
 import type { AutomationRule } from '../cluster/automation/rule.ts'
@@ -85,6 +87,7 @@ export interface ClusterNodeHealth {
   readonly fragments: readonly FragmentHealth[]
   /** The fragments of the whole cluster that have fewer replicas than they should, as this node sees it. */
   readonly missingReplicas: readonly f.MissingReplicas[]
+  readonly tables: readonly TableStatus[]
 }
 
 /** How often timeouts are checked, because no event announces them. */
@@ -431,6 +434,8 @@ export class ClusterNode {
     this.#gateways.sendAll(view)
     this.#peers.sendAll(view)
     this.#options.historySettings?.share(state.total)
+    if (this.#factory.layout.adopt(state.layout))
+      for (const [, replica] of this.#replicas.all()) replica.layoutChanged()
     this.#replicas.placementChanged()
     for (const [fragment, decision] of state.decisions)
       this.#replicas.get(fragment)?.decideClosure(decision, state.closed.has(fragment))
@@ -524,7 +529,8 @@ export class ClusterNode {
       members,
       gateways: [...this.#gateways.all].map((gateway) => gateway.name),
       fragments: this.#replicas.health,
-      missingReplicas: this.#replicas.holders.missing
+      missingReplicas: this.#replicas.holders.missing,
+      tables: tablesOf(this.#cluster.log.state.layout, this.automation.newest?.loads ?? new Map())
     }
   }
 }

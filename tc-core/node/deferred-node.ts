@@ -3,7 +3,7 @@
 import { withoutLogin } from '../base/secrets.ts'
 import type { Client, Downstream, LinkRequest, Upstream } from '../link/contract.ts'
 import type { GroupRecord } from '../link/group-state.ts'
-import type { LockHomes } from '../link/lock-homes.ts'
+import type { TableHomes } from '../link/table-homes.ts'
 import { troublesOf } from '../replica/common/fragment-health.ts'
 import { type NodeHealth, SingleNode, type SingleNodeOptions } from './single-node.ts'
 
@@ -107,7 +107,7 @@ export class DeferredNode implements Upstream {
     return this.#node?.exists(fragment) ?? false
   }
 
-  get tableHomes(): LockHomes | null {
+  get tableHomes(): TableHomes | null {
     return this.#node?.tableHomes ?? null
   }
 }

@@ -1,4 +1,5 @@
 // What a single node and a node of a cluster have in common: their options, their access to the store, and how they set up a replica.
+
 import type { Audit } from '../base/audit.ts'
 import { DEFAULT_SNAPSHOTS } from '../base/defaults.ts'
 import { DEFAULT_LIMITS, type Limits } from '../base/limits.ts'
@@ -7,6 +8,7 @@ import { type Runtime, systemRuntime } from '../base/runtime.ts'
 import type { StoreAccess } from '../cluster/stores/stores.ts'
 import { DEFAULT_SETTINGS, type Settings } from '../core/step/settings.ts'
 import { type LockHomes, onlyHome } from '../link/lock-homes.ts'
+import { LockLayout } from '../link/lock-layout.ts'
 import type { NodeMetrics } from '../replica/common/metrics.ts'
 import type { ReplicaOptions, SnapshotPolicy } from '../replica/common/replica-options.ts'
 import type { Storage } from '../storage/common/port.ts'
@@ -59,6 +61,8 @@ export class ReplicaFactory {
   /** The limits of this process. */
   readonly limits: Limits
   readonly #fenced: FencedStorage
+  /** The newest layout of homes that the node has read. */
+  readonly layout = new LockLayout()
 
   constructor(options: NodeOptions, storage: Storage) {
     const { cluster, name: node, logger, metrics, runtime: clock = systemRuntime } = options
@@ -95,6 +99,7 @@ export class ReplicaFactory {
       settings: {
         ...DEFAULT_SETTINGS,
         homes: homes ?? onlyHome(parts.fragment),
+        layout: this.layout,
         protocol,
         isStoreDown,
         ...settings,

@@ -6,9 +6,11 @@ import { MemberWatch } from '../cluster/stores/member-watch.ts'
 import type { StoreHealth } from '../cluster/stores/store-health.ts'
 import { DEFAULT_HISTORY, type HistoryOptions, HistorySettings } from '../history/settings.ts'
 import type { Client, Downstream, LinkRequest, Upstream } from '../link/contract.ts'
-import { type LockHomes, lockHomes, tablesHaveHomes } from '../link/lock-homes.ts'
+import { lockHomes } from '../link/lock-homes.ts'
+import { FIRST_LAYOUT, type LockLayout } from '../link/lock-layout.ts'
 import { NEWEST_PROTOCOL, Protocol } from '../link/protocol.ts'
 import { withRoom } from '../link/room.ts'
+import { type TableHomes, tableHomes } from '../link/table-homes.ts'
 import type { FragmentHealth } from '../replica/common/fragment-health.ts'
 import type { Storage } from '../storage/common/port.ts'
 import { openStorage } from '../storage/open.ts'
@@ -61,7 +63,8 @@ export class SingleNode implements Upstream {
   /** While all fragments have room, `openFragments` skips the check this many times. */
   readonly #maxUnchecked: number
   #unchecked = 0
-  readonly tableHomes: LockHomes | null
+  readonly #lockLayout: LockLayout
+  readonly #tableHomes: TableHomes
   readonly groups: GroupKeeper
   #isClosed = false
 
@@ -102,8 +105,12 @@ export class SingleNode implements Upstream {
     })
     const layout = { fragments: options.fragments, lockParts: options.lockParts ?? 1 }
     const homes = layout.fragments > 1 ? lockHomes(layout) : null
-    this.tableHomes = tablesHaveHomes(layout) ? homes : null
-    const { history, grown = { total: options.fragments, closed: new Set(), decisions: new Map() } } = options
+    this.#lockLayout = factory.layout
+    this.#tableHomes = tableHomes(layout, factory.layout)
+    const {
+      history,
+      grown = { total: options.fragments, closed: new Set(), decisions: new Map(), layout: FIRST_LAYOUT }
+    } = options
     const historySettings = (this.#historySettings =
       history && HistorySettings.of({ ...history, fragments: grown.total }))
     this.#maxUnchecked = Math.floor(factory.limits.maxTransactions * UNCHECKED_SHARE)
@@ -141,7 +148,8 @@ export class SingleNode implements Upstream {
   }
 
   /** Takes over the fragments of a cluster that has used this store. Returns those that are new to this process. */
-  #adopt({ total, closed, decisions }: Grown): Standalone[] {
+  #adopt({ total, closed, decisions, layout }: Grown): Standalone[] {
+    if (this.#lockLayout.adopt(layout)) for (const { replica } of this.#fragments) replica.layoutChanged()
     const known = this.#fragments.length
     for (let fragment = known; fragment < total; fragment++) this.#fragments.push(this.#create(fragment))
     this.#open = Array.from({ length: total }, (_, fragment) => fragment).filter((fragment) => !closed.has(fragment))
@@ -165,6 +173,10 @@ export class SingleNode implements Upstream {
     this.#members.stop()
     await Promise.all(this.#fragments.map((fragment) => fragment.stop(ms)))
     if (this.#ownsStorage) await this.#storage.close()
+  }
+
+  get tableHomes(): TableHomes | null {
+    return this.#fragments.length > 1 ? this.#tableHomes : null
   }
 
   get store(): string {

@@ -387,6 +387,11 @@ export class Replica {
     leaderOf(this.#phase)?.input(this.#closure)
   }
 
+  /** The layout in the settings has changed. A new leader looks at it by itself. */
+  layoutChanged(): void {
+    leaderOf(this.#phase)?.input({ kind: 'layout' })
+  }
+
   /** This replica leads, everything is in the log, and nobody can find an ended transaction any more. */
   get settled(): boolean {
     return this.leading && leaderOf(this.#phase)!.idle && (this.#history?.isEmpty ?? true)

@@ -5,7 +5,7 @@ import { Gateway } from '../../gateway/gateway.ts'
 import { Writer } from '../../tc-core/base/bytes.ts'
 import { DEFAULT_LIMITS, type Limits } from '../../tc-core/base/limits.ts'
 import type { LinkRequest, Upstream } from '../../tc-core/link/contract.ts'
-import type { LockHomes } from '../../tc-core/link/lock-homes.ts'
+import type { TableHomes } from '../../tc-core/link/table-homes.ts'
 import { writeBody } from '../../tc-core/wire/messages/index.ts'
 import { RawClient } from '../client/raw.ts'
 import { TestClock } from '../support/clock.ts'
@@ -14,7 +14,7 @@ import { recordingLog } from '../support/log.ts'
 
 export class FakeUpstream implements Upstream {
   downstream = null
-  tableHomes: LockHomes | null = null
+  tableHomes: TableHomes | null = null
   serving = true
   readonly requests: (LinkRequest & { body: string })[] = []
   /** Handles a request; by default a begin is answered with the proposed XID. */

@@ -34,6 +34,8 @@ export interface ClusterOptions {
   readonly recorded?: boolean
   /** Settings of the cluster that are unlike those of most runs. */
   readonly shared?: Partial<ClusterSettings>
+  /** No fragment is added. */
+  readonly keepsFragments?: boolean
   readonly settings: Partial<Settings>
   readonly without: Rule | undefined
   /** Default: those of production. */
@@ -163,13 +165,19 @@ export class Cluster {
     const { fragments, lockParts, inflight, snapshots, recorded, without, automation, shared } = this.options
     // The homes of a single fragment need not be cached.
     const settings = { ...this.options.settings, ...(fragments > 1 && { homes: this.homes }) }
+    const most = this.options.keepsFragments ? { maxFragments: fragments } : {}
     const node = new ClusterNode({
       cluster: 'sim',
       name: machine.name,
       storage: this.#kv.storage(machine),
       host: machine.host,
       port: LINK_PORT,
-      rules: { fragments, lockParts, replicas: 3, settings: { replaceAfter: 1, sampleInterval: 100, ...shared } },
+      rules: {
+        fragments,
+        lockParts,
+        replicas: 3,
+        settings: { replaceAfter: 1, sampleInterval: 100, ...most, ...shared }
+      },
       settings,
       snapshots,
       inflight,

@@ -1,7 +1,9 @@
 // The faults of a run, drawn from its seed. Each fault has a start and a duration.
+
 import type { Random } from '../tc-core/core/random.ts'
 import { blindSpot } from './blind-spot.ts'
 import { KV_HOST, NORMAL } from './kv.ts'
+import { lostRecords, staleLayout } from './moving.ts'
 import {
   type AnySlot,
   both,
@@ -168,6 +170,8 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
       }
     }
   },
+  staleLayout,
+  lostRecords,
   clientMoves: ({ apps, random }) => {
     const app = random.pick(apps)
     app.connection.reconnect()
@@ -204,7 +208,8 @@ const LONG: readonly string[] = [
   'island',
   'sleepyManifest',
   'farNode',
-  'blindSpot'
+  'blindSpot',
+  'staleLayout'
 ]
 
 /** Faults that delay no message for long. */

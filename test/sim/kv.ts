@@ -92,6 +92,8 @@ export class Kv {
   maxValueBytes = SIZES.value
   /** Calls for keys with this prefix are not answered, as if one of several Raft groups had lost its quorum. Empty: none. */
   blocked = ''
+  /** Selects calls that never arrive. Their callers wait until they give up. */
+  isLost: (from: Machine, key: string) => boolean = () => false
   /** Selects writes that are held back until `release`. Their callers get an error. */
   isHeld: (key: string) => boolean = () => false
   readonly #held: Call[] = []
@@ -246,7 +248,7 @@ export class Kv {
     const { lane, machine } = call
     const ms = this.#network.delay(machine.host, KV_HOST)
     // The call waits in the socket until the route is restored, or the caller gives up.
-    const isBlocked = this.blocked !== '' && call.key.startsWith(this.blocked)
+    const isBlocked = (this.blocked !== '' && call.key.startsWith(this.blocked)) || this.isLost(call.machine, call.key)
     if (ms === Number.POSITIVE_INFINITY || this.conditions.silent || isBlocked) {
       this.#time.after(20, () => call.over || this.#send(call))
       return

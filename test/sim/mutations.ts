@@ -1,5 +1,5 @@
 // Mutations: each disables one rule of the product or injects a bug of an earlier version. The judges must find exactly this bug.
-import { RULES as CORE, PHASE_TWO_RULES, REPEAT_RULES, type Rule } from '../../tc-core/core/step/rules.ts'
+import { RULES as CORE, MOVE_RULES, PHASE_TWO_RULES, REPEAT_RULES, type Rule } from '../../tc-core/core/step/rules.ts'
 import { RULES as LOG, type Rule as LogRule, MORE_RULES } from '../../tc-core/replication/rules.ts'
 import { PLANTED, type Planted } from './planted.ts'
 import type { Situation } from './situation.ts'
@@ -9,7 +9,7 @@ const NOT_HERE = 'last-word'
 
 export type Mutation = Rule | Exclude<LogRule, typeof NOT_HERE> | Planted
 
-const ofCore: Readonly<Record<Rule, string>> = { ...CORE, ...REPEAT_RULES, ...PHASE_TWO_RULES }
+const ofCore: Readonly<Record<Rule, string>> = { ...CORE, ...MOVE_RULES, ...REPEAT_RULES, ...PHASE_TWO_RULES }
 const { [NOT_HERE]: _, ...ofLog } = { ...LOG, ...MORE_RULES }
 
 export const MUTATIONS: Readonly<Record<Mutation, string>> = { ...ofCore, ...ofLog, ...PLANTED }
@@ -35,6 +35,13 @@ export const BREACHES: Readonly<Record<Mutation, RegExp>> = {
   'both-confirmed': /branch \d+ is acknowledged, and in no log/,
   'decision-first': TWO_OWNERS,
   sweep: /there is left: .*(transaction|rows)|belong to nobody/,
+  'ask-both': TWO_OWNERS,
+  fence: TWO_OWNERS,
+  'fence-own': TWO_OWNERS,
+  'old-choice': TWO_OWNERS,
+  drain: TWO_OWNERS,
+  'drain-logged': TWO_OWNERS,
+  'named-report': TWO_OWNERS,
   'same-begin': /the begin .* was carried out twice/,
   'same-branch': /the register .* was carried out twice/,
   'one-direction': /as if it were committed, and its engine goes back/,
@@ -88,6 +95,13 @@ export const FAULTS_OF: Partial<Readonly<Record<Mutation, readonly string[]>>> =
   'linear-answers': ['lonelySuccessor'],
   'ask-again': ['farNode'],
   sweep: ['kvSlow', 'crashLeader', 'powerLoss', 'leaderStorm'],
+  'ask-both': [],
+  fence: ['staleLayout'],
+  'fence-own': ['staleLayout'],
+  'old-choice': ['lostRecords', 'crashLeader', 'staleLayout'],
+  drain: [],
+  'drain-logged': ['lostRecords'],
+  'named-report': [],
   'lead-stays': ['island'],
   'claim-checks': ['sleepyClaim'],
   'snapshot-wins': ['sleepyClaim'],
@@ -120,10 +134,19 @@ const OPERATED = { operated: true, unstable: false }
 
 const GROWING = { growing: true, large: false, old: false }
 
+const MOVING = { moving: true, wide: true, large: false, old: false }
+
 /** The special conditions that reveal a mutation. */
 export const SITUATION_OF: Partial<Readonly<Record<Mutation, Partial<Situation>>>> = {
   'linear-answers': { wide: true, longTransactions: true },
   'ask-again': { wide: true, longTransactions: true },
+  'ask-both': MOVING,
+  fence: MOVING,
+  'fence-own': MOVING,
+  'old-choice': MOVING,
+  drain: { ...MOVING, longTransactions: true },
+  'drain-logged': MOVING,
+  'named-report': { ...MOVING, longTransactions: true },
   'lead-stays': { snapshots: true },
   'claim-checks': { snapshots: true },
   'snapshot-wins': { snapshots: true },

@@ -38,6 +38,7 @@ export const PLANTED = {
     'a node is replaced only if it lets no counter in the store move, and not because one node does not hear it',
   'take-in': 'a replaced node gets its share again when it is back',
   'first-homes': 'the fragments of a new cluster guard all rows, also for transactions of added ones',
+  'named-report': 'the report of an old home ends only the move that it names',
   'empty-goes': 'an added fragment is removed only if it has no transactions, and these have no rows elsewhere',
   'read-to-end': 'a node does not trust a stale read to show that a fragment does not exist',
   'packed-rows': 'packed transactions keep their rows',

@@ -26,6 +26,8 @@ export interface Situation {
   readonly growing: boolean
   /** The store goes back in time, and the run ends with that. */
   readonly losing: boolean
+  /** Tables move from home to home. */
+  readonly moving: boolean
 }
 
 /** The share of runs with each condition. */
@@ -41,7 +43,8 @@ const SHARES: Readonly<Record<keyof Situation, number>> = {
   longTransactions: 0.1,
   operated: 0.3,
   growing: 0.2,
-  losing: 0.05
+  losing: 0.05,
+  moving: 0.4
 }
 
 export function situationOf(random: Random, wanted: Partial<Situation> = {}): Situation {

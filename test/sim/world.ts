@@ -15,6 +15,7 @@ import { Judges } from './judges.ts'
 import { Kv, NORMAL } from './kv.ts'
 import { LastFailover } from './last-failover.ts'
 import { Machine } from './machine.ts'
+import { endMovesWrongly, Shuffle } from './moving.ts'
 import { FAULTS_OF, hooksOf, isPlanted, type Mutation, SITUATION_OF } from './mutations.ts'
 import { type Names, ODD, PLAIN } from './names.ts'
 import { Network } from './network.ts'
@@ -65,6 +66,7 @@ const QUICK_MS = 500
 const EVENTS_MAX = 3_000_000
 /** Fragments that a few transactions fill. */
 const SMALL = { maxTransactions: 8, growAbove: 30, closeAfter: 1, maxFragments: 6 }
+const NEED_STALE_READS: readonly string[] = ['read-to-end', 'fence', 'fence-own', 'old-choice']
 /** What a node logs when its automation has acted. */
 const CHANGED = 'the cluster was changed automatically'
 
@@ -85,10 +87,13 @@ class World implements Stage {
   readonly #situation: Situation
   readonly #names: Names
   readonly #probe: App
+  /** One for each gateway, because each begins transactions in other fragments. */
+  readonly #atGateways: readonly App[]
   readonly #replicas: Replicas
   readonly #repairs: Repairs | null
   readonly #loss: StoreLoss | null
   readonly #automated: Automated
+  readonly #shuffles: readonly Shuffle[]
   readonly #isRecorded: boolean
   /** What the automation has done, by event. */
   readonly #changes = new Map<string, number>()
@@ -110,8 +115,11 @@ class World implements Stage {
     this.judges = new Judges(() => this.time.now)
     const planted = isPlanted(without) ? without : undefined
     const StoreKind = planted === 'newest-snapshot' ? ChainKv : Kv
-    this.kv = new StoreKind(this.network, chance(4), draw.next() < 0.75 && aim !== 'read-to-end', (key, value) =>
-      this.judges.history.first(key, value)
+    this.kv = new StoreKind(
+      this.network,
+      chance(4),
+      draw.next() < 0.75 && !NEED_STALE_READS.includes(aim ?? ''),
+      (key, value) => this.judges.history.first(key, value)
     )
     this.kv.embedded = aim === undefined && seed % 4 === 1
     // Anchors would also stop some bugs that other rules are there for.
@@ -122,7 +130,7 @@ class World implements Stage {
     // Operators act only in the runs of the bugs that concern them, so the others find their bug as before.
     this.#situation = situationOf(
       chance(14),
-      aim && { operated: false, growing: false, losing: false, ...SITUATION_OF[aim] }
+      aim && { operated: false, growing: false, losing: false, moving: false, ...SITUATION_OF[aim] }
     )
     const { twins, unstable, snapshots, old, large, deep, wide, longTransactions, operated } = this.#situation
     const often = { records: 1, ms: 50 }
@@ -136,6 +144,8 @@ class World implements Stage {
       ...(core && { without: core })
     }
     this.#automated = new Automated(this.network, this.kv, planted, (error) => this.#fail(error))
+    const fragments = large ? 1 : wide ? 3 : 2
+    const shuffles = (this.#shuffles = this.#situation.moving ? [new Shuffle(this.#names, chance(0))] : [])
     this.cluster = new Cluster(
       this.network,
       chance(5),
@@ -143,7 +153,7 @@ class World implements Stage {
       {
         nodes: draw.next() < 0.8 ? 3 : 2,
         gateways: 2,
-        fragments: large ? 1 : wide ? 3 : 2,
+        fragments,
         // Mutations are tested with several homes per table, because more can go wrong there.
         lockParts: aim === undefined && seed % 3 === 0 ? 1 : 0,
         inflight: deep ? 2 : 1,
@@ -152,17 +162,19 @@ class World implements Stage {
         longNames: large,
         recorded: this.#isRecorded,
         ...(this.#situation.growing && { shared: SMALL }),
+        // Otherwise there would be no runs with fewer fragments than nodes.
+        keepsFragments: !this.#situation.growing && !this.#situation.moving,
         settings,
         without: log,
-        automation: (machine) => this.#automated.rulesFor(machine)
+        automation: (machine) => [...this.#automated.rulesFor(machine), ...shuffles]
       },
       (machine) => this.#logger(machine),
       (error) => this.#fail(error)
     )
     for (const slot of [...this.cluster.nodes, ...this.cluster.gateways]) slot.start()
-    const app = (name: string, host: string, purpose: number) =>
+    const app = (name: string, host: string, purpose: number, gateways = this.cluster.addresses) =>
       new App(new Machine(name, host, this.network, chance(purpose)), {
-        gateways: this.cluster.addresses,
+        gateways,
         turn: purpose >> 1,
         judges: this.judges,
         random: chance(purpose + 1),
@@ -180,6 +192,7 @@ class World implements Stage {
       })
     this.apps = [0, 1, 2].map((i) => app(`app${i}`, `10.0.3.${i + 1}`, 6 + 2 * i))
     this.#probe = app('probe', '10.0.3.9', 12)
+    this.#atGateways = this.cluster.addresses.map((address, i) => app(`probe${i}`, `10.0.3.${10 + i}`, 12, [address]))
     this.operator = new Operator(this.cluster, this.trace)
     this.#replicas = new Replicas(this.cluster)
     this.#loss = this.#situation.losing && options.faults !== false ? new StoreLoss(this, this.judges) : null
@@ -225,6 +238,7 @@ class World implements Stage {
     const heals = [
       without === 'whole-xid' ? forgetAddresses() : operateWrongly(without),
       overlookCounters(without),
+      endMovesWrongly(without),
       forgetSkipped(without),
       packOften(random(seed * 16), aim, without),
       growWrongly(without, this.cluster.options.fragments)
@@ -319,6 +333,7 @@ class World implements Stage {
       slot.start()
     }
     this.operator.repair()
+    for (const shuffle of this.#shuffles) shuffle.isStopped = true
     if (this.#repairs) this.#repairs.finishing = true
     judges.faultsEndedAt = time.now
     for (const app of [...this.apps, this.#probe]) app.reliable = true
@@ -348,11 +363,16 @@ class World implements Stage {
 
   /** Commits empty transactions until every fragment has committed one. It is started twice, because one retried begin may wait for 5 s. */
   async #probeFragments(): Promise<void> {
-    while (this.#dead.length > 0) {
-      const xid = await this.#probe.begin(3_000)
-      if (xid && (await this.#probe.end(xid, 'commit'))) this.#live.add(fragmentOf(xid))
-      await this.#pause(5)
+    const run = async (probe: App) => {
+      probe.busy++
+      while (this.#dead.length > 0) {
+        const xid = await probe.begin(3_000)
+        if (xid && (await probe.end(xid, 'commit'))) this.#live.add(fragmentOf(xid))
+        await this.#pause(5)
+      }
+      probe.busy--
     }
+    await Promise.all(this.#atGateways.map(run))
   }
 
   #pause(ms: number): Promise<void> {
@@ -399,7 +419,7 @@ class World implements Stage {
     const left: string[] = []
     let calls = 0
     for (const { xid, ended } of this.judges.history.transactions.values()) if (!ended) left.push(`transaction ${xid}`)
-    for (const app of this.apps) if (app.busy > 0) left.push(`${app.name} at work`)
+    for (const app of [...this.apps, ...this.#atGateways]) if (app.busy > 0) left.push(`${app.name} at work`)
     for (const { name, process } of this.cluster.gateways) {
       if (!process) left.push(`${name} is down`)
       else if (this.#isRecorded && !process.links.exists(0)) left.push(`${name} has reached no node`)
@@ -409,9 +429,11 @@ class World implements Stage {
     // An RM may still answer long after its call has timed out.
     const unanswered = [...this.apps, this.#probe].reduce((sum, app) => sum + app.unanswered, 0)
     if (calls > unanswered) left.push(`${calls} calls at gateways, and ${unanswered} without an answer`)
-    // Nobody needs them any more, unless they have a history.
-    const added = this.cluster.total - this.cluster.options.fragments
-    if (added > 0 && !this.#isRecorded) left.push(`${added} added fragments`)
+    // Nobody needs them any more, unless they have a history or have guarded rows.
+    const { total, options, nodes } = this.cluster
+    const added = total - Math.max(options.fragments, nodes.length)
+    if (added > 0 && !this.#isRecorded && !this.#situation.moving) left.push(`${added} added fragments`)
+    for (const { table, to } of nodes[0]!.process?.status.tables ?? []) if (to) left.push(`the move of ${table}`)
     left.push(...this.#replicas.left(this.kv))
     return left.slice(0, 8).join('; ')
   }

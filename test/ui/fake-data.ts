@@ -305,6 +305,26 @@ export function cluster(): ClusterAnswer {
     ok: false,
     troubles: ['fragment 2: it has no leader', 'node n3: no link'],
     store: 'etcd://10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379',
+    tables: [
+      {
+        resource: 'jdbc:mysql://db/stock',
+        table: 'stock',
+        homes: [0, 1, 2],
+        to: null,
+        waitsFor: [],
+        rate: 21_400,
+        movedAtRate: 9_800
+      },
+      {
+        resource: 'jdbc:mysql://db/order',
+        table: 'orders',
+        homes: [],
+        to: [2],
+        waitsFor: [1],
+        rate: 3_100,
+        movedAtRate: 3_050
+      }
+    ],
     stores: [
       {
         store: 0,

@@ -1,6 +1,7 @@
 // What GET /api/v1/cluster answers, as a JSON schema.
 
 import { flag, list, object, oneOf, orNull, type TypeOf, text, whole } from '../../../tc-core/base/json-schema.ts'
+import { TABLE } from '../../../tc-core/cluster/admin/table-view.ts'
 import { STORE } from '../../../tc-core/cluster/stores/store-health.ts'
 import { REPLICA } from '../../../tc-core/replica/common/fragment-health.ts'
 
@@ -33,6 +34,7 @@ export const CLUSTER = object(
       object({ fragment: FRAGMENT, leader: orNull(text('Node that leads it; null if none does')) }, 'A fragment'),
       'All fragments'
     ),
+    tables: list(TABLE, 'The tables that have left their first homes'),
     gateways: list(
       object(
         {

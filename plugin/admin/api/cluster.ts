@@ -20,7 +20,7 @@ export async function reportCluster(backend: ClusterReport, key = '', logRefusal
     const { store, stores, fragments: replicas } = backend.local.health
     const trouble = troubles[0] ?? null
     const member = { name: 'local', address: '', up: true, version: VERSION, trouble, replicas }
-    return { ...common, store, stores, members: [{ ...member, role: 'member' }] }
+    return { ...common, store, stores, tables: [], members: [{ ...member, role: 'member' }] }
   }
   const nodes = backend.nodes()
   const answers = await Promise.all(nodes.map(({ http }) => askNode(http, key, logRefusal)))
@@ -32,8 +32,9 @@ export async function reportCluster(backend: ClusterReport, key = '', logRefusal
     return { name: node, address, role, up, ...more }
   })
   const store = answers.find((answer) => answer !== null)?.store ?? backend.store
-  // Nodes before version 0.3 do not report them.
-  return { ...common, store, stores: worstViews(answers.flatMap((answer) => answer?.stores ?? [])), members }
+  // Nodes before version 0.3 report neither tables nor stores.
+  const tables = answers.find((answer) => answer?.tables)?.tables ?? []
+  return { ...common, store, stores: worstViews(answers.flatMap((answer) => answer?.stores ?? [])), tables, members }
 }
 
 /** One view of each store: that of the node that finds the most wrong with it. */

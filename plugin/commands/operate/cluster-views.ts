@@ -24,6 +24,7 @@ export function statusText(status: ClusterStatus): string[] {
       fragments.map(fragmentRow)
     ),
     '',
+    ...tablesText(status),
     ...storesText(status),
     ...operations(status),
     '',
@@ -69,8 +70,26 @@ function storeText(one: StoreHealth): string[] {
   ]
 }
 
+/** Nodes before version 0.3 report no tables. */
+function tablesText({ tables = [] }: ClusterStatus): string[] {
+  const homesText = (homes: readonly number[]) => (homes.length === 0 ? 'first home' : homes.join(', '))
+  const rows = tables.map(({ resource, table, homes, to, waitsFor, rate, movedAtRate }) => {
+    const wait = waitsFor.length > 0 ? `, and waits for older locks in ${waitsFor.join(', ')}` : ''
+    const state = to ? `moves to ${homesText(to)}${wait}` : homes.length > 1 ? 'spread' : 'moved'
+    return [
+      short(table, 40),
+      short(resource, 60),
+      homesText(homes),
+      String(rate),
+      `its node was busy at ${movedAtRate}/s`,
+      state
+    ]
+  })
+  return rows.length === 0 ? [] : [...table(['TABLE', 'RESOURCE', 'FRAGMENTS', 'BRANCHES/S', 'WHY', 'STATE'], rows), '']
+}
+
 /** What is going on. */
-function operations({ members, moves, fragments }: ClusterStatus): string[] {
+function operations({ members, moves, fragments, tables = [] }: ClusterStatus): string[] {
   const lines = [
     ...members
       .filter(({ role, replicas }) => role === 'draining' && replicas > 0)
@@ -82,7 +101,7 @@ function operations({ members, moves, fragments }: ClusterStatus): string[] {
     }),
     ...fragments.filter(({ leader }) => leader === null).map(({ fragment }) => `fragment ${fragment} has no leader`)
   ]
-  return lines.length === 0 ? ['Nothing is being moved.'] : lines
+  return lines.length === 0 && !tables.some(({ to }) => to) ? ['Nothing is being moved.'] : lines
 }
 
 function settingsText({ settings, created }: ClusterStatus): string[] {

@@ -1,10 +1,13 @@
 // The cluster as one node sees it, for people: settings, members, fragments, and what is moving.
+
 import type { FragmentLoad } from '../../link/link-frames.ts'
 import type { ClusterSettings } from '../metadata/cluster-settings.ts'
 import type { ClusterState, Member } from '../metadata/cluster-state.ts'
 import { effectiveSettings, type PlacementRules } from '../metadata/placement.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { StoreHealth } from '../stores/store-health.ts'
+import { tablesOf } from './table-status.ts'
+import type { TableStatus } from './table-view.ts'
 
 export interface MemberStatus extends Member {
   readonly up: boolean
@@ -23,7 +26,7 @@ export interface FragmentStatus {
   readonly leader: string | null
   /** The nodes that should have a replica, the preferred leader first. */
   readonly nodes: readonly string[]
-  /** It was added to the cluster later, and guards no rows. */
+  /** It was added to the cluster later. */
   readonly added: boolean
   /** It takes no new transactions. */
   readonly closed: boolean
@@ -54,6 +57,7 @@ export interface ClusterStatus {
   readonly stores: readonly StoreHealth[]
   /** The stores that this node was given and the cluster does not use. */
   readonly unusedStores: readonly { readonly url: string; readonly reason: string }[]
+  readonly tables: readonly TableStatus[]
 }
 
 export interface StatusSources extends Pick<ClusterStatus, 'stores' | 'unusedStores'> {
@@ -86,7 +90,8 @@ export function statusOf(sources: StatusSources): ClusterStatus {
     created: { fragments, lockParts: lockParts || 1 },
     members: [...state.members.values()].map((member) => memberOf(member, sources)),
     fragments: numbers.map((fragment) => fragmentOf(fragment, sources)),
-    moves: numbers.flatMap((fragment) => moveOf(fragment, sources) ?? [])
+    moves: numbers.flatMap((fragment) => moveOf(fragment, sources) ?? []),
+    tables: tablesOf(state.layout, sources.loads)
   }
 }
 

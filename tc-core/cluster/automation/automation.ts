@@ -12,9 +12,11 @@ import type { NodeParts } from '../peers/node-parts.ts'
 import { Balance } from './balance.ts'
 import type { FragmentCounters } from './counters.ts'
 import { Growth } from './growth.ts'
+import { MoveEnds } from './move-ends.ts'
 import { Repair } from './repair.ts'
 import type { AutomationRule, Proposal, Sample } from './rule.ts'
 import { Silence } from './silence.ts'
+import { Spread } from './spread.ts'
 
 /** A change that could not be written for this long is decided anew (ms). */
 const LIMIT_MS = 3_000
@@ -112,10 +114,17 @@ export class Automation {
     this.#counted = new Map(led.map(({ fragment, requests }) => [fragment, requests]))
     const missing = new Map(this.#options.missing().map((one) => [one.fragment, one]))
     const busy = this.#options.busy()
+    const rate = (count = 0) => Math.max(0, Math.round((count * 1000) / ms))
     this.#loads = led.map((load) => {
       const count = load.requests - (before.get(load.fragment) ?? load.requests)
-      const requests = Math.max(0, Math.round((count * 1000) / ms))
-      return { ...load, requests, busy, missing: missing.get(load.fragment) }
+      const tables = (load.tables ?? []).map((one) => ({
+        ...one,
+        first: rate(one.first),
+        others: rate(one.others),
+        rows: rate(one.rows)
+      }))
+      const rates = { requests: rate(count), begins: rate(load.begins), lockMessages: rate(load.lockMessages) }
+      return { ...load, ...rates, tables, busy, missing: missing.get(load.fragment) }
     })
     this.#options.announce({ type: Loads.code, json: JSON.stringify(this.#loads) })
   }
@@ -170,5 +179,5 @@ export class Automation {
 
 /** All rules, in the order in which they are asked. A rule remembers what it has observed, so each node has its own. */
 export function automationRules(): readonly AutomationRule[] {
-  return [new Repair(), new Growth(), new Balance()]
+  return [new Repair(), new Growth(), new MoveEnds(), new Spread(), new Balance()]
 }

@@ -1,7 +1,9 @@
 // Balancing by load: the lead of a fragment moves from the busiest node to a quieter one that has a replica.
+
 import { settingsOf } from '../metadata/cluster-settings.ts'
 import { type ClusterState, Placed } from '../metadata/cluster-state.ts'
 import type { AutomationRule, Proposal, Sample } from './rule.ts'
+import { workOf } from './work.ts'
 
 export interface BalanceLimits {
   /** A node with fewer requests per second is not busy, however quiet the others are. */
@@ -20,7 +22,7 @@ const LIMITS: BalanceLimits = { minRequests: 500, minGain: 0.05, samples: 12, wi
  */
 const ERRORS = 4
 
-/** Requests per second of each fragment at one moment. */
+/** Requests per second of each fragment at one moment, with the lock messages of other fragments. */
 interface Row {
   readonly at: number
   readonly requests: ReadonlyMap<number, number>
@@ -53,7 +55,7 @@ export class Balance implements AutomationRule {
     this.#leaders = new Map([...loads].map(([fragment, { leader }]) => [fragment, leader]))
     // A new leader has counted only during a part of its first sample.
     if (!isSame) rows.length = 0
-    else rows.push({ at: now, requests: new Map([...loads].map(([fragment, { requests }]) => [fragment, requests])) })
+    else rows.push({ at: now, requests: new Map([...loads].map(([fragment, load]) => [fragment, workOf(load)])) })
     while (rows.length > this.#limits.samples && now - rows[1]!.at >= this.#limits.window) rows.shift()
   }
 

@@ -1,6 +1,8 @@
-// Growth: adds a fragment when the open ones are nearly full, or when their leaders are busy and other nodes lead none. Closes it when the others suffice, and
+// Growth: adds fragments until there is one for every node, and another one when the open ones are nearly full. Closes that when the others suffice, and
 // removes it when nobody needs it any more.
+
 import type { FragmentLoad } from '../../link/link-frames.ts'
+import { MOVES_PROTOCOL } from '../../link/protocol.ts'
 import { settingsOf } from '../metadata/cluster-settings.ts'
 import {
   type ClusterEffect,
@@ -10,7 +12,7 @@ import {
   FragmentRemoved,
   Placed
 } from '../metadata/cluster-state.ts'
-import { type PlacementRules, replicasIn } from '../metadata/placement.ts'
+import { type PlacementRules, placementChanges, replicasIn } from '../metadata/placement.ts'
 import type { AutomationRule, Proposal, Sample } from './rule.ts'
 
 /** So many samples in a row have to be above the limit: a short peak passes. */
@@ -63,7 +65,7 @@ export class Growth implements AutomationRule {
     if (!open.every((load) => load !== undefined)) return
     const { growAbove } = settingsOf(state.settings)
     const share = shareOf(open, open)
-    // One more fragment helps busy leaders only if another node can lead it.
+    // Before MOVES_PROTOCOL, a node may lead nothing. Only then does one more fragment help busy leaders.
     const leaders = new Set(open.map(({ leader }) => leader))
     const idle = state.named('member').filter((name) => !leaders.has(name) && !silent.has(name))
     const busy = Math.min(...open.map((load) => load.busy))
@@ -73,23 +75,25 @@ export class Growth implements AutomationRule {
       ? `the open fragments have ${Math.round(share)} % of their transactions`
       : `the nodes that lead are busy for ${busy} % of the time, and ${idle.join(', ')} could help`
     const isCalm =
-      open.length > state.fragments &&
+      open.length > leastOpen(state) &&
       shareOf(open, open.slice(0, -1)) < growAbove * CALM &&
       open.every((load) => load.busy < BUSY * CALM)
     this.#calmSince = isCalm ? (this.#calmSince ?? now) : null
   }
 
-  #findUnused({ now, loads }: Sample, { fragments, total }: ClusterState) {
+  #findUnused({ now, loads }: Sample, { fragments, total, layout }: ClusterState) {
     const fragment = total - 1
     const decision = loads.get(fragment)?.finished ?? 0
-    const areHomesKnown = Array.from({ length: fragments }, (_, home) => loads.has(home)).every(Boolean)
+    const areHomesKnown = Array.from({ length: Math.max(fragments, layout.lastHome + 1) }, (_, home) =>
+      loads.has(home)
+    ).every(Boolean)
     if (decision === 0 || !areHomesKnown || this.#lastGuest >= fragment) return null
     const isSame = this.#unused?.fragment === fragment && this.#unused.decision === decision
     return { fragment, decision, since: isSame ? this.#unused!.since : now }
   }
 
   propose(state: ClusterState, rules: PlacementRules): Proposal | null {
-    return this.#recall(state, rules) ?? this.#adapt(state, rules) ?? this.#remove(state)
+    return this.#recall(state, rules) ?? this.#fill(state, rules) ?? this.#adapt(state, rules) ?? this.#remove(state)
   }
 
   /**
@@ -103,12 +107,32 @@ export class Growth implements AutomationRule {
     return changed('recall', fragment, `rows are locked by transactions of fragment ${this.#lastGuest}`, effects)
   }
 
+  /** A node without a fragment could not take over transactions or rows. */
+  #fill(state: ClusterState, rules: PlacementRules): Proposal | null {
+    const wanted = leastOpen(state)
+    // A fragment that is placed on a silent node would start without its first leader.
+    if (openIn(state).length >= wanted || this.#silent.size > 0) return null
+    const text = 'every node gets a fragment'
+    if (state.closed.size > 0) return this.#open(state, text)
+    const added = Array.from(
+      { length: wanted - state.total },
+      (_, n) => ({ type: FragmentAdded.code, fragment: state.total + n }) as const
+    )
+    const subject = added.length === 1 ? `fragment ${state.total}` : `fragments ${state.total} to ${wanted - 1}`
+    const effects = [...added, ...placementChanges(state, state.named('member'), rules, wanted)]
+    return { effects, event: { event: 'grow', subject, text } }
+  }
+
   #remove(state: ClusterState): Proposal | null {
     if (!this.#unused) return null
     const { fragment, decision, since } = this.#unused
     const { total, closed, decisions, settings } = state
     // It may have been opened and closed again since it was seen without transactions.
-    const isUnused = fragment === total - 1 && closed.has(fragment) && decision >= decisions.get(fragment)!
+    const isUnused =
+      fragment === total - 1 &&
+      fragment > state.layout.lastHome &&
+      closed.has(fragment) &&
+      decision >= decisions.get(fragment)!
     if (!isUnused || this.#now - since < settingsOf(settings).closeAfter * 1_000 * this.#rest) return null
     const text = 'it was closed, and nobody needs it any more'
     return changed('remove', fragment, text, [{ type: FragmentRemoved.code, fragment }])
@@ -120,19 +144,22 @@ export class Growth implements AutomationRule {
     const { closeAfter } = settingsOf(state.settings)
     if (this.#calmSince === null || this.#now - this.#calmSince < closeAfter * 1_000) return null
     const fragment = openIn(state).at(-1)!
+    if (state.layout.isHome(fragment) || openIn(state).length <= leastOpen(state)) return null
     const text = `the other fragments have sufficed for ${closeAfter} s: it takes no new transactions`
     return changed('close', fragment, text, [{ type: FragmentClosed.code, fragment, closed: true }])
   }
 
   #grow(state: ClusterState, rules: PlacementRules): Proposal | null {
     const text = this.#reason
-    if (state.closed.size > 0) {
-      const fragment = Math.min(...state.closed)
-      return changed('open', fragment, text, [{ type: FragmentClosed.code, fragment, closed: false }])
-    }
+    if (state.closed.size > 0) return this.#open(state, text)
     const fragment = state.total
     if (fragment >= settingsOf(state.settings).maxFragments) return null
     return changed('grow', fragment, `${text}: there is a new one`, this.#add(state, rules))
+  }
+
+  #open({ closed }: ClusterState, text: string): Proposal {
+    const fragment = Math.min(...closed)
+    return changed('open', fragment, text, [{ type: FragmentClosed.code, fragment, closed: false }])
   }
 
   #add(state: ClusterState, rules: PlacementRules): ClusterEffect[] {
@@ -161,6 +188,12 @@ export class Growth implements AutomationRule {
 /** The fragments that take new transactions. */
 function openIn({ total, closed }: ClusterState): number[] {
   return Array.from({ length: total }, (_, fragment) => fragment).filter((fragment) => !closed.has(fragment))
+}
+
+/** The number of fragments that stay open. Earlier versions would close those that were added for nodes. */
+function leastOpen(state: ClusterState): number {
+  const nodes = state.protocol >= MOVES_PROTOCOL ? state.named('member').length : 0
+  return Math.max(state.fragments, Math.min(nodes, settingsOf(state.settings).maxFragments))
 }
 
 function nameOf(state: ClusterState): string {

@@ -4,6 +4,7 @@
 import { SeataError } from '../../base/errors.ts'
 import { systemRuntime } from '../../base/runtime.ts'
 import type { InitialLayout } from '../../link/lock-homes.ts'
+import type { Layout } from '../../link/lock-layout.ts'
 import { NEWEST_PROTOCOL, Protocol, UNMARKED_PROTOCOL } from '../../link/protocol.ts'
 import { Abandoned } from '../../replication/slot.ts'
 import type { Storage } from '../../storage/common/port.ts'
@@ -12,11 +13,11 @@ import { ClusterLog } from './cluster-log.ts'
 import { type ClusterState, initialLayout, ProtocolConfirmed } from './cluster-state.ts'
 import { adaptToWorkers, hasWorkers, type LocalWorkers, othersIn } from './local-workers.ts'
 
-export type Grown = Readonly<Pick<ClusterState, 'total' | 'closed' | 'decisions'>>
+export type Grown = Readonly<Pick<ClusterState, 'total' | 'closed' | 'decisions'> & { layout: Layout }>
 
 export interface StoredLayout extends InitialLayout {
   readonly storeId: string
-  /** If the store belonged to a cluster that has grown: see ClusterState. */
+  /** If the store belonged to a cluster that has grown or moved tables: see ClusterState. */
   readonly grown?: Grown
 }
 
@@ -84,12 +85,12 @@ export async function bootstrap(
     if (!(error instanceof Abandoned)) throw error
     throw new SeataError('SEATA_STORE_OPEN_FAILED', [storage.url, trouble], error)
   }
-  const { fragments, total, closed, decisions, lockParts, members } = log.state
+  const { fragments, total, closed, decisions, layout, lockParts, members } = log.state
   if (members.size === 0) protocol.inUse = newest
   return {
     storeId: log.storeId,
     fragments,
     lockParts,
-    ...(total > fragments && { grown: { total, closed, decisions } })
+    ...((total > fragments || layout.version > 0) && { grown: { total, closed, decisions, layout } })
   }
 }

@@ -36,13 +36,19 @@ export const CLUSTER_SETTINGS = {
     initial: 600,
     min: 1,
     max: 86_400,
-    text: 'Seconds for which the others have to suffice before an added fragment is closed.'
+    text: 'Seconds for which the others have to suffice before an added fragment is closed, and for which a table that has moved is quiet before it goes back.'
   },
   balanceAbove: {
     initial: 25,
     min: 0,
     max: 1_000,
     text: 'A lead moves when one node does this much more than the average (percent). 0: never.'
+  },
+  spreadAbove: {
+    initial: 70,
+    min: 0,
+    max: 100,
+    text: 'Tables move away from a node that is at work for this share of the time, if others have less to do (percent). 0: never.'
   }
 } as const satisfies Readonly<Record<string, Definition>>
 

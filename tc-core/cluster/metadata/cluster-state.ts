@@ -7,6 +7,7 @@ import type { InitialLayout } from '../../link/lock-homes.ts'
 import { NEWEST_PROTOCOL, OLDEST_PROTOCOL } from '../../link/protocol.ts'
 import { type ClusterSettings, refuseSetting, type SettingName } from './cluster-settings.ts'
 import { STORE_EFFECTS, type StoreEffect, StoreLayout } from './store-layout.ts'
+import { MoveBegun, MoveEnded, TablePlacement } from './table-placement.ts'
 
 /** A node joins, or returns with other addresses. */
 export const NodeJoined = schema(1, 'nodeJoined', { name: str16, link: str16, http: str16 })
@@ -33,7 +34,7 @@ export const ProtocolConfirmed = schema(7, 'protocolConfirmed', { protocol: u8 }
 /** See cluster-settings.ts. */
 export const SettingChanged = schema(8, 'settingChanged', { name: str16, value: u53 })
 /**
- * A fragment beyond those that the cluster was created with. It guards no rows: their homes never change. Its number is the next one, and it may have
+ * A fragment beyond those that the cluster was created with. It guards rows only when tables move there. Its number is the next one, and it may have
  * existed before: then it continues its log.
  */
 export const FragmentAdded = schema(9, 'fragmentAdded', { fragment: u16 })
@@ -68,7 +69,9 @@ const effects = new Registry([
   FragmentAdded,
   FragmentClosed,
   FragmentRemoved,
-  EventNoted
+  EventNoted,
+  MoveBegun,
+  MoveEnded
 ])
 export type ClusterEffect = MessageOf<(typeof effects.schemas)[number]>
 
@@ -86,7 +89,7 @@ export type ClusterEvent = Omit<MessageOf<typeof EventNoted>, 'type'>
 export class ClusterState {
   /** In the order in which they joined. */
   readonly members = new Map<string, Member>()
-  /** The number of fragments that the cluster was created with. They guard all rows. */
+  /** The number of fragments that the cluster was created with. They guard all rows in the first layout. */
   fragments = 0
   /** The number of all fragments: they are numbered from 0. */
   total = 0
@@ -100,6 +103,7 @@ export class ClusterState {
   /** What was done and why, the newest last. */
   readonly events: ClusterEvent[] = []
   lockParts = 0
+  readonly layout = new TablePlacement()
   protocol = OLDEST_PROTOCOL
   /** Names of the nodes for each fragment, the preferred leader first. */
   readonly placement = new Map<number, readonly string[]>()
@@ -160,6 +164,10 @@ export class ClusterState {
         this.decisions.delete(effect.fragment)
         this.placement.delete(effect.fragment)
         return
+      case MoveBegun.code:
+        return this.layout.begin(effect, this.fragments)
+      case MoveEnded.code:
+        return this.layout.end(effect.version)
       case EventNoted.code: {
         const { at, by, event, subject, text } = effect
         this.events.push({ at, by, event, subject, text })

@@ -8,6 +8,8 @@ export function viewFrame(log: ClusterLog): f.LinkFrame {
   const { fragments, total, lockParts, protocol } = state
   const members = [...state.members.values()]
   const { growAbove } = settingsOf(state.settings)
-  const view = { born, version, fragments, total, closed: [...state.closed], growAbove, lockParts, protocol, members }
+  const layout = { version: state.layout.version, tables: state.layout.tables }
+  const closed = [...state.closed]
+  const view = { born, version, fragments, total, closed, growAbove, lockParts, layout, protocol, members }
   return { type: f.View.code, json: JSON.stringify({ ...view, stores: state.stores.count }) }
 }

@@ -3,13 +3,15 @@
 import type { MessageOf } from '../../base/schema.ts'
 import type { GlobalLockQuery } from '../../wire/messages/index.ts'
 import type { Request } from '../model/inputs.ts'
-import { type Row, readLockKey, writeLockKey } from '../model/lock-key.ts'
+import { readLockKey, writeLockKey } from '../model/lock-key.ts'
 import { LockQuery, type LockQueryResult } from '../model/lock-messages.ts'
 import { locksRows } from '../model/modes.ts'
-import { failure, success } from '../step/answers.ts'
+import { failure, NOT_NOW, success } from '../step/answers.ts'
 import type { Context } from '../step/context.ts'
+import { byHome, type RowsByHome, toAsk } from './by-home.ts'
+import { isBehindOwnFence } from './drain.ts'
 import { checkConflict } from './lock-sweep.ts'
-import { byHome, downHome, tooMany } from './remote-locks.ts'
+import { downHome, tooMany } from './remote-locks.ts'
 import { Round } from './round.ts'
 
 type Query = MessageOf<typeof GlobalLockQuery>
@@ -23,7 +25,10 @@ export function lockQuery(f: Context, request: Request, message: Query): void {
     const [code, ...details] = read
     return f.reply(request, failure(message, request.client, code, details), 'now')
   }
-  const { here, away } = byHome(f, resourceId, read.rows)
+  const division = byHome(f, resourceId, read.rows)
+  const { here } = division
+  if (here.length > 0 && isBehindOwnFence(f)) return f.reply(request, NOT_NOW, 'now')
+  const away = toAsk(division)
   const lockable = checkConflict(f, xid, resourceId, here) === null
   if (!lockable || away.size === 0) return f.reply(request, success(message, { lockable }), 'confirmed')
   const down = downHome(f, away)
@@ -36,13 +41,14 @@ export function lockQuery(f: Context, request: Request, message: Query): void {
 class QueryRound extends Round<MessageOf<typeof LockQueryResult>> {
   readonly #message: Query
 
-  constructor(f: Context, request: Request, message: Query, away: ReadonlyMap<number, readonly Row[]>) {
+  constructor(f: Context, request: Request, message: Query, away: RowsByHome) {
     super(f, request)
     this.#message = message
     const { xid, resourceId } = message
+    const layout = f.settings.layout.version
     for (const [home, rows] of away) {
       const lockKey = writeLockKey(rows)
-      this.ask(home, (term, round) => ({ type: LockQuery.code, term, round, xid, resourceId, lockKey }))
+      this.ask(home, (term, round) => ({ type: LockQuery.code, term, round, xid, resourceId, lockKey, layout }))
     }
   }
 

@@ -3,47 +3,46 @@
 
 import { MAX_WAITING_FOR_HOMES } from '../../base/limits.ts'
 import type { MessageOf } from '../../base/schema.ts'
-import { ALL_HERE, HERE } from '../../link/lock-homes.ts'
 import { GlobalStatus, statusName } from '../../wire/messages/codes.ts'
 import type { BranchRegister } from '../../wire/messages/index.ts'
 import type { Branch, Session } from '../model/global-session.ts'
 import type { Request } from '../model/inputs.ts'
-import { parseLockKey, type Row, writeLockKey } from '../model/lock-key.ts'
+import { parseLockKey, writeLockKey } from '../model/lock-key.ts'
 import { type LockResult, LockRows, type Share } from '../model/lock-messages.ts'
 import { note } from '../model/notes.ts'
 import { conflictCode, failure, success } from '../step/answers.ts'
 import type { Context } from '../step/context.ts'
 import { keeps } from '../step/rules.ts'
+import { type Division, toAsk } from './by-home.ts'
 import { Round } from './round.ts'
 import { dropBranch } from './unlock.ts'
 
-const NONE: ReadonlyMap<number, Row[]> = new Map()
-
-/** Splits rows into those that this fragment guards and those of other homes. */
-export function byHome(
-  f: Context,
-  resourceId: string,
-  rows: readonly Row[]
-): { here: readonly Row[]; away: ReadonlyMap<number, readonly Row[]> } {
-  const { homes } = f.settings
-  if (homes === ALL_HERE) return { here: rows, away: NONE }
-  const here: Row[] = []
-  let away: Map<number, Row[]> | undefined
-  for (const row of rows) {
-    const home = homes.of(resourceId, row.table, row.pk)
-    if (home === HERE || home === f.state.fragment) here.push(row)
-    else if (away?.has(home)) away.get(home)!.push(row)
-    else (away ??= new Map()).set(home, [row])
-  }
-  return { here, away: away ?? NONE }
+/** What homes are asked for: their lock keys, and the version of the layout by which they were chosen. */
+interface Questions {
+  readonly lockKeys: readonly (readonly [home: number, lockKey: string])[]
+  readonly layout: number
 }
 
-/** The lock keys of a branch's rows in other fragments, by home. These rows are the last ones of its lock key. */
-function lockKeys({ homes, lockKey }: Branch): [number, string][] {
+/** For a branch that was just added. */
+export function firstQuestions(f: Context, { lockKey }: Branch, division: Division): Questions {
+  const asked = toAsk(division)
+  const isWhole = division.here.length === 0 && asked.size === 1
+  const lockKeys = [...asked].map(([home, rows]) => [home, isWhole ? lockKey : writeLockKey(rows)] as const)
+  return { lockKeys, layout: f.settings.layout.version }
+}
+
+/**
+ * For a branch in the log. That does not say by which layout its homes were chosen, nor which rows had two of them. A home that cannot go by the first
+ * layout only confirms what it has granted before. If that is nothing, nobody was told of the branch, and it is registered anew.
+ */
+function repeatedQuestions(f: Context, { homes, lockKey }: Branch): Questions {
+  const layout = keeps(f, 'old-choice') ? 0 : f.settings.layout.version
+  if (homes.some(({ rows }) => rows === 0))
+    return { lockKeys: [...new Set(homes.map(({ home }) => home))].map((home) => [home, '']), layout }
   const rows = parseLockKey(lockKey)
-  if (homes[0]?.rows === rows.length) return [[homes[0].home, lockKey]]
+  // The rows of other fragments are the last ones of the lock key.
   let end = rows.length - homes.reduce((sum: number, share: Share) => sum + share.rows, 0)
-  return homes.map((share) => [share.home, writeLockKey(rows.slice(end, (end += share.rows)))])
+  return { lockKeys: homes.map((share) => [share.home, writeLockKey(rows.slice(end, (end += share.rows)))]), layout }
 }
 
 /** A registration that waits for the homes of its rows. */
@@ -53,16 +52,27 @@ export class LockRound extends Round<MessageOf<typeof LockResult>> {
   /** The request is a retry: the branch may have been acknowledged before. */
   readonly again: boolean
 
-  constructor(f: Context, request: Request, session: Session, branch: Branch, again: boolean) {
+  /** @param first the questions for a new branch; none for a retry */
+  constructor(f: Context, request: Request, session: Session, branch: Branch, first?: Questions) {
     super(f, request)
     this.#session = session
     this.#branch = branch
-    this.again = again
+    this.again = !first
     branch.round = this
     const { xid } = session
     const { branchId, resourceId } = branch
-    for (const [home, lockKey] of lockKeys(branch)) {
-      this.ask(home, (term, round) => ({ type: LockRows.code, term, round, xid, branchId, resourceId, lockKey }))
+    const { lockKeys, layout } = first ?? repeatedQuestions(f, branch)
+    for (const [home, lockKey] of lockKeys) {
+      this.ask(home, (term, round) => ({
+        type: LockRows.code,
+        term,
+        round,
+        xid,
+        branchId,
+        resourceId,
+        lockKey,
+        layout
+      }))
     }
   }
 
@@ -85,6 +95,12 @@ export class LockRound extends Round<MessageOf<typeof LockResult>> {
     note(this.f, this.#session, 'refused', { text: holder, row })
     dropBranch(this.f, this.#session, this.#branch)
     this.fail(conflictCode(rollbacking, applicationData), xid, branchId, row, holder, holderBranchId)
+  }
+
+  /** As with a refusal, no client was told of the branch. */
+  protected override outdated(): void {
+    dropBranch(this.f, this.#session, this.#branch)
+    super.outdated()
   }
 
   protected completed(): void {
@@ -124,7 +140,7 @@ export function registerAgain(
   if (branch.homes.length === 0) return f.reply(request, success(message, { branchId: branch.branchId }), 'confirmed')
   if (f.rounds.full) return tooMany(f, request)
   if (branch.round) branch.round.join(request)
-  else new LockRound(f, request, session, branch, true)
+  else new LockRound(f, request, session, branch)
 }
 
 /** The first of these homes that is not worth asking. A client that waited for it would hold its database's locks and a thread meanwhile. */

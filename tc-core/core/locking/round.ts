@@ -3,7 +3,7 @@ import type { AnswerCode } from '../../base/errors.ts'
 import type { Request } from '../model/inputs.ts'
 import type { HomeMessage } from '../model/lock-messages.ts'
 import type { Due } from '../model/timers.ts'
-import { failure } from '../step/answers.ts'
+import { failure, NOT_NOW } from '../step/answers.ts'
 import type { Context } from '../step/context.ts'
 import type { RoundAnswer } from '../step/rounds.ts'
 
@@ -65,6 +65,13 @@ export abstract class Round<A extends RoundAnswer = RoundAnswer> implements Due 
     this.completed()
   }
 
+  /** A home says that the homes were chosen by an outdated layout. */
+  fenced(home: number): void {
+    if (!this.#open.has(home)) return
+    this.close()
+    this.outdated()
+  }
+
   due(): void {
     const { f } = this
     const deadline = this.#askedAt + TIMEOUT_MS
@@ -92,6 +99,11 @@ export abstract class Round<A extends RoundAnswer = RoundAnswer> implements Due 
     for (const request of this.requests) {
       this.f.reply(request, failure(request.message, request.client, code, details), 'confirmed')
     }
+  }
+
+  /** Gateways send the requests again. By then this node has probably read the newer layout. */
+  protected outdated(): void {
+    for (const request of this.requests) this.f.reply(request, NOT_NOW, 'confirmed')
   }
 
   protected abstract agrees(answer: A): boolean

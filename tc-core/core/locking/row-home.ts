@@ -7,6 +7,7 @@ import { holdingBytes } from '../model/footprint.ts'
 import { parseLockKey, rowName } from '../model/lock-key.ts'
 import {
   type BranchNeededResult,
+  LayoutOutdated,
   type LockQuery,
   LockQueryResult,
   LockResult,
@@ -17,14 +18,17 @@ import {
 } from '../model/lock-messages.ts'
 import type { Context } from '../step/context.ts'
 import { keeps } from '../step/rules.ts'
+import { isFenced } from './drain.ts'
 import { checkConflict, type Sweep } from './lock-sweep.ts'
 
 /** Locks all rows or none. If a branch has any rows here, it has all that it asked for. */
 export function lockRows(f: Context, sweep: Sweep, owner: number, message: MessageOf<typeof LockRows>): void {
-  const { term, round, xid, branchId, resourceId, lockKey } = message
+  const { term, round, xid, branchId, resourceId, lockKey, layout } = message
   const { code: type } = LockResult
   const granted = { type, term, round, locked: true, row: '', holder: '', holderBranchId: 0n, rollbacking: false }
   if (!f.state.locks.holds(xid, branchId)) {
+    if (lockKey === '' || isFenced(f, layout))
+      return f.send(owner, { type: LayoutOutdated.code, term, round }, 'confirmed')
     const rows = parseLockKey(lockKey)
     const conflict = checkConflict(f, xid, resourceId, rows)
     if (conflict) {
@@ -32,10 +36,11 @@ export function lockRows(f: Context, sweep: Sweep, owner: number, message: Messa
       const named = { row: rowName(conflict.row), holder, holderBranchId: conflict.branchId, rollbacking }
       return f.send(owner, { ...granted, ...named, locked: false }, 'confirmed')
     }
-    // The only refusal is a conflict. Without an answer, the owner asks again and gives up in the end, as if the message were lost.
+    // There is no refusal for this. Without an answer, the owner asks again and gives up in the end, as if the message were lost.
     if (!f.memory.hasRoomFor(holdingBytes({ resourceId, rows }))) return
     f.emit({ type: RowsLocked.code, xid, branchId, fragment: owner, resourceId, lockKey })
     sweep.locked(xid)
+    f.state.tableLoads.locked(resourceId, rows, 'others')
   }
   f.send(owner, granted, keeps(f, 'wait-for-log') ? 'confirmed' : 'now')
 }
@@ -59,7 +64,8 @@ export function rollbacking(f: Context, fragment: number, { xid }: MessageOf<typ
 }
 
 export function answerLockQuery(f: Context, asker: number, message: MessageOf<typeof LockQuery>): void {
-  const { term, round, xid, resourceId, lockKey } = message
+  const { term, round, xid, resourceId, lockKey, layout } = message
+  if (isFenced(f, layout)) return f.send(asker, { type: LayoutOutdated.code, term, round }, 'confirmed')
   const lockable = checkConflict(f, xid, resourceId, parseLockKey(lockKey)) === null
   f.send(asker, { type: LockQueryResult.code, term, round, lockable }, 'confirmed')
 }

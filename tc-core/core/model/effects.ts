@@ -2,7 +2,7 @@
 // Each effect has a schema, as messages have. Codes never change. The first field is always the XID.
 
 import type { Reader, Writer } from '../../base/bytes.ts'
-import { bool8, i32, i64, OWN_DIALECT, str32, text16, u8, u16, u53 } from '../../base/fields.ts'
+import { bool8, i32, i64, list, OWN_DIALECT, str32, text16, u8, u16, u53 } from '../../base/fields.ts'
 import {
   type MessageOf,
   Registry,
@@ -12,7 +12,7 @@ import {
   skipFields,
   writeFields
 } from '../../base/schema.ts'
-import { list, share } from './lock-messages.ts'
+import { share } from './lock-messages.ts'
 
 /** A global transaction begins. `beginTime` is Unix ms, and `timeout` is in ms after it. `idempotencyKey` is 0 if the request has none. */
 export const SessionBegun = schema(1, 'sessionBegun', {
@@ -109,6 +109,9 @@ export const SessionNoted = schema(12, 'sessionNoted', {
  */
 export const BeginsClosed = schema(13, 'beginsClosed', { xid: text16, decision: u53, closed: bool8 })
 
+/** From now on, the fragment locks no rows for whoever knows only an earlier layout. There is no `xid`. See drain.ts and MOVES_PROTOCOL. */
+export const LayoutFenced = schema(14, 'layoutFenced', { xid: text16, version: u53 })
+
 export type LoggedNote = MessageOf<typeof SessionNoted>
 
 export const effects = new Registry([
@@ -124,7 +127,8 @@ export const effects = new Registry([
   SessionTraced,
   RowReleased,
   SessionNoted,
-  BeginsClosed
+  BeginsClosed,
+  LayoutFenced
 ])
 
 export type Effect = MessageOf<(typeof effects.schemas)[number]>

@@ -36,4 +36,6 @@ export type Input =
     }
   /** The cluster has closed the fragment for new transactions, or has opened it again. */
   | { readonly kind: 'closure'; readonly decision: number; readonly closed: boolean }
+  /** The layout in the settings has changed. */
+  | { readonly kind: 'layout' }
   | { readonly kind: 'tick' }

@@ -2,32 +2,13 @@
 // Messages may be lost, late, repeated or out of order. Each stays true, or has fields that tell that it is outdated.
 
 import { Reader, type Writer } from '../../base/bytes.ts'
-import { bool8, type Field, i32, i64, OWN_DIALECT, str32, text16, u8, u16, u53 } from '../../base/fields.ts'
+import { bool8, type Field, i32, i64, list, OWN_DIALECT, str32, text16, u8, u16, u53 } from '../../base/fields.ts'
 import { type MessageOf, Registry, readFields, schema, skipFields, writeFields } from '../../base/schema.ts'
 
-/** Shared by all empty lists: most lists of a branch are empty, and they live as long as it does. */
-const NOTHING: readonly never[] = []
-
-/** A list of one field, after an i32 count. */
-export function list<T>(item: Field<T>): Field<readonly T[]> {
-  return {
-    initial: NOTHING,
-    read(r, d) {
-      const length = r.i32()
-      if (length === 0) return NOTHING
-      return length === 1 ? [item.read(r, d)] : Array.from({ length }, () => item.read(r, d))
-    },
-    write(w, items, d) {
-      w.i32(items.length)
-      for (const one of items) item.write(w, one, d)
-    },
-    skip(r) {
-      for (let n = r.i32(); n > 0; n--) item.skip(r)
-    }
-  }
-}
-
-/** How many of a branch's rows this home guards. */
+/**
+ * A home that a branch has asked, and how many rows of its lock key belong to it. While a table moves, a row has two homes but is in the lock key only
+ * once. Then its other home has a further share with 0 rows.
+ */
 export interface Share {
   readonly home: number
   readonly rows: number
@@ -48,13 +29,21 @@ export const share: Field<Share> = {
 /** Identifies the question that an answer belongs to, and the leader that asked. Answers to older questions are ignored. */
 const question = { term: u53, round: u53 }
 
-/** Owner to home: lock these rows for the branch, all or none. */
+/** The version of the layout by which the homes were chosen. A last field that earlier versions neither send nor read; 0 takes no byte. */
+const layout: Field<number> = {
+  ...u53,
+  read: (r) => (r.left > 0 ? r.u53() : 0),
+  write: (w, version) => (version > 0 ? w.u53(version) : undefined)
+}
+
+/** Owner to home: lock these rows for the branch, all or none. Without rows: only confirm what the branch has. */
 export const LockRows = schema(1, 'lockRows', {
   ...question,
   xid: text16,
   branchId: i64,
   resourceId: text16,
-  lockKey: str32
+  lockKey: str32,
+  layout
 })
 
 /**
@@ -91,7 +80,13 @@ export const BranchNeededResult = schema(7, 'branchNeededResult', {
 })
 
 /** Owner to home: could the transaction lock these rows? */
-export const LockQuery = schema(8, 'lockQuery', { ...question, xid: text16, resourceId: text16, lockKey: str32 })
+export const LockQuery = schema(8, 'lockQuery', {
+  ...question,
+  xid: text16,
+  resourceId: text16,
+  lockKey: str32,
+  layout
+})
 
 export const LockQueryResult = schema(9, 'lockQueryResult', { ...question, lockable: bool8 })
 
@@ -110,6 +105,12 @@ export const StatusQuery = schema(10, 'statusQuery', {
 /** Owner to home. The status is 0 if the transaction is not known. */
 export const StatusQueryResult = schema(11, 'statusQueryResult', { ...question, status: u8 })
 
+/** Home to owner, instead of an answer: the homes have to be chosen again, by a newer layout. The branch has no rows here. */
+export const LayoutOutdated = schema(12, 'layoutOutdated', question)
+
+/** A home to itself, when its log has everything up to this message: it has no lock from before this move any more. */
+export const Drained = schema(13, 'drained', { version: u53 })
+
 export const homeMessages = new Registry([
   LockRows,
   LockResult,
@@ -121,7 +122,9 @@ export const homeMessages = new Registry([
   LockQuery,
   LockQueryResult,
   StatusQuery,
-  StatusQueryResult
+  StatusQueryResult,
+  LayoutOutdated,
+  Drained
 ])
 
 export type HomeMessage = MessageOf<(typeof homeMessages.schemas)[number]>

@@ -1,12 +1,12 @@
 // The format of a snapshot: a header, then parts. The first byte of each part tells its kind.
-import { i32, i64, str32, text16, u8, u16, u53 } from '../../base/fields.ts'
+import { i32, i64, list, str32, text16, u8, u16, u53 } from '../../base/fields.ts'
 import { schema } from '../../base/schema.ts'
-import { list, share } from './lock-messages.ts'
+import { share } from './lock-messages.ts'
 
 export const FORMAT = 3
 
-/** Earlier versions do not know notes and closures, so they can read the snapshot if there are none. */
-export const Part = { End: 0, Session: 1, Owner: 2, Outcomes: 3, Note: 4, Closure: 5 } as const
+/** Earlier versions do not know notes, closures and fences, so they can read the snapshot if there are none. */
+export const Part = { End: 0, Session: 1, Owner: 2, Outcomes: 3, Note: 4, Closure: 5, Fence: 6 } as const
 
 export const HeaderFields = schema(1, 'header', { format: u8, lastBranch: u53 })
 

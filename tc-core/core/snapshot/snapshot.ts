@@ -4,7 +4,7 @@ import { Writer } from '../../base/bytes.ts'
 import { OWN_DIALECT } from '../../base/fields.ts'
 import { CHUNK_BYTES } from '../../base/limits.ts'
 import { writeFields } from '../../base/schema.ts'
-import { BeginsClosed } from '../model/effects.ts'
+import { BeginsClosed, LayoutFenced } from '../model/effects.ts'
 import type { Session } from '../model/global-session.ts'
 import type { Owner } from '../model/lock-owner.ts'
 import { FORMAT, HeaderFields, Part } from '../model/snapshot-format.ts'
@@ -71,6 +71,15 @@ export class Snapshot implements SnapshotWatch {
     if (decision > 0) {
       this.#out.u8(Part.Closure)
       writeFields(BeginsClosed, this.#out, { type: BeginsClosed.code, xid: '', decision, closed } as never, OWN_DIALECT)
+    }
+    if (state.fence > 0) {
+      this.#out.u8(Part.Fence)
+      writeFields(
+        LayoutFenced,
+        this.#out,
+        { type: LayoutFenced.code, xid: '', version: state.fence } as never,
+        OWN_DIALECT
+      )
     }
     state.watch = this
   }

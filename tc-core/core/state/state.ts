@@ -10,6 +10,7 @@ import {
   BranchRemoved,
   type Effect,
   HomeFreed,
+  LayoutFenced,
   RowReleased,
   RowsLocked,
   RowsUnlocked,
@@ -29,6 +30,7 @@ import type { Records } from '../packed/records.ts'
 import { Locks } from './locks.ts'
 import { Misplaced } from './misplaced.ts'
 import { Outcomes } from './outcomes.ts'
+import { TableLoads } from './table-loads.ts'
 
 /** Called just before a session or a lock owner changes while a snapshot is taken, so that the snapshot can keep the old version. */
 export interface SnapshotWatch {
@@ -44,10 +46,15 @@ export class State {
   readonly texts = new StringPool()
   readonly sessions = new PackedSessions(this.texts)
   readonly misplaced = new Misplaced()
+  readonly tableLoads = new TableLoads()
+  /** Leader's note: the moves for which the log has no older lock any more, by version. See drain.ts. */
+  readonly drained = new Set<number>()
   /** Highest branch number in the log. A new leader starts {@link BRANCH_ID_GAP} above it. */
   lastBranch = 0
   /** Whether the fragment takes no new transactions, and the decision that says so. */
   closure = { decision: 0, closed: false }
+  /** No rows are locked for whoever knows only a layout before this version. */
+  fence = 0
   /** Number of sessions that have begun here. */
   lastSequence = 0
   /** Called for each transaction that ends, with its final status, before it is removed. */
@@ -160,6 +167,9 @@ export class State {
       }
       case BeginsClosed.code:
         this.closure = { decision: effect.decision, closed: effect.closed }
+        return
+      case LayoutFenced.code:
+        this.fence = effect.version
     }
   }
 

@@ -7,6 +7,9 @@ import { failedResult } from '../../wire/failed-result.ts'
 import { ResultCode, statusFor } from '../../wire/messages/codes.ts'
 import { GlobalBeginResult } from '../../wire/messages/index.ts'
 
+/** Not a message. Tells the gateway to send the request again: the fragment takes no new transactions, or its node has to read a newer layout. */
+export const NOT_NOW = Object.freeze({ type: 0 })
+
 /** A successful result. Its type is the request's plus one. */
 export function success(request: AnyMessage, fields: Record<string, unknown>): AnyMessage {
   return { type: request.type + 1, resultCode: ResultCode.Success, ...fields } as AnyMessage

@@ -3,7 +3,12 @@ import { SlotMap } from '../../base/collections.ts'
 import { MAX_WAITING_FOR_HOMES } from '../../base/limits.ts'
 import type { MessageOf } from '../../base/schema.ts'
 import type { Request } from '../model/inputs.ts'
-import type { LockQueryResult, LockResult, StatusQueryResult } from '../model/lock-messages.ts'
+import {
+  LayoutOutdated,
+  type LockQueryResult,
+  type LockResult,
+  type StatusQueryResult
+} from '../model/lock-messages.ts'
 import { Progress } from './progress.ts'
 
 /** A home's answer to the question of a round. */
@@ -15,6 +20,7 @@ export type RoundAnswer =
 interface OpenRound {
   readonly requests: readonly Request[]
   answered(home: number, answer: RoundAnswer): void
+  fenced(home: number): void
 }
 
 export class Rounds {
@@ -44,7 +50,9 @@ export class Rounds {
   }
 
   /** Passes an answer to its round. Answers to closed rounds, and to rounds of an earlier leader, are dropped. */
-  answered(term: number, home: number, answer: RoundAnswer): void {
-    if (answer.term === term) this.#rounds.get(answer.round)?.answered(home, answer)
+  answered(term: number, home: number, answer: RoundAnswer | MessageOf<typeof LayoutOutdated>): void {
+    const round = answer.term === term ? this.#rounds.get(answer.round) : undefined
+    if (answer.type === LayoutOutdated.code) round?.fenced(home)
+    else round?.answered(home, answer)
   }
 }

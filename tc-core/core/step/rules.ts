@@ -15,6 +15,16 @@ export const RULES = {
   sweep: 'locks are questioned until their branch is known to need them no more'
 } as const
 
+/** Rules by which the home of a row changes while transactions hold it: see locking/drain.ts. */
+export const MOVE_RULES = {
+  'ask-both': 'during a move, a branch needs the old home and the new one',
+  fence: 'the old home refuses requests whose homes were chosen by a layout before the move',
+  'fence-own': 'so it does for its own transactions, which send no message',
+  'old-choice': 'a retry never claims that the homes of its branch were chosen by a newer layout',
+  drain: 'the old home reports only when it has no lock from before its fence',
+  'drain-logged': 'it reports only when the fence and the end of those locks are in its log'
+} as const
+
 /** Rules by which a retried request stays one request. */
 export const REPEAT_RULES = {
   'same-begin': 'a begin that comes again gets the transaction that it began',
@@ -27,7 +37,11 @@ export const PHASE_TWO_RULES = {
   'sure-commit': 'a transaction is committed only when no branch says that it cannot be, or what nobody understands'
 } as const
 
-export type Rule = keyof typeof RULES | keyof typeof REPEAT_RULES | keyof typeof PHASE_TWO_RULES
+export type Rule =
+  | keyof typeof RULES
+  | keyof typeof MOVE_RULES
+  | keyof typeof REPEAT_RULES
+  | keyof typeof PHASE_TWO_RULES
 
 /** Whether a rule is kept. Always true, except in the test that breaks it. */
 export function keeps(f: { readonly settings: { readonly without?: Rule } }, rule: Rule): boolean {

@@ -1,7 +1,9 @@
 // The settings of a fragment.
+
 import { DEFAULT_POLICY } from '../../base/defaults.ts'
 import type { Limits } from '../../base/limits.ts'
 import { ALL_HERE, type LockHomes } from '../../link/lock-homes.ts'
+import { LockLayout } from '../../link/lock-layout.ts'
 import { NEWEST_PROTOCOL } from '../../link/protocol.ts'
 import type { Rule } from './rules.ts'
 
@@ -24,8 +26,10 @@ export interface OperatorSettings {
 
 export interface Settings extends OperatorSettings {
   readonly limits: Limits
-  /** Tells which fragment guards a row. It must be the same for ever and on every node. */
+  /** Tells which fragment guards a row in the first layout. It must be the same for ever and on every node. */
   readonly homes: LockHomes
+  /** The exceptions to that. The input `layout` follows each change. */
+  readonly layout: LockLayout
   /** The protocol that the cluster uses now; see link/protocol.ts. */
   readonly protocol: { readonly inUse: number }
   /** Whether a fragment cannot answer for a long time, because it has no leader and its store is down. Default: never. */
@@ -37,5 +41,6 @@ export interface Settings extends OperatorSettings {
 export const DEFAULT_SETTINGS: Omit<Settings, 'limits'> = {
   ...DEFAULT_POLICY,
   homes: ALL_HERE,
+  layout: new LockLayout(),
   protocol: { inUse: NEWEST_PROTOCOL }
 }

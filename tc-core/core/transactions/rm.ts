@@ -3,19 +3,23 @@
 import type { AnswerCode } from '../../base/errors.ts'
 import { MAX_BRANCH_BYTES, MAX_TEXT_BYTES } from '../../base/limits.ts'
 import type { MessageOf } from '../../base/schema.ts'
+import { finalHomes } from '../../link/lock-layout.ts'
+import { SPREAD } from '../../link/table-homes.ts'
 import { BranchStatus, BranchType, GlobalStatus, statusName } from '../../wire/messages/codes.ts'
 import type { BranchRegister, BranchReport } from '../../wire/messages/index.ts'
+import { byHome, type Division, toAsk } from '../locking/by-home.ts'
+import { isBehindOwnFence } from '../locking/drain.ts'
 import { checkConflict } from '../locking/lock-sweep.ts'
-import { byHome, downHome, LockRound, registerAgain, tooMany } from '../locking/remote-locks.ts'
+import { downHome, firstQuestions, LockRound, registerAgain, tooMany } from '../locking/remote-locks.ts'
 import { BranchAdded, BranchChanged } from '../model/effects.ts'
 import { branchBytes, holdingBytes, phaseTwoBytes, textBytes } from '../model/footprint.ts'
 import type { Branch, Session } from '../model/global-session.ts'
 import type { Request } from '../model/inputs.ts'
-import { type Row, readLockKey, rowName, writeLockKey } from '../model/lock-key.ts'
+import { readLockKey, rowName, writeLockKey } from '../model/lock-key.ts'
 import type { Share } from '../model/lock-messages.ts'
 import { joinsAnyTime, locksRows, phaseTwoOf } from '../model/modes.ts'
 import { note } from '../model/notes.ts'
-import { conflictCode, failure, success } from '../step/answers.ts'
+import { conflictCode, failure, NOT_NOW, success } from '../step/answers.ts'
 import type { Context } from '../step/context.ts'
 import { keeps } from '../step/rules.ts'
 import { callReported } from './call-results.ts'
@@ -26,13 +30,9 @@ type Register = MessageOf<typeof BranchRegister>
 type Refusal = [AnswerCode, ...unknown[]]
 
 /** A branch that can be added, and the rows to lock for it. */
-interface Plan {
+interface Plan extends Division {
   readonly branchId: bigint
   readonly lockKey: string
-  /** The rows that this fragment guards. */
-  readonly here: readonly Row[]
-  /** The rows that other fragments guard, by fragment. */
-  readonly away: ReadonlyMap<number, readonly Row[]>
 }
 
 /** Registers a branch and locks its rows, or does neither. */
@@ -44,9 +44,11 @@ export function register(f: Context, request: Request, message: Register): void 
   if (known) return registerAgain(f, request, message, session!, known)
   const plan = planBranch(f, message, session!, f.newBranchId())
   if (Array.isArray(plan)) return refuse(f, request, plan)
-  const down = downHome(f, plan.away)
+  if (plan.here.length > 0 && isBehindOwnFence(f)) return f.reply(request, NOT_NOW, 'now')
+  const away = toAsk(plan)
+  const down = downHome(f, away)
   if (down !== undefined) return refuse(f, request, ['SEATA_LOCK_STORE_DOWN', message.xid, down])
-  if (plan.away.size > 0 && f.rounds.full) return tooMany(f, request)
+  if (away.size > 0 && f.rounds.full) return tooMany(f, request)
   if (!mayGrow(f, session!, bytesOf(request, message, plan)))
     return refuse(f, request, ['SEATA_BRANCH_MEMORY_FULL', message.xid])
   add(f, request, message, session!, plan)
@@ -99,7 +101,7 @@ function planBranch(f: Context, message: Register, session: Session, branchId: b
     ? readLockKey(xid, message.lockKey, f.settings.limits.maxLockKeys)
     : { rows: [], text: message.lockKey }
   if (Array.isArray(key)) return key
-  const { here, away } = byHome(f, resourceId, key.rows)
+  const { here, away, also } = byHome(f, resourceId, key.rows)
   const conflict = checkConflict(f, xid, resourceId, here)
   if (conflict) {
     const { owner, row } = conflict
@@ -112,14 +114,14 @@ function planBranch(f: Context, message: Register, session: Session, branchId: b
   const isDivided = away.size > (here.length > 0 ? 0 : 1)
   const lockKey = isDivided ? [here, ...away.values()].map(writeLockKey).filter(Boolean).join(';') : key.text
   const tooLarge = lockKey === message.lockKey ? null : bytesError(xid, lockKey, applicationData)
-  return tooLarge ?? { branchId, lockKey, here, away }
+  return tooLarge ?? { branchId, lockKey, here, away, also }
 }
 
 /** Adds the branch. Its RM gets the answer when the log has the branch and all other homes have locked their rows. */
 function add(f: Context, request: Request, message: Register, session: Session, plan: Plan): void {
-  const { branchId, lockKey, here, away } = plan
-  const isAway = away.size > 0
-  notePlace(f, session, plan)
+  const { branchId, lockKey, here } = plan
+  const homes = sharesOf(plan)
+  notePlace(f, session, message.resourceId, plan)
   f.emit({
     type: BranchAdded.code,
     xid: message.xid,
@@ -130,22 +132,37 @@ function add(f: Context, request: Request, message: Register, session: Session, 
     lockKey,
     applicationData: message.applicationData,
     rowsLocked: here.length > 0,
-    homes: isAway ? [...away].map(([home, { length }]) => ({ home, rows: length })) : NOWHERE,
+    homes,
     idempotencyKey: request.idempotencyKey ?? 0n
   })
-  session.branches.at(-1)!.since = f.now - session.beginTime
-  if (isAway) new LockRound(f, request, session, session.branch(branchId)!, false)
+  const branch = session.branches.at(-1)!
+  branch.since = f.now - session.beginTime
+  if (homes.length > 0) new LockRound(f, request, session, branch, firstQuestions(f, branch, plan))
   else f.reply(request, success(message, { branchId }), 'confirmed')
 }
 
-/** Only the first rows of a transaction count, because it can begin in one fragment only. */
-function notePlace({ state }: Context, session: Session, { here, away }: Plan): void {
-  if (here.length + away.size === 0 || session.branches.some(({ lockKey }) => lockKey !== '')) return
-  if (here.length > 0) state.misplaced.addWellPlaced(session)
-  else state.misplaced.add(session, away.keys().next().value!)
+/** Notes where rows are locked. The first ones of a transaction say where it should begin, because it can begin in one fragment only. */
+function notePlace({ state, settings }: Context, session: Session, resourceId: string, { here, away }: Plan): void {
+  if (here.length + away.size === 0) return
+  const isFirst = session.branches.every(({ lockKey }) => lockKey === '')
+  state.tableLoads.locked(resourceId, here, isFirst ? 'first' : 'others')
+  if (!isFirst) return
+  const [home, [row]] = here.length > 0 ? [state.fragment, here] : away.entries().next().value!
+  const placed = settings.layout.find(resourceId, row!.table)
+  const homes = placed ? finalHomes(placed) : []
+  const best = homes.length > 1 ? SPREAD : (homes[0] ?? home)
+  if (best === state.fragment) state.misplaced.addWellPlaced(session)
+  else state.misplaced.add(session, best)
 }
 
 const NOWHERE: readonly Share[] = []
+
+function sharesOf({ away, also }: Division): readonly Share[] {
+  if (away.size + also.size === 0) return NOWHERE
+  const shares = [...away].map(([home, { length }]) => ({ home, rows: length }))
+  for (const home of also.keys()) shares.push({ home, rows: 0 })
+  return shares
+}
 
 /** Checks the limits of a registration. A character has at most three bytes, so most texts need not be measured. */
 function sizeError(f: Context, session: Session, clientId: string, message: Register): Refusal | null {

@@ -20,7 +20,7 @@ import { type Branch, canCommitAsync, type Session } from '../model/global-sessi
 import type { Request } from '../model/inputs.ts'
 import { mustNotCommit } from '../model/modes.ts'
 import { noteDecision } from '../model/notes.ts'
-import { begun, failure, status as statusOf } from '../step/answers.ts'
+import { begun, failure, NOT_NOW, status as statusOf } from '../step/answers.ts'
 import type { Context } from '../step/context.ts'
 import { directionOf } from '../step/direction.ts'
 import { logCause } from '../step/logged-notes.ts'
@@ -43,12 +43,13 @@ export function begin(f: Context, request: Request, message: MessageOf<typeof Gl
   const taken = f.state.sessions.get(xid)
   if (taken && isSame(taken, request) && keeps(f, 'same-begin')) return f.reply(request, begun(xid), 'confirmed')
   if (taken || f.state.outcomes.get(xid) !== 0) return f.reply(request, XID_TAKEN, 'now')
-  if (f.state.closure.closed) return f.reply(request, CLOSED, 'now')
+  if (f.state.closure.closed) return f.reply(request, NOT_NOW, 'now')
   if (f.state.sessions.size >= limits.maxTransactions) {
     return refuse('SEATA_TOO_MANY_TRANSACTIONS', limits.maxTransactions)
   }
   // Reply at once: a refusal promises nothing, and the gateway should learn early that this fragment is overloaded.
   if (f.calls.hasBacklog(f.now)) return f.reply(request, failure(message, client, 'SEATA_RM_BEHIND', []), 'now')
+  f.state.tableLoads.begins++
   f.emit({
     type: SessionBegun.code,
     xid,
@@ -97,8 +98,6 @@ function shortened(name: string, max: number): string {
 
 /** Not a message. Tells the gateway that the proposed XID is in use, and that it should propose another. */
 export const XID_TAKEN = Object.freeze({ type: 0 })
-/** Not a message. Tells the gateway that the fragment takes no new transactions. */
-export const CLOSED = Object.freeze({ type: 0 })
 
 export function commit(f: Context, request: Request, message: MessageOf<typeof GlobalCommit>): void {
   const { client } = request

@@ -6,9 +6,9 @@ import { MAX_UNCONFIRMED_BYTES } from '../../base/limits.ts'
 import type { AnyMessage, MessageOf } from '../../base/schema.ts'
 import type { Fragment } from '../../core/fragment.ts'
 import type { Input } from '../../core/model/inputs.ts'
-import { failure } from '../../core/step/answers.ts'
+import { failure, NOT_NOW } from '../../core/step/answers.ts'
 import { Outputs, type Reply, type Send } from '../../core/step/outputs.ts'
-import { CLOSED, XID_TAKEN } from '../../core/transactions/tm.ts'
+import { XID_TAKEN } from '../../core/transactions/tm.ts'
 import type { Recorder } from '../../history/recorder.ts'
 import type { BranchCall, CallOutcome, LinkRequest, Refusal } from '../../link/contract.ts'
 import { Appender } from '../../replication/append.ts'
@@ -196,7 +196,8 @@ export class Leader {
   reply(reply: Reply): void {
     const request = reply.request as OpenRequest
     if (reply.message === XID_TAKEN) this.#refuseRequest(request, 'xid-taken')
-    else if (reply.message === CLOSED) this.#refuseRequest(request, 'unavailable')
+    // After a wait, the gateway may no longer have the body. It checks that only for a lost request.
+    else if (reply.message === NOT_NOW) this.#refuseRequest(request, reply.release === 'now' ? 'unavailable' : 'lost')
     else this.#answer(request, reply.message)
   }
 

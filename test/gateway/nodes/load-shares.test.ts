@@ -9,26 +9,30 @@ const taken = (shares: LoadShares, node: Node | undefined, waiting = 0) =>
 test('a node gets everything while no other could help', (t) => {
   const shares = new LoadShares()
   const [idle, half, full, almost] = [0, 69, 100, 81].map((busy) => ({ busy })) as [Node, Node, Node, Node]
-  shares.sample(half, [half, idle])
-  shares.sample(full, [full, almost])
+  for (let n = 0; n < 5; n++)
+    for (const pair of [
+      [half, idle],
+      [full, almost]
+    ])
+      shares.sample(pair[0]!, pair)
   t.deepEqual([taken(shares, half), taken(shares, full), taken(shares, full, 1_000)], [100, 100, 100])
 })
 
-test('its share falls with every sample in which it is busier, and never to nothing', (t) => {
+test('its share falls with every sample from the third in which it is busier, and never to nothing', (t) => {
   const shares = new LoadShares()
   const [busy, other] = [{ busy: 95 }, { busy: 40 }]
-  const parts = Array.from({ length: 6 }, () => {
+  const parts = Array.from({ length: 8 }, () => {
     shares.sample(busy, [busy, other, { busy: null }])
     return taken(shares, busy)
   })
-  t.deepEqual(parts, [50, 25, 12, 6, 5, 5])
+  t.deepEqual(parts, [100, 100, 50, 25, 12, 6, 5, 5])
   t.is(taken(shares, other), 100)
 })
 
 test('its share comes back step by step', (t) => {
   const shares = new LoadShares()
   const node = { busy: 90 }
-  shares.sample(node, [node, { busy: 10 }])
+  for (let n = 0; n < 3; n++) shares.sample(node, [node, { busy: 10 }])
   node.busy = 60
   const parts = Array.from({ length: 6 }, () => {
     shares.sample(node, [node, { busy: 10 }])

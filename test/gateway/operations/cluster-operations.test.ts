@@ -132,21 +132,26 @@ test('if it is not known whether an action was carried out, it is not repeated, 
   t.is(gone.asks.filter((ask) => ask === 'act').length, 1)
 })
 
-test('a row is released by the fragment that guards it', async (t) => {
+test('a row is released by the fragments that guard it: by two if it was locked while its table moved', async (t) => {
   const row = { resource: 'jdbc:a/b?c=1', table: 'a:b;c', key: '1_2,3' }
   const lock = { ...row, xid: XID, branch: '7', waiting: [] }
   const similar = { ...lock, table: 'a:b;c2' }
+  const holders = new Set([0, 2])
   const answer = ({ fragment, request }: Asked) => {
+    if (request.ask === 'act') holders.delete(fragment)
     if (request.ask !== 'locks') return plan()
-    const items = fragment === 2 ? [similar, lock] : fragment === 0 ? [similar] : []
+    const items = holders.has(fragment) ? [similar, lock] : [similar]
     return { items, matches: items.length }
   }
   const fake = new FakeFragments(3, answer)
+  t.like(await fake.operations.locks({}, 10), { items: [similar, lock], matches: 2 })
   await fake.operations.act({ action: 'release', xid: XID, row }, ACTOR)
   const placed = fake.asked.filter(({ request }) => request.ask !== 'locks')
   t.deepEqual(
     placed.map(({ fragment, request }) => [fragment, request.ask]),
     [
+      [0, 'plan'],
+      [0, 'act'],
       [2, 'plan'],
       [2, 'act']
     ]

@@ -1,16 +1,18 @@
 // Where transactions begin: near the rows that they will lock, or in a batch with others.
+
 import test from 'ava'
 import type { Pending } from '../../../gateway/clients/pending.ts'
 import { type BeginContext, Begins } from '../../../gateway/routing/begins.ts'
 import { Ring } from '../../../gateway/routing/ring.ts'
 import { Reader, Writer } from '../../../tc-core/base/bytes.ts'
+import { SPREAD } from '../../../tc-core/link/table-homes.ts'
 import { BranchType } from '../../../tc-core/wire/messages/codes.ts'
 import { isBadBody, writeBody } from '../../../tc-core/wire/messages/index.ts'
 
 const ALL = [0, 1, 2, 3, 4, 5, 6, 7]
 const DIALECT = { version: 1, shortMsg: false } as const
 /** The fragment that guards each table. */
-const HOMES = { of: (_resourceId: string, name: string) => Number(name.slice(1)) }
+const HOMES = (_resourceId: string, name: string) => (name === 'spread' ? SPREAD : Number(name.slice(1)))
 const GROUND: BeginContext = {
   open: ALL,
   upstream: {},
@@ -87,13 +89,13 @@ test('begins are spread if that fragment is not open, or if the rows of a table 
   const s = learned()
   t.deepEqual(s.places('buy()', { open: [0, 1, 2] }), [0, 1, 2])
   t.deepEqual(s.places('buy()', { homes: null }), ALL)
+  s.registers(s.begin('buy()').xid, 'spread:1')
+  t.deepEqual(s.places('buy()'), ALL)
 })
 
-test('a busy leader still gets the transactions that lock its rows, unless an open fragment is to help it', (t) => {
+test('a busy leader still gets the transactions that lock its rows', (t) => {
   const s = learned()
   t.deepEqual(s.places('buy()', { upstream: { takes: () => false } }), [5])
-  t.deepEqual(s.places('buy()', { upstream: { fragmentFor: (home) => home + 1 } }), [6])
-  t.deepEqual(s.places('buy()', { upstream: { fragmentFor: () => 6 }, open: [4, 5] }), [5])
 })
 
 test('other transactions begin in this process, unless it is too busy or has no open fragment', (t) => {

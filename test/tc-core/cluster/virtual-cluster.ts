@@ -21,7 +21,9 @@ export class VirtualCluster extends World {
 
   constructor(rules: Partial<PlacementRules> = {}) {
     super()
-    this.#rules = { fragments: 3, lockParts: 1, replicas: 2, ...rules }
+    const { fragments = 3, settings } = rules
+    // Otherwise every further node would add a fragment.
+    this.#rules = { fragments, lockParts: 1, replicas: 2, ...rules, settings: { maxFragments: fragments, ...settings } }
   }
 
   /** Starts the node `n<number>` at 10.0.0.<number>. */

@@ -16,6 +16,7 @@ import { type Ask, Clients, type Sending, sendingOf } from './clients.ts'
 import type { Answer } from './harness.ts'
 import { Breach, Judge } from './judge.ts'
 import { Leader, Log, throughSnapshot } from './leaders.ts'
+import { Moves } from './moves.ts'
 import { type Random, random } from './random.ts'
 import { describeEffect, describePacket } from './story.ts'
 
@@ -46,6 +47,8 @@ export interface WorldOptions {
   /** The test decides what happens, and nothing fails by itself. */
   readonly scripted?: boolean
   readonly settings?: Partial<Settings>
+  /** The table moves from home to home. */
+  readonly moving?: boolean
   /** Gets the story of the walk, line by line. */
   readonly tell?: (line: string) => void
 }
@@ -64,6 +67,7 @@ export class World {
   /** The leaders of all fragments, including deposed ones. */
   leaders: Leader[] = []
   net: Packet[] = []
+  readonly moves = new Moves(this, FRAGMENTS)
   readonly #options: WorldOptions
   readonly #settings: Partial<Settings>
   /** RMs do everything they are told. */
@@ -79,7 +83,7 @@ export class World {
   }
 
   /** The text is only built if somebody listens, because there are many walks. */
-  #tell(text: () => string): void {
+  tell(text: () => string): void {
     this.#options.tell?.(`${String(this.now - EPOCH_MS).padStart(6)} ${text()}`)
   }
 
@@ -89,9 +93,10 @@ export class World {
 
   /** Gives the fragment a new leader. The old one does not know. */
   takeOver(fragment: number): Leader {
-    const leader = new Leader(this.logs[fragment]!, this.#settings, this, this.random.next() < 0.3)
+    const settings = { ...this.#settings, layout: this.moves.known() }
+    const leader = new Leader(this.logs[fragment]!, settings, this, this.random.next() < 0.3)
     this.leaders.push(leader)
-    this.#tell(() => `fragment ${fragment} has a new leader, of term ${leader.term}`)
+    this.tell(() => `fragment ${fragment} has a new leader, of term ${leader.term}`)
     const older = this.leaders.filter(({ log }) => log.fragment === fragment).slice(0, -3)
     this.leaders = this.leaders.filter((one) => !older.includes(one))
     if (this.#options.without === 'never-guess' && !this.#options.scripted) this.#guess(leader)
@@ -138,20 +143,20 @@ export class World {
 
   landed(fragment: number, bytes: Buffer): void {
     readEffects(bytes, (effect) => {
-      this.#tell(() => `log of fragment ${fragment}: ${describeEffect(effect)}`)
+      this.tell(() => `log of fragment ${fragment}: ${describeEffect(effect)}`)
       this.judge.logged(effect)
     })
   }
 
   deposed(leader: Leader): void {
-    this.#tell(() => `the leader of fragment ${leader.log.fragment} of term ${leader.term} finds that it was deposed`)
+    this.tell(() => `the leader of fragment ${leader.log.fragment} of term ${leader.term} finds that it was deposed`)
     this.leaders = this.leaders.filter((one) => one !== leader)
   }
 
   // ---- arriving messages
 
   deliver(packet: Packet): void {
-    this.#tell(() => describePacket(packet))
+    this.tell(() => describePacket(packet))
     switch (packet.kind) {
       case 'request': {
         const { sending } = packet
@@ -178,7 +183,7 @@ export class World {
   /** The RM does what it is told, or cannot at the moment. */
   #atRm(call: BranchCall, leader: Leader): void {
     const done = this.#quiet || this.random.next() < 0.9
-    if (!done) this.#tell(() => 'the RM cannot')
+    if (!done) this.tell(() => 'the RM cannot')
     const rollback = call.kind === 'rollback'
     if (rollback) this.judge.rollsBack(call.branchId, done)
     const failed = rollback
@@ -222,6 +227,7 @@ export class World {
 
   step(): void {
     const { random } = this
+    if (this.#options.moving && random.next() < 0.15) return this.moves.step()
     const chance = random.next()
     if (chance < 0.45 && this.net.length > 0) {
       const place = random.below(this.net.length)
@@ -256,8 +262,9 @@ export class World {
     this.#quiet = true
     for (const { fragment } of this.logs) this.takeOver(fragment)
     this.leaders = this.leaders.filter(({ leads }) => leads)
-    for (let n = 0; n < 400; n++) {
+    for (let n = 0; n < 2_000; n++) {
       this.settle()
+      this.moves.finish()
       const next = Math.min(...this.leaders.map(({ core }) => core.timers.next))
       if (next === Number.POSITIVE_INFINITY) break
       this.elapse(Math.max(0, next - this.now))
@@ -266,6 +273,7 @@ export class World {
   }
 
   #check(): void {
+    if (this.moves.current) throw new Breach('at rest the table is still moving')
     for (const { core, log } of this.leaders) {
       const { sessions, locks } = core.state
       const left = { sessions: sessions.size, locks: locks.count, calls: core.calls.size, waiting: core.rounds.waiting }

@@ -1,6 +1,9 @@
 // The homes of rows. The expected homes are constants: a change for an existing cluster would let two transactions lock the same row.
+
 import test from 'ava'
-import { type InitialLayout, lockHomes, tablesHaveHomes } from '../../../tc-core/link/lock-homes.ts'
+import { ALL_HERE, type InitialLayout, lockHomes } from '../../../tc-core/link/lock-homes.ts'
+import { homeIn, LockLayout } from '../../../tc-core/link/lock-layout.ts'
+import { SPREAD, tableHomes } from '../../../tc-core/link/table-homes.ts'
 
 const DB = 'jdbc:mysql://db/shop'
 const KEYS = Array.from({ length: 9 }, (_, i) => String(i + 1))
@@ -51,9 +54,19 @@ test('the cache of homes is limited, and a table keeps its home after it was evi
   t.is(homes.of(DB, 'account', '1'), 5)
 })
 
-test('a table has no single home if it has several parts, or if there is one fragment', (t) => {
-  t.true(tablesHaveHomes({ fragments: 8, lockParts: 1 }))
-  t.false(tablesHaveHomes({ fragments: 8, lockParts: 2 }))
-  t.false(tablesHaveHomes({ fragments: 8, lockParts: 0 }))
-  t.false(tablesHaveHomes({ fragments: 1, lockParts: 1 }))
+test('a table has no single home if it has several parts, or was spread; one that moves has its new home at once', (t) => {
+  const layout = new LockLayout()
+  const homeWith = (fragments: number, lockParts: number) => tableHomes({ fragments, lockParts }, layout)('db', 't')
+  t.is(homeWith(8, 1), lockHomes({ fragments: 8, lockParts: 1 }).of('db', 't', ''))
+  t.deepEqual([homeWith(8, 2), homeWith(8, 0), homeWith(1, 1)], [SPREAD, SPREAD, 0])
+  const table = { resourceId: 'db', table: 't', homes: [1, 2], rate: 0 }
+  layout.adopt({ version: 1, tables: [{ ...table, move: null }] })
+  t.is(homeWith(8, 1), SPREAD)
+  layout.adopt({ version: 2, tables: [{ ...table, move: { version: 2, from: [1, 2], to: [9] } }] })
+  t.is(homeWith(8, 2), 9)
+})
+
+test('the homes of the rows of a spread table never change, because stored layouts depend on them', (t) => {
+  const homes = ['1', '2', '3', '4711', 'é'].map((pk) => homeIn([3, 5, 8], ALL_HERE, 'db', 't', pk))
+  t.deepEqual(homes, [8, 5, 5, 5, 8])
 })

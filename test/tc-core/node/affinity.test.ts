@@ -15,7 +15,7 @@ test('a gateway learns from the leaders where transactions lock rows whose RMs i
   const [tm, rm] = [await first.client(), await second.client()]
   await rm.registerRM('db')
   const tables = ['orders', 'stock', 'accounts', 'coupons']
-  const homes = tables.map((table) => first.links.tableHomes!.of('db', table, ''))
+  const homes = tables.map((table) => first.links.tableHomes!('db', table))
   t.true(new Set(homes).size > 1)
   let row = 0
   const run = async (table: string) => {

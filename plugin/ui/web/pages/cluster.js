@@ -4,6 +4,7 @@ import { clusterProblems } from '../model/problems.js'
 import { Name, Notice, Trouble } from '../parts/basic.js'
 import { html } from '../parts/html.js'
 import { MemberDialog } from '../parts/member-dialog.js'
+import { MovedTables } from '../parts/moved-tables.js'
 import { Stores } from '../parts/stores.js'
 import { Table } from '../parts/table.js'
 import { useData } from '../server/live.js'
@@ -58,6 +59,7 @@ export function ClusterPage() {
         toneOf=${(/** @type {Fragment} */ { leader }) => (leader === null ? 'bad' : '')}
       />
     </section>
+    <${MovedTables} tables=${data.tables} />
     <section>
       <h2>${t('gateways')} <span class="quiet">${count(gateways.length)}</span></h2>
       <${Table}

@@ -19,6 +19,7 @@ const member = (name: string, more: Partial<MemberView> = {}): MemberView => ({
 
 const cluster = (members: readonly MemberView[], ...leaders: (string | null)[]): ClusterAnswer => ({
   stores: [],
+  tables: [],
   ok: true,
   troubles: [],
   store: 'memory:',

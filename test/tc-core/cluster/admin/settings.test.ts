@@ -1,7 +1,7 @@
 // The settings of the cluster: what a node wants does not change them, a command does, and the events say who has changed what.
 import test from 'ava'
 import { DEFAULT_LIMITS } from '../../../../tc-core/base/limits.ts'
-import { AUTOMATION_PROTOCOL } from '../../../../tc-core/link/protocol.ts'
+import { AUTOMATION_PROTOCOL, NEWEST_PROTOCOL } from '../../../../tc-core/link/protocol.ts'
 import type { ClusterNode } from '../../../../tc-core/node/cluster-node.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { Load, TestCluster } from '../cluster.ts'
@@ -150,7 +150,7 @@ test('before an upgrade is confirmed nothing can be set or noted; then the setti
   t.like(n2!.events[0], {
     by: 'ann',
     event: 'upgrade',
-    text: `protocol ${AUTOMATION_PROTOCOL}, maxTransactions: 77, replicas: 3`
+    text: `protocol ${NEWEST_PROTOCOL}, maxTransactions: 77, replicas: 3`
   })
   await cluster.stop('n2')
   const again = await cluster.node('n2', { rules: { ...RULES, replicas: 1, settings: { maxTransactions: 5 } } })

@@ -1,9 +1,12 @@
 // When the growth rule adds, closes and opens fragments, and where it places them.
+
 import test from 'ava'
 import { Growth } from '../../../../tc-core/cluster/automation/growth.ts'
 import type { ClusterSettings } from '../../../../tc-core/cluster/metadata/cluster-settings.ts'
 import { ClusterState, FragmentClosed } from '../../../../tc-core/cluster/metadata/cluster-state.ts'
 import { join } from '../../../../tc-core/cluster/metadata/placement.ts'
+import { MoveBegun, MoveEnded } from '../../../../tc-core/cluster/metadata/table-placement.ts'
+import { AUTOMATION_PROTOCOL, MOVES_PROTOCOL } from '../../../../tc-core/link/protocol.ts'
 import { runs } from '../../../support/runs.ts'
 import { random } from '../../core/random.ts'
 
@@ -18,11 +21,20 @@ class Script {
   silent = new Map<string, number>()
   now = 0
 
-  constructor(settings: Partial<ClusterSettings> = {}, { fragments = 2, nodes = 3 } = {}) {
+  constructor(
+    settings: Partial<ClusterSettings> = {},
+    { fragments = 2, nodes = 3, protocol = AUTOMATION_PROTOCOL } = {}
+  ) {
     const given = { maxTransactions: 100, closeAfter: 10, ...settings }
     this.rules = { fragments, lockParts: 1, replicas: 2, settings: given }
     for (let i = 1; i <= nodes; i++)
-      for (const effect of join(this.state, { name: `n${i}`, link: `n${i}:1`, http: `n${i}:2` }, this.rules))
+      for (const effect of join(
+        this.state,
+        { name: `n${i}`, link: `n${i}:1`, http: `n${i}:2` },
+        this.rules,
+        false,
+        protocol
+      ))
         this.state.apply(effect)
   }
 
@@ -81,7 +93,29 @@ test('a fragment is added when the open ones are saturated for three samples, up
   t.deepEqual(s.open, [0, 1, 2, 3])
 })
 
-test('a fragment is added when all leaders are busy and another node leads nothing', (t) => {
+test('every node gets a fragment, and keeps it however quiet it is', (t) => {
+  const s = new Script({ maxFragments: 6 }, { fragments: 1, nodes: 7, protocol: MOVES_PROTOCOL })
+  s.silent.set('n2', 2_000)
+  t.deepEqual(s.samples(3, 0), [], 'not while a node is silent')
+  s.silent.clear()
+  t.deepEqual(s.samples(200, 0), ['grow fragments 1 to 5'], 'up to the limit')
+  t.is(new Set([...s.state.placement.values()].map(([first]) => first)).size, 6)
+})
+
+test('a fragment is not closed while it guards a table, and never removed afterwards', (t) => {
+  const s = new Script({}, { nodes: 2, protocol: MOVES_PROTOCOL })
+  t.deepEqual(s.samples(3, 170), ['grow fragment 2'])
+  const moveTo = (to: number[]) => {
+    s.state.apply({ type: MoveBegun.code, resourceId: 'db', table: 't', to, rate: 1 })
+    s.state.apply({ type: MoveEnded.code, version: s.state.layout.version })
+  }
+  moveTo([2])
+  t.deepEqual(s.samples(200, 0), [])
+  moveTo([])
+  t.deepEqual(s.samples(200, 0), ['close fragment 2'])
+})
+
+test('before homes can move, a fragment is added when all leaders are busy and another node leads nothing', (t) => {
   const s = new Script({ maxFragments: 8 })
   s.work = 90
   const leaders = () => new Set([...s.state.placement.values()].map(([first]) => first))

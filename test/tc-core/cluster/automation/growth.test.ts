@@ -1,6 +1,9 @@
 // A cluster adds fragments when its open ones are nearly full, and closes them when they are not needed.
+
 import test, { type ExecutionContext } from 'ava'
 import { bootstrap } from '../../../../tc-core/cluster/metadata/bootstrap.ts'
+import { FIRST_LAYOUT } from '../../../../tc-core/link/lock-layout.ts'
+import { AUTOMATION_PROTOCOL } from '../../../../tc-core/link/protocol.ts'
 import { MemoryData, openMemory } from '../../../../tc-core/storage/memory.ts'
 import { BranchType, GlobalStatus } from '../../../../tc-core/wire/messages/codes.ts'
 import { fragmentOf } from '../../../../tc-core/wire/xid.ts'
@@ -13,7 +16,8 @@ const SETTINGS = { maxTransactions: 100, sampleInterval: 100, growAbove: 80, clo
 async function start(t: ExecutionContext, fragments = 1, settings = {}) {
   const rules = { fragments, lockParts: 1, replicas: 2, settings: { ...SETTINGS, ...settings } }
   const cluster = new TestCluster(t, rules)
-  for (const name of ['n1', 'n2', 'n3']) await cluster.node(name)
+  // Otherwise each node would get a fragment at once.
+  for (const name of ['n1', 'n2', 'n3']) await cluster.node(name, { newestProtocol: AUTOMATION_PROTOCOL })
   await cluster.led()
   const { links, client } = await cluster.gateway()
   const c = await client()
@@ -106,7 +110,7 @@ test('a single process opens a fragment that the cluster has opened just before 
   const data = new MemoryData()
   const begin = { type: 1, timeout: 60_000, transactionName: 'tx' }
   const beginIn = async (closed: number[], decision: number) => {
-    const grown = { total: 2, closed: new Set(closed), decisions: new Map([[1, decision]]) }
+    const grown = { total: 2, closed: new Set(closed), decisions: new Map([[1, decision]]), layout: FIRST_LAYOUT }
     const single = new NodeHarness({ storage: openMemory(data), grown })
     await single.node.start()
     const answer = await single.request(begin, { fragment: 1 })

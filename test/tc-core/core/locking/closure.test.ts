@@ -2,7 +2,7 @@
 import test from 'ava'
 import { Snapshot } from '../../../../tc-core/core/snapshot/snapshot.ts'
 import { State } from '../../../../tc-core/core/state/state.ts'
-import { CLOSED } from '../../../../tc-core/core/transactions/tm.ts'
+import { NOT_NOW } from '../../../../tc-core/core/step/answers.ts'
 import { GlobalStatus } from '../../../../tc-core/wire/messages/codes.ts'
 import { restore, stateHash } from '../../../support/state.ts'
 import { Harness } from '../harness.ts'
@@ -18,7 +18,7 @@ test('a closed fragment completes its transactions and takes no others', (t) => 
   const h = new Harness()
   const xid = h.begin()
   t.is(decide(h, 3, true), 1)
-  t.is(h.request(BEGIN)!.type, CLOSED.type)
+  t.is(h.request(BEGIN)!.type, NOT_NOW.type)
   t.is(h.state.sessions.size, 1)
   t.is(h.request({ type: 7, xid, extraData: '' })!.globalStatus, GlobalStatus.Committed)
   t.is(h.state.sessions.size, 0)
@@ -32,7 +32,7 @@ test('a leader that has not read the newest decision cannot open the fragment', 
   decide(h, 5, true)
   t.is(decide(h, 4, false), 0)
   t.is(decide(h, 5, true), 0)
-  t.is(h.request(BEGIN)!.type, CLOSED.type)
+  t.is(h.request(BEGIN)!.type, NOT_NOW.type)
   t.is(decide(h, 7, true), 1, 'between the two it may have been open')
   t.is(decide(h, 6, false), 0)
   t.deepEqual(h.state.closure, { decision: 7, closed: true })

@@ -27,7 +27,7 @@ function bytesOf(message: HomeMessage): Buffer {
 
 test('every message is read as it was written', (t) => {
   const r = random(1)
-  t.is(homeMessages.schemas.length, 11)
+  t.is(homeMessages.schemas.length, 13)
   for (const table of homeMessages.schemas) {
     for (let n = 0; n < 50; n++) {
       const message: Record<string, unknown> = { type: table.code }

@@ -174,7 +174,8 @@ test('rows that a home frees for many branches are free up to where the log ends
       xid: 'x:1:1',
       branchId,
       resourceId: 'r',
-      lockKey: `t:${branchId}`
+      lockKey: `t:${branchId}`,
+      layout: 0
     }
     h.step({ kind: 'home-message', from: 1, term: 1, message: lock })
   }

@@ -1,0 +1,26 @@
+// Estimates what fragments and tables cost a node, in requests and lock messages per second.
+
+import type { FragmentLoad, TableLoad } from '../../link/link-frames.ts'
+import { isSameTable, type TableName } from '../../link/lock-layout.ts'
+
+/** A branch of another fragment locks its rows and frees them. */
+const MESSAGES_OF_BRANCH = 2
+/** Begin, one branch, end. */
+const SMALLEST_TRANSACTION = 3
+
+export function workOf({ requests, lockMessages = 0 }: FragmentLoad): number {
+  return requests + lockMessages
+}
+
+/** The part of that work which follows a table when it moves. That includes all that its transactions do, if they begin at its home. */
+export function workOfTable({ first, others }: TableLoad, load: FragmentLoad): number {
+  const forOthers = MESSAGES_OF_BRANCH * (load.tables ?? []).reduce((sum, table) => sum + table.others, 0)
+  const ofTransaction = (workOf(load) - forOthers) / Math.max(load.begins ?? 0, first, 1)
+  return Math.max(SMALLEST_TRANSACTION, ofTransaction) * first + MESSAGES_OF_BRANCH * others
+}
+
+/** The branches per second that lock rows of a table. Those that ask several homes count at each. */
+export function rateOf(table: TableName, loads: Iterable<FragmentLoad>): number {
+  const all = [...loads].flatMap(({ tables = [] }) => tables.filter((one) => isSameTable(one, table)))
+  return all.reduce((sum, { first, others }) => sum + first + others, 0)
+}
