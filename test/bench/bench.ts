@@ -157,6 +157,11 @@ if (process.argv[2] === 'clients') {
   process.exit((await compareClients(process.argv.slice(3))) ? 0 : 1)
 }
 
+if (process.argv[2] === 'scale') {
+  const { measureScale } = await import('./scale/scale.ts')
+  process.exit((await measureScale(process.argv.slice(3))) ? 0 : 2)
+}
+
 const options = optionsOrExit()
 mkdirSync(options.dir, { recursive: true })
 const collector = options.traced.length > 0 ? await startCollector() : null
