@@ -41,6 +41,7 @@ export function overviewOf(parts: readonly FragmentOverview[]): FragmentOverview
     locks: parts.reduce((sum, { locks }) => sum + locks, 0),
     failed: oldestOf(parts.map(({ failed }) => failed)),
     retrying: oldestOf(parts.map(({ retrying }) => retrying)),
+    retryingCount: parts.reduce((sum, part) => sum + (part.retryingCount ?? part.retrying.length), 0),
     oldest: oldestOf(parts.map(({ oldest }) => (oldest ? [oldest] : [])))[0] ?? null
   }
 }

@@ -20,10 +20,11 @@ const incomplete = {
 const reasons = { reasons: list(text('A reason'), 'Why they did not answer') }
 export type Incomplete = Pick<LockPage, 'unavailable' | 'reasons'>
 
+const { retryingCount, ...ofFragments } = FRAGMENT_OVERVIEW.properties
 export const OVERVIEW = object(
-  { ...FRAGMENT_OVERVIEW.properties, ...incomplete },
+  { ...ofFragments, ...incomplete },
   'The state of all transactions',
-  reasons
+  { ...reasons, retryingCount }
 )
 
 export const PAGE = object(

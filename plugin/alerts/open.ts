@@ -12,6 +12,7 @@ import type { GatewaySourceOptions } from './gateway-source.ts'
 import type { NodeSourceOptions } from './node-source.ts'
 import { processSource } from './process-source.ts'
 import { logStuck } from './stuck-log.ts'
+import { transactionGauges } from './transaction-gauges.ts'
 import { TroubledTransactions } from './transactions.ts'
 
 interface AlertsContext {
@@ -42,7 +43,7 @@ export async function nodeAlerts(_scope: FastifyInstance, context: NodeContext):
   const store = { answers, starting, since: performance.now() }
   const source = new NodeSource({
     node,
-    transactions: watchTransactions(context),
+    transactions: watchTransactions(context, name),
     store,
     sends: config.alertUrl !== ''
   })
@@ -61,13 +62,14 @@ export async function gatewayAlerts(_scope: FastifyInstance, context: GatewayCon
   const store = { answers: local.storeAnswers, starting, since: performance.now() }
   await startAlerts(
     context,
-    processSource({ fragments, stores: () => local.health.stores, transactions: watchTransactions(context), store }),
+    processSource({ fragments, stores: () => local.health.stores, transactions: watchTransactions(context, 'local'), store }),
     consoleUrl
   )
 }
 
-function watchTransactions({ led, logger, shutdown }: AlertsContext): TroubledTransactions {
+function watchTransactions({ led, logger, shutdown, families }: AlertsContext, node: string): TroubledTransactions {
   const transactions = new TroubledTransactions(led)
+  families.push(...transactionGauges(node, () => transactions.overviews, Date.now))
   shutdown.add('background', logStuck({ ...led, logger }))
   shutdown.add('background', () => transactions.close())
   return transactions

@@ -21,6 +21,8 @@ export class TroubledTransactions {
   /** When to ask again (ms); Infinity while there is no answer. */
   #askAt = 0
   findings: readonly Finding[] = []
+  /** The last complete answers of the fragments. */
+  overviews: readonly FragmentOverview[] = []
   /** XIDs that any node has reported. After a failover, the new leader lists them without waiting RETRIED_MS; otherwise they would seem to be solved. */
   reported: ReadonlySet<string> = new Set()
 
@@ -46,6 +48,7 @@ export class TroubledTransactions {
     const overviews = answers.filter((answer) => answer !== null)
     // Transactions of a fragment that does not answer are not solved.
     if (overviews.length < answers.length) return
+    this.overviews = overviews
     const now = this.#now()
     const retried = overviews.flatMap(({ retrying }) => retrying)
     this.#retriedSince = new Map(retried.map(({ xid }) => [xid, this.#retriedSince.get(xid) ?? now]))

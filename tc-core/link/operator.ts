@@ -206,7 +206,8 @@ export const FRAGMENT_OVERVIEW = object(
     retrying: list(SUMMARY, 'Phase two has been tried for long, the oldest first, at most 100'),
     oldest: orNull(SUMMARY)
   },
-  'The state of the transactions of a fragment'
+  'The state of the transactions of a fragment',
+  { retryingCount: whole('How many are retried for long, also beyond the list. Nodes before 0.3 do not say') }
 )
 export type FragmentOverview = TypeOf<typeof FRAGMENT_OVERVIEW>
 

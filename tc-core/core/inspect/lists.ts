@@ -92,6 +92,7 @@ export function* overview(view: LeaderView, now: number): Sliced<FragmentAnswers
   const failed = new First(MAX_OVERVIEW, 1)
   const retrying = new First(MAX_OVERVIEW, 1)
   const oldest = new First(1, 1)
+  let retryingCount = 0
   for (const session of state.sessions.seen()) {
     if (budget.spend(1)) yield
     // Some stay in the state until other fragments have freed their rows.
@@ -101,7 +102,10 @@ export function* overview(view: LeaderView, now: number): Sliced<FragmentAnswers
     oldest.add(session)
     if (session instanceof SeenSession) continue
     if (stage === 'failed') failed.add(session)
-    else if ((stage === 'committing' || stage === 'rolling-back') && isLong(session, now)) retrying.add(session)
+    else if ((stage === 'committing' || stage === 'rolling-back') && isLong(session, now)) {
+      retrying.add(session)
+      retryingCount++
+    }
   }
   const [first] = oldest.all
   return {
@@ -109,6 +113,7 @@ export function* overview(view: LeaderView, now: number): Sliced<FragmentAnswers
     locks: state.locks.count,
     failed: yield* summaries(view, failed.all, budget),
     retrying: yield* summaries(view, retrying.all, budget),
+    retryingCount,
     oldest: first ? summaryOf(view, first, null) : null
   }
 }
