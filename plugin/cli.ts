@@ -41,8 +41,8 @@ const { safeText } = await import('../tc-core/base/one-line.ts')
 // The reader of the log or of the first line may end before this process. Then only these lines are lost.
 for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {})
 runProgram(process.argv.slice(2), process.env, processTerminal()).catch((error: unknown) => {
-  const { message, code } = (error ?? {}) as Partial<NodeJS.ErrnoException>
-  const exit = () => process.exit(code === 'SEATA_OPTION_INVALID' ? 2 : 1)
+  const { message, code, exitCode = 1 } = (error ?? {}) as Partial<NodeJS.ErrnoException & { exitCode: number }>
+  const exit = () => process.exit(code === 'SEATA_OPTION_INVALID' ? 2 : exitCode)
   // Under pm2's cluster mode, `write` is asynchronous and needs the encoding. The timer is for a reader that has stalled.
   process.stderr.write(safeText(`fastify-seata: ${message || error}\n`), 'utf8', exit)
   setTimeout(exit, ERROR_WRITE_MS)

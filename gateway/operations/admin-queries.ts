@@ -126,10 +126,14 @@ function answerIn(message: Answer, fragment: number): object {
   if (message.type === OperateResult.code) {
     const answer = JSON.parse(message.json) as { error?: string }
     if (answer.error === undefined) return answer
+    if (answer.error.startsWith('unknown question')) throw tooOld(fragment)
     throw new NotAnswered('unavailable', `fragment ${fragment}: ${answer.error}`)
   }
   const { msg } = message
-  if (UNKNOWN.some((text) => msg.includes(text)))
-    throw new NotAnswered('too-old', `the node that leads fragment ${fragment} has an earlier version: upgrade it`)
+  if (UNKNOWN.some((text) => msg.includes(text))) throw tooOld(fragment)
   throw new NotAnswered('unavailable', `fragment ${fragment}: ${msg}`)
+}
+
+function tooOld(fragment: number): NotAnswered {
+  return new NotAnswered('too-old', `the node that leads fragment ${fragment} has an earlier version: upgrade it`)
 }

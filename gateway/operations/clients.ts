@@ -68,14 +68,18 @@ function versionOf(version: number): string {
   return [version / 1_000_000, (version / 1_000) % 1_000, version % 1_000].map(Math.floor).join('.')
 }
 
-/** Asks other gateways for their own part of a list. `unavailable`: those that do not answer, or whose version does not have the list. */
+/**
+ * Asks other gateways for their own part of a list. `unavailable`: those that do not answer, or whose version does not have the list.
+ * @param query what makes a gateway answer only for itself
+ */
 export async function askGateways<Item>(
   gateways: readonly OtherGateway[],
   path: string,
-  logRefusal?: RefusalLog
+  logRefusal?: RefusalLog,
+  query = 'local=true'
 ): Promise<{ lists: readonly (readonly Item[])[]; unavailable: readonly string[] }> {
   const answers = await Promise.allSettled(
-    gateways.map(({ url, key }) => itemsAt<Item>(`${url}${path}?local=true`, key, logRefusal))
+    gateways.map(({ url, key }) => itemsAt<Item>(`${url}${path}?${query}`, key, logRefusal))
   )
   return {
     lists: answers.flatMap((answer) => (answer.status === 'fulfilled' ? [answer.value] : [])),

@@ -1,5 +1,6 @@
 // Answers operators for the whole cluster: asks the fragments and the other gateways, and merges what they say.
 
+import { RecentMap } from '../../tc-core/base/collections.ts'
 import type {
   Action,
   ActionPlan,
@@ -7,18 +8,19 @@ import type {
   FragmentOverview,
   LockFilter,
   TransactionDetail,
-  TransactionFilter
+  TransactionFilter,
+  TransactionSummary
 } from '../../tc-core/link/operator.ts'
-import { MAX_ITEMS } from '../../tc-core/link/operator-lists.ts'
+import { MAX_ITEMS, summaryIn } from '../../tc-core/link/operator-lists.ts'
 import { findTransaction } from '../../tc-core/link/own-requests.ts'
 import { shownResource } from '../../tc-core/link/shown-resource.ts'
 import { fragmentOf } from '../../tc-core/wire/xid.ts'
 import type { RefusalLog } from '../http/refusal-log.ts'
 import { AdminQueries, type AdminQueriesOptions, QUERY_TIMEOUT_MS } from './admin-queries.ts'
 import { askGateways, CLIENTS_PATH, type OtherGateway } from './clients.ts'
-import { overviewOf, page } from './merge.ts'
+import { overviewOf, page, rankingOf } from './merge.ts'
 import { NotAnswered } from './not-answered.ts'
-import type { ClientView, Incomplete, LockPage, Operations, TransactionPage } from './operations.ts'
+import type { ClientView, Incomplete, LockPage, Operations, Ranking, TransactionPage } from './operations.ts'
 
 export interface ClusterOperationsOptions extends AdminQueriesOptions {
   /** The clients of this gateway. */
@@ -31,10 +33,14 @@ export interface ClusterOperationsOptions extends AdminQueriesOptions {
 const TEMPORARY = ['busy', 'no-answer']
 /** Pause before an action is tried again (ms). */
 const PAUSE_MS = 100
+/** A transaction that has ended is looked up in the history only if it blocked others for this long (ms): at a hot row, the brief ones change all the time. */
+const LONG_BLOCK_MS = 1_000
 
 export class ClusterOperations implements Operations {
   readonly #options: ClusterOperationsOptions
   readonly #queries: AdminQueries
+  /** Ended transactions of rankings; null if the history does not have one. */
+  readonly #ended = new RecentMap<string, TransactionSummary | null>(100)
 
   constructor(options: ClusterOperationsOptions) {
     this.#options = options
@@ -79,6 +85,28 @@ export class ClusterOperations implements Operations {
       matches: answers.reduce((sum, { matches }) => sum + matches, items.length - all.length),
       ...rest
     }
+  }
+
+  async conflicts(range: number): Promise<Ranking> {
+    const { answers, ...rest } = await this.#queries.askAll({ ask: 'conflicts', range })
+    const ranking = rankingOf(answers)
+    const holders = ranking.holders.map(async (holder) => {
+      const isAsked = !rest.unavailable.includes(fragmentOf(holder.xid))
+      const transaction = isAsked && (await this.#summaryOf(holder).catch(() => null))
+      return transaction ? { ...holder, transaction } : holder
+    })
+    return { ...ranking, holders: await Promise.all(holders), ...rest }
+  }
+
+  async #summaryOf({ xid, first, last }: Ranking['holders'][number]): Promise<TransactionSummary | null> {
+    const known = this.#ended.get(xid)
+    if (known !== undefined) return known
+    const { items } = await this.#queries.ask(fragmentOf(xid), { ask: 'transactions', filter: { xid }, limit: 1 })
+    if (items[0] || last - first < LONG_BLOCK_MS) return items[0] ?? null
+    const detail = await this.transaction(xid)
+    const summary = detail && summaryIn(detail)
+    this.#ended.set(xid, summary)
+    return summary
   }
 
   async clients(): Promise<{ items: readonly ClientView[]; unavailable: readonly string[] }> {

@@ -1,9 +1,18 @@
 // Makes one answer of those of all fragments.
-import type { Cursor, FragmentOverview, Stage, TransactionSummary } from '../../tc-core/link/operator.ts'
+import type {
+  ConflictReport,
+  Cursor,
+  FragmentOverview,
+  Stage,
+  TransactionSummary
+} from '../../tc-core/link/operator.ts'
 import { compareNewest } from '../../tc-core/link/operator-lists.ts'
 
 /** How many transactions the lists of an overview have at most. */
 const MAX_LISTED = 100
+
+/** How many rows, and transactions, a ranking has at most. */
+const MAX_RANKED = 10
 
 /** A fragment's part of a list. */
 export interface Part {
@@ -44,4 +53,35 @@ export function overviewOf(parts: readonly FragmentOverview[]): FragmentOverview
     retryingCount: parts.reduce((sum, part) => sum + (part.retryingCount ?? part.retrying.length), 0),
     oldest: oldestOf(parts.map(({ oldest }) => (oldest ? [oldest] : [])))[0] ?? null
   }
+}
+
+/** A transaction may hold rows in several fragments, and the lock of a row may have moved. */
+export function rankingOf(parts: readonly ConflictReport[]): ConflictReport {
+  const rows = Map.groupBy(
+    parts.flatMap(({ rows }) => rows),
+    ({ resource, table, key }) => JSON.stringify([resource, table, key])
+  )
+  const holders = Map.groupBy(
+    parts.flatMap(({ holders }) => holders),
+    ({ xid }) => xid
+  )
+  const firstOf = (xid: string) => Math.min(...holders.get(xid)!.map(({ first }) => first))
+  return {
+    refusals: refusalsOf(parts),
+    rows: ranked(rows.values()),
+    holders: ranked(holders.values()).map((holder) => ({ ...holder, first: firstOf(holder.xid) }))
+  }
+}
+
+function refusalsOf(parts: readonly { readonly refusals: number }[]): number {
+  return parts.reduce((sum, { refusals }) => sum + refusals, 0)
+}
+
+/** Of each group the newest, with the refusals of all. */
+function ranked<T extends { readonly refusals: number; readonly last: number }>(groups: Iterable<T[]>): T[] {
+  const all = [...groups].map((group) => ({
+    ...group.sort((a, b) => b.last - a.last)[0]!,
+    refusals: refusalsOf(group)
+  }))
+  return all.sort((a, b) => b.refusals - a.refusals || b.last - a.last).slice(0, MAX_RANKED)
 }

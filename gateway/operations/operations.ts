@@ -5,6 +5,7 @@ import {
   type Action,
   type ActionPlan,
   type Actor,
+  CONFLICTS,
   type Cursor,
   FRAGMENT_OVERVIEW,
   LOCK,
@@ -21,11 +22,10 @@ const reasons = { reasons: list(text('A reason'), 'Why they did not answer') }
 export type Incomplete = Pick<LockPage, 'unavailable' | 'reasons'>
 
 const { retryingCount, ...ofFragments } = FRAGMENT_OVERVIEW.properties
-export const OVERVIEW = object(
-  { ...ofFragments, ...incomplete },
-  'The state of all transactions',
-  { ...reasons, retryingCount }
-)
+export const OVERVIEW = object({ ...ofFragments, ...incomplete }, 'The state of all transactions', {
+  ...reasons,
+  retryingCount
+})
 
 export const PAGE = object(
   {
@@ -46,6 +46,9 @@ export const LOCKS = object(
   reasons
 )
 export type LockPage = TypeOf<typeof LOCKS>
+
+export const RANKING = object({ ...CONFLICTS.properties, ...incomplete }, CONFLICTS.description, reasons)
+export type Ranking = TypeOf<typeof RANKING>
 
 const client = object(
   {
@@ -79,6 +82,8 @@ export interface Operations {
   /** Live or ended; null if neither is known. Rejects if its fragment does not answer. */
   transaction(xid: string): Promise<TransactionDetail | null>
   locks(filter: LockFilter, limit: number): Promise<LockPage>
+  /** The rows and transactions that have blocked others within `range` ms. */
+  conflicts(range: number): Promise<Ranking>
   /** The clients of all gateways. */
   clients(): Promise<TypeOf<typeof CLIENTS>>
   plan(action: Action): Promise<ActionPlan>
@@ -95,6 +100,7 @@ export function withAct(operations: Operations, act: Operations['act']): Operati
     transactions: (filter, page) => operations.transactions(filter, page),
     transaction: (xid) => operations.transaction(xid),
     locks: (filter, limit) => operations.locks(filter, limit),
+    conflicts: (range) => operations.conflicts(range),
     clients: () => operations.clients(),
     plan: (action) => operations.plan(action),
     act

@@ -9,6 +9,7 @@ import type {
   TransactionSummary
 } from '../../tc-core/link/operator.ts'
 import { compareNewest, summaryIn } from '../../tc-core/link/operator-lists.ts'
+import { namesXid } from '../../tc-core/wire/xid.ts'
 import { JavaConsole } from '../java/java-console.ts'
 import type { Upstreams } from '../migration/upstreams.ts'
 import { ClusterOperations, type ClusterOperationsOptions } from './cluster-operations.ts'
@@ -57,6 +58,7 @@ export function operationsWithJava(upstreams: Upstreams, options: ClusterOperati
     },
     transaction: async (xid) => (await operations.transaction(xid)) ?? find(xid),
     locks: (filter, limit) => operations.locks(filter, limit),
+    conflicts: (range) => operations.conflicts(range),
     clients: () => operations.clients(),
     plan: async (action) => (await planOf(action)) ?? operations.plan(action),
     act: async (action, actor) => (await planOf(action)) ?? operations.act(action, actor)
@@ -73,7 +75,7 @@ function fits(one: TransactionDetail, filter: TransactionFilter, now: number): b
   const { xid, application, group, name, stage, status, resource, row, from, to, olderThan } = filter
   return (
     row === undefined &&
-    (xid === undefined || one.xid === xid) &&
+    (xid === undefined || namesXid(xid, one.xid)) &&
     (from === undefined || one.begun >= from) &&
     (to === undefined || one.begun < to) &&
     (olderThan === undefined || now - one.begun >= olderThan) &&

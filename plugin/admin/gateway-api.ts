@@ -2,11 +2,13 @@
 import type { FastifyInstance, RouteOptions } from 'fastify'
 import type { Gateway } from '../../gateway/gateway.ts'
 import { refusalLog } from '../../gateway/http/refusal-log.ts'
+import { acceptingNumbers } from '../../gateway/operations/by-number.ts'
 import { clientsOf, type OtherGateway } from '../../gateway/operations/clients.ts'
 import { ClusterOperations } from '../../gateway/operations/cluster-operations.ts'
 import type { Audit } from '../../tc-core/base/audit.ts'
 import type { Logger } from '../../tc-core/base/logger.ts'
 import { systemRuntime } from '../../tc-core/base/runtime.ts'
+import type { OpenAlerts } from '../alerts/open-alerts.ts'
 import { type Backend, reachableNodes } from '../backend/backend-port.ts'
 import type { NoteChange } from '../backend/change.ts'
 import type { Config } from '../config/config.ts'
@@ -15,7 +17,9 @@ import type { Shutdown } from '../system/shutdown.ts'
 import { apiRoutes } from './api/api-routes.ts'
 import { reportCluster } from './api/cluster.ts'
 import { openapiRoute } from './api/openapi.ts'
+import { statusRoute } from './api/status.ts'
 import { changeMembersOf } from './cluster/change-members.ts'
+import type { EventLog } from './events/event-log.ts'
 import { Events } from './events/events.ts'
 import { recentRoutes } from './events/routes.ts'
 import { seataConsoleRoutes } from './seata-console/routes.ts'
@@ -28,6 +32,8 @@ export interface GatewayApiContext {
   readonly gateway: Gateway
   readonly backend: Backend
   readonly others: () => readonly OtherGateway[]
+  readonly eventLog: EventLog
+  readonly openAlerts: OpenAlerts
   readonly routes: readonly RouteOptions[]
 }
 
@@ -35,25 +41,36 @@ export async function gatewayApi(scope: FastifyInstance, context: GatewayApiCont
   const { config, audit, shutdown, gateway, backend, others } = context
   const { clusterKey: key, acceptedClusterKey: acceptedKey } = config
   const logRefusal = refusalLog(context.logger)
+  const processes = () => [
+    ...others(),
+    ...reachableNodes(backend).map(({ name, http }) => ({ name, url: `http://${http}`, key }))
+  ]
   const events = new Events({
-    name: backend.name,
+    log: context.eventLog,
+    sessions: () => gateway.sessions,
     clock: systemRuntime,
     cluster: () => reportCluster(backend, key, logRefusal),
     more: () => ({ protocol: backend.protocol(), groups: backend.movedGroups?.() ?? null }),
-    others: () => [
-      ...others(),
-      ...reachableNodes(backend).map(({ name, http }) => ({ name, url: `http://${http}`, key }))
-    ],
+    others: processes,
     logRefusal
   })
   shutdown.add('background', () => events.close())
   const note: NoteChange = (change, by) => events.note(change, by)
   const ownClients = () => clientsOf(gateway.sessions, backend.name, systemRuntime)
   const options = { upstream: backend.upstream, runtime: systemRuntime, ownClients, others, logRefusal }
-  const operations = audited(events.noting(backend.operations?.(options) ?? new ClusterOperations(options)), audit)
+  const recorded = audited(events.noting(backend.operations?.(options) ?? new ClusterOperations(options)), audit)
+  const operations = acceptingNumbers(recorded, () => backend.gateways().map(({ transaction }) => transaction))
 
   scope.register(apiRoutes, { operations, ownClients, backend, shutdown, key })
-  scope.register(recentRoutes, { events, gateway, shutdown })
+  scope.register(recentRoutes, { events, gateway, others, logRefusal, shutdown })
+  scope.register(statusRoute, {
+    name: backend.name,
+    role: backend.local ? 'coordinator' : 'gateway',
+    fragments: () => backend.local?.health.fragments ?? [],
+    openAlerts: context.openAlerts,
+    others: processes,
+    logRefusal
+  })
   scope.register(openapiRoute, context)
   scope.register(seataConsoleRoutes, {
     operations,

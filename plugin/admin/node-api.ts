@@ -1,27 +1,37 @@
 // The API of a node for operators and gateways.
 import type { FastifyInstance } from 'fastify'
 import type { Audit } from '../../tc-core/base/audit.ts'
-import { systemRuntime } from '../../tc-core/base/runtime.ts'
 import type { ClusterNode } from '../../tc-core/node/cluster-node.ts'
+import type { OpenAlerts } from '../alerts/open-alerts.ts'
 import type { NoteChange } from '../backend/change.ts'
 import type { Config } from '../config/config.ts'
 import { neverCache } from '../http/route-options.ts'
+import { statusRoute } from './api/status.ts'
 import { clusterRoutes } from './cluster/cluster-routes.ts'
 import { memberRoutes } from './cluster/member-routes.ts'
 import { NODE_EVENTS_ROUTE } from './cluster/node-roles.ts'
-import { EventLog } from './events/event-log.ts'
+import type { EventLog } from './events/event-log.ts'
 
 export interface NodeApiContext {
   readonly name: string
   readonly config: Pick<Config, 'clusterKey'>
   readonly node: ClusterNode
   readonly audit: Audit
+  /** What has happened at this node. Gateways add it to what they have noticed. */
+  readonly eventLog: EventLog
+  readonly openAlerts: OpenAlerts
 }
 
-export async function nodeApi(scope: FastifyInstance, { name, config, node, audit }: NodeApiContext): Promise<void> {
+export async function nodeApi(scope: FastifyInstance, context: NodeApiContext): Promise<void> {
+  const { name, config, node, audit, eventLog: events, openAlerts } = context
   neverCache(scope)
-  // Who has changed the cluster with the help of this node. Gateways add this to what they have noticed.
-  const events = new EventLog(name, systemRuntime)
+  scope.register(statusRoute, {
+    name,
+    role: 'node',
+    fragments: () => node.health.fragments,
+    openAlerts,
+    others: () => []
+  })
   scope.get(NODE_EVENTS_ROUTE.url, NODE_EVENTS_ROUTE, () => ({ items: events.items, unavailable: [] }))
   const note: NoteChange = (change, by) => events.add(change, by)
   for (const routes of [clusterRoutes, memberRoutes])

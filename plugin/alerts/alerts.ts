@@ -1,17 +1,21 @@
-// Reports problems: in the log, to a webhook, and in a metric.
+// Reports problems: in the log, to a webhook, in a metric, and for the API.
 
 import type { Logger } from '../../tc-core/base/logger.ts'
 import { safeLine } from '../../tc-core/base/one-line.ts'
 import { every, type Runtime, systemRuntime } from '../../tc-core/base/runtime.ts'
 import { type Family, gauge } from '../../tc-core/telemetry/metrics.ts'
+import type { Change } from '../backend/change.ts'
 import type { Alert } from './alert.ts'
 import { describe, KIND_NAMES, type Kind } from './kinds.ts'
+import type { OpenAlert } from './open-alerts.ts'
 import { type Notice, type Observation, Problems, type ReportedProblem } from './problems.ts'
 import type { Webhook } from './webhook.ts'
 
 const PERIOD_MS = 500
 /** What one alert lists at most. */
 const MAX_SUBJECTS = 20
+/** The same for its event. */
+const MAX_NOTED = 3
 
 export interface AlertSource {
   /** This process no longer takes part in its cluster. Other processes take over the problems that it has reported. */
@@ -31,6 +35,8 @@ export interface AlertsOptions {
   /** The address of the web console; empty if it is not known. */
   readonly console: () => string
   readonly logger: Logger
+  /** For the list of events. */
+  readonly note?: (change: Change) => void
   readonly runtime?: Runtime
 }
 
@@ -71,12 +77,29 @@ export class Alerts {
   }
 
   #report(notice: Notice): void {
-    const { logger, webhook } = this.#options
+    const { logger, webhook, note } = this.#options
     const message = this.#messageOf(notice)
     const { problem, state, since, subjects, title } = message
     if (state === 'open') logger.warn({ problem, since, subjects }, title)
     else logger.info({ problem, since }, title)
     webhook?.send(message)
+    const event = state === 'open' ? 'opened' : 'solved'
+    note?.({ kind: 'alert', event, subject: notice.kind, text: subjects.slice(0, MAX_NOTED).join(', ') })
+  }
+
+  get open(): OpenAlert[] {
+    return this.#problems.current(this.#runtime.steady()).map((notice) => {
+      const { title, text, since, subjects, count } = this.#messageOf(notice)
+      return {
+        kind: notice.kind,
+        title,
+        text,
+        since: Date.parse(since),
+        subjects,
+        count,
+        page: describe(notice.kind).page
+      }
+    })
   }
 
   /** Some receivers forget a problem that is not repeated. This includes the problems that this process has taken over from a dead one. */

@@ -4,12 +4,14 @@ import type { Logger } from '../../tc-core/base/logger.ts'
 import type { StoreAnswers } from '../../tc-core/replica/common/store-answers.ts'
 import type { Family } from '../../tc-core/telemetry/metrics.ts'
 import type { Backend } from '../backend/backend-port.ts'
+import type { Change } from '../backend/change.ts'
 import type { LedFragments } from '../backend/led-overviews.ts'
 import type { Config } from '../config/config.ts'
 import type { Shutdown } from '../system/shutdown.ts'
 import { type AlertSource, Alerts } from './alerts.ts'
 import type { GatewaySourceOptions } from './gateway-source.ts'
 import type { NodeSourceOptions } from './node-source.ts'
+import type { OpenAlerts } from './open-alerts.ts'
 import { processSource } from './process-source.ts'
 import { logStuck } from './stuck-log.ts'
 import { transactionGauges } from './transaction-gauges.ts'
@@ -22,6 +24,8 @@ interface AlertsContext {
   readonly led: LedFragments
   readonly families: Family[]
   readonly shutdown: Shutdown
+  readonly eventLog: { add(change: Change): void }
+  readonly openAlerts: OpenAlerts
 }
 
 interface NodeContext extends AlertsContext {
@@ -67,8 +71,11 @@ export async function gatewayAlerts(_scope: FastifyInstance, context: GatewayCon
   )
 }
 
-function watchTransactions({ led, logger, shutdown, families }: AlertsContext, node: string): TroubledTransactions {
-  const transactions = new TroubledTransactions(led)
+function watchTransactions(
+  { led, logger, shutdown, families, eventLog }: AlertsContext,
+  node: string
+): TroubledTransactions {
+  const transactions = new TroubledTransactions(led, (change) => eventLog.add(change))
   families.push(...transactionGauges(node, () => transactions.overviews, Date.now))
   shutdown.add('background', logStuck({ ...led, logger }))
   shutdown.add('background', () => transactions.close())
@@ -85,8 +92,10 @@ async function startAlerts(context: AlertsContext, source: AlertSource, consoleU
     source,
     console: () => config.consoleUrl || consoleUrl(),
     webhook,
-    logger
+    logger,
+    note: (change) => context.eventLog.add(change)
   })
+  context.openAlerts.list = () => alerts.open
   context.families.push(...alerts.families)
   context.shutdown.add('background', () => alerts.close())
 }

@@ -106,6 +106,11 @@ export class Problems {
     return this.#problems.flatMap(({ kind, openSince }) => (openSince > 0 ? kind : []))
   }
 
+  /** The open problems, whoever owns them. */
+  current(now: number): Notice[] {
+    return this.#problems.filter(({ openSince }) => openSince > 0).map((problem) => problem.notice('open', now))
+  }
+
   /** The open problems that this process owns. */
   reported(now: number): ReportedProblem[] {
     const own = this.#problems.filter(({ owner }) => owner === this.#me)

@@ -3,7 +3,11 @@ import type { FragmentOverview } from '../../tc-core/link/operator.ts'
 import { type Family, gauge } from '../../tc-core/telemetry/metrics.ts'
 
 /** @param overviews of the fragments that this process leads */
-export function transactionGauges(node: string, overviews: () => readonly FragmentOverview[], now: () => number): Family[] {
+export function transactionGauges(
+  node: string,
+  overviews: () => readonly FragmentOverview[],
+  now: () => number
+): Family[] {
   const sum = (count: (overview: FragmentOverview) => number | undefined) =>
     overviews().reduce((total, overview) => total + (count(overview) ?? 0), 0)
   const age = (oldest: (overview: FragmentOverview) => { readonly begun: number } | null | undefined) => {
@@ -13,19 +17,25 @@ export function transactionGauges(node: string, overviews: () => readonly Fragme
   const byState = (values: Readonly<Record<string, number>>) =>
     Object.entries(values).map(([state, value]) => ({ labels: { node, state }, value }))
   return [
-    gauge('seata_stuck_transactions', 'Transactions whose phase two has failed, is retried for long, or is paused.', () =>
-      byState({
-        failed: sum(({ stages }) => stages.failed),
-        retrying: sum(({ retryingCount }) => retryingCount),
-        paused: sum(({ stages }) => stages.paused)
-      })
+    gauge(
+      'seata_stuck_transactions',
+      'Transactions whose phase two has failed, is retried for long, or is paused.',
+      () =>
+        byState({
+          failed: sum(({ stages }) => stages.failed),
+          retrying: sum(({ retryingCount }) => retryingCount),
+          paused: sum(({ stages }) => stages.paused)
+        })
     ),
-    gauge('seata_oldest_transaction_age_seconds', 'Time since the oldest transaction in this state began; 0 without one.', () =>
-      byState({
-        failed: age(({ failed }) => failed[0]),
-        retrying: age(({ retrying }) => retrying[0]),
-        live: age(({ oldest }) => oldest)
-      })
+    gauge(
+      'seata_oldest_transaction_age_seconds',
+      'Time since the oldest transaction in this state began; 0 without one.',
+      () =>
+        byState({
+          failed: age(({ failed }) => failed[0]),
+          retrying: age(({ retrying }) => retrying[0]),
+          live: age(({ oldest }) => oldest)
+        })
     )
   ]
 }

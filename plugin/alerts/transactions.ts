@@ -1,6 +1,7 @@
 // Finds the transactions that need a person, among those of the fragments that this process leads.
 import { every, systemRuntime } from '../../tc-core/base/runtime.ts'
 import type { FragmentOverview, TransactionSummary } from '../../tc-core/link/operator.ts'
+import type { Change } from '../backend/change.ts'
 import { askLed, type LedFragments } from '../backend/led-overviews.ts'
 import type { Finding } from './kinds.ts'
 
@@ -15,6 +16,7 @@ const MAX_FOUND = 100
 
 export class TroubledTransactions {
   readonly #stop: () => void
+  readonly #note: (change: Change) => void
   readonly #now: () => number
   /** When each transaction that is retried was seen first (ms). */
   #retriedSince: ReadonlyMap<string, number> = new Map()
@@ -26,7 +28,9 @@ export class TroubledTransactions {
   /** XIDs that any node has reported. After a failover, the new leader lists them without waiting RETRIED_MS; otherwise they would seem to be solved. */
   reported: ReadonlySet<string> = new Set()
 
-  constructor(options: LedFragments) {
+  /** @param note is told of each transaction that is given up, for the list of events */
+  constructor(options: LedFragments, note: (change: Change) => void = () => {}) {
+    this.#note = note
     const { runtime = systemRuntime } = options
     const ask = askLed(options)
     this.#now = () => runtime.steady()
@@ -48,6 +52,7 @@ export class TroubledTransactions {
     const overviews = answers.filter((answer) => answer !== null)
     // Transactions of a fragment that does not answer are not solved.
     if (overviews.length < answers.length) return
+    this.#noteFailures(overviews)
     this.overviews = overviews
     const now = this.#now()
     const retried = overviews.flatMap(({ retrying }) => retrying)
@@ -56,6 +61,16 @@ export class TroubledTransactions {
     const stuck = retried.filter(({ xid }) => this.reported.has(xid) || isLong(xid))
     const all = [...overviews.flatMap(({ failed }) => failed), ...stuck].sort((a, b) => a.begun - b.begun)
     this.findings = all.slice(0, MAX_FOUND).map(findingOf)
+  }
+
+  #noteFailures(overviews: readonly FragmentOverview[]): void {
+    const before = new Map(this.overviews.flatMap(({ failed }) => failed.map((one) => [one.xid, one.failed])))
+    for (const { xid, status, trouble, failed: at } of overviews.flatMap(({ failed }) => failed)) {
+      // If an operator has retried it, it may have failed again.
+      if (before.has(xid) && before.get(xid) === at) continue
+      const event = status.includes('Rollback') ? 'rollback-failed' : 'commit-failed'
+      this.#note({ kind: 'transaction', event, subject: xid, text: trouble, ...(at && { at }) })
+    }
   }
 
   close(): void {

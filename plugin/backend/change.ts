@@ -6,6 +6,9 @@ export const EVENTS_PATH = '/api/v1/events'
 
 export const EVENTS = {
   action: ['retry', 'pause', 'resume', 'rollback', 'mark', 'give-up', 'release'],
+  transaction: ['rollback-failed', 'commit-failed'],
+  rm: ['connected', 'disconnected'],
+  alert: ['opened', 'solved'],
   leader: ['leads', 'no-leader'],
   node: ['joined', 'left', 'lost', 'back', 'member', 'learner', 'draining', 'replaced'],
   trouble: ['began', 'ended'],
@@ -19,10 +22,12 @@ export interface Change {
   readonly kind: EventKind
   /** One of EVENTS. */
   readonly event: string
-  /** What it is about: an XID, or the name of a node or group. */
+  /** What it is about: an XID, or the name of a node, group, application or kind of alert. */
   readonly subject: string
-  /** For an action: the reason. For a leader: its fragments. */
+  /** For an action: the reason. For a leader: its fragments. For an RM: its machine. */
   readonly text: string
+  /** When it happened, if that was before it was noticed (Unix ms). */
+  readonly at?: number
 }
 
 /** Is told what somebody has changed. */

@@ -23,9 +23,15 @@ const COMMANDS: readonly (readonly [usage: string, summary: string, load: () => 
   ['node [options]', 'a node of a cluster', () => defineServer('node')],
   ['gateway [options]', 'a gateway of a cluster', () => defineServer('gateway')],
   ['kv-check URL…', 'whether each store keeps what the log needs', () => defineKvCheck],
+  [
+    'status',
+    'what is wrong now, on one screen',
+    async () => (await import('./operate/status-command.ts')).defineStatus
+  ],
   ['tx list', 'transactions; tx --help shows what can be done with them', async () => (await transactions()).defineTx],
-  ['locks', 'locked rows, and who waits for them', async () => (await transactions()).defineLocks],
+  ['locks', 'locked rows, and who waits for them; --hot ranks them', async () => (await transactions()).defineLocks],
   ['clients', 'connected clients', async () => (await transactions()).defineClients],
+  ['events', 'what has happened, and who acted', async () => (await transactions()).defineEvents],
   ['cluster', 'nodes, fragments and settings of a cluster; cluster set changes settings', cluster],
   ['drain NAME', 'move everything from a node to the others', member],
   ['leave NAME', 'remove a node from the cluster for good', member],

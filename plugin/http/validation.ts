@@ -13,7 +13,7 @@ const texts = new Ajv({ ...options, coerceTypes: true })
 /** Converts types as Fastify does by default. */
 const lenient = new Ajv({ ...options, coerceTypes: 'array' })
 
-const STATUS: Readonly<Record<Unanswered, number>> = { unavailable: 503, late: 504, 'too-old': 501 }
+const STATUS: Readonly<Record<Unanswered, number>> = { unavailable: 503, late: 504, 'too-old': 501, ambiguous: 400 }
 
 /** An answer other than 200, with a reason for people. */
 export class Refused extends Error {

@@ -4,6 +4,7 @@ import { LOOPBACK_HOST } from '../../tc-core/base/address.ts'
 import type { Audit } from '../../tc-core/base/audit.ts'
 import { memory } from '../../tc-core/telemetry/memory.ts'
 import type { Family } from '../../tc-core/telemetry/metrics.ts'
+import { OpenAlerts } from '../alerts/open-alerts.ts'
 import type { Config } from '../config/config.ts'
 import { useOwnFormats } from '../http/own-formats.ts'
 import { yieldToApp } from '../http/yielding-routes.ts'
@@ -25,6 +26,7 @@ export interface Context {
   /** The metrics. Features add theirs. */
   readonly families: Family[]
   readonly otherWorkers: OtherWorkers | undefined
+  readonly openAlerts: OpenAlerts
   /** All routes that the features have added. */
   readonly routes: RouteOptions[]
 }
@@ -51,6 +53,7 @@ export async function openContext(
     shutdown,
     families: [...memory.families],
     otherWorkers,
+    openAlerts: new OpenAlerts(),
     routes: []
   }
 }

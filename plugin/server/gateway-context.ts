@@ -7,6 +7,7 @@ import { connectPeersWith } from '../../gateway/http/peer-fetch.ts'
 import { connectingInProcess } from '../../tc-core/base/in-process.ts'
 import { systemRuntime } from '../../tc-core/base/runtime.ts'
 import { memory } from '../../tc-core/telemetry/memory.ts'
+import { EventLog } from '../admin/events/event-log.ts'
 import type { LedFragments } from '../backend/led-overviews.ts'
 import { routeGroupsOf } from '../config/options/routes.ts'
 import { RoutesAddress } from '../http/http-address.ts'
@@ -75,7 +76,8 @@ export async function openGateway(app: FastifyInstance, common: Context, prefix:
   })
   const consoleUrl = () => (served.has('console') ? routesAddress.urls.url && `${routesAddress.urls.url}/ui/` : '')
   const parts = { name: backend.name, gateway, backend, metadata, groups, led, others, state, health, connectLocally }
-  return { ...common, ...parts, served, server, address, seataPort: address.port, routesAddress, consoleUrl }
+  const eventLog = new EventLog(backend.name, systemRuntime)
+  return { ...common, ...parts, eventLog, served, server, address, seataPort: address.port, routesAddress, consoleUrl }
 }
 
 function gatewayOf(

@@ -17,6 +17,7 @@ import { warmUp } from '../../tc-core/node/warm-up.ts'
 import { NodeMetrics } from '../../tc-core/replica/common/metrics.ts'
 import { measureBusy } from '../../tc-core/telemetry/busy.ts'
 import { memory } from '../../tc-core/telemetry/memory.ts'
+import { EventLog } from '../admin/events/event-log.ts'
 import { nodeApi } from '../admin/node-api.ts'
 import { nodeAlerts } from '../alerts/open.ts'
 import type { LedFragments } from '../backend/led-overviews.ts'
@@ -131,7 +132,8 @@ export async function startNode(
       else request.refuse('unavailable')
     }
   }
-  const context = { ...common, name, node, health, led, storeAnswers: metrics.storeAnswers }
+  const eventLog = new EventLog(name, systemRuntime)
+  const context = { ...common, eventLog, name, node, health, led, storeAnswers: metrics.storeAnswers }
   registerFeatures(app, context, [healthRoutes, metricsRoutes, nodeApi, nodeAlerts, security.loginRoutes ?? []].flat())
   warnIfOpen(context, config.host)
   shutdown.addLimited('drain', 'transferring the leaderships', DRAIN_TIMEOUT_MS + CLOSE_TIMEOUT_MS, () =>

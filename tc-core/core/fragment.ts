@@ -22,6 +22,7 @@ import { operate } from './operator/operate.ts'
 import { answerStatusQuery } from './operator/release.ts'
 import { branchId, branchNumber, type State } from './state/state.ts'
 import { failure } from './step/answers.ts'
+import { AttemptQuota } from './step/attempt-quota.ts'
 import { Calls } from './step/calls.ts'
 import { Conflicts } from './step/conflicts.ts'
 import type { Context } from './step/context.ts'
@@ -61,6 +62,7 @@ export class Fragment implements Context {
   readonly rounds = new Rounds()
   readonly unlocking = new Progress()
   readonly conflicts = new Conflicts()
+  readonly attemptQuota = new AttemptQuota()
   readonly #sweep = new Sweep(this)
   readonly #drains = new Drains(this)
   /** The term in which this replica leads. */

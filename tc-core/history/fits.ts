@@ -1,6 +1,7 @@
 // Which transactions of the history fit a filter. Most are ruled out without reading their JSON.
 import type { Cursor, TransactionDetail, TransactionFilter } from '../link/operator.ts'
 import { compareNewest } from '../link/operator-lists.ts'
+import { namesXid } from '../wire/xid.ts'
 
 /** A part of a transaction's line that has to be there if the transaction fits. */
 export function needleOf({ xid, row, name, resource, application, group }: TransactionFilter): Buffer | null {
@@ -16,7 +17,7 @@ export function fits(filter: TransactionFilter, after: Cursor | undefined, detai
   const { begun, ended, branchList } = detail
   return (
     (after === undefined || compareNewest(after, detail) < 0) &&
-    (xid === undefined || detail.xid === xid) &&
+    (xid === undefined || namesXid(xid, detail.xid)) &&
     (from === undefined || begun >= from) &&
     (to === undefined || begun < to) &&
     (olderThan === undefined || (ended ?? begun) - begun >= olderThan) &&

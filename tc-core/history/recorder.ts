@@ -8,6 +8,7 @@ import { MAX_ITEMS, summaryIn } from '../link/operator-lists.ts'
 import type { LogContext } from '../replication/context.ts'
 import { Abandoned, type SlotOptions } from '../replication/slot.ts'
 import type { Lane, StorageError } from '../storage/common/port.ts'
+import { namesXid } from '../wire/xid.ts'
 import type { Row } from './catalog.ts'
 import type { EndedList } from './ended.ts'
 import { fits } from './fits.ts'
@@ -269,7 +270,7 @@ export class Recorder {
     const latest = after?.begun ?? Number.POSITIVE_INFINITY
     const some = [...ended].filter(
       ({ session: { xid, beginTime } }) =>
-        (filter.xid ?? xid) === xid && beginTime >= (filter.from ?? 0) && beginTime <= latest
+        namesXid(filter.xid ?? xid, xid) && beginTime >= (filter.from ?? 0) && beginTime <= latest
     )
     for (const one of some.sort((a, b) => b.session.beginTime - a.session.beginTime)) {
       if (found.length > limit && one.session.beginTime < found.at(-1)!.begun) break

@@ -2,13 +2,11 @@
 import type { Clock } from '../base/runtime.ts'
 import type { Cursor, TransactionDetail, TransactionFilter } from '../link/operator.ts'
 import { compareNewest } from '../link/operator-lists.ts'
-import { timeOf } from '../wire/xid.ts'
+import { timeOf, XID_SLACK_MS } from '../wire/xid.ts'
 import type { Row } from './catalog.ts'
 import { fits, lineRangesOf, needleOf } from './fits.ts'
 import { detailIn } from './lines.ts'
 
-/** The clock of the gateway that made an XID may differ from that of the leader, and the begin may have waited, by this much (ms). */
-const XID_SLACK_MS = 600_000
 /** Segments that are read at once. */
 const AT_ONCE = 4
 /** Transactions that are read from JSON without a pause: less than a millisecond. */

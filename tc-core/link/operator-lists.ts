@@ -4,6 +4,9 @@ import type { Cursor, TransactionDetail, TransactionSummary } from './operator.t
 /** Items of one answer, whatever limit was asked for: with the longest texts, they still fit into one frame of a link. */
 export const MAX_ITEMS = 500
 
+/** Transactions that are remembered as waiting for a row. */
+export const MAX_WAITING = 10
+
 /** The newest first. The XID decides between transactions of the same millisecond. */
 export function compareNewest(a: Cursor, b: Cursor): number {
   return b.begun - a.begun || (a.xid < b.xid ? 1 : a.xid > b.xid ? -1 : 0)

@@ -101,11 +101,12 @@ const summary = {
   trouble: text("The RM's last message, or why it could not be asked; empty if all is well")
 }
 
-const server = {
+const optional = {
+  failed: time('When phase two was given up; only in the stage failed'),
   server: text('The Java servers that serve it; missing if our own nodes do. It can only be shown here')
 }
 
-export const SUMMARY = object(summary, 'A transaction in a list', server)
+export const SUMMARY = object(summary, 'A transaction in a list', optional)
 export type TransactionSummary = TypeOf<typeof SUMMARY>
 
 const branch = object(
@@ -173,7 +174,7 @@ export const TRANSACTION = object(
     actions: list(oneOf(ACTIONS, 'An action'), 'What an operator can do now')
   },
   'A transaction with its branches and events',
-  server
+  optional
 )
 export type TransactionDetail = TypeOf<typeof TRANSACTION>
 
@@ -187,12 +188,35 @@ export const LOCK = object(
         { xid: XID, at: time('The last time'), count: whole('How often') },
         'A transaction that was refused the row'
       ),
-      'Refused requests for this row, the newest first'
+      'The last 10 transactions that were refused this row, the newest first'
     )
   },
-  'A locked row'
+  'A locked row',
+  { refusals: whole('Requests that were refused since this transaction holds the row; missing if none was') }
 )
 export type LockDetail = TypeOf<typeof LOCK>
+
+const refusals = { refusals: whole('Requests that were refused'), last: time('When the last one was') }
+
+export const CONFLICTS = object(
+  {
+    refusals: whole('Requests that were refused because a row was locked'),
+    rows: list(
+      object({ ...row, ...refusals, holder: text('XID of the transaction that held it then') }, 'A hot row'),
+      'The rows with the most refusals, at most 10'
+    ),
+    holders: list(
+      object(
+        { xid: XID, ...refusals, first: time('When the first one was'), row: ROW },
+        'A transaction that blocked others, with the row of the last refusal',
+        { transaction: { ...SUMMARY, description: 'Missing if it has ended, and is not remembered or was brief' } }
+      ),
+      'The transactions that caused the most refusals, at most 10'
+    )
+  },
+  'The rows and transactions that block others'
+)
+export type ConflictReport = TypeOf<typeof CONFLICTS>
 
 export const FRAGMENT_OVERVIEW = object(
   {
@@ -251,7 +275,7 @@ export type Remains = ActionPlan['branches'][number]['remains']
 const SAFE = { maximum: Number.MAX_SAFE_INTEGER }
 
 export const TRANSACTION_FILTER = object({}, 'A transaction has to fit all fields that are given', {
-  xid: text('The whole XID'),
+  xid: text('The whole XID, or the number at its end'),
   application: text('Part of the name of the application'),
   group: text('Part of the transaction group'),
   name: text('Part of the name of the transaction'),
@@ -290,6 +314,8 @@ export type FragmentRequest =
     }
   | { readonly ask: 'transaction'; readonly xid: string }
   | { readonly ask: 'locks'; readonly filter: LockFilter; readonly limit: number }
+  /** `range`: how far back (ms). */
+  | { readonly ask: 'conflicts'; readonly range: number }
   | { readonly ask: 'history'; readonly filter: TransactionFilter; readonly limit: number; readonly after?: Cursor }
   | { readonly ask: 'plan'; readonly action: Action }
   | { readonly ask: 'act'; readonly action: Action; readonly actor: Actor }
@@ -300,6 +326,7 @@ export interface FragmentAnswers {
   readonly transactions: { readonly items: readonly TransactionSummary[]; readonly matches: number }
   readonly transaction: { readonly transaction: TransactionDetail | null }
   readonly locks: { readonly items: readonly LockDetail[]; readonly matches: number }
+  readonly conflicts: ConflictReport
   /** `more`: there may be further ones after the last item. */
   readonly history: { readonly items: readonly TransactionSummary[]; readonly more: boolean }
   readonly plan: ActionPlan

@@ -16,6 +16,8 @@ export const DELTA_PROTOCOL = 5
 export const STORES_PROTOCOL = 6
 /** Since this one, the homes of rows can move, and every node gets a fragment. */
 export const MOVES_PROTOCOL = 6
+/** Since this one, the log says how often phase two was tried, also before it is given up. */
+export const ATTEMPTS_PROTOCOL = 6
 /**
  * Raise it with the first new frame, field, effect or record of a release. Whoever writes the new format must check `Protocol.inUse`; whoever reads it
  * need not.

@@ -84,6 +84,8 @@ export interface ClusterNodeHealth {
   readonly protocol: { readonly inUse: number; readonly newest: number }
   readonly members: readonly (Member & { readonly up: boolean })[]
   readonly gateways: readonly string[]
+  /** `host:port` of their HTTP servers, for commands that were pointed at a node. */
+  readonly gatewayAddresses: readonly string[]
   readonly fragments: readonly FragmentHealth[]
   /** The fragments of the whole cluster that have fewer replicas than they should, as this node sees it. */
   readonly missingReplicas: readonly f.MissingReplicas[]
@@ -528,6 +530,7 @@ export class ClusterNode {
       protocol: { inUse: this.#protocol.inUse, newest: this.#protocol.newest },
       members,
       gateways: [...this.#gateways.all].map((gateway) => gateway.name),
+      gatewayAddresses: [...this.#gateways.all].flatMap(({ place }) => place?.control ?? []),
       fragments: this.#replicas.health,
       missingReplicas: this.#replicas.holders.missing,
       tables: tablesOf(this.#cluster.log.state.layout, this.automation.newest?.loads ?? new Map())

@@ -10,6 +10,9 @@ export const MAX_FRAGMENT = 1023
 /** XA uses the XID as its gtrid, which is limited to 64 bytes. */
 export const MAX_XID_BYTES = 64
 
+/** The clock of the gateway that made an XID may differ from that of the leader, and the begin may have waited, by this much (ms). */
+export const XID_SLACK_MS = 600_000
+
 const FRAGMENT_SHIFT = 2 ** 53
 
 const COLON = ':'.charCodeAt(0)
@@ -56,6 +59,16 @@ export function timeOf(xid: string): number {
   const id = splitTransactionId(xid)
   if (!id) return 0
   return Number(((BigInt(id.high) * 1_000_000_000n + BigInt(id.low)) >> 12n) & 0x1ff_ffff_ffffn) + EPOCH_MS
+}
+
+/** Whether the text is only the last part of an XID, as many logs of applications have it. */
+export function isNumber(text: string): boolean {
+  return /^\d{1,19}$/.test(text)
+}
+
+/** @param name a whole XID, or its number */
+export function namesXid(name: string, xid: string): boolean {
+  return xid === name || (xid.endsWith(name) && xid.at(-name.length - 1) === ':' && isNumber(name))
 }
 
 /** `host:port` of an XID. */

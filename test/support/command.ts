@@ -3,13 +3,14 @@
 import type { Terminal } from '../../plugin/commands/common/terminal.ts'
 import { runProgram } from '../../plugin/commands/program.ts'
 
-/** Resolves with the lines that the command prints. Without `ask`, nobody is there to answer questions. */
+/** Resolves with the lines that the command prints, and `exit N` if it sets an exit code. Without `ask`, nobody is there to answer questions. */
 export async function runCommand(
   words: readonly string[],
   env: NodeJS.ProcessEnv = {},
   ask: Terminal['ask'] = null
 ): Promise<string[]> {
   const lines: string[] = []
-  await runProgram(words, env, { print: (text) => void lines.push(...text.split('\n')), ask })
+  const print = (text: string) => void lines.push(...text.split('\n'))
+  await runProgram(words, env, { print, ask, fail: (code) => print(`exit ${code}`) })
   return lines
 }

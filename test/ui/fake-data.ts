@@ -1,8 +1,13 @@
 // Transactions, locks, clients and a cluster for the fake server: every kind of trouble, and texts that try to break the pages.
+
 import type { ClientView } from '../../gateway/operations/operations.ts'
 import type { ClusterAnswer } from '../../plugin/admin/api/cluster-view.ts'
+import { statusOf } from '../../plugin/admin/api/status.ts'
+import type { Status } from '../../plugin/admin/api/status-view.ts'
 import type { RecentEvent } from '../../plugin/admin/events/event-log.ts'
+import type { Rate } from '../../plugin/admin/events/rates.ts'
 import type { EventKind } from '../../plugin/backend/change.ts'
+import type { ConflictReport } from '../../tc-core/link/operator.ts'
 import {
   type BranchDetail,
   type LockDetail,
@@ -376,4 +381,30 @@ export function happened(now = Date.now()): RecentEvent[] {
     text,
     by
   }))
+}
+
+export function rates(): Rate[] {
+  return Array.from({ length: 60 }, (_, i) => {
+    const begun = 90 + (i % 7)
+    const counts = { begun, committed: begun * 0.9, rolledBack: begun * 0.1, failures: i > 40 ? 8 : 0, noAnswer: 0 }
+    return { age: (59 - i) * 10_000, ...counts, p50: 1.2, p99: 9 + (i % 3) }
+  })
+}
+
+export function status(isFine: boolean): Status {
+  const since = Date.now() - 90_000
+  const alert = { kind: 'no-leader', title: '', text: '', since, subjects: ['fragment 3'], count: 1, page: 'cluster' }
+  const alerts = isFine ? [] : [alert, { ...alert, kind: 'of-a-later-version', title: EVIL, subjects: [EVIL] }]
+  const node = { name: 'n1', role: 'node', cpu: isFine ? 20 : 75, memory: 9, transactions: 1, alerts } as const
+  return statusOf([{ ...node, name: 'g1', role: 'gateway', cpu: 12, transactions: null }, node], isFine ? [] : ['g2'])
+}
+
+/** Each of these transactions has blocked others an hour ago. */
+export function conflicts(transactions: readonly TransactionSummary[]): ConflictReport {
+  const row = { resource: STORAGE, table: 'storage_tbl', key: '17' }
+  const tally = { refusals: 31, last: Date.now() - 3_000_000 }
+  const holders = transactions
+    .filter(({ xid }) => xid === EVIL_XID)
+    .map((one) => ({ xid: one.xid, ...tally, first: tally.last, row, transaction: one }))
+  return { refusals: 31 * holders.length, rows: holders.map(({ xid }) => ({ ...row, ...tally, holder: xid })), holders }
 }

@@ -26,8 +26,6 @@ export interface Fake {
   isFine: boolean
 }
 
-const SAMPLES = 'seata_gateway_requests_total{type="GlobalBegin",outcome="ok"}'
-
 type Query = Record<string, string | undefined>
 
 /** @param again the port of an earlier server, as after a restart */
@@ -65,16 +63,6 @@ export async function startFake(t: TestContext, prefix = '', traceUrl = '', agai
 }
 
 function questions(scope: FastifyInstance, fake: Fake): void {
-  let total = 1_000
-  scope.get('/metrics', (_request, reply) => {
-    total += 400 + Math.round(Math.random() * 200)
-    const buckets = [0.001, 0.005, 0.02, 0.1].map(
-      (le, i) =>
-        `seata_gateway_request_duration_seconds_bucket{type="GlobalBegin",le="${le}"} ${Math.round(total * (0.4 + i * 0.2))}`
-    )
-    const commits = SAMPLES.replace('GlobalBegin', 'GlobalCommit')
-    return reply.send([`${SAMPLES} ${total}`, `${commits} ${Math.round(total * 0.93)}`, ...buckets, ''].join('\n'))
-  })
   scope.get('/api/v1/overview', () => overview(fake))
   scope.get('/api/v1/cluster', () => {
     const cluster = data.cluster()
@@ -82,7 +70,9 @@ function questions(scope: FastifyInstance, fake: Fake): void {
     const fragments = cluster.fragments.map(({ fragment }) => ({ fragment, leader: 'n1' }))
     return { ...cluster, ok: true, troubles: [], members: cluster.members.slice(0, 2), fragments }
   })
-  scope.get('/api/v1/rates', () => ({ items: [] }))
+  scope.get('/api/v1/rates', () => ({ items: data.rates(), unavailable: [] }))
+  scope.get('/api/v1/status', () => data.status(fake.isFine))
+  scope.get('/api/v1/conflicts', () => ({ ...data.conflicts(fake.isFine ? [] : fake.details), unavailable: [] }))
   scope.get('/api/v1/events', () => ({ items: data.happened(), unavailable: ['g2'] }))
   scope.get('/api/v1/clients', () => ({ items: data.clients(), unavailable: [] }))
   scope.get<{ Querystring: Query }>('/api/v1/locks', ({ query }) => {

@@ -1,4 +1,4 @@
-// What the pages compute, without a browser: exports, sentences, the timeline, rates, commands and signatures.
+// What the pages compute, without a browser: exports, sentences, the timeline, blockers, commands and signatures.
 import test from 'ava'
 import { authorization } from '../../gateway/http/signature.ts'
 import * as data from './fake-data.ts'
@@ -89,25 +89,14 @@ test('the timeline has a lane for each branch, and leaves out the attempts in th
   t.deepEqual([lane.bars.length, lane.hidden], [7, 14])
 })
 
-test('rates and latencies are those between two readings', async (t) => {
-  const { parseMetrics, readingOf, pointOf } = await load('server/metrics.js')
-  const name = 'seata_gateway_requests_total'
-  const text = (n: number) => `# HELP ${name} Requests.
-${name}{type="GlobalBegin",outcome="ok"} ${n}
-${name}{type="GlobalBegin",outcome="failed"} ${n / 10}
-seata_gateway_rm_calls_total{kind="commit",outcome="5"} ${n}
-seata_gateway_rm_calls_total{kind="commit",outcome="no-answer"} ${n / 5}
-seata_gateway_request_duration_seconds_bucket{type="GlobalBegin",le="0.001"} ${n / 2}
-seata_gateway_request_duration_seconds_bucket{type="GlobalBegin",le="0.01"} ${n}
-seata_gateway_request_duration_seconds_bucket{type="GlobalBegin",le="+Inf"} ${n}
-`
-  const [one, two] = [readingOf(parseMetrics(text(100)), 1_000), readingOf(parseMetrics(text(200)), 11_000)]
-  const { p99, ...point } = pointOf(one, two)
-  t.deepEqual(point, { at: 11_000, begun: 10, committed: 0, rolledBack: 0, failures: 1, noAnswer: 2, p50: 1 })
-  t.true(p99 > 9 && p99 < 10)
-  t.is(pointOf(two, one), null, 'after a restart')
-  const [sample] = parseMetrics('a{b="x\\"y\\\\z\\n"} 1\n')
-  t.deepEqual(sample, { name: 'a', labels: { b: 'x"y\\z\n' }, value: 1 })
+test('only a live transaction that has blocked others for a while, and still does, is a problem', async (t) => {
+  const { blockers } = await load('model/problems.js')
+  const holder = (xid: string, first: number, last: number, ended: number | null = null) => {
+    return { first, last, refusals: 9, row: { table: 't', key: '1' }, transaction: { xid, ended } }
+  }
+  const holders = [holder('long', 0, 50_000), holder('brief', 49_000, 50_000), holder('past', 0, 20_000)]
+  const found = blockers({ holders: [...holders, holder('ended', 0, 50_000, 50_001)] }, 51_000)
+  t.deepEqual(found, [{ xid: 'long', ended: null, row: 't:1', refusals: 9 }])
 })
 
 test('commands for a repair cannot be changed by a text from a client', async (t) => {

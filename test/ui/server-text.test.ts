@@ -4,7 +4,14 @@ import { troubleOf } from '../../tc-core/core/inspect/trouble.ts'
 import { BranchStatus, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { load } from './web.ts'
 
-const branch = { branchId: 1n, resourceId: 'db', branchType: 0, status: BranchStatus.PhaseOne_Failed, since: 0 }
+const branch = {
+  branchId: 1n,
+  clientId: 'Xyz:10.0.0.1:5',
+  resourceId: 'db',
+  branchType: 0,
+  status: BranchStatus.PhaseOne_Failed,
+  since: 0
+}
 const LIVE = GlobalStatus.RollbackRetrying
 
 /** The sentence about a session with these fields. */
@@ -21,7 +28,7 @@ function sentences(): string[] {
     say(GlobalStatus.Begin, null, { branches: [branch] }),
     say(GlobalStatus.Begin, { kind: 'refused', row: 't:1', text: 'h:1:2' }),
     say(GlobalStatus.StopRollbackOrRollbackRetry, null),
-    say(LIVE, null, { blockedBy: new Set(['db']) }),
+    say(LIVE, null, { blockedBy: new Set(['db']), branches: [branch] }),
     say(LIVE, { kind: 'no-answer', text: 'not-connected' }),
     say(LIVE, { kind: 'no-answer', text: 'no-answer' }),
     ...answers.flatMap(([, status]) => ['', 'Xyz'].map((text) => say(LIVE, { kind: 'answer', status, text }))),

@@ -8,7 +8,8 @@ import {
   LOCKS,
   type Operations,
   OVERVIEW,
-  PAGE
+  PAGE,
+  RANKING
 } from '../../../gateway/operations/operations.ts'
 import type { TypeOf } from '../../../tc-core/base/json-schema.ts'
 import { type Action, type ActionPlan, type LockFilter, PLAN, TRANSACTION } from '../../../tc-core/link/operator.ts'
@@ -20,7 +21,16 @@ import { bulkActionRoute } from './bulk-action.ts'
 import { type ClusterReport, reportCluster } from './cluster.ts'
 import { CLUSTER } from './cluster-view.ts'
 import { cursorText, parseCursor } from './cursor.ts'
-import { ACT_BODY, actionOptions, CLIENT_QUERY, LIST_QUERY, LOCK_QUERY, PLAN_BODY, XID_PARAM } from './inputs.ts'
+import {
+  ACT_BODY,
+  actionOptions,
+  CLIENT_QUERY,
+  CONFLICT_QUERY,
+  LIST_QUERY,
+  LOCK_QUERY,
+  PLAN_BODY,
+  XID_PARAM
+} from './inputs.ts'
 import { streamRoute } from './stream.ts'
 
 const API = '/api/v1'
@@ -76,6 +86,14 @@ function questions(scope: FastifyInstance, { operations, ownClients, backend, ke
     return operations.locks(filter, limit)
   })
 
+  const conflicts = {
+    ...about('The rows and transactions that block others most', RANKING),
+    querystring: CONFLICT_QUERY
+  }
+  scope.get<{ Querystring: { range: number } }>(`${API}/conflicts`, viewing(conflicts), ({ query }) =>
+    operations.conflicts(query.range)
+  )
+
   const clients = { ...about('Connected clients of all gateways', CLIENTS), querystring: CLIENT_QUERY }
   scope.get<{ Querystring: { local: boolean } }>(CLIENTS_PATH, viewing(clients), async ({ query: { local } }) =>
     local ? { items: await ownClients(), unavailable: [] } : operations.clients()
@@ -114,8 +132,9 @@ function actions(scope: FastifyInstance, operations: Operations): void {
         operations.impossible?.(action, actor, plan)
         return answer(reply, plan)
       }
-      if (plan.dangerous && confirm !== xid) return answer(reply, { ...plan, refused: UNCONFIRMED })
-      return answer(reply, await operations.act(action, actor))
+      if (plan.dangerous && confirm !== xid && confirm !== plan.xid)
+        return answer(reply, { ...plan, refused: UNCONFIRMED })
+      return answer(reply, await operations.act({ ...action, xid: plan.xid }, actor))
     }
   )
 }

@@ -24,13 +24,24 @@ export const CLIENT_QUERY = object({}, 'Which clients', {
   local: flag('Only those of this gateway', { default: false })
 })
 
+const HOUR_MS = 3_600_000
+
+export const CONFLICT_QUERY = object({}, 'Which refusals', {
+  range: whole('How far back, rounded up to whole minutes (ms)', { maximum: HOUR_MS, default: 300_000 })
+})
+
+export const RATE_QUERY = object({}, 'Which rates', {
+  range: whole('How far back (ms)', { minimum: 10_000, maximum: 24 * HOUR_MS, default: HOUR_MS }),
+  all: flag('The sum of all gateways, and the answer times of the slowest one', { default: false })
+})
+
 export const STREAM_QUERY = object({}, 'What to watch', {
   xid: text('Also send this transaction whenever it changes')
 })
 
 /** The prefix of our routes may have further parameters. */
 export const XID_PARAM = {
-  ...object({ xid: text('Id of the transaction, percent-encoded') }, 'Path'),
+  ...object({ xid: text('Id of the transaction, percent-encoded; or the number at its end') }, 'Path'),
   additionalProperties: true
 }
 

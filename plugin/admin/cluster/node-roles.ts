@@ -3,6 +3,7 @@ import { EVENTS_PATH } from '../../backend/change.ts'
 import { type Need, needs } from '../../http/route-options.ts'
 import { HEALTH_DETAIL_ROUTE, HEALTH_ROUTE } from '../../telemetry/health.ts'
 import { METRICS_ROUTE } from '../../telemetry/metrics.ts'
+import { STATUS_ROUTE } from '../api/status.ts'
 import { CLUSTER, CLUSTER_EVENTS } from './cluster-paths.ts'
 
 export const CLUSTER_ROUTE = { url: CLUSTER, ...needs('viewer') }
@@ -15,7 +16,8 @@ const READABLE = [
   METRICS_ROUTE,
   CLUSTER_ROUTE,
   CLUSTER_EVENTS_ROUTE,
-  NODE_EVENTS_ROUTE
+  NODE_EVENTS_ROUTE,
+  STATUS_ROUTE
 ]
 
 export function needAtNode(method: string, path: string): Need {

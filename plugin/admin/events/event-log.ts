@@ -12,13 +12,16 @@ const KINDS = Object.keys(EVENTS) as EventKind[]
 
 export const EVENT = object(
   {
-    at: time('When it was noticed'),
+    at: time('When it happened, or was noticed'),
     gateway: text('Name of the gateway that noticed it, or of the node that was asked for it'),
-    kind: oneOf(KINDS, 'action: an operator acted on a transaction. trouble: of a node, mostly with its store'),
+    kind: oneOf(
+      KINDS,
+      'action: an operator acted on a transaction. transaction: phase two was given up. rm: at one gateway. trouble: of a node, mostly with its store'
+    ),
     event: text(`What happened. ${KINDS.map((kind) => `${kind}: ${EVENTS[kind].join(', ')}`).join('. ')}`),
-    subject: text('What it is about: an XID, or the name of a node or group'),
+    subject: text('What it is about: an XID, or the name of a node, group, application or kind of alert'),
     text: text(
-      'The reason of an action, the fragments of a leader, the new place of a group, the trouble, the protocol'
+      'The reason of an action, the fragments of a leader, the new place of a group, the trouble, the protocol, the machine of an RM, what an alert is about'
     ),
     by: text('Who acted; empty if nobody did')
   },
@@ -74,7 +77,9 @@ export function merged(lists: readonly (readonly RecentEvent[])[]): RecentEvent[
 }
 
 /** Who makes a change tells it once, so two people have made two. */
-function isSame(later: RecentEvent, { at, gateway, by }: RecentEvent): boolean {
+function isSame(later: RecentEvent, { at, kind, gateway, by }: RecentEvent): boolean {
+  // Each new leader finds the failure again, with its original time.
+  if (kind === 'transaction') return later.at === at
   if (later.at - at > SAME_MS || (later.by !== '' && by !== '')) return false
   return later.gateway !== gateway || later.by !== by
 }

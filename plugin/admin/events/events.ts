@@ -7,15 +7,17 @@ import { type Clock, every } from '../../../tc-core/base/runtime.ts'
 import { type Change, EVENTS_PATH } from '../../backend/change.ts'
 import type { ClusterAnswer } from '../api/cluster-view.ts'
 import { changesBetween, isComplete, type Look, lookAt } from './changes.ts'
-import { EventLog, merged, type RecentEvent } from './event-log.ts'
+import { type EventLog, merged, type RecentEvent } from './event-log.ts'
+import { type RmConnection, RmWatch } from './rms.ts'
 
 export const LOOK_MS = 5_000
 /** A gateway that starts learns of nodes and leaders one by one, which is no news. After so many looks, what is missing is really missing. */
 const FIRST_LOOKS = 4
 
 export interface EventsOptions {
-  /** Of this gateway. */
-  readonly name: string
+  readonly log: EventLog
+  /** The connections of clients to this gateway. */
+  readonly sessions: () => Iterable<RmConnection>
   readonly clock: Clock
   readonly cluster: () => Promise<ClusterAnswer>
   readonly more: () => Pick<Look, 'protocol' | 'groups'>
@@ -34,8 +36,12 @@ export class Events {
 
   constructor(options: EventsOptions) {
     this.#options = options
-    this.#log = new EventLog(options.name, options.clock)
-    this.#stop = every(options.clock, LOOK_MS, () => void this.#look())
+    this.#log = options.log
+    const rms = new RmWatch()
+    this.#stop = every(options.clock, LOOK_MS, () => {
+      for (const change of rms.changes(options.sessions())) this.#log.add(change)
+      void this.#look()
+    })
   }
 
   close(): void {

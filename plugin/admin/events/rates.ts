@@ -1,12 +1,13 @@
-// The last hour of this gateway: rates, failures and answer times, every 10 s, from its own metrics. So the curves of the pages begin before the page was
-// opened.
+// The last day of this gateway: rates, failures and answer times, every 10 s, from its own metrics. And those of several gateways as one list.
 import { number, object, orNull, type TypeOf, whole } from '../../../tc-core/base/json-schema.ts'
 import { type Clock, every } from '../../../tc-core/base/runtime.ts'
 import { CALL_FAILURES } from '../../../tc-core/link/contract.ts'
 import type { Family } from '../../../tc-core/telemetry/metrics.ts'
 
 export const SAMPLE_MS = 10_000
+/** Items of an answer. For more than an hour, each one covers several samples. */
 export const MAX_RATES = 360
+export const MAX_SAMPLES = 24 * MAX_RATES
 
 const COUNTED = ['begun', 'committed', 'rolledBack', 'failures', 'noAnswer'] as const
 type Counted = Record<(typeof COUNTED)[number], number>
@@ -23,7 +24,7 @@ export const RATE = object(
     p50: orNull(number('Half of the requests were answered within this time (ms); null if there were none')),
     p99: orNull(number('99 % of the requests were answered within this time (ms)'))
   },
-  'Ten seconds'
+  'Ten seconds, or the 360th part of a longer range than an hour'
 )
 export type Rate = TypeOf<typeof RATE>
 
@@ -79,8 +80,32 @@ export class Rates {
     const rates = Object.fromEntries(COUNTED.map((key) => [key, (after[key] - before[key]) / seconds])) as Counted
     const [p50, p99] = [0.5, 0.99].map((share) => quantile(before.buckets, after.buckets, share)) as [number, number]
     this.#rates.push({ steady: after.steady, ...rates, p50, p99 })
-    if (this.#rates.length > MAX_RATES) this.#rates.shift()
+    if (this.#rates.length > MAX_SAMPLES) this.#rates.shift()
   }
+}
+
+/**
+ * Adds up the rates of gateways, in steps back from now. Percentiles cannot be added, so the highest ones count.
+ * @param lists the oldest first, as is the result
+ */
+export function combined(lists: readonly (readonly Rate[])[], range: number): Rate[] {
+  const step = Math.ceil(range / MAX_RATES / SAMPLE_MS) * SAMPLE_MS
+  const gateways = lists.map((rates) => Map.groupBy(rates, ({ age }) => Math.floor(age / step)))
+  const items: Rate[] = []
+  for (let i = Math.ceil(range / step) - 1; i >= 0; i--) {
+    // Timers are a little late, so now and then a step has no sample. That must not look like a drop.
+    const parts = gateways.map((steps) => steps.get(i) ?? steps.get(i + 1)?.slice(-1) ?? [])
+    const all = parts.flat()
+    if (all.length === 0) continue
+    const sum = (key: keyof Counted) =>
+      parts.reduce((total, part) => total + part.reduce((mean, rate) => mean + rate[key] / part.length, 0), 0)
+    const highest = (key: 'p50' | 'p99') =>
+      all.every((rate) => rate[key] === null) ? null : Math.max(...all.map((rate) => rate[key] ?? 0))
+    const counted = Object.fromEntries(COUNTED.map((key) => [key, sum(key)])) as Counted
+    const age = Math.min(...all.map((rate) => (rate.age < (i + 1) * step ? rate.age : i * step)))
+    items.push({ age, ...counted, p50: highest('p50'), p99: highest('p99') })
+  }
+  return items
 }
 
 const SILENCE: readonly (string | number)[] = CALL_FAILURES

@@ -1,6 +1,8 @@
-// GET /api/v1/rates and /api/v1/events: what this gateway remembers of the last hour, and what all gateways have noticed.
+// GET /api/v1/rates and /api/v1/events: what the gateways remember of the last day, and what they have noticed.
 
 import type { FastifyInstance } from 'fastify'
+import type { RefusalLog } from '../../../gateway/http/refusal-log.ts'
+import { askGateways, type OtherGateway } from '../../../gateway/operations/clients.ts'
 import { list, object, text } from '../../../tc-core/base/json-schema.ts'
 import { systemRuntime } from '../../../tc-core/base/runtime.ts'
 import type { Family } from '../../../tc-core/telemetry/metrics.ts'
@@ -8,15 +10,16 @@ import { EVENTS_PATH } from '../../backend/change.ts'
 import { about, needs } from '../../http/route-options.ts'
 import { useValidation } from '../../http/validation.ts'
 import type { Shutdown } from '../../system/shutdown.ts'
-import { CLIENT_QUERY } from '../api/inputs.ts'
+import { CLIENT_QUERY, RATE_QUERY } from '../api/inputs.ts'
 import { EVENT, MAX_EVENTS } from './event-log.ts'
 import type { Events } from './events.ts'
-import { MAX_RATES, RATE, Rates } from './rates.ts'
+import { combined, MAX_RATES, RATE, type Rate, Rates } from './rates.ts'
 
-const RATES = object(
-  { items: list(RATE, 'The oldest first', { maxItems: MAX_RATES }) },
-  'Rates and answer times of this gateway'
-)
+const RATES_PATH = '/api/v1/rates'
+
+const RATES = object({ items: list(RATE, 'The oldest first', { maxItems: MAX_RATES }) }, 'Rates and answer times', {
+  unavailable: list(text('Name'), 'With `all`: gateways that did not answer')
+})
 
 const ANSWER = object(
   {
@@ -29,18 +32,31 @@ const ANSWER = object(
 export interface RecentOptions {
   readonly events: Events
   readonly gateway: { readonly families: readonly Family[] }
+  readonly others: () => readonly OtherGateway[]
+  readonly logRefusal: RefusalLog
   readonly shutdown: Shutdown
 }
 
 export async function recentRoutes(
   scope: FastifyInstance,
-  { events, gateway, shutdown }: RecentOptions
+  { events, gateway, others, logRefusal, shutdown }: RecentOptions
 ): Promise<void> {
   const rates = new Rates(gateway.families, systemRuntime)
   shutdown.add('background', () => rates.close())
   useValidation(scope)
-  const hour = about('Rates, failures and answer times of this gateway in the last hour', RATES)
-  scope.get('/api/v1/rates', { ...needs('viewer'), schema: hour }, () => ({ items: rates.items }))
+  const recent = {
+    ...about('Rates, failures and answer times of this gateway, or of all', RATES),
+    querystring: RATE_QUERY
+  }
+  scope.get<{ Querystring: { range: number; all: boolean } }>(
+    RATES_PATH,
+    { ...needs('viewer'), schema: recent },
+    async ({ query: { range, all } }) => {
+      if (!all) return { items: combined([rates.items], range) }
+      const { lists, unavailable } = await askGateways<Rate>(others(), RATES_PATH, logRefusal, `range=${range}`)
+      return { items: combined([rates.items, ...lists], range), unavailable }
+    }
+  )
 
   const schema = { ...about('What happened in the cluster lately, and who acted', ANSWER), querystring: CLIENT_QUERY }
   scope.get<{ Querystring: { local: boolean } }>(EVENTS_PATH, { ...needs('viewer'), schema }, async ({ query }) =>

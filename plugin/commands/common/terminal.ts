@@ -9,6 +9,8 @@ export interface Terminal {
   print(line: string): void
   /** Null if nobody is there to answer. */
   readonly ask: ((question: string) => Promise<string>) | null
+  /** Sets the exit code of a command that has done its work, and has bad news. */
+  fail?(code: number): void
 }
 
 /** Questions go to stderr, because stdout may be a file. */
@@ -22,7 +24,11 @@ export function processTerminal(): Terminal {
     return answer.trim()
   }
   // `isatty` does not open stdin, which servers never read.
-  return { print: (line) => void process.stdout.write(`${safeText(line)}\n`), ask: isatty(0) && isatty(2) ? ask : null }
+  return {
+    print: (line) => void process.stdout.write(`${safeText(line)}\n`),
+    ask: isatty(0) && isatty(2) ? ask : null,
+    fail: (code) => void (process.exitCode = code)
+  }
 }
 
 const LONG = 60

@@ -33,16 +33,17 @@ export async function act(action: ActionName, call: Call): Promise<void> {
 
 async function actOnOne(details: ActionDetails & { action: ActionName }, call: Call): Promise<void> {
   const { client, terminal, values } = call
-  const xid = call.xid!
-  const path = `/transactions/${encodeURIComponent(xid)}`
-  const plan = await client.post<ActionPlan>(`${path}/plan`, details)
+  const pathOf = (xid: string) => `/transactions/${encodeURIComponent(xid)}`
+  const plan = await client.post<ActionPlan>(`${pathOf(call.xid!)}/plan`, details)
+  // The whole XID, also if only its number was given.
+  const { xid } = plan
   if (plan.refused) throw new Error(plan.refused.text)
   if (values.json && values.dryRun) return terminal.print(JSON.stringify(plan))
   if (!values.json) for (const line of planText(plan)) terminal.print(line)
   if (values.dryRun) return
-  const confirm = await confirmation(call, plan.dangerous ? xid : null)
-  const body = { ...details, ...(await actorOf(call)), ...confirm }
-  const done = await client.post<ActionPlan>(`${path}/act`, body)
+  const confirm = await confirmation(call, plan.dangerous ? call.xid! : null)
+  const body = { ...details, ...(await actorOf(call)), ...(confirm.confirm !== undefined && { confirm: xid }) }
+  const done = await client.post<ActionPlan>(`${pathOf(xid)}/act`, body)
   if (done.refused) throw new Error(done.refused.text)
   terminal.print(values.json ? JSON.stringify(done) : `Done: ${details.action} ${plain(xid)}`)
 }

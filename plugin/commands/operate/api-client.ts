@@ -2,20 +2,24 @@
 import { fieldsOf } from '../../../tc-core/base/http-client.ts'
 import { type Credentials, headersOf } from './credentials.ts'
 import { type Refusal, send, streamLines, urlAt } from './requests.ts'
+import { type FindServer, gatewayOfNode } from './server-address.ts'
 
 /** Longer than a gateway waits for a leader. */
 const REQUEST_TIMEOUT_MS = 15_000
 
 export class ApiClient {
-  readonly #at: string
-  readonly #base: string
+  #find: FindServer
   readonly #credentials: Credentials
 
-  /** @param at `host:port` of any gateway, or the URL of its routes */
-  constructor(at: string, credentials: Credentials = {}) {
-    this.#at = at
-    this.#base = `${urlAt(at)}/api/v1`
+  /** @param at `host:port` of any gateway or node, or the URL of its routes */
+  constructor(at: string | FindServer, credentials: Credentials = {}) {
+    this.#find = typeof at === 'string' ? async () => at : at
     this.#credentials = credentials
+  }
+
+  /** The address that is asked. */
+  get at(): Promise<string> {
+    return this.#find()
   }
 
   get<Answer>(path: string, query: object = {}): Promise<Answer> {
@@ -29,27 +33,38 @@ export class ApiClient {
   }
 
   /** Posts a request whose answer is a stream of JSON lines. */
-  lines<Line>(path: string, json: object): AsyncGenerator<Line, void> {
-    return streamLines(this.#at, `${this.#base}${path}`, {
+  async *lines<Line>(path: string, json: object): AsyncGenerator<Line, void> {
+    const at = await this.at
+    yield* streamLines(at, `${urlAt(at)}/api/v1${path}`, {
       json,
       credentials: this.#credentials,
-      refused: (answer) => this.#errorOf(answer),
-      broken: (reason) => new Error(`the connection to ${this.#at} has ended (${reason}), so the list is not complete`)
+      refused: (answer) => errorOf(at, answer),
+      broken: (reason) => new Error(`the connection to ${at} has ended (${reason}), so the list is not complete`)
     })
   }
 
-  async #request<Answer>(method: string, path: string, json?: object): Promise<Answer> {
-    const url = `${this.#base}${path}`
+  async #request<Answer>(method: string, path: string, json?: object, mayBeNode = true): Promise<Answer> {
+    const at = await this.at
+    const url = `${urlAt(at)}/api/v1${path}`
     const headers = headersOf(this.#credentials, new URL(url).pathname, method)
-    const answer = await send(this.#at, url, { method, headers, json, timeoutMs: REQUEST_TIMEOUT_MS })
+    const answer = await send(at, url, { method, headers, json, timeoutMs: REQUEST_TIMEOUT_MS })
     if (answer.ok || (answer.status === 409 && fieldsOf(answer.text).refused)) return JSON.parse(answer.text)
-    throw this.#errorOf(answer)
+    const isUnknown = answer.status === 404 && fieldsOf(answer.text).message !== undefined
+    if (isUnknown && mayBeNode && (await this.leaveNode())) return this.#request(method, path, json, false)
+    throw errorOf(at, answer)
   }
 
-  #errorOf({ status, text }: Refusal): Error {
-    const { error, message } = fieldsOf(text)
-    // Only Fastify's own errors have a message.
-    if (error !== undefined && message === undefined) return new Error(String(error))
-    return new Error(`${this.#at} is not a gateway, or its version is too old (HTTP ${status})`)
+  /** If the address is that of a node, a gateway of its cluster is asked from now on. Resolves with whether it was. */
+  async leaveNode(): Promise<boolean> {
+    const gateway = await gatewayOfNode(await this.at, this.#credentials)
+    if (gateway !== null) this.#find = async () => gateway
+    return gateway !== null
   }
+}
+
+function errorOf(at: string, { status, text }: Refusal): Error {
+  const { error, message } = fieldsOf(text)
+  // Only Fastify's own errors have a message.
+  if (error !== undefined && message === undefined) return new Error(String(error))
+  return new Error(`${at} is not a gateway, or its version is too old (HTTP ${status})`)
 }

@@ -14,9 +14,10 @@ import { sameName } from '../../config/options/values.ts'
 import { invalid } from '../../system/invalid.ts'
 import type { Command, Context } from '../common/command.ts'
 import { eventTable, statusText } from './cluster-views.ts'
-import { type ActorOptions, JSON_OPTION, NODE, type ServerOptions, withActor, withServer } from './common-options.ts'
+import { type ActorOptions, JSON_OPTION, type ServerOptions, withActor, withServer } from './common-options.ts'
 import { credentialsOf } from './credentials.ts'
 import { NodeClient } from './node-client.ts'
+import { serverOf } from './server-address.ts'
 
 const UNITS: ReadonlyMap<string, Unit> = new Map<SettingName, Unit>([
   ['replaceAfter', 'seconds'],
@@ -44,12 +45,12 @@ interface Target {
 }
 
 export function defineCluster(command: Command, { env, terminal }: Context): void {
-  withServer(withActor(command.description(HELP), env), NODE, env)
+  withServer(withActor(command.description(HELP), env), env)
     .option(...JSON_OPTION)
     .argument('[words...]')
     .action(async (words: string[], options: ServerOptions & ActorOptions & { json?: true }) => {
       const { at, by, reason = '', json = false } = options
-      const client = new NodeClient(at, credentialsOf(options, env))
+      const client = new NodeClient(serverOf(at, env, 'node'), credentialsOf(options, env))
       for (const line of await run(command, words, { client, by, reason, json })) terminal.print(line)
     })
 }

@@ -4,15 +4,10 @@ import { allowProxyForPeers } from '../../../gateway/http/peer-fetch.ts'
 import type { Command } from '../common/command.ts'
 import { encryptRequests } from './tls.ts'
 
-export const GATEWAY = [
-  'HTTP side of any gateway (default 127.0.0.1:7091), or the URL of its routes',
-  '127.0.0.1:7091'
-] as const
-export const NODE = ['HTTP side of any node or gateway (default 127.0.0.1:7191)', '127.0.0.1:7191'] as const
 export const JSON_OPTION = ['--json', 'print what the HTTP API answers'] as const
 
 export interface ServerOptions {
-  readonly at: string
+  readonly at?: string
   readonly token?: string
   readonly clusterKey?: string
 }
@@ -23,9 +18,12 @@ export interface ActorOptions {
 }
 
 /** Makes it a command that sends requests to a gateway, or to a node. */
-export function withServer(command: Command, at: typeof GATEWAY | typeof NODE, env: NodeJS.ProcessEnv): Command {
+export function withServer(command: Command, env: NodeJS.ProcessEnv): Command {
   return command
-    .option('--at <HOST:PORT>', at[0], at[1])
+    .option(
+      '--at <HOST:PORT>',
+      'HTTP address of any gateway or node, or the URL of its routes (SEATA_AT; default 127.0.0.1:7091 or :7191)'
+    )
     .option('--token <TEXT>', 'your token, if there are logins (SEATA_TOKEN)')
     .option('--cluster-key <TEXT>', "or the cluster's key, if it has one (SEATA_CLUSTER_KEY)")
     .hook('preAction', () => {

@@ -29,7 +29,7 @@ function parseTime(text: string): number {
   return isWrong ? Number.NaN : Date.parse(/^\d{4}(-\d\d){0,2}$/.test(text) ? `${text}T00:00` : text)
 }
 
-function ms(text: string): number {
+export function ms(text: string): number {
   const duration = durationOf(text)
   if (Number.isNaN(duration)) throw invalid(`${text} is no duration: write for example 30s, 10m, 2h or 1d`)
   return Math.round(duration)

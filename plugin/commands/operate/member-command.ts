@@ -3,9 +3,10 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { CONFIRM_UPGRADE } from '../../admin/cluster/cluster-paths.ts'
 import type { Command, Context } from '../common/command.ts'
-import { type ActorOptions, NODE, type ServerOptions, withActor, withServer } from './common-options.ts'
+import { type ActorOptions, type ServerOptions, withActor, withServer } from './common-options.ts'
 import { credentialsOf } from './credentials.ts'
 import { NodeClient } from './node-client.ts'
+import { serverOf } from './server-address.ts'
 
 const DRAIN_POLL_MS = 500
 
@@ -18,9 +19,9 @@ fastify-seata confirm-upgrade [--at HOST:PORT]
 export function defineMemberCommand(command: Command, { env, terminal }: Context): void {
   const action = command.name()
   if (action !== 'confirm-upgrade') command.argument('<name>', 'one NAME of a node')
-  withServer(withActor(command.description(HELP), env), NODE, env).action(async () => {
+  withServer(withActor(command.description(HELP), env), env).action(async () => {
     const options = command.opts<ServerOptions & ActorOptions>()
-    const client = new NodeClient(options.at, credentialsOf(options, env))
+    const client = new NodeClient(serverOf(options.at, env, 'node'), credentialsOf(options, env))
     const actor = { by: options.by, reason: options.reason ?? '' }
     const [name] = command.args
     terminal.print(

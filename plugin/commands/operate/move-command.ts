@@ -9,9 +9,10 @@ import type { MoveRequest } from '../../../gateway/migration/mover.ts'
 import { NODES, QUIET_MS } from '../../../tc-core/link/group-state.ts'
 import { invalid } from '../../system/invalid.ts'
 import type { Command, Context } from '../common/command.ts'
-import { type ActorOptions, GATEWAY, type ServerOptions, withActor, withServer } from './common-options.ts'
+import { type ActorOptions, type ServerOptions, withActor, withServer } from './common-options.ts'
 import { type Credentials, credentialsOf } from './credentials.ts'
 import { streamLines, urlAt } from './requests.ts'
+import { gatewayOfNode, serverOf } from './server-address.ts'
 
 const HELP = `fastify-seata move GROUP… --to nodes            new transactions of these groups begin at our own nodes
 fastify-seata move GROUP… --to java:MODE://…    … or at Java servers, written as in the option upstream
@@ -44,9 +45,12 @@ export function defineMove(command: Command, { env, terminal }: Context): void {
       'a gateway that has ended for good, although its machine does not answer; can be repeated',
       (name, earlier: string[] = []) => [...earlier, name]
     )
-  withServer(withActor(command, env), GATEWAY, env).action((groups: string[], options: Options) =>
-    move(requestOf(groups, options), options.at, credentialsOf(options, env), terminal.print)
-  )
+  withServer(withActor(command, env), env).action(async (groups: string[], options: Options) => {
+    const request = requestOf(groups, options)
+    const credentials = credentialsOf(options, env)
+    const at = await serverOf(options.at, env, 'gateway')()
+    await move(request, (await gatewayOfNode(at, credentials)) ?? at, credentials, terminal.print)
+  })
 }
 
 /** Resolves when the groups have moved. Rejects if they have not, with the reason. */

@@ -3,16 +3,17 @@
 import { fieldsOf, type HttpAnswer } from '../../../tc-core/base/http-client.ts'
 import { type Credentials, headersOf } from './credentials.ts'
 import { send, urlAt } from './requests.ts'
+import type { FindServer } from './server-address.ts'
 
 const REQUEST_TIMEOUT_MS = 5_000
 
 export class NodeClient {
-  readonly #at: string
+  readonly #find: FindServer
   readonly #credentials: Credentials
 
   /** @param at HTTP side of any node or gateway */
-  constructor(at: string, credentials: Credentials) {
-    this.#at = at
+  constructor(at: string | FindServer, credentials: Credentials) {
+    this.#find = typeof at === 'string' ? async () => at : at
     this.#credentials = credentials
   }
 
@@ -27,26 +28,27 @@ export class NodeClient {
   }
 
   async #request<Answer>(method: string, path: string, json: object | undefined, what: string, about = '') {
-    const nodes = await this.#nodes(about)
+    const at = await this.#find()
+    const nodes = await this.#nodes(at, about)
     for (const node of nodes) {
       const { ok, status, text } = await this.#send(method, node, path, json)
       if (ok) return JSON.parse(text) as Answer
       const { message, error } = fieldsOf(text)
       // Fastify's own answer, of a node that has not been upgraded yet. Ours has no message.
       const isUnknown = status === 404 && message !== undefined
-      if (!isUnknown) throw new Error(String(message ?? error ?? `${this.#at} answers ${status}`))
+      if (!isUnknown) throw new Error(String(message ?? error ?? `${at} answers ${status}`))
     }
     throw new Error(`${nodes[0]} cannot ${what}: it is not a node of a cluster, or its version is too old`)
   }
 
   /** The URLs of nodes to ask: the given node itself, or those behind the given gateway, without `name` if there are others. */
-  async #nodes(name: string): Promise<string[]> {
-    const url = urlAt(this.#at)
+  async #nodes(at: string, name: string): Promise<string[]> {
+    const url = urlAt(at)
     const { text } = await this.#send('GET', url, '/health/detail')
     const detail = JSON.parse(text) as { nodes?: { node: string; up: boolean }[] }
     if (!detail.nodes) return [url]
     const up = detail.nodes.filter((link) => link.up).map(({ node }) => node)
-    if (up.length === 0) throw new Error(`the gateway at ${this.#at} reaches no node`)
+    if (up.length === 0) throw new Error(`the gateway at ${at} reaches no node`)
     const others = up.filter((other) => other !== name)
     return (others.length > 0 ? others : up).map((node) => `${url}/nodes/${node}`)
   }

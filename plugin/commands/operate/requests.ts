@@ -8,11 +8,11 @@ import { type Credentials, headersOf } from './credentials.ts'
 export type Refusal = Pick<HttpAnswer, 'status' | 'text'>
 
 /** @param at `HOST:PORT`, or the URL of our routes, as for HTTPS */
-export function urlAt(at: string): string {
+export function urlAt(at: string, name = '--at'): string {
   const url = (/^https?:/.test(at) ? at : `http://${at}`).replace(/\/$/, '')
   // A login would not be used, and messages would show it.
   if (!URL.canParse(url) || url.includes('@'))
-    throw invalid(`--at is ${withoutLogin(at)}, but must be HOST:PORT, without a login`)
+    throw invalid(`${name} is ${withoutLogin(at)}, but must be HOST:PORT, without a login`)
   return url
 }
 

@@ -1,15 +1,23 @@
 // `fastify-seata tx …`, `locks` and `clients`: what operators do with transactions.
 
-import type { ClientView, LockPage, TransactionPage } from '../../../gateway/operations/operations.ts'
+import type { ClientView, LockPage, Ranking, TransactionPage } from '../../../gateway/operations/operations.ts'
 import { ACTIONS, type TransactionDetail } from '../../../tc-core/link/operator.ts'
+import type { RecentEvent } from '../../admin/events/event-log.ts'
 import { invalid } from '../../system/invalid.ts'
 import type { Command, Context } from '../common/command.ts'
 import { act, type Call } from './act.ts'
-import { ApiClient } from './api-client.ts'
-import { GATEWAY, JSON_OPTION, type ServerOptions, withActor, withServer } from './common-options.ts'
-import { credentialsOf } from './credentials.ts'
-import { filterOf, withFilters } from './filters.ts'
-import { clientTable, lockTable, missingText, transactionTable, transactionText } from './views.ts'
+import { callsApi } from './api-command.ts'
+import { withActor } from './common-options.ts'
+import { filterOf, ms, withFilters } from './filters.ts'
+import {
+  clientTable,
+  eventTable,
+  lockTable,
+  missingText,
+  rankingText,
+  transactionTable,
+  transactionText
+} from './views.ts'
 
 const HELP = `fastify-seata tx list [filters]       live transactions, the newest first; --ended: ended ones
 fastify-seata tx show XID             one transaction, with its branches and events
@@ -23,7 +31,7 @@ fastify-seata tx give-up XID          nobody will repair them; the transaction i
 fastify-seata tx release XID --table TABLE --key KEY [--resource ID]
                                       free one locked row
 
-Each action first shows what it will do, and asks. With filters instead of an XID it is for all live transactions that fit, at most 1,000 (not release).`
+The number at the end of an XID is enough. Each action first shows what it will do, and asks. With filters instead of an XID it is for all live transactions that fit, at most 1,000 (not release).`
 
 const LIMIT_OPTION = ['--limit <N>', 'how many are listed at most (default 100)'] as const
 const XID = 'the XID of a transaction'
@@ -64,20 +72,20 @@ export function defineLocks(command: Command, context: Context): void {
     .option('--table <TEXT>', 'part of the name of the table')
     .option('--key <KEY>', 'the whole primary key')
     .option(...LIMIT_OPTION)
-  callsApi(command, context, locks)
+    .option('--hot', 'instead: the rows and transactions that block others most')
+    .option('--last <TIME>', 'with --hot: how far back (default 5m, at most 1h)')
+  callsApi(command, context, (call) => (call.values.hot ? hot(call) : locks(call)))
 }
 
 export function defineClients(command: Command, context: Context): void {
   callsApi(command.description('fastify-seata clients   the connected clients of all gateways'), context, clients)
 }
 
-function callsApi(command: Command, { env, terminal }: Context, run: (call: Call) => Promise<void>): void {
-  withServer(command, GATEWAY, env).option(...JSON_OPTION)
-  command.action(() => {
-    const values = command.opts<ServerOptions & Call['values']>()
-    const client = new ApiClient(values.at, credentialsOf(values, env))
-    return run({ client, terminal, xid: command.args[0], values })
-  })
+export function defineEvents(command: Command, context: Context): void {
+  command
+    .description('fastify-seata events    what has happened, and who acted, the newest first')
+    .option(...LIMIT_OPTION)
+  callsApi(command, context, events)
 }
 
 function limitOf({ values }: Call): number {
@@ -124,6 +132,7 @@ async function show({ client, terminal, values, xid }: Call): Promise<void> {
 
 async function locks(call: Call): Promise<void> {
   const { client, terminal, values } = call
+  if (values.last !== undefined) throw invalid('--last needs --hot')
   const { xid, resource, table, key } = values
   const given = Object.entries({ xid, resource, table, key }).filter(([, text]) => text !== undefined)
   const page = await client.get<LockPage>('/locks', { ...Object.fromEntries(given), limit: limitOf(call) })
@@ -133,6 +142,29 @@ async function locks(call: Call): Promise<void> {
   else for (const line of lockTable(items, Date.now())) terminal.print(line)
   if (matches > items.length) terminal.print(`These are ${items.length} of ${matches}: use filters, or see --limit.`)
   for (const line of missingText(page)) terminal.print(line)
+}
+
+async function hot({ client, terminal, values }: Call): Promise<void> {
+  const filter = ['xid', 'resource', 'table', 'key', 'limit'].find((name) => values[name] !== undefined)
+  if (filter) throw invalid(`--hot ranks all rows, and takes no --${filter}`)
+  const range = ms(String(values.last ?? '5m'))
+  if (range > 3_600_000) throw invalid('--last is at most 1h')
+  const ranking = await client.get<Ranking>('/conflicts', { range })
+  if (values.json) return terminal.print(JSON.stringify(ranking))
+  for (const line of [...rankingText(ranking, Date.now()), ...missingText(ranking)]) terminal.print(line)
+}
+
+async function events(call: Call): Promise<void> {
+  const { client, terminal, values } = call
+  const limit = limitOf(call)
+  // A node has this route too, but knows only its own events.
+  await client.leaveNode()
+  const { items: all, unavailable } = await client.get<{ items: RecentEvent[]; unavailable: string[] }>('/events')
+  const items = all.slice(0, limit)
+  if (values.json) return terminal.print(JSON.stringify({ items, unavailable }))
+  if (items.length === 0) terminal.print('Nothing has happened since the gateways were started.')
+  else for (const line of eventTable(items)) terminal.print(line)
+  if (unavailable.length > 0) terminal.print(`Not complete, because these do not answer: ${unavailable.join(', ')}`)
 }
 
 async function clients({ client, terminal, values }: Call): Promise<void> {

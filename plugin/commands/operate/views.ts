@@ -1,6 +1,8 @@
 // Transactions, locks and clients as text.
-import type { ClientView, Incomplete, LockPage } from '../../../gateway/operations/operations.ts'
-import type { Cause, TransactionDetail, TransactionSummary } from '../../../tc-core/link/operator.ts'
+import type { ClientView, Incomplete, LockPage, Ranking } from '../../../gateway/operations/operations.ts'
+import type { Cause, RowName, TransactionDetail, TransactionSummary } from '../../../tc-core/link/operator.ts'
+import { MAX_WAITING } from '../../../tc-core/link/operator-lists.ts'
+import type { RecentEvent } from '../../admin/events/event-log.ts'
 import { duration, plain, short, table } from '../common/terminal.ts'
 
 const HEAD = ['XID', 'STATUS', 'AGE', 'APPLICATION', 'NAME', 'BRANCHES', 'PROBLEM']
@@ -50,11 +52,12 @@ export function transactionText(transaction: TransactionDetail, now: number): st
     ['trace', plain(trace)],
     ['actions', actions.join(', ')]
   ]
-  const branches = branchList.map(({ id, mode, status, resource, rows, rowCount, calls, lastAnswer }) => [
+  const branches = branchList.map(({ id, mode, status, resource, client, rows, rowCount, calls, lastAnswer }) => [
     id,
     mode,
     status,
     short(resource),
+    short(client),
     rowText(rows, rowCount),
     String(calls),
     short(lastAnswer?.text ?? '')
@@ -63,7 +66,7 @@ export function transactionText(transaction: TransactionDetail, now: number): st
     ...facts.flatMap(([name, text]) => (text === '' ? [] : [`${name.padEnd(13)} ${text}`])),
     ...(branches.length === 0
       ? []
-      : ['', ...table(['BRANCH', 'MODE', 'STATUS', 'RESOURCE', 'ROWS', 'CALLS', 'LAST ANSWER'], branches)]),
+      : ['', ...table(['BRANCH', 'MODE', 'STATUS', 'RESOURCE', 'SERVICE', 'ROWS', 'CALLS', 'LAST ANSWER'], branches)]),
     '',
     ...table(
       ['TIME', 'EVENT', 'BRANCH', 'STATUS', 'TEXT'],
@@ -87,15 +90,69 @@ function rowText(rows: TransactionDetail['branchList'][number]['rows'], count: n
 }
 
 export function lockTable(items: LockPage['items'], now: number): string[] {
-  const rows = items.map(({ resource, table, key, xid, branch, waiting }) => [
-    short(table),
-    short(key),
-    short(resource),
-    plain(xid),
-    branch,
-    waiting.map(({ xid, at, count }) => `${plain(xid)} (${count}x, ${duration(now - at)} ago)`).join(', ')
+  const rows = items.map((lock) => [
+    short(lock.table),
+    short(lock.key),
+    short(lock.resource),
+    plain(lock.xid),
+    lock.branch,
+    waitingText(lock, now)
   ])
   return table(['TABLE', 'KEY', 'RESOURCE', 'HELD BY', 'BRANCH', 'REFUSED TO'], rows)
+}
+
+/** Several transactions are only counted: --json lists them. */
+function waitingText({ waiting, refusals = 0 }: LockPage['items'][number], now: number): string {
+  const [last] = waiting
+  if (!last) return ''
+  const times = Math.max(
+    refusals,
+    waiting.reduce((sum, { count }) => sum + count, 0)
+  )
+  const who =
+    waiting.length === 1
+      ? plain(last.xid)
+      : `${waiting.length}${waiting.length < MAX_WAITING ? '' : ' or more'} transactions`
+  return `${who} (${times}x, ${duration(now - last.at)} ago)`
+}
+
+export function rankingText({ refusals, rows, holders }: Ranking, now: number): string[] {
+  if (refusals === 0) return ['No request was refused a row.']
+  const ago = (at: number) => `${duration(now - at)} ago`
+  return [
+    ...table(
+      ['HOT ROW', 'RESOURCE', 'REFUSALS', 'LAST', 'LAST HELD BY'],
+      rows.map((row) => [rowName(row), short(row.resource), String(row.refusals), ago(row.last), plain(row.holder)])
+    ),
+    '',
+    ...table(
+      ['BLOCKING TRANSACTION', 'APPLICATION', 'NAME', 'STATUS', 'REFUSALS', 'LAST', 'LAST ROW'],
+      holders.map(({ xid, transaction: { application = '', name = '', status = '' } = {}, refusals, last, row }) => [
+        plain(xid),
+        short(application, 30),
+        short(name, 40),
+        status,
+        String(refusals),
+        ago(last),
+        rowName(row)
+      ])
+    )
+  ]
+}
+
+export function rowName({ table, key }: RowName): string {
+  return short(`${table}:${key}`)
+}
+
+export function eventTable(items: readonly RecentEvent[]): string[] {
+  const rows = items.map(({ at: ms, kind, event, subject, by, text }) => [
+    at(ms),
+    short(`${kind} ${event}`),
+    short(subject, 64),
+    short(by, 40),
+    short(text, 200)
+  ])
+  return table(['TIME', 'EVENT', 'SUBJECT', 'BY', 'DETAILS'], rows)
 }
 
 export function clientTable(items: readonly ClientView[], now: number): string[] {

@@ -4,7 +4,12 @@ import { keyOfVariable, patternOf } from './patterns.ts'
 import type { Note } from './row.ts'
 import { flatten, type Layer, nameOf } from './settings.ts'
 
-export const OWN_VARIABLES: ReadonlySet<string> = new Set(['SEATA_CONFIG', 'SEATA_TOKEN', ...OPTIONS.map(variableOf)])
+export const OWN_VARIABLES: ReadonlySet<string> = new Set([
+  'SEATA_CONFIG',
+  'SEATA_TOKEN',
+  'SEATA_AT',
+  ...OPTIONS.map(variableOf)
+])
 
 /** Variables of Seata's images that are not named after their setting. */
 const ALIASES: ReadonlyMap<string, string> = new Map([

@@ -1,7 +1,6 @@
-// Starts the pages: their settings, the clock, the curves, and what is shown.
+// Starts the pages: their settings, the clock, and what is shown.
 import { render } from 'htm/preact'
 import { html } from './parts/html.js'
-import { watchMetrics } from './server/metrics.js'
 import { loadSettings } from './server/settings.js'
 import { Shell } from './shell.js'
 import { watchRoute } from './state/route.js'
@@ -10,5 +9,4 @@ import { watchSettings } from './state/state.js'
 watchSettings()
 watchRoute()
 loadSettings()
-watchMetrics()
 render(html`<${Shell} />`, document.body)

@@ -4,18 +4,21 @@ import {
   type FragmentAnswers,
   type FragmentRequest,
   type LockDetail,
+  type RowName,
   type Stage,
   stageOf,
   type TransactionSummary
 } from '../../link/operator.ts'
 import { compareNewest, MAX_ITEMS } from '../../link/operator-lists.ts'
 import { shownResource } from '../../link/shown-resource.ts'
+import { fragmentOf, isNumber, namesXid, timeOf, XID_SLACK_MS } from '../../wire/xid.ts'
 import { Session } from '../model/global-session.ts'
 import { type Row, shownKey } from '../model/lock-key.ts'
 import type { Holding } from '../model/lock-owner.ts'
 import { hasRow } from '../operator/rows.ts'
 import { SeenSession } from '../packed/packed-sessions.ts'
 import { allBranches } from '../step/branches.ts'
+import { rowIn } from '../step/conflicts.ts'
 import { cut } from '../step/texts.ts'
 import { matcherOf, rowFinderOf } from './filters.ts'
 import { type LeaderView, type Sliced, WorkBudget } from './leader-view.ts'
@@ -139,12 +142,11 @@ export function* transactions(
   now: number
 ): Sliced<FragmentAnswers['transactions']> {
   const budget = new WorkBudget()
-  const { state } = view
   const { fits, fitsInDetail, isDetailed } = matcherOf(filter, now)
   const first = new First(Math.min(limit, MAX_ITEMS), -1)
   const { xid, row } = filter
   let matches = 0
-  for (const seen of xid === undefined ? state.sessions.seen() : [state.sessions.get(xid)]) {
+  for (const seen of candidates(view, xid)) {
     if (budget.spend(1)) yield
     if (!seen || !fits(seen)) continue
     // Reading a packed one takes longer.
@@ -160,6 +162,25 @@ export function* transactions(
     if (!after || isAfter(after, session)) first.add(session)
   }
   return { items: yield* summaries(view, first.all, budget), matches }
+}
+
+/** The sessions that may have this XID or number. */
+function candidates({ state }: LeaderView, xid: string | undefined): Iterable<Session | SeenSession | undefined> {
+  if (xid === undefined) return state.sessions.seen()
+  if (!isNumber(xid)) return [state.sessions.get(xid)]
+  return fragmentOf(xid) === state.fragment ? withNumber(state.sessions.seen(), xid) : []
+}
+
+/** Yields undefined for each unit of work that finds nothing. */
+function* withNumber(all: Iterable<Session | SeenSession>, number: string): Generator<Session | undefined> {
+  const time = timeOf(number)
+  for (const seen of all) {
+    // The number contains a time, so most packed sessions need not be read.
+    const isRead = seen instanceof SeenSession && Math.abs(seen.beginTime - time) <= XID_SLACK_MS
+    if (isRead) for (let i = 0; i < READING; i++) yield undefined
+    const session = isRead ? seen.session : seen
+    yield session instanceof Session && namesXid(number, session.xid) ? session : undefined
+  }
 }
 
 /** Whether the session has a later place in the list. */
@@ -206,15 +227,39 @@ function lockDetail(
   { owner, branchId, resourceId }: Holding,
   row: Row
 ): LockDetail {
+  const refused = conflicts.of(resourceId, row)
   // The holder may have been refused the row before it got it.
-  const waiting = conflicts.of(resourceId, row).filter(({ xid }) => xid !== owner.xid)
+  const waiting = refused?.waiters.filter(({ xid }) => xid !== owner.xid) ?? []
+  return {
+    ...shownRow({ resourceId, row }),
+    xid: owner.xid,
+    branch: String(branchId),
+    waiting: waiting.map(({ xid, at, count }) => ({ xid, at, count })).sort((a, b) => b.at - a.at),
+    ...(refused?.holder === owner.xid && { refusals: refused.refusals })
+  }
+}
+
+/** @param from Unix ms */
+export function* conflicts(view: LeaderView, from: number): Sliced<FragmentAnswers['conflicts']> {
+  const { refusals, rows, holders } = view.conflicts.ranking.since(from)
+  yield
+  return {
+    refusals,
+    rows: [...rows].map(([key, { refusals, last, other }]) => ({
+      ...shownRow(rowIn(key)),
+      refusals,
+      last,
+      holder: other
+    })),
+    holders: [...holders].map(([xid, { other, ...tally }]) => ({ xid, ...tally, row: shownRow(rowIn(other)) }))
+  }
+}
+
+function shownRow({ resourceId, row }: { readonly resourceId: string; readonly row: Row }): RowName {
   return {
     resource: cut(shownResource(resourceId), MAX_KEY),
     table: cut(row.table, MAX_KEY),
-    key: cut(shownKey(row.pk), MAX_KEY),
-    xid: owner.xid,
-    branch: String(branchId),
-    waiting: waiting.map(({ xid, at, count }) => ({ xid, at, count })).sort((a, b) => b.at - a.at)
+    key: cut(shownKey(row.pk), MAX_KEY)
   }
 }
 

@@ -3,7 +3,7 @@ import type { FragmentAnswers, FragmentRequest } from '../../link/operator.ts'
 import { detailOf } from './detail.ts'
 import { filterError, LOCK_FIELDS, TRANSACTION_FIELDS } from './filters.ts'
 import type { LeaderView, Sliced } from './leader-view.ts'
-import { locks, overview, transactions } from './lists.ts'
+import { conflicts, locks, overview, transactions } from './lists.ts'
 import { endOf } from './summary.ts'
 
 /** The question cannot be answered. The message says why. */
@@ -25,6 +25,9 @@ export function readQuestion(json: string): FragmentRequest {
       break
     case 'transaction':
       if (typeof request.xid !== 'string') throw new BadQuestion('the XID is missing')
+      break
+    case 'conflicts':
+      if (!Number.isFinite(request.range)) throw new BadQuestion('the range is not a time')
       break
     case 'overview':
     case 'plan':
@@ -57,7 +60,10 @@ function isCursor(value: unknown): boolean {
   return Number.isFinite(begun) && typeof xid === 'string'
 }
 
-export type Live = Extract<FragmentRequest, { ask: 'overview' | 'transactions' | 'transaction' | 'locks' }>
+export type Live = Extract<
+  FragmentRequest,
+  { ask: 'overview' | 'transactions' | 'transaction' | 'locks' | 'conflicts' }
+>
 
 /** @param now the time of the question (Unix ms) */
 export function answerQuestion(view: LeaderView, request: Live, now: number): Sliced<FragmentAnswers[Live['ask']]> {
@@ -70,6 +76,8 @@ export function answerQuestion(view: LeaderView, request: Live, now: number): Sl
       return transaction(view, request.xid)
     case 'locks':
       return locks(view, request)
+    case 'conflicts':
+      return conflicts(view, now - request.range)
   }
 }
 

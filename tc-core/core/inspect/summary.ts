@@ -32,6 +32,7 @@ export function summaryOf(
   const { xid, beginTime } = session
   const status = end?.status ?? session.status
   const cause = causeOf(session, end?.status ?? 0, logsNotes(settings))
+  const failed = stageOf(status) === 'failed' && session.notes?.list.findLast(({ kind }) => kind === 'failed')
   return {
     xid,
     application: cut(session.applicationId),
@@ -45,7 +46,8 @@ export function summaryOf(
     cause: cause && shortened(cause),
     branches: branchCount(session),
     attempts: session.notes?.attempts ?? 0,
-    trouble: end ? '' : troubleOf(session)
+    trouble: end ? '' : troubleOf(session),
+    ...(failed && { failed: failed.at })
   }
 }
 

@@ -1,6 +1,7 @@
 // Says in one short sentence what keeps a transaction from its end.
 import { stageOf } from '../../link/operator.ts'
 import { shownResource } from '../../link/shown-resource.ts'
+import { anyClientOf, parseClientId } from '../../wire/client-id.ts'
 import { BranchStatus, BranchType, branchStatusName, GlobalStatus } from '../../wire/messages/codes.ts'
 import type { Branch, Session } from '../model/global-session.ts'
 import type { Note } from '../model/notes.ts'
@@ -40,9 +41,17 @@ function nameOf(resourceId: string): string {
   return inline(shownResource(resourceId), NAME)
 }
 
+/** The application that registered the branch, and the machine that it ran on. */
+function serviceOf({ branches }: Session, resourceId: string): string {
+  // The engine of a saga is called for the transaction as a whole.
+  const branch = branches.find((one) => one.resourceId === resourceId)
+  const { applicationId, ip } = parseClientId(branch?.clientId ?? anyClientOf(resourceId.replace(/#[^#]*$/, '')))
+  return `${inline(applicationId, NAME)}${ip && ` (${inline(ip, NAME)})`}`
+}
+
 function failure(session: Session): string {
   const [resource] = session.blockedBy ?? []
-  if (resource !== undefined) return `No RM of ${nameOf(resource)} is connected.`
+  if (resource !== undefined) return `No RM of ${nameOf(resource)} is connected: start ${serviceOf(session, resource)}.`
   const last = failureOf(session)
   return last ? describe(session, last, session.branch(last.branchId)) : ''
 }

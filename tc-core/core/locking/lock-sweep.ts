@@ -21,7 +21,7 @@ const SLICE = 256
 /** Finds the first of these rows that another transaction owns. If that lock is old, its owner is asked whether it is still needed. */
 export function checkConflict(f: Context, xid: string, resourceId: string, rows: readonly Row[]): Conflict | null {
   const conflict = f.state.locks.conflict(xid, resourceId, rows)
-  if (conflict) f.conflicts.refused(resourceId, conflict.row, xid, f.now)
+  if (conflict) f.conflicts.refused(resourceId, conflict.row, xid, conflict.owner.xid, f.now)
   if (conflict && conflict.owner.fragment !== f.state.fragment) {
     const { owner, branchId } = conflict
     askIfOld(f, owner, owner.holdings.find((holding) => holding.branchId === branchId)!, BLOCKING_AGE_MS)

@@ -1,6 +1,8 @@
 // Remembers which transactions were refused a row lately, so that people see who waits for it. A note of the leader, not state.
 import { RecentMap } from '../../base/collections.ts'
+import { MAX_WAITING } from '../../link/operator-lists.ts'
 import type { Row } from '../model/lock-key.ts'
+import { ConflictRanking } from './conflict-ranking.ts'
 
 export interface Waiter {
   /** Empty for a local transaction (`@GlobalLock`). */
@@ -10,36 +12,56 @@ export interface Waiter {
   count: number
 }
 
-/** Rows that are remembered, and transactions for each of them. */
+/** Rows that are remembered. */
 const ROWS = 1_000
-const WAITERS = 10
 /** Characters of a row's whole name. Rows with longer ones are not remembered. */
 const MAX_KEY = 2_000
 
-export class Conflicts {
-  readonly #rows = new RecentMap<string, Waiter[]>(ROWS)
+/** Who was refused a row. */
+export interface Refused {
+  readonly holder: string
+  /** Since this holder has the row. */
+  refusals: number
+  /** The last few, in the order of their first refusals. */
+  readonly waiters: Waiter[]
+}
 
-  refused(resourceId: string, row: Row, xid: string, now: number): void {
+export class Conflicts {
+  readonly #rows = new RecentMap<string, Refused>(ROWS)
+  readonly ranking = new ConflictRanking()
+
+  /** @param xid did not get the row, because `holder` has it */
+  refused(resourceId: string, row: Row, xid: string, holder: string, now: number): void {
     if (resourceId.length + row.table.length + row.pk.length > MAX_KEY) return
     const key = keyOf(resourceId, row)
-    const waiters = this.#rows.get(key) ?? []
+    this.ranking.add(key, holder, now)
+    let refused = this.#rows.get(key)
+    // Those who waited for the previous holder mostly still do.
+    if (refused?.holder !== holder) refused = { holder, refusals: 0, waiters: refused?.waiters ?? [] }
+    this.#rows.set(key, refused)
+    refused.refusals++
+    const { waiters } = refused
     const known = waiters.find((waiter) => waiter.xid === xid)
     if (known) {
       known.at = now
       known.count++
       return
     }
-    if (waiters.length === WAITERS) waiters.shift()
+    if (waiters.length === MAX_WAITING) waiters.shift()
     waiters.push({ xid, at: now, count: 1 })
-    this.#rows.set(key, waiters)
   }
 
-  /** Who was refused this row, in the order of the first refusals. */
-  of(resourceId: string, row: Row): readonly Waiter[] {
-    return this.#rows.get(keyOf(resourceId, row)) ?? []
+  of(resourceId: string, row: Row): Readonly<Refused> | undefined {
+    return this.#rows.get(keyOf(resourceId, row))
   }
 }
 
 function keyOf(resourceId: string, { table, pk }: Row): string {
   return JSON.stringify([resourceId, table, pk])
+}
+
+/** The row that a key of the ranking names. */
+export function rowIn(key: string): { readonly resourceId: string; readonly row: Row } {
+  const [resourceId, table, pk] = JSON.parse(key) as [string, string, string]
+  return { resourceId, row: { table, pk } }
 }

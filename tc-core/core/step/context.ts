@@ -10,6 +10,7 @@ import type { MemoryBudget } from '../model/memory-budget.ts'
 import type { Release } from '../model/release.ts'
 import type { Due, Timers } from '../model/timers.ts'
 import type { State } from '../state/state.ts'
+import type { AttemptQuota } from './attempt-quota.ts'
 import type { Calls } from './calls.ts'
 import type { Conflicts } from './conflicts.ts'
 import type { Progress } from './progress.ts'
@@ -27,6 +28,7 @@ export interface Context {
   /** How far the homes are with freeing rows. */
   readonly unlocking: Progress
   readonly conflicts: Conflicts
+  readonly attemptQuota: AttemptQuota
   /** The term in which this replica leads. */
   readonly term: number
   /** When it began to lead (Unix ms). */

@@ -1,7 +1,7 @@
 // Notes for people that are in the log: who acted on a transaction and why, why an unusual decision was made, and why phase two was given up. So each
 // later leader knows it, and the history too. Ordinary transactions have none, and cost nothing.
 import type { ActionName, Actor, Cause } from '../../link/operator.ts'
-import { NOTES_PROTOCOL } from '../../link/protocol.ts'
+import { ATTEMPTS_PROTOCOL, NOTES_PROTOCOL } from '../../link/protocol.ts'
 import { type LoggedNote, SessionNoted } from '../model/effects.ts'
 import type { Session } from '../model/global-session.ts'
 import { type Note, Notes, note, noteDecision } from '../model/notes.ts'
@@ -17,6 +17,7 @@ import { cut } from './texts.ts'
  * - `action` of an operator: `who`, `text` says what, `reason`. A rollback is the decision as well.
  * - `answer`, `no-answer`: why phase two was given up or paused. `text` is the RM's message, `times` how often that happened.
  * - `failed`: phase two was given up.
+ * - `attempts`: phase two is still retried. It only carries the count.
  * - All others are the cause of the decision, see Cause. The holder of the row is `who`, the row `text`.
  *
  * `attempts` counts how often phase two was tried without success until then.
@@ -30,8 +31,9 @@ const KINDS = [
   'timeout',
   'refused-commit',
   'branch-failed',
-  'lock-conflict'
-] as const satisfies readonly (Note['kind'] | Cause['kind'])[]
+  'lock-conflict',
+  'attempts'
+] as const satisfies readonly (Note['kind'] | Cause['kind'] | 'attempts')[]
 const ROLLBACK: ActionName = 'rollback'
 type Kind = (typeof KINDS)[number]
 type Details = Partial<Omit<LoggedNote, 'type' | 'xid' | 'kind'>>
@@ -84,6 +86,12 @@ export function noteAction(f: Context, session: Session, what: string, actor: Ac
 export function logFailure(f: Context, session: Session, status: number): void {
   logLastAnswer(f, session)
   log(f, session, 'failed', { status })
+}
+
+/** Logs the number of attempts, so that the next leader counts on. */
+export function logAttempts(f: Context, session: Session): void {
+  if (f.settings.protocol.inUse < ATTEMPTS_PROTOCOL || f.memory.isShort) return
+  if (f.attemptQuota.admits(session.notes!.attempts, f.now)) log(f, session, 'attempts', {})
 }
 
 /** Logs what went wrong last, because no RM is called again soon. */
@@ -143,6 +151,8 @@ export function recall(session: Session): void {
       case 'answer':
       case 'no-answer':
         notes.list.push({ ...noted, kind })
+        break
+      case 'attempts':
         break
       case 'lock-conflict':
         decided({ kind, row: text, holder: who })

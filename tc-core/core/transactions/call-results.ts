@@ -4,7 +4,7 @@ import type { Branch, Call, Direction } from '../model/global-session.ts'
 import { note } from '../model/notes.ts'
 import type { Context } from '../step/context.ts'
 import { DONE } from '../step/direction.ts'
-import { logCause } from '../step/logged-notes.ts'
+import { logAttempts, logCause } from '../step/logged-notes.ts'
 import { answered, answeredLate, failed, retrySoon } from './phase-two.ts'
 import { sagaAnswered, sagaAnsweredLate } from './saga-engine.ts'
 
@@ -55,4 +55,5 @@ function noteFailure(f: Context, call: Call, kind: 'answer' | 'no-answer', statu
   note(f, session, kind, { branchId: branch?.branchId ?? 0n, status, text })
   // Most rollbacks end with the first attempt, before anybody asks for the reason.
   if (session.notes!.attempts++ === 0) logCause(f, session)
+  else logAttempts(f, session)
 }

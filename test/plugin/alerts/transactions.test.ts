@@ -1,5 +1,6 @@
 // Which transactions a process reports to people.
 import test from 'ava'
+import { transactionGauges } from '../../../plugin/alerts/transaction-gauges.ts'
 import { TroubledTransactions } from '../../../plugin/alerts/transactions.ts'
 import { systemRuntime } from '../../../tc-core/base/runtime.ts'
 import type { LinkRequest } from '../../../tc-core/link/contract.ts'
@@ -35,4 +36,35 @@ test('a transaction that is retried is reported after a minute, and by the next 
   t.is(found(), 'failed,b', 'a transaction that people know of seems to be solved after a failover')
   now += 60_000
   await eventually(() => found() === 'failed,a,b')
+})
+
+test('a failure is one event, and the gauges follow the state', async (t) => {
+  const failed = [{ ...summary('x', 1_000), status: 'RollbackFailed', trouble: 'dirty', failed: 1_500 }]
+  let overview = { stages: { failed: 1 }, failed, retrying: [summary('r', 3_000)], retryingCount: 250 }
+  let answers = 0
+  const request = (link: LinkRequest) => {
+    answers++
+    link.answer(bodyOf({ type: OperateResult.code, json: JSON.stringify(overview) }))
+  }
+  const runtime = {
+    ...systemRuntime,
+    steady: () => 1,
+    timer: (_: number, then: () => void) => systemRuntime.timer(1, then)
+  }
+  const noted: object[] = []
+  const fragments = () =>
+    [0, 1].map((fragment) => ({ fragment, role: fragment === 0 ? 'leader' : 'follower' }) as const)
+  const transactions = new TroubledTransactions({ fragments, request, runtime }, (change) => noted.push(change))
+  t.teardown(() => transactions.close())
+  const gauges = transactionGauges(
+    'n1',
+    () => transactions.overviews,
+    () => 10_000
+  )
+  const values = () => gauges.flatMap((family) => family.samples().map(({ value }) => value))
+  await eventually(() => answers > 3)
+  t.deepEqual(values(), [1, 250, 0, 9, 7, 0])
+  t.deepEqual(noted, [{ kind: 'transaction', event: 'rollback-failed', subject: 'x', text: 'dirty', at: 1_500 }])
+  overview = { stages: { failed: 0 }, failed: [], retrying: [], retryingCount: 0 }
+  await eventually(() => values().every((value) => value === 0))
 })

@@ -28,7 +28,7 @@ export class World extends Harness {
     this.#inherited = this.state.lastSequence
   }
 
-  ask<A extends 'overview' | 'transactions' | 'transaction' | 'locks'>(
+  ask<A extends 'overview' | 'transactions' | 'transaction' | 'locks' | 'conflicts'>(
     question: Extract<FragmentRequest, { ask: A }>
   ): FragmentAnswers[A] {
     const request = readQuestion(JSON.stringify(question)) as Parameters<typeof answerQuestion>[1]

@@ -58,7 +58,12 @@ export function resourcesOf(clients, troubled) {
   return [...serving]
     .map(([resource, own]) => ({
       resource,
-      applications: distinct(own.map(({ application }) => application)),
+      // Without an RM: the services to start.
+      applications: distinct(
+        own.length > 0
+          ? own.map(({ application }) => application)
+          : (troubled.find((one) => one.resource === resource)?.services ?? [])
+      ),
       rms: own.length,
       calls: own.reduce((sum, { calls }) => sum + calls, 0),
       last: troubled.find((one) => one.resource === resource)?.last ?? null

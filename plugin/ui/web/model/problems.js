@@ -1,4 +1,5 @@
 // What is wrong with the cluster and the RMs, the worst first.
+import { fromServer } from '../texts/server-text.js'
 import { t, visible } from '../texts/text.js'
 
 /**
@@ -26,16 +27,22 @@ export function clusterProblems(cluster) {
     found.push({ tone: 'bad', text: t('problem.node', { count: silent.length, nodes: silent.join(', ') }) })
   for (const { name, trouble, replicas } of members) {
     if (trouble !== null)
-      found.push({ tone: 'bad', text: t('problem.member', { node: visible(name), text: visible(trouble) }) })
+      found.push({
+        tone: 'bad',
+        text: t('problem.member', { node: visible(name), text: visible(fromServer(trouble)) })
+      })
     for (const { fragment, trouble: own } of replicas ?? []) {
       // Nodes of earlier versions do not say it.
       if (!own || own === trouble) continue
-      found.push({ tone: 'warn', text: t('problem.replica', { node: visible(name), fragment, text: visible(own) }) })
+      found.push({
+        tone: 'warn',
+        text: t('problem.replica', { node: visible(name), fragment, text: visible(fromServer(own)) })
+      })
     }
   }
   // The server's own words, for everything that has no text here.
   if (found.length === 0)
-    found.push(...troubles.map((text) => ({ tone: /** @type {const} */ ('bad'), text: visible(text) })))
+    found.push(...troubles.map((text) => ({ tone: /** @type {const} */ ('bad'), text: visible(fromServer(text)) })))
   return found
 }
 
@@ -79,4 +86,21 @@ export function grouped(transactions) {
 export function isOverdue(overview, now) {
   const oldest = overview?.oldest
   return oldest?.stage === 'open' && now - oldest.begun - oldest.timeout > 60_000 ? oldest : null
+}
+
+/** Conflicts are normal. They are a problem if one live transaction has caused them for this long, and still did this recently (ms). */
+const BLOCKING_MS = 10_000
+
+/**
+ * @param {import('../../../../tc-core/link/operator.ts').ConflictReport | null} conflicts
+ * @param {number} at when they were read
+ */
+export function blockers(conflicts, at) {
+  return (conflicts?.holders ?? [])
+    .flatMap(({ transaction, first, last, row, refusals }) =>
+      transaction?.ended === null && last - first >= BLOCKING_MS && at - last <= BLOCKING_MS
+        ? { ...transaction, row: `${row.table}:${row.key}`, refusals }
+        : []
+    )
+    .slice(0, 3)
 }

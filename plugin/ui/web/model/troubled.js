@@ -5,7 +5,8 @@ import { grouped } from './problems.js'
 
 /**
  * @import { BranchDetail, FragmentOverview, TransactionDetail } from '../../../../tc-core/link/operator.ts'
- * @typedef {{ resource: string, isMissing: boolean, last: BranchDetail['lastAnswer'] }} Troubled `last`: the newest error
+ * @typedef {{ resource: string, isMissing: boolean, services: string[], last: BranchDetail['lastAnswer'] }} Troubled `services`: those that registered
+ * its unfinished branches. `last`: the newest error
  */
 
 /** For this many groups of stuck transactions, the page asks what they wait for. */
@@ -18,15 +19,24 @@ const MAX_ASKED = 20
 export function troubledResources(transactions) {
   /** @type {Map<string, Troubled>} */
   const found = new Map()
-  const of = (/** @type {string} */ resource) => found.get(resource) ?? { resource, isMissing: false, last: null }
+  const of = (/** @type {string} */ resource) =>
+    found.get(resource) ?? { resource, isMissing: false, services: [], last: null }
   for (const { missing, branchList } of transactions) {
     for (const resource of missing) found.set(resource, { ...of(resource), isMissing: true })
-    for (const { resource, done, lastAnswer } of branchList) {
-      if (done || lastAnswer === null || lastAnswer.at <= (of(resource).last?.at ?? 0)) continue
-      found.set(resource, { ...of(resource), last: lastAnswer })
+    for (const { resource, client, done, lastAnswer } of branchList) {
+      if (done || (lastAnswer === null && !missing.includes(resource))) continue
+      const known = of(resource)
+      const last = lastAnswer !== null && lastAnswer.at > (known.last?.at ?? 0) ? lastAnswer : known.last
+      const services = [...new Set([...known.services, serviceOf(client)])].filter((service) => service !== '')
+      found.set(resource, { ...known, services, last })
     }
   }
   return [...found.values()]
+}
+
+/** `application (ip)` of `application:ip:port`. @param {string} client */
+function serviceOf(client) {
+  return client.replace(/:(\[[^\]]*\]|[\d.]+):\d+$/, ' ($1)')
 }
 
 /** @param {FragmentOverview | null} overview */

@@ -120,7 +120,10 @@ function resourceColumns() {
     {
       key: 'applications',
       label: t('column.application'),
-      cell: ({ applications }) => html`<${Name} text=${applications.join(', ')} />`
+      cell: ({ applications, rms }) =>
+        rms === 0 && applications.length > 0
+          ? html`<strong>${t('problem.start', { services: visible(applications.join(', ')) })}</strong>`
+          : html`<${Name} text=${applications.join(', ')} />`
     },
     {
       key: 'rms',

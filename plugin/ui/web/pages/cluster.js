@@ -2,6 +2,7 @@
 import { useState } from 'preact/hooks'
 import { clusterProblems } from '../model/problems.js'
 import { Name, Notice, Trouble } from '../parts/basic.js'
+import { Capacity } from '../parts/capacity.js'
 import { html } from '../parts/html.js'
 import { MemberDialog } from '../parts/member-dialog.js'
 import { MovedTables } from '../parts/moved-tables.js'
@@ -10,6 +11,7 @@ import { Table } from '../parts/table.js'
 import { useData } from '../server/live.js'
 import { may } from '../server/login.js'
 import { count } from '../texts/format.js'
+import { fromServer } from '../texts/server-text.js'
 import { named, t, visible } from '../texts/text.js'
 
 /**
@@ -49,6 +51,7 @@ export function ClusterPage() {
       />
     </section>
     <${Stores} stores=${stores} />
+    <${Capacity} />
     <section>
       <h2>${t('fragments')} <span class="quiet">${count(fragments.length)}</span></h2>
       <${Table}
@@ -121,7 +124,7 @@ function memberColumns({ fragments }, act) {
       label: t('column.trouble'),
       kind: 'wide',
       cell: ({ trouble }) =>
-        trouble === null ? html`<span class="quiet">–</span>` : html`<${Name} text=${trouble} whole />`
+        trouble === null ? html`<span class="quiet">–</span>` : html`<${Name} text=${fromServer(trouble)} whole />`
     },
     {
       key: 'act',
@@ -196,7 +199,7 @@ function fragmentColumns(members) {
             return html`<li key=${name}>
               <${Name} text=${name} /> <span class=${`badge ${tone}`}>${named('replica', role)}</span>
               ${lag > 0 && html` <span class="quiet">${t('replica.lag', { count: lag, number: count(lag) })}</span>`}
-              ${progress && html` <span class="quiet">${visible(progress)}</span>`}
+              ${progress && html` <span class="quiet">${visible(fromServer(progress))}</span>`}
             </li>`
           })}
         </ul>`

@@ -6,6 +6,7 @@ import { Table } from '../parts/table.js'
 import { useData } from '../server/live.js'
 import { go, link, route } from '../state/route.js'
 import { count } from '../texts/format.js'
+import { fromServer, listFromServer } from '../texts/server-text.js'
 import { named, t, visible } from '../texts/text.js'
 
 /**
@@ -14,7 +15,7 @@ import { named, t, visible } from '../texts/text.js'
  * @typedef {{ items: readonly RecentEvent[], unavailable: readonly string[] }} Answer
  */
 
-const KINDS = ['action', 'leader', 'node', 'trouble', 'group', 'upgrade', 'settings']
+const KINDS = ['alert', 'action', 'transaction', 'rm', 'leader', 'node', 'trouble', 'group', 'upgrade', 'settings']
 /** More rows would slow the page down; the filter finds the others. */
 const MAX_ROWS = 300
 
@@ -54,7 +55,9 @@ export function EventsPage() {
 
 /** @param {RecentEvent} event */
 function toneOf({ event }) {
-  return ['lost', 'no-leader', 'began'].includes(event) ? 'bad' : ''
+  return ['lost', 'no-leader', 'began', 'opened', 'disconnected', 'rollback-failed', 'commit-failed'].includes(event)
+    ? 'bad'
+    : ''
 }
 
 /** @param {RecentEvent} event */
@@ -63,10 +66,29 @@ function titleOf({ kind, event }) {
 }
 
 /** @param {RecentEvent} event */
-function detailOf({ kind, text }) {
-  return kind === 'leader'
-    ? t('happened.fragments', { count: text.split(',').length, fragments: visible(text) })
-    : visible(text)
+function subjectOf({ kind, subject }) {
+  return kind === 'alert' ? named('alert', subject) : subject
+}
+
+/** @param {RecentEvent} event */
+function detailOf({ kind, text, gateway }) {
+  switch (kind) {
+    case 'leader':
+      return t('happened.fragments', { count: text.split(',').length, fragments: visible(text) })
+    case 'rm':
+      return t('happened.rmAt', { host: visible(text), gateway: visible(gateway) })
+    case 'alert':
+      return visible(listFromServer(text.split(', ')))
+    case 'upgrade':
+      return t('happened.protocol', { number: visible(text) })
+    case 'trouble':
+    case 'transaction':
+      return visible(fromServer(text))
+    case 'group':
+      return text === 'nodes' ? t('nodes') : visible(text)
+    default:
+      return visible(text)
+  }
 }
 
 /**
@@ -77,7 +99,7 @@ function detailOf({ kind, text }) {
 function fitsTo(query) {
   const [kind, text] = [query.get('kind') ?? '', (query.get('text') ?? '').toLowerCase()]
   return (event) => {
-    const shown = [titleOf(event), event.subject, event.by, detailOf(event)].join('\n').toLowerCase()
+    const shown = [titleOf(event), subjectOf(event), event.by, detailOf(event)].join('\n').toLowerCase()
     return (kind === '' || event.kind === kind) && shown.includes(text)
   }
 }
@@ -91,8 +113,10 @@ function columns() {
       key: 'subject',
       label: t('column.subject'),
       kind: 'id',
-      cell: ({ kind, subject }) =>
-        kind === 'action' ? html`<${Xid} xid=${subject} />` : html`<${Name} text=${subject} />`
+      cell: (event) =>
+        ['action', 'transaction'].includes(event.kind)
+          ? html`<${Xid} xid=${event.subject} />`
+          : html`<${Name} text=${subjectOf(event)} />`
     },
     { key: 'by', label: t('column.by'), cell: ({ by }) => html`<${Name} text=${by} />` },
     {

@@ -4,13 +4,14 @@ import { ActionDialog } from '../parts/action-dialog.js'
 import { Age, Incomplete, Name, Notice, Trouble, Xid } from '../parts/basic.js'
 import { html } from '../parts/html.js'
 import { Table } from '../parts/table.js'
+import { Waiting } from '../parts/waiting.js'
 import { get, transactionPath } from '../server/http.js'
 import { useData } from '../server/live.js'
 import { may } from '../server/login.js'
 import { go, link, route } from '../state/route.js'
 import { serverTime } from '../state/state.js'
 import { count, time } from '../texts/format.js'
-import { named, rich, t, visible } from '../texts/text.js'
+import { named, t, visible } from '../texts/text.js'
 
 /**
  * @import { LockDetail, TransactionDetail } from '../../../../tc-core/link/operator.ts'
@@ -34,7 +35,9 @@ export function LocksPage() {
     )
   const { data, busy, reload } = live
   // Rows that somebody waits for are why people come here.
-  const rows = (data?.items ?? []).toSorted((a, b) => b.waiting.length - a.waiting.length)
+  const rows = (data?.items ?? []).toSorted(
+    (a, b) => (b.refusals ?? 0) - (a.refusals ?? 0) || b.waiting.length - a.waiting.length
+  )
   const holders = useHolders(rows)
   return html`
     <div class="title"><h1>${t('page.locks')}</h1></div>
@@ -95,22 +98,7 @@ function columnsOf(holders, act) {
         return html`<${Age} at=${event?.at ?? holder.begun} />`
       }
     },
-    {
-      key: 'waiting',
-      label: t('column.waiting'),
-      kind: 'wide',
-      cell: ({ waiting }) =>
-        waiting.length === 0
-          ? html`<span class="quiet">–</span>`
-          : html`<ul class="waiting">
-              ${waiting.map(
-                ({ xid, at, count: times }) => html`<li key=${xid}>
-                  <${Xid} xid=${xid} />
-                  <span class="quiet">${rich('locks.refused', { count: times, time: html`<${Age} at=${at} />` })}</span>
-                </li>`
-              )}
-            </ul>`
-    },
+    { key: 'waiting', label: t('column.waiting'), kind: 'wide', cell: (lock) => html`<${Waiting} of=${lock} />` },
     {
       key: 'act',
       label: t('actions'),

@@ -1,13 +1,16 @@
 // The first page: what is wrong right now, then how much is going on.
 
-import { clusterProblems, grouped, isOverdue } from '../model/problems.js'
+import { blockers, clusterProblems, grouped, isOverdue } from '../model/problems.js'
 import { useTroubled } from '../model/troubled.js'
+import { Alerts } from '../parts/alerts.js'
 import { Age, Incomplete, Name, Status, Trouble, toneOf, Xid } from '../parts/basic.js'
+import { capacityText } from '../parts/capacity.js'
 import { Curves } from '../parts/curves.js'
 import { html } from '../parts/html.js'
+import { Ranking } from '../parts/ranking.js'
 import { Table } from '../parts/table.js'
 import { useData } from '../server/live.js'
-import { link } from '../state/route.js'
+import { link, route, transactionLink } from '../state/route.js'
 import { now } from '../state/state.js'
 import { count, duration } from '../texts/format.js'
 import { fromServer } from '../texts/server-text.js'
@@ -20,6 +23,8 @@ import { named, t, visible } from '../texts/text.js'
  */
 
 const STAGES = /** @type {Stage[]} */ (['failed', 'rolling-back', 'committing', 'paused', 'open'])
+const HOUR_MS = 3_600_000
+const RANGES = [300_000, 900_000, HOUR_MS, 6 * HOUR_MS, 24 * HOUR_MS]
 
 export function OverviewPage() {
   const live =
@@ -27,8 +32,21 @@ export function OverviewPage() {
       useData('api/v1/overview', { event: 'overview' })
     )
   const cluster = /** @type {import('../server/live.js').Live<ClusterAnswer>} */ (useData('api/v1/cluster'))
+  const status = /** @type {import('../server/live.js').Live<import('../../../admin/api/status-view.ts').Status>} */ (
+    useData('api/v1/status')
+  )
+  const range = RANGES.find((one) => String(one) === route.value.query.get('range')) ?? HOUR_MS
+  // Leaders count refusals for an hour.
+  const ranked = Math.min(range, HOUR_MS)
+  const conflicts =
+    /** @type {import('../server/live.js').Live<import('../../../../gateway/operations/operations.ts').Ranking>} */ (
+      useData(`api/v1/conflicts?range=${ranked}`)
+    )
   const { data } = live
+  const { alerts = [], tightest } = status.data ?? {}
   const problems = clusterProblems(cluster.data)
+  if (tightest?.level === 'full') problems.push({ tone: 'warn', text: capacityText(tightest) })
+  const blocking = blockers(conflicts.data, conflicts.at)
   const missing = useTroubled(data).filter(({ isMissing }) => isMissing)
   const overdue = isOverdue(data, now.value)
   const isFine =
@@ -37,6 +55,9 @@ export function OverviewPage() {
     live.error === null &&
     cluster.error === null &&
     data.unavailable.length + (data.reasons?.length ?? 0) === 0 &&
+    !status.busy &&
+    !conflicts.busy &&
+    alerts.length + blocking.length + missing.length === 0 &&
     problems.length + data.failed.length + data.retrying.length === 0 &&
     !overdue
   return html`
@@ -44,23 +65,33 @@ export function OverviewPage() {
     <${Trouble} of=${live.error === null ? cluster : live} />
     ${isFine && html`<p class="fine"><span aria-hidden="true">✓</span> ${t('overview.fine')}</p>`}
     ${
-      problems.length + missing.length > 0 &&
+      problems.length + missing.length + blocking.length > 0 &&
       html`<section>
         <h2>${t('overview.problems')}</h2>
         <ul class="problems">
           ${problems.map(({ tone, text }) => html`<li key=${text} class=${tone}><a href=${link('cluster')}>${text}</a></li>`)}
           ${missing.map(
-            ({ resource }) => html`<li key=${resource} class="bad">
-              <a href=${link('transactions', { resource })}>${t('problem.rm', { resource: visible(resource) })}</a>
+            ({ resource, services }) => html`<li key=${resource} class="bad">
+              <a href=${link('transactions', { resource })}>
+                ${t('problem.rm', { resource: visible(resource) })} ${services.length > 0 && t('problem.start', { services: visible(services.join(', ')) })}
+              </a>
+            </li>`
+          )}
+          ${blocking.map(
+            ({ xid, name, application, row, refusals }) => html`<li key=${xid} class="warn">
+              <a href=${transactionLink(xid)}>
+                ${t('problem.blocks', { name: visible(name), application: visible(application), row: visible(row), number: count(refusals) })}
+              </a>
             </li>`
           )}
         </ul>
       </section>`
     }
+    <${Alerts} of=${alerts} />
     <${Incomplete} of=${data} />
     ${overdue !== null && html`<p class="notice bad">${t('overview.overdue')} <${Xid} xid=${overdue.xid} /></p>`}
     <${Groups} title=${t('overview.failed')} stage="failed" of=${data?.failed ?? []} total=${data?.stages.failed ?? 0} />
-    <${Groups} title=${t('overview.retrying')} of=${data?.retrying ?? []} />
+    <${Groups} title=${t('overview.retrying')} of=${data?.retrying ?? []} total=${data?.retryingCount ?? 0} />
     <section>
       <h2>${t('overview.now')}</h2>
       <ul class="numbers">
@@ -80,9 +111,29 @@ export function OverviewPage() {
             </a>
           </li>`
         }
+        ${
+          tightest &&
+          html`<li>
+            <a href=${link('cluster')} title=${capacityText(tightest)}>
+              <strong class=${tightest.level === 'room' ? '' : 'bad-text'}>${tightest.percent} %</strong> ${t('overview.capacity')}
+            </a>
+          </li>`
+        }
       </ul>
     </section>
-    <${Curves} />
+    <section>
+      <div class="title ranges">
+        <h2>${t('curves')}</h2>
+        <div class="tabs" role="group" aria-label=${t('curves.range')}>
+          ${RANGES.map(
+            (one) =>
+              html`<a key=${one} href=${link('overview', { range: one })} aria-current=${one === range ? 'true' : undefined}>${duration(one)}</a>`
+          )}
+        </div>
+      </div>
+      <${Curves} range=${range} />
+    </section>
+    <${Ranking} of=${conflicts} span=${duration(ranked)} />
   `
 }
 

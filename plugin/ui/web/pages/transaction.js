@@ -1,5 +1,5 @@
 // One transaction: what happened, why, what happens next, and what an operator can do.
-import { useState } from 'preact/hooks'
+import { useEffect, useState } from 'preact/hooks'
 import { dirtyBranches } from '../model/repair.js'
 import { causeOf, outcomeOf, outlook } from '../model/sentences.js'
 import { ActionDialog } from '../parts/action-dialog.js'
@@ -14,6 +14,7 @@ import { transactionPath } from '../server/http.js'
 import { useData } from '../server/live.js'
 import { may } from '../server/login.js'
 import { traceLink } from '../server/settings.js'
+import { go, transactionLink } from '../state/route.js'
 import { now, serverTime } from '../state/state.js'
 import { duration, time } from '../texts/format.js'
 import { named, t, visible } from '../texts/text.js'
@@ -41,6 +42,10 @@ export function TransactionPage({ xid }) {
     })
   )
   const { data: read, error, reload } = live
+  // The address may have only the number of the transaction.
+  useEffect(() => {
+    if (read !== null && read.xid !== xid) go(transactionLink(read.xid), { replace: true })
+  }, [read?.xid])
   const last = read !== null && !may('operator') ? { ...read, actions: [] } : read
   const isGone = error?.code === 404
   // Nothing can be said or done about what comes next.

@@ -3,6 +3,7 @@ import { useData } from '../server/live.js'
 import { rich, t, visible } from '../texts/text.js'
 import { Age, Name, Xid } from './basic.js'
 import { html } from './html.js'
+import { Waiting } from './waiting.js'
 
 /**
  * @import { LockDetail, TransactionDetail } from '../../../../tc-core/link/operator.ts'
@@ -29,10 +30,10 @@ export function Blocking({ of: { xid, events, stage, actions }, onAct }) {
         </li>`
       )}
       ${wanted.map(
-        ({ resource, table, key, waiting }) => html`<li key=${`${resource} ${table} ${key}`}>
+        ({ resource, table, key, waiting }, i) => html`<li key=${`${resource} ${table} ${key}`}>
           ${t('blocking.row')} <${Name} text=${`${table}:${key}`} mono whole />
           ${' '}${t('blocking.wanted', { count: waiting.length })}
-          ${' '}${waiting.map(({ xid }, i) => html`${i > 0 && ', '}<${Xid} key=${xid} xid=${xid} />`)}
+          <${Waiting} of=${wanted[i]} />
           ${
             actions.includes('release') &&
             html`<button

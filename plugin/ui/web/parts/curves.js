@@ -1,22 +1,30 @@
-// Curves of the last hour: rates, latencies and failures of this gateway.
-import { useEffect, useRef } from 'preact/hooks'
+// Curves of the rates, latencies and failures of all gateways.
+import { useEffect, useMemo, useRef } from 'preact/hooks'
 import uPlot from 'uplot'
-import { points } from '../server/metrics.js'
+import { useData } from '../server/live.js'
 import { isSystemDark, theme } from '../state/state.js'
-import { t } from '../texts/text.js'
+import { t, visible } from '../texts/text.js'
+import { Notice } from './basic.js'
 import { html } from './html.js'
 
 /**
- * @import { Point } from '../server/metrics.js'
+ * @typedef {Record<'at' | 'begun' | 'committed' | 'rolledBack' | 'failures' | 'noAnswer', number> & Record<'p50' | 'p99', number | null>} Point
+ * @typedef {{ items: readonly (Omit<Point, 'at'> & { age: number })[], unavailable?: readonly string[] }} Rates
  * @typedef {{ key: Exclude<keyof Point, 'at'>, label: string, tone: string }} Series
  */
 
 const HEIGHT = 150
 
-export function Curves() {
-  const shown = points.value
-  return html`<section>
-    <h2>${t('curves')} <span class="quiet">${t('curves.since')}</span></h2>
+/** @param {{ range: number }} props how far back (ms) */
+export function Curves({ range }) {
+  const { data, at, error } = /** @type {import('../server/live.js').Live<Rates>} */ (
+    useData(`api/v1/rates?all=true&range=${range}`)
+  )
+  const shown = useMemo(() => (data?.items ?? []).map(({ age, ...point }) => ({ ...point, at: at - age })), [data])
+  const silent = data?.unavailable ?? []
+  return html`
+    ${error !== null && error.code !== 0 && html`<p class="quiet">${t('error.server', { code: error.code, text: visible(error.message) })}</p>`}
+    ${silent.length > 0 && html`<${Notice} tone="warn">${t('curves.incomplete', { gateways: silent.map(visible).join(', ') })}<//>`}
     <div class="curves">
       <${Chart}
         title=${t('curves.rates')}
@@ -43,8 +51,7 @@ export function Curves() {
           { key: 'noAnswer', label: t('curves.noAnswer'), tone: '--amber' }
         ]}
       />
-    </div>
-  </section>`
+    </div>`
 }
 
 /** @param {number | null | undefined} value */
@@ -76,7 +83,7 @@ function Chart({ title, points, series }) {
         cursor: { show: false },
         series: [{}, ...series.map(({ tone }) => ({ stroke: colour(tone), width: 1.5, points: { show: false } }))],
         axes: [
-          { ...line, grid: { show: false }, size: 26, values: (_, times) => times.map(clock), space: 70 },
+          { ...line, grid: { show: false }, size: 26, values: (_, times) => labelsOf(times), space: 70 },
           {
             ...line,
             size: 44,
@@ -112,9 +119,10 @@ function Chart({ title, points, series }) {
   </figure>`
 }
 
-/** @param {number} seconds */
-function clock(seconds) {
-  return new Date(seconds * 1_000).toTimeString().slice(0, 5)
+/** With seconds only if the ticks are less than a minute apart. @param {number[]} times Unix seconds */
+function labelsOf(times) {
+  const length = times.every((seconds) => seconds % 60 === 0) ? 5 : 8
+  return times.map((seconds) => new Date(seconds * 1_000).toTimeString().slice(0, length))
 }
 
 /**

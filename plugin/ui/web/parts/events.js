@@ -33,6 +33,13 @@ export function Events({ of: { events, branchList, begun } }) {
 function Detail({ kind, status = '', text = '' }) {
   if (kind === 'refused' && text !== '') return html`${t('event.holder')} <${Xid} xid=${text} />`
   if (kind === 'begin') return ''
+  if (kind === 'action') return html`<span class="whole">${visible(actionText(text))}</span>`
   const name = status === '' ? '' : named('status', status, named('answer', status))
   return html`<span class="whole">${[name, kind === 'no-answer' ? named('silence', text, visible(text)) : visible(text)].filter((part) => part !== '').join(' · ')}</span>`
+}
+
+/** The server writes `ACTION by NAME: REASON`, and for a release the row after the action. @param {string} text */
+function actionText(text) {
+  const [, action, row = '', by, reason] = /^([a-z-]+)( .*?)?? by (.*?): (.*)$/s.exec(text) ?? []
+  return action === undefined ? text : t('event.acted', { action: `${named('action', action)}${row}`, by, reason })
 }

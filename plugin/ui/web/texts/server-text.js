@@ -30,3 +30,8 @@ export function fromServer(text) {
   }
   return text
 }
+
+/** @param {readonly string[]} subjects of an alert, such as `fragment 3` */
+export function listFromServer(subjects) {
+  return subjects.map(fromServer).join(', ')
+}

@@ -3,6 +3,7 @@ import test from 'ava'
 import type { ClusterAnswer, MemberView } from '../../../../plugin/admin/api/cluster-view.ts'
 import { EventLog, MAX_EVENTS, merged } from '../../../../plugin/admin/events/event-log.ts'
 import { Events, LOOK_MS } from '../../../../plugin/admin/events/events.ts'
+import { RmWatch } from '../../../../plugin/admin/events/rms.ts'
 import { TestClock } from '../../../support/clock.ts'
 import { at, startApi } from '../api/app.ts'
 
@@ -33,7 +34,14 @@ async function noticed(first: ClusterAnswer, ...others: ClusterAnswer[]): Promis
   const clock = new TestClock()
   let now = first
   let more = { protocol: 4, groups: new Map<string, string>() }
-  const events = new Events({ name: 'g1', clock, cluster: async () => now, more: () => more, others: () => [] })
+  const events = new Events({
+    log: new EventLog('g1', clock),
+    sessions: () => [],
+    clock,
+    cluster: async () => now,
+    more: () => more,
+    others: () => []
+  })
   for (const next of [first, ...others]) {
     now = next
     if (next === others.at(-1)) more = { protocol: 5, groups: new Map([['shop', 'nodes']]) }
@@ -143,4 +151,25 @@ test('an action is listed with who and why; a refused one is not', async (t) => 
   t.true(Math.abs(when - Date.now()) < 60_000 && gateway === 'local')
   t.deepEqual(event, { kind: 'action', event: 'retry', subject: xid, text: reason, by: 'Kim' })
   t.deepEqual((await get('/events?local=true')).body, body)
+})
+
+test('a service that leaves is an event, and a connection that is replaced is none', (t) => {
+  const watch = new RmWatch()
+  const rm = (address: string, isRm = true) => ({ client: { applicationId: 'stock' }, isRm, closed: false, address })
+  const look = (...all: ReturnType<typeof rm>[]) =>
+    watch.changes(all).map(({ event, subject, text }) => `${event} ${subject} ${text}`)
+  t.deepEqual(look(rm('10.0.0.1:1'), rm('10.0.0.2:1', false)), ['connected stock 10.0.0.1'])
+  t.deepEqual(look(rm('10.0.0.1:2')), [])
+  t.deepEqual(look(), ['disconnected stock 10.0.0.1'])
+})
+
+test('a failure that several leaders have found is listed once, at its time', (t) => {
+  const clock = new TestClock()
+  const logs = ['n1', 'n2'].map((name) => new EventLog(name, clock))
+  for (const i of [0, 1, 0])
+    logs[i]!.add({ kind: 'transaction', event: 'rollback-failed', subject: 'x', text: '', at: 5 })
+  t.deepEqual(
+    merged(logs.map(({ items }) => items)).map(({ at }) => at),
+    [5]
+  )
 })

@@ -1,7 +1,7 @@
 // The rates of the last hour, from the gateway's real metrics.
 import test from 'ava'
 import { GatewayMetrics } from '../../../../gateway/clients/metrics.ts'
-import { MAX_RATES, Rates, SAMPLE_MS } from '../../../../plugin/admin/events/rates.ts'
+import { combined, MAX_RATES, MAX_SAMPLES, Rates, SAMPLE_MS } from '../../../../plugin/admin/events/rates.ts'
 import { TestClock } from '../../../support/clock.ts'
 import { startApi } from '../api/app.ts'
 
@@ -36,16 +36,17 @@ test('rates are per second, and answer times are those of the ten seconds alone'
   t.deepEqual([quiet!.begun, quiet!.p50, quiet!.p99], [0, null, null])
 })
 
-test('an hour is kept, and a clock that jumps changes nothing', (t) => {
+test('a day is kept, and a clock that jumps changes nothing', (t) => {
   const { clock, rates } = start()
-  clock.pass(2 * MAX_RATES * SAMPLE_MS)
+  clock.pass(MAX_SAMPLES * SAMPLE_MS)
   clock.today -= 86_400_000
   clock.pass(SAMPLE_MS)
   const ages = rates.items.map(({ age }) => age)
   t.deepEqual(
     ages,
-    Array.from({ length: MAX_RATES }, (_, i) => (MAX_RATES - 1 - i) * SAMPLE_MS)
+    Array.from({ length: MAX_SAMPLES }, (_, i) => (MAX_SAMPLES - 1 - i) * SAMPLE_MS)
   )
+  t.is(combined([rates.items], MAX_SAMPLES * SAMPLE_MS).length, MAX_RATES)
   rates.close()
   t.is(clock.timers, 0)
 })
@@ -53,6 +54,24 @@ test('an hour is kept, and a clock that jumps changes nothing', (t) => {
 test('the gateway serves them', async (t) => {
   const { get } = await startApi(t)
   t.deepEqual(await get('/rates'), { status: 200, body: { items: [] } })
+  t.deepEqual((await get('/rates?all=true&range=86400000')).body, { items: [], unavailable: [] })
+  t.is((await get('/rates?range=86400001')).status, 400)
   const { body } = await get('/openapi.json')
   t.truthy(body.paths['/api/v1/rates'])
+})
+
+test('the rates of gateways are added up, and a sample that is late leaves no gap', (t) => {
+  const rate = (age: number, failures: number, p99: number | null = null) => {
+    return { age, begun: 1, committed: 0, rolledBack: 0, failures, noAnswer: 0, p50: p99, p99 }
+  }
+  const quiet = [rate(21_000, 0, 2), rate(11_000, 0), rate(1_000, 0, 2)]
+  const late = [rate(20_001, 8, 9), rate(9_999, 6)]
+  const shown = (range: number) => combined([quiet, late], range).map(({ age, failures, p99 }) => [age, failures, p99])
+  t.deepEqual(shown(60_000), [
+    [20_001, 8, 9],
+    [10_000, 8, 9],
+    [1_000, 6, 2]
+  ])
+  t.is(shown(20_000).length, 2)
+  t.deepEqual(shown(24 * 3_600_000), [[1_000, 7, 9]], 'a long range has means')
 })

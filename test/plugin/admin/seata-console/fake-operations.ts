@@ -95,6 +95,10 @@ export class FakeOperations implements Operations {
     return { items: all.slice(0, Math.min(limit, MAX_ITEMS)), matches: all.length, unavailable: this.unavailable }
   }
 
+  async conflicts() {
+    return { refusals: 0, rows: [], holders: [], unavailable: [] }
+  }
+
   async clients() {
     return { items: [], unavailable: [] }
   }

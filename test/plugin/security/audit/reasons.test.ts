@@ -5,10 +5,13 @@ import Fastify from 'fastify'
 import type { Operations } from '../../../../gateway/operations/operations.ts'
 import { changeMembersOf } from '../../../../plugin/admin/cluster/change-members.ts'
 import { nodeProxy } from '../../../../plugin/admin/cluster/node-proxy.ts'
+import { EventLog } from '../../../../plugin/admin/events/event-log.ts'
 import { nodeApi } from '../../../../plugin/admin/node-api.ts'
 import { seataConsoleRoutes } from '../../../../plugin/admin/seata-console/routes.ts'
+import { OpenAlerts } from '../../../../plugin/alerts/open-alerts.ts'
 import { type GroupRoutesOptions, groupRoutes } from '../../../../plugin/backend/group-routes.ts'
 import type { AuditRecord } from '../../../../tc-core/base/audit.ts'
+import { systemRuntime } from '../../../../tc-core/base/runtime.ts'
 import type { ClusterNode } from '../../../../tc-core/node/cluster-node.ts'
 import { runCommand } from '../../../support/command.ts'
 import { addFeature } from '../../../support/feature.ts'
@@ -42,7 +45,8 @@ async function start(t: ExecutionContext) {
   }
   const [node, gateway] = [Fastify(), Fastify()]
   t.teardown(() => Promise.all([gateway.close(), node.close()]))
-  addFeature(node, nodeApi, { name: 'n1', node: clusterNode, config: { clusterKey: KEY }, audit })
+  const seen = { eventLog: new EventLog('n1', systemRuntime), openAlerts: new OpenAlerts() }
+  addFeature(node, nodeApi, { ...seen, name: 'n1', node: clusterNode, config: { clusterKey: KEY }, audit })
   const http = new URL(await node.listen({ host: '127.0.0.1', port: 0 })).host
   const backend = { httpOf: () => http, nodes: () => [{ node: 'n1', up: true, http }] }
   gateway.get('/health/detail', async () => ({ nodes: backend.nodes() }))

@@ -112,7 +112,7 @@ test('what keeps a transaction from its end, in one sentence', (t) => {
   t.is(w.detail(rolling).branchList[0]!.calls, 2)
   w.pass(w.fragment.settings.retryPeriod)
   w.fail('not-connected')
-  t.is(w.detail(rolling).trouble, 'No RM of db name is connected.')
+  t.is(w.detail(rolling).trouble, 'No RM of db name is connected: start app (10.0.0.1).')
   t.deepEqual(w.detail(rolling).missing, ['db\u0000\n\u202ename'])
   w.pass(w.fragment.settings.retryPeriod)
   w.answer(BranchStatus.PhaseTwo_RollbackFailed_Unretryable)
@@ -259,7 +259,7 @@ test('locks: who holds a row, and who was refused it, the newest first', (t) => 
   t.is(matches, 1)
   t.deepEqual(items, [
     {
-      ...{ resource: 'jdbc:shop', table: 'orders', key: '1;2', xid: holder, branch: String(branch) },
+      ...{ resource: 'jdbc:shop', table: 'orders', key: '1;2', xid: holder, branch: String(branch), refusals: 3 },
       waiting: [
         { xid: late, at: w.now, count: 2 },
         { xid: early, at: w.now - 5, count: 1 }
@@ -275,7 +275,14 @@ test('locks: who holds a row, and who was refused it, the newest first', (t) => 
 
 test('the overview: stages, what needs a person, and what takes long, the oldest first', (t) => {
   const w = new World()
-  t.deepEqual(w.ask({ ask: 'overview' }), { stages: {}, locks: 0, failed: [], retrying: [], oldest: null })
+  t.deepEqual(w.ask({ ask: 'overview' }), {
+    stages: {},
+    locks: 0,
+    failed: [],
+    retrying: [],
+    retryingCount: 0,
+    oldest: null
+  })
   const ends = [BranchStatus.PhaseTwo_RollbackFailed_Unretryable, BranchStatus.PhaseTwo_RollbackFailed_Retryable]
   const xids = [0, 1, 0, 1].map((end) => {
     w.pass(1)

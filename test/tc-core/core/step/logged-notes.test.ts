@@ -5,6 +5,7 @@ import { summaryOf } from '../../../../tc-core/core/inspect/summary.ts'
 import { canSplitBetween, SessionNoted } from '../../../../tc-core/core/model/effects.ts'
 import { MAX_LOGGED } from '../../../../tc-core/core/model/notes.ts'
 import { State } from '../../../../tc-core/core/state/state.ts'
+import { AttemptQuota, MAX_LOGGED_ATTEMPTS } from '../../../../tc-core/core/step/attempt-quota.ts'
 import { recall } from '../../../../tc-core/core/step/logged-notes.ts'
 import type { Action, ActionName, Cause } from '../../../../tc-core/link/operator.ts'
 import { BranchStatus, BranchType, GlobalStatus } from '../../../../tc-core/wire/messages/codes.ts'
@@ -313,8 +314,8 @@ test('limit: after an upgrade, a leader looks at 1,000 transactions at a time', 
 test('what RMs answer again and again takes no room from the actions of people', (t) => {
   const w = new World()
   const xid = STORIES['a rollback that an RM refuses']![1](w)
-  // There are two different answers, and that it was given up.
-  const retries = MAX_LOGGED - 3
+  // There are two different answers, the count of attempts, and that it was given up.
+  const retries = MAX_LOGGED - 4
   for (let n = 0; n < retries; n++) {
     w.act('retry', xid)
     w.answer(PhaseTwo_RollbackFailed_Unretryable)
@@ -355,4 +356,40 @@ test(`limit: the log keeps ${MAX_LOGGED} notes of a transaction, the first and t
     newest
   )
   t.true(w.agrees)
+})
+
+/** The RM is away during `seconds` retries of each transaction. */
+function failFor(w: World, seconds: number): void {
+  for (let i = 0; i < seconds; i++) {
+    if (i > 0) w.pass(w.fragment.settings.retryPeriod)
+    while (w.calls.length > 0) w.fail('not-connected')
+  }
+}
+
+test('the next leader counts the attempts on, once the cluster uses protocol 6', (t) => {
+  for (const [inUse, attempts] of [
+    [6, 7],
+    [5, 2]
+  ] as const) {
+    const w = new World({ protocol: { inUse } })
+    const xid = open(w)
+    w.rollback(xid)
+    failFor(w, 5)
+    w.restart()
+    w.pass(1)
+    failFor(w, 2)
+    t.like(w.detail(xid), { attempts, cause: { kind: 'requested' } })
+    t.is(w.state.sessions.get(xid)!.logged.length, inUse - 5)
+  }
+})
+
+test('only so many attempts a second are logged; beyond that, counts that have doubled', (t) => {
+  const quota = new AttemptQuota()
+  const admitted = Array.from({ length: MAX_LOGGED_ATTEMPTS + 1 }, () => quota.admits(3, 1_000))
+  t.is(admitted.indexOf(false), MAX_LOGGED_ATTEMPTS)
+  t.deepEqual(
+    [32, 64, 65, 128].map((attempts) => quota.admits(attempts, 1_999)),
+    [false, true, false, true]
+  )
+  t.true(quota.admits(3, 2_000))
 })

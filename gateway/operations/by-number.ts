@@ -1,0 +1,43 @@
+// Lets operators name a transaction by the number at the end of its XID, which is all that many logs of applications have.
+import { fragmentOf, isNumber } from '../../tc-core/wire/xid.ts'
+import { NotAnswered } from './not-answered.ts'
+import { type Operations, withAct } from './operations.ts'
+
+/** XIDs that an error names. */
+const MAX_NAMED = 5
+
+/** @param addresses those with which the XIDs of the running gateways begin */
+export function acceptingNumbers(operations: Operations, addresses: () => readonly string[]): Operations {
+  /** Returns anything but the number of a known transaction as it is. */
+  const xidOf = async (name: string): Promise<string> => {
+    if (!isNumber(name)) return name
+    const xid = (await search(operations, name, false)) ?? (await search(operations, name, true))
+    if (xid !== undefined) return xid
+    // Nodes before 0.3 find only whole XIDs.
+    for (const address of new Set(addresses()))
+      if (await operations.transaction(`${address}:${name}`)) return `${address}:${name}`
+    return name
+  }
+  return {
+    ...operations,
+    ...withAct(operations, async (action, actor) => operations.act({ ...action, xid: await xidOf(action.xid) }, actor)),
+    transaction: async (name) => operations.transaction(await xidOf(name)),
+    locks: async (filter, limit) =>
+      operations.locks(filter.xid === undefined ? filter : { ...filter, xid: await xidOf(filter.xid) }, limit),
+    plan: async (action) => operations.plan({ ...action, xid: await xidOf(action.xid) })
+  }
+}
+
+/** Rejects unless the answer is certain. */
+async function search(operations: Operations, number: string, ended: boolean): Promise<string | undefined> {
+  const { items, next, unavailable } = await operations.transactions({ xid: number }, { limit: MAX_NAMED, ended })
+  // Two gateways can choose the same number in the same millisecond.
+  if (items.length > 1) {
+    const xids = items.map(({ xid }) => xid).join(', ')
+    throw new NotAnswered('ambiguous', `several transactions have this number: ${xids}`)
+  }
+  const fragment = fragmentOf(number)
+  if (items.length === 0 && (next !== null || unavailable.includes(fragment)))
+    throw new NotAnswered('unavailable', `fragment ${fragment} did not complete the search for this number: try again`)
+  return items[0]?.xid
+}

@@ -1,0 +1,30 @@
+// The alerts that are open now, for the API: those that one process knows, and those of several as one list.
+import { list, object, type TypeOf, text, time, whole } from '../../tc-core/base/json-schema.ts'
+
+export const OPEN_ALERT = object(
+  {
+    kind: text('The kind of problem, for example no-leader'),
+    title: text('What is wrong, in English'),
+    text: text('What to do, and in further lines the details'),
+    since: time('When it began'),
+    subjects: list(text('For example `fragment 3`, or an XID'), 'What it is about, at most 20'),
+    count: whole('How many subjects there are'),
+    page: text('The page of the web console that shows more')
+  },
+  'An open alert'
+)
+export type OpenAlert = TypeOf<typeof OPEN_ALERT>
+
+/** Shared by the features of a process: the alerts set `list`, and the API calls it. */
+export class OpenAlerts {
+  list: () => readonly OpenAlert[] = () => []
+}
+
+/** One of each kind, from the process that knows most about it. The oldest first. */
+export function mergedAlerts(alerts: readonly OpenAlert[]): OpenAlert[] {
+  const best = [...Map.groupBy(alerts, ({ kind }) => kind).values()].map((same) => ({
+    ...same.sort((a, b) => b.count - a.count || b.text.length - a.text.length)[0]!,
+    since: Math.min(...same.map(({ since }) => since))
+  }))
+  return best.sort((a, b) => a.since - b.since)
+}

@@ -1,0 +1,16 @@
+// Makes a command one that asks the API of a gateway.
+import type { Command, Context } from '../common/command.ts'
+import type { Call } from './act.ts'
+import { ApiClient } from './api-client.ts'
+import { JSON_OPTION, type ServerOptions, withServer } from './common-options.ts'
+import { credentialsOf } from './credentials.ts'
+import { serverOf } from './server-address.ts'
+
+export function callsApi(command: Command, { env, terminal }: Context, run: (call: Call) => Promise<void>): void {
+  withServer(command, env).option(...JSON_OPTION)
+  command.action(() => {
+    const values = command.opts<ServerOptions & Call['values']>()
+    const client = new ApiClient(serverOf(values.at, env, 'gateway'), credentialsOf(values, env))
+    return run({ client, terminal, xid: command.args[0], values })
+  })
+}

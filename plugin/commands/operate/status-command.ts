@@ -1,0 +1,49 @@
+// `fastify-seata status`: what is wrong now, on one screen, and as an exit code.
+import type { Command, Context } from '../common/command.ts'
+import type { Call } from './act.ts'
+import { callsApi } from './api-command.ts'
+import { problemsOf, type Report } from './status-problems.ts'
+import { statusScreen } from './status-views.ts'
+
+const HELP = `fastify-seata status    what is wrong now, the nodes and the store, the load, and the last events
+
+The exit code is 0 if all is well, 1 if there are problems, and 3 if no gateway could be asked.`
+
+/** As for the plugins of Nagios: the state is unknown. */
+const UNKNOWN = 3
+/** How far back rates and refusals count (ms). */
+const RANGE_MS = 60_000
+
+export function defineStatus(command: Command, context: Context): void {
+  callsApi(command.description(HELP), context, async (call) => {
+    const { terminal, values } = call
+    const report = await reportOf(call).catch((error: Error) => {
+      throw Object.assign(error, { exitCode: UNKNOWN })
+    })
+    const now = Date.now()
+    const problems = problemsOf(report, now)
+    const ok = problems.length === 0
+    const lines = values.json ? [JSON.stringify({ ok, problems, ...report })] : statusScreen(report, problems, now)
+    for (const line of lines) terminal.print(line)
+    if (!ok) terminal.fail?.(1)
+  })
+}
+
+/** When things are at their worst, parts do not answer. The others are shown all the same. */
+async function reportOf({ client }: Call): Promise<Report> {
+  const cluster = await client.get<Report['cluster']>('/cluster')
+  const errors: Partial<Record<keyof Report, string>> = {}
+  const ask = <Part extends keyof Report>(part: Part, query = {}) =>
+    client.get<Report[Part]>(`/${part}`, query).catch((error: Error) => {
+      errors[part] = error.message
+      return null
+    })
+  const [status, overview, conflicts, rates, events] = await Promise.all([
+    ask('status'),
+    ask('overview'),
+    ask('conflicts', { range: RANGE_MS }),
+    ask('rates', { range: RANGE_MS, all: true }),
+    ask('events')
+  ])
+  return { at: await client.at, cluster, status, overview, conflicts, rates, events, errors }
+}

@@ -1,0 +1,81 @@
+// The screen of `fastify-seata status`.
+import { STAGES } from '../../../tc-core/link/operator.ts'
+import { duration, plain, short } from '../common/terminal.ts'
+import { nameOf, type Report } from './status-problems.ts'
+import { rowName } from './views.ts'
+
+const MAX_EVENTS = 5
+const LEVELS = { room: 'there is room for more load', tight: 'there is little room', full: 'there is no room' }
+
+export function statusScreen(report: Report, problems: readonly string[], now: number): string[] {
+  const { at, cluster, errors } = report
+  const unknown = (part: keyof Report) => [`not known: ${plain(errors[part] ?? '')}`]
+  const facts: [string, readonly string[]][] = [
+    ['nodes', [nodesText(cluster)]],
+    ['gateways', [cluster.gateways.map(({ name }) => plain(name)).join(', ')]],
+    ['store', storeText(cluster)],
+    ['transactions', report.overview ? [transactionsText(report.overview, now)] : unknown('overview')],
+    ['last minute', report.rates ? [ratesText(report.rates)] : unknown('rates')],
+    ['hot row', report.conflicts ? hotText(report.conflicts) : unknown('conflicts')],
+    ['capacity', report.status ? capacityText(report.status) : unknown('status')],
+    ['events', report.events ? eventsText(report.events, now) : unknown('events')]
+  ]
+  return [
+    `${problems.length === 0 ? 'No problems' : 'PROBLEMS'} at ${plain(at)}`,
+    ...problems.map((problem) => `  ! ${problem}`),
+    '',
+    ...facts.flatMap(([name, lines]) => lines.map((line, i) => `${(i === 0 ? name : '').padEnd(13)} ${line}`))
+  ]
+}
+
+function nodesText({ members, fragments }: Report['cluster']): string {
+  const led = fragments.filter(({ leader }) => leader !== null).length
+  const up = members.filter(({ up }) => up).length
+  return `${up} of ${members.length} answer; ${led} of ${fragments.length} fragments have a leader`
+}
+
+function storeText({ store }: Report['cluster']): string[] {
+  return [plain(store)]
+}
+
+function transactionsText({ stages, locks, oldest }: NonNullable<Report['overview']>, now: number): string {
+  const counts = STAGES.flatMap((stage) => (stages[stage] ? `${stages[stage]} ${stage}` : []))
+  return `${counts.join(', ') || 'none'}; locked rows: ${locks}${oldest ? `; oldest: ${duration(now - oldest.begun)}` : ''}`
+}
+
+function ratesText({ items, unavailable = [] }: NonNullable<Report['rates']>): string {
+  if (items.length === 0) return 'not measured yet'
+  const mean = (key: 'begun' | 'rolledBack' | 'failures') =>
+    (items.reduce((sum, rate) => sum + rate[key], 0) / items.length).toFixed(1)
+  const p99 = Math.max(...items.map(({ p99 }) => p99 ?? 0)).toFixed(1)
+  const text = `per second ${mean('begun')} begun, ${mean('rolledBack')} rolled back, ${mean('failures')} failed requests; p99 up to ${p99} ms`
+  return unavailable.length === 0 ? text : `${text}; without ${unavailable.map(plain).join(', ')}`
+}
+
+function hotText({ rows: [row], holders, unavailable }: NonNullable<Report['conflicts']>): string[] {
+  const incomplete = unavailable.length === 0 ? [] : [`not known of fragments ${unavailable.join(', ')}`]
+  if (!row) return incomplete.length === 0 ? ['none'] : incomplete
+  const holder = holders.find(({ xid }) => xid === row.holder)?.transaction
+  return [
+    `${rowName(row)}: ${row.refusals} refusals, last held by ${holder ? nameOf(holder) : plain(row.holder)}`,
+    ...incomplete
+  ]
+}
+
+function capacityText({
+  tightest: { level, process, resource, percent },
+  unavailable
+}: NonNullable<Report['status']>): string[] {
+  return [
+    `${LEVELS[level]}; closest to its limit: ${resource} of ${plain(process)}, ${percent} %`,
+    ...(unavailable.length === 0 ? [] : [`load and alerts are not known of ${unavailable.map(plain).join(', ')}`])
+  ]
+}
+
+function eventsText({ items }: NonNullable<Report['events']>, now: number): string[] {
+  const lines = items.slice(0, MAX_EVENTS).map(({ at, kind, event, subject, text, by }) => {
+    const words = [kind, event, subject, by && `by ${by}`, text && `(${text})`].filter(Boolean)
+    return `${duration(now - at).padStart(3)} ago  ${short(words.join(' '), 120)}`
+  })
+  return lines.length === 0 ? ['none'] : lines
+}

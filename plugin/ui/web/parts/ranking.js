@@ -1,0 +1,94 @@
+// The rows and the transactions that block others most.
+import { link } from '../state/route.js'
+import { count } from '../texts/format.js'
+import { rich, t, visible } from '../texts/text.js'
+import { Age, Name, Status, Xid } from './basic.js'
+import { html } from './html.js'
+import { Table } from './table.js'
+
+/**
+ * @import { Ranking as Answer } from '../../../../gateway/operations/operations.ts'
+ * @import { RowName } from '../../../../tc-core/link/operator.ts'
+ * @typedef {Answer['rows'][number]} HotRow
+ * @typedef {Answer['holders'][number]} Holder
+ */
+
+const MAX_SHOWN = 5
+
+/** @param {{ of: import('../server/live.js').Live<Answer>, span: string }} props span: the time that it covers, in words */
+export function Ranking({ of: { data, error }, span }) {
+  const missing = error?.code ? [error.message] : (data?.reasons ?? [])
+  return html`<section>
+    <h2>${t('ranking')} <span class="quiet">${data && t('ranking.total', { count: data.refusals, number: count(data.refusals), span })}</span></h2>
+    ${missing.length > 0 && html`<p class="quiet">${t('ranking.incomplete')} ${visible(missing.join('; '))}</p>`}
+    ${
+      data !== null &&
+      data.refusals > 0 &&
+      html`<div class="stack">
+        <${Table} label=${t('ranking.rows')} columns=${rowColumns()} rows=${data.rows.slice(0, MAX_SHOWN)}
+          keyOf=${(/** @type {HotRow} */ { resource, table, key }) => JSON.stringify([resource, table, key])} />
+        <${Table} label=${t('ranking.holders')} columns=${holderColumns()} rows=${data.holders.slice(0, MAX_SHOWN)}
+          keyOf=${(/** @type {Holder} */ { xid }) => xid} />
+      </div>`
+    }
+  </section>`
+}
+
+/** @param {RowName} row */
+function RowLink({ table, key }) {
+  const name = visible(`${table}:${key}`)
+  return html`<a class="name mono" href=${link('locks', { table, key })} title=${name}>${name}</a>`
+}
+
+/** @returns {import('./table.js').Column<{ refusals: number, last: number }>[]} */
+function refusalColumns() {
+  return [
+    { key: 'refusals', label: t('column.refusals'), kind: 'number', cell: ({ refusals }) => count(refusals) },
+    {
+      key: 'last',
+      label: t('column.last'),
+      kind: 'number',
+      cell: ({ last }) => rich('ago', { time: html`<${Age} at=${last} />` })
+    }
+  ]
+}
+
+/** @returns {import('./table.js').Column<HotRow>[]} */
+function rowColumns() {
+  return [
+    { key: 'row', label: t('ranking.row'), cell: RowLink },
+    {
+      key: 'resource',
+      label: t('column.resource'),
+      kind: 'wide',
+      cell: ({ resource }) => html`<${Name} text=${resource} />`
+    },
+    { key: 'holder', label: t('column.lastHolder'), kind: 'id', cell: ({ holder }) => html`<${Xid} xid=${holder} />` },
+    ...refusalColumns()
+  ]
+}
+
+/** @returns {import('./table.js').Column<Holder>[]} */
+function holderColumns() {
+  return [
+    { key: 'xid', label: t('ranking.holder'), kind: 'id', cell: ({ xid }) => html`<${Xid} xid=${xid} />` },
+    {
+      key: 'name',
+      label: t('column.name'),
+      cell: ({ transaction }) => html`<${Name} text=${transaction?.name ?? ''} />`
+    },
+    {
+      key: 'application',
+      label: t('column.application'),
+      cell: ({ transaction }) => html`<${Name} text=${transaction?.application ?? ''} />`
+    },
+    {
+      key: 'status',
+      label: t('column.status'),
+      kind: 'tight',
+      cell: ({ transaction }) => (transaction ? html`<${Status} of=${transaction} />` : '–')
+    },
+    { key: 'row', label: t('column.row'), kind: 'wide', cell: ({ row }) => RowLink(row) },
+    ...refusalColumns()
+  ]
+}

@@ -1,0 +1,37 @@
+// The transactions that were refused a row. Several are folded into a count.
+import { count } from '../texts/format.js'
+import { rich, t } from '../texts/text.js'
+import { Age, Xid } from './basic.js'
+import { html } from './html.js'
+
+/** @import { LockDetail } from '../../../../tc-core/link/operator.ts' */
+
+/** The server remembers no more. */
+const MAX_WAITING = 10
+
+/** @param {{ of: LockDetail }} props */
+export function Waiting({ of: { waiting, refusals = 0 } }) {
+  const [last] = waiting
+  if (!last) return html`<span class="quiet">–</span>`
+  const list = html`<ul class="waiting">
+    ${waiting.map(({ xid, at, count: times }) => html`<li key=${xid}><${Xid} xid=${xid} /> ${refused(times, at)}</li>`)}
+  </ul>`
+  if (waiting.length === 1) return list
+  const times = Math.max(
+    refusals,
+    waiting.reduce((sum, one) => sum + one.count, 0)
+  )
+  const number = `${waiting.length}${waiting.length < MAX_WAITING ? '' : '+'}`
+  return html`<details class="data">
+    <summary>${t('transactions.count', { count: waiting.length, number })} · ${refused(times, last.at)}</summary>
+    ${list}
+  </details>`
+}
+
+/**
+ * @param {number} times
+ * @param {number} at
+ */
+function refused(times, at) {
+  return html`<span class="quiet">${rich('locks.refused', { count: times, number: count(times), time: html`<${Age} at=${at} />` })}</span>`
+}

@@ -1,0 +1,79 @@
+// `status`, `locks --hot`, numbers instead of XIDs, and how the commands find their server.
+import test, { type ExecutionContext } from 'ava'
+import Fastify from 'fastify'
+import { statusOf } from '../../../../plugin/admin/api/status.ts'
+import { serverOf } from '../../../../plugin/commands/operate/server-address.ts'
+import { BranchType } from '../../../../tc-core/wire/messages/codes.ts'
+import { runCommand } from '../../../support/command.ts'
+import { freePort } from '../../../support/ports.ts'
+import { RESOURCE, startApi } from '../../admin/api/app.ts'
+
+async function start(t: ExecutionContext) {
+  const api = await startApi(t)
+  const { host } = new URL(await api.app.listen({ host: '127.0.0.1', port: 0 }))
+  const run = async (...words: string[]) => (await runCommand(words, { SEATA_AT: host })).join('\n')
+  return { api, host, run }
+}
+
+test('status names a stuck transaction, whose number is enough to look at it and repair it', async (t) => {
+  const { api, host, run } = await start(t)
+  const fine = await run('status')
+  t.true(fine.startsWith(`No problems at ${host}\n`), fine)
+  t.notRegex(fine, /exit|not known/)
+  const xid = await api.stuck('buy\x1b')
+  for (let i = 0; i < 3; i++)
+    await api.client.register((await api.client.begin('wait')).xid, RESOURCE, BranchType.AT, 'stock:1')
+  const bad = await run('status')
+  t.true(bad.includes(`! Needs action: ${xid} (buy\\u001b of test-app). The RM of`), bad)
+  t.true(bad.includes(`stock:1: 3 refusals, last held by ${xid}`) && bad.endsWith('exit 1'), bad)
+  t.like(JSON.parse((await run('status', '--json')).split('\n')[0]!), { ok: false, problems: { length: 1 } })
+  t.regex(
+    await run('locks', '--hot'),
+    new RegExp(`^stock:1 .* 3 .*${xid}$[^]*^${xid} +test-app +buy\\S+ +RollbackFailed +3 `, 'm')
+  )
+
+  const number = xid.split(':').at(-1)!
+  t.regex(await run('locks', '--xid', number), /3 transactions \(3x, \d+s ago\)$/)
+  t.regex(await run('tx', 'show', number), /^status +RollbackFailed$/m)
+  const done = await run('tx', 'mark', number, '--outcome', 'rolled-back', '--reason', 'by hand', '--confirm', number)
+  t.true(done.endsWith(`Done: mark ${xid}`), done)
+  t.regex(await run('tx', 'show', number), /^status +Rollbacked$/m, 'from the history')
+  t.regex(await run('events'), new RegExp(`action mark +${xid} .*by hand`))
+  await t.throwsAsync(run('tx', 'show', '12345'), { message: /^there is no transaction 12345/ })
+  for (const words of [
+    ['--last', '5m'],
+    ['--hot', '--last', '2h'],
+    ['--hot', '--key', '1']
+  ])
+    await t.throwsAsync(run('locks', ...words), { code: 'SEATA_OPTION_INVALID' })
+})
+
+test('commands find whichever process runs, and a node leads them to a gateway', async (t) => {
+  const { host } = await start(t)
+  const closed = `127.0.0.1:${await freePort()}`
+  const app = Fastify().get('/health/detail', () => ({ gatewayAddresses: [closed, host] }))
+  t.teardown(() => app.close())
+  const node = new URL(await app.listen({ host: '127.0.0.1', port: 0 })).host
+  t.deepEqual(await runCommand(['tx', 'list', '--at', node], { SEATA_AT: closed }), ['No transaction fits.'])
+  t.is(await serverOf(undefined, {}, 'node', { gateway: host, node })(), node)
+  t.is(await serverOf(undefined, {}, 'node', { gateway: host, node: closed })(), host)
+  t.is(await serverOf(undefined, { SEATA_AT: '' }, 'gateway', { gateway: closed, node })(), node)
+  await t.throwsAsync(serverOf(undefined, {}, 'node', { gateway: closed, node: closed }), {
+    message: /--at or SEATA_AT$/
+  })
+  t.like(await t.throwsAsync(runCommand(['status'], { SEATA_AT: closed })), { exitCode: 3 })
+  await t.throwsAsync(runCommand(['cluster'], { SEATA_AT: 'a:b@c' }), { message: /^SEATA_AT is / })
+})
+
+test('the room for more load is that of the tightest process', (t) => {
+  const level = (memory: number) => {
+    const gateway = { name: 'g1', role: 'gateway', cpu: 30, memory: 5, transactions: null, alerts: [] } as const
+    return Object.values(statusOf([gateway, { ...gateway, name: 'n1', cpu: 1, memory }], []).tightest).join(' ')
+  }
+  t.deepEqual([9, 69, 70, 90].map(level), [
+    'g1 cpu 30 room',
+    'n1 memory 69 room',
+    'n1 memory 70 tight',
+    'n1 memory 90 full'
+  ])
+})
