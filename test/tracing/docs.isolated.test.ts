@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import test from 'ava'
 import { GatewayMetrics, registeredFamily, routeFamily } from '../../gateway/clients/metrics.ts'
 import { problemFamily } from '../../plugin/alerts/alerts.ts'
+import { transactionGauges } from '../../plugin/alerts/transaction-gauges.ts'
 import type { Automation } from '../../tc-core/cluster/automation/automation.ts'
 import { clusterFamilies } from '../../tc-core/node/cluster-metrics.ts'
 import type { ClusterNodeHealth } from '../../tc-core/node/cluster-node.ts'
@@ -30,6 +31,7 @@ test('the docs name every metric, and no others', (t) => {
     routeFamily(zero),
     registeredFamily(() => []),
     ...clusterFamilies('n', () => ({}) as ClusterNodeHealth, {} as Automation),
+    ...transactionGauges('n', () => [], zero),
     problemFamily(() => [])
   ]
   t.true(families.length > 20)
