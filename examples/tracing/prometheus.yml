@@ -1,6 +1,8 @@
 global:
   scrape_interval: 5s
 
+rule_files: [rules.yml]
+
 scrape_configs:
   - job_name: seata
     static_configs:
@@ -8,3 +10,6 @@ scrape_configs:
         labels: { part: node }
       - targets: [gateway1:7091, gateway2:7092]
         labels: { part: gateway }
+  - job_name: spans
+    static_configs:
+      - targets: [jaeger:8889]

@@ -5,9 +5,11 @@ import { refusalLog } from '../../gateway/http/refusal-log.ts'
 import { acceptingNumbers } from '../../gateway/operations/by-number.ts'
 import { clientsOf, type OtherGateway } from '../../gateway/operations/clients.ts'
 import { ClusterOperations } from '../../gateway/operations/cluster-operations.ts'
+import { withTraces } from '../../gateway/operations/with-traces.ts'
 import type { Audit } from '../../tc-core/base/audit.ts'
 import type { Logger } from '../../tc-core/base/logger.ts'
 import { systemRuntime } from '../../tc-core/base/runtime.ts'
+import type { Tracing } from '../../tc-core/telemetry/tracing.ts'
 import type { OpenAlerts } from '../alerts/open-alerts.ts'
 import { type Backend, reachableNodes } from '../backend/backend-port.ts'
 import type { NoteChange } from '../backend/change.ts'
@@ -32,6 +34,7 @@ export interface GatewayApiContext {
   readonly gateway: Gateway
   readonly backend: Backend
   readonly others: () => readonly OtherGateway[]
+  readonly tracing: Tracing
   readonly eventLog: EventLog
   readonly openAlerts: OpenAlerts
   readonly routes: readonly RouteOptions[]
@@ -59,7 +62,9 @@ export async function gatewayApi(scope: FastifyInstance, context: GatewayApiCont
   const ownClients = () => clientsOf(gateway.sessions, backend.name, systemRuntime)
   const options = { upstream: backend.upstream, runtime: systemRuntime, ownClients, others, logRefusal }
   const recorded = audited(events.noting(backend.operations?.(options) ?? new ClusterOperations(options)), audit)
-  const operations = acceptingNumbers(recorded, () => backend.gateways().map(({ transaction }) => transaction))
+  const operations = acceptingNumbers(withTraces(recorded, context.tracing), () =>
+    backend.gateways().map(({ transaction }) => transaction)
+  )
 
   scope.register(apiRoutes, { operations, ownClients, backend, shutdown, key })
   scope.register(recentRoutes, { events, gateway, others, logRefusal, shutdown })

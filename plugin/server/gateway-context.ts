@@ -77,7 +77,8 @@ export async function openGateway(app: FastifyInstance, common: Context, prefix:
   const consoleUrl = () => (served.has('console') ? routesAddress.urls.url && `${routesAddress.urls.url}/ui/` : '')
   const parts = { name: backend.name, gateway, backend, metadata, groups, led, others, state, health, connectLocally }
   const eventLog = new EventLog(backend.name, systemRuntime)
-  return { ...common, ...parts, eventLog, served, server, address, seataPort: address.port, routesAddress, consoleUrl }
+  const seataPort = address.port
+  return { ...common, ...parts, tracing, eventLog, served, server, address, seataPort, routesAddress, consoleUrl }
 }
 
 function gatewayOf(

@@ -86,7 +86,10 @@ export async function startSdk(
 }
 
 /** Returns the tracing by the SDK of this process, which is the command's or the host app's. Without an SDK, nothing is traced. */
-export function joinTracing(config: Pick<Config, 'traceKeep' | 'traceSlow' | 'traceLimit'>, env: Env): Tracing {
+export function joinTracing(
+  config: Pick<Config, 'traceKeep' | 'traceSlow' | 'traceLimit'> & { readonly consoleUrl?: string },
+  env: Env
+): Tracing {
   const { sampling } = new OtelEnv(env)
   if (!sampling || !hasTracerProvider()) return NO_TRACING
   const { isSpanContextValid, ROOT_CONTEXT, trace } = openTelemetry()
@@ -103,6 +106,7 @@ export function joinTracing(config: Pick<Config, 'traceKeep' | 'traceSlow' | 'tr
     perSecond: config.traceLimit,
     keep,
     slowMs: config.traceSlow,
+    consoleUrl: config.consoleUrl ?? '',
     ids: probe.spanId === chosen.spanId ? transactionIds : null
   })
 }

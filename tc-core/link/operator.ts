@@ -166,7 +166,7 @@ export type TransactionEvent = TypeOf<typeof event>
 export const TRANSACTION = object(
   {
     ...summary,
-    trace: text("Id of the client's trace; empty if there is none"),
+    trace: text('Id of its trace; empty if none is known'),
     branchList: list(branch, 'Its branches'),
     events: list(event, 'What happened, in the order of time'),
     nextAttempt: orNull(time('When phase two is tried again; null if it is not')),

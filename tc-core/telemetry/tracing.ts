@@ -41,6 +41,10 @@ export const Attribute = {
   Group: 'seata.transaction.group',
   Status: 'seata.status',
   Reason: 'seata.reason',
+  Cause: 'seata.cause',
+  CauseRow: 'seata.cause.row',
+  CauseHolder: 'seata.cause.holder',
+  Console: 'seata.console.url',
   Branches: 'seata.branches',
   BranchId: 'seata.branch.id',
   BranchType: 'seata.branch.type',
@@ -96,6 +100,8 @@ export interface TracingOptions {
   readonly slowMs?: number
   /** Null: the ids of spans cannot be chosen, so there is no span for the transaction itself. */
   readonly ids?: RootIds | null
+  /** Of the web console, for a link from the span of a transaction to its page. */
+  readonly consoleUrl?: string
 }
 
 const LIBRARY = 'fastify-seata'
@@ -153,6 +159,7 @@ export class Tracing {
   readonly enabled: boolean
   readonly slowMs: number
   readonly followsClients: boolean
+  readonly consoleUrl: string
   readonly #tracer: Tracer | null
   readonly #ratio: number
   readonly #sampledLimit: RateLimit
@@ -165,6 +172,7 @@ export class Tracing {
     const { provider, ratio = 1, perSecond = Number.POSITIVE_INFINITY, keep = [], ids = null } = options
     const { slowMs = Number.POSITIVE_INFINITY } = options
     this.enabled = provider !== null
+    this.consoleUrl = options.consoleUrl ?? ''
     this.followsClients = options.followsClients ?? true
     this.#tracer = provider?.getTracer(LIBRARY) ?? null
     this.#ratio = ratio

@@ -4,10 +4,13 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import test from 'ava'
+import { DASHBOARDS } from '../../examples/tracing/grafana/dashboards.ts'
 import { Cluster } from '../e2e/cluster.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually } from '../support/eventually.ts'
+import { runQueries, troubleMaker } from './dashboards.ts'
 import { hasJaeger, Jaeger } from './jaeger.ts'
+import { Prometheus } from './prometheus.ts'
 
 const TRANSFERS = join(import.meta.dirname, '../../examples/tracing/transfers.ts')
 
@@ -15,7 +18,7 @@ const TRANSFERS = join(import.meta.dirname, '../../examples/tracing/transfers.ts
 const withJaeger = hasJaeger() ? test : test.skip
 
 withJaeger('Jaeger finds the transfers of the example by their XIDs, each as one trace', async (t) => {
-  t.timeout(700_000)
+  t.timeout(2_000_000)
   const jaeger = await Jaeger.start(t)
   const cluster = new Cluster(t, undefined, [], {
     OTEL_EXPORTER_OTLP_ENDPOINT: jaeger.otlp,
@@ -50,3 +53,42 @@ withJaeger('Jaeger finds the transfers of the example by their XIDs, each as one
   }
   for (const [, link] of said.matchAll(/^ {2}(http\S+)$/gm)) t.true((await fetch(link!)).ok, link)
 })
+
+withJaeger(
+  'every query of the dashboard of traces returns data, and traces and console lead to each other',
+  async (t) => {
+    t.timeout(2_000_000)
+    const jaeger = await Jaeger.start(t)
+    const CONSOLE = 'https://seata.example.com/ui/'
+    const cluster = new Cluster(t, undefined, [], {
+      OTEL_EXPORTER_OTLP_ENDPOINT: jaeger.otlp,
+      SEATA_CONSOLE_URL: CONSOLE
+    })
+    await cluster.node('n1')
+    const gateway = await cluster.gateway()
+    await cluster.settled()
+    const scrape = { job_name: 'spans', static_configs: [{ targets: [jaeger.metrics] }] }
+    const prometheus = await Prometheus.start(t, { global: { scrape_interval: '1s' }, scrape_configs: [scrape] })
+    const trouble = await troubleMaker(t, gateway.port)
+    const { row, holder, refused } = await trouble()
+    // Rates and exemplars need new spans all the time.
+    let isOver = false
+    const running = eventually(async () => (await trouble()) && isOver, 'the end of the queries', 600_000)
+    const queries = await runQueries(DASHBOARDS.traces, prometheus, jaeger, { xid: refused }).finally(
+      () => (isOver = true)
+    )
+    await running
+    t.true(queries > 10)
+
+    const [trace] = await jaeger.search({ service: 'fastify-seata-node', tags: { 'seata.xid': refused } })
+    const { tags } = trace!.spans.find(({ operationName }) => operationName === 'seata.transaction')!
+    t.like(Object.fromEntries(tags.map(({ key, value }) => [key, value])), {
+      'seata.cause': 'lock-conflict',
+      'seata.cause.row': row,
+      'seata.cause.holder': holder,
+      'seata.console.url': `${CONSOLE}#/transactions/${encodeURIComponent(refused)}`
+    })
+    const shown = await fetch(`http://127.0.0.1:${gateway.httpPort}/api/v1/transactions/${refused}`)
+    t.like(await shown.json(), { trace: trace!.traceID })
+  }
+)

@@ -1,23 +1,25 @@
-// Builds Jaeger's all-in-one from its Go module, with the checksums in its go.sum, and runs it.
+// Builds Jaeger 2 from its Go module, with the checksums in its go.sum, and runs it with the settings of examples/tracing.
 
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process'
-import { cpSync, existsSync, mkdirSync, renameSync, rmSync } from 'node:fs'
+import { cpSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
 import type { TestContext } from '../support/context.ts'
+import { temporaryDirectory } from '../support/directory.ts'
 import { eventually } from '../support/eventually.ts'
 import { freePort } from '../support/ports.ts'
 
 const MODULE = 'github.com/jaegertracing/jaeger'
+/** This version of the module contains Jaeger 2.13.0. */
 const VERSION = 'v1.76.0'
-const BUILD_MS = 600_000
+const BUILD_MS = 1_800_000
 /** Its go.mod requires Go 1.24. */
 const GO_MINOR = 24
 
 /** The path of the program: JAEGER=PATH, or where an earlier run has built it. */
 function programAt(): string {
   const cache = process.env.XDG_CACHE_HOME ?? join(homedir(), '.cache')
-  return process.env.JAEGER ?? join(cache, 'fastify-seata', `jaeger-${VERSION}`)
+  return process.env.JAEGER ?? join(cache, 'fastify-seata', 'jaeger-2.13.0')
 }
 
 /** Whether there is a Jaeger, or a Go version that can build it. JAEGER=none disables it. */
@@ -41,7 +43,7 @@ function jaegerProgram(): string {
   cpSync(Dir, sources, { recursive: true })
   execFileSync('chmod', ['-R', 'u+w', sources])
   try {
-    go(sources, 'build', '-trimpath', '-o', `${program}.new`, './cmd/all-in-one')
+    go(sources, 'build', '-trimpath', '-o', `${program}.new`, './cmd/jaeger')
     renameSync(`${program}.new`, program)
   } finally {
     rmSync(sources, { recursive: true, force: true })
@@ -53,8 +55,11 @@ export class Jaeger {
   readonly process: ChildProcess
   readonly otlp: string
   readonly url: string
+  /** `host:port` of the metrics of spans. */
+  readonly metrics: string
 
-  constructor(process: ChildProcess, otlp: string, url: string) {
+  constructor(process: ChildProcess, otlp: string, url: string, metrics: string) {
+    this.metrics = metrics
     this.process = process
     this.otlp = otlp
     this.url = url
@@ -62,25 +67,24 @@ export class Jaeger {
 
   static async start(t: TestContext): Promise<Jaeger> {
     const program = jaegerProgram()
-    const [otlp, grpc, query, queryGrpc, admin, thriftHttp, thriftGrpc] = await Promise.all(
-      Array.from({ length: 7 }, () => freePort())
+    const at = async () => `127.0.0.1:${await freePort()}`
+    const addresses: Record<string, string> = {
+      4318: await at(),
+      16686: await at(),
+      16685: await at(),
+      8889: await at()
+    }
+    const example = readFileSync(new URL('../../examples/tracing/jaeger.yaml', import.meta.url), 'utf8')
+    const config = join(temporaryDirectory(t), 'jaeger.yaml')
+    writeFileSync(
+      config,
+      example.replace(/[\d.]{7,}:(\d+)/g, (_, port) => addresses[port]!)
     )
-    const at = (port: number | undefined) => `127.0.0.1:${port}`
-    const child = spawn(
-      program,
-      [
-        ['collector.otlp.http.host-port', at(otlp)],
-        ['collector.otlp.grpc.host-port', at(grpc)],
-        ['collector.http-server.host-port', at(thriftHttp)],
-        ['collector.grpc-server.host-port', at(thriftGrpc)],
-        ['query.http-server.host-port', at(query)],
-        ['query.grpc-server.host-port', at(queryGrpc)],
-        ['admin.http.host-port', at(admin)]
-      ].map(([name, value]) => `--${name}=${value}`),
-      { stdio: 'ignore' }
-    )
+    // Jaeger would send the traces of its own queries to a default address.
+    const env = { ...process.env, OTEL_TRACES_SAMPLER: 'always_off' }
+    const child = spawn(program, ['--config', config], { stdio: 'ignore', env })
     t.teardown(() => child.kill('SIGKILL'))
-    const jaeger = new Jaeger(child, `http://${at(otlp)}`, `http://${at(query)}`)
+    const jaeger = new Jaeger(child, `http://${addresses[4318]}`, `http://${addresses[16686]}`, addresses[8889]!)
     await eventually(
       () =>
         fetch(`${jaeger.url}/api/services`).then(
@@ -92,11 +96,24 @@ export class Jaeger {
     return jaeger
   }
 
+  /** The same request as a search of Grafana's data source. */
+  async search({ tags = {}, ...rest }: { readonly service: string; readonly tags?: object }): Promise<Trace[]> {
+    const given = Object.entries({ ...rest, tags: JSON.stringify(tags) }).filter(([, value]) => value !== '')
+    const response = await fetch(`${this.url}/api/traces?${new URLSearchParams(given)}`)
+    return ((await response.json()) as { data: Trace[] | null }).data ?? []
+  }
+
   /** Searches traces by XID. Returns the names of the spans of each trace. */
   async find(xid: string): Promise<string[][]> {
-    const tags = encodeURIComponent(JSON.stringify({ 'seata.xid': xid }))
-    const response = await fetch(`${this.url}/api/traces?service=fastify-seata-gateway&tags=${tags}&lookback=1h`)
-    const { data } = (await response.json()) as { data: { spans: { operationName: string }[] }[] }
-    return data.map(({ spans }) => spans.map(({ operationName }) => operationName))
+    const found = await this.search({ service: 'fastify-seata-gateway', tags: { 'seata.xid': xid } })
+    return found.map(({ spans }) => spans.map(({ operationName }) => operationName))
   }
+}
+
+export interface Trace {
+  readonly traceID: string
+  readonly spans: readonly {
+    readonly operationName: string
+    readonly tags: readonly { key: string; value: unknown }[]
+  }[]
 }

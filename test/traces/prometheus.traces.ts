@@ -4,36 +4,40 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
 import { parse } from 'yaml'
+import { DASHBOARDS } from '../../examples/tracing/grafana/dashboards.ts'
 import { readArguments } from '../../plugin/commands/arguments.ts'
 import { Cluster } from '../e2e/cluster.ts'
 import { Judge } from '../e2e/judge.ts'
 import { Load } from '../e2e/load.ts'
+import { EtcdServers } from '../kv/etcd.ts'
 import { eventually } from '../support/eventually.ts'
 import { Receiver } from '../tracing/receiver.ts'
+import { runQueries, troubleMaker } from './dashboards.ts'
 import { Prometheus, promtool } from './prometheus.ts'
 
 const EXAMPLE = join(import.meta.dirname, '../../examples/tracing')
 
 interface Settings {
-  global: { scrape_interval: string }
+  global: object
+  rule_files: string[]
   scrape_configs: { static_configs: { targets: string[]; labels: Record<string, string> }[] }[]
-}
-
-interface Dashboard {
-  readonly title: string
-  readonly panels: { readonly title: string; readonly targets: { readonly expr: string }[] }[]
 }
 
 const settings = () => parse(readFileSync(join(EXAMPLE, 'prometheus.yml'), 'utf8')) as Settings
 
-test('promtool accepts the metrics, and every query of every dashboard returns data', async (t) => {
+test('promtool accepts the metrics, and every query of the dashboards of metrics returns data', async (t) => {
   const receiver = await Receiver.start(t)
-  const cluster = new Cluster(t, undefined, [], { OTEL_EXPORTER_OTLP_ENDPOINT: receiver.endpoint })
+  const etcd = await EtcdServers.start(1)
+  t.teardown(() => etcd.stop())
+  const cluster = new Cluster(t, etcd.url, [], { OTEL_EXPORTER_OTLP_ENDPOINT: receiver.endpoint })
   for (const name of ['n1', 'n2', 'n3']) await cluster.node(name)
   const gateways = [await cluster.gateway(), await cluster.gateway()]
   await cluster.settled()
   const here = settings()
-  here.global.scrape_interval = '1s'
+  here.global = { scrape_interval: '1s', evaluation_interval: '1s' }
+  here.rule_files = [join(EXAMPLE, '../prometheus/rules.yml')]
+  // Jaeger has its own test.
+  here.scrape_configs.length = 1
   const ports = [[...cluster.nodes.values()].map(({ httpPort }) => httpPort), gateways.map(({ httpPort }) => httpPort)]
   for (const [i, config] of here.scrape_configs[0]!.static_configs.entries()) {
     t.is(config.targets.length, ports[i]!.length)
@@ -47,16 +51,15 @@ test('promtool accepts the metrics, and every query of every dashboard returns d
   await eventually(() => load.done > 100, 'a load')
   await cluster.nodes.get('n3')!.process.kill('SIGKILL')
   await eventually(() => load.done > 300, 'a load that goes on')
-  for (const name of readdirSync(join(EXAMPLE, 'grafana/dashboards'))) {
-    const { title, panels } = JSON.parse(readFileSync(join(EXAMPLE, 'grafana/dashboards', name), 'utf8')) as Dashboard
-    t.true(panels.length > 4)
-    for (const { title: panel, targets } of panels) {
-      for (const { expr } of targets) {
-        const there = async () => (await prometheus.values(expr.replaceAll('$__rate_interval', '1m'))).some(isNumber)
-        await eventually(there, `${title}: ${panel}: ${expr}`)
-      }
-    }
-  }
+  // Rates need counters that have grown since the first scrape.
+  const trouble = await troubleMaker(t, gateways[1]!.port)
+  await eventually(
+    async () => (await trouble()) && (await prometheus.values('rate(seata_exception[1m]) > 0')).length > 0
+  )
+  t.true((await runQueries(DASHBOARDS.cluster, prometheus)) > 20)
+  t.true((await runQueries(DASHBOARDS.transactions, prometheus)) > 10)
+  const alerts = () => prometheus.labels('ALERTS{alertstate="firing"}', 'alertname')
+  await eventually(async () => (await alerts()).includes('SeataTransactionsFailed'), 'the alert of the rules')
   await eventually(async () => (await prometheus.values('sum(seata_gateway_requests_total) > 0')).length === 1)
   await eventually(async () => (await prometheus.values('count(up == 1)'))[0] === 4, 'four of five that are up')
   for (const metric of ['seata_gateway_request_duration_seconds_bucket', 'seata_log_append_duration_seconds_bucket']) {
@@ -75,7 +78,12 @@ test('promtool accepts the metrics, and every query of every dashboard returns d
   await load.close()
 })
 
-const isNumber = (value: number) => !Number.isNaN(value)
+test('the files of the dashboards are up to date', (t) => {
+  for (const [name, content] of Object.entries(DASHBOARDS)) {
+    const stored = readFileSync(join(EXAMPLE, `grafana/dashboards/${name}.json`), 'utf8')
+    t.true(stored === `${JSON.stringify(content, null, 2)}\n`, 'run examples/tracing/grafana/dashboards.ts')
+  }
+})
 
 test('all services, ports and options in the overlay of the example exist', (t) => {
   const base = parse(readFileSync(join(EXAMPLE, '../compose/compose.yaml'), 'utf8'), { merge: true })
@@ -100,5 +108,5 @@ test('all services, ports and options in the overlay of the example exist', (t) 
 })
 
 function readdirOrFile(path: string): unknown {
-  return path.endsWith('.yml') ? readFileSync(path) : readdirSync(path)
+  return /\.ya?ml$/.test(path) ? readFileSync(path) : readdirSync(path)
 }

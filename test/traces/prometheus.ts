@@ -70,6 +70,12 @@ export class Prometheus {
     return (data?.result ?? []).map(({ value }) => Number(value[1]))
   }
 
+  /** The values of a label in these series; empty for those without it. */
+  async labels(series: string, label: string): Promise<string[]> {
+    const data = await this.#get<{ result: { metric: Record<string, string> }[] }>('query', { query: series })
+    return [...new Set((data?.result ?? []).map(({ metric }) => metric[label] ?? ''))].sort()
+  }
+
   /** The trace ids in the exemplars of a metric during the last minute. */
   async traces(metric: string): Promise<string[]> {
     const now = Date.now() / 1000

@@ -303,7 +303,7 @@ const TABLE = [
     key: 'consoleUrl',
     pattern: URL_PATTERN,
     form: 'http://… or https://…',
-    doc: 'Address at which people open the web console, such as `https://seata.example.com/ui/`. Alerts link to it. Default: that of this process, if it has one.'
+    doc: 'Address at which people open the web console, such as `https://seata.example.com/ui/`. Alerts and traces link to it. Default for alerts: that of this process, if it has one.'
   }),
   {
     key: 'learner',

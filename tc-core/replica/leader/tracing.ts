@@ -8,6 +8,7 @@ import type { Session } from '../../core/model/global-session.ts'
 import type { Input } from '../../core/model/inputs.ts'
 import { type HomeMessage, homeMessages, LockRows } from '../../core/model/lock-messages.ts'
 import type { State } from '../../core/state/state.ts'
+import { causeOf } from '../../core/step/causes.ts'
 import { DECISIONS } from '../../core/step/direction.ts'
 import type { Ended, Outputs } from '../../core/step/outputs.ts'
 import { XID_TAKEN } from '../../core/transactions/tm.ts'
@@ -311,7 +312,10 @@ export class LeaderTracing {
       .setAttribute(Attribute.Branches, Math.max(branches.length, notes?.calls.size ?? 0))
     for (const [name, attributes, at] of notes?.events ?? []) span.addEvent(name, attributes, at)
     const reason = NOT_COMMITTED[status]
-    if (reason) markFailed(span, reason)
+    if (reason) markFailed(span.setAttributes(causeAttributes(session, status)), reason)
+    const { consoleUrl } = this.#o.tracing
+    if (consoleUrl !== '')
+      span.setAttribute(Attribute.Console, `${consoleUrl}#/transactions/${encodeURIComponent(xid)}`)
     span.end(now)
   }
 
@@ -368,6 +372,16 @@ export class LeaderTracing {
     this.#homes.clear()
     this.#rmCalls.clear()
     this.#notes.clear()
+  }
+}
+
+/** Why a transaction was rolled back. */
+function causeAttributes(session: Session, status: number): Attributes {
+  const { kind = 'unknown', row, holder } = causeOf(session, status, true) ?? {}
+  return {
+    [Attribute.Cause]: kind,
+    ...(row && { [Attribute.CauseRow]: row }),
+    ...(holder && { [Attribute.CauseHolder]: holder })
   }
 }
 

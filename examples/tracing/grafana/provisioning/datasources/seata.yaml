@@ -6,5 +6,5 @@ datasources:
     url: http://prometheus:9090
     isDefault: true
     # A point of a latency panel leads to its trace.
-    jsonData: { exemplarTraceIdDestinations: [{ name: trace_id, datasourceUid: jaeger }] }
+    jsonData: { timeInterval: 5s, exemplarTraceIdDestinations: [{ name: trace_id, datasourceUid: jaeger }] }
   - { name: Jaeger, uid: jaeger, type: jaeger, url: http://jaeger:16686 }
