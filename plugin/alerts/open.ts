@@ -66,7 +66,12 @@ export async function gatewayAlerts(_scope: FastifyInstance, context: GatewayCon
   const store = { answers: local.storeAnswers, starting, since: performance.now() }
   await startAlerts(
     context,
-    processSource({ fragments, stores: () => local.health.stores, transactions: watchTransactions(context, 'local'), store }),
+    processSource({
+      fragments,
+      stores: () => local.health.stores,
+      transactions: watchTransactions(context, 'local'),
+      store
+    }),
     consoleUrl
   )
 }

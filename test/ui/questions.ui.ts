@@ -1,5 +1,6 @@
-// The ten questions of an operator at 3 a.m., answered by the pages in a real browser. Real processes: two nodes are left after a leader was killed, an RM
-// is dead, and a row is dirty. With SCREENSHOTS=1 it also takes the pictures of docs/console.md.
+// The ten questions of an operator at 3 a.m., each answered in at most three steps by the pages in a real browser, and by the commands. Real processes: a
+// node was killed, a member of etcd is frozen, an RM is dead, a row is dirty, and a batch job blocks the clients of the other gateway.
+// SCREENSHOTS=1 also takes the pictures of docs/console.md, and SCREENSHOTS=FOLDER those of all pages in both languages.
 
 import { join } from 'node:path'
 import test from 'ava'
@@ -8,6 +9,8 @@ import { BranchStatus, BranchType, GlobalStatus } from '../../tc-core/wire/messa
 import { fragmentOf } from '../../tc-core/wire/xid.ts'
 import { SeataClient } from '../client/client.ts'
 import { Cluster } from '../e2e/cluster.ts'
+import { EtcdServers } from '../kv/etcd.ts'
+import { runCommand } from '../support/command.ts'
 import type { TestContext } from '../support/context.ts'
 import { eventually } from '../support/eventually.ts'
 import { closeBrowser, open } from './browser.ts'
@@ -17,6 +20,7 @@ test.after.always(closeBrowser)
 const STORAGE = 'jdbc:mysql://10.0.3.7:3306/storage'
 const ACCOUNT = 'jdbc:mysql://10.0.3.8:3306/account'
 const ROW = 'storage_tbl:4711'
+const HOT = 'storage_tbl:7'
 /** How often each client has a transaction without trouble: the curves need some, and connections that are silent for long are closed. */
 const BEAT_MS = 250
 
@@ -38,7 +42,22 @@ async function connect(t: TestContext, port: number, applicationId: string, reso
 }
 
 /** Brings everything into trouble that an operator may meet. */
-async function trouble(t: TestContext, port: number) {
+async function trouble(t: TestContext, port: number, otherPort: number, events: () => Promise<string>) {
+  // Eight orders a second fail at the other gateway.
+  const orders = await connect(t, otherPort, 'order-service', STORAGE)
+  const job = await connect(t, otherPort, 'batch-service', STORAGE)
+  const { xid: batch } = await job.begin('nightly-repricing', 3_600_000)
+  await job.register(batch, STORAGE, BranchType.AT, 'storage_tbl:5,6,7')
+  const order = async () => {
+    const { xid } = await orders.begin('create-order')
+    await orders.register(xid, STORAGE, BranchType.AT, HOT)
+    await orders.rollback(xid)
+    return xid
+  }
+  const refused = await order()
+  const ordering = setInterval(() => order().catch(() => {}), 125)
+  t.teardown(() => clearInterval(ordering))
+
   const storage = await connect(t, port, 'storage-service', STORAGE)
   const account = await connect(t, port, 'account-service', ACCOUNT)
 
@@ -61,11 +80,12 @@ async function trouble(t: TestContext, port: number) {
   // The RM dies before it can commit.
   const { xid: stuck } = await storage.begin('pay-invoice')
   await account.register(stuck, ACCOUNT, BranchType.TCC, '', '{"amount":25}')
+  await eventually(async () => /account-service/.test(await events()), 'the gateway has seen the RM')
   account.close()
   await storage.commit(stuck)
   /** Applications ask again and again. The leader that refused them may be gone, and who waits is only in its memory. */
   const wait = () => storage.register(waiting, STORAGE, BranchType.AT, ROW)
-  return { late, dirty, waiting, stuck, wait }
+  return { late, dirty, waiting, stuck, batch, refused, wait }
 }
 
 /** Playwright waits for each text; a page that does not say it fails the test. */
@@ -79,95 +99,191 @@ async function picture(page: Page, name: string): Promise<void> {
   const height = await page.evaluate<number>(
     'Math.ceil(document.querySelector("main").lastElementChild.getBoundingClientRect().bottom) + 20'
   )
-  const clip = { x: 0, y: 0, width: 1280, height: Math.min(900, height) }
-  await page.screenshot({ path: join(import.meta.dirname, `../../docs/console-${name}.png`), clip })
+  const clip = { x: 0, y: 0, width: 1280, height: Math.min(1_500, height) }
+  await page.screenshot({ path: join(import.meta.dirname, `../../docs/console-${name}.png`), clip, fullPage: true })
+}
+
+/** A page of the menu, or a click or search. */
+type Step = string | (() => Promise<void>)
+
+async function pictureAll(page: Page, url: string, places: Readonly<Record<string, string>>): Promise<void> {
+  const { SCREENSHOTS: folder = '1' } = process.env
+  if (folder === '1') return
+  for (const language of ['zh', 'en']) {
+    await page.getByLabel('Language').selectOption(language)
+    for (const [name, place] of Object.entries(places)) {
+      await page.goto(`${url}#/${place}`)
+      // Only for the pictures: the parts of a page arrive one after the other.
+      await page.waitForTimeout(3_000)
+      await page.screenshot({ path: join(folder, `${language}-${name}.png`), fullPage: true })
+    }
+  }
 }
 
 test.serial('ten questions at 3 a.m.', async (t) => {
-  const cluster = new Cluster(t)
+  t.timeout(600_000)
+  const etcd = await EtcdServers.start()
+  t.teardown(() => etcd.stop())
+  const cluster = new Cluster(t, etcd.url)
   await Promise.all(['n1', 'n2', 'n3'].map((name) => cluster.node(name)))
-  const { port, httpPort } = await cluster.gateway()
+  const [own, other] = await Promise.all([cluster.gateway(0, ['--name', 'g1']), cluster.gateway(0, ['--name', 'g2'])])
   await cluster.settled()
-  const { late, dirty, waiting, stuck, wait } = await trouble(t, port)
-  // Only changes are events, so the gateway must have seen the cluster as it was.
-  const rates = `http://127.0.0.1:${httpPort}/api/v1/rates`
-  await eventually(async () => /begun/.test(await (await fetch(rates)).text()), 'the first rates')
-  // What only a leader knew (causes, and what ended in its last seconds) is lost with it, so another one dies.
+  const url = `http://127.0.0.1:${own.httpPort}/ui/`
+  const events = async () => (await fetch(`http://127.0.0.1:${own.httpPort}/api/v1/events`)).text()
+  const { late, dirty, waiting, stuck, batch, refused, wait } = await trouble(t, own.port, other.port, events)
+  // What ended in the last seconds of a leader is lost with it, so another one dies.
   const leaders = await cluster.leaders()
-  const needed = [late, dirty].map((xid) => leaders.get(fragmentOf(xid)))
+  const needed = [late, refused].map((xid) => leaders.get(fragmentOf(xid)))
   const killed = [...leaders.values()].find((name) => !needed.includes(name))!
   cluster.nodes.get(killed)!.process.child.kill('SIGKILL')
-  t.is((await wait()).resultCode, 0)
-  const { page, problems } = await open(t, `http://127.0.0.1:${httpPort}/ui/`)
+  const frozen = ((await etcd.leader()) + 1) % 3
+  const pid = etcd.pids[frozen]!
+  process.kill(pid, 'SIGSTOP')
+  t.teardown(() => void process.kill(pid, 'SIGCONT'))
 
-  // 1. What is wrong right now? The first page says it.
+  // The commands are pointed at a node, and find a gateway themselves.
+  const node = [...cluster.nodes.values()].find(({ name }) => name !== killed)!
+  const prints = async (line: string, ...wanted: (string | RegExp)[]) => {
+    let text = ''
+    const has = (one: string | RegExp) => (typeof one === 'string' ? text.includes(one) : one.test(text))
+    const run = async () => (await runCommand(line.split(' '), { SEATA_AT: `127.0.0.1:${node.httpPort}` })).join('\n')
+    // The error of the wait would not show what was printed.
+    await eventually(async () => (text = await run().catch(String)) !== '' && wanted.every(has)).catch(() => {})
+    t.deepEqual(
+      wanted.filter((one) => !has(one)),
+      [],
+      text
+    )
+    if (process.env.SCREENSHOTS) t.log(`$ ${line}\n${text}`)
+  }
+  const { page, problems } = await open(t, url)
+  /** Each question begins at the first page. */
+  const ask = async (...steps: [Step?, Step?, Step?]) => {
+    await page.goto(url)
+    for (const step of steps) await (typeof step === 'string' ? menu(page, step) : step?.())
+  }
+  const search = (label: string, text: string) => async () => {
+    await page.getByLabel(label).fill(text)
+    await page.keyboard.press('Enter')
+  }
+  const row = (...texts: (string | RegExp)[]) =>
+    texts.reduce((rows, hasText) => rows.filter({ hasText }), page.getByRole('row')).first()
+  const numberOf = (xid: string) => xid.split(':').at(-1)!
+
+  // 1. What is wrong now?
   await says(page, `Node ${killed} does not answer.`)
   await says(page, /^Needs action 1/)
-  await says(page, `No RM of ${ACCOUNT} is connected, and transactions wait for it.`)
-
-  // 2. Which RM blocks? Its line leads to the transactions that wait for it.
-  await page.getByRole('link', { name: `No RM of ${ACCOUNT}` }).click()
-  await page.getByRole('link', { name: stuck }).waitFor()
-  await menu(page, 'Applications')
-  const resource = page.getByRole('row').filter({ has: page.getByRole('link', { name: ACCOUNT }) })
-  await resource.getByText('none', { exact: true }).waitFor()
-
-  // 3. Who holds this row, since when, and who waits for it?
-  await menu(page, 'Locks')
-  const lock = page.getByRole('row').filter({ hasText: ROW })
-  await lock.getByRole('link', { name: dirty }).waitFor()
-  await lock.getByText('reduce-stock').waitFor()
-  await lock.getByRole('link', { name: waiting }).waitFor()
-  await picture(page, 'locks')
-
-  // 6. Will it end by itself? One that waits for its RM will.
-  await page.goto(`http://127.0.0.1:${httpPort}/ui/#/transactions/${encodeURIComponent(stuck)}`)
-  await says(page, /It waits until an RM of/)
-
-  // 9. A customer says that order 4711 is half done. What was it?
-  await page.goto(`http://127.0.0.1:${httpPort}/ui/#/transactions?ended=true`)
-  await page.getByLabel('Row (key or table:key)').fill('4711')
-  await page.keyboard.press('Enter')
-  await page.getByRole('link', { name: late }).click()
-  // 4. Why did this one roll back?
-  await says(page, 'It was rolled back, because the application did not decide within 1 s.')
-  // 5. Where did the time go?
-  t.is(await page.locator('.lane').count(), 3)
-  for (const event of ['Begun', 'Branch registered', 'Decided', 'RM answered', 'Ended'])
-    await page.getByRole('cell', { name: event, exact: true }).first().waitFor()
-
-  // 4 and 6 again, for the dirty row.
-  await menu(page, 'Overview')
-  // The curves begin with what the gateway remembers.
-  await page.getByText('The curves begin in a few seconds.').first().waitFor({ state: 'detached' })
-  await says(page, `No RM of ${ACCOUNT}`)
+  await says(page, 'nightly-repricing of batch-service blocks others')
+  await row('Transactions need action', dirty).waitFor()
+  await row('One more failure stops the store').waitFor()
+  await page.locator('.key', { hasText: /^requests [1-9]/ }).waitFor()
+  await prints(
+    'status',
+    /^PROBLEMS/,
+    `Needs action: ${dirty}`,
+    `Blocks others: ${batch}`,
+    /[1-9][\d.]+ failed requests/,
+    /exit 1$/
+  )
   await picture(page, 'overview')
-  await page.getByRole('link', { name: dirty }).click()
-  await says(page, 'The application rolled it back.')
+
+  // 2. Why is this transaction stuck, given only its number?
+  await ask('Transactions', search('XID or its number', numberOf(stuck)))
+  await says(page, /It waits until an RM of/)
+  await page.waitForURL(`${url}#/transactions/${encodeURIComponent(stuck)}`)
+  await prints(`tx show ${numberOf(stuck)}`, `No RM of ${ACCOUNT} is connected`)
+
+  // 3. Who holds this row?
+  await eventually(async () => (await wait()).msg.includes(dirty), 'a refusal')
+  await ask('Locks', search('Primary key', '4711'))
+  await row(ROW, dirty, 'reduce-stock', waiting).waitFor()
+  await prints('locks --key 4711', dirty, waiting)
+
+  // 4. Which service must I restart?
+  await ask()
+  await says(page, 'Start account-service (127.0.0.1).')
+  await ask('Applications')
+  await row(ACCOUNT, 'Start account-service').waitFor()
+  await prints('status', 'start account-service (127.0.0.1)')
+
+  // 5. Why did this order fail? By its row, or by the number in the log of the application.
+  const ended = async () => {
+    await page.getByRole('link', { name: 'Ended', exact: true }).click()
+    await page.locator('[aria-current=true]', { hasText: 'Ended' }).waitFor()
+  }
+  await ask('Transactions', ended, search('Row (key or table:key)', '4711'))
+  await row(late, 'did not decide within 1 s').waitFor()
+  await ask('Transactions', search('XID or its number', numberOf(refused)))
+  await says(page, `because row ${HOT} was locked by ${batch}`)
+  await prints('tx list --ended --row 4711', late)
+  await prints(`tx show ${numberOf(refused)}`, `lock-conflict, row ${HOT}, held by ${batch}`)
+
+  // 6. Which row is hot, and who blocks it?
+  await ask(() => page.getByRole('link', { name: '5 min', exact: true }).click())
+  await says(page, /refusals in the last 5 min/)
+  await row(batch, 'nightly-repricing', 'batch-service', HOT).waitFor()
+  await ask('Locks')
+  await row(HOT, '10+ transactions').waitFor()
+  await picture(page, 'locks')
+  await prints(
+    'locks --hot',
+    new RegExp(`^HOT ROW.*\\n${HOT} `),
+    new RegExp(`${batch} +batch-service +nightly-repricing`)
+  )
+
+  // 7. What changed?
+  await ask('Events')
+  await row('Node does not answer', killed).waitFor()
+  await row('RM left', 'account-service').waitFor()
+  await row('Rollback failed', dirty).waitFor()
+  await row('Alert opened', 'One more failure stops the store').waitFor()
+  await prints(
+    'events',
+    new RegExp(`node lost +${killed}`),
+    /rm disconnected +account-service/,
+    'transaction rollback-failed'
+  )
+
+  // 8. Which node is ill? 9. Is the store healthy? 10. Is there room for more load?
+  await ask('Cluster')
+  await row(killed, 'Does not answer').waitFor()
+  await says(page, `Store has lost m${frozen}. One more failure stops it.`)
+  await says(page, /room for more load\. Closest to its limit/)
+  await row('g2', 'Gateway', /\d+ %/).waitFor()
+  await prints(
+    'status',
+    `Node ${killed}: it does not answer`,
+    `Store: member m${frozen}`,
+    '2 of 3 members are well; 0 more may fail',
+    /^capacity +there is/m
+  )
+
+  const of = (xid: string) => `transactions/${encodeURIComponent(xid)}`
+  const lists = Object.fromEntries(
+    ['overview', 'transactions', 'locks', 'applications', 'cluster', 'events'].map((name) => [name, name])
+  )
+  await pictureAll(page, url, { ...lists, stuck: of(stuck), batch: of(batch), dirty: of(dirty) })
+
+  // The repair, and what it leaves in the events, in Chinese as well.
+  await ask(() => page.getByRole('link', { name: dirty }).first().click())
   await says(page, /Nothing happens by itself/)
   await picture(page, 'transaction')
-
-  // 7. What happens if I press this?
   await page.locator('.guide').getByRole('button', { name: 'Mark as repaired' }).click()
   const dialog = page.getByRole('dialog')
   await dialog.getByText('Rollback failed → Rolled back').waitFor()
-  await dialog.getByText(ROW).waitFor()
   await dialog.getByLabel('Your name').fill('Kim')
   await dialog.getByLabel('Reason').fill('set the stock by hand')
   await dialog.getByLabel('To confirm, type the XID').fill(dirty)
   await dialog.getByRole('button', { name: 'Mark as repaired' }).click()
   await says(page, 'Done: Mark as repaired.')
-
-  // 8. Who did what?
-  await menu(page, 'Events')
-  const act = page.getByRole('row').filter({ has: page.getByRole('link', { name: dirty }) })
-  t.regex(await act.innerText(), /Mark as repaired.*Kim.*set the stock by hand/s)
-
-  // 10. Is it us or them? A leader was lost, and others have taken over; all fragments work.
-  await page.getByRole('row').filter({ hasText: 'Node does not answer' }).filter({ hasText: killed }).waitFor()
-  await page.getByRole('row').filter({ hasText: 'New leader' }).first().waitFor()
-  await menu(page, 'Cluster')
-  await says(page, 'Does not answer')
-  t.is(await page.getByText('No leader').count(), 0)
-  t.deepEqual(problems, [])
+  await page.getByLabel('Language').selectOption('zh')
+  await row(/Kim 执行了.*set the stock by hand/).waitFor()
+  await menu(page, '事件')
+  await row(dirty, 'Kim', 'set the stock by hand').waitFor()
+  await row(dirty, '无法回滚').waitFor()
+  // A fragment whose leader has just died answers with an error.
+  t.deepEqual(
+    problems.filter((text) => !/status of 50[34]/.test(text)),
+    []
+  )
 })

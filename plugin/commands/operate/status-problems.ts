@@ -1,6 +1,7 @@
 // What `fastify-seata status` counts as a problem, from the answers of the API. The worst first.
 import type { OVERVIEW, Ranking } from '../../../gateway/operations/operations.ts'
 import type { TypeOf } from '../../../tc-core/base/json-schema.ts'
+import { memberTrouble, spaceTrouble } from '../../../tc-core/cluster/stores/store-health.ts'
 import type { TransactionSummary } from '../../../tc-core/link/operator.ts'
 import type { ClusterAnswer } from '../../admin/api/cluster-view.ts'
 import type { Status } from '../../admin/api/status-view.ts'
@@ -27,10 +28,14 @@ const MAX_LINES = 3
 const BLOCKING_MS = 10_000
 
 export function problemsOf({ cluster, status, overview, conflicts, errors }: Report, now: number): string[] {
-  // The overview says more about transactions than their alert.
-  const alerts = (status?.alerts ?? []).filter(({ kind }) => kind !== 'transactions' || !overview)
+  const stores = storeProblems(cluster)
+  // These lines say more than the alerts about the same.
+  const isSaid = (kind: string) =>
+    kind === 'transactions' ? overview !== null : kind.startsWith('store-') && stores.length > 0
+  const alerts = (status?.alerts ?? []).filter(({ kind }) => !isSaid(kind))
   const { tightest } = status ?? {}
   return [
+    ...limited(stores),
     ...clusterProblems(cluster),
     ...alerts.map(({ title, text, since }) => {
       const [, detail] = text.split('\n')
@@ -44,6 +49,14 @@ export function problemsOf({ cluster, status, overview, conflicts, errors }: Rep
       ? [`${plain(tightest.process)} is at its limit: ${tightest.resource} ${tightest.percent} %`]
       : [])
   ]
+}
+
+function storeProblems({ stores = [] }: ClusterAnswer): string[] {
+  return stores.flatMap((one) =>
+    [one.trouble ?? memberTrouble(one), spaceTrouble(one)].flatMap((text) =>
+      text === null ? [] : `Store${stores.length > 1 ? ` ${one.store}` : ''}: ${short(text, 240)}`
+    )
+  )
 }
 
 function clusterProblems({ members, troubles }: ClusterAnswer): string[] {

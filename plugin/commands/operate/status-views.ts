@@ -1,4 +1,5 @@
 // The screen of `fastify-seata status`.
+import { mebibytes } from '../../../tc-core/cluster/stores/store-health.ts'
 import { STAGES } from '../../../tc-core/link/operator.ts'
 import { duration, plain, short } from '../common/terminal.ts'
 import { nameOf, type Report } from './status-problems.ts'
@@ -34,8 +35,19 @@ function nodesText({ members, fragments }: Report['cluster']): string {
   return `${up} of ${members.length} answer; ${led} of ${fragments.length} fragments have a leader`
 }
 
-function storeText({ store }: Report['cluster']): string[] {
-  return [plain(store)]
+/** Gateways and nodes before 0.3 know only the address. */
+function storeText({ store, stores = [] }: Report['cluster']): string[] {
+  const lines = stores.map(({ url, trouble, members, spare, usedBytes, quotaBytes }) => {
+    const well = members.filter((member) => member.trouble === null).length
+    const facts = [
+      trouble === null ? 'works' : 'does not work',
+      members.length > 0 && `${well} of ${members.length} members are well`,
+      spare !== null && `${spare} more may fail`,
+      usedBytes !== null && `${mebibytes(usedBytes)}${quotaBytes === null ? '' : ` of ${mebibytes(quotaBytes)}`} used`
+    ]
+    return `${facts.filter(Boolean).join('; ')} (${short(url)})`
+  })
+  return lines.length === 0 ? [plain(store)] : lines
 }
 
 function transactionsText({ stages, locks, oldest }: NonNullable<Report['overview']>, now: number): string {

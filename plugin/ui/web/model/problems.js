@@ -53,7 +53,8 @@ export function clusterProblems(cluster) {
 function storeProblems(stores) {
   return stores.flatMap(({ store: number, trouble, members, spare }) => {
     const store = stores.length === 1 ? t('store') : t('store.number', { store: number })
-    if (trouble !== null) return { tone: 'bad', text: t('problem.store', { store, text: visible(trouble) }) }
+    if (trouble !== null)
+      return { tone: 'bad', text: t('problem.store', { store, text: visible(fromServer(trouble)) }) }
     const lost = members.filter((member) => member.trouble !== null).map(({ name }) => visible(name))
     if (lost.length === 0 || spare === null) return []
     const text = t(spare === 0 ? 'problem.storeAtRisk' : 'problem.storeMember', { store, members: lost.join(', ') })

@@ -1,5 +1,6 @@
 // The stores of a cluster with their members: who is lost or behind, and how much space is left.
 import { bytes, count } from '../texts/format.js'
+import { fromServer } from '../texts/server-text.js'
 import { named, t } from '../texts/text.js'
 import { Name } from './basic.js'
 import { html } from './html.js'
@@ -61,7 +62,7 @@ function memberColumns() {
       label: t('column.trouble'),
       kind: 'wide',
       cell: ({ trouble }) =>
-        trouble === null ? html`<span class="quiet">–</span>` : html`<${Name} text=${trouble} whole />`
+        trouble === null ? html`<span class="quiet">–</span>` : html`<${Name} text=${fromServer(trouble)} whole />`
     }
   ]
 }

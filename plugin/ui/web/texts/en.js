@@ -417,5 +417,9 @@ export const en = {
   'server.fragment': 'fragment {number}',
   'server.gateway': 'gateway {name}',
   'server.theStore': 'store',
+  'server.numberedStore': 'store {number}',
+  'server.lagging': 'it is {number} entries behind',
+  'server.notStarted': 'it has not been started',
+  'server.otherMember': 'another member answers at its address',
   'server.someRollback': 'An RM said that it can never roll back.'
 }

@@ -101,6 +101,9 @@ export const names = {
   'alert.saturation': 'Hardly room for more transactions',
   'alert.transactions': 'Transactions need action',
   'alert.no-nodes': 'A gateway reaches no node',
+  'alert.store-at-risk': 'One more failure stops the store',
+  'alert.store-member': 'The store has lost a member',
+  'alert.store-space': 'The store is nearly full',
 
   'advice.store-outage': 'Check the servers of the store, and the network between them and the nodes.',
   'advice.no-leader': 'Start the nodes that hold these fragments, or look into their logs.',
@@ -108,6 +111,9 @@ export const names = {
   'advice.saturation': 'Look for transactions that do not end, or raise maxTransactions.',
   'advice.transactions': 'Phase two does not succeed, and rows may stay locked.',
   'advice.no-nodes': 'Start the nodes, or check the network between them and the gateway.',
+  'advice.store-at-risk': 'Stop no other member or node until the lost ones are back, or replaced.',
+  'advice.store-member': 'Start the member again, or replace it.',
+  'advice.store-space': 'Compact and defragment etcd, raise the quota, lower historyBytes, or add a store.',
 
   'action.retry': 'Retry now',
   'action.pause': 'Pause',

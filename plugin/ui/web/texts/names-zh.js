@@ -102,6 +102,9 @@ export const names = {
   'alert.saturation': '事务数接近上限',
   'alert.transactions': '有事务需要处理',
   'alert.no-nodes': '网关连不上任何节点',
+  'alert.store-at-risk': '再有一个故障，存储就会停止',
+  'alert.store-member': '存储失去了一个成员',
+  'alert.store-space': '存储空间即将用尽',
 
   'advice.store-outage': '请检查存储服务器，以及它们与节点之间的网络。',
   'advice.no-leader': '请启动持有这些分片的节点，或查看它们的日志。',
@@ -109,6 +112,9 @@ export const names = {
   'advice.saturation': '请查找迟迟不结束的事务，或调高 maxTransactions。',
   'advice.transactions': '二阶段未能成功，行可能一直被锁定。',
   'advice.no-nodes': '请启动节点，或检查节点与网关之间的网络。',
+  'advice.store-at-risk': '在失联的成员恢复或被替换之前，不要停止其他成员或节点。',
+  'advice.store-member': '请重新启动或替换该成员。',
+  'advice.store-space': '请压缩并整理 etcd、调高配额、调低 historyBytes，或添加存储。',
 
   'action.retry': '立即重试',
   'action.pause': '暂停',

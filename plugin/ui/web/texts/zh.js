@@ -405,5 +405,9 @@ export const zh = {
   'server.fragment': '分片 {number}',
   'server.gateway': '网关 {name}',
   'server.theStore': '存储',
+  'server.numberedStore': '存储 {number}',
+  'server.lagging': '落后 {number} 条日志',
+  'server.notStarted': '尚未启动',
+  'server.otherMember': '其地址上响应的是另一个成员',
   'server.someRollback': '有 RM 表示无法回滚。'
 }
