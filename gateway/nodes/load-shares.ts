@@ -33,7 +33,10 @@ export class LoadShares {
   /** Called when a node has told its load. */
   sample(node: Node, all: readonly Node[]): void {
     if (node.busy === null) return
-    const least = Math.min(...all.flatMap(({ busy }) => busy ?? []))
+    const loads = all.flatMap(({ busy }) => busy ?? [])
+    const least = Math.min(...loads)
+    // Otherwise nodes could go on giving way to each other, each busy with what the others have refused.
+    if (node.busy <= Math.max(...loads) - DIFFERENCE / 2) this.#shares.delete(node)
     const { percent = WHOLE, rest = 0 } = this.#shares.get(node) ?? {}
     const isTooBusy = node.busy >= BUSY && node.busy - least >= DIFFERENCE
     const samples = isTooBusy ? (this.#samplesTooBusy.get(node) ?? 0) + 1 : 0

@@ -8,6 +8,7 @@ export const DEFAULT_POLICY = {
   rollbackFailedUnlockEnable: false,
   separateApplications: false,
   xaerNotaRetryTimeout: 60_000,
+  lockWait: 200,
   rpcTcRequestTimeout: 15_000
 }
 

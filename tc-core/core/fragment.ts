@@ -32,6 +32,7 @@ import type { Outputs } from './step/outputs.ts'
 import { PackedTimer } from './step/packed-timer.ts'
 import { Progress } from './step/progress.ts'
 import { Rounds } from './step/rounds.ts'
+import { RowQueues } from './step/row-queues.ts'
 import type { Settings } from './step/settings.ts'
 import { callAnswered, callFailed, callTimedOut } from './transactions/call-results.ts'
 import { Ownership } from './transactions/ownership.ts'
@@ -63,6 +64,7 @@ export class Fragment implements Context {
   readonly unlocking = new Progress()
   readonly conflicts = new Conflicts()
   readonly attemptQuota = new AttemptQuota()
+  readonly queues = new RowQueues(this)
   readonly #sweep = new Sweep(this)
   readonly #drains = new Drains(this)
   /** The term in which this replica leads. */
@@ -112,6 +114,11 @@ export class Fragment implements Context {
   step(now: number, input: Input, out: Outputs): void {
     this.now = now
     this.out = out
+    this.#handle(now, input)
+    this.queues.serve()
+  }
+
+  #handle(now: number, input: Input): void {
     switch (input.kind) {
       case 'request':
         return this.#request(input.request)
@@ -224,6 +231,7 @@ export class Fragment implements Context {
       this.out.ended.push({ session, status: effect.status, before: session.previousStatus || session.status })
     }
     this.state.apply(effect)
+    this.queues.holderChanged(effect.xid)
   }
 
   reply(request: Request, message: AnyMessage, release: Release): void {
@@ -249,6 +257,7 @@ export class Fragment implements Context {
   *unanswered(): Iterable<Request> {
     for (const { pass: run } of this.state.sessions.awake()) if (run) yield* run.waiting
     yield* this.rounds.unanswered()
+    yield* this.queues.requests()
   }
 
   inherits(branchId: bigint): boolean {

@@ -157,6 +157,11 @@ if (process.argv[2] === 'clients') {
   process.exit((await compareClients(process.argv.slice(3))) ? 0 : 1)
 }
 
+if (process.argv[2] === 'hot-row') {
+  await (await import('./clients/hot-row.ts')).measureHotRow(process.argv.slice(3))
+  process.exit(0)
+}
+
 if (process.argv[2] === 'scale') {
   const { measureScale } = await import('./scale/scale.ts')
   process.exit((await measureScale(process.argv.slice(3))) ? 0 : 2)

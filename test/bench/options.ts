@@ -39,7 +39,9 @@ Parts, each a set of options whose results go to test/bench/results/PART.json:
 ${parts.join('\n')}
 npm run bench -- clients [--only LIST] [--callers N] [--rounds N] [--seconds S] [--first-warmup S] [--peer-jvm=OPTIONS]
   the client for Node beside Java's, on one coordinator: empty, tcc, and deduct with AT on MariaDB; 7 minutes
-npm run bench -- scale [--only LIST] [--nodes LIST] [--seed N] [--grown] [--events] [--prices]
+npm run bench -- hot-row [--rounds N] [--lock-wait MS]
+  Java's client on one row of MariaDB: on ours with and without queues, and on Seata's server; 5 minutes
+npm run bench -- scale [--only LIST] [--nodes LIST] [--seed N] [--lock-wait MS] [--grown] [--events] [--prices]
   clusters of 3, 6 and 12 nodes on virtual time: tcc, tables, hot, order, and row if named; 4 minutes. --grown: from a single fragment.
   --events: what the cluster changes. --prices: instead, check the prices of the simulation against real processes on Redis
 Options, also beside a part's own:

@@ -90,7 +90,7 @@ test('a transaction cannot grow beyond the memory that is left, but it can end',
   t.regex(h.register(xid, BranchType.TCC, { applicationData: '付'.repeat(1500) }).msg!, FULL)
   t.regex(h.report(xid, branchId, BranchStatus.Registered, 'x'.repeat(3000)).msg!, FULL)
   const lock = { type: LockRows.code, term: 1, round: 1, xid: 'x:1:1', branchId: 1n, resourceId: 'r', lockKey: tables }
-  h.step({ kind: 'home-message', from: 1, term: 1, message: { ...lock, layout: 0 } })
+  h.step({ kind: 'home-message', from: 1, term: 1, message: { ...lock, layout: 0, mayWait: false } })
   t.is(h.state.locks.count, 0, 'nor can a transaction of another fragment')
   t.is(h.report(xid, branchId, BranchStatus.PhaseOne_Done, 'x'.repeat(1500)).resultCode, 1)
   h.commit(xid)

@@ -31,6 +31,8 @@ export const GROUP = 'group'
 
 export interface ConnectionOptions {
   readonly applicationId: string
+  /** Default: 2.0.0. */
+  readonly version?: string
   readonly resources: readonly string[]
   readonly gateways: readonly { readonly host: string; readonly port: number }[]
   /** Index of the first gateway to connect to. Default: random. */
@@ -78,7 +80,12 @@ export class Connection {
     )
     const stop = this.#machine.timer(CONNECT_MS, () => stream.destroy())
     stream.on('connect', () => {
-      const identity = { version: '2.0.0', applicationId, transactionServiceGroup: GROUP, extraData: '' }
+      const identity = {
+        version: this.#options.version ?? '2.0.0',
+        applicationId,
+        transactionServiceGroup: GROUP,
+        extraData: ''
+      }
       this.#request({ type: 101, ...identity }, (answer) => {
         if (!answer) return
         stop()

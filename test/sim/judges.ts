@@ -1,10 +1,12 @@
 // Checks a run from outside: compares what clients were told and did with the logs. It does not depend on how the product works.
+
 import { stageOf } from '../../tc-core/link/operator.ts'
 import { BranchStatus, GlobalStatus, statusFor } from '../../tc-core/wire/messages/codes.ts'
 import { V2_0_0 } from '../../tc-core/wire/messages/version.ts'
 import { Breach } from '../tc-core/core/judge.ts'
 import { Excuses } from './excuses.ts'
 import { type Decision, decisionOf, History, type Logged } from './history.ts'
+import { Waits } from './waits.ts'
 
 /** A branch whose RM was told that its rows are locked, and that has not been rolled back. */
 interface Held {
@@ -38,6 +40,7 @@ function saidOf(status: number): number {
 export class Judges {
   readonly history: History
   readonly excuses = new Excuses()
+  readonly waits = new Waits(() => this.#now())
   /** How late a message may arrive (ms); it depends on the faults. */
   patience = 5_000
   /** Without faults, an RM is never called while it is at work. */
@@ -73,6 +76,7 @@ export class Judges {
     this.#now = now
     this.history = new History(now, {
       decided: (xid, decision) => {
+        if (decision === 'commit') this.waits.freed(xid)
         // After the decision to commit, other transactions may lock the rows.
         if (decision === 'commit') for (const [id, held] of this.#held) if (held.xid === xid) this.#held.delete(id)
       },
@@ -82,6 +86,7 @@ export class Judges {
       },
       // Otherwise the RM has the rows until it has rolled back.
       freed: (xid, branchId) => {
+        this.waits.freed(xid)
         if (this.excuses.branch(xid, branchId)) this.#held.delete(branchId)
       },
       released: (xid, released) => {
@@ -113,6 +118,7 @@ export class Judges {
       if (row) throw new Breach(`${xid} and ${other.xid} both own ${row}`)
     }
     this.#held.set(branchId, { xid, rows })
+    this.waits.locked(xid, rows)
   }
 
   /** A registration that was sent at `since` was refused because of a lock conflict. */
@@ -164,6 +170,7 @@ export class Judges {
 
   /** A phase-two call arrives at an RM. */
   arrived(kind: Decision, xid: string, branchId: bigint): void {
+    if (kind === 'rollback') this.waits.rollsBack(xid)
     const { status, since } = this.history.transactions.get(xid)!.statuses.at(-1)!
     if (stageOf(status) === 'paused' && this.#now() > since + this.patience)
       throw new Breach(`${xid}: an RM is called, and the transaction is paused since ${Math.round(since)}`)

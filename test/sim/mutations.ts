@@ -1,5 +1,12 @@
 // Mutations: each disables one rule of the product or injects a bug of an earlier version. The judges must find exactly this bug.
-import { RULES as CORE, MOVE_RULES, PHASE_TWO_RULES, REPEAT_RULES, type Rule } from '../../tc-core/core/step/rules.ts'
+import {
+  RULES as CORE,
+  MOVE_RULES,
+  PHASE_TWO_RULES,
+  QUEUE_RULES,
+  REPEAT_RULES,
+  type Rule
+} from '../../tc-core/core/step/rules.ts'
 import { RULES as LOG, type Rule as LogRule, MORE_RULES } from '../../tc-core/replication/rules.ts'
 import { PLANTED, type Planted } from './planted.ts'
 import type { Situation } from './situation.ts'
@@ -9,7 +16,13 @@ const NOT_HERE = 'last-word'
 
 export type Mutation = Rule | Exclude<LogRule, typeof NOT_HERE> | Planted
 
-const ofCore: Readonly<Record<Rule, string>> = { ...CORE, ...MOVE_RULES, ...REPEAT_RULES, ...PHASE_TWO_RULES }
+const ofCore: Readonly<Record<Rule, string>> = {
+  ...CORE,
+  ...MOVE_RULES,
+  ...QUEUE_RULES,
+  ...REPEAT_RULES,
+  ...PHASE_TWO_RULES
+}
 const { [NOT_HERE]: _, ...ofLog } = { ...LOG, ...MORE_RULES }
 
 export const MUTATIONS: Readonly<Record<Mutation, string>> = { ...ofCore, ...ofLog, ...PLANTED }
@@ -42,6 +55,8 @@ export const BREACHES: Readonly<Record<Mutation, RegExp>> = {
   drain: TWO_OWNERS,
   'drain-logged': TWO_OWNERS,
   'named-report': TWO_OWNERS,
+  'yield-to-rollback': /waits for .*, which rolls back/,
+  'short-wait': /waits for .*, which has had the row for long/,
   'same-begin': /the begin .* was carried out twice/,
   'same-branch': /the register .* was carried out twice/,
   'one-direction': /as if it were committed, and its engine goes back/,
@@ -102,6 +117,8 @@ export const FAULTS_OF: Partial<Readonly<Record<Mutation, readonly string[]>>> =
   drain: [],
   'drain-logged': ['lostRecords'],
   'named-report': [],
+  'yield-to-rollback': [],
+  'short-wait': [],
   'lead-stays': ['island'],
   'claim-checks': ['sleepyClaim'],
   'snapshot-wins': ['sleepyClaim'],
@@ -134,12 +151,16 @@ const OPERATED = { operated: true, unstable: false }
 
 const GROWING = { growing: true, large: false, old: false }
 
+const WAITING = { waiting: true, unstable: false, large: false, old: false }
+
 const MOVING = { moving: true, wide: true, large: false, old: false }
 
 /** The special conditions that reveal a mutation. */
 export const SITUATION_OF: Partial<Readonly<Record<Mutation, Partial<Situation>>>> = {
   'linear-answers': { wide: true, longTransactions: true },
   'ask-again': { wide: true, longTransactions: true },
+  'yield-to-rollback': WAITING,
+  'short-wait': WAITING,
   'ask-both': MOVING,
   fence: MOVING,
   'fence-own': MOVING,

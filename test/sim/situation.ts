@@ -28,6 +28,8 @@ export interface Situation {
   readonly losing: boolean
   /** Tables move from home to home. */
   readonly moving: boolean
+  /** Clients are new enough to wait for rows. */
+  readonly waiting: boolean
 }
 
 /** The share of runs with each condition. */
@@ -44,7 +46,8 @@ const SHARES: Readonly<Record<keyof Situation, number>> = {
   operated: 0.3,
   growing: 0.2,
   losing: 0.05,
-  moving: 0.4
+  moving: 0.4,
+  waiting: 0.5
 }
 
 export function situationOf(random: Random, wanted: Partial<Situation> = {}): Situation {

@@ -35,6 +35,7 @@ export interface WorkloadOptions {
   readonly judges: Judges
   readonly random: Random
   readonly names: Names
+  readonly version: string
   /** Clients reconnect often, and RMs are slow. */
   readonly unstable: boolean
   /** Transactions keep their rows locked for seconds. */
@@ -74,6 +75,7 @@ export class App {
     const applicationId = options.names.application(machine.name)
     this.connection = new Connection(machine, {
       applicationId,
+      version: options.version,
       resources: [...options.names.resources, `${applicationId}#${GROUP}`],
       gateways: options.gateways,
       turn: options.turn,
@@ -247,7 +249,9 @@ export class App {
       const since = this.#machine.time.now
       const applicationData = `${this.name}-${++this.#names}${data}`
       judges.history.asks(applicationData, rows)
+      const answered = judges.waits.registers(xid, rows)
       const answer = await this.#ask({ type: 11, xid, branchType, resourceId, lockKey, applicationData })
+      answered()
       if (answer?.resultCode === 1) {
         trace(`${this.name} has branch ${answer.branchId} of ${xid} with ${rows}`)
         judges.registered(xid, answer.branchId, rows)

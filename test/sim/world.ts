@@ -1,6 +1,7 @@
 // One run of the simulator: a cluster, its clients and its store on virtual time. First there are faults under load. Then the faults end, and
 // everything must recover in time. A violation is a breach, and the same seed reproduces it.
 
+import { DEFAULT_POLICY } from '../../tc-core/base/defaults.ts'
 import type { Logger } from '../../tc-core/base/logger.ts'
 import type { Settings } from '../../tc-core/core/step/settings.ts'
 import { BranchType } from '../../tc-core/wire/messages/codes.ts'
@@ -130,7 +131,7 @@ class World implements Stage {
     // Operators act only in the runs of the bugs that concern them, so the others find their bug as before.
     this.#situation = situationOf(
       chance(14),
-      aim && { operated: false, growing: false, losing: false, moving: false, ...SITUATION_OF[aim] }
+      aim && { operated: false, growing: false, losing: false, moving: false, waiting: false, ...SITUATION_OF[aim] }
     )
     const { twins, unstable, snapshots, old, large, deep, wide, longTransactions, operated } = this.#situation
     const often = { records: 1, ms: 50 }
@@ -179,6 +180,7 @@ class World implements Stage {
         judges: this.judges,
         random: chance(purpose + 1),
         names: this.#names,
+        version: this.#situation.waiting ? '2.3.0' : '2.0.0',
         unstable,
         longTransactions,
         operated,
@@ -298,6 +300,8 @@ class World implements Stage {
     const { faults, without, aim = without } = this.#options
     const kinds = (this.#loss && FAULTS_BESIDE_LOSS) ?? (aim && FAULTS_OF[aim]) ?? this.#repairs?.faults
     judges.isCalm = (faults === false || kinds?.length === 0) && !this.#situation.unstable
+    if (judges.isCalm && !this.#situation.growing && !this.#situation.operated)
+      judges.waits.lockWait = DEFAULT_POLICY.lockWait
     if (judges.isCalm || kinds?.every((kind) => QUICK.includes(kind))) judges.patience = QUICK_MS
     if (faults === false || kinds?.length === 0) return
     this.#faults = schedule(this, WORK_FROM_MS, end, kinds)

@@ -432,6 +432,16 @@ const TABLE = [
     of: CORE
   },
   integer(
+    'lockWait',
+    DEFAULT_POLICY.lockWait,
+    0,
+    // Five times as much must stay below the time for which a fragment waits for a home.
+    800,
+    'A registration waits in a queue for a row that its holder has had for less than this many ms, and five times as long in all. 0: it is refused at once.',
+    CORE,
+    'ms'
+  ),
+  integer(
     'xaerNotaRetryTimeout',
     DEFAULT_POLICY.xaerNotaRetryTimeout,
     0,

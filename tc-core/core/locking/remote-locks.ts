@@ -21,14 +21,15 @@ import { dropBranch } from './unlock.ts'
 interface Questions {
   readonly lockKeys: readonly (readonly [home: number, lockKey: string])[]
   readonly layout: number
+  readonly mayWait: boolean
 }
 
-/** For a branch that was just added. */
-export function firstQuestions(f: Context, { lockKey }: Branch, division: Division): Questions {
+/** For a branch that was just added. It waits only if that blocks no rows at its other homes. */
+export function firstQuestions(f: Context, { lockKey }: Branch, division: Division, mayWait: boolean): Questions {
   const asked = toAsk(division)
   const isWhole = division.here.length === 0 && asked.size === 1
   const lockKeys = [...asked].map(([home, rows]) => [home, isWhole ? lockKey : writeLockKey(rows)] as const)
-  return { lockKeys, layout: f.settings.layout.version }
+  return { lockKeys, layout: f.settings.layout.version, mayWait: mayWait && isWhole }
 }
 
 /**
@@ -38,11 +39,15 @@ export function firstQuestions(f: Context, { lockKey }: Branch, division: Divisi
 function repeatedQuestions(f: Context, { homes, lockKey }: Branch): Questions {
   const layout = keeps(f, 'old-choice') ? 0 : f.settings.layout.version
   if (homes.some(({ rows }) => rows === 0))
-    return { lockKeys: [...new Set(homes.map(({ home }) => home))].map((home) => [home, '']), layout }
+    return { lockKeys: [...new Set(homes.map(({ home }) => home))].map((home) => [home, '']), layout, mayWait: false }
   const rows = parseLockKey(lockKey)
   // The rows of other fragments are the last ones of the lock key.
   let end = rows.length - homes.reduce((sum: number, share: Share) => sum + share.rows, 0)
-  return { lockKeys: homes.map((share) => [share.home, writeLockKey(rows.slice(end, (end += share.rows)))]), layout }
+  return {
+    lockKeys: homes.map((share) => [share.home, writeLockKey(rows.slice(end, (end += share.rows)))]),
+    layout,
+    mayWait: false
+  }
 }
 
 /** A registration that waits for the homes of its rows. */
@@ -61,7 +66,7 @@ export class LockRound extends Round<MessageOf<typeof LockResult>> {
     branch.round = this
     const { xid } = session
     const { branchId, resourceId } = branch
-    const { lockKeys, layout } = first ?? repeatedQuestions(f, branch)
+    const { lockKeys, layout, mayWait } = first ?? repeatedQuestions(f, branch)
     for (const [home, lockKey] of lockKeys) {
       this.ask(home, (term, round) => ({
         type: LockRows.code,
@@ -71,7 +76,8 @@ export class LockRound extends Round<MessageOf<typeof LockResult>> {
         branchId,
         resourceId,
         lockKey,
-        layout
+        layout,
+        mayWait
       }))
     }
   }

@@ -21,8 +21,22 @@ import { keeps } from '../step/rules.ts'
 import { isFenced } from './drain.ts'
 import { checkConflict, type Sweep } from './lock-sweep.ts'
 
-/** Locks all rows or none. If a branch has any rows here, it has all that it asked for. */
-export function lockRows(f: Context, sweep: Sweep, owner: number, message: MessageOf<typeof LockRows>): void {
+type Ask = MessageOf<typeof LockRows>
+
+export function lockRows(f: Context, sweep: Sweep, owner: number, message: Ask): void {
+  if (f.queues.size > 0) {
+    // The owner repeats its question while the branch waits. A later leader does not let it wait.
+    if (message.mayWait && f.queues.find(message.branchId)) return
+    f.queues.cancel(message.branchId)
+  }
+  tryRows(f, sweep, owner, message, message.mayWait ? f.queues.deadline : 0)
+}
+
+/**
+ * Locks all rows or none. If a branch has any rows here, it has all that it asked for.
+ * @param until it may wait for them until then (Unix ms)
+ */
+function tryRows(f: Context, sweep: Sweep, owner: number, message: Ask, until: number): void {
   const { term, round, xid, branchId, resourceId, lockKey, layout } = message
   const { code: type } = LockResult
   const granted = { type, term, round, locked: true, row: '', holder: '', holderBranchId: 0n, rollbacking: false }
@@ -32,6 +46,8 @@ export function lockRows(f: Context, sweep: Sweep, owner: number, message: Messa
     const rows = parseLockKey(lockKey)
     const conflict = checkConflict(f, xid, resourceId, rows)
     if (conflict) {
+      const retry = (until: number) => tryRows(f, sweep, owner, message, until)
+      if (f.queues.add(resourceId, conflict, { xid, branchId, until, retry })) return
       const { xid: holder, rollbacking } = conflict.owner
       const named = { row: rowName(conflict.row), holder, holderBranchId: conflict.branchId, rollbacking }
       return f.send(owner, { ...granted, ...named, locked: false }, 'confirmed')
@@ -47,7 +63,10 @@ export function lockRows(f: Context, sweep: Sweep, owner: number, message: Messa
 
 export function unlockRows(f: Context, owner: number, message: MessageOf<typeof UnlockRows>): void {
   const { xid, branchIds } = message
-  for (const branchId of branchIds) unlock(f, xid, branchId)
+  for (const branchId of branchIds) {
+    f.queues.cancel(branchId)
+    unlock(f, xid, branchId)
+  }
   f.send(owner, { type: RowsFreed.code, xid, branchIds }, 'eventually')
 }
 
@@ -60,7 +79,9 @@ export function unlock(f: Context, xid: string, branchId: bigint): void {
 /** Only the leader notes this. The next leader learns it from the sweep. */
 export function rollbacking(f: Context, fragment: number, { xid }: MessageOf<typeof Rollbacking>): void {
   const owner = f.state.locks.owners.get(xid)
-  if (owner?.fragment === fragment) owner.rollbacking = true
+  if (owner?.fragment !== fragment) return
+  owner.rollbacking = true
+  f.queues.holderChanged(xid)
 }
 
 export function answerLockQuery(f: Context, asker: number, message: MessageOf<typeof LockQuery>): void {

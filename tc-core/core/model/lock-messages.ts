@@ -29,12 +29,13 @@ export const share: Field<Share> = {
 /** Identifies the question that an answer belongs to, and the leader that asked. Answers to older questions are ignored. */
 const question = { term: u53, round: u53 }
 
-/** The version of the layout by which the homes were chosen. A last field that earlier versions neither send nor read; 0 takes no byte. */
-const layout: Field<number> = {
-  ...u53,
-  read: (r) => (r.left > 0 ? r.u53() : 0),
-  write: (w, version) => (version > 0 ? w.u53(version) : undefined)
+/** A last field that earlier versions neither send nor read. */
+function optional<T>(field: Field<T>): Field<T> {
+  return { ...field, read: (r, d) => (r.left > 0 ? field.read(r, d) : field.initial) }
 }
+
+/** The version of the layout by which the homes were chosen. */
+const layout = optional(u53)
 
 /** Owner to home: lock these rows for the branch, all or none. Without rows: only confirm what the branch has. */
 export const LockRows = schema(1, 'lockRows', {
@@ -43,7 +44,9 @@ export const LockRows = schema(1, 'lockRows', {
   branchId: i64,
   resourceId: text16,
   lockKey: str32,
-  layout
+  layout,
+  /** If a row is locked, the home may let the branch wait for it. */
+  mayWait: optional(bool8)
 })
 
 /**

@@ -7,7 +7,7 @@ export interface Holding {
   readonly branchId: bigint
   readonly resourceId: string
   rows: readonly Row[]
-  /** Leader's note: when it last knew that the branch needs the rows, or asked (Unix ms). */
+  /** Leader's note: when it locked the rows (Unix ms). Negative: when it last asked whether the branch needs them. */
   checkedAt: number
   /** The branch has released its rows. */
   isOver: boolean

@@ -1,5 +1,6 @@
 // What the handlers of a step get of the fragment: its state, the time of the step, and the ways to change, answer and send.
 // Fragment implements it. Handlers do not import Fragment, which imports all of them.
+
 import type { AuditRecord } from '../../base/audit.ts'
 import type { AnyMessage } from '../../base/schema.ts'
 import type { Effect } from '../model/effects.ts'
@@ -15,6 +16,7 @@ import type { Calls } from './calls.ts'
 import type { Conflicts } from './conflicts.ts'
 import type { Progress } from './progress.ts'
 import type { Rounds } from './rounds.ts'
+import type { RowQueues } from './row-queues.ts'
 import type { Settings } from './settings.ts'
 
 export interface Context {
@@ -29,6 +31,7 @@ export interface Context {
   readonly unlocking: Progress
   readonly conflicts: Conflicts
   readonly attemptQuota: AttemptQuota
+  readonly queues: RowQueues
   /** The term in which this replica leads. */
   readonly term: number
   /** When it began to lead (Unix ms). */

@@ -25,6 +25,13 @@ export const MOVE_RULES = {
   'drain-logged': 'it reports only when the fence and the end of those locks are in its log'
 } as const
 
+/** Rules by which waiting for a row harms nobody: see row-queues.ts. */
+export const QUEUE_RULES = {
+  'yield-to-rollback':
+    'nobody waits for a holder that rolls back, because it needs the row that a waiter has locked in its database',
+  'short-wait': 'nobody waits for a holder that has had the row for long, so cycles and stuck holders hold up nobody'
+} as const
+
 /** Rules by which a retried request stays one request. */
 export const REPEAT_RULES = {
   'same-begin': 'a begin that comes again gets the transaction that it began',
@@ -40,6 +47,7 @@ export const PHASE_TWO_RULES = {
 export type Rule =
   | keyof typeof RULES
   | keyof typeof MOVE_RULES
+  | keyof typeof QUEUE_RULES
   | keyof typeof REPEAT_RULES
   | keyof typeof PHASE_TWO_RULES
 

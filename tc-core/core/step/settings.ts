@@ -20,6 +20,8 @@ export interface OperatorSettings {
   readonly separateApplications: boolean
   /** How long after the transaction's timeout an XA branch that is unknown to its database counts as done (ms). */
   readonly xaerNotaRetryTimeout: number
+  /** A registration waits for a row that its holder has had for less than this (ms). 0: it never waits. */
+  readonly lockWait: number
   /** How long an RM may take to answer a phase-two call (ms). */
   readonly rpcTcRequestTimeout: number
 }

@@ -7,6 +7,7 @@ import { finalHomes } from '../../link/lock-layout.ts'
 import { SPREAD } from '../../link/table-homes.ts'
 import { BranchStatus, BranchType, GlobalStatus, statusName } from '../../wire/messages/codes.ts'
 import type { BranchRegister, BranchReport } from '../../wire/messages/index.ts'
+import { V2_3_0 } from '../../wire/messages/version.ts'
 import { byHome, type Division, toAsk } from '../locking/by-home.ts'
 import { isBehindOwnFence } from '../locking/drain.ts'
 import { checkConflict } from '../locking/lock-sweep.ts'
@@ -19,6 +20,7 @@ import { readLockKey, rowName, writeLockKey } from '../model/lock-key.ts'
 import type { Share } from '../model/lock-messages.ts'
 import { joinsAnyTime, locksRows, phaseTwoOf } from '../model/modes.ts'
 import { note } from '../model/notes.ts'
+import type { Conflict } from '../state/locks.ts'
 import { conflictCode, failure, NOT_NOW, success } from '../step/answers.ts'
 import type { Context } from '../step/context.ts'
 import { keeps } from '../step/rules.ts'
@@ -35,15 +37,33 @@ interface Plan extends Division {
   readonly lockKey: string
 }
 
-/** Registers a branch and locks its rows, or does neither. */
-export function register(f: Context, request: Request, message: Register): void {
+/** A larger registration does not wait for a row, because it would stay in memory meanwhile (characters). */
+const MAX_WAITING_TEXT = 4_096
+
+/**
+ * Registers a branch and locks its rows, or does neither.
+ * @param until it may wait for a row until then (Unix ms)
+ */
+export function register(
+  f: Context,
+  request: Request,
+  message: Register,
+  until = waitsUntil(f, request, message)
+): void {
   const session = f.state.live(message.xid)
   const known = session && registeredBefore(f, session, request)
   const refusal = check(f, request, message, session, known)
   if (refusal) return refuse(f, request, refusal)
   if (known) return registerAgain(f, request, message, session!, known)
-  const plan = planBranch(f, message, session!, f.newBranchId())
+  const plan = planBranch(f, message, f.newBranchId())
   if (Array.isArray(plan)) return refuse(f, request, plan)
+  const conflict = checkConflict(f, message.xid, message.resourceId, plan.here)
+  if (conflict) {
+    const waiter = { xid: message.xid, request, until, retry: (until: number) => register(f, request, message, until) }
+    if (!f.queues.add(message.resourceId, conflict, waiter))
+      refuse(f, request, refusalFor(f, message, session!, plan, conflict))
+    return
+  }
   if (plan.here.length > 0 && isBehindOwnFence(f)) return f.reply(request, NOT_NOW, 'now')
   const away = toAsk(plan)
   const down = downHome(f, away)
@@ -51,7 +71,32 @@ export function register(f: Context, request: Request, message: Register): void 
   if (away.size > 0 && f.rounds.full) return tooMany(f, request)
   if (!mayGrow(f, session!, bytesOf(request, message, plan)))
     return refuse(f, request, ['SEATA_BRANCH_MEMORY_FULL', message.xid])
-  add(f, request, message, session!, plan)
+  add(f, request, message, session!, plan, until > f.now)
+}
+
+/** Clients before 2.3.0 get the answers to a merged request all at once, so one that waits would hold up the others. */
+function waitsUntil(f: Context, { client }: Request, { resourceId, lockKey, applicationData }: Register): number {
+  const isSmall = resourceId.length + lockKey.length + applicationData.length <= MAX_WAITING_TEXT
+  return isSmall && client.version >= V2_3_0 ? f.queues.deadline : 0
+}
+
+function refusalFor(
+  f: Context,
+  message: Register,
+  session: Session,
+  plan: Plan,
+  { owner, row, branchId }: Conflict
+): Refusal {
+  const name = rowName(row)
+  note(f, session, 'refused', { text: owner.xid, row: name })
+  return [
+    conflictCode(owner.rollbacking, message.applicationData),
+    message.xid,
+    plan.branchId,
+    name,
+    owner.xid,
+    branchId
+  ]
 }
 
 /**
@@ -94,22 +139,14 @@ function check(
   return ['SEATA_GLOBAL_NOT_ACTIVE', xid, statusName(session.status)]
 }
 
-/** Reads the lock key and looks for conflicts in this fragment. The homes of the other rows are asked when the branch has been added. */
-function planBranch(f: Context, message: Register, session: Session, branchId: bigint): Plan | Refusal {
+/** Reads the lock key, and finds the homes of its rows. */
+function planBranch(f: Context, message: Register, branchId: bigint): Plan | Refusal {
   const { xid, resourceId, applicationData } = message
   const key = locksRows(message.branchType)
     ? readLockKey(xid, message.lockKey, f.settings.limits.maxLockKeys)
     : { rows: [], text: message.lockKey }
   if (Array.isArray(key)) return key
   const { here, away, also } = byHome(f, resourceId, key.rows)
-  const conflict = checkConflict(f, xid, resourceId, here)
-  if (conflict) {
-    const { owner, row } = conflict
-    const code = conflictCode(owner.rollbacking, applicationData)
-    const name = rowName(row)
-    note(f, session, 'refused', { text: owner.xid, row: name })
-    return [code, xid, branchId, name, owner.xid, conflict.branchId]
-  }
   // The log expects the rows of other fragments last. If one fragment guards them all, any order will do.
   const isDivided = away.size > (here.length > 0 ? 0 : 1)
   const lockKey = isDivided ? [here, ...away.values()].map(writeLockKey).filter(Boolean).join(';') : key.text
@@ -118,7 +155,7 @@ function planBranch(f: Context, message: Register, session: Session, branchId: b
 }
 
 /** Adds the branch. Its RM gets the answer when the log has the branch and all other homes have locked their rows. */
-function add(f: Context, request: Request, message: Register, session: Session, plan: Plan): void {
+function add(f: Context, request: Request, message: Register, session: Session, plan: Plan, mayWait: boolean): void {
   const { branchId, lockKey, here } = plan
   const homes = sharesOf(plan)
   notePlace(f, session, message.resourceId, plan)
@@ -137,7 +174,7 @@ function add(f: Context, request: Request, message: Register, session: Session, 
   })
   const branch = session.branches.at(-1)!
   branch.since = f.now - session.beginTime
-  if (homes.length > 0) new LockRound(f, request, session, branch, firstQuestions(f, branch, plan))
+  if (homes.length > 0) new LockRound(f, request, session, branch, firstQuestions(f, branch, plan, mayWait))
   else f.reply(request, success(message, { branchId }), 'confirmed')
 }
 

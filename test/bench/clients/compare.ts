@@ -57,7 +57,7 @@ async function runRound(client: Dialogue, seconds: number, branches: number, sto
 }
 
 /** The median, and the range. */
-function spread(values: number[], digits = 0): string {
+export function spread(values: number[], digits = 0): string {
   const sorted = values.toSorted((a, b) => a - b).map((value) => value.toFixed(digits))
   return `${sorted[sorted.length >> 1]} (${sorted[0]} to ${sorted.at(-1)})`
 }

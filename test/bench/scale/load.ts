@@ -59,7 +59,7 @@ export class Load {
       const client = connect(this.#runtime, address)
       await client.ask({
         type,
-        version: '2.0.0',
+        version: '2.6.0',
         applicationId,
         transactionServiceGroup: 'group',
         extraData: '',

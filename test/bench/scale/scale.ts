@@ -11,6 +11,7 @@ const OPTIONS = {
   only: { type: 'string', default: 'tcc,tables,hot,order' },
   nodes: { type: 'string', default: '3,6,12' },
   seed: { type: 'string', default: '1' },
+  'lock-wait': { type: 'string' },
   grown: { type: 'boolean', default: false },
   events: { type: 'boolean', default: false },
   prices: { type: 'boolean', default: false }
@@ -40,6 +41,7 @@ export async function measureScale(args: string[]): Promise<boolean> {
         callers: isRow ? HOT_ROW_CALLERS : CALLERS_PER_NODE * nodes,
         window: isRow ? 30 : 10,
         fragments: values.grown ? 1 : 8,
+        ...(values['lock-wait'] && { settings: { lockWait: Number(values['lock-wait']) } }),
         seed: Number(values.seed),
         ...(values.events && { tell: console.log })
       })

@@ -41,6 +41,15 @@ test('its share comes back step by step', (t) => {
   t.deepEqual(parts, [60, 70, 80, 90, 100, 100])
 })
 
+test('its share comes back at once if another node is busier now', (t) => {
+  const shares = new LoadShares()
+  const [node, other] = [{ busy: 90 }, { busy: 10 }]
+  for (let n = 0; n < 5; n++) shares.sample(node, [node, other])
+  other.busy = 100
+  shares.sample(node, [node, other])
+  t.is(taken(shares, node), 100)
+})
+
 test('a node that has not told its load gets everything until many requests wait', (t) => {
   const shares = new LoadShares()
   const silent = { busy: null }

@@ -10,6 +10,7 @@ test('the settings of fragments contain their options, and no secrets or other o
     maxRollbackRetryTimeout: 3,
     rollbackFailedUnlockEnable: true,
     separateApplications: true,
+    lockWait: 10,
     xaerNotaRetryTimeout: 4,
     rpcTcRequestTimeout: 5
   }

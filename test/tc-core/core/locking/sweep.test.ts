@@ -128,7 +128,7 @@ for (const [branches, wanted] of [
     const h = new Harness()
     for (let n = 0; n < 600; n++) {
       const xid = `h:1:${Math.floor(n / branches)}`
-      const rows = { xid, branchId: BigInt(n + 1), resourceId: 'r', lockKey: `t:${n}`, layout: 0 }
+      const rows = { xid, branchId: BigInt(n + 1), resourceId: 'r', lockKey: `t:${n}`, layout: 0, mayWait: false }
       h.step({ kind: 'home-message', from: 1, term: 1, message: { type: LockRows.code, term: 1, round: n, ...rows } })
     }
     const asked: number[] = []

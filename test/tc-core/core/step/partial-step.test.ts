@@ -175,7 +175,8 @@ test('rows that a home frees for many branches are free up to where the log ends
       branchId,
       resourceId: 'r',
       lockKey: `t:${branchId}`,
-      layout: 0
+      layout: 0,
+      mayWait: false
     }
     h.step({ kind: 'home-message', from: 1, term: 1, message: lock })
   }

@@ -1,0 +1,58 @@
+// Judges how long registrations wait for rows. Only runs without faults say something about that.
+import { Breach } from '../tc-core/core/judge.ts'
+
+/** An answer that does not wait for a row arrives within this time (ms). */
+const PROMPT_MS = 60
+
+interface Waiting {
+  readonly xid: string
+  readonly rows: readonly string[]
+  readonly since: number
+}
+
+export class Waits {
+  /** The option `lockWait`; null: nothing is judged. */
+  lockWait: number | null = null
+  readonly #now: () => number
+  /** Of the last transaction that got each row: when it did, and when its RM was told to roll back (ms). */
+  readonly #holders = new Map<string, { readonly xid: string; readonly since: number; rollsBackAt?: number }>()
+  readonly #waiting = new Set<Waiting>()
+
+  constructor(now: () => number) {
+    this.#now = now
+  }
+
+  /** A registration is sent. The returned function is to be called with its answer. */
+  registers(xid: string, rows: readonly string[]): () => void {
+    const waiting = { xid, rows, since: this.#now() }
+    if (rows.length === 1) this.#waiting.add(waiting)
+    return () => {
+      this.#check(waiting)
+      this.#waiting.delete(waiting)
+    }
+  }
+
+  locked(xid: string, rows: readonly string[]): void {
+    for (const row of rows) this.#holders.set(row, { xid, since: this.#now() })
+  }
+
+  rollsBack(xid: string): void {
+    for (const holder of this.#holders.values()) if (holder.xid === xid) holder.rollsBackAt ??= this.#now()
+  }
+
+  /** The transaction does not hold up anybody any more. */
+  freed(xid: string): void {
+    for (const waiting of this.#waiting) this.#check(waiting)
+    for (const [row, holder] of this.#holders) if (holder.xid === xid) this.#holders.delete(row)
+  }
+
+  #check(waiting: Waiting): void {
+    const { xid, rows, since } = waiting
+    const holder = this.#holders.get(rows[0]!)
+    if (this.lockWait === null || !this.#waiting.has(waiting) || !holder || holder.xid === xid) return
+    const isLate = (from = Number.POSITIVE_INFINITY) => this.#now() > Math.max(since, from) + PROMPT_MS
+    if (isLate(holder.rollsBackAt)) throw new Breach(`${xid} waits for ${holder.xid}, which rolls back`)
+    if (isLate(holder.since + this.lockWait))
+      throw new Breach(`${xid} waits for ${holder.xid}, which has had the row for long`)
+  }
+}
