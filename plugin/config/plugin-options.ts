@@ -62,7 +62,7 @@ export type PluginOptions = {
   alertFormat?: Choice<'auto' | 'json' | 'dingtalk' | 'wecom' | 'feishu' | 'slack' | 'alertmanager'>
   /** Secret that signs alerts, so that the receiver knows who has sent them. For DingTalk and Feishu, the signing secret of the robot. Prefer the variable, because other users of the machine can see flags. */
   alertSecret?: string
-  /** Address at which people open the web console, such as `https://seata.example.com/ui/`. Alerts link to it. Default: that of this process, if it has one. Allowed: http://… or https://…. */
+  /** Address at which people open the web console, such as `https://seata.example.com/ui/`. Alerts and traces link to it. Default for alerts: that of this process, if it has one. Allowed: http://… or https://…. */
   consoleUrl?: string
   /** Number of fragments of a new cluster. An existing cluster keeps its number. Allowed: a whole number, 1 to 128. Default: `1`. */
   fragments?: Integer
