@@ -66,7 +66,7 @@ export type PluginOptions = {
   consoleUrl?: string
   /** Number of fragments of a new cluster. An existing cluster keeps its number. Allowed: a whole number, 1 to 128. Default: `1`. */
   fragments?: Integer
-  /** Number of parts into which the row locks of a table are divided, in a new cluster. One fragment holds the locks of a part. Allowed: a whole number, 1 to 1024. Default: `1`. */
+  /** Number of parts into which the row locks of every table are divided, in a new cluster. Rarely needed: the cluster spreads busy tables by itself. Allowed: a whole number, 1 to 1024. Default: `1`. */
   lockParts?: Integer
   /** @deprecated No effect. */
   shardingStrategy?: string

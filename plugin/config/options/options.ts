@@ -328,7 +328,7 @@ const TABLE = [
     1,
     1,
     MAX_LOCK_PARTS,
-    'Number of parts into which the row locks of a table are divided, in a new cluster. One fragment holds the locks of a part.',
+    'Number of parts into which the row locks of every table are divided, in a new cluster. Rarely needed: the cluster spreads busy tables by itself.',
     CORE
   ),
   integer(
