@@ -127,14 +127,14 @@ test.serial('ten questions at 3 a.m.', async (t) => {
   const cluster = new Cluster(t, etcd.url)
   await Promise.all(['n1', 'n2', 'n3'].map((name) => cluster.node(name)))
   const [own, other] = await Promise.all([cluster.gateway(0, ['--name', 'g1']), cluster.gateway(0, ['--name', 'g2'])])
-  await cluster.settled()
+  await eventually(async () => (await cluster.leaders()).size === 8, 'a leader for each fragment')
   const url = `http://127.0.0.1:${own.httpPort}/ui/`
   const events = async () => (await fetch(`http://127.0.0.1:${own.httpPort}/api/v1/events`)).text()
   const { late, dirty, waiting, stuck, batch, refused, wait } = await trouble(t, own.port, other.port, events)
   // What ended in the last seconds of a leader is lost with it, so another one dies.
   const leaders = await cluster.leaders()
   const needed = [late, refused].map((xid) => leaders.get(fragmentOf(xid)))
-  const killed = [...leaders.values()].find((name) => !needed.includes(name))!
+  const killed = [...cluster.nodes.keys()].find((name) => !needed.includes(name))!
   cluster.nodes.get(killed)!.process.child.kill('SIGKILL')
   const frozen = ((await etcd.leader()) + 1) % 3
   const pid = etcd.pids[frozen]!
