@@ -112,7 +112,7 @@ export class Growth implements AutomationRule {
     const wanted = leastOpen(state)
     // A fragment that is placed on a silent node would start without its first leader.
     if (openIn(state).length >= wanted || this.#silent.size > 0) return null
-    const text = 'every node gets a fragment'
+    const text = state.stores.count > 1 ? 'every node and every store gets its share' : 'every node gets a fragment'
     if (state.closed.size > 0) return this.#open(state, text)
     const added = Array.from(
       { length: wanted - state.total },
@@ -193,7 +193,8 @@ function openIn({ total, closed }: ClusterState): number[] {
 /** The number of fragments that stay open. Earlier versions would close those that were added for nodes. */
 function leastOpen(state: ClusterState): number {
   const nodes = state.protocol >= MOVES_PROTOCOL ? state.named('member').length : 0
-  return Math.max(state.fragments, Math.min(nodes, settingsOf(state.settings).maxFragments))
+  const wanted = state.stores.evenCount(Math.max(state.fragments, nodes), nodes)
+  return Math.max(state.fragments, Math.min(wanted, settingsOf(state.settings).maxFragments))
 }
 
 function nameOf(state: ClusterState): string {

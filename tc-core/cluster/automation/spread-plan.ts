@@ -16,6 +16,16 @@ export interface Change extends TableName {
   readonly reason: string
 }
 
+/** Picks one of the fragments of a node as the home for so much work. */
+export type Choose = (fragments: readonly number[], work: number) => number
+
+/** store-plan.ts plans for stores as if they were nodes. */
+export interface PlanOptions {
+  readonly choose?: Choose
+  /** Why it needs help, for people. */
+  reason?(busy: NodeLoad): string
+}
+
 /** A node with less work (see work.ts) is busy with something else. */
 const MIN_WORK = 500
 /** A node is relieved if it has this many times the average work. */
@@ -40,10 +50,11 @@ export function planMoves(
   nodes: readonly NodeLoad[],
   placed: readonly Placed[],
   busyAbove: number,
-  room: number
+  room: number,
+  options: PlanOptions = {}
 ): Change[] {
   const limit = Math.max(MIN_WORK, (ABOVE_AVERAGE * sum(nodes, ({ work }) => work)) / nodes.length)
-  const plan = new Plan(nodes, placed, room)
+  const plan = new Plan(nodes, placed, room, options)
   for (const node of nodes.filter(({ busy }) => busy >= busyAbove).sort((a, b) => b.work - a.work))
     while (plan.changes.length < MAX_CHANGES && plan.workOf(node) > limit && plan.relieve(node, limit));
   return plan.changes
@@ -53,11 +64,13 @@ class Plan {
   readonly changes: Change[] = []
   readonly #nodes: readonly NodeLoad[]
   readonly #placed: readonly Placed[]
+  readonly #options: PlanOptions
   #room: number
   /** What each node will have to do after the changes. */
   readonly #work: Map<NodeLoad, number>
 
-  constructor(nodes: readonly NodeLoad[], placed: readonly Placed[], room: number) {
+  constructor(nodes: readonly NodeLoad[], placed: readonly Placed[], room: number, options: PlanOptions) {
+    this.#options = options
     this.#nodes = nodes
     this.#placed = placed
     this.#room = room
@@ -129,8 +142,9 @@ class Plan {
       this.#work.set(node, this.workOf(node) - shareAt(node) + (to.includes(node) ? work / to.length : 0))
     const placed = this.#placed.find((one) => isSameTable(one, name))
     if (!placed) this.#room--
-    const reason = `${busy.name} is busy for ${busy.busy} % of the time, and locks its rows for ${Math.round(branches)} branches/s`
-    const homes = to.map(({ fragments }) => fragments[0]!).sort((a, b) => a - b)
+    const { choose = ([first]) => first!, reason: why } = this.#options
+    const reason = `${why?.(busy) ?? `${busy.name} is busy for ${busy.busy} % of the time`}, and locks its rows for ${Math.round(branches)} branches/s`
+    const homes = to.map(({ fragments }) => choose(fragments, work / to.length)).sort((a, b) => a - b)
     this.changes.push({ ...name, to: homes, rate: placed?.rate ?? Math.round(branches), reason })
   }
 }

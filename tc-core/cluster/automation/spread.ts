@@ -1,4 +1,4 @@
-// Moves tables away from busy nodes, spreads those that keep a node busy alone, and sends them back when they are quiet. spread-plan.ts chooses them.
+// Moves tables away from busy nodes and stores, spreads those that keep a node busy alone, and sends them back when they are quiet. spread-plan.ts chooses them.
 
 import { MAX_PLACED_TABLES, type PlacedTable } from '../../link/lock-layout.ts'
 import { MOVES_PROTOCOL } from '../../link/protocol.ts'
@@ -9,6 +9,7 @@ import { nameOfHomes, nameOfTable } from './move-ends.ts'
 import { averageLoads } from './node-loads.ts'
 import type { AutomationRule, Proposal, Sample } from './rule.ts'
 import { type Change, planMoves } from './spread-plan.ts'
+import { leastLoaded, planStoreMoves, storeLoads } from './store-plan.ts'
 import { rateOf } from './work.ts'
 
 /** A move is based on so many samples with the same leaders and the same layout: a short peak passes. */
@@ -67,7 +68,11 @@ export class Spread implements AutomationRule {
     const nodes = averageLoads(this.#samples.slice(OUTDATED), isOpen).filter(
       ({ name }) => state.members.get(name)?.role === 'member'
     )
-    const changes = planMoves(nodes, tables, spreadAbove, MAX_PLACED_TABLES - tables.length)
+    const room = MAX_PLACED_TABLES - tables.length
+    const storeOf = (fragment: number) => state.stores.of(fragment)
+    const stores = { samples: this.#samples.slice(OUTDATED), placed: tables, room, nodes, storeOf, isOpen }
+    const forNodes = planMoves(nodes, tables, spreadAbove, room, { choose: leastLoaded(storeLoads(stores)) })
+    const changes = forNodes.length > 0 ? forNodes : planStoreMoves(stores)
     if (changes.length === 0) return null
     return proposalOf(changes.some(({ to }) => to.length > 1) ? 'spread' : 'move', changes)
   }

@@ -11,19 +11,49 @@ export const StoreAdded = schema(20, 'storeAdded', { id: str16, url: str16 })
 export const FragmentStored = schema(21, 'fragmentStored', { fragment: u16, store: u8 })
 /** A restore has put the logs of all fragments into the first store. */
 export const StoresMerged = schema(22, 'storesMerged', {})
+/** See EtcdGroup. The lists are separated by commas. */
+export const EtcdGroupChanged = schema(23, 'etcdGroupChanged', {
+  group: u16,
+  cluster: str16,
+  nodes: str16,
+  clients: str16
+})
 
-export const STORE_EFFECTS = [StoreAdded, FragmentStored, StoresMerged] as const
+export const STORE_EFFECTS = [StoreAdded, FragmentStored, StoresMerged, EtcdGroupChanged] as const
 export type StoreEffect = MessageOf<(typeof STORE_EFFECTS)[number]>
 
 /** The id in a first store, if it has one. */
 export const FIRST_STORE = 'first'
+
+/** No store should get more than this many times its share of the load. */
+const MAX_SHARE = 1.25
 
 export interface AddedStore {
   readonly id: string
   readonly url: string
 }
 
+/** The members of a group of managed etcd: the fewest that survive a failure. */
+export const GROUP_SIZE = 3
+
+/** A group of managed etcd besides the first one; see plugin/managed-etcd/groups.ts. */
+export interface EtcdGroup {
+  /** From 1. No number is used twice, because it names a folder. */
+  readonly group: number
+  /** The id of its etcd cluster; empty until that has all its members. */
+  readonly cluster: string
+  /** The nodes that run its members. None: it was given up. */
+  readonly nodes: readonly string[]
+  /** `host:port` of its members. */
+  readonly clients: readonly string[]
+}
+
+export function groupChanged({ nodes, clients, ...group }: EtcdGroup): StoreEffect {
+  return { type: EtcdGroupChanged.code, ...group, nodes: nodes.join(), clients: clients.join() }
+}
+
 export class StoreLayout {
+  groups: EtcdGroup[] = []
   /** The stores from number 1 on. */
   readonly added: AddedStore[] = []
   /** The number of fragments that have ever existed. Each may have a log. */
@@ -44,6 +74,13 @@ export class StoreLayout {
       case StoresMerged.code:
         this.added.length = 0
         this.#stores.clear()
+        this.groups = this.groups.map(({ group }) => ({ group, cluster: '', nodes: [], clients: [] }))
+        return
+      case EtcdGroupChanged.code: {
+        const { group, cluster, nodes, clients } = effect
+        const split = (list: string) => (list === '' ? [] : list.split(','))
+        this.groups[group - 1] = { group, cluster, nodes: split(nodes), clients: split(clients) }
+      }
     }
   }
 
@@ -63,9 +100,14 @@ export class StoreLayout {
     return counts
   }
 
-  /** The lowest number of fragments, from `atLeast` on, with which all stores have equally many. Logs do not move, so a new store has to catch up. */
-  evenCount(atLeast: number): number {
+  /**
+   * The lowest number of fragments, from `atLeast` on, with which all stores have equally many. Logs do not move, so a new store has to catch up.
+   * @param nodes share the load equally, so a fragment gets more of it if its leader has fewer of them. One store may have just those
+   */
+  evenCount(atLeast: number, nodes = 1): number {
     if (this.count === 1) return atLeast
-    return this.count * Math.max(...this.counts(this.#knownBefore), Math.ceil(atLeast / this.count))
+    let total = this.count * Math.max(...this.counts(this.#knownBefore), Math.ceil(atLeast / this.count))
+    while (total > MAX_SHARE * (total - (total % nodes))) total += this.count
+    return total
   }
 }
