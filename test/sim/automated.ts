@@ -7,7 +7,7 @@ import type { AutomationRule, Proposal, Sample } from '../../tc-core/cluster/aut
 import { CRASH_LOOP } from '../../tc-core/cluster/metadata/crashes.ts'
 import { StoreHeartbeat } from '../../tc-core/cluster/peers/store-heartbeat.ts'
 import { Breach } from '../tc-core/core/judge.ts'
-import { KV_HOST, type Kv } from './kv.ts'
+import { KV_HOST } from './kv.ts'
 import type { Machine } from './machine.ts'
 import type { Network } from './network.ts'
 
@@ -53,16 +53,17 @@ export class Automated {
   /** Processes that have stopped using the store, because it has lost data. Their counters stand still, so others may replace them. */
   readonly fenced = new WeakSet<Machine>()
   readonly #network: Network
-  readonly #kv: Pick<Kv, 'conditions'>
+  /** Whether the first store answers nobody. */
+  readonly #isSilent: () => boolean
   readonly #bug: string | undefined
   readonly #failed: (error: unknown) => void
   readonly #machines = new Map<string, Machine>()
   /** Since when each node runs and reaches the store (ms). */
   readonly #livesSince = new Map<string, number>()
 
-  constructor(network: Network, kv: Pick<Kv, 'conditions'>, bug: string | undefined, failed: (error: unknown) => void) {
+  constructor(network: Network, isSilent: () => boolean, bug: string | undefined, failed: (error: unknown) => void) {
     this.#network = network
-    this.#kv = kv
+    this.#isSilent = isSilent
     this.#bug = bug
     this.#failed = failed
     this.#look()
@@ -74,7 +75,7 @@ export class Automated {
       const { name, host, alive, paused } = machine
       const reaches = this.#network.isGood(host, KV_HOST) && this.#network.isGood(KV_HOST, host)
       // No counter moves in a silent store, so a node that comes back meanwhile cannot show that it lives.
-      const lives = alive && !paused && reaches && !this.fenced.has(machine) && !this.#kv.conditions.silent
+      const lives = alive && !paused && reaches && !this.fenced.has(machine) && !this.#isSilent()
       if (!lives) this.#livesSince.delete(name)
       else if (!this.#livesSince.has(name)) this.#livesSince.set(name, time.now)
     }

@@ -9,7 +9,7 @@ import type { Settings } from '../../tc-core/core/step/settings.ts'
 import { HistorySettings } from '../../tc-core/history/settings.ts'
 import type { LockHomes } from '../../tc-core/link/lock-homes.ts'
 import { lockHomes, onlyHome } from '../../tc-core/link/lock-homes.ts'
-import { ClusterNode } from '../../tc-core/node/cluster-node.ts'
+import { ClusterNode, type ClusterNodeOptions } from '../../tc-core/node/cluster-node.ts'
 import type { SnapshotPolicy } from '../../tc-core/replica/common/replica-options.ts'
 import type { Rule } from '../../tc-core/replication/rules.ts'
 import { syncPacker } from '../support/sync-packer.ts'
@@ -38,6 +38,8 @@ export interface ClusterOptions {
   readonly keepsFragments?: boolean
   readonly settings: Partial<Settings>
   readonly without: Rule | undefined
+  /** Default: only one. */
+  readonly stores?: (machine: Machine) => Pick<ClusterNodeOptions, 'storage' | 'stores'>
   /** Default: those of production. */
   readonly automation?: (machine: Machine) => readonly AutomationRule[]
 }
@@ -169,7 +171,7 @@ export class Cluster {
     const node = new ClusterNode({
       cluster: 'sim',
       name: machine.name,
-      storage: this.#kv.storage(machine),
+      ...(this.options.stores?.(machine) ?? { storage: this.#kv.storage(machine) }),
       host: machine.host,
       port: LINK_PORT,
       rules: {

@@ -17,6 +17,7 @@ import {
   pause,
   type Stage
 } from './stage.ts'
+import { storeDown, wrongStore } from './stores.ts'
 import { TRIGGERED_FAULTS } from './traps.ts'
 
 export const FAULTS: Readonly<Record<string, Fault>> = {
@@ -28,6 +29,8 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   gatewayPause: (stage) => pause(stage.random.pick(stage.cluster.gateways)),
   ...TRIGGERED_FAULTS,
   blindSpot,
+  storeDown,
+  wrongStore,
   restart: (stage, ms) => {
     const slot = stage.random.pick(stage.cluster.nodes)
     const node = slot.process

@@ -41,6 +41,8 @@ export const PLANTED = {
   'named-report': 'the report of an old home ends only the move that it names',
   'empty-goes': 'an added fragment is removed only if it has no transactions, and these have no rows elsewhere',
   'read-to-end': 'a node does not trust a stale read to show that a fragment does not exist',
+  'store-identity': 'a store is used only if it has the id that the cluster log names',
+  'store-stays': 'the log of a fragment stays in its store when another store is added',
   'packed-rows': 'packed transactions keep their rows',
   'packed-deadline': 'packed transactions time out',
   'packed-needed': 'a snapshot has the transactions that are needed while it is written',

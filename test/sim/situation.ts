@@ -30,6 +30,8 @@ export interface Situation {
   readonly moving: boolean
   /** Clients are new enough to wait for rows. */
   readonly waiting: boolean
+  /** There are two stores, and a third is added. */
+  readonly stored: boolean
 }
 
 /** The share of runs with each condition. */
@@ -47,7 +49,8 @@ const SHARES: Readonly<Record<keyof Situation, number>> = {
   growing: 0.2,
   losing: 0.05,
   moving: 0.4,
-  waiting: 0.5
+  waiting: 0.5,
+  stored: 0.25
 }
 
 export function situationOf(random: Random, wanted: Partial<Situation> = {}): Situation {

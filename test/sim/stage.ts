@@ -5,6 +5,7 @@ import type { Cluster, Slot } from './cluster.ts'
 import { KV_HOST, type Kv } from './kv.ts'
 import type { Network } from './network.ts'
 import type { Operator } from './operator.ts'
+import type { SimStores } from './stores.ts'
 import type { Time } from './time.ts'
 import type { App } from './workload.ts'
 
@@ -12,6 +13,7 @@ export interface Stage {
   readonly time: Time
   readonly network: Network
   readonly kv: Kv
+  readonly stores: SimStores
   readonly cluster: Cluster
   readonly apps: readonly App[]
   readonly operator: Operator

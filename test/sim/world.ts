@@ -29,6 +29,7 @@ import { Replicas } from './replicas.ts'
 import { type Situation, situationOf } from './situation.ts'
 import type { Stage } from './stage.ts'
 import { FAULTS_BESIDE_LOSS, StoreLoss } from './store-loss.ts'
+import { SimStores, storeWrongly } from './stores.ts'
 import { Time } from './time.ts'
 import { App, CROWD_MS } from './workload.ts'
 
@@ -80,6 +81,7 @@ class World implements Stage {
   readonly random: Random
   readonly network: Network
   readonly kv: Kv
+  readonly stores: SimStores
   readonly cluster: Cluster
   readonly judges: Judges
   readonly apps: readonly App[]
@@ -131,7 +133,15 @@ class World implements Stage {
     // Operators act only in the runs of the bugs that concern them, so the others find their bug as before.
     this.#situation = situationOf(
       chance(14),
-      aim && { operated: false, growing: false, losing: false, moving: false, waiting: false, ...SITUATION_OF[aim] }
+      aim && {
+        operated: false,
+        growing: false,
+        losing: false,
+        moving: false,
+        stored: false,
+        waiting: false,
+        ...SITUATION_OF[aim]
+      }
     )
     const { twins, unstable, snapshots, old, large, deep, wide, longTransactions, operated } = this.#situation
     const often = { records: 1, ms: 50 }
@@ -144,7 +154,10 @@ class World implements Stage {
       rpcTcRequestTimeout: 1_500,
       ...(core && { without: core })
     }
-    this.#automated = new Automated(this.network, this.kv, planted, (error) => this.#fail(error))
+    // A loss makes a new cluster of the node that starts then, which the further stores would refuse.
+    this.stores = new SimStores(this.kv, this.#situation.stored && !this.#situation.losing, planted)
+    const isSilent = () => this.kv.conditions.silent || this.stores.down.has('A')
+    this.#automated = new Automated(this.network, isSilent, planted, (error) => this.#fail(error))
     const fragments = large ? 1 : wide ? 3 : 2
     const shuffles = (this.#shuffles = this.#situation.moving ? [new Shuffle(this.#names, chance(0))] : [])
     this.cluster = new Cluster(
@@ -164,10 +177,11 @@ class World implements Stage {
         recorded: this.#isRecorded,
         ...(this.#situation.growing && { shared: SMALL }),
         // Otherwise there would be no runs with fewer fragments than nodes.
-        keepsFragments: !this.#situation.growing && !this.#situation.moving,
+        keepsFragments: !this.#situation.growing && !this.#situation.moving && !this.#situation.stored,
         settings,
         without: log,
-        automation: (machine) => [...this.#automated.rulesFor(machine), ...shuffles]
+        automation: (machine) => [...this.#automated.rulesFor(machine), ...shuffles],
+        stores: this.stores.of
       },
       (machine) => this.#logger(machine),
       (error) => this.#fail(error)
@@ -242,6 +256,7 @@ class World implements Stage {
       overlookCounters(without),
       endMovesWrongly(without),
       forgetSkipped(without),
+      storeWrongly(without),
       packOften(random(seed * 16), aim, without),
       growWrongly(without, this.cluster.options.fragments)
     ]
@@ -289,6 +304,7 @@ class World implements Stage {
     if (this.#situation.large) this.#crowd()
     if (this.#situation.unstable) for (const app of this.apps) app.switchGateways()
     this.#repairs?.begin()
+    if (this.stores.letters.length > 1) time.at(WORK_FROM_MS + random.below(end / 3), () => this.stores.add(this))
     this.#scheduleFaults(end)
     this.#watchReplicas()
     if (this.#loss) this.#loss.schedule(2 * WORK_FROM_MS, () => void (this.#done = true))
@@ -433,10 +449,11 @@ class World implements Stage {
     // An RM may still answer long after its call has timed out.
     const unanswered = [...this.apps, this.#probe].reduce((sum, app) => sum + app.unanswered, 0)
     if (calls > unanswered) left.push(`${calls} calls at gateways, and ${unanswered} without an answer`)
-    // Nobody needs them any more, unless they have a history or have guarded rows.
+    // Nobody needs them any more, unless they have a history have guarded rows, or fill a store.
     const { total, options, nodes } = this.cluster
     const added = total - Math.max(options.fragments, nodes.length)
-    if (added > 0 && !this.#isRecorded && !this.#situation.moving) left.push(`${added} added fragments`)
+    if (added > 0 && !this.#isRecorded && !this.#situation.moving && !this.#situation.stored)
+      left.push(`${added} added fragments`)
     for (const { table, to } of nodes[0]!.process?.status.tables ?? []) if (to) left.push(`the move of ${table}`)
     left.push(...this.#replicas.left(this.kv))
     return left.slice(0, 8).join('; ')
