@@ -34,6 +34,12 @@ export interface BootstrapOptions {
   readonly etcd: MemberClient
   /** The client ports of the members that this node knew before, if it has been in a cluster. */
   readonly former: readonly string[]
+  /** The members that the cluster should have. Default: MAX_MEMBERS. */
+  size?(): number
+  /** The node has a member in another group, and leaves the places in this one to others. */
+  isSeated?(): boolean
+  /** The cluster has enough members without this one. */
+  onSpare?(): void
   readonly logger: Logger
   readonly signal: AbortSignal
   /** Encrypts the port of a server, if the node has a certificate. Returns a function that ends this. */
@@ -45,6 +51,8 @@ export interface BootstrapOptions {
 }
 
 const POLL_MS = 500
+/** A spare node may wait for years. */
+const SPARE_POLL_MS = 3_000
 /** More members make etcd slower and not safer. */
 export const MAX_MEMBERS = 7
 /** A new member that has not begun after this time keeps others from joining, because etcd accepts one at a time (ms). */
@@ -52,22 +60,24 @@ const STALE_LEARNER_MS = 60_000
 
 /** Resolves when this member may start. Rejects when `signal` aborts, or if the port is taken. */
 export async function bootstrapMember(options: BootstrapOptions): Promise<InitialCluster> {
-  const { name, topology, peerUrl, former, signal, etcd } = options
-  const closePort = await openPort(options)
-  const blocked = { ID: '', since: 0 }
+  const { name, topology, peerUrl, signal, etcd } = options
+  const attempt: Attempt = { ID: '', since: 0, isHeir: false, isSpare: false }
+  const closePort = await openPort(options, attempt)
   try {
     for (;;) {
+      if (options.isSeated?.()) options.onSpare?.()
+      while (options.isSeated?.()) await sleep(SPARE_POLL_MS, undefined, { signal })
       const answers = await Promise.all(topology.others.map(({ client }) => etcd.probe(client)))
       signal.throwIfAborted()
-      const clusters = [...answers, ...(await Promise.all(former.map((client) => etcd.probe(client))))].filter(
+      const clusters = [...answers, ...(await Promise.all(options.former.map((client) => etcd.probe(client))))].filter(
         (answer) => answer !== null && 'list' in answer
       )
       if (clusters.length > 0) {
-        const joined = await joinCluster(options, clusters, blocked)
+        const joined = await joinCluster(options, clusters, attempt)
         if (joined) return joined
       } else if (mayCreateCluster(options, answers))
         return { state: 'new', cluster: `${name}=${peerUrl}`, token: randomUUID() }
-      await sleep(POLL_MS, undefined, { signal })
+      await sleep(attempt.isSpare ? SPARE_POLL_MS : POLL_MS, undefined, { signal })
     }
   } finally {
     closePort()
@@ -75,13 +85,15 @@ export async function bootstrapMember(options: BootstrapOptions): Promise<Initia
 }
 
 /** Until etcd starts, a small server on its client port tells other nodes that this one has no data. */
-async function openPort({ topology, former, protect }: BootstrapOptions): Promise<() => void> {
+async function openPort(options: BootstrapOptions, attempt: Attempt): Promise<() => void> {
+  const { topology, protect } = options
   const { port } = parseAddress(topology.own.client)!
   const server = createServer((request, response) => {
     request.resume()
     response.setHeader('connection', 'close')
     response.statusCode = request.url === WAITING_PATH ? 200 : 503
-    response.end(JSON.stringify({ waits: topology.founders, returns: former.length > 0 }))
+    const spareAt = attempt.isSpare ? topology.further?.client : undefined
+    response.end(JSON.stringify({ waits: topology.founders, returns: options.former.length > 0, spareAt }))
   })
   await new Promise<void>((resolve, reject) => {
     server.once('error', reject).listen(port, topology.ip, resolve)
@@ -132,13 +144,21 @@ function mayCreateCluster({ topology, former, onWait }: BootstrapOptions, answer
   return false
 }
 
-type Blocked = { ID: string; since: number }
+/** What a node remembers from one try to the next. */
+interface Attempt {
+  /** The learner that keeps others from joining, and since when. */
+  ID: string
+  since: number
+  /** It has removed a lost member, and takes its place however large the cluster is. */
+  isHeir: boolean
+  isSpare: boolean
+}
 
 /** Null if the cluster cannot add this member yet. */
 async function joinCluster(
   options: BootstrapOptions,
   clusters: readonly EtcdMembers[],
-  blocked: Blocked
+  attempt: Attempt
 ): Promise<InitialCluster | null> {
   const { name, peerUrl, onWait, logger, etcd } = options
   if (new Set(clusters.map(({ cluster }) => cluster)).size > 1) {
@@ -164,12 +184,16 @@ async function joinCluster(
       logger.warn({ member: lost.name, id: lost.ID }, 'a new etcd member takes the place of one that is lost')
       await etcd.removeMember(addresses, lost.ID)
       list = list.filter((member) => member !== lost)
+      attempt.isHeir = true
     }
-    if (list.length >= MAX_MEMBERS) {
-      onWait(`the etcd cluster has ${list.length} members, which is enough: this node uses them`, true)
+    await removeStaleLearner(etcd, addresses, list, attempt)
+    const size = (!attempt.isHeir && options.size?.()) || MAX_MEMBERS
+    // A learner may never vote, and then its place is free again.
+    attempt.isSpare = list.filter(({ isLearner }) => !isLearner).length >= size
+    if (list.length >= size) {
+      options.onSpare?.()
       return null
     }
-    await removeStaleLearner(etcd, addresses, list, blocked)
     const { member, members: all } = await etcd.addLearner(addresses, peerUrl)
     // Members may share a name, and then etcd would take them for one. Here only the own name counts.
     const named = all.map(({ ID, peerURLs }) => peerURLs.map((url) => `${ID === member.ID ? name : ID}=${url}`))
@@ -213,7 +237,7 @@ async function removeStaleLearner(
   etcd: MemberClient,
   addresses: readonly string[],
   list: readonly EtcdMember[],
-  blocked: Blocked
+  blocked: Attempt
 ) {
   const learner = list.find(({ isLearner }) => isLearner)
   if (learner?.ID !== blocked.ID) Object.assign(blocked, { ID: learner?.ID ?? '', since: performance.now() })

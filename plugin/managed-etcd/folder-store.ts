@@ -10,6 +10,7 @@ import type { TlsFiles } from '../../tc-core/storage/common/tls-files.ts'
 import type { Config } from '../config/config.ts'
 import { argumentsOf, environmentFor } from './arguments.ts'
 import { Folder, type Notes } from './folder.ts'
+import { storeUrl } from './managed-etcd.ts'
 import { type EtcdMembers, MemberClient } from './members.ts'
 import { checkVersion, commandOf, lastError, launch, stop } from './process.ts'
 
@@ -19,7 +20,7 @@ export type Defer = (undo: () => void | Promise<void>) => void
 const POLL_MS = 100
 
 /**
- * For a backup. Resolves with the URL of the store, and the options for the URLs of further groups of members.
+ * For a backup. Resolves with the URL of the store, and the certificate for further groups of members.
  * @param scratch a new folder, for a copy of the data if no member runs. The original must stay a member of its cluster
  */
 export async function reachFolder(
@@ -27,19 +28,15 @@ export async function reachFolder(
   scratch: string,
   defer: Defer,
   warn: (text: string) => void
-): Promise<{ url: string; tls: string }> {
+): Promise<{ url: string; tls: TlsFiles | null }> {
   const refuse = (why: string) => new SeataError('SEATA_STORE_OPEN_FAILED', [`etcd:${path}`, why])
   const { notes, hasData } = Folder.look(path)
-  const files = tlsOf(notes)
-  const tls = new URLSearchParams({ ...files }).toString()
+  const tls = tlsOf(notes)
   const own = flagIn(notes, 'advertise-client-urls')
   const clients = [...new Set([...(own ? [new URL(own).host] : []), ...(notes.clients ?? [])])]
-  const members = await new MemberClient(files).readMembers(clients)
+  const members = await new MemberClient(tls).readMembers(clients)
   if (members && members.cluster === (notes.member?.cluster ?? members.cluster))
-    return {
-      url: `${files ? 'etcds' : 'etcd'}://${clients.join(',')}?cluster=${members.cluster}${tls && `&${tls}`}`,
-      tls
-    }
+    return { url: storeUrl(tls, clients, members.cluster), tls }
   if (!hasData) throw refuse('the folder has no data of etcd')
   if (notes.etcd && (await commandOf(notes.etcd.pid))?.includes('--data-dir='))
     throw refuse('its etcd runs, but does not answer or has no majority. Stop this node to back up what its folder has')

@@ -31,6 +31,10 @@ export interface ManagedEtcdOptions {
   readonly name: string
   readonly topology: EtcdTopology
   readonly logger: Logger
+  /** The members that its group should have. Default: MAX_MEMBERS. */
+  size?(): number
+  /** See BootstrapOptions. */
+  isSeated?(): boolean
   /** Encrypts the port of a server, if the node has a certificate. */
   protect(server: Server): () => void
 }
@@ -52,6 +56,16 @@ const OWN_MEMBER_POLL_MS = 100
 /** How often the nodes are compared with the members (ms). */
 const FOLLOW_MS = 2_000
 const NO_VOTE = 'the etcd member does not vote yet, so stopping another node may stop the store'
+
+export function tlsOf({ tlsCert: cert, tlsKey, tlsCa: ca }: Config): TlsFiles | null {
+  return cert === '' ? null : { cert, key: tlsKey || cert, ...(ca && { ca }) }
+}
+
+/** @param cluster the id of the etcd cluster, if it is known */
+export function storeUrl(tls: TlsFiles | null, clients: readonly string[], cluster: string | null): string {
+  const options = new URLSearchParams({ ...tls, ...(cluster && { cluster }) })
+  return `${tls ? 'etcds' : 'etcd'}://${clients.join(',')}?${options}`
+}
 
 export class ManagedEtcd {
   readonly #options: ManagedEtcdOptions
@@ -77,8 +91,7 @@ export class ManagedEtcd {
 
   constructor(options: ManagedEtcdOptions) {
     this.#options = options
-    const { tlsCert: cert, tlsKey, tlsCa: ca } = options.config
-    this.#tls = cert === '' ? null : { cert, key: tlsKey || cert, ...(ca && { ca }) }
+    this.#tls = tlsOf(options.config)
     this.#etcd = new MemberClient(this.#tls)
   }
 
@@ -98,7 +111,12 @@ export class ManagedEtcd {
     failed.catch((error: Error) => this.#closing.signal.aborted || this.#options.logger.error({}, error.message))
     await Promise.race([hasData && !folder.notes.isRestored ? this.#waitForOwn() : this.#waitForNew(), failed])
     this.#clearTrouble()
-    return this.#url()
+    return storeUrl(this.#tls, this.#clients(), this.#cluster)
+  }
+
+  /** Null while the group has no leader. */
+  members(): Promise<EtcdMembers | null> {
+    return this.#etcd.readMembers(this.#clients())
   }
 
   /** Stops etcd. Call this when the store is closed. */
@@ -167,7 +185,13 @@ export class ManagedEtcd {
             peerUrl,
             etcd: this.#etcd,
             signal: this.#closing.signal,
-            former: (folder.notes.clients ?? []).filter((client) => client !== topology.own.client),
+            get former() {
+              return (folder.notes.clients ?? []).filter((client) => client !== topology.own.client)
+            },
+            onSpare: () => {
+              this.#isLeftOut = true
+              this.#trouble = null
+            },
             isReplaced: (name) => this.#replaced.includes(name),
             onWait: (reason, isLeftOut = false) => {
               this.#isLeftOut = isLeftOut
@@ -271,7 +295,7 @@ export class ManagedEtcd {
     const { founders, others, own } = this.#options.topology
     const { isRestored } = this.#folder!.notes
     const advice = isRestored ? ': this folder has a restored backup, so the other nodes need empty ones' : ''
-    const needed = Math.floor(Math.min(founders.length || others.length, MAX_MEMBERS) / 2) + 1
+    const needed = Math.floor(Math.min(founders.length || others.length, this.#options.size?.() ?? MAX_MEMBERS) / 2) + 1
     for (;;) {
       // After a restore, the others may still be members of the former cluster.
       const members = await this.#etcd.readMembers(isRestored ? [own.client] : this.#clients())
@@ -324,11 +348,6 @@ export class ManagedEtcd {
 
   #clients(): string[] {
     return [this.#options.topology.own.client, ...this.#others()]
-  }
-
-  #url(): string {
-    const options = new URLSearchParams({ ...this.#tls, ...(this.#cluster && { cluster: this.#cluster }) })
-    return `${this.#tls ? 'etcds' : 'etcd'}://${this.#clients().join(',')}?${options}`
   }
 
   /** Resolves with false when the node stops. */

@@ -25,6 +25,8 @@ export interface Waiting {
   readonly waits: readonly string[]
   /** It has been in a cluster before. */
   readonly returns: boolean
+  /** If the group has enough members without it: the client address that it would have in a further one. */
+  readonly spareAt?: string | undefined
 }
 
 /** What answers at the address of a member. Null: nobody, or an etcd without a leader. */
@@ -44,8 +46,8 @@ async function waitingAt(address: string): Promise<Waiting | 'other' | null> {
   const request = { method: 'POST', body: '{}', timeoutMs: REQUEST_TIMEOUT_MS, allowPartial: true }
   const answer = await requestPeer(`http://${address}${WAITING_PATH}`, request).catch(() => null)
   if (!answer) return null
-  const { waits, returns } = fieldsOf<Waiting>(answer.text)
-  return waits ? { waits, returns: returns === true } : 'other'
+  const { waits, returns, spareAt } = fieldsOf<Waiting>(answer.text)
+  return waits ? { waits, returns: returns === true, ...(typeof spareAt === 'string' && { spareAt }) } : 'other'
 }
 
 export class MemberClient {
@@ -72,6 +74,12 @@ export class MemberClient {
   async probe(address: string): Promise<Answer> {
     const answer = await waitingAt(address)
     return answer === 'other' ? this.#list(address).catch(() => null) : answer
+  }
+
+  /** What the node at this address says if it has no member. */
+  async waiting(address: string): Promise<Waiting | null> {
+    const answer = await waitingAt(address)
+    return answer === 'other' ? null : answer
   }
 
   /** Whether etcd runs at this address. A learner refuses to list the members, but tells its status. */

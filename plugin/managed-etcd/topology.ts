@@ -4,7 +4,12 @@ import { isIP } from 'node:net'
 import { hostname, networkInterfaces } from 'node:os'
 import { formatAddress, reachable } from '../../tc-core/base/address.ts'
 import type { Config } from '../config/config.ts'
-import { CLIENT_ABOVE_LINK, PEER_ABOVE_LINK } from '../config/options/managed-etcd.ts'
+import {
+  CLIENT_ABOVE_LINK,
+  GROUP_CLIENT_ABOVE_LINK,
+  GROUP_PEER_ABOVE_LINK,
+  PEER_ABOVE_LINK
+} from '../config/options/managed-etcd.ts'
 
 /** The addresses of one etcd member, as `host:port`. */
 export interface EtcdPorts {
@@ -19,6 +24,8 @@ export interface EtcdTopology {
   readonly ip: string
   /** What others connect to. */
   readonly own: EtcdPorts
+  /** The same for a member of a further group; missing if there is no room for its ports. */
+  readonly further?: EtcdPorts | undefined
   /** The other nodes in `join`. */
   readonly others: readonly EtcdPorts[]
   /** Others in `join` are on this host too, so its name alone does not tell which node this is. */
@@ -46,10 +53,32 @@ export async function findTopology(config: Pick<Config, 'join' | 'link'> & Ports
   return {
     ip,
     own: portsOf(link, config),
+    further: furtherPortsOf(link, config),
     others: others.map((entry) => portsOf(entry, config)),
     isShared: others.some(({ ips }) => ips.some(isLocal)),
     founders: listed.length === 0 ? [textOf(link)] : self ? listed.map(textOf).sort() : []
   }
+}
+
+/**
+ * The topology of this node's member in a further group. Members are known there by their client addresses.
+ * @param isNew the group has no etcd cluster yet, so these members may create one
+ */
+export function groupTopology(
+  { ip, own, further, isShared }: EtcdTopology,
+  clients: readonly string[],
+  isNew: boolean
+): EtcdTopology {
+  if (!further) throw new Error(`there is no room for the ports of a further etcd group above those of ${own.link}`)
+  const others = clients
+    .filter((client) => client !== further.client)
+    .map((client) => ({ link: client, client, peer: '' }))
+  return { ip, own: further, others, isShared, founders: isNew ? clients.toSorted() : [] }
+}
+
+/** Where the node with this link address has its member of the first group, or waits for one. */
+export function firstClientOf(link: string, config: Ports): string {
+  return portsOf(splitAddress(link, 0), config).client
 }
 
 /** Fills in the hosts of `link` and `host` that were left empty because of `join`. */
@@ -78,6 +107,12 @@ function portsOf({ host, port }: HostPort, { etcdPort }: Ports): EtcdPorts {
     client: at(etcdPort || port + CLIENT_ABOVE_LINK),
     peer: at(etcdPort ? etcdPort + 1 : port + PEER_ABOVE_LINK)
   }
+}
+
+function furtherPortsOf({ host, port }: HostPort, { etcdPort }: Ports): EtcdPorts | undefined {
+  const client = textOf({ host, port: etcdPort ? etcdPort + 2 : port + GROUP_CLIENT_ABOVE_LINK })
+  const peer = etcdPort ? etcdPort + 3 : port + GROUP_PEER_ABOVE_LINK
+  return peer > 65_535 ? undefined : { link: client, client, peer: textOf({ host, port: peer }) }
 }
 
 /** Empty while the name cannot be resolved. */

@@ -7,7 +7,6 @@ import type { Logger } from '../../tc-core/base/logger.ts'
 import { systemRuntime } from '../../tc-core/base/runtime.ts'
 import { withDeadline } from '../../tc-core/base/timing.ts'
 import { nameWithPort } from '../../tc-core/cluster/metadata/default-name.ts'
-import { memberTrouble, type StoreHealth } from '../../tc-core/cluster/stores/store-health.ts'
 import { HistorySettings } from '../../tc-core/history/settings.ts'
 import { clusterFamilies } from '../../tc-core/node/cluster-metrics.ts'
 import { ClusterNode } from '../../tc-core/node/cluster-node.ts'
@@ -23,7 +22,7 @@ import { nodeAlerts } from '../alerts/open.ts'
 import type { LedFragments } from '../backend/led-overviews.ts'
 import type { Config } from '../config/config.ts'
 import { isManagedEtcd, urlsOf } from '../config/options/values.ts'
-import { type EtcdHealth, ManagedEtcd } from '../managed-etcd/managed-etcd.ts'
+import { NodeEtcd } from '../managed-etcd/node-etcd.ts'
 import { findTopology, withListenAddress } from '../managed-etcd/topology.ts'
 import { CLOSE_TIMEOUT_MS, DRAIN_TIMEOUT_MS } from '../system/shutdown.ts'
 import { VERSION } from '../system/version.ts'
@@ -71,9 +70,6 @@ export async function startNode(
   const { security, shutdown, families } = common
   const { tls } = security
   const runtime = worker.localCluster?.links.runtime ?? tls?.links
-  const etcd =
-    topology &&
-    new ManagedEtcd({ config, name, topology, logger: app.log, protect: (server) => tls?.protect(server) ?? NOTHING })
   const node = new ClusterNode({
     cluster: config.cluster,
     name,
@@ -107,6 +103,22 @@ export async function startNode(
     ...(runtime && { runtime }),
     ...(config.advertise !== '' && { advertise: config.advertise })
   })
+  const etcd =
+    topology &&
+    new NodeEtcd({
+      config,
+      name,
+      topology,
+      logger: app.log,
+      protect: (server) => tls?.protect(server) ?? NOTHING,
+      log: node.log,
+      open: (url) => {
+        const store = new DeferredStorage(url)
+        stores.push(store)
+        node.stores.give(store)
+        store.open(app.log).catch(NOTHING)
+      }
+    })
   worker.setNodeHealth(() => node.troubles)
   const health = {
     troubles: () => worker.troubles,
@@ -115,7 +127,7 @@ export async function startNode(
       return {
         version: VERSION,
         ...own,
-        ...(etcd && { etcd: withMembers(etcd.health, own.stores) }),
+        ...(etcd && { etcd: etcd.health(own.stores) }),
         ...security.health()
       }
     }
@@ -153,16 +165,11 @@ export async function startNode(
   await listening?.(formatAddress(links), tls)
   await storage.open(app.log, await etcd?.start())
   await openFurther(stores, app.log)
+  await etcd?.startGroups()
   memory.watch(app.log)
   await node.start(formatAddress({ ...parseAddress(http)!, host: reachable(config.host) }))
-  void etcd?.follow(() => node.health.members)
+  etcd?.follow()
   return { node, app, link: formatAddress(links), http, store: storage.url }
-}
-
-/** Operators check `trouble` before they stop the next node, so it also tells of the members that other nodes run. */
-function withMembers({ pid, trouble }: EtcdHealth, stores: readonly StoreHealth[]): EtcdHealth {
-  const others = stores.flatMap((store) => store.trouble ?? memberTrouble(store) ?? [])
-  return { pid, trouble: trouble ?? (others.join('; ') || null) }
 }
 
 /** Rejects if a store has a wrong URL, or refuses the login. If that shows only later, the health of the node tells it. */

@@ -4,7 +4,7 @@
 import { SeataError } from '../base/errors.ts'
 import type { Clock } from '../base/runtime.ts'
 import type { ClusterLog } from '../cluster/metadata/cluster-log.ts'
-import type { AddedStore } from '../cluster/metadata/store-layout.ts'
+import type { StoreLayout } from '../cluster/metadata/store-layout.ts'
 import { findStores } from '../cluster/stores/identity.ts'
 import type { LogAccess } from '../replication/context.ts'
 import { findLast } from '../replication/last-key.ts'
@@ -23,7 +23,7 @@ export interface BackupOptions extends HistoryCopyOptions {
   readonly storeId?: string
   readonly first: Storage
   /** Opens the further stores, in any order. */
-  further(added: readonly AddedStore[]): Promise<readonly Storage[]>
+  further(layout: StoreLayout): Promise<readonly Storage[]>
   readonly clock: Pick<Clock, 'now' | 'steady' | 'sleep'>
   /** Called many times a second. */
   progress(copied: number, fragments: number): void
@@ -106,7 +106,7 @@ class Backup {
   async #addFragments(): Promise<void> {
     const { cluster, first, further } = this.#options
     const layout = this.#log.state.stores
-    const stores = await findStores(this.#log, cluster, first, await further(layout.added))
+    const stores = await findStores(this.#log, cluster, first, await further(layout))
     for (let fragment = this.#copies.length; fragment < layout.known; fragment++) {
       const access = this.#calls.access(stores[layout.of(fragment)]!, fragment)
       this.#copies.push(new FragmentCopy(fragment, access, this.#file, this.#options))

@@ -15,6 +15,7 @@ import { countersOf } from '../cluster/automation/counters.ts'
 import type { AutomationRule } from '../cluster/automation/rule.ts'
 import { Replicas } from '../cluster/leadership/replicas.ts'
 import { ClusterFollower } from '../cluster/metadata/cluster-follower.ts'
+import type { ClusterLog } from '../cluster/metadata/cluster-log.ts'
 import { sharedLimits } from '../cluster/metadata/cluster-settings.ts'
 import type { ClusterEvent, ClusterState, Member } from '../cluster/metadata/cluster-state.ts'
 import type { PlacementRules } from '../cluster/metadata/placement.ts'
@@ -359,6 +360,10 @@ export class ClusterNode {
       peers: this.#peers,
       heartbeats: this.#heartbeats
     }
+  }
+
+  get log(): ClusterLog {
+    return this.#cluster.log
   }
 
   /** What was changed in the cluster, by whom and why, the newest last. */

@@ -80,7 +80,7 @@ test('a cluster begins when all nodes have been started, in any order, and outli
   await Promise.all(ALL.map((name) => nodes.ready(name)))
   await commit()
 
-  // A new node gets the place of one that is lost for good, and this one returns as a new member.
+  // A new node gets the place of one that is lost for good, and this one returns as a spare node.
   const at = ['--at', `127.0.0.1:${await nodes.ready('n1')}`]
   t.is((await new ServerProcess(t, ['cluster', 'set', 'replaceAfter=3', ...at]).exited).code, 0)
   await nodes.processes.get('n2')!.kill('SIGKILL')
@@ -91,7 +91,7 @@ test('a cluster begins when all nodes have been started, in any order, and outli
   await members(nodes, 'n1', ['n1', 'n3', 'n4'])
   nodes.start('n2', ALL)
   await nodes.ready('n2')
-  await members(nodes, 'n1', [...ALL, 'n4'])
+  t.deepEqual(await nodes.members('n1'), ['n1', 'n3', 'n4'])
   await commit()
 })
 
@@ -107,19 +107,24 @@ test('members come and go with their nodes, and a node that has lost its disk ge
   }
   await (await commits(t, nodes))()
 
-  const all = [...ALL, 'n4']
-  nodes.start('n4', ['n2'])
-  const port = await nodes.ready('n4')
-  await members(nodes, 'n1', all)
-  for (const command of ['drain', 'leave']) {
-    const { code } = await new ServerProcess(t, [command, 'n4', '--at', `127.0.0.1:${port}`]).exited
-    t.is(code, 0, `${command} fails`)
+  const remove = async (name: string) => {
+    for (const command of ['drain', 'leave']) {
+      const { code } = await new ServerProcess(t, [command, name, '--at', `127.0.0.1:${await nodes.ready('n1')}`])
+        .exited
+      t.is(code, 0, `${command} fails`)
+    }
   }
-  await members(nodes, 'n1', ALL)
-  await nodes.processes.get('n4')!.kill('SIGTERM')
   nodes.start('n4', ['n2'])
   await nodes.ready('n4')
-  await members(nodes, 'n1', all)
+  t.deepEqual(await nodes.members('n1'), [...ALL], 'a fourth node is spare')
+  await remove('n3')
+  await members(nodes, 'n1', ['n1', 'n2', 'n4'])
+  await nodes.processes.get('n3')!.kill('SIGTERM')
+  await remove('n4')
+  await members(nodes, 'n1', ['n1', 'n2'])
+  nodes.start('n3', ['n2'])
+  await nodes.ready('n3')
+  await members(nodes, 'n1', ALL)
 })
 
 test.serial('with a certificate, etcd is encrypted and lets in only those who have one', async (t) => {

@@ -8,7 +8,9 @@ import { temporaryDirectory } from '../support/directory.ts'
 import { freePort, isFree } from '../support/ports.ts'
 import { ServerProcess } from '../support/processes.ts'
 
-const HIGHEST = 30_000
+const HIGHEST = 28_000
+
+type Group = 'first' | 'further'
 
 export class ManagedNodes {
   readonly folder: string
@@ -34,12 +36,13 @@ export class ManagedNodes {
     return nodes
   }
 
-  /** A port for the link, with free ones 1,000 and 2,000 above, all below the range of ephemeral ports. */
+  /** A port for the link, with free ones for etcd above it, all below the range of ephemeral ports. */
   async #choosePorts(name: string): Promise<void> {
     for (;;) {
       const port = await freePort()
       const isApart = [...this.#ports.values()].every((other) => (other - port) % 1_000 !== 0)
-      if (!isApart || port > HIGHEST || !(await isFree(port + 1_000)) || !(await isFree(port + 2_000))) continue
+      if (!isApart || port > HIGHEST) continue
+      if ((await Promise.all([1, 2, 3, 4].map((step) => isFree(port + step * 1_000)))).includes(false)) continue
       this.#ports.set(name, port)
       return
     }
@@ -50,8 +53,8 @@ export class ManagedNodes {
   }
 
   /** The address where etcd serves nodes. */
-  client(name: string): string {
-    return `127.0.0.1:${this.#ports.get(name)! + 1_000}`
+  client(name: string, group: Group = 'first'): string {
+    return `127.0.0.1:${this.#ports.get(name)! + (group === 'first' ? 1_000 : 3_000)}`
   }
 
   start(
@@ -87,11 +90,14 @@ export class ManagedNodes {
     return notes.etcd.pid
   }
 
+  /** Also its member of a further group. */
   killEtcd(name: string): void {
-    try {
-      process.kill(this.etcdPid(name), 'SIGKILL')
-    } catch {
-      // It has not been started, or has ended.
+    for (const folder of [name, ...[1, 2, 3].map((group) => path(name, `group-${group}`))]) {
+      try {
+        process.kill(this.etcdPid(folder), 'SIGKILL')
+      } catch {
+        // It has not been started, or has ended.
+      }
     }
   }
 
@@ -100,8 +106,8 @@ export class ManagedNodes {
   }
 
   /** The names of all members that vote, as a member tells; learners are marked with a question mark. */
-  async members(at: string): Promise<string[]> {
-    const answer = await new MemberClient(null).probe(this.client(at))
+  async members(at: string, group?: Group): Promise<string[]> {
+    const answer = await new MemberClient(null).probe(this.client(at, group))
     // A node that waits until it can begin answers too.
     const members = answer && 'list' in answer ? answer.list : []
     return members.map(({ name = '', isLearner }) => `${name}${isLearner ? '?' : ''}`).sort()

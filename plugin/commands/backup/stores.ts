@@ -2,11 +2,13 @@
 import type { BackupOptions } from '../../../tc-core/backup/backup.ts'
 import type { RestoreOptions } from '../../../tc-core/backup/restore.ts'
 import { SeataError } from '../../../tc-core/base/errors.ts'
+import type { StoreLayout } from '../../../tc-core/cluster/metadata/store-layout.ts'
 import type { Storage } from '../../../tc-core/storage/common/port.ts'
 import { openStorage } from '../../../tc-core/storage/open.ts'
 import type { Config } from '../../config/config.ts'
 import { folderOf, holdsStore, isManagedEtcd, urlsOf } from '../../config/options/values.ts'
 import { createFolder, type Defer, reachFolder } from '../../managed-etcd/folder-store.ts'
+import { storeUrl } from '../../managed-etcd/managed-etcd.ts'
 
 export async function openSources(
   config: Config,
@@ -18,8 +20,11 @@ export async function openSources(
   const folder = folderOf(config.kv)
   if (isManagedEtcd(config.kv)) {
     const { url, tls } = await reachFolder(folder!, `${file}.${process.pid}.etcd`, defer, warn)
-    const withTls = (url: string) => (tls === '' ? url : `${url}${url.includes('?') ? '&' : '?'}${tls}`)
-    return { first: await open(url), further: (added) => Promise.all(added.map(({ url }) => open(withTls(url)))) }
+    // Not the URLs with which the stores were added: members may have been replaced since.
+    const urlsIn = ({ groups }: StoreLayout) =>
+      groups.flatMap(({ cluster, clients }) => (cluster === '' ? [] : storeUrl(tls, clients, cluster)))
+    const further = (layout: StoreLayout) => Promise.all([...urlsIn(layout), ...urlsOf(config.stores)].map(open))
+    return { first: await open(url), further }
   }
   // Opening it would create an empty one.
   if (folder !== null && !holdsStore(folder)) throw new SeataError('SEATA_BACKUP_FAILED', [`${folder} has no store`])

@@ -2,6 +2,7 @@
 
 import type { ClusterEffect, ClusterState, Role } from '../metadata/cluster-state.ts'
 import { become, leave } from '../metadata/placement.ts'
+import { GROUP_SIZE } from '../metadata/store-layout.ts'
 import { type HumanEvent, withEvent } from '../metadata/with-event.ts'
 import type { NodeParts } from '../peers/node-parts.ts'
 import { NOT_A_MEMBER, notNow, type Refused } from './refused.ts'
@@ -65,6 +66,8 @@ export class Membership {
         if (member.role === 'member' && others.length === 0) return onlyOne(name)
         // It may have come back while it was being watched.
         const lives = lived || member.link !== link || peers.get(name)?.alive === true
+        const needed = neededByEtcd(state, name, lives)
+        if (needed) return needed
         if (!lives || member.role === 'learner') return null
         const replicas = this.#replicasOf(name)
         const placed = [...state.placement.values()].some((nodes) => nodes.includes(name))
@@ -137,6 +140,21 @@ export class Membership {
     const heartbeat = heartbeats.state(name)
     return heartbeat === 'moving' || (heartbeat === 'unknown' && peers.get(name)?.dead !== true)
   }
+}
+
+/** Logs never leave their store, so a further group of managed etcd must keep its nodes, or get others. */
+function neededByEtcd(state: ClusterState, name: string, lives: boolean): Refused | null {
+  const groups = state.stores.groups.filter(({ cluster }) => cluster !== '')
+  const own = groups.find(({ nodes }) => nodes.includes(name))
+  if (!own) return null
+  if (own.nodes.length === 1)
+    return notNow(`${name} has the only copy of etcd group ${own.group}: start it, and add nodes`)
+  const needs = GROUP_SIZE * (groups.length + 1)
+  const others = state.named('member').filter((other) => other !== name)
+  if (!lives || others.length >= needs) return null
+  return notNow(
+    `${name} runs a member of etcd group ${own.group}, and the groups need ${needs} nodes: add another one first`
+  )
 }
 
 function unknown(name: string): Refused {

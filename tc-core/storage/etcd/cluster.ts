@@ -92,7 +92,8 @@ export class EtcdCluster {
   async #findMember(hasToken = false): Promise<EtcdMember> {
     const { members, cluster } = this.#address
     // Members may have been replaced since the start. With the id of the cluster, no stranger can be taken for a new one.
-    const all = cluster === '' ? members : [...new Set([...members, ...this.survey.addresses])]
+    const current = cluster === '' ? [] : this.survey.addresses
+    const all = current.length > 0 ? current : members
     const others = all.filter((address) => address !== this.#failedAddress)
     const candidates = (others.length > 0 ? others : all).map((address) => new EtcdMember(address, this.#address))
     let chosen: EtcdMember | null = null

@@ -25,6 +25,8 @@ export class EtcdSurvey {
   readonly #connections = new Map<string, Connected>()
   /** As a member named them last. */
   #listed: readonly ListedMember[] = []
+  /** The addresses at which members have answered last time. */
+  #reached: readonly string[] = []
   #isClosed = false
 
   constructor(address: EtcdAddress, login: () => Metadata) {
@@ -32,9 +34,10 @@ export class EtcdSurvey {
     this.#login = login
   }
 
-  /** `host:port` of the members, as they advertise it. */
+  /** `host:port` of the members, as they advertise it and as they were reached. Empty until a member has named the others. */
   get addresses(): string[] {
-    return this.#listed.flatMap(({ addresses }) => addresses)
+    const advertised = this.#listed.flatMap(({ addresses }) => addresses)
+    return advertised.length === 0 ? [] : [...new Set([...this.#reached, ...advertised])]
   }
 
   /** Empty until a member has named the others. */
@@ -46,11 +49,14 @@ export class EtcdSurvey {
       )
     const answers = () => [...results.values()].filter((result): result is Answer => !(result instanceof Error))
     const answerOf = ({ id }: ListedMember) => answers().find(({ member }) => member === id)
-    // The addresses in the URL come first: the advertised ones may be for another network.
-    await ask(this.#address.members)
-    if (answers().length === 0) await ask(this.addresses)
+    const missing = () => this.#listed.filter((listed) => !answerOf(listed))
+    await ask(this.#reached)
+    if (answers().length === 0) await ask([...this.#address.members, ...this.addresses])
     await this.#list(answers())
-    await ask(this.#listed.flatMap((listed) => (answerOf(listed) ? [] : listed.addresses)))
+    await ask(missing().flatMap(({ addresses }) => addresses))
+    // The advertised address may be for another network. The URL comes last, because it may also name nodes that have no member.
+    if (missing().length > 0) await ask(this.#address.members)
+    this.#reached = answers().map(({ address }) => address)
     for (const address of this.#connections.keys()) if (!results.has(address)) this.#drop(address)
     const newest = Math.max(...answers().map(({ index }) => index))
     return this.#listed.map((listed) => {

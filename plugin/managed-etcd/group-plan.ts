@@ -1,0 +1,51 @@
+// Decides which nodes form the further groups of a managed etcd: pure functions of the cluster log.
+import { MAX_STORES } from '../../tc-core/base/limits.ts'
+import type { ClusterState } from '../../tc-core/cluster/metadata/cluster-state.ts'
+import { type EtcdGroup, GROUP_SIZE } from '../../tc-core/cluster/metadata/store-layout.ts'
+
+/** A node without a member in the first group, and the address that its member in a further one would have. */
+export interface Spare {
+  readonly name: string
+  readonly client: string
+}
+
+type Cluster = Pick<ClusterState, 'members' | 'stores'>
+
+function isPresent({ members }: Cluster, name: string): boolean {
+  return (members.get(name)?.role ?? 'replaced') !== 'replaced'
+}
+
+/** The nodes that may be spare: the cluster counts on them, and they are in no further group. */
+export function unseated(cluster: Cluster): string[] {
+  const seated = cluster.stores.groups.flatMap(({ nodes }) => nodes)
+  return [...cluster.members.values()].flatMap(({ name, role }) =>
+    role === 'member' && !seated.includes(name) ? name : []
+  )
+}
+
+/** The groups with data that need another node. */
+export function vacancies(cluster: Cluster): EtcdGroup[] {
+  const isShort = ({ nodes }: EtcdGroup) => nodes.filter((name) => isPresent(cluster, name)).length < GROUP_SIZE
+  return cluster.stores.groups.filter((group) => group.cluster !== '' && isShort(group))
+}
+
+/** A group that has lost a node before it had data is given up, and its other nodes are spare again. */
+export function dissolved(cluster: Cluster): EtcdGroup | null {
+  const { groups } = cluster.stores
+  const stuck = groups.find((group) => group.cluster === '' && group.nodes.some((name) => !isPresent(cluster, name)))
+  return stuck ? { ...stuck, nodes: [], clients: [] } : null
+}
+
+/** The next group, if there are enough spare nodes that no other group needs. */
+export function founded(cluster: Cluster, spares: readonly Spare[]): EtcdGroup | null {
+  const { groups, count } = cluster.stores
+  const free = spares.filter(({ name }) => unseated(cluster).includes(name)).slice(0, GROUP_SIZE)
+  const stores = Math.max(count, groups.filter(({ nodes }) => nodes.length > 0).length + 1)
+  if (free.length < GROUP_SIZE || vacancies(cluster).length > 0 || stores >= MAX_STORES) return null
+  return {
+    group: groups.length + 1,
+    cluster: '',
+    nodes: free.map(({ name }) => name),
+    clients: free.map(({ client }) => client)
+  }
+}

@@ -1,0 +1,61 @@
+// All that a node does for `--kv etcd:DIR`: its member of the first group, or its wait for a place there, and its part in the further groups.
+
+import { GROUP_SIZE } from '../../tc-core/cluster/metadata/store-layout.ts'
+import { memberTrouble, type StoreHealth } from '../../tc-core/cluster/stores/store-health.ts'
+import { STORES_PROTOCOL } from '../../tc-core/link/protocol.ts'
+import { MAX_MEMBERS } from './bootstrap.ts'
+import { EtcdGroups, type EtcdGroupsOptions } from './groups.ts'
+import { type EtcdHealth, ManagedEtcd } from './managed-etcd.ts'
+
+export class NodeEtcd {
+  readonly #options: EtcdGroupsOptions
+  readonly #first: ManagedEtcd
+  readonly #groups: EtcdGroups
+
+  constructor(options: EtcdGroupsOptions) {
+    this.#options = options
+    this.#first = new ManagedEtcd({
+      ...options,
+      size: () => this.#firstSize,
+      isSeated: () => this.#groups.seat !== undefined
+    })
+    this.#groups = new EtcdGroups(options)
+  }
+
+  /** Nodes that begin a cluster and are too few for two groups all join the first one. So do all nodes until an upgrade is confirmed. */
+  get #firstSize(): number {
+    const { log, topology } = this.#options
+    if (log.version > 0 && log.state.protocol < STORES_PROTOCOL) return MAX_MEMBERS
+    const founders = topology.founders.length
+    return founders < 2 * GROUP_SIZE ? Math.max(GROUP_SIZE, founders) : GROUP_SIZE
+  }
+
+  /** Resolves with the URL of the first store. Rejects with SEATA_STORE_OPEN_FAILED. */
+  start(): Promise<string> {
+    return this.#first.start()
+  }
+
+  /** To be called when the first store is open. */
+  startGroups(): Promise<void> {
+    return this.#groups.start()
+  }
+
+  /** To be called when the node has joined the cluster. */
+  follow(): void {
+    void this.#first.follow(() => [...this.#options.log.state.members.values()])
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([this.#first.stop(), this.#groups.stop()])
+  }
+
+  /** Operators check `trouble` before they stop the next node, so it also tells of the members that other nodes run. */
+  health(stores: readonly StoreHealth[]): EtcdHealth {
+    const [first, further] = [this.#first.health, this.#groups.health]
+    const others = stores.flatMap((store) => store.trouble ?? memberTrouble(store) ?? [])
+    return {
+      pid: first.pid ?? further?.pid ?? null,
+      trouble: first.trouble ?? further?.trouble ?? (others.join('; ') || null)
+    }
+  }
+}
