@@ -9,6 +9,19 @@ const CALLERS = 32
 /** Number of transactions before each failure, and during it. */
 const TRANSACTIONS = 200
 
+export interface JudgedLoad {
+  readonly load: Load
+  readonly judge: Judge
+  readonly running: Promise<void>
+}
+
+export function startLoad(t: ExecutionContext, port: number): JudgedLoad {
+  const judge = new Judge()
+  const load = new Load(port, judge, 7)
+  t.teardown(() => load.kill())
+  return { load, judge, running: load.run(CALLERS) }
+}
+
 /** Starts three nodes and a gateway, sends the signals to the nodes in turn, and asserts that no request failed and nothing is left over. */
 export async function judged(
   t: ExecutionContext,
@@ -18,10 +31,7 @@ export async function judged(
   for (const name of ['n1', 'n2', 'n3']) await cluster.node(name)
   const gateway = await cluster.gateway()
   await cluster.settled()
-  const judge = new Judge()
-  const load = new Load(gateway.port, judge, 7)
-  t.teardown(() => load.kill())
-  const running = load.run(CALLERS)
+  const { load, judge, running } = startLoad(t, gateway.port)
   const more = (when: string) => load.more(TRANSACTIONS, when)
   for (const [i, signal] of failures.entries()) {
     await more(`before failure ${i}`)
@@ -33,6 +43,16 @@ export async function judged(
     else await cluster.node(node.name, node.link)
     await cluster.settled()
   }
+  await conclude(t, cluster, { load, judge, running })
+  t.is(load.lost, 0, `requests without an answer: ${load.lastError}`)
+}
+
+/** Stops the load, and asserts that the judge finds nothing, and that nothing is left over. */
+export async function conclude(
+  t: ExecutionContext,
+  cluster: Pick<Cluster, 'nodes'>,
+  { load, judge, running }: JudgedLoad
+): Promise<void> {
   load.stop()
   await running
   const all = async () => (await Promise.all([...cluster.nodes.values()].map((node) => node.fragments()))).flat()
@@ -41,7 +61,6 @@ export async function judged(
     'the end of every transaction and the last lock, on every replica'
   )
   t.deepEqual(judge.verdict(), [])
-  t.is(load.lost, 0, `requests without an answer: ${load.lastError}`)
   t.log(`${judge.transactions.size} transactions, ${judge.conflicts} conflicts`)
   await load.close()
 }

@@ -34,8 +34,10 @@ export class EtcdServers {
   readonly #binary = findEtcd()
   readonly #folder = mkdtempSync(join(tmpdir(), 'seata-etcd-'))
   readonly #members: readonly Member[]
+  readonly #flags: readonly string[]
 
-  private constructor(ports: readonly number[]) {
+  private constructor(ports: readonly number[], flags: readonly string[]) {
+    this.#flags = flags
     this.#members = Array.from({ length: ports.length / 2 }, (_, i) => ({
       name: `m${i}`,
       clientUrl: `http://127.0.0.1:${ports[i * 2]}`,
@@ -45,13 +47,13 @@ export class EtcdServers {
   }
 
   /** Resolves when all members agree on a leader. */
-  static async start(size = 3): Promise<EtcdServers> {
+  static async start(size = 3, flags: readonly string[] = []): Promise<EtcdServers> {
     const ports: number[] = []
     while (ports.length < size * 2) {
       const port = await freePort()
       if (!ports.includes(port)) ports.push(port)
     }
-    const servers = new EtcdServers(ports)
+    const servers = new EtcdServers(ports, flags)
     try {
       for (const member of servers.#members) servers.#launch(member)
       await servers.leader(size)
@@ -91,7 +93,7 @@ export class EtcdServers {
       'log-level': 'warn'
     }
     const list = Object.entries(args).map(([key, value]) => `--${key}=${value}`)
-    const child = spawn(this.#binary, list, { stdio: ['ignore', log, log] })
+    const child = spawn(this.#binary, [...list, ...this.#flags], { stdio: ['ignore', log, log] })
     closeSync(log)
     child.once('close', () => {
       if (member.child === child) member.child = null

@@ -15,6 +15,15 @@ export async function freePort(): Promise<number> {
   }
 }
 
+/** A port that the system has chosen, for a server that has to be told its port. */
+export async function systemPort(): Promise<number> {
+  const server = createServer()
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const { port } = server.address() as AddressInfo
+  await once(server.close(), 'close')
+  return port
+}
+
 export function isFree(port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const server = createServer()

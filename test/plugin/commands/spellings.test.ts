@@ -236,9 +236,18 @@ test('a store in the folder that earlier versions used is opened there, with a w
   t.regex(JSON.stringify(locateStore(`sqlite:${before}`, `sqlite:${now}`)), /mistake.*both folders contain a store/)
 })
 
+test('further stores are on the network, and their number is limited', (t) => {
+  const read = (stores: string) => readArguments('node', ['--stores', stores], {})
+  t.throws(() => read('sqlite:/a'), { message: /--stores is .* must be URLs of etcd or Redis-compatible stores/ })
+  t.notThrows(() => read('etcd://a '.repeat(31)))
+  t.throws(() => read('etcd://a '.repeat(32)), { message: /--stores may have at most 31 URLs/ })
+})
+
 test('the parsed options are logged without secrets', (t) => {
   const args = ['--cluster-key', 'secret', '--kv', 'redis://me:secret@a:1', '--http-port', '0']
   t.deepEqual(readArguments('node', args, {}).given, { clusterKey: '…', kv: 'redis://a:1', httpPort: 0 })
+  const stores = ['--stores', 'redis://:secret@a:1,b:1, etcd://me:secret@c:1']
+  t.deepEqual(readArguments('node', stores, {}).given, { stores: 'redis://a:1,b:1 etcd://c:1' })
   t.deepEqual(readArguments('start', ['--kv', 'sqlite:/a/../b'], {}).given, { kv: 'sqlite:/a/../b', folder: '/b' })
   t.deepEqual(readArguments('start', [], {}).given, { folder: join(process.cwd(), 'data') })
 })

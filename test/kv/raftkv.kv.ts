@@ -1,0 +1,101 @@
+// Clusters of real processes on a real Raft behind the Redis protocol, with the judge: one group and several, their leaders killed, a whole store lost.
+import type { ExecutionContext } from 'ava'
+import type { ClusterStatus } from '../../tc-core/cluster/admin/cluster-status.ts'
+import { BranchStatus, BranchType, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
+import { Cluster } from '../e2e/cluster.ts'
+import { conclude, startLoad } from '../e2e/judged.ts'
+import { connect } from '../support/app.ts'
+import { eventually } from '../support/eventually.ts'
+import { longTest } from '../support/long-test.ts'
+import { IS_MEASURING } from '../support/measuring.ts'
+import { buildRaftkv, RaftkvServers } from './raftkv-servers.ts'
+
+const NODES = ['n1', 'n2', 'n3']
+const TRANSACTIONS = 200
+
+async function statusOf(cluster: Cluster): Promise<ClusterStatus> {
+  return (await fetch(`http://127.0.0.1:${cluster.nodes.get('n1')!.httpPort}/cluster`)).json() as Promise<ClusterStatus>
+}
+
+async function killLeader(store: RaftkvServers, more: (count: number) => Promise<void>): Promise<void> {
+  await more(TRANSACTIONS)
+  await store.kill(await store.leader())
+  await store.leader()
+  await more(TRANSACTIONS)
+  store.startAll()
+}
+
+longTest('one group: nothing is lost while its leader is killed, and a second group is added under load', async (t) => {
+  const program = buildRaftkv(t)
+  const [first, second] = await Promise.all([RaftkvServers.start(t, program), RaftkvServers.start(t, program)])
+  const cluster = new Cluster(t, first.url, ['--fragments', '3'])
+  for (const name of NODES) await cluster.node(name)
+  const gateway = await cluster.gateway()
+  await cluster.settled(3)
+  const run = startLoad(t, gateway.port)
+  for (let kills = 0; kills < 2; kills++) await killLeader(first, (count) => run.load.more(count))
+  for (const { name, link, process } of [...cluster.nodes.values()]) {
+    await process.kill('SIGTERM')
+    await cluster.node(name, link, { args: ['--stores', second.url] })
+  }
+  const isUsed = async () => {
+    const added = (await statusOf(cluster)).fragments.filter(({ store }) => store === 1)
+    return added.length >= 3 && added.every(({ load }) => (load?.requests ?? 0) > 0)
+  }
+  await eventually(isUsed, 'requests in three fragments of the second store', 120_000)
+  await killLeader(second, (count) => run.load.more(count))
+  await conclude(t, cluster, run)
+})
+
+longTest('four groups: nothing is lost while leaders are killed, and a whole store is lost and returns', async (t) => {
+  const program = buildRaftkv(t)
+  const stores = await Promise.all([3, 3, 1, 1].map((size) => RaftkvServers.start(t, program, size)))
+  const [first, ...further] = stores.map(({ url }) => url)
+  const cluster = new Cluster(t, first)
+  // Each node has the further stores in another order.
+  for (const [i, name] of NODES.entries())
+    await cluster.node(name, undefined, { args: ['--stores', [...further.slice(i), ...further.slice(0, i)].join(' ')] })
+  const gateway = await cluster.gateway()
+  await cluster.settled()
+  const run = startLoad(t, gateway.port)
+  for (const store of stores.slice(0, 2)) await killLeader(store, (count) => run.load.more(count))
+  for (const lost of [1, 0]) {
+    await stores[lost]!.killAll()
+    const isDown = async () => (await statusOf(cluster)).stores[lost]!.trouble !== null
+    await eventually(isDown, `the trouble of store ${lost}`)
+    await run.load.more(TRANSACTIONS, `without store ${lost}`)
+    await checkDegraded(t, cluster, gateway)
+    stores[lost]!.startAll()
+    await eventually(async () => !(await isDown()), `the return of store ${lost}`)
+    await cluster.settled()
+    await run.load.more(TRANSACTIONS, `after the return of store ${lost}`)
+  }
+  await conclude(t, cluster, run)
+})
+
+/** All processes are ready, new TCC transactions commit, and rows of the lost store are refused with the reason. */
+async function checkDegraded(t: ExecutionContext, cluster: Cluster, gateway: { port: number; httpPort: number }) {
+  const client = await connect(t, { port: gateway.port, timeoutMs: 30_000 })
+  await client.registerTM()
+  await client.registerRM('probe')
+  client.onBranch = () => BranchStatus.PhaseTwo_Committed
+  await eventually(async () => {
+    const { xid } = await client.begin()
+    const everyTable = Array.from({ length: 64 }, (_, table) => `t${table}:1`).join(';')
+    const { msg } = await client.register(xid, 'probe', BranchType.AT, everyTable)
+    await client.commit(xid)
+    return /guards them, and its store is down/.test(msg ?? '')
+  }, 'the refusal of rows in the lost store')
+  const took: number[] = []
+  for (let i = 0; i < TRANSACTIONS; i++) {
+    const since = performance.now()
+    const { xid } = await client.begin()
+    await client.register(xid, 'probe', BranchType.TCC)
+    if ((await client.commit(xid)).globalStatus === GlobalStatus.Committed) took.push(performance.now() - since)
+  }
+  const quick = took.filter((ms) => ms < 1_000).length
+  t.log(`${took.length} of ${TRANSACTIONS} TCC transactions committed, ${quick} within a second`)
+  t.true((IS_MEASURING ? quick : took.length) >= 0.99 * TRANSACTIONS)
+  for (const { httpPort } of [gateway, ...cluster.nodes.values()])
+    t.is((await fetch(`http://127.0.0.1:${httpPort}/health`)).status, 200)
+}
