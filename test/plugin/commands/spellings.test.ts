@@ -247,7 +247,7 @@ test('the parsed options are logged without secrets', (t) => {
   const args = ['--cluster-key', 'secret', '--kv', 'redis://me:secret@a:1', '--http-port', '0']
   t.deepEqual(readArguments('node', args, {}).given, { clusterKey: '…', kv: 'redis://a:1', httpPort: 0 })
   const stores = ['--stores', 'redis://:secret@a:1,b:1, etcd://me:secret@c:1']
-  t.deepEqual(readArguments('node', stores, {}).given, { stores: 'redis://a:1,b:1 etcd://c:1' })
+  t.is(readArguments('node', stores, {}).given.stores, 'redis://a:1,b:1 etcd://c:1')
   t.deepEqual(readArguments('start', ['--kv', 'sqlite:/a/../b'], {}).given, { kv: 'sqlite:/a/../b', folder: '/b' })
   t.deepEqual(readArguments('start', [], {}).given, { folder: join(process.cwd(), 'data') })
 })
