@@ -51,9 +51,10 @@ export async function reachFolder(
 /** For a restore: makes the folder that of the only member of a new cluster, which the other nodes will join. Resolves with the URL of the store. */
 export async function createFolder(path: string, defer: Defer): Promise<string> {
   const { notes, hasData } = Folder.look(path)
-  if (notes.etcd || (hasData && !notes.isRestored))
+  if (notes.etcd || notes.clients || (hasData && !notes.isRestored))
     throw new SeataError('SEATA_RESTORE_FAILED', [`etcd:${path} is not empty: a node has used this folder`])
   const folder = await Folder.open(path)
+  defer(() => folder.note({ node: undefined }))
   folder.note({ isRestored: true })
   const { url, members } = await runAlone(path, [`--initial-cluster-token=${randomUUID()}`], defer)
   folder.note({ member: { cluster: members.cluster, id: members.asked } })

@@ -15,7 +15,7 @@ async function identityOf(pid: number): Promise<string | null> {
 
 export interface Notes {
   /** The node that uses the folder. */
-  readonly node?: { readonly pid: number; readonly identity: string | null }
+  readonly node?: { readonly pid: number; readonly identity: string | null } | undefined
   /** The process id of etcd, its arguments, and the folder to which their paths are relative. */
   readonly etcd?: { readonly pid: number; readonly args: readonly string[]; readonly cwd?: string } | undefined
   /** The ids of etcd's cluster and of this member in it. */

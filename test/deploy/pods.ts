@@ -6,7 +6,7 @@ import https from 'node:https'
 import { join } from 'node:path'
 import type { TestContext } from '../support/context.ts'
 import { temporaryDirectory } from '../support/directory.ts'
-import { eventually } from '../support/eventually.ts'
+import { eventually, PATIENCE_MS } from '../support/eventually.ts'
 import { ServerProcess } from '../support/processes.ts'
 
 /** The addresses that pods get, in this order. */
@@ -43,10 +43,10 @@ export class Pod {
   }
 
   async ready(): Promise<void> {
-    await eventually(() => {
-      if (this.process.child.exitCode !== null) throw new Error(`${this.name} has ended: ${this.process.stderr}`)
-      return this.passes('readinessProbe')
-    }, `the readiness of ${this.name}`)
+    const isReady = () => (this.process.child.exitCode === null ? this.passes('readinessProbe') : fail('it has ended'))
+    await eventually(isReady, 'readiness', 3 * PATIENCE_MS).catch((error: Error) =>
+      fail(`${this.name}: ${error.message}\n${this.process.stderr}`)
+    )
   }
 }
 

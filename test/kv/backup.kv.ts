@@ -88,10 +88,10 @@ class Journey {
   }
 
   async backUp(store: readonly string[]): Promise<string> {
-    const path = join(this.#folder, `backup${++this.#files}`)
+    const path = join(this.#folder, `backup${this.#files + 1}`)
     const lines = await runCommand(['backup', path, ...store])
     this.#t.regex(lines.at(-1)!, /^Wrote .*: cluster default, store id \S+, \d+ fragments in \d stores?, as of /)
-    this.#t.is(readdirSync(this.#folder).length, this.#files, 'nothing else is left')
+    this.#t.is(readdirSync(this.#folder).length, ++this.#files, 'nothing else is left')
     return path
   }
 

@@ -1,0 +1,40 @@
+// The data sets that released versions wrote are backed up with this version, and restored to another store completely.
+import './clock.ts'
+
+import { join } from 'node:path'
+import test, { type ExecutionContext } from 'ava'
+import type { CoordinatorHealth } from '../../plugin/index.ts'
+import { startApp } from '../support/app.ts'
+import { runCommand } from '../support/command.ts'
+import { temporaryDirectory } from '../support/directory.ts'
+import { StandIn as Redis } from '../tc-core/storage/redis/stand-in.ts'
+import { setTime } from './clock.ts'
+import { countsOf, expectAll } from './contents.ts'
+import { DATA_SETS, type DataSet, load, putFiles } from './stored.ts'
+
+/** The data sets of etcd and of Redis are keys with values, the others are files. */
+async function storeWith(t: ExecutionContext, scheme: string, values: DataSet['values']): Promise<string> {
+  if (scheme === 'sqlite' || scheme === 'lmdb') {
+    const directory = join(temporaryDirectory(t), 'data')
+    putFiles(directory, values)
+    return `${scheme}:${directory}`
+  }
+  const redis = await Redis.start({ nodes: 1 })
+  t.teardown(() => redis.stop())
+  redis.values = new Map(values)
+  return `redis://${redis.hosts}`
+}
+
+const sets = DATA_SETS.map((name) => ({ name, ...load(name) }))
+
+for (const { name, contents, values } of sets.sort((a, b) => a.contents.writtenAt - b.contents.writtenAt)) {
+  test.serial(`${name} is restored completely`, async (t) => {
+    setTime(contents.writtenAt)
+    const folder = temporaryDirectory(t)
+    const [file, kv] = [join(folder, 'backup'), `sqlite:${folder}/data`]
+    await runCommand(['backup', file, '--kv', await storeWith(t, name.split('-')[1]!, values)])
+    await runCommand(['restore', file, '--kv', kv])
+    const { app, port } = await startApp(t, { kv })
+    await expectAll(t, port, contents, async () => countsOf((app.seata.health() as CoordinatorHealth).fragments))
+  })
+}
