@@ -5,6 +5,9 @@ import { readBackup } from '../../../tc-core/backup/file.ts'
 import { checkBackup } from '../../../tc-core/backup/restore.ts'
 import { StoreCalls } from '../../../tc-core/backup/store-calls.ts'
 import { SettingChanged } from '../../../tc-core/cluster/metadata/cluster-state.ts'
+import { MoveBegun } from '../../../tc-core/cluster/metadata/table-placement.ts'
+import type { ClusterNode } from '../../../tc-core/node/cluster-node.ts'
+import { Judge } from '../../e2e/judge.ts'
 import { Keys } from '../../../tc-core/replication/keys.ts'
 import { encodeManifest } from '../../../tc-core/replication/snapshots.ts'
 import { StorageError } from '../../../tc-core/storage/common/port.ts'
@@ -25,26 +28,37 @@ async function start(cluster: VirtualCluster, numbers: number[], more: Parameter
   return { nodes, client, committed }
 }
 
+const isEmpty = ({ health }: ClusterNode) => health.fragments.every(({ transactions, locks }) => transactions + locks === 0)
+
 async function replacedSnapshots(path: string): Promise<number> {
   const parts: number[] = []
   const { dropped } = await readBackup(path, ({ key, part }) => void (key.includes(':s:') && parts.push(part)))
   return parts.filter((part) => dropped.has(part)).length
 }
 
-test('backups under load have all that was acknowledged, and locks that fit their transactions', async (t) => {
-  const cluster = new VirtualCluster()
+test('backups under load, while tables move, have all that was acknowledged, and locks that fit their transactions', async (t) => {
+  const cluster = new VirtualCluster({ settings: { sampleInterval: 100 } })
   const { client, nodes } = await start(cluster, [1, 2], { snapshots: { records: 40 } })
   const load = new VirtualLoad(client, 1)
   await cluster.until(() => load.judge.transactions.size > 20, 'the load')
   const r = random(2)
   const reader = cluster.machine('10.0.9.2')
   const first = controlled(cluster.data, { before: () => reader.sleep(r.next() * 2) })
+  const log = new StoreCalls('test', reader).clusterLog(openMemory(cluster.data), 'test')
+  const move = (table: string, to: number[]) =>
+    log.change(({ layout }) =>
+      layout.tables.some((one) => one.table === table && one.move)
+        ? []
+        : [{ type: MoveBegun.code, resourceId: 'db', table, to, rate: 0 }]
+    )
+  let path = ''
   let replaced = 0
   let remoteLocks = 0
-  for (let i = 0; i < runs(4, 150); i++) {
+  for (let i = 0; i < runs(5, 60); i++) {
     if (i === 2) nodes[1]!.kill()
+    await cluster.settle(move(`t${r.below(16)}`, [r.below(3)]))
     const known = [...load.judge.transactions.values()].map(({ xid, acknowledged }) => ({ xid, acknowledged }))
-    const path = await backupOf(t, cluster, { first })
+    path = await backupOf(t, cluster, { first })
     const states = await statesIn(path)
     t.deepEqual(contradictionsIn(states), [])
     for (const { xid, acknowledged } of known.slice(-50)) {
@@ -60,6 +74,19 @@ test('backups under load have all that was acknowledged, and locks that fit thei
   t.deepEqual(load.judge.breaches, [])
   t.log({ replaced, remoteLocks, transactions: load.judge.transactions.size })
   t.true(replaced > 0 && remoteLocks > 0)
+
+  // The last move ends in the restored cluster, which frees every row.
+  const next = new VirtualCluster()
+  next.time.now = cluster.time.now
+  await restoreTo(next, path)
+  const restored = await start(next, [7])
+  obey(restored.client, new Judge())
+  const nextLog = new StoreCalls('test', next.machine('10.0.9.2')).clusterLog(openMemory(next.data), 'test')
+  await next.until(() => isEmpty(restored.nodes[0]!), 'the end of all transactions and locks')
+  await next.advance(1_000)
+  await next.settle(nextLog.readOn())
+  t.deepEqual(new Set(nextLog.state.layout.tables.map(({ move }) => move)), new Set([null]))
+  t.is(await restored.committed(), 12)
 })
 
 test('other nodes finish the transactions of a cluster that was killed under load, with several stores or one', async (t) => {
@@ -84,8 +111,7 @@ test('other nodes finish the transactions of a cluster that was killed under loa
     t.is(health.stores.length, further.length + 1)
     t.true(health.fragments.some(({ transactions }) => transactions > 0))
     obey(client, load.judge)
-    const isEmpty = () => others[0]!.health.fragments.every(({ transactions, locks }) => transactions + locks === 0)
-    await next.until(isEmpty, 'the end of all transactions and locks')
+    await next.until(() => isEmpty(others[0]!), 'the end of all transactions and locks')
     t.is(await committed(), 12)
     // A repeated commit is answered with the outcome.
     for (const { xid } of load.judge.transactions.values())

@@ -54,11 +54,15 @@ export function contradictionsIn(states: readonly State[]): string[] {
       }
     }
   }
+  const owners = new Map<string, string>()
   for (const { xid, status, branches } of states.flatMap((state) => [...state.sessions.values()])) {
     if (status !== GlobalStatus.Begin) continue
     for (const { resourceId, lockKey } of branches.filter(({ status }) => status === BranchStatus.PhaseOne_Done)) {
-      for (const name of parseLockKey(lockKey).map(({ table, pk }) => `${resourceId} ${table}:${pk}`))
-        if (!holders.get(name)?.has(xid)) found.push(`${xid} has lost ${name} to ${[...(holders.get(name) ?? [])]}`)
+      for (const name of parseLockKey(lockKey).map(({ table, pk }) => `${resourceId} ${table}:${pk}`)) {
+        if (!holders.get(name)?.has(xid)) found.push(`${xid} has lost ${name}`)
+        if ((owners.get(name) ?? xid) !== xid) found.push(`${name} belongs to ${xid} and to ${owners.get(name)}`)
+        owners.set(name, xid)
+      }
     }
   }
   return found
