@@ -7,13 +7,13 @@ import { StoreCalls } from '../../../tc-core/backup/store-calls.ts'
 import { SettingChanged } from '../../../tc-core/cluster/metadata/cluster-state.ts'
 import { MoveBegun } from '../../../tc-core/cluster/metadata/table-placement.ts'
 import type { ClusterNode } from '../../../tc-core/node/cluster-node.ts'
-import { Judge } from '../../e2e/judge.ts'
 import { Keys } from '../../../tc-core/replication/keys.ts'
 import { encodeManifest } from '../../../tc-core/replication/snapshots.ts'
 import { StorageError } from '../../../tc-core/storage/common/port.ts'
 import { MemoryData, openMemory } from '../../../tc-core/storage/memory.ts'
 import { GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
 import { fragmentOf } from '../../../tc-core/wire/xid.ts'
+import { Judge } from '../../e2e/judge.ts'
 import { runs } from '../../support/runs.ts'
 import { controlled } from '../../support/storage.ts'
 import { VirtualCluster } from '../cluster/virtual-cluster.ts'
@@ -28,7 +28,8 @@ async function start(cluster: VirtualCluster, numbers: number[], more: Parameter
   return { nodes, client, committed }
 }
 
-const isEmpty = ({ health }: ClusterNode) => health.fragments.every(({ transactions, locks }) => transactions + locks === 0)
+const isEmpty = ({ health }: ClusterNode) =>
+  health.fragments.every(({ transactions, locks }) => transactions + locks === 0)
 
 async function replacedSnapshots(path: string): Promise<number> {
   const parts: number[] = []
@@ -43,7 +44,9 @@ test('backups under load, while tables move, have all that was acknowledged, and
   await cluster.until(() => load.judge.transactions.size > 20, 'the load')
   const r = random(2)
   const reader = cluster.machine('10.0.9.2')
-  const first = controlled(cluster.data, { before: () => reader.sleep(r.next() * 2) })
+  const first = controlled(cluster.data, {
+    before: (kind, key) => (kind === 'getMany' && /\d}:e:/.test(key) ? reader.sleep(r.pick([0, 12])) : undefined)
+  })
   const log = new StoreCalls('test', reader).clusterLog(openMemory(cluster.data), 'test')
   const move = (table: string, to: number[]) =>
     log.change(({ layout }) =>
