@@ -83,7 +83,7 @@ test('a gateway stands in front of a server that speaks the protocol of Seata', 
 })
 
 longTest('three nodes run etcd, with users and encryption, and are replaced one by one', async (t) => {
-  const authority = createCertificate()
+  const authority = createCertificate({ name: 'authority' })
   const { cert, key } = createCertificate({ by: authority, names: ['seata.shop.svc', '127.0.0.1', ...POD_ADDRESSES] })
   const values = { mode: 'cluster', tls: { existingSecret: 'tls' }, access: { existingSecret: 'users' } }
   const pods = await install(t, values, {

@@ -193,7 +193,7 @@ longTest(
 
 function tlsOptions(t: ExecutionContext): string[] {
   const folder = temporaryDirectory(t)
-  const authority = createCertificate()
+  const authority = createCertificate({ name: 'authority' })
   const { cert, key } = createCertificate({ by: authority, names: ['seata.internal', '127.0.0.1'] })
   return Object.entries({ cert, key, ca: authority.cert }).flatMap(([name, text]) => {
     writeFileSync(join(folder, name), text)
