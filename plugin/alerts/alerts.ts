@@ -84,12 +84,14 @@ export class Alerts {
     else logger.info({ problem, since }, title)
     webhook?.send(message)
     const event = state === 'open' ? 'opened' : 'solved'
-    note?.({ kind: 'alert', event, subject: notice.kind, text: subjects.slice(0, MAX_NOTED).join(', ') })
+    note?.({ kind: 'alert', event, subject: notice.kind, text: [...new Set(subjects)].slice(0, MAX_NOTED).join(', ') })
   }
 
   get open(): OpenAlert[] {
     return this.#problems.current(this.#runtime.steady()).map((notice) => {
-      const { title, text, since, subjects, count } = this.#messageOf(notice)
+      // Several nodes may have found the same.
+      const findings = [...new Map(notice.findings.map((one) => [one.subject, one])).values()]
+      const { title, text, since, subjects, count } = this.#messageOf({ ...notice, findings })
       return {
         kind: notice.kind,
         title,

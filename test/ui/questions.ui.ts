@@ -5,7 +5,7 @@
 import { join } from 'node:path'
 import test from 'ava'
 import type { Page } from 'playwright-core'
-import { BranchStatus, BranchType, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
+import { BranchStatus, BranchType } from '../../tc-core/wire/messages/codes.ts'
 import { fragmentOf } from '../../tc-core/wire/xid.ts'
 import { SeataClient } from '../client/client.ts'
 import { Cluster } from '../e2e/cluster.ts'
@@ -22,7 +22,8 @@ const ACCOUNT = 'jdbc:mysql://10.0.3.8:3306/account'
 const ROW = 'storage_tbl:4711'
 const HOT = 'storage_tbl:7'
 /** How often each client has a transaction without trouble: the curves need some, and connections that are silent for long are closed. */
-const BEAT_MS = 250
+const BEAT_MS = 1_000
+const HOUR_MS = 3_600_000
 
 async function connect(t: TestContext, port: number, applicationId: string, resource: string): Promise<SeataClient> {
   const client = await SeataClient.connect({ port, applicationId, group: 'shop_tx_group', version: '2.5.0' })
@@ -41,16 +42,37 @@ async function connect(t: TestContext, port: number, applicationId: string, reso
   return client
 }
 
+/** Begins a transaction with one branch. Like an application, it tries again if that fails, as it may while leaders move. */
+async function begin(
+  tm: SeataClient,
+  name: string,
+  timeout: number,
+  register: (xid: string) => Promise<{ resultCode: number }>
+) {
+  let xid = ''
+  await eventually(async () => {
+    xid = (await tm.begin(name, timeout)).xid
+    return xid !== '' && (await register(xid)).resultCode === 1
+  }, name)
+  return xid
+}
+
 /** Brings everything into trouble that an operator may meet. */
 async function trouble(t: TestContext, port: number, otherPort: number, events: () => Promise<string>) {
-  // Eight orders a second fail at the other gateway.
+  const storage = await connect(t, port, 'storage-service', STORAGE)
+  const account = await connect(t, port, 'account-service', ACCOUNT)
   const orders = await connect(t, otherPort, 'order-service', STORAGE)
   const job = await connect(t, otherPort, 'batch-service', STORAGE)
-  const { xid: batch } = await job.begin('nightly-repricing', 3_600_000)
-  await job.register(batch, STORAGE, BranchType.AT, 'storage_tbl:5,6,7')
+  const locking = (rm: SeataClient, rows: string) => (xid: string) => rm.register(xid, STORAGE, BranchType.AT, rows)
+
+  // A customer's order that is undone because the application takes too long.
+  const late = await begin(storage, 'create-order', 3_000, locking(storage, 'order_tbl:4711'))
+
+  // Eight orders a second fail at the other gateway, because a batch job has their row.
+  const batch = await begin(job, 'nightly-repricing', HOUR_MS, locking(job, 'storage_tbl:5,6,7'))
   const order = async () => {
     const { xid } = await orders.begin('create-order')
-    await orders.register(xid, STORAGE, BranchType.AT, HOT)
+    await locking(orders, HOT)(xid)
     await orders.rollback(xid)
     return xid
   }
@@ -58,33 +80,24 @@ async function trouble(t: TestContext, port: number, otherPort: number, events: 
   const ordering = setInterval(() => order().catch(() => {}), 125)
   t.teardown(() => clearInterval(ordering))
 
-  const storage = await connect(t, port, 'storage-service', STORAGE)
-  const account = await connect(t, port, 'account-service', ACCOUNT)
-
-  // A customer's order that was undone because the application took too long.
-  const { xid: late } = await storage.begin('create-order', 1_000)
-  await storage.register(late, STORAGE, BranchType.AT, 'order_tbl:4711')
-  await eventually(async () => (await storage.status(late)).globalStatus === GlobalStatus.Finished, 'the timeout')
-
   // Somebody has changed the row, so the RM cannot roll back. Another transaction needs the row.
-  let dirty = ''
+  const dirty = await begin(storage, 'reduce-stock', HOUR_MS, locking(storage, ROW))
   storage.onBranch = ({ xid }, kind) => {
     if (kind === 'commit') return BranchStatus.PhaseTwo_Committed
     return xid === dirty ? BranchStatus.PhaseTwo_RollbackFailed_Unretryable : BranchStatus.PhaseTwo_Rollbacked
   }
-  dirty = (await storage.begin('reduce-stock')).xid
-  await storage.register(dirty, STORAGE, BranchType.AT, ROW)
   await storage.rollback(dirty)
-  const { xid: waiting } = await storage.begin('count-stock', 600_000)
+  const waiting = await begin(storage, 'count-stock', HOUR_MS, locking(storage, 'count_tbl:1'))
 
   // The RM dies before it can commit.
-  const { xid: stuck } = await storage.begin('pay-invoice')
-  await account.register(stuck, ACCOUNT, BranchType.TCC, '', '{"amount":25}')
+  const stuck = await begin(storage, 'pay-invoice', HOUR_MS, (xid) =>
+    account.register(xid, ACCOUNT, BranchType.TCC, '', '{"amount":25}')
+  )
   await eventually(async () => /account-service/.test(await events()), 'the gateway has seen the RM')
   account.close()
   await storage.commit(stuck)
   /** Applications ask again and again. The leader that refused them may be gone, and who waits is only in its memory. */
-  const wait = () => storage.register(waiting, STORAGE, BranchType.AT, ROW)
+  const wait = () => locking(storage, ROW)(waiting)
   return { late, dirty, waiting, stuck, batch, refused, wait }
 }
 
@@ -114,7 +127,7 @@ async function pictureAll(page: Page, url: string, places: Readonly<Record<strin
     for (const [name, place] of Object.entries(places)) {
       await page.goto(`${url}#/${place}`)
       // Only for the pictures: the parts of a page arrive one after the other.
-      await page.waitForTimeout(3_000)
+      await page.waitForTimeout(2_500)
       await page.screenshot({ path: join(folder, `${language}-${name}.png`), fullPage: true })
     }
   }
@@ -124,10 +137,10 @@ test.serial('ten questions at 3 a.m.', async (t) => {
   t.timeout(600_000)
   const etcd = await EtcdServers.start()
   t.teardown(() => etcd.stop())
-  const cluster = new Cluster(t, etcd.url)
+  const cluster = new Cluster(t, etcd.url, ['--fragments', '3'])
   await Promise.all(['n1', 'n2', 'n3'].map((name) => cluster.node(name)))
   const [own, other] = await Promise.all([cluster.gateway(0, ['--name', 'g1']), cluster.gateway(0, ['--name', 'g2'])])
-  await eventually(async () => (await cluster.leaders()).size === 8, 'a leader for each fragment')
+  await eventually(async () => (await cluster.leaders()).size >= 3, 'a leader for each fragment')
   const url = `http://127.0.0.1:${own.httpPort}/ui/`
   const events = async () => (await fetch(`http://127.0.0.1:${own.httpPort}/api/v1/events`)).text()
   const { late, dirty, waiting, stuck, batch, refused, wait } = await trouble(t, own.port, other.port, events)
@@ -212,7 +225,7 @@ test.serial('ten questions at 3 a.m.', async (t) => {
     await page.locator('[aria-current=true]', { hasText: 'Ended' }).waitFor()
   }
   await ask('Transactions', ended, search('Row (key or table:key)', '4711'))
-  await row(late, 'did not decide within 1 s').waitFor()
+  await row(late, 'did not decide within 3 s').waitFor()
   await ask('Transactions', search('XID or its number', numberOf(refused)))
   await says(page, `because row ${HOT} was locked by ${batch}`)
   await prints('tx list --ended --row 4711', late)

@@ -30,9 +30,12 @@ const BLOCKING_MS = 10_000
 export function problemsOf({ cluster, status, overview, conflicts, errors }: Report, now: number): string[] {
   const stores = storeProblems(cluster)
   // These lines say more than the alerts about the same.
-  const isSaid = (kind: string) =>
-    kind === 'transactions' ? overview !== null : kind.startsWith('store-') && stores.length > 0
-  const alerts = (status?.alerts ?? []).filter(({ kind }) => !isSaid(kind))
+  const said = [
+    ...(overview ? ['transactions'] : []),
+    ...(cluster.fragments.some(({ leader }) => leader === null) ? ['no-leader'] : []),
+    ...(stores.length > 0 ? ['store-member', 'store-at-risk', 'store-space'] : [])
+  ]
+  const alerts = (status?.alerts ?? []).filter(({ kind }) => !said.includes(kind))
   const { tightest } = status ?? {}
   return [
     ...limited(stores),
@@ -41,7 +44,7 @@ export function problemsOf({ cluster, status, overview, conflicts, errors }: Rep
       const [, detail] = text.split('\n')
       return `${plain(title)}, for ${duration(now - since)}${detail ? ` (${short(detail, 160)})` : ''}`
     }),
-    ...(overview ? limited(missingText(overview)) : [`Transactions are not known: ${plain(errors.overview ?? '')}`]),
+    ...(overview ? missingText(overview).slice(0, 1) : [`Transactions are not known: ${plain(errors.overview ?? '')}`]),
     ...transactionProblems('Needs action', overview?.failed ?? [], overview?.stages.failed),
     ...transactionProblems('Retried for long', overview?.retrying ?? [], overview?.retryingCount),
     ...limited(blockers(conflicts, now)),
@@ -59,15 +62,16 @@ function storeProblems({ stores = [] }: ClusterAnswer): string[] {
   )
 }
 
-function clusterProblems({ members, troubles }: ClusterAnswer): string[] {
+function clusterProblems({ members, fragments, troubles }: ClusterAnswer): string[] {
   const nodes = members.flatMap(({ name, up, trouble, replicas }) => {
     const reason = up ? (trouble ?? replicas?.find((replica) => replica.trouble)?.trouble) : 'it does not answer'
     return reason ? `Node ${plain(name)}: ${short(reason, 200)}` : []
   })
-  return [
-    ...limited(nodes),
-    ...limited(troubles.filter((text) => !members.some(({ trouble }) => trouble === text)).map(plain))
-  ]
+  const leaderless = fragments.flatMap(({ fragment, leader }) => (leader === null ? fragment : []))
+  if (leaderless.length > 0)
+    return [...limited(nodes), `Fragments without a leader: ${short(leaderless.join(', '), 200)}`]
+  // The gateway's own words, for whatever else it knows.
+  return [...limited(nodes.length > 0 ? nodes : troubles.map(plain))]
 }
 
 /** One line for all with the same trouble. Numbers in messages differ from one to the next, so they do not count. */

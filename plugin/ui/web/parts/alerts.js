@@ -35,5 +35,5 @@ function Details({ kind, subjects, count, text }) {
   const more = count > MAX_SUBJECTS ? ` ${t('act.moreRows', { count: count - MAX_SUBJECTS })}` : ''
   const advice = named('advice', kind, visible(text.split('\n')[0] ?? ''))
   return html`<bdi class="whole">${visible(listFromServer(subjects.slice(0, MAX_SUBJECTS)))}${more}</bdi>
-    <span class="quiet small-text">${advice}</span>`
+    <div class="quiet small-text">${advice}</div>`
 }

@@ -34,7 +34,7 @@ export function Capacity() {
   ]
   return html`<section>
     <h2>${t('capacity')}</h2>
-    <div class="stack">
+    <div class="spaced">
       <p class=${`notice ${TONES[tightest.level]}`}>${capacityText(tightest)}</p>
       ${unavailable.length > 0 && html`<p class="quiet">${t('capacity.incomplete', { processes: unavailable.map(visible).join(', ') })}</p>`}
       <${Table} label=${t('capacity')} columns=${columns} rows=${items} keyOf=${(/** @type {ProcessStatus} */ { role, name }) => `${role} ${name}`} />

@@ -24,7 +24,7 @@ export function Ranking({ of: { data, error }, span }) {
     ${
       data !== null &&
       data.refusals > 0 &&
-      html`<div class="stack">
+      html`<div class="spaced">
         <${Table} label=${t('ranking.rows')} columns=${rowColumns()} rows=${data.rows.slice(0, MAX_SHOWN)}
           keyOf=${(/** @type {HotRow} */ { resource, table, key }) => JSON.stringify([resource, table, key])} />
         <${Table} label=${t('ranking.holders')} columns=${holderColumns()} rows=${data.holders.slice(0, MAX_SHOWN)}

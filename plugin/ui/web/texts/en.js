@@ -421,5 +421,7 @@ export const en = {
   'server.lagging': 'it is {number} entries behind',
   'server.notStarted': 'it has not been started',
   'server.otherMember': 'another member answers at its address',
+  'server.noConnection': 'no connection within {ms} ms',
+  'server.noAnswer': 'no answer within {ms} ms',
   'server.someRollback': 'An RM said that it can never roll back.'
 }

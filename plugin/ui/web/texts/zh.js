@@ -409,5 +409,7 @@ export const zh = {
   'server.lagging': '落后 {number} 条日志',
   'server.notStarted': '尚未启动',
   'server.otherMember': '其地址上响应的是另一个成员',
+  'server.noConnection': '{ms} 毫秒内未能连接',
+  'server.noAnswer': '{ms} 毫秒内没有响应',
   'server.someRollback': '有 RM 表示无法回滚。'
 }
