@@ -46,6 +46,7 @@ longTest('six nodes form two stores, which outlive a lost disk, a lost node and 
     return { code: (await command.exited).code, stderr: command.stderr }
   }
   const crash = async (name: string) => {
+    await load.more(50, `with ${name}`)
     await nodes.processes.get(name)!.kill('SIGKILL')
     nodes.killEtcd(name)
     await load.more(50, `without ${name}`)
