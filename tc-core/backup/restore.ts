@@ -99,7 +99,8 @@ async function newClusterLog({ clusterLog }: CheckedBackup, { cluster, further }
   for (const [key, value] of clusterLog) data.values.set(keyInStore(key, cluster), value)
   const log = calls.clusterLog(openMemory(data), 'restore')
   await log.change((state) => {
-    const isMerged = further.length === 0 && state.stores.count > 1
+    // A group of a managed etcd may have been about to become a store.
+    const isMerged = further.length === 0 && (state.stores.count > 1 || state.stores.groups.length > 0)
     return [...withoutMembers(state), ...(isMerged ? [{ type: StoresMerged.code } as const] : [])]
   })
   return { log, records: data.values }
