@@ -10,6 +10,7 @@ import type { TlsFiles } from '../../tc-core/storage/common/tls-files.ts'
 import type { Config } from '../config/config.ts'
 import { argumentsOf, environmentFor } from './arguments.ts'
 import { Folder, type Notes } from './folder.ts'
+import { callEtcd } from './grpc.ts'
 import { storeUrl } from './managed-etcd.ts'
 import { type EtcdMembers, MemberClient } from './members.ts'
 import { checkVersion, commandOf, lastError, launch, stop } from './process.ts'
@@ -18,6 +19,8 @@ import { checkVersion, commandOf, lastError, launch, stop } from './process.ts'
 export type Defer = (undo: () => void | Promise<void>) => void
 
 const POLL_MS = 100
+/** Enough for an election (ms). */
+const READ_MS = 10_000
 
 /**
  * For a backup. Resolves with the URL of the store, and the certificate for further groups of members.
@@ -34,9 +37,13 @@ export async function reachFolder(
   const tls = tlsOf(notes)
   const own = flagIn(notes, 'advertise-client-urls')
   const clients = [...new Set([...(own ? [new URL(own).host] : []), ...(notes.clients ?? [])])]
-  const members = await new MemberClient(tls).readMembers(clients)
-  if (members && members.cluster === (notes.member?.cluster ?? members.cluster))
-    return { url: storeUrl(tls, clients, members.cluster), tls }
+  // A read needs a majority. MemberClient would first ask over HTTP, for which only servers have their certificate.
+  const reads = clients.map((client) => callEtcd(client, tls, 'KV/Range', { key: Buffer.of(0) }, READ_MS))
+  const isServing = await Promise.any(reads).then(
+    () => true,
+    () => false
+  )
+  if (isServing) return { url: storeUrl(tls, clients, notes.member?.cluster ?? null), tls }
   if (!hasData) throw refuse('the folder has no data of etcd')
   if (notes.etcd && (await commandOf(notes.etcd.pid))?.includes('--data-dir='))
     throw refuse('its etcd runs, but does not answer or has no majority. Stop this node to back up what its folder has')
