@@ -5,7 +5,7 @@ import { OWN_DIALECT } from '../base/fields.ts'
 import { type ByteStream, type Clock, every } from '../base/runtime.ts'
 import { type MessageOf, readFields, writeFields } from '../base/schema.ts'
 import { Hello, type LinkFrame, linkFrames, MAX_LINK_FRAME_BYTES, Ping } from './link-frames.ts'
-import { BATCH_DELAY_MS, OLDEST_PROTOCOL, Protocol } from './protocol.ts'
+import { OLDEST_PROTOCOL, Protocol } from './protocol.ts'
 
 export interface LinkHandler {
   /** The frame is valid only during the call. */
@@ -39,7 +39,8 @@ export class LinkConnection {
   readonly #clock: Clock
   #out = new Writer(OUT_BYTES)
   #flushing = false
-  #delayedFlush = false
+  /** When the next timer flushes (ms). */
+  #flushAt = Number.POSITIVE_INFINITY
   readonly #flush = () => this.flush()
   /** Chunks of an incomplete frame. They are joined once, when the frame is complete. */
   #pieces: Buffer[] = []
@@ -112,8 +113,8 @@ export class LinkConnection {
     this.send({ type: Ping.code, sequence: ++this.#pingSequence, newest: this.#protocol.newest })
   }
 
-  /** @param canWait the frame is not urgent and may be sent together with later ones */
-  send(frame: LinkFrame, canWait = false): void {
+  /** @param waitMs the frame is not urgent, and may wait this long for others to leave in the same write */
+  send(frame: LinkFrame, waitMs = 0): void {
     // The next heartbeat closes a link that is refused. Here, the caller may be in the middle of a step.
     if (this.#closed || this.#refusal !== null) return
     const w = this.#out
@@ -129,18 +130,19 @@ export class LinkConnection {
     }
     w.setI32(start, w.pos - start - 4)
     this.#sentSinceHeartbeat = true
-    if (this.#flushing || (canWait && this.#delayedFlush)) return
-    if (canWait) {
-      this.#delayedFlush = true
-      this.#clock.timer(BATCH_DELAY_MS, this.#flushDelayed)
-    } else {
+    if (this.#flushing) return
+    if (waitMs === 0) {
       this.#flushing = true
-      this.#clock.defer(this.#flush)
+      return this.#clock.defer(this.#flush)
     }
+    const at = this.#clock.steady() + waitMs
+    if (at >= this.#flushAt) return
+    this.#flushAt = at
+    this.#clock.timer(waitMs, this.#flushDelayed)
   }
 
   readonly #flushDelayed = () => {
-    this.#delayedFlush = false
+    this.#flushAt = Number.POSITIVE_INFINITY
     this.flush()
   }
 

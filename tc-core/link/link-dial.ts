@@ -171,9 +171,9 @@ export class DialledLink {
     this.#handler.foreign(reason)
   }
 
-  /** @param canWait the frame is not urgent and may be sent together with later ones */
-  send(frame: LinkFrame, canWait = false): void {
-    if (this.#up) this.#attempt!.connection.send(frame, canWait)
+  /** @param waitMs see LinkConnection.send and may be sent together with later ones */
+  send(frame: LinkFrame, waitMs = 0): void {
+    if (this.#up) this.#attempt!.connection.send(frame, waitMs)
   }
 
   #attemptClosed(attempt: Attempt, reason: string): void {

@@ -30,7 +30,7 @@ import { RmDirectory } from '../cluster/peers/rm-directory.ts'
 import { StoreHeartbeat } from '../cluster/peers/store-heartbeat.ts'
 import type { StoreHealth } from '../cluster/stores/store-health.ts'
 import { Stores } from '../cluster/stores/stores.ts'
-import { type HomeMessage, RowsFreed, readHomeMessage, writeHomeMessage } from '../core/model/lock-messages.ts'
+import { type HomeMessage, readHomeMessage, writeHomeMessage } from '../core/model/lock-messages.ts'
 import type { LinkConnection } from '../link/link-connection.ts'
 import * as f from '../link/link-frames.ts'
 import { type LinkEnd, LinkServer } from '../link/link-server.ts'
@@ -43,6 +43,7 @@ import { keeps } from '../replication/rules.ts'
 import type { Storage } from '../storage/common/port.ts'
 import { deferredCalls } from './deferred-calls.ts'
 import { GroupKeeper } from './group-keeper.ts'
+import { delayOf } from './lock-delay.ts'
 import { type NodeOptions, ReplicaFactory } from './replica-factory.ts'
 import { StrayRequests } from './stray-requests.ts'
 
@@ -282,7 +283,7 @@ export class ClusterNode {
     this.#scratch.pos = 0
     writeHomeMessage(this.#scratch, message)
     const frame = { type: f.HomeMessageFrame.code, from, to, term, trace, body: this.#scratch.written }
-    leader.peer.send(frame, message.type === RowsFreed.code)
+    leader.peer.send(frame, delayOf(message, this.automation.busy, this.#cluster.log.state.members.size))
   }
 
   /** Another node has dialled this one. If its store has another id, its records and marks are those of other logs. */

@@ -110,10 +110,25 @@ export class Cluster {
   }
 
   /** For runs that kill a node again and again, and expect it to lead each time. */
-  async turnRepairOff(): Promise<void> {
+  turnRepairOff(): Promise<unknown> {
+    return this.command('cluster', 'set', 'replaceAfter=0')
+  }
+
+  /** Runs a command for operators at the first node. Resolves with its output. */
+  async command(...args: string[]): Promise<string> {
     const [{ httpPort }] = this.nodes.values() as unknown as [NodeProcess]
-    const { code } = await this.#start(['cluster', 'set', 'replaceAfter=0', '--at', `127.0.0.1:${httpPort}`]).exited
-    if (code !== 0) throw new Error('the setting replaceAfter was not changed')
+    const process = this.#start([...args, '--at', `127.0.0.1:${httpPort}`])
+    if ((await process.exited).code !== 0) throw new Error(`${args.join(' ')} failed: ${process.stderr}`)
+    return process.stdout
+  }
+
+  /** Resolves when no replica has a transaction or a lock. */
+  async empty(): Promise<void> {
+    const all = async () => (await Promise.all([...this.nodes.values()].map((node) => node.fragments()))).flat()
+    await eventually(
+      async () => (await all()).every((f) => f.transactions === 0 && f.locks === 0 && f.trouble === null),
+      'the end of every transaction and the last lock, on every replica'
+    )
   }
 
   /** The name of each fragment's leader, according to the nodes. */

@@ -1,6 +1,5 @@
 // Runs a cluster under load while one node after the other fails, and checks the result with the judge.
 import type { ExecutionContext } from 'ava'
-import { eventually } from '../support/eventually.ts'
 import type { Cluster } from './cluster.ts'
 import { Judge } from './judge.ts'
 import { Load } from './load.ts'
@@ -55,11 +54,7 @@ export async function conclude(
 ): Promise<void> {
   load.stop()
   await running
-  const all = async () => (await Promise.all([...cluster.nodes.values()].map((node) => node.fragments()))).flat()
-  await eventually(
-    async () => (await all()).every((f) => f.transactions === 0 && f.locks === 0),
-    'the end of every transaction and the last lock, on every replica'
-  )
+  await cluster.empty()
   t.deepEqual(judge.verdict(), [])
   t.log(`${judge.transactions.size} transactions, ${judge.conflicts} conflicts`)
   await load.close()

@@ -5,16 +5,18 @@ import { eventually } from '../support/eventually.ts'
 import { type Random, random } from '../tc-core/core/random.ts'
 import type { Decision, Judge } from './judge.ts'
 
-const AT_RESOURCE = 'jdbc:db'
+export const AT_RESOURCE = 'jdbc:db'
 const TCC_RESOURCE = 'tcc'
-const ROWS = 120
-/** The rows are spread over several tables, so that many fragments are homes. */
-const TABLES = 16
 
 export class Load {
   /** The address and the transaction group of the clients. */
   host = '127.0.0.1'
   group = 'default_tx_group'
+  /** The rows are spread over the tables t0, t1 and so on, so that many fragments are homes. */
+  tables = 16
+  /** The share of branches that lock rows, and the number of all rows. */
+  locking = 0.5
+  rows = 120
   readonly #port: () => number
   readonly #judge: Judge
   readonly #r: Random
@@ -141,9 +143,9 @@ export class Load {
   }
 
   async #register(xid: string): Promise<boolean> {
-    const at = this.#r.next() < 0.5
-    const rows = at ? Array.from({ length: 1 + this.#r.below(3) }, () => `${this.#r.below(ROWS)}`) : []
-    const lockKey = rows.map((row) => `t${Number(row) % TABLES}:${row}`).join(';')
+    const at = this.#r.next() < this.locking
+    const rows = at ? Array.from({ length: 1 + this.#r.below(3) }, () => `${this.#r.below(this.rows)}`) : []
+    const lockKey = rows.map((row) => `t${Number(row) % this.tables}:${row}`).join(';')
     const branchType = at ? BranchType.AT : BranchType.TCC
     const rm = await this.#client('rm')
     const answer = await rm.register(xid, at ? AT_RESOURCE : TCC_RESOURCE, branchType, lockKey)

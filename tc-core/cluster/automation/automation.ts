@@ -46,6 +46,8 @@ export class Automation {
   samples = 0
   /** The same for each fragment that it leads or has led. */
   readonly sampled = new Map<number, number>()
+  /** How much of the last sample this process was at work (percent). */
+  busy = 0
   /** What was seen last. */
   newest: Sample | null = null
   readonly #options: AutomationOptions
@@ -113,7 +115,7 @@ export class Automation {
     for (const { fragment } of led) this.sampled.set(fragment, (this.sampled.get(fragment) ?? 0) + 1)
     this.#counted = new Map(led.map(({ fragment, requests }) => [fragment, requests]))
     const missing = new Map(this.#options.missing().map((one) => [one.fragment, one]))
-    const busy = this.#options.busy()
+    const busy = (this.busy = this.#options.busy())
     const rate = (count = 0) => Math.max(0, Math.round((count * 1000) / ms))
     this.#loads = led.map((load) => {
       const count = load.requests - (before.get(load.fragment) ?? load.requests)

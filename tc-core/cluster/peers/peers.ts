@@ -7,6 +7,7 @@ import type { LinkIdentity } from '../../link/link-attempt.ts'
 import { type DialHandler, DialledLink } from '../../link/link-dial.ts'
 import * as f from '../../link/link-frames.ts'
 import { isKeyRefusal } from '../../link/link-key.ts'
+import { BATCH_DELAY_MS } from '../../link/protocol.ts'
 import { furthest, type LogEnd, NO_RECORDS } from '../../replication/log-end.ts'
 import type { MemoryUse } from '../../telemetry/memory.ts'
 import type { Member } from '../metadata/cluster-state.ts'
@@ -183,9 +184,9 @@ export class Peer {
     return !this.introduced || this.#link.silence > QUIET_MS
   }
 
-  /** @param canWait the frame is not urgent */
-  send(frame: f.LinkFrame, canWait = false): void {
-    this.#link.send(frame, canWait)
+  /** @param waitMs see LinkConnection.send */
+  send(frame: f.LinkFrame, waitMs = 0): void {
+    this.#link.send(frame, waitMs)
   }
 
   close(): void {
@@ -241,7 +242,7 @@ export class Peers {
    */
   sendHolders(fragment: number, names: readonly string[], frame: f.LinkFrame): void {
     for (const peer of this.#peers.values())
-      if (names.includes(peer.name) || peer.follows.has(fragment)) peer.send(frame, true)
+      if (names.includes(peer.name) || peer.follows.has(fragment)) peer.send(frame, BATCH_DELAY_MS)
   }
 
   /** A peer has dialled this node. Returns the function to call when that link is down. */

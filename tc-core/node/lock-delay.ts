@@ -1,0 +1,15 @@
+// How long a message about locks may wait for others to the same node. Every node talks to every other, so in a large cluster few messages share a write,
+// and writes become the largest cost of a node. Only a busy node waits: its requests stand in line anyway.
+import { type HomeMessage, RowsFreed } from '../core/model/lock-messages.ts'
+import { BATCH_DELAY_MS } from '../link/protocol.ts'
+
+/** Percent of the time. */
+const BUSY = 85
+const NODES_PER_MS = 5
+
+/** In ms. */
+export function delayOf({ type }: HomeMessage, busy: number, nodes: number): number {
+  // No client waits for it.
+  if (type === RowsFreed.code) return BATCH_DELAY_MS
+  return busy < BUSY ? 0 : Math.min(BATCH_DELAY_MS, Math.floor(nodes / NODES_PER_MS))
+}
