@@ -1,7 +1,5 @@
-// A fault that hides an added fragment from one gateway and the only node that it reaches, while transactions begin there at the other gateway.
-import { ClusterLog } from '../../tc-core/cluster/metadata/cluster-log.ts'
 import { FragmentAdded, Placed } from '../../tc-core/cluster/metadata/cluster-state.ts'
-import { both, cutRoutes, endAll, type Fault } from './stage.ts'
+import { both, clusterLogAt, cutRoutes, endAll, type Fault } from './stage.ts'
 
 export const blindSpot: Fault = (stage) => {
   const { cluster, kv, random, time } = stage
@@ -16,17 +14,8 @@ export const blindSpot: Fault = (stage) => {
     `a fragment is added, and neither ${blind.name} nor ${near.name} hears of it`
   )
   const thaw = kv.freezeReads(blind.host, '{sim:meta}')
-  const { machine, name } = others[0]!
-  const log = new ClusterLog({
-    lane: kv.storage(machine).lane('meta'),
-    cluster: 'sim',
-    node: name,
-    writer: 1n,
-    now: () => time.now,
-    sleep: (ms) => machine.sleep(ms),
-    onTrouble: () => {},
-    abandoned: () => false
-  })
+  const { name } = others[0]!
+  const log = clusterLogAt(stage, others[0]!)
   void log.change(({ fragments, total, members }) =>
     fragments === 0 || !members.has(name)
       ? []

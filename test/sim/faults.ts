@@ -3,7 +3,7 @@
 import type { Random } from '../tc-core/core/random.ts'
 import { blindSpot } from './blind-spot.ts'
 import { KV_HOST, NORMAL } from './kv.ts'
-import { lostRecords, staleLayout } from './moving.ts'
+import { missedMove } from './missed-move.ts'
 import {
   type AnySlot,
   both,
@@ -173,8 +173,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
       }
     }
   },
-  staleLayout,
-  lostRecords,
+  missedMove,
   clientMoves: ({ apps, random }) => {
     const app = random.pick(apps)
     app.connection.reconnect()
@@ -212,7 +211,7 @@ const LONG: readonly string[] = [
   'sleepyManifest',
   'farNode',
   'blindSpot',
-  'staleLayout'
+  'missedMove'
 ]
 
 /** Faults that delay no message for long. */

@@ -1,4 +1,4 @@
-// Moves the tables of a run from home to home all the time, whatever the load is. Also has the faults that are aimed at moves, and a bug in their end.
+// Moves the tables of a run from home to home all the time, whatever the load is. Also has a bug in the end of moves.
 import { MoveEnds } from '../../tc-core/cluster/automation/move-ends.ts'
 import type { AutomationRule, Proposal, Sample } from '../../tc-core/cluster/automation/rule.ts'
 import type { ClusterState } from '../../tc-core/cluster/metadata/cluster-state.ts'
@@ -6,7 +6,6 @@ import { MoveBegun } from '../../tc-core/cluster/metadata/table-placement.ts'
 import { isSameTable, type TableName } from '../../tc-core/link/lock-layout.ts'
 import type { Random } from '../tc-core/core/random.ts'
 import type { Names } from './names.ts'
-import { crash, endAll, type Fault, leader } from './stage.ts'
 
 /** One for all nodes. */
 export class Shuffle implements AutomationRule {
@@ -56,30 +55,4 @@ export function endMovesWrongly(bug: string | undefined): () => void {
       observe.call(this, { ...sample, loads: new Map(loads) }, state)
     }
   return () => Object.assign(MoveEnds.prototype, { observe })
-}
-
-/** A node reads no news of the cluster, if reads may be stale. Often it takes over a fragment meanwhile. */
-export const staleLayout: Fault = (stage, ms) => {
-  const { cluster, kv, random, time } = stage
-  const blind = random.pick(cluster.nodes)
-  const ends = [kv.freezeReads(blind.host, '{sim:meta}')]
-  time.after(ms * (0.3 + random.next() / 2), () => {
-    const slot = leader(stage)
-    if (slot !== blind && random.next() < 0.7) ends.push(crash(slot, false).end)
-  })
-  return { text: `${blind.name} does not see changes of the cluster`, end: () => endAll(...ends) }
-}
-
-/** The records of a fragment are not confirmed for a while. Then its leader dies, and they never arrive. */
-export const lostRecords: Fault = (stage, ms) => {
-  const { cluster, kv, random, time } = stage
-  const fragment = random.below(cluster.total)
-  const slot = cluster.leaderOf(fragment)
-  const { machine } = slot
-  kv.isLost = (from, key) => from === machine && key.startsWith(`{sim:${fragment}}:e:`)
-  time.after(ms * 0.8, () => machine.alive && slot.kill(false))
-  return {
-    text: `the records of ${slot.name} for fragment ${fragment} are lost, and it will be killed`,
-    end: () => slot.start()
-  }
 }

@@ -113,11 +113,11 @@ export const FAULTS_OF: Partial<Readonly<Record<Mutation, readonly string[]>>> =
   'ask-again': ['farNode'],
   sweep: ['kvSlow', 'crashLeader', 'powerLoss', 'leaderStorm'],
   'ask-both': [],
-  fence: ['staleLayout'],
-  'fence-own': ['staleLayout'],
-  'old-choice': ['lostRecords', 'crashLeader', 'staleLayout'],
+  fence: ['missedMove'],
+  'fence-own': ['missedMove'],
+  'old-choice': ['missedMove'],
   drain: [],
-  'drain-logged': ['lostRecords'],
+  'drain-logged': ['missedMove'],
   'named-report': [],
   'yield-to-rollback': [],
   'short-wait': [],
@@ -157,6 +157,7 @@ const GROWING = { growing: true, large: false, old: false }
 
 const WAITING = { waiting: true, unstable: false, large: false, old: false }
 
+const MISSED = { wide: true, longTransactions: true, unstable: false, large: false, old: false }
 const MOVING = { moving: true, wide: true, large: false, old: false }
 
 /** The special conditions that reveal a mutation. */
@@ -166,11 +167,11 @@ export const SITUATION_OF: Partial<Readonly<Record<Mutation, Partial<Situation>>
   'yield-to-rollback': WAITING,
   'short-wait': WAITING,
   'ask-both': MOVING,
-  fence: MOVING,
-  'fence-own': MOVING,
-  'old-choice': MOVING,
+  fence: MISSED,
+  'fence-own': MISSED,
+  'old-choice': MISSED,
   drain: { ...MOVING, longTransactions: true },
-  'drain-logged': MOVING,
+  'drain-logged': MISSED,
   'named-report': { ...MOVING, longTransactions: true },
   'lead-stays': { snapshots: true },
   'claim-checks': { snapshots: true },

@@ -1,4 +1,5 @@
 // What faults act on, and their building blocks: kill or pause a process, cut routes of the network.
+import { ClusterLog } from '../../tc-core/cluster/metadata/cluster-log.ts'
 import type { ClusterNode } from '../../tc-core/node/cluster-node.ts'
 import type { Random } from '../tc-core/core/random.ts'
 import type { Cluster, Slot } from './cluster.ts'
@@ -16,6 +17,7 @@ export interface Stage {
   readonly stores: SimStores
   readonly cluster: Cluster
   readonly apps: readonly App[]
+  readonly resources: readonly string[]
   readonly operator: Operator
   readonly random: Random
   trace(text: string): void
@@ -72,6 +74,20 @@ export function pair(stage: Stage): [string, string] {
 export function leader(stage: Stage): AnySlot {
   const { cluster, random } = stage
   return cluster.leaderOf(random.below(cluster.total))
+}
+
+/** The cluster log, for a fault that changes it from the machine of a node. */
+export function clusterLogAt({ kv, time }: Stage, { machine, name }: Node): ClusterLog {
+  return new ClusterLog({
+    lane: kv.storage(machine).lane('meta'),
+    cluster: 'sim',
+    node: name,
+    writer: 1n,
+    now: () => time.now,
+    sleep: (ms) => machine.sleep(ms),
+    onTrouble: () => {},
+    abandoned: () => false
+  })
 }
 
 export function endAll(...ends: readonly (() => void)[]): void {

@@ -180,12 +180,20 @@ export class App {
   }
 
   /** After `delay`, a transaction locks this row and keeps it for `ms`. */
-  async hold(key: string, delay: number, ms: number): Promise<void> {
+  async hold(key: string, delay: number, ms: number, table?: string): Promise<void> {
     this.busy++
     await this.#machine.sleep(delay)
     const xid = await this.begin(ms + 2_000)
     if (xid) {
-      const branchId = await this.register(xid, BranchType.AT, this.#options.names.resources[0]!, [key])
+      const branchId = await this.register(
+        xid,
+        BranchType.AT,
+        this.#options.names.resources[0]!,
+        [key],
+        LOCK_PAUSE_MS,
+        '',
+        table
+      )
       if (branchId !== null) await this.#machine.sleep(ms)
       await this.end(xid, 'rollback')
     }
@@ -218,8 +226,8 @@ export class App {
     return [...keys]
   }
 
-  #rows(resourceId: string, keys: readonly string[]): Row[] {
-    return keys.map((pk) => ({ resourceId, table: this.#options.names.table, pk }))
+  #rows(resourceId: string, keys: readonly string[], table = this.#options.names.table): Row[] {
+    return keys.map((pk) => ({ resourceId, table, pk }))
   }
 
   async begin(timeout: number, kind = ''): Promise<string | null> {
@@ -238,10 +246,11 @@ export class App {
     resourceId: string,
     keys: readonly string[],
     pause = LOCK_PAUSE_MS,
-    data = ''
+    data = '',
+    table?: string
   ): Promise<bigint | null> {
     const { judges, trace } = this.#options
-    const locked = branchType === BranchType.AT ? this.#rows(resourceId, keys) : []
+    const locked = branchType === BranchType.AT ? this.#rows(resourceId, keys, table) : []
     const whole = lockKeyOf(locked)
     const lockKey = this.#options.planted === 'whole-key' ? whole.split(';')[0]! : whole
     const rows = locked.map(nameOf)

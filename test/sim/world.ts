@@ -68,7 +68,7 @@ const QUICK_MS = 500
 const EVENTS_MAX = 3_000_000
 /** Fragments that a few transactions fill. */
 const SMALL = { maxTransactions: 8, growAbove: 30, closeAfter: 1, maxFragments: 6 }
-const NEED_STALE_READS: readonly string[] = ['read-to-end', 'fence', 'fence-own', 'old-choice']
+const NEED_STALE_READS: readonly string[] = ['read-to-end', 'fence', 'fence-own', 'old-choice', 'drain-logged']
 /** What a node logs when its automation has acted. */
 const CHANGED = 'the cluster was changed automatically'
 
@@ -215,6 +215,10 @@ class World implements Stage {
     const { cluster, judges, trace } = this
     const { homes } = cluster
     this.#repairs = operated ? new Repairs({ cluster, homes, judges, random: chance(15), trace }) : null
+  }
+
+  get resources(): readonly string[] {
+    return this.#names.resources
   }
 
   readonly trace = (text: string): void => {
