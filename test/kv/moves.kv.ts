@@ -23,7 +23,8 @@ test(`${ROUNDS * TABLES} moves of homes with killed nodes pass the judge, and no
   // As if it had grown from a single process.
   const cluster = new Cluster(t, etcd.url, ['--fragments', '1', '--snapshot-records', '300'])
   for (const name of ['n1', 'n2', 'n3']) await cluster.node(name)
-  await cluster.command('cluster', 'set', 'sampleInterval=100', 'replaceAfter=0', 'spreadAbove=0', 'balanceAbove=0')
+  const settings = ['sampleInterval=100', 'maxFragments=3', 'replaceAfter=0', 'spreadAbove=0', 'balanceAbove=0']
+  await cluster.command('cluster', 'set', ...settings)
   await cluster.settled(3)
   const gateway = await cluster.gateway()
   const judge = new Judge()

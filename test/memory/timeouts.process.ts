@@ -45,6 +45,7 @@ test.serial('a leader admits no more than fits into a follower with less memory'
   const env = heapOf(2048)
   const cluster = new Cluster(t, undefined, ['--fragments', '1'], env)
   await cluster.node('large')
+  await cluster.command('cluster', 'set', 'maxFragments=1')
   const { port } = await cluster.gateway()
   Object.assign(env, heapOf(HEAP_MIB))
   const small = await cluster.node('small')

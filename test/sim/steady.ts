@@ -87,6 +87,8 @@ export class Steady {
         applicationId: `app${i}`,
         resources: ['tcc'],
         gateways: this.cluster.addresses,
+        // Each gateway begins at its own nodes, so both need clients.
+        turn: i,
         called: (message, answer) => {
           this.calls.push(message)
           answer(message.type === 3 ? BranchStatus.PhaseTwo_Committed : BranchStatus.PhaseTwo_Rollbacked)
