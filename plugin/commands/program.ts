@@ -76,7 +76,7 @@ export async function runProgram(words: readonly string[], env: NodeJS.ProcessEn
 function defineServer(name: Server): Define {
   return (command, { args, env, terminal }) =>
     command.uncheckedAction(async () => {
-      const { helpText, loadArguments } = await import('./arguments.ts')
+      const { helpText, loadArguments } = await import('./common/arguments.ts')
       const loaded = await loadArguments(name, args, env)
       if (loaded.help) return terminal.print(helpText(name))
       const { serve } = await import('./serve.ts')

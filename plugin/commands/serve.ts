@@ -16,7 +16,7 @@ import { invalid } from '../system/invalid.ts'
 import { logTo } from '../system/log-stream.ts'
 import { VERSION } from '../system/version.ts'
 import { startSdk } from '../telemetry/telemetry.ts'
-import { type Arguments, loadArguments } from './arguments.ts'
+import { type Arguments, loadArguments } from './common/arguments.ts'
 
 export async function serve(command: Command, args: readonly string[], loaded: Arguments): Promise<void> {
   const { config, given, unknownVariables, notes } = loaded

@@ -7,7 +7,7 @@ import { deliver, unusedSecret } from '../alerts/delivery.ts'
 import { formatOf } from '../alerts/formats.ts'
 import { FORMAT_NAMES } from '../config/options/options.ts'
 import { invalid } from '../system/invalid.ts'
-import { readArguments } from './arguments.ts'
+import { readArguments } from './common/arguments.ts'
 import type { Command, Context } from './common/command.ts'
 
 const HELP = `fastify-seata test-alert [options]: sends a test alert, and shows what the receiver answers

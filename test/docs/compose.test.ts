@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
 import { parse } from 'yaml'
-import { readArguments } from '../../plugin/commands/arguments.ts'
+import { readArguments } from '../../plugin/commands/common/arguments.ts'
 import type { Config } from '../../plugin/config/config.ts'
 
 interface Service {

@@ -4,7 +4,7 @@ import { mkdtempSync, readdirSync, readFileSync, readlinkSync, rmdirSync, writeF
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
-import { readArguments } from '../../plugin/commands/arguments.ts'
+import { readArguments } from '../../plugin/commands/common/arguments.ts'
 import { BranchType, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually } from '../support/eventually.ts'

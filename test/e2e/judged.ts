@@ -49,7 +49,7 @@ export async function judged(
 /** Stops the load, and asserts that the judge finds nothing, and that nothing is left over. */
 export async function conclude(
   t: ExecutionContext,
-  cluster: Pick<Cluster, 'nodes'>,
+  cluster: Pick<Cluster, 'empty'>,
   { load, judge, running }: JudgedLoad
 ): Promise<void> {
   load.stop()

@@ -1,7 +1,7 @@
 // The plugin in an app: its options, its decorator, its routes, and how it starts and stops with the app.
 import test from 'ava'
 import Fastify from 'fastify'
-import { readArguments } from '../../plugin/commands/arguments.ts'
+import { readArguments } from '../../plugin/commands/common/arguments.ts'
 import { configure } from '../../plugin/config/config.ts'
 import { flagOf, OPTIONS, variableOf } from '../../plugin/config/options/options.ts'
 import { suggestion } from '../../plugin/config/spelling.ts'
@@ -106,7 +106,7 @@ test('every option has one flag, one variable, a valid default and a description
 test('every option is read from its flag and from its variable', (t) => {
   for (const option of OPTIONS.filter(({ of }) => of?.length !== 0)) {
     const command = option.of?.[0] ?? 'start'
-    const needed = option.key === 'join' ? ['--kv', 'etcd:/var/lib/seata'] : []
+    const needed = { join: ['--kv', 'etcd:/var/lib/seata'], stores: ['--kv', 'etcd://c:2379'] }[option.key] ?? []
     const others = command === 'gateway' && option.key !== 'nodes' ? ['--nodes', 'n:1'] : needed
     const value =
       option.type === 'boolean'
@@ -145,6 +145,7 @@ function sample(key: string): string {
     host: '0.0.0.0',
     advertise: 'seata.example:8091',
     kv: 'sqlite:/var/lib/seata',
+    stores: 'etcd://a:2379 redis://b:6379',
     cluster: 'c1',
     etcdCertName: 'seata.example',
     storeId: '3f9a-07c2-e415-b86d',

@@ -13,6 +13,8 @@ const WATCHED_MS = runs(7_000, 15_000)
 /** The moves of leads, as `fragment>node`, and the requests that failed. */
 async function watch(seed: number, limits: Partial<BalanceLimits>) {
   const steady = new Steady(seed, FRAGMENTS, {
+    // Gateways give each node the same share, so the rule has to look at small differences.
+    shared: { balanceAbove: 1 },
     automation: () => [new Repair(), new Balance({ window: 5_000, ...limits })]
   })
   await steady.settled()

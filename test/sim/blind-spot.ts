@@ -1,3 +1,4 @@
+// A fault that hides an added fragment from one gateway and the only node that it reaches, while transactions begin there at the other gateway.
 import { FragmentAdded, Placed } from '../../tc-core/cluster/metadata/cluster-state.ts'
 import { both, clusterLogAt, cutRoutes, endAll, type Fault } from './stage.ts'
 

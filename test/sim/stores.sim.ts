@@ -1,6 +1,8 @@
 // How the logged bytes are divided among four stores, of which three were added to a running cluster.
+
+import test from 'ava'
 import { BranchType } from '../../tc-core/wire/messages/codes.ts'
-import { longTest } from '../support/long-test.ts'
+import { firstOrAll } from '../support/runs.ts'
 import { StoredCluster } from '../tc-core/cluster/stores/stored-cluster.ts'
 
 const LETTERS = [...'ABCD']
@@ -17,8 +19,8 @@ const WORKLOADS = {
   'transactions in one table': (n: number) => ({ name: 'hot', branchType: BranchType.AT, lockKey: `hot:${n}` })
 }
 
-for (const [title, branchOf] of Object.entries(WORKLOADS)) {
-  longTest(`with ${title}, no store gets more than 1.25 times its share of the bytes`, async (t) => {
+for (const [title, branchOf] of firstOrAll(Object.entries(WORKLOADS))) {
+  test.serial(`with ${title}, no store gets more than 1.25 times its share of the bytes`, async (t) => {
     const cluster = new StoredCluster({ fragments: 3, settings: { sampleInterval: 200, maxFragments: 64 } })
     const { nodes, links, client } = await cluster.running(['A', 'A', 'A'], { snapshots: {} })
     links.announce('10.0.2.1:8091', '10.0.2.1:7091')

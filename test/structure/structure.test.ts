@@ -25,6 +25,7 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   'tc-core/history': [...CORE, 'tc-core/core', 'tc-core/replication', 'tc-core/storage/common/port.ts'],
   'tc-core/replica': REPLICA,
   'tc-core/cluster': [...REPLICA, 'tc-core/replica', 'tc-core/storage'],
+  'tc-core/backup': [...REPLICA, 'tc-core/cluster', 'tc-core/storage'],
   'tc-core/node': ['tc-core'],
   gateway: [...CORE, 'tc-core/telemetry'],
   'gateway/discovery/registry': ['tc-core/base', 'tc-core/storage/redis/connection.ts', 'tc-core/telemetry'],
@@ -33,6 +34,7 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   plugin: [
     ...CORE,
     'gateway',
+    'tc-core/backup',
     'tc-core/cluster',
     'tc-core/history',
     'tc-core/node',

@@ -94,6 +94,7 @@ const FRAMES: readonly (readonly [frame: f.LinkFrame, hex: string])[] = [
   [{ type: f.Proof.code, mac: bytes('m') }, '6d'],
   [{ type: f.Relay.code, link: 'l' }, '00016c'],
   [{ type: f.Loads.code, json: '[]' }, '000000025b5d'],
+  [{ type: f.Stores.code, json: '{}' }, '000000027b7d'],
   [{ type: f.Notice.code, json: '[]' }, '000000025b5d']
 ]
 

@@ -23,6 +23,9 @@ import {
 import { FIRST_STORE } from './store-layout.ts'
 import { withStores } from './with-stores.ts'
 
+/** Reads and changes reject with this once the node is closing. */
+export { Abandoned } from '../../replication/slot.ts'
+
 /** Records in one read. With the anchor, this is the number of keys that etcd reads at once. */
 const BATCH = 31
 /** How long reads may lag behind before a write finds the end of the log, and the pause between them (ms). */

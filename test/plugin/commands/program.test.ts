@@ -8,8 +8,9 @@ async function start(t: ExecutionContext) {
   const bodies: unknown[] = []
   const app = Fastify()
   t.teardown(() => app.close())
-  app.all('/*', async ({ body }) => {
-    bodies.push(body)
+  app.all('/*', async ({ url, body }) => {
+    // A command may first ask what kind of process this is.
+    if (!url.startsWith('/health')) bodies.push(body)
     return '{"progress":"done"}\n'
   })
   const at = await app.listen({ host: '127.0.0.1', port: 0 })

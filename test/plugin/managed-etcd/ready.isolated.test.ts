@@ -130,7 +130,8 @@ for (const founders of [8, 14]) {
     const cluster = await fakeCluster(t, 7, 'add')
     const node = await starting(t, cluster.client, { founders })
     await node.ready()
-    t.regex(node.etcd.health.trouble ?? '', /has 7 members, which is enough/)
+    t.is(node.etcd.health.trouble, null)
+    t.is(cluster.refusals, 0, 'it does not ask to be added')
   })
 }
 

@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
-import { readArguments } from '../../../plugin/commands/arguments.ts'
+import { readArguments } from '../../../plugin/commands/common/arguments.ts'
 import { withoutLogin } from '../../../tc-core/base/secrets.ts'
 import { readEtcdUrl } from '../../../tc-core/storage/etcd/address.ts'
 import { parseRedisUrl } from '../../../tc-core/storage/redis/url.ts'

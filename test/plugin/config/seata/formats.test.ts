@@ -3,7 +3,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
-import { readArguments } from '../../../../plugin/commands/arguments.ts'
+import { readArguments } from '../../../../plugin/commands/common/arguments.ts'
 import { parseHocon } from '../../../../plugin/config/files/hocon.ts'
 import { temporaryDirectory } from '../../../support/directory.ts'
 import { readText } from './read.ts'

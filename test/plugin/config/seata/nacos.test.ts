@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
-import { loadArguments } from '../../../../plugin/commands/arguments.ts'
+import { loadArguments } from '../../../../plugin/commands/common/arguments.ts'
 import { readNacos } from '../../../../plugin/config/seata/nacos.ts'
 import { readSources } from '../../../../plugin/config/seata/sources.ts'
 import { FakeNacos } from '../../../gateway/discovery/registry/fake-nacos.ts'

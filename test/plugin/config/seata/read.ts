@@ -2,7 +2,7 @@
 
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { type Arguments, readArguments } from '../../../../plugin/commands/arguments.ts'
+import { type Arguments, readArguments } from '../../../../plugin/commands/common/arguments.ts'
 import type { Command } from '../../../../plugin/config/options/options.ts'
 import type { TestContext } from '../../../support/context.ts'
 import { temporaryDirectory } from '../../../support/directory.ts'

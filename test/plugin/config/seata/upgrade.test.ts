@@ -3,7 +3,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import test from 'ava'
-import { loadArguments } from '../../../../plugin/commands/arguments.ts'
+import { loadArguments } from '../../../../plugin/commands/common/arguments.ts'
 import type { Command } from '../../../../plugin/config/options/options.ts'
 import { FakeNacos } from '../../../gateway/discovery/registry/fake-nacos.ts'
 import type { TestContext } from '../../../support/context.ts'

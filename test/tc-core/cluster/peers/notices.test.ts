@@ -62,11 +62,7 @@ test('a node that was removed while it runs reports nothing: it hears nobody, an
   const alerts = sourceOf(n2)
   t.false(alerts.isOver)
   await n1.membership.drain('n2', 'test')
-  const left = () =>
-    n1.membership.leave('n2', 'test').then(
-      () => true,
-      () => false
-    )
+  const left = async () => 'role' in (await n1.membership.leave('n2', 'test'))
   await eventually(left, 'the removal')
   await eventually(() => alerts.isOver, 'the end of its reports')
   t.pass()

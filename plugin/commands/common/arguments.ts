@@ -1,9 +1,9 @@
 // Reads a command's options from flags, SEATA_ variables and files. A flag wins over a variable, and a variable over the file.
 
 import { parseArgs } from 'node:util'
-import { parseRegistryUrl } from '../../gateway/discovery/registry/url.ts'
-import { withoutLogin } from '../../tc-core/base/secrets.ts'
-import { type Config, configure } from '../config/config.ts'
+import { parseRegistryUrl } from '../../../gateway/discovery/registry/url.ts'
+import { withoutLogin } from '../../../tc-core/base/secrets.ts'
+import { type Config, configure } from '../../config/config.ts'
 import {
   allowedOf,
   type Command,
@@ -14,14 +14,14 @@ import {
   type Option,
   optionsFor,
   variableOf
-} from '../config/options/options.ts'
-import { warningOf } from '../config/options/secret-warnings.ts'
-import { folderOf, parseValue, sameName, urlsOf } from '../config/options/values.ts'
-import type { Note } from '../config/seata/row.ts'
-import { optionsOf, readSources, type Sources, withConfigCenter } from '../config/seata/sources.ts'
-import { isOfKubernetes, OWN_VARIABLES } from '../config/seata/variables.ts'
-import { nearest } from '../config/spelling.ts'
-import { invalid } from '../system/invalid.ts'
+} from '../../config/options/options.ts'
+import { warningOf } from '../../config/options/secret-warnings.ts'
+import { folderOf, parseValue, sameName, urlsOf } from '../../config/options/values.ts'
+import type { Note } from '../../config/seata/row.ts'
+import { optionsOf, readSources, type Sources, withConfigCenter } from '../../config/seata/sources.ts'
+import { isOfKubernetes, OWN_VARIABLES } from '../../config/seata/variables.ts'
+import { nearest } from '../../config/spelling.ts'
+import { invalid } from '../../system/invalid.ts'
 
 export interface Arguments {
   readonly help: boolean
