@@ -1,5 +1,7 @@
 // A fault in which one node misses a whole move of a table, if reads may be stale. Then transactions want the same rows at the old home and at the new one.
 import { MoveBegun } from '../../tc-core/cluster/metadata/table-placement.ts'
+import { FENCE_DELAY_MS } from '../../tc-core/core/locking/drain.ts'
+import type { PlacedTable } from '../../tc-core/link/lock-layout.ts'
 import { both, clusterLogAt, crash, cutRoutes, endAll, type Fault, type Node, type Stage } from './stage.ts'
 
 const TABLE = 'missed'
@@ -23,6 +25,8 @@ export const missedMove: Fault = (stage) => {
   void move.run(twist)
   return { text: `a node will miss a move, and then: ${twist}`, end: () => move.end() }
 }
+
+const isMoving = ({ table, move }: PlacedTable) => table === TABLE && Boolean(move)
 
 class MissedMove {
   readonly #stage: Stage
@@ -49,11 +53,7 @@ class MissedMove {
     // By then it has read the first move.
     await this.#sleep(100)
     this.#ends.push(kv.freezeReads(blind.host, '{sim:meta}'))
-    if (twist === 'the fence is lost') {
-      const { machine } = home
-      kv.isLost = (from, key) => from === machine && key.startsWith(`{sim:${old}}:e:`)
-      this.#ends.push(() => void (kv.isLost = () => false))
-    }
+    if (twist === 'the fence is lost') void this.#loseFence(home)
     await this.#moveTo((old + 1) % cluster.options.fragments, home)
     if (twist === 'the fence is lost' || twist === 'the blind node takes over the old home') {
       this.#ends.push(crash(home, false).end)
@@ -63,6 +63,15 @@ class MissedMove {
     for (let n = 0; n < 8 * ROWS; n++) void random.pick(this.#stage.apps).hold(`${n % ROWS}`, 10 * n, 500, TABLE)
     await this.#sleep(250)
     if (twist === 'its questions are lost') this.#ends.push(crash(blind, false).end)
+  }
+
+  /** The records of the old home are lost from shortly before its fence. Any earlier, and it would be deposed before it can report. */
+  async #loseFence({ machine, process }: Node): Promise<void> {
+    const { kv } = this.#stage
+    while (!process?.log.state.layout.tables.some(isMoving)) await this.#sleep(POLL_MS)
+    await this.#sleep(FENCE_DELAY_MS - 2 * POLL_MS)
+    kv.isLost = (from, key) => from === machine && key.startsWith(`{sim:${this.#old}}:e:`)
+    this.#ends.push(() => void (kv.isLost = () => false))
   }
 
   /** Resolves when the move has ended. */
@@ -75,10 +84,10 @@ class MissedMove {
       to: [fragment],
       rate: 0
     } as const
-    const isMoving = () => log.state.layout.tables.some(({ table, move }) => table === TABLE && move)
-    await log.change(({ fragments }) => (fragments === 0 || isMoving() || this.#isOver ? [] : [move]))
+    const isUnderWay = () => log.state.layout.tables.some(isMoving)
+    await log.change(({ fragments }) => (fragments === 0 || isUnderWay() || this.#isOver ? [] : [move]))
     do await this.#sleep(POLL_MS).then(() => log.readOn())
-    while (isMoving())
+    while (isUnderWay())
     await this.#sleep(0)
   }
 

@@ -434,7 +434,9 @@ class World implements Stage {
     this.#replicas.compare()
     this.judges.atRest()
     if (this.#isRecorded) await findRecorded(this.cluster, this.judges)
-    if (this.#situation.old) await new LastFailover(this.cluster, this.kv, this.#probe, this.trace).run()
+    // With many fragments it would take minutes until one has enough snapshots.
+    if (this.#situation.old && this.cluster.total <= 3)
+      await new LastFailover(this.cluster, this.kv, this.#probe, this.trace).run()
     this.#done = true
   }
 

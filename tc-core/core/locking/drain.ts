@@ -13,7 +13,7 @@ import type { Context } from '../step/context.ts'
 import { keeps } from '../step/rules.ts'
 
 /** The fence waits this long (ms), so that all healthy nodes know of the move before anybody is refused. */
-const FENCE_DELAY_MS = 200
+export const FENCE_DELAY_MS = 200
 /** Time between two looks at an owner that still has rows (ms). */
 const PERIOD_MS = 50
 /** Owners that are looked at in one step, and the most that are remembered as holders. */
