@@ -13,6 +13,6 @@ test('promtool passes the tests of the alert rules, and each rule fires in one',
   })
   t.is(status, 0, stdout + stderr)
   const names = (file: string, pattern: RegExp) =>
-    new Set([...readFileSync(join(cwd, file), 'utf8').matchAll(pattern)].map(([, name]) => name))
+    [...new Set([...readFileSync(join(cwd, file), 'utf8').matchAll(pattern)].map(([, name]) => name))].sort()
   t.deepEqual(names('rules.test.yml', /alertname: (\w+)\n +exp_alerts/g), names('rules.yml', /alert: (\w+)/g))
 })

@@ -15,7 +15,7 @@ test.serial('a dirty row is found, understood and repaired, and the next transac
   const { page, problems } = await open(t, url)
   // What is wrong right now?
   await page.getByRole('heading', { name: 'Needs action 1' }).waitFor()
-  await page.getByRole('link', { name: xid }).click()
+  await page.getByRole('link', { name: xid }).first().click()
   // Why, and will it end by itself?
   await page.getByText('The application rolled it back.').waitFor()
   await page.getByText('Nothing happens by itself').waitFor()
