@@ -14,7 +14,7 @@ export type PluginOptions = {
   name?: string
   /** Link addresses of one or more nodes; the gateway learns the others from them. With this option the plugin is a gateway and has no store. Allowed: HOST:PORT,HOST:PORT,…. */
   nodes?: List
-  /** Java servers that serve transactions behind this gateway: `java:MODE://HOST:PORT,…` with MODE file, raft, db or redis. Several URLs are separated by spaces. See Java servers (docs/java-servers.md). */
+  /** Java servers that serve transactions behind this gateway: `java:MODE://HOST:PORT,…` with MODE file, raft, db or redis. Several URLs are separated by spaces. See Java servers (docs/migration.md#java-servers-behind-a-gateway). */
   upstream?: List
   /** Service registries in which the gateway registers as a Seata server does: URLs, separated by spaces. See registries (docs/registries.md). Allowed: nacos://HOST:PORT and other URLs. */
   registry?: List
@@ -56,9 +56,9 @@ export type PluginOptions = {
   checkHost?: Switch
   /** Another cluster key that is accepted too, to change the key while the cluster runs. */
   acceptedClusterKey?: string
-  /** Sends alerts (docs/alerts.md) there: to a webhook, a chat robot or Alertmanager. Set it on all nodes and gateways of a cluster: only one of them sends. Allowed: http://… or https://…. */
+  /** Sends alerts (docs/on-call.md#alerts) there: to a webhook, a chat robot or Alertmanager. Set it on all nodes and gateways of a cluster: only one of them sends. Allowed: http://… or https://…. */
   alertUrl?: string
-  /** The format of alerts (docs/alerts.md#receivers). auto: that of DingTalk, WeCom, Feishu or Slack if `alertUrl` is one of their addresses, otherwise json. Default: `auto`. */
+  /** The format of alerts (docs/on-call.md#alerts). auto: that of DingTalk, WeCom, Feishu or Slack if `alertUrl` is one of their addresses, otherwise json. Default: `auto`. */
   alertFormat?: Choice<'auto' | 'json' | 'dingtalk' | 'wecom' | 'feishu' | 'slack' | 'alertmanager'>
   /** Secret that signs alerts, so that the receiver knows who has sent them. For DingTalk and Feishu, the signing secret of the robot. Prefer the variable, because other users of the machine can see flags. */
   alertSecret?: string
@@ -86,7 +86,7 @@ export type PluginOptions = {
   maxRollbackRetryTimeout?: Duration
   /** Unlock the rows of a rollback that is given up. Other transactions may then read or change dirty data. Default: `false`. */
   rollbackFailedUnlockEnable?: Switch
-  /** An application may end only transactions that it began, and report only on its own branches. Without it, whoever knows an XID may do so, as with Seata. See rules for clients (docs/client-rules.md#what-applications-can-do-to-each-other). Default: `false`. */
+  /** An application may end only transactions that it began, and report only on its own branches. Without it, whoever knows an XID may do so, as with Seata. See rules for clients (docs/access.md#what-applications-can-do-to-each-other). Default: `false`. */
   separateApplications?: Switch
   /** A registration waits in a queue for a row that its holder has had for less than this many ms, and five times as long in all. 0: it is refused at once. Allowed: a whole number of ms, 0 to 800. Default: `200`. */
   lockWait?: Duration
@@ -126,7 +126,7 @@ export type PluginOptions = {
   maxInFlight?: Integer
   /** Unanswered requests of all connections. At the limit begins are refused, so that running transactions can end. Keep it below `maxInFlight`; otherwise a single connection is held back first. Allowed: a whole number, 1 to 2147483647. Default: `5000`. */
   maxWaiting?: Integer
-  /** New transactions per second of all clients together. Further ones are refused. 0: no limit. Rules for clients (docs/client-rules.md#rates) can limit single applications. Allowed: a whole number, 0 to 2147483647. Default: `0`. */
+  /** New transactions per second of all clients together. Further ones are refused. 0: no limit. Rules for clients (docs/access.md#rates) can limit single applications. Allowed: a whole number, 0 to 2147483647. Default: `0`. */
   beginRate?: Integer
   /** How many of them may begin at once after a pause. 0: as many as in a second. Allowed: a whole number, 0 to 2147483647. Default: `0`. */
   beginBurst?: Integer

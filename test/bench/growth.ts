@@ -1,31 +1,22 @@
-// `npm run bench:growth`: how ours grows: over fragments, live transactions, clients and nodes; and what follows for clusters that do not fit on this
-// machine.
+// `npm run bench:growth`: the throughput of one process over the number of fragments, live transactions and clients.
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { keepAwake } from './awake.ts'
-import { model } from './model.ts'
-import { measureHotTable, measureNodes } from './nodes.ts'
-import { hotTable, nodesTables } from './nodes-tables.ts'
 import { describeMachine } from './proc.ts'
 import { formatted } from './report.ts'
 import { addMeasured, type Measured, RESULTS } from './results.ts'
 import { type Round, type RoundOptions, runRound } from './round.ts'
 import { makeDir, ours, type Server } from './servers.ts'
-import { CALLERS, peaksTable, SHARE } from './shares.ts'
-import { measureWorkers } from './workers.ts'
-import { WORKLOADS } from './workloads.ts'
 
 const { values } = parseArgs({
   allowPositionals: true,
   options: {
-    only: { type: 'string', default: 'fragments,sessions,clients,workers,nodes,hot' },
+    only: { type: 'string', default: 'fragments,sessions,clients' },
     seconds: { type: 'string', default: '5' },
     warmup: { type: 'string', default: '5' },
     /** Points of every curve, at most; for a short look. */
     points: { type: 'string', default: '100' },
-    /** Of workers and clusters with fixed shares of the CPU. */
-    rounds: { type: 'string', default: '3' },
     /** See awake.ts. */
     awake: { type: 'boolean', default: false },
     results: { type: 'string', default: RESULTS },
@@ -35,6 +26,7 @@ const { values } = parseArgs({
 const seconds = Number(values.seconds)
 const warmup = Number(values.warmup)
 const WORKLOAD = 'at'
+const CALLERS = 256
 /** Long enough for several snapshots, which come every few seconds at full load. */
 const SNAPSHOTS_SECONDS = 8 * seconds
 
@@ -77,9 +69,8 @@ function measured(
     ...Object.values(COLUMNS).map((cell) => cell(point.round)),
     ...Object.values(more).map((cell) => cell(point))
   ])
-  const curve = { title, xName: x, yName: 'tx/s', points: points.map((p) => ({ x: p.x, y: p.round.txPerSecond })) }
   const table = { title, what, head: [x, ...Object.keys(COLUMNS), ...Object.keys(more)], rows }
-  return { date: new Date().toISOString(), commit: machine.commit, table, curve, raw: points }
+  return { date: new Date().toISOString(), commit: machine.commit, table, raw: points }
 }
 
 /** Of each value its point; on a server of its own. */
@@ -147,45 +138,19 @@ async function clients(): Promise<Measured> {
   return measured('Clients', what, 'clients', points)
 }
 
-async function workers(): Promise<Measured> {
-  const all = await measureWorkers(values.dir, Number(values.points), Number(values.rounds), run)
-  const what = `Each worker may use ${SHARE * 100} % of a core; the process that has the store is not limited. ${CALLERS} callers for each worker, medians of ${values.rounds} rounds. A single worker has the store itself, and no replicas. \`tables\`: ${WORKLOADS.tables!.what}.`
-  return {
-    date: new Date().toISOString(),
-    commit: machine.commit,
-    table: { title: 'Workers', what, ...peaksTable(all, 'workers') },
-    raw: all
-  }
-}
-
-async function nodes(): Promise<void> {
-  const all = await measureNodes({ points: Number(values.points), rounds: Number(values.rounds), run })
-  save('growth', nodesTables(all, machine.commit))
-  save('model', model(all, machine.commit))
-}
-
-async function hot(): Promise<Measured> {
-  const all = await measureHotTable({ points: Number(values.points), rounds: Number(values.rounds), run })
-  return { date: new Date().toISOString(), commit: machine.commit, table: hotTable(all), raw: all }
-}
-
-const CURVES: Readonly<Record<string, () => Promise<Measured>>> = { fragments, sessions, clients, workers, hot }
+const CURVES: Readonly<Record<string, () => Promise<Measured>>> = { fragments, sessions, clients }
 
 mkdirSync(values.dir, { recursive: true })
 if (values.awake) keepAwake()
 const machine = describeMachine(values.dir)
 const sides = [{ name: 'ours', what: 'fastify-seata' }]
 let file = ''
-const save = (part: string, result: Record<string, Measured>) => {
-  for (const { table } of Object.values(result)) {
-    console.log(`\n${table.title}\n${[table.head, ...table.rows].map((row) => `  ${row.join('  ')}`).join('\n')}`)
-  }
-  file = addMeasured({ part, date: new Date().toISOString(), machine, sides }, result, values.results)
-}
 for (const name of values.only.split(',')) {
   console.log(`${name}:`)
-  if (name === 'nodes') await nodes()
-  else save('growth', { [name]: await CURVES[name]!() })
+  const result = await CURVES[name]!()
+  const { title, head, rows } = result.table
+  console.log(`\n${title}\n${[head, ...rows].map((row) => `  ${row.join('  ')}`).join('\n')}`)
+  file = addMeasured({ part: 'growth', date: result.date, machine, sides }, { [name]: result }, values.results)
 }
 console.log(`all: ${file}`)
 process.exit(0)

@@ -42,9 +42,9 @@ export const PARTS: Readonly<Record<string, Part>> = {
   },
   db: {
     what: 'one process, and three nodes over etcd, beside the Java server in db, file and raft mode',
-    minutes: 8,
+    minutes: 6,
     options: [
-      ...[...SHORT, '--rounds', '3', '--sides', 'ours,etcd,peer-db,peer-file,peer-raft'],
+      ...[...SHORT, '--rounds', '3', '--seconds', '3', '--sides', 'ours,etcd,peer-db,peer-file,peer-raft'],
       ...['--keep', '--only', 'at']
     ]
   },
@@ -96,7 +96,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
   // With the usual callers, each connection carries two to four transactions, and the server often waits for them.
   'tls-peak': {
     what: 'the same with so many callers that the server is the limit',
-    minutes: 4,
-    options: [...MANY, '--rounds', '11', '--sides', 'plain,tls', '--only', 'empty,tcc,at', ...SATURATED]
+    minutes: 2,
+    options: [...MANY, '--rounds', '3', '--sides', 'plain,tls', '--only', 'empty,tcc,at', ...SATURATED]
   }
 }

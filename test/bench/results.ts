@@ -33,20 +33,11 @@ export interface Table {
   readonly rows: readonly (readonly string[])[]
 }
 
-/** A curve for the docs' picture. */
-export interface Curve {
-  readonly title: string
-  readonly xName: string
-  readonly yName: string
-  readonly points: readonly { readonly x: number; readonly y: number }[]
-}
-
 /** What such parts measured: by its name, so that one can be run again. */
 export interface Measured {
   readonly date: string
   readonly commit: string
   readonly table: Table
-  readonly curve?: Curve
   /** All that was seen. */
   readonly raw: unknown
 }

@@ -1,7 +1,5 @@
-// Makes the pages that follow from tables: docs/configuration.md, docs/seata-settings.md, docs/errors.md, the settings in docs/cluster.md, and what docs/clients.md,
-// docs/performance.md and the README show of the last runs of all clients and of the bench.
-// `npm run docs` writes them, a test compares.
-import { readFileSync, writeFileSync } from 'node:fs'
+// Makes the pages and tables that follow from the code, or from saved results of tests and benchmarks. `npm run docs` writes them, and a test compares.
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import {
   allowedOf,
@@ -17,10 +15,11 @@ import { ERRORS } from '../../tc-core/base/errors.ts'
 import { CLUSTER_SETTINGS, SETTING_NAMES } from '../../tc-core/cluster/metadata/cluster-settings.ts'
 import { exceptionOrdinal } from '../../tc-core/wire/messages/codes.ts'
 import { parseVersion, V2_0_0 } from '../../tc-core/wire/messages/version.ts'
-import { type Cell, savedResults } from '../interop/matrix.ts'
+import { savedResults } from '../interop/matrix.ts'
 import { SCENARIOS, SETTINGS } from '../interop/rounds.ts'
-import { readmePage } from './gains.ts'
-import { growthPicture, performancePage, ratiosPicture } from './performance.ts'
+import { fullTables } from './full-tables.ts'
+import { read, ROOT } from './markdown.ts'
+import { comparison, gains, oneProcess } from './performance.ts'
 import { pluginOptionsFile } from './plugin-options.ts'
 import { seataSettingsPage } from './seata-settings.ts'
 import { tableOf } from './table.ts'
@@ -42,7 +41,7 @@ function optionRow(option: Option): string[] {
   ]
 }
 
-export function configurationPage(): string {
+function configurationPage(): string {
   const limits = OPTIONS.filter(
     (option) =>
       option.key.startsWith('max') && option.key !== 'maxCommitRetryTimeout' && option.key !== 'maxRollbackRetryTimeout'
@@ -51,7 +50,7 @@ export function configurationPage(): string {
   const head = ['key', 'flag', 'variable', 'default', 'allowed', 'effect', 'available in']
   return `# Configuration
 
-Each option can be set in four ways. If it is set more than once, the first in this order wins:
+If an option is set more than once, the first in this order wins:
 
 1. a flag: \`fastify-seata start --port 8092\`
 2. an environment variable: \`SEATA_PORT=8092\`
@@ -60,15 +59,8 @@ Each option can be set in four ways. If it is set more than once, the first in t
 
 In a Fastify app the keys are the options of \`app.register(seata, { … })\`, beside Fastify's own \`prefix\`, \`logLevel\` and \`logSerializers\`.
 
-    # seata.yml
-    host: 0.0.0.0
-    advertise: seata.example.com:8091
-    kv: sqlite:/var/lib/seata
-
-    fastify-seata start --config seata.yml --port 8092
-
 One file can serve \`start\`, \`node\` and \`gateway\`: each command ignores the options of the others. An invalid value or an unknown key stops the start
-with a message that names it.
+with a message that names it. [Stores](kv.md) explains the values of \`kv\`.
 
 ## Options
 
@@ -93,22 +85,6 @@ These limits are fixed:
 | unread answers of one connection | 1 MiB; then it is not read until the client catches up. At 64 MiB it is closed |
 | unread answers of all connections of a gateway | 512 MiB; then the connections that hold most are closed |
 
-## Stores
-
-| URL | store | use it for |
-| --- | --- | --- |
-| \`sqlite:DIR\` | SQLite with a write-ahead log, in its own thread; part of Node.js | one machine (the default) |
-| \`lmdb:DIR\` | LMDB | one machine, if you prefer LMDB; it is slower |
-| \`etcd://HOST:PORT,…\`, \`etcds://…\` | etcd, over gRPC | clusters |
-| \`redis://HOST:PORT,…\`, \`rediss://…\` | a Redis-compatible store with consensus, or one plain Redis or Valkey that flushes every write | clusters |
-| \`memory:\` | none; the data is gone when the process ends | tests |
-
-With every store but \`memory:\` an answer is sent only after its data is flushed to disk. [Stores](kv.md) has the options of each
-URL, lists the products that are safe, and shows how to start etcd.
-
-A directory belongs to one coordinator at a time: see [two processes on one store](operating.md#two-processes-on-one-store). The nodes of a cluster share a
-store.
-
 ## Syntax of values
 
 The same rules apply to flags, variables, the file and the plugin's options.
@@ -125,7 +101,7 @@ The same rules apply to flags, variables, the file and the plugin's options.
 | stores | \`sqlite:./data\`, \`sqlite://./data\`, \`./data\`, \`~/data\`, \`memory\` |
 | the file | YAML, JSON, Java properties or HOCON, in UTF-8 or UTF-16. Several files are separated by commas; the last one that has a key counts |
 
-[Secrets](secrets.md) have rules of their own. An empty variable counts as not set. Variables that Kubernetes sets for a Service named \`seata\` (\`SEATA_PORT=tcp://…\`) are ignored. The first line of the log
+[Secrets](security.md#secrets) have rules of their own. An empty variable counts as not set. Variables that Kubernetes sets for a Service named \`seata\` (\`SEATA_PORT=tcp://…\`) are ignored. The first line of the log
 lists the given options as they were understood, with the absolute folder of an embedded store.
 `
 }
@@ -144,7 +120,7 @@ function errorRows(answers: boolean): string[][] {
     })
 }
 
-export function errorsPage(): string {
+function errorsPage(): string {
   return `# Errors
 
 Each error has a code. Clients do not see it: they get an answer in the form of their protocol.
@@ -172,28 +148,22 @@ ${tableOf(['code', 'effect', 'text'], errorRows(false))}
 /** What each feature is, beside its name in the programs. */
 const FEATURES: Readonly<Record<string, string>> = {
   tm: 'begin, commit, rollback, status',
-  tcc: 'TCC, with branches that refuse once',
-  parallel: 'forty transactions at once',
-  at: 'AT: insert, update, delete, undo',
-  lock: 'AT locks: conflict, retry, SELECT FOR UPDATE',
+  tcc: 'TCC',
+  parallel: 'parallel transactions',
+  at: 'AT',
+  lock: 'lock conflicts',
   timeout: 'timeouts',
   order: 'order of phase two',
   xa: 'XA',
-  saga: 'SAGA: report, state machine',
-  'batching the other way': 'request batching on for the TM, off for the RM',
-  reconnect: 'coordinator restarted during transactions',
-  cluster: 'cluster, leaders killed during transactions',
-  'registry raft': 'registry `raft`, gateway killed during transactions'
+  saga: 'SAGA',
+  'batching the other way': 'request batching',
+  reconnect: 'restart of the coordinator',
+  cluster: 'failover',
+  'registry raft': 'discovery'
 }
 
-function cellText(cell: Cell | null | undefined): string {
-  if (cell === undefined) return ''
-  if (cell === null) return '–'
-  return cell.failed > 0 ? `**${cell.failed} failed**, ${cell.passed}` : String(cell.passed)
-}
-
-/** Clients by kind and version, features as rows. */
-export function clientMatrix(): string {
+/** The features that have passed, grouped by the clients with which they did. */
+function testedClients(): string {
   const results = savedResults()
   const number = (client: string) => parseVersion(client.replace(/^\D+/, ''))
   const isJava = (client: string) => /^\d/.test(client)
@@ -202,46 +172,48 @@ export function clientMatrix(): string {
     // These check the coordinator, not the client.
     (feature) => feature !== 'gateways' && feature !== 'dirty'
   )
-  const rows = features.map((feature) => [
-    FEATURES[feature] ?? feature,
-    ...clients.map((client) => cellText(results[client]![feature]))
+  const passedWith = (feature: string) => {
+    const passed = clients.filter((client) => results[client]![feature]?.failed === 0)
+    const java = passed.filter(isJava)
+    const isAll = java.length === clients.filter(isJava).length
+    return [isAll ? 'all Java versions' : `Java ${java.join(', ')}`, ...passed.filter((one) => !isJava(one))].join('; ')
+  }
+  const rows = [...Map.groupBy(features, passedWith)].map(([passed, some]) => [
+    some.map((feature) => FEATURES[feature] ?? feature).join(', '),
+    passed
   ])
-  return tableOf(['', ...clients.map((client) => (isJava(client) ? `Java ${client}` : client))], rows)
+  return `${tableOf(['features', 'pass with'], rows)}\n\nThe Java versions are ${clients.filter(isJava).join(', ')}.`
 }
 
-const MATRIX = /(<!-- matrix -->\n)[\s\S]*(<!-- \/matrix -->)/
-
-export function clientsPage(page: string): string {
-  return page.replace(MATRIX, (_, begin, end) => `${begin}\n${clientMatrix()}\n\n${end}`)
-}
-
-const SETTINGS_TABLE = /(<!-- settings -->\n)[\s\S]*(<!-- \/settings -->)/
-
-/** With the settings that all nodes share. */
-export function clusterPage(page: string): string {
+/** The settings that all nodes share. */
+function clusterSettings(): string {
   const rows = SETTING_NAMES.map((name) => {
     const { initial, min, max, text } = CLUSTER_SETTINGS[name]
     return [`\`${name}\``, String(initial), `${min} to ${max}`, text]
   })
-  const table = tableOf(['setting', 'at first', 'possible', 'meaning'], rows)
-  return page.replace(SETTINGS_TABLE, (_, begin, end) => `${begin}\n${table}\n\n${end}`)
+  return tableOf(['setting', 'default', 'allowed', 'meaning'], rows)
+}
+
+/** A page with new text between `<!-- NAME -->` and `<!-- /NAME -->`. */
+function filled(path: string, parts: Readonly<Record<string, () => string>>): string {
+  const marked = /(<!-- (\w+) -->\n).*?(<!-- \/\2 -->)/gs
+  return read(path).replace(marked, (_, begin, name, end) => `${begin}\n${parts[name]!()}\n\n${end}`)
+}
+
+/** What each file should contain, by its path. */
+export const GENERATED: Readonly<Record<string, (path: string) => string>> = {
+  'README.md': (path) => filled(path, { gains: () => gains('en') }),
+  'README.zh-CN.md': (path) => filled(path, { gains: () => gains('zh') }),
+  'docs/clients.md': (path) => filled(path, { matrix: testedClients }),
+  'docs/cluster.md': (path) => filled(path, { settings: clusterSettings }),
+  'docs/configuration.md': configurationPage,
+  'docs/errors.md': errorsPage,
+  'docs/performance.md': (path) => filled(path, { comparison, single: oneProcess }),
+  'docs/seata-settings.md': seataSettingsPage,
+  'plugin/config/plugin-options.ts': pluginOptionsFile,
+  'test/bench/results/README.md': (path) => filled(path, { results: fullTables })
 }
 
 if (process.argv[1] === import.meta.filename) {
-  const docs = join(import.meta.dirname, '../../docs')
-  writeFileSync(join(docs, 'configuration.md'), configurationPage())
-  writeFileSync(join(docs, 'seata-settings.md'), seataSettingsPage())
-  writeFileSync(join(docs, '../plugin/config/plugin-options.ts'), pluginOptionsFile())
-  writeFileSync(join(docs, 'errors.md'), errorsPage())
-  const clients = join(docs, 'clients.md')
-  writeFileSync(clients, clientsPage(readFileSync(clients, 'utf8')))
-  const cluster = join(docs, 'cluster.md')
-  writeFileSync(cluster, clusterPage(readFileSync(cluster, 'utf8')))
-  const readme = join(docs, '../README.md')
-  writeFileSync(readme, readmePage(readFileSync(readme, 'utf8')))
-  const performance = join(docs, 'performance.md')
-  writeFileSync(performance, performancePage(readFileSync(performance, 'utf8')))
-  for (const [name, picture] of Object.entries({ performance: ratiosPicture(), growth: growthPicture() })) {
-    if (picture !== null) writeFileSync(join(docs, `${name}.svg`), picture)
-  }
+  for (const [path, make] of Object.entries(GENERATED)) writeFileSync(join(ROOT, path), make(path))
 }

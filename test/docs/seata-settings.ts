@@ -22,10 +22,7 @@ export function seataSettingsPage(): string {
   const others = ROWS.filter(({ options }) => options === undefined)
   return `# Settings of Seata's server
 
-\`--config\` accepts the files of Seata's own server as they are. Its variables work too, with or without a file.
-
-    fastify-seata start --config application.yml
-    SEATA_IP=10.0.0.7 SEATA_REGISTRY_TYPE=nacos SEATA_REGISTRY_NACOS_SERVERADDR=10.0.0.5:8848 fastify-seata start --host 0.0.0.0
+\`fastify-seata start --config application.yml\` reads the files of Seata's own server as they are. Its variables work too, with or without a file.
 
 | source | notes |
 | --- | --- |
@@ -43,7 +40,7 @@ do something, or names a setting that is not known. An impossible value stops th
 - Seata's server listens on all addresses, fastify-seata on 127.0.0.1. Add \`--host 0.0.0.0\` if clients are on other machines.
 - Transactions are stored where the option \`kv\` says, not in a database or in Redis. See [stores](kv.md).
 - Several servers that share a database, or form a Raft group, become [a cluster](cluster.md) of nodes and gateways. With \`start\`, each would run alone.
-- The console's login and TLS are not taken over. Each gets a warning until you set up [access](access.md) and [encryption](encryption.md).
+- The console's login and TLS are not taken over. Each gets a warning until you set up [access](access.md) and [encryption](security.md#tls).
 
 **Names and values**
 
@@ -77,20 +74,19 @@ If a setting is in several sources, the last one in this list counts:
 | locations | files, folders, \`*/\`, \`optional:\`, \`file:\`, \`configtree:\`, \`[.yaml]\`, and \`classpath:\`, which is the folder of the first file |
 
 A location that does not exist, and one of another kind such as \`configserver:\`, gets a warning. So does an \`application.properties\` or
-\`config/application.yml\` that lies beside a named file and is not read. A test compares the order with that of the Spring Boot in Seata's server.
-
-Version 0.2 read fewer sources, in another order. If the folder that it chose has a store and the one that is chosen now has none, the existing store is
-opened, with a warning. The option \`kv\` always decides.
+\`config/application.yml\` that lies beside a named file and is not read.
 
 ## Variables
 
 These all set \`store.file.dir\`:
 
-    SEATA_STORE_FILE_DIR=/data
-    STORE_FILE_DIR=/data
-    store.file.dir=/data
-    JAVA_OPTS=-Dseata.store.file.dir=/data
-    SPRING_APPLICATION_JSON={"seata.store.file.dir":"/data"}
+\`\`\`text
+SEATA_STORE_FILE_DIR=/data
+STORE_FILE_DIR=/data
+store.file.dir=/data
+JAVA_OPTS=-Dseata.store.file.dir=/data
+SPRING_APPLICATION_JSON={"seata.store.file.dir":"/data"}
+\`\`\`
 
 - Words may be joined or separated: \`SEATA_REGISTRY_NACOS_SERVERADDR\`, \`SEATA_REGISTRY_NACOS_SERVER_ADDR\`.
 - \`SESSION_STORE_MODE\` and \`LOCK_STORE_MODE\` are \`store.session.mode\` and \`store.lock.mode\`. \`SEATA_PORT\` is our own option \`port\`.
@@ -100,15 +96,7 @@ These all set \`store.file.dir\`:
 
 ## Settings in Nacos
 
-    seata:
-      config:
-        type: nacos
-        nacos:
-          server-addr: 10.0.0.5:8848
-          group: SEATA_GROUP
-          data-id: seataServer.properties
-
-The text of the data ID, by default \`seata.properties\`, is read once at the start: restart after a change. A setting that is not in it may have a data ID of its
+With \`config.type: nacos\`, the text of the data ID, by default \`seata.properties\`, is read once at the start: restart after a change. A setting that is not in it may have a data ID of its
 own, as Seata's script \`nacos-config.sh\` stores them.
 
 - If Nacos fails, refuses the login or has no settings, the process starts without them and logs a warning. It waits for 10 s at most.

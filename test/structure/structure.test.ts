@@ -84,6 +84,7 @@ const CORE_MODULES = ['node:crypto']
 const TOP_LEVEL = [
   'LICENSE',
   'README.md',
+  'README.zh-CN.md',
   'docs',
   'examples',
   'gateway',

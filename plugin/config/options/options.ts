@@ -116,7 +116,7 @@ const TABLE = [
   text({
     key: 'upstream',
     holds: 'urls',
-    doc: 'Java servers that serve transactions behind this gateway: `java:MODE://HOST:PORT,…` with MODE file, raft, db or redis. Several URLs are separated by spaces. See [Java servers](java-servers.md).',
+    doc: 'Java servers that serve transactions behind this gateway: `java:MODE://HOST:PORT,…` with MODE file, raft, db or redis. Several URLs are separated by spaces. See [Java servers](migration.md#java-servers-behind-a-gateway).',
     of: FRONT
   }),
   text({
@@ -213,7 +213,7 @@ const TABLE = [
     pattern: '^(auto|[1-9][0-9]?)$',
     form: 'auto, or a whole number, 1 to 99',
     commandOnly: true,
-    doc: 'Number of processes that share the ports, the store and the work of this one. auto: one less than there are cores, and a single process on one or two cores. See [workers](workers.md).'
+    doc: 'Number of processes that share the ports, the store and the work of this one. auto: one less than there are cores, and a single process on one or two cores. See [workers](operating.md#workers).'
   },
   {
     key: 'tls',
@@ -285,14 +285,14 @@ const TABLE = [
     holds: 'secret-url',
     pattern: URL_PATTERN,
     form: 'http://… or https://…',
-    doc: 'Sends [alerts](alerts.md) there: to a webhook, a chat robot or Alertmanager. Set it on all nodes and gateways of a cluster: only one of them sends.'
+    doc: 'Sends [alerts](on-call.md#alerts) there: to a webhook, a chat robot or Alertmanager. Set it on all nodes and gateways of a cluster: only one of them sends.'
   }),
   {
     key: 'alertFormat',
     type: 'string',
     default: 'auto',
     values: ['auto', ...FORMAT_NAMES],
-    doc: 'The [format of alerts](alerts.md#receivers). auto: that of DingTalk, WeCom, Feishu or Slack if `alertUrl` is one of their addresses, otherwise json.'
+    doc: 'The [format of alerts](on-call.md#alerts). auto: that of DingTalk, WeCom, Feishu or Slack if `alertUrl` is one of their addresses, otherwise json.'
   },
   text({
     key: 'alertSecret',
@@ -428,7 +428,7 @@ const TABLE = [
     key: 'separateApplications',
     type: 'boolean',
     default: DEFAULT_POLICY.separateApplications,
-    doc: 'An application may end only transactions that it began, and report only on its own branches. Without it, whoever knows an XID may do so, as with Seata. See [rules for clients](client-rules.md#what-applications-can-do-to-each-other).',
+    doc: 'An application may end only transactions that it began, and report only on its own branches. Without it, whoever knows an XID may do so, as with Seata. See [rules for clients](access.md#what-applications-can-do-to-each-other).',
     of: CORE
   },
   integer(
@@ -549,7 +549,7 @@ const TABLE = [
     0,
     0,
     2 ** 31 - 1,
-    'New transactions per second of all clients together. Further ones are refused. 0: no limit. [Rules for clients](client-rules.md#rates) can limit single applications.',
+    'New transactions per second of all clients together. Further ones are refused. 0: no limit. [Rules for clients](access.md#rates) can limit single applications.',
     FRONT
   ),
   integer(

@@ -27,9 +27,9 @@ function open(t: TestContext, text: string, options: object = {}, command: 'gate
 }
 
 test('the examples in the docs are valid', (t) => {
-  const page = readFileSync(join(import.meta.dirname, '../../../../docs/client-rules.md'), 'utf8')
+  const page = readFileSync(join(import.meta.dirname, '../../../../docs/access.md'), 'utf8')
   const examples = [...page.matchAll(/```yaml\n(clients:.*?)```/gs)].map(([, text]) => text!)
-  t.is(examples.length, 2)
+  t.is(examples.length, 1)
   process.env.PAYMENT_SECRET = 'secret'
   for (const text of examples) t.truthy(open(t, text).admission, text)
   t.is(Object.keys(parse(examples[0]!).clients).join(), 'allow,keys,rates')
