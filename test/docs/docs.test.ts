@@ -1,110 +1,147 @@
-// The docs tell the truth: generated pages are fresh, links lead somewhere, commands exist, and what they show is what happens.
-import { existsSync, globSync, readdirSync, readFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+// The docs tell the truth: generated parts are fresh, what they name exists, translations have the same code, and tests run that code.
+import { existsSync, globSync } from 'node:fs'
+import { basename, join } from 'node:path'
 import test from 'ava'
-import { OPTIONS } from '../../plugin/config/options/options.ts'
+import { runProgram } from '../../plugin/commands/program.ts'
+import { OPTIONS, variableOf } from '../../plugin/config/options/options.ts'
 import { ERRORS } from '../../tc-core/base/errors.ts'
 import { openStorage } from '../../tc-core/storage/open.ts'
-import { clientsPage, clusterPage, configurationPage, errorsPage } from './generate.ts'
-import { pluginOptionsFile } from './plugin-options.ts'
-import { seataSettingsPage } from './seata-settings.ts'
+import { GENERATED } from './generate.ts'
+import { blocksOf, commandsOf, FENCED, PAGES, ROOT, read } from './markdown.ts'
+import { ELSEWHERE, isElsewhere, TESTS_OF } from './snippets.ts'
 
-const root = join(import.meta.dirname, '../..')
-const read = (path: string) => readFileSync(join(root, path), 'utf8')
-const examples = readdirSync(join(root, 'examples')).map((name) => `examples/${name}/README.md`)
-/** Where a file may be that ARCHITECTURE names without its room. */
-const docs = readdirSync(join(root, 'docs')).filter((name) => !name.endsWith('.png'))
-const pages = ['README.md', ...docs.map((name) => `docs/${name}`), ...examples]
+const textOf = (...patterns: string[]) => globSync(patterns, { cwd: ROOT }).map(read).join('\n')
+const product = textOf('{plugin,gateway,tc-core}/**/*.{ts,js}')
+const TRANSLATIONS = PAGES.filter((page) => page.endsWith('.zh-CN.md'))
+const ORIGINALS = PAGES.filter((page) => !TRANSLATIONS.includes(page))
+const FOR_CONTRIBUTORS = /ARCHITECTURE|CONTRIBUTING|decisions|testing|^test\//
 
-test('configuration.md, seata-settings.md, errors.md, the matrix of clients and the settings of a cluster are what their tables say; npm run docs writes them', (t) => {
-  t.is(read('docs/configuration.md'), configurationPage())
-  t.is(read('docs/seata-settings.md'), seataSettingsPage())
-  t.is(read('docs/errors.md'), errorsPage())
-  t.is(read('docs/clients.md'), clientsPage(read('docs/clients.md')))
-  t.is(read('docs/cluster.md'), clusterPage(read('docs/cluster.md')))
-  t.regex(read('docs/clients.md'), /\| Java 2\.6\.0 \|/)
-  for (const { key, isObsolete } of OPTIONS) t.is(configurationPage().includes(`\`${key}\``), !isObsolete, key)
-  for (const code of Object.keys(ERRORS)) t.true(errorsPage().includes(code), code)
+/** What a page has in backticks, outside of code blocks. */
+const spansOf = (page: string) =>
+  [
+    ...read(page)
+      .replace(FENCED, '')
+      .matchAll(/`([^`]+)`/g)
+  ].map(([, span]) => span!)
+
+test('generated pages, tables and types are fresh; npm run docs writes them', (t) => {
+  for (const [path, make] of Object.entries(GENERATED)) t.is(read(path), make(path), path)
+  const [options, errors] = [read('docs/configuration.md'), read('docs/errors.md')]
+  for (const { key, isObsolete } of OPTIONS) t.is(options.includes(`\`${key}\``), !isObsolete, key)
+  for (const code of Object.keys(ERRORS)) t.true(errors.includes(code), code)
 })
 
-test("the types of the plugin's options are what the option table says; npm run docs writes them", (t) => {
-  t.is(read('plugin/config/plugin-options.ts'), pluginOptionsFile())
-})
-
-test('every link leads to a page that is there', (t) => {
-  for (const page of pages) {
-    for (const [, target] of read(page).matchAll(/\]\(([^)#:]+)(?:#[^)]*)?\)/g)) {
-      t.true(existsSync(join(root, dirname(page), target!)), `${page} links to ${target}`)
-    }
+test('a translation says that a model made it, and has the code and the sections of its original', (t) => {
+  t.is(TRANSLATIONS.length, 4)
+  const partsOf = (page: string) => ({
+    blocks: read(page).match(FENCED),
+    spans: spansOf(page).sort(),
+    headings: read(page).match(/^#+ /gm),
+    rows: read(page).match(/^\|/gm)?.length
+  })
+  for (const page of TRANSLATIONS) {
+    t.regex(read(page), /由模型翻译/)
+    t.deepEqual(partsOf(page), partsOf(page.replace('.zh-CN', '')), page)
   }
 })
 
-/** The anchors of a page, as GitHub makes them of its headings. */
-function anchorsOf(page: string): string[] {
-  const headings = [...read(page).matchAll(/^#+ (.*)$/gm)].map(([, heading]) => heading!)
-  return headings.map((heading) =>
-    heading
-      .toLowerCase()
-      .replace(/[^\p{L}\p{N} _-]/gu, '')
-      .replaceAll(' ', '-')
-  )
-}
+test('each code block has a test that reads its page, or is listed as tested elsewhere', (t) => {
+  for (const page of ORIGINALS) {
+    const blocks = [...read(page).matchAll(FENCED)]
+    t.notRegex(read(page).replace(FENCED, ''), /\n\n {4,}\S/, `${page} has a block without a language`)
+    for (const code of blocksOf(page, 'json')) t.notThrows(() => JSON.parse(code), page)
+    const others = blocks.filter(([, language]) => !['sh', 'text', 'json'].includes(language!))
+    const lines = [...commandsOf(page), ...others.map(([, , code]) => code!.split('\n')[0]!)]
+    t.is(page in TESTS_OF, !lines.every(isElsewhere), page)
+    for (const file of TESTS_OF[page] ?? []) t.true(read(file).includes(basename(page)), `${file} and ${page}`)
+  }
+  for (const [, file] of ELSEWHERE) t.true(existsSync(join(ROOT, file)), file)
+})
 
-test('every link to a section leads to a heading that is there', (t) => {
-  for (const page of pages.filter((name) => name.endsWith('.md'))) {
-    for (const [, target, anchor] of read(page).matchAll(/\]\(([^)#:]*)#([^)]*)\)/g)) {
-      const linked = target === '' ? page : join(dirname(page), target!)
-      t.true(anchorsOf(linked).includes(anchor!), `${page} links to ${linked}#${anchor}`)
+test('every command that a page names exists, and has its flags', async (t) => {
+  const helps = new Map<string, string>()
+  const helpOf = async (name: string) => {
+    const print = (text: string) => void helps.set(name, text)
+    if (!helps.has(name)) await runProgram([name, '--help'], {}, { print, ask: null })
+    return helps.get(name)!
+  }
+  const names = (await helpOf('help')).match(/(?<=^fastify-seata )\w\S*/gm)!
+  const forUsers = ORIGINALS.filter((page) => !FOR_CONTRIBUTORS.test(page))
+  for (const page of forUsers) {
+    for (const line of [...commandsOf(page), ...spansOf(page)]) {
+      const [, name, rest] = /(?:fastify-seata |plugin\/cli\.ts |^(?=(?:tx|locks) ))([a-z]\S*)(.*)/.exec(line) ?? []
+      if (!name) continue
+      if (!t.true(names.includes(name), `${page}: ${line}`)) continue
+      for (const flag of rest!.match(/(?<= )--[\w-]+/g) ?? [])
+        t.regex(await helpOf(name), new RegExp(`${flag}(?![\\w-])`), `${page}: ${line}`)
     }
+  }
+  const flags = new Set((await Promise.all(names.map(helpOf))).join().match(/--[\w-]+/g))
+  for (const page of forUsers.filter((page) => page.startsWith('docs/'))) {
+    for (const flag of spansOf(page).flatMap((span) => /^--[a-z-]+(?= |$)/.exec(span) ?? []))
+      t.true(flags.has(flag), `${page} names ${flag}`)
+  }
+})
+
+/** Names of Seata and Fastify that the product does not use itself. */
+const FOREIGN = ['afterImage']
+
+test('every option, variable, error and field that a page names is known to the code', (t) => {
+  const code = product + textOf('examples/**/*.{ts,yaml,java}')
+  const known = new Set([...code.match(/\w+/g)!, ...OPTIONS.map(variableOf), ...FOREIGN])
+  // The page of Seata's settings is made from their table, and shows other spellings on purpose.
+  for (const page of ORIGINALS.filter((page) => !/seata-settings|testing/.test(page))) {
+    const names = spansOf(page).flatMap((span) => /^(?:[a-z]+[A-Z]\w*|SEATA_\w+)(?=$|[:=(])/.exec(span) ?? [])
+    t.deepEqual(
+      names.filter((name) => !known.has(name)),
+      [],
+      page
+    )
+  }
+})
+
+test('every route that a page names exists', (t) => {
+  const routes = read('test/plugin/server/routes.txt').replace(/:xid/g, 'XID').replace(/:name/g, 'NAME').split(/\s+/)
+  for (const page of ['docs/http-api.md', 'docs/http-participants.md']) {
+    const paths = spansOf(page).flatMap((span) => /(?<=^(?:GET |POST )?)\/[\w/.-]+\w$/.exec(span) ?? [])
+    for (const path of paths.filter((path) => !path.startsWith('/nodes/'))) t.true(routes.includes(path), path)
   }
 })
 
 test('every npm script that a page names exists', (t) => {
   const { scripts } = JSON.parse(read('package.json')) as { scripts: Record<string, string> }
-  for (const page of pages) {
-    for (const [, name] of read(page).matchAll(
-      /npm (?:run(?: -s)? )?(start|test(?::\w+)?|bench(?::\w+)?|docs|format|fuzz)\b/g
-    )) {
-      t.truthy(scripts[name!], `${page} names npm run ${name}`)
-    }
+  for (const page of PAGES) {
+    for (const [, name] of read(page).matchAll(/npm run ([\w:]+)/g)) t.truthy(scripts[name!], `${page} names ${name}`)
   }
 })
 
-test('every file and folder that ARCHITECTURE names exists', (t) => {
-  const paths = globSync('{plugin,gateway,tc-core,test}/**', { cwd: root }).map((path) => `/${path}`)
-  for (const [, name] of read('docs/ARCHITECTURE.md').matchAll(/`((?:[\w-]+\/)+[\w.-]*|[\w-]+\.ts)`/g))
-    t.true(
-      paths.some((path) => path.endsWith(`/${name!.replace(/\/$/, '')}`)),
-      name
-    )
+test('every file and folder that the pages for contributors name exists', (t) => {
+  const paths = globSync('{plugin,gateway,tc-core,test}/**', { cwd: ROOT }).map((path) => `/${path}`)
+  for (const page of PAGES.filter((page) => FOR_CONTRIBUTORS.test(page))) {
+    for (const name of spansOf(page).filter((span) => /^((\w[\w-]*\/)+[\w.-]*|[\w-]+\.ts)$/.test(span)))
+      t.true(
+        paths.some((path) => path.endsWith(`/${name.replace(/\/$/, '')}`)),
+        `${page} names ${name}`
+      )
+  }
 })
 
 test('every limit and error has a test that names it', (t) => {
-  const tests = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' })
-    .filter((name) => /\.(test|process)\.ts$/.test(name) && !name.startsWith('docs'))
-    .map((name) => read(join('test', name)))
-    .join('\n')
+  const tests = textOf('test/!(docs)/**/*.{test,process}.ts')
   for (const { key } of OPTIONS) if (/^max[A-Z]/.test(key)) t.true(tests.includes(key), `no test sets ${key}`)
 })
 
 test('every message that operating.md tells to look for is one that the product logs', (t) => {
-  const rooms = ['plugin', 'gateway', 'tc-core'].flatMap((room) =>
-    readdirSync(join(root, room), { recursive: true, encoding: 'utf8' }).map((name) => join(room, name))
-  )
-  const code = rooms
-    .filter((name) => name.endsWith('.ts'))
-    .map(read)
-    .join('\n')
   const [, section] = read('docs/operating.md').split('## Logs to look for')
-  const cells = [...section!.matchAll(/^\| (`.+?`) \| \d/gm)].map(([, cell]) => cell!)
+  const cells = [...section!.matchAll(/^\| (`.+?`) \|/gm)].map(([, cell]) => cell!)
   const messages = cells.flatMap((cell) => [...cell.matchAll(/`(.+?)`/g)].map(([, message]) => message!))
   t.true(messages.length > 10)
-  for (const message of messages) t.true(code.includes(`'${message}'`), message)
+  for (const message of messages) t.true(product.includes(`'${message}'`), message)
 })
 
 test('every option of a store that kv.md names is one that it takes, and none is left out', async (t) => {
   const [, redis] = read('docs/kv.md').split('## Redis-compatible stores')
-  const named = [...redis!.split('**Reads.**')[0]!.matchAll(/^\| (`.+?`) \|/gm)].flatMap(([, cell]) =>
+  const named = [...redis!.split('### Products')[0]!.matchAll(/^\| (`.+?`) \|/gm)].flatMap(([, cell]) =>
     cell!.split(', ')
   )
   const refusal = await t.throwsAsync(openStorage('redis://127.0.0.1?nothing=1'))

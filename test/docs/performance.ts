@@ -27,8 +27,10 @@ const TEXTS = {
   }
 }
 
-const median = (rounds: readonly Round[], server: string, figure: string, digits = 0) =>
-  formatted(spreadOf(rounds, server, figure)!.median, digits)
+function median(rounds: readonly Round[], server: string, figure: string, digits = 0): string {
+  const spread = spreadOf(rounds, server, figure)
+  return spread === null ? '' : formatted(spread.median, digits)
+}
 
 function compared(folder: string) {
   const found = readResult('db', folder)!

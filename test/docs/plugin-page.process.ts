@@ -1,5 +1,5 @@
 // Runs the apps of docs/plugin.md as they are printed, with other addresses.
-import { readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import Fastify from 'fastify'
@@ -11,11 +11,14 @@ import { connect, startApp } from '../support/app.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually } from '../support/eventually.ts'
 import { NodeProgram } from '../support/processes.ts'
+import { blocksOf, ROOT, read } from './markdown.ts'
 
-const ROOT = join(import.meta.dirname, '../..')
 const KEY = 'the key of the cluster'
-const page = readFileSync(join(ROOT, 'docs/plugin.md'), 'utf8')
-const [coordinator, ofNodes, ofJava] = [...page.matchAll(/```ts\n([\s\S]*?)```/g)].map((match) => match[1]!)
+const page = read('docs/plugin.md')
+const [coordinator] = blocksOf('docs/plugin.md', 'ts')
+const [ofNodes, ofJava] = ['nodes', 'upstream'].map((option) =>
+  coordinator!.replace("kv: 'sqlite:./data'", new RegExp(`\\| \`(${option}: .*)\` \\|`).exec(page)![1]!)
+)
 
 async function run(t: ExecutionContext, code: string) {
   const backend = Fastify({ forceCloseConnections: true }).all('/*', () => 'backend')

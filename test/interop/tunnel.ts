@@ -1,6 +1,7 @@
 // Clients without encryption of their own, at a coordinator that accepts only known certificates: stunnel beside them encrypts for them.
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { blocksOf } from '../docs/markdown.ts'
 import { createCertificate } from '../plugin/security/tls/certificates.ts'
 import { startCoordinator } from './coordinator.ts'
 import type { GoClient } from './go-client.ts'
@@ -34,17 +35,12 @@ export async function runTunnel(
   const port = await freePort()
   const settings = file(
     'stunnel.conf',
-    `foreground = yes
-pid =
-[seata]
-client = yes
-accept = 127.0.0.1:${port}
-connect = ${coordinator.address}
-CAfile = ${ca}
-verifyChain = yes
-checkIP = 127.0.0.1
-cert = ${known}
-`
+    blocksOf('docs/security.md', 'ini')[0]!
+      .replace('127.0.0.1:8091', `127.0.0.1:${port}`)
+      .replace('seata.example.com:8091', coordinator.address)
+      .replace('checkHost = seata.example.com', 'checkIP = 127.0.0.1')
+      .replace('/etc/seata/ca.pem', ca)
+      .replace('/etc/seata/payments.pem', known!)
   )
   const tunnel = processes.start('stunnel', { command: findTool('stunnel'), args: [settings] })
   try {

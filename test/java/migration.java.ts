@@ -1,8 +1,8 @@
 // Runs every command of docs/migration.md in its order, with real Java servers in each mode and a real etcd, while transactions go on.
 import { execFile } from 'node:child_process'
-import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
+import { commandsOf } from '../docs/markdown.ts'
 import { Judge } from '../e2e/judge.ts'
 import { Load } from '../e2e/load.ts'
 import { EtcdServers } from '../kv/etcd.ts'
@@ -27,12 +27,6 @@ const STEADY_LEADER = '-Dseata.server.raft.election-timeout-ms=10000'
 const TOO_SLOW = /Nothing has changed|no transaction can begin at \S+ now|no answer within \d+ ms/
 /** Only ends a test that would otherwise hang (ms). Java servers leave some work for 130 s. */
 const MOVE_MS = 300_000
-
-/** The commands of the page. Everything else in its indented blocks is output. */
-function commands(): string[] {
-  const page = readFileSync(join(ROOT, 'docs/migration.md'), 'utf8')
-  return [...page.matchAll(/^ {4}((?:fastify-seata|curl|ss) .*)$/gm)].map((match) => match[1]!)
-}
 
 /** What the page says to do if one machine is enough. */
 function withSingleProcess(t: ExecutionContext, all: readonly string[]): string[] {
@@ -211,12 +205,17 @@ class Migration {
 
 for (const mode of ['file', 'db', 'redis', 'raft'] satisfies Mode[]) {
   test(`${mode}, migration: to our cluster, back and for good, without a failed request or a missed row`, async (t) => {
-    const [java, page] = await Promise.all([startJavaServers(t, mode, [STEADY_LEADER]), withCluster(t, commands())])
+    const [java, page] = await Promise.all([
+      startJavaServers(t, mode, [STEADY_LEADER]),
+      withCluster(t, commandsOf('docs/migration.md'))
+    ])
     await findsRowHolders(t, java)
     await new Migration(t, java).follow(page)
   })
 }
 
 test('file, migration: a single process serves through all steps', async (t) => {
-  await new Migration(t, await startJavaServers(t, 'file')).follow(withSingleProcess(t, commands()))
+  await new Migration(t, await startJavaServers(t, 'file')).follow(
+    withSingleProcess(t, commandsOf('docs/migration.md'))
+  )
 })

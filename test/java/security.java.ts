@@ -8,12 +8,13 @@ import { connect } from 'node:net'
 import { join } from 'node:path'
 import { connect as connectSecurely } from 'node:tls'
 import test, { type ExecutionContext } from 'ava'
+import { blocksOf, commandsOf } from '../docs/markdown.ts'
 import { EtcdServers } from '../kv/etcd.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { ServerProcess } from '../support/processes.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
-const PAGE = readFileSync(join(ROOT, 'docs/security.md'), 'utf8')
+const PAGE = 'docs/security.md'
 const EXAMPLE = join(ROOT, 'examples/first-transaction')
 const CLI = `"${process.execPath}" "${join(ROOT, 'plugin/cli.ts')}"`
 const PASSWORDS = { admin: 'a long password', duty: 'another password' }
@@ -54,7 +55,7 @@ class Guide {
 
   /** A file of the page, with secrets in place of the words in capitals. */
   write(name: string, marker: string, secrets: readonly string[]): void {
-    const blocks = [...PAGE.matchAll(/^```yaml\n(.*?)^```$/gms)].map(([, block]) => block!)
+    const blocks = blocksOf(PAGE, 'yaml')
     const left = [...secrets]
     const text = blocks.find((block) => block.includes(marker))!.replace(/"(PASSWORD|HASH|KEY)"/g, () => left.shift()!)
     // The Java client names the address of this machine in its signature, and connects from another one.
@@ -64,8 +65,7 @@ class Guide {
 }
 
 /** The commands of the page, in its order. */
-const commandsWith = (start: string) =>
-  [...PAGE.matchAll(/^ {4}(.*)$/gm)].map(([, command]) => command!).filter((command) => command.startsWith(start))
+const commandsWith = (start: string) => commandsOf(PAGE).filter((command) => command.startsWith(start))
 
 /** The variables that the page sets, with secrets in place of the words in capitals. */
 function variablesWith(secrets: Readonly<Record<string, string>>): NodeJS.ProcessEnv {

@@ -6,6 +6,7 @@ import { promisify } from 'node:util'
 import type { ExecutionContext } from 'ava'
 import Fastify from 'fastify'
 import client from '../../../../../plugin/client/index.ts'
+import { commandsOf } from '../../../../docs/markdown.ts'
 import { temporaryDirectory } from '../../../../support/directory.ts'
 import { eventually } from '../../../../support/eventually.ts'
 import { NodeProgram } from '../../../../support/processes.ts'
@@ -128,7 +129,7 @@ async function walkThrough(t: ExecutionContext, database: AtDatabase): Promise<v
   writeFileSync(join(cwd, 'package.json'), '{ "type": "module" }')
 
   const section = /^## From a Drizzle app.*?(?=^## )/ms.exec(PAGE)![0]
-  const commands = section.match(/(?<=^ {7})\S.*/gm)!
+  const commands = commandsOf('docs/node-at.md')
   const env = { ...process.env, DATABASE_URL: database.url, PORT: '0', npm_config_offline: 'true' }
   const shell = async (line: string) => (await promisify(exec)(line, { cwd, env })).stdout
   const curl = commands.pop()!

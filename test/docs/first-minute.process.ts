@@ -1,0 +1,63 @@
+// Follows README.md and docs/quick-start.md.
+import { spawnSync } from 'node:child_process'
+import { cpSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import test from 'ava'
+import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
+import { connect, startApp } from '../support/app.ts'
+import { temporaryDirectory } from '../support/directory.ts'
+import { eventually } from '../support/eventually.ts'
+import { Guide } from './guide.ts'
+import { blocksOf, commandsOf, ROOT, read } from './markdown.ts'
+
+test('npm ci does not warn if the Node.js of the system is too old', (t) => {
+  const cwd = temporaryDirectory(t)
+  const manifest = { name: 'too-new', engines: { node: '>=999' } }
+  writeFileSync(join(cwd, 'package.json'), JSON.stringify(manifest))
+  writeFileSync(join(cwd, 'package-lock.json'), JSON.stringify({ lockfileVersion: 3, packages: { '': manifest } }))
+  // `npm run` passes the settings of the project on as variables.
+  const env = { ...process.env, npm_config_loglevel: undefined }
+  const warnings = () => spawnSync('npm', ['ci', '--offline', '--no-audit'], { cwd, env, encoding: 'utf8' }).stderr
+  t.regex(warnings(), /EBADENGINE/)
+  cpSync(join(ROOT, '.npmrc'), join(cwd, '.npmrc'))
+  t.is(warnings(), '')
+})
+
+test('the quick start prints what it shows, and SIGTERM to npm stops the server', async (t) => {
+  const guide = new Guide(t, { 'npm start': 'npm start -- --kv sqlite:/var/lib/seata' })
+  const output = await guide.follow('docs/quick-start.md')
+  const shapeOf = (text: string) => text.replace(/:\d+/g, ':PORT')
+  t.true(shapeOf(output).includes(shapeOf(blocksOf('docs/quick-start.md', 'text')[0]!)), output)
+  const [npm] = guide.servers
+  const code = await npm!.stop()
+  await t.throwsAsync(connect(t, npm!), { code: 'ECONNREFUSED' })
+  t.is(code, 0)
+})
+
+/** Phase two of a commit may come after the response. */
+const linesOf = (text: string) =>
+  text
+    .replace(/transaction \S+/g, 'transaction XID')
+    .trim()
+    .split(/\s*\n\s*/)
+    .sort()
+
+const commandWith = (word: string) => commandsOf('README.md').find((command) => command.includes(word))!
+
+test('the first transaction of the README is the example, and prints what it shows', async (t) => {
+  t.true(read('examples/first-route/app.ts').includes(blocksOf('README.md', 'ts')[0]!))
+  const guide = new Guide(t, { 'npx node': 'npx node --import ./test/docs/from-source.ts' })
+  t.deepEqual(linesOf(await guide.run(commandWith('first-route'))), linesOf(blocksOf('README.md', 'text')[0]!))
+})
+
+// Our coordinator speaks the protocol of a Java server. test/java has the gateway in front of real ones.
+test('the gateway of the README passes a transaction on', async (t) => {
+  const { port } = await startApp(t)
+  const guide = new Guide(t, { '10.0.0.5:8091,10.0.0.6:8091': `127.0.0.1:${port}` })
+  await guide.run(commandWith('gateway').replace('npx node plugin/cli.ts', 'fastify-seata'))
+  const [gateway] = guide.servers
+  await eventually(async () => (await fetch(`http://127.0.0.1:${gateway!.httpPort}/health`)).ok)
+  const client = await connect(t, gateway!)
+  await client.registerTM()
+  t.is((await client.commit((await client.begin()).xid)).globalStatus, GlobalStatus.Committed)
+})

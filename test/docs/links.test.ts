@@ -1,0 +1,74 @@
+// Every link leads to a file and a heading that exist: those of the manual, and those in code, charts and alert rules.
+import { existsSync, globSync, statSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import test from 'ava'
+import { FENCED, PAGES, ROOT, read } from './markdown.ts'
+
+const proseOf = (page: string) => read(page).replace(FENCED, '')
+
+/** As GitHub makes them of the headings. */
+const anchors = new Map(
+  PAGES.map((page) => [
+    page,
+    [...proseOf(page).matchAll(/^#+ (.*)$/gm)].map(([, heading]) =>
+      heading!
+        .toLowerCase()
+        .replace(/[^\p{L}\p{N} _-]/gu, '')
+        .replaceAll(' ', '-')
+    )
+  ])
+)
+
+function exists(target: string): boolean {
+  const [path, anchor] = target.split('#')
+  return anchor === undefined ? existsSync(join(ROOT, path!)) : (anchors.get(path!)?.includes(anchor) ?? false)
+}
+
+/** The targets in the repository, from its root. */
+function linksOf(page: string): string[] {
+  const targets = [...proseOf(page).matchAll(/\]\(([^):]+)\)/g)].map(([, target]) => target!)
+  return targets.map((target) => (target.startsWith('#') ? page + target : join(dirname(page), target)))
+}
+
+test('every link of a page leads to a file and a heading', (t) => {
+  for (const page of PAGES) for (const target of linksOf(page)) t.true(exists(target), `${page} links to ${target}`)
+})
+
+test('every page that code and examples name exists', (t) => {
+  const files = globSync(['{plugin,gateway,tc-core,test}/**/*.{ts,js}', 'examples/**', '.ci/*'], {
+    cwd: ROOT,
+    exclude: ['test/bench/data', '**/target', '**/node_modules']
+  }).filter((file) => !file.endsWith('.md') && statSync(join(ROOT, file)).isFile())
+  const named = files.flatMap((file) =>
+    // Texts of the option tables link as the pages do that are made of them.
+    [...read(file).matchAll(/(?:docs\/|\]\()([\w.-]+\.(?:md|svg)(?:#[\w-]+)?)/g)].map(([, page]) => [file, page])
+  )
+  t.true(named.length > 50)
+  for (const [file, page] of named) t.true(exists(`docs/${page}`), `${file} names ${page}`)
+})
+
+test('the README links to every page and picture of the manual, directly or through one page', (t) => {
+  const first = linksOf('README.md').map((target) => target.split('#')[0]!)
+  const reached = [...first, ...first.filter((path) => PAGES.includes(path)).flatMap(linksOf)]
+  for (const path of globSync('docs/*', { cwd: ROOT })) t.true(reached.includes(path), path)
+})
+
+test('a newcomer finds each main topic by its name, within two clicks', (t) => {
+  const topics: [words: RegExp, heading: string][] = [
+    [/quick start/, 'docs/quick-start.md#a-first-transaction'],
+    [/migrate from db/, 'docs/migration.md#migrate'],
+    [/backup/, 'docs/backup.md#back-up'],
+    [/stuck transaction/, 'docs/on-call.md#a-stuck-transaction'],
+    [/TLS/, 'docs/security.md#tls'],
+    [/capacity planning/, 'docs/performance.md#capacity-planning'],
+    [/upgrade/, 'docs/upgrading.md#a-cluster']
+  ]
+  const links = [...proseOf('README.md').matchAll(/\[([^\]]+)\]\(([^)#]+)/g)]
+  for (const [words, heading] of topics) {
+    t.true(exists(heading), heading)
+    t.true(
+      links.some(([, text, page]) => words.test(text!) && heading.startsWith(`${page}#`)),
+      `no link says ${words}`
+    )
+  }
+})

@@ -1,0 +1,49 @@
+// Says which tests run the code blocks of each page, and which commands they leave out.
+
+const GUIDES = 'test/docs/guides.process.ts'
+const WITH_STORES = 'test/docs/guides.kv.ts'
+const FIRST_MINUTE = 'test/docs/first-minute.process.ts'
+
+/** The tests that read each page. A translation has the same code as its original. */
+export const TESTS_OF: Readonly<Record<string, readonly string[]>> = {
+  'README.md': [FIRST_MINUTE],
+  'docs/access.md': [GUIDES],
+  'docs/backup.md': [WITH_STORES],
+  'docs/cluster.md': [WITH_STORES],
+  'docs/http-api.md': [GUIDES, 'test/plugin/alerts/webhook.test.ts'],
+  'docs/http-participants.md': [GUIDES, 'test/plugin/client/branches/page-cases.ts'],
+  'docs/kv.md': [WITH_STORES],
+  'docs/migration.md': ['test/java/migration.java.ts'],
+  'docs/node-at.md': ['test/plugin/client/at/orms/orms.kv.ts'],
+  'docs/node-branches.md': ['test/plugin/client/branches/page-cases.ts'],
+  'docs/node-client.md': ['test/docs/node-client.process.ts'],
+  'docs/node-routes.md': ['test/docs/node-routes.process.ts'],
+  'docs/on-call.md': [GUIDES, WITH_STORES],
+  'docs/operating.md': [GUIDES],
+  'docs/plugin.md': ['test/docs/plugin-page.process.ts'],
+  'docs/quick-start.md': [FIRST_MINUTE, 'test/upgrade/package.upgrade.ts'],
+  'docs/registries.md': [WITH_STORES],
+  'docs/security.md': ['test/java/security.java.ts', 'test/interop/tunnel.ts'],
+  'docs/tracing.md': [GUIDES, 'test/tracing/http.process.ts'],
+  'docs/upgrading.md': [GUIDES]
+}
+
+/** Lines that no test takes from their page, and the test that comes closest. */
+export const ELSEWHERE: readonly (readonly [start: RegExp, test: string])[] = [
+  [/^npm (ci|test)$/, '.ci/run'],
+  [/^npm (pack|install --global)/, 'test/upgrade/package.upgrade.ts'],
+  [/^cd examples\/first-transaction/, 'test/interop/example.ts'],
+  [/^npx node examples\/cluster\//, 'test/kv/example-cluster.kv.ts'],
+  [/^npx node examples\/automation\//, 'test/kv/automation-example.kv.ts'],
+  [/^npx node examples\/shop\//, 'test/java/shop.java.ts'],
+  [/^node transfers.ts/, 'test/traces/jaeger.traces.ts'],
+  [/^helm install/, 'test/deploy/api-server.kv.ts'],
+  // The settings of Seata's clients, which get them as properties there.
+  [/^seata:$/, 'test/interop/java-client.ts'],
+  // These need Docker, or change the machine.
+  [/^docker (build|push)/, 'test/deploy/image.upgrade.ts'],
+  [/^docker compose/, 'test/docs/compose.test.ts'],
+  [/^(useradd|cp examples\/systemd|install -D|systemctl)/, 'test/deploy/systemd.kv.ts']
+]
+
+export const isElsewhere = (line: string) => ELSEWHERE.some(([start]) => start.test(line))
