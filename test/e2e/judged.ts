@@ -14,11 +14,11 @@ export interface JudgedLoad {
   readonly running: Promise<void>
 }
 
-export function startLoad(t: ExecutionContext, port: number): JudgedLoad {
+export function startLoad(t: ExecutionContext, port: number, callers = CALLERS): JudgedLoad {
   const judge = new Judge()
   const load = new Load(port, judge, 7)
   t.teardown(() => load.kill())
-  return { load, judge, running: load.run(CALLERS) }
+  return { load, judge, running: load.run(callers) }
 }
 
 /** Starts three nodes and a gateway, sends the signals to the nodes in turn, and asserts that no request failed and nothing is left over. */

@@ -1,5 +1,6 @@
 // Clusters of real processes on a real Raft behind the Redis protocol, with the judge: one group and several, their leaders killed, a whole store lost.
 import type { ExecutionContext } from 'ava'
+import { kvCheck } from '../../plugin/commands/kv-check.ts'
 import type { ClusterStatus } from '../../tc-core/cluster/admin/cluster-status.ts'
 import { BranchStatus, BranchType, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { Cluster } from '../e2e/cluster.ts'
@@ -11,10 +12,21 @@ import { IS_MEASURING } from '../support/measuring.ts'
 import { buildRaftkv, RaftkvServers } from './raftkv-servers.ts'
 
 const NODES = ['n1', 'n2', 'n3']
-const TRANSACTIONS = 200
+const CALLERS = 8
+const TRANSACTIONS = 100
+/** The fewest, from the default of 8 on, that four stores and three nodes can share equally. */
+const FRAGMENTS = 12
 
 async function statusOf(cluster: Cluster): Promise<ClusterStatus> {
   return (await fetch(`http://127.0.0.1:${cluster.nodes.get('n1')!.httpPort}/cluster`)).json() as Promise<ClusterStatus>
+}
+
+/** The terms that the nodes know for the fragments of all stores except one. */
+async function termsBeside(cluster: Cluster, store: number): Promise<string[]> {
+  const { fragments: own } = (await statusOf(cluster)).stores[store]!
+  const replicas = (await Promise.all([...cluster.nodes.values()].map((node) => node.fragments()))).flat()
+  const others = replicas.filter(({ fragment }) => !own.includes(fragment))
+  return [...new Set(others.map(({ fragment, term }) => `fragment ${fragment} in term ${term}`))]
 }
 
 async function killLeader(store: RaftkvServers, more: (count: number) => Promise<void>): Promise<void> {
@@ -28,11 +40,12 @@ async function killLeader(store: RaftkvServers, more: (count: number) => Promise
 longTest('one group: nothing is lost while its leader is killed, and a second group is added under load', async (t) => {
   const program = buildRaftkv(t)
   const [first, second] = await Promise.all([RaftkvServers.start(t, program), RaftkvServers.start(t, program)])
+  t.true(await kvCheck(second.url, () => {}, undefined, 50))
   const cluster = new Cluster(t, first.url, ['--fragments', '3'])
   for (const name of NODES) await cluster.node(name)
   const gateway = await cluster.gateway()
   await cluster.settled(3)
-  const run = startLoad(t, gateway.port)
+  const run = startLoad(t, gateway.port, CALLERS)
   for (let kills = 0; kills < 2; kills++) await killLeader(first, (count) => run.load.more(count))
   for (const { name, link, process } of [...cluster.nodes.values()]) {
     await process.kill('SIGTERM')
@@ -56,18 +69,24 @@ longTest('four groups: nothing is lost while leaders are killed, and a whole sto
   for (const [i, name] of NODES.entries())
     await cluster.node(name, undefined, { args: ['--stores', [...further.slice(i), ...further.slice(0, i)].join(' ')] })
   const gateway = await cluster.gateway()
-  await cluster.settled()
-  const run = startLoad(t, gateway.port)
+  await cluster.settled(FRAGMENTS)
+  const run = startLoad(t, gateway.port, CALLERS)
   for (const store of stores.slice(0, 2)) await killLeader(store, (count) => run.load.more(count))
   for (const lost of [1, 0]) {
+    const before = await termsBeside(cluster, lost)
     await stores[lost]!.killAll()
     const isDown = async () => (await statusOf(cluster)).stores[lost]!.trouble !== null
     await eventually(isDown, `the trouble of store ${lost}`)
     await run.load.more(TRANSACTIONS, `without store ${lost}`)
     await checkDegraded(t, cluster, gateway)
+    await checkGauges(t, cluster, lost)
+    const changed = (await termsBeside(cluster, lost)).filter((term) => !before.includes(term))
+    t.log(`without store ${lost}, other fragments got new leaders: ${changed.join(', ') || 'none'}`)
+    // A starved node loses its leads, too.
+    if (IS_MEASURING) t.deepEqual(changed, [])
     stores[lost]!.startAll()
     await eventually(async () => !(await isDown()), `the return of store ${lost}`)
-    await cluster.settled()
+    await cluster.settled(FRAGMENTS)
     await run.load.more(TRANSACTIONS, `after the return of store ${lost}`)
   }
   await conclude(t, cluster, run)
@@ -98,4 +117,12 @@ async function checkDegraded(t: ExecutionContext, cluster: Cluster, gateway: { p
   t.true((IS_MEASURING ? quick : took.length) >= 0.99 * TRANSACTIONS)
   for (const { httpPort } of [gateway, ...cluster.nodes.values()])
     t.is((await fetch(`http://127.0.0.1:${httpPort}/health`)).status, 200)
+}
+
+async function checkGauges(t: ExecutionContext, cluster: Cluster, lost: number): Promise<void> {
+  for (const { httpPort } of cluster.nodes.values()) {
+    const metrics = await (await fetch(`http://127.0.0.1:${httpPort}/metrics`)).text()
+    t.regex(metrics, new RegExp(`^seata_store_up\\{.*store="${lost}"\\} 0$`, 'm'))
+    t.is(metrics.match(/^seata_store_up\{/gm)?.length, 4)
+  }
 }
