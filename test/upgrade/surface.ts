@@ -119,8 +119,8 @@ export class Version {
   async tell(args: readonly string[], name = args.join(' ')): Promise<void> {
     const { code, stdout } = await this.run(args)
     // Help is for people: what counts are the commands, flags and variables that it names.
-    const isHelp = /^fastify-seata \S+ .*\[|--help/.test(stdout)
-    const words = isHelp ? stdout.match(/^fastify-seata \S+|--[a-z-]+|SEATA_\w+/gm)! : plain(stdout).split('\n')
+    const isHelp = args.includes('--help') || /^fastify-seata \S+ .*\[|--help/.test(stdout)
+    const words = isHelp ? (stdout.match(/^fastify-seata \S+|--[a-z-]+|SEATA_\w+/gm) ?? []) : plain(stdout).split('\n')
     this.surface.set(`$ ${name}`, new Set([`exit code ${code}`, ...words]))
   }
 
