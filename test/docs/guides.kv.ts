@@ -2,12 +2,12 @@
 import test from 'ava'
 import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { EtcdServers } from '../kv/etcd.ts'
+import { ManagedNodes } from '../kv/managed.ts'
 import { RedisServer } from '../kv/redis-server.ts'
 import { connect } from '../support/app.ts'
 import { runSql, startMariaDb } from '../support/databases.ts'
 import { eventually } from '../support/eventually.ts'
 import { longTest } from '../support/long-test.ts'
-import { systemPort } from '../support/ports.ts'
 import { Guide } from './guide.ts'
 import { blocksOf, commandsOf } from './markdown.ts'
 
@@ -42,7 +42,21 @@ longTest('the SQL of docs/on-call.md shows an undo log', async (t) => {
 })
 
 longTest('docs/backup.md and docs/cluster.md turn one process with an open transaction into a cluster', async (t) => {
-  const guide = new Guide(t)
+  // Three machines become three folders and ports. The first node gets the restored folder.
+  const names = ['n1', 'n2', 'n3']
+  const nodes = await ManagedNodes.prepare(t, names)
+  const links = names.map((name) => nodes.link(name)).join(',')
+  const guide = new Guide(t, {
+    ...Object.fromEntries(
+      names.map((name) => [
+        `${name} --kv etcd:./data`,
+        `${name} --link ${nodes.link(name)} --kv etcd:${nodes.folder}/${name}`
+      ])
+    ),
+    'etcd:./data': `etcd:${nodes.folder}/n1`,
+    '10.0.0.11,10.0.0.12,10.0.0.13': links,
+    '10.0.0.11:9091,10.0.0.12:9091,10.0.0.13:9091': links
+  })
   await guide.run('fastify-seata start --kv sqlite:/var/lib/seata')
   const single = guide.servers.pop()!
   const before = await connect(t, single)
@@ -51,20 +65,12 @@ longTest('docs/backup.md and docs/cluster.md turn one process with an open trans
   await single.stop()
   await guide.follow('docs/backup.md')
 
-  // Each machine has its own folder. The first node gets the restored one.
-  const link = await systemPort()
-  Object.assign(guide.words, {
-    'n2 --kv etcd:./data': 'n2 --kv etcd:./n2',
-    'n3 --kv etcd:./data': 'n3 --kv etcd:./n3',
-    '10.0.0.11,10.0.0.12,10.0.0.13': '10.0.0.11:9091,10.0.0.12:9091,10.0.0.13:9091',
-    ':9091': `:${link}`
-  })
   const commands = commandsOf('docs/cluster.md')
   // No node is ready before all have started.
   await Promise.all(commands.splice(0, 4).map((command) => guide.run(command)))
-  const at = (host: string) => guide.servers.find((server) => server.host === host)!
-  guide.words[':7191'] = `:${at('127.0.0.11').httpPort}`
-  const gateway = at('127.0.0.21')
+  const n1 = guide.servers.find(({ host, port }) => `${host}:${port}` === nodes.link('n1'))!
+  guide.words['10.0.0.11:7191'] = `${n1.host}:${n1.httpPort}`
+  const gateway = guide.servers.find(({ host }) => host === '127.0.0.21')!
   await eventually(async () => (await fetch(`http://${gateway.host}:${gateway.httpPort}/health`)).ok)
   const after = await connect(t, gateway)
   await after.registerTM()
