@@ -136,7 +136,11 @@ test('every message that operating.md tells to look for is one that the product 
   const cells = [...section!.matchAll(/^\| (`.+?`) \|/gm)].map(([, cell]) => cell!)
   const messages = cells.flatMap((cell) => [...cell.matchAll(/`(.+?)`/g)].map(([, message]) => message!))
   t.true(messages.length > 10)
-  for (const message of messages) t.true(product.includes(`'${message}'`), message)
+  for (const message of messages)
+    t.true(
+      [`'${message}'`, `\`${message}$`].some((text) => product.includes(text)),
+      message
+    )
 })
 
 test('every option of a store that kv.md names is one that it takes, and none is left out', async (t) => {
