@@ -1,7 +1,7 @@
 // Reaches the data in the folder of `--kv etcd:DIR` without being its node: through the running members, or through an etcd of its own.
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
-import { cpSync, mkdirSync, rmSync } from 'node:fs'
+import { cpSync, mkdtempSync, rmSync } from 'node:fs'
 import { type AddressInfo, createServer } from 'node:net'
 import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -13,7 +13,7 @@ import { Folder, type Notes } from './folder.ts'
 import { callEtcd } from './grpc.ts'
 import { storeUrl } from './managed-etcd.ts'
 import { type EtcdMembers, MemberClient } from './members.ts'
-import { checkVersion, commandOf, lastError, launch, stop } from './process.ts'
+import { checkVersion, commandOf, endWithThisProcess, lastError, launch, stop } from './process.ts'
 
 /** Takes what has to be undone at the end, in reverse order. */
 export type Defer = (undo: () => void | Promise<void>) => void
@@ -24,11 +24,11 @@ const READ_MS = 10_000
 
 /**
  * For a backup. Resolves with the URL of the store, and the certificate for further groups of members.
- * @param scratch a new folder, for a copy of the data if no member runs. The original must stay a member of its cluster
+ * @param prefix begins the path of a new folder, for a copy of the data if no member runs. The original must stay a member of its cluster
  */
 export async function reachFolder(
   path: string,
-  scratch: string,
+  prefix: string,
   defer: Defer,
   warn: (text: string) => void
 ): Promise<{ url: string; tls: TlsFiles | null }> {
@@ -49,7 +49,7 @@ export async function reachFolder(
     throw refuse('its etcd runs, but does not answer or has no majority. Stop this node to back up what its folder has')
   if (clients.length > 1)
     warn('no member of etcd answers, so this folder is read. Nodes that stopped later may have newer data')
-  mkdirSync(scratch, { mode: 0o700 })
+  const scratch = mkdtempSync(prefix)
   defer(() => rmSync(scratch, { recursive: true, force: true }))
   cpSync(join(path, 'member'), join(scratch, 'member'), { recursive: true })
   return { url: (await runAlone(scratch, ['--force-new-cluster'], defer)).url, tls }
@@ -76,6 +76,7 @@ async function runAlone(folder: string, more: string[], defer: Defer): Promise<{
   const args = argumentsOf({ tlsCert: '' } as Config, 'restored', topology, folder)
   const log = join(folder, 'etcd.log')
   const etcd = await launch([...args, `--initial-cluster=restored=http://${peer}`, ...more], environmentFor(args), log)
+  endWithThisProcess(etcd)
   let hasEnded = false
   void etcd.ended.then(() => (hasEnded = true))
   defer(() => (hasEnded ? undefined : stop(etcd)))

@@ -57,6 +57,15 @@ export async function launch(args: readonly string[], env: NodeJS.ProcessEnv, lo
   return { pid: child.pid!, ended, logFrom }
 }
 
+/** For an etcd that nobody would adopt: it would keep its folder locked. A shell waits for the end of a pipe, which also comes after SIGKILL. */
+export function endWithThisProcess({ pid, ended }: EtcdProcess): void {
+  const script = `read line; kill -KILL ${pid}`
+  const shell = spawn('/bin/sh', ['-c', script], { detached: true, stdio: ['pipe', 'ignore', 'ignore'] })
+  // Without a shell, only an orderly end stops etcd.
+  shell.on('error', () => {})
+  void ended.then(() => shell.kill('SIGKILL'))
+}
+
 /** Takes over a running process that is not a child of this one. */
 export function adopt(pid: number, log: string): EtcdProcess {
   const gone = async () => {

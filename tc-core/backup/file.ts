@@ -2,8 +2,18 @@
 //   a first line, entries, an entry without a key whose value is the summary, and the SHA-256 of all that.
 // An entry is: part (4 bytes), length of the key (1), length of the value (4), key, value.
 // Entries belong to parts, because what was copied may be replaced during the backup. The summary lists the parts that no longer count.
-import { createHash } from 'node:crypto'
-import { closeSync, existsSync, fsyncSync, openSync, readSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { createHash, randomBytes } from 'node:crypto'
+import {
+  closeSync,
+  existsSync,
+  fstatSync,
+  fsyncSync,
+  openSync,
+  readSync,
+  renameSync,
+  rmSync,
+  writeFileSync
+} from 'node:fs'
 import { dirname } from 'node:path'
 import { SeataError } from '../base/errors.ts'
 import { Keys } from '../replication/keys.ts'
@@ -51,11 +61,21 @@ export class BackupWriter {
   #parts = 0
 
   constructor(path: string) {
-    if (existsSync(path)) throw new SeataError('SEATA_BACKUP_FAILED', [`${path} exists, and is not overwritten`])
     this.#path = path
-    this.#partial = `${path}.${process.pid}.partial`
-    this.#fd = openSync(this.#partial, 'wx', PRIVATE_FILE)
+    this.#checkName()
+    // Not the id of the process: in a container, a backup that was killed may have had the same.
+    this.#partial = `${path}.${randomBytes(4).toString('hex')}.partial`
+    try {
+      this.#fd = openSync(this.#partial, 'wx', PRIVATE_FILE)
+    } catch (error) {
+      throw new SeataError('SEATA_BACKUP_FAILED', [`${path} cannot be written: ${(error as Error).message}`], error)
+    }
     this.#write(FIRST_LINE)
+  }
+
+  #checkName(): void {
+    if (existsSync(this.#path))
+      throw new SeataError('SEATA_BACKUP_FAILED', [`${this.#path} exists, and is not overwritten`])
   }
 
   newPart(): number {
@@ -79,6 +99,7 @@ export class BackupWriter {
     this.put('', Buffer.from(JSON.stringify({ ...summary, dropped: this.#dropped })))
     this.#write(this.#hash.copy().digest())
     fsyncSync(this.#fd!)
+    this.#checkName()
     renameSync(this.#partial, this.#path)
     flushDirectories(dirname(this.#path))
   }
@@ -129,6 +150,7 @@ export async function readBackup(
     return bytes
   }
   try {
+    if (fstatSync(fd).isDirectory()) throw damaged('it is a folder')
     const first = readUpTo(FIRST_LINE.length)
     if (!first.equals(FIRST_LINE)) {
       const isLater = first.length === FIRST_LINE.length && first.toString().startsWith(KIND)

@@ -66,9 +66,15 @@ export function restore(backup: CheckedBackup, options: RestoreOptions): Promise
     const meta = metas[0]!
     const head = meta.keys.entry(1)
     const marker = Buffer.from(`${RESTORING} ${backup.checksum} ${metas.length}`)
-    const [found] = await readAll(meta, [head])
-    if (!found?.equals(marker)) for (const access of [...metas, groups, ...fragments]) await checkEmpty(access, cluster)
-    if ((await writeSlot(meta, head, marker)).kind !== 'written') throw notEmpty(meta, cluster)
+    // Each store has a marker of its own, because a repeated command may name other ones.
+    const markers = metas.map((access) => ({ access, key: access === meta ? head : meta.keys.restoring }))
+    for (const { access, key } of markers) {
+      const [found] = await readAll(access, [key])
+      const logs = [access, groups, ...fragments].filter(({ storage }) => storage === access.storage)
+      if (!found?.equals(marker)) for (const log of logs) await checkEmpty(log, cluster)
+    }
+    for (const { access, key } of markers)
+      if ((await writeSlot(access, key, marker)).kind !== 'written') throw notEmpty(access, cluster)
     if (further.length > 0) await writeIdentities(metas, log)
 
     const batch = new Batch()
@@ -82,6 +88,7 @@ export function restore(backup: CheckedBackup, options: RestoreOptions): Promise
     for (const [key, value] of records) if (key !== head) await batch.set(meta, key, value)
     await batch.write()
     await retry(meta, () => meta.lane.set(head, records.get(head)!))
+    for (const { access, key } of markers.slice(1)) await retry(access, () => access.lane.delete([key]))
   })
 }
 

@@ -46,6 +46,11 @@ export class Keys {
     return `${this.#prefix}:store-owner`
   }
 
+  /** Only in further stores, while a backup is written to them: see backup/restore.ts. */
+  get restoring(): string {
+    return `${this.#prefix}:restoring`
+  }
+
   entry(index: number): string {
     return `${this.#prefix}:e:${pad(index)}`
   }

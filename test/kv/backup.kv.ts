@@ -1,7 +1,10 @@
 // The commands `backup` and `restore` with real stores and processes. The judge follows one load from store to store.
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { existsSync, readdirSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
+import { commandOf, signal } from '../../plugin/managed-etcd/process.ts'
 import { BranchType, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { Cluster } from '../e2e/cluster.ts'
 import { Judge } from '../e2e/judge.ts'
@@ -210,6 +213,8 @@ test.serial('mistakes are refused before anything is created', async (t) => {
   await refuses(/data has no store/, 'backup', file, '--kv', kv)
   await refuses(/has no data of etcd/, 'backup', file, '--kv', `etcd:${folder}/data`)
   await refuses(/no such file/, 'restore', file, '--kv', kv)
+  await refuses(/cannot be restored: it is a folder/, 'restore', folder, '--kv', kv)
+  await refuses(/none\/backup cannot be written: ENOENT/, 'backup', join(folder, 'none/backup'), '--kv', kv)
   t.deepEqual(readdirSync(folder), [])
 
   await (await single(t, kv)).kill()
@@ -220,4 +225,22 @@ test.serial('mistakes are refused before anything is created', async (t) => {
   truncateSync(file, 100)
   await refuses(/ends too early/, 'restore', file, '--kv', `etcd:${folder}/new`)
   t.false(existsSync(join(folder, 'new')))
+})
+
+test.serial('a restore to a folder of etcd that was killed leaves no etcd behind, and can be repeated', async (t) => {
+  const folder = join(temporaryDirectory(t), 'a b')
+  const [file, source, target] = [`${folder}.backup`, `sqlite:${folder}/sqlite`, `${folder}/etcd`]
+  await (await single(t, source)).kill()
+  await runCommand(['backup', file, '--kv', source])
+  const module = new URL('../../plugin/managed-etcd/folder-store.ts', import.meta.url)
+  const script = `await (await import('${module}')).createFolder(process.argv[1], () => {}); process.kill(process.pid, 'SIGKILL')`
+  t.deepEqual(await once(spawn(process.execPath, ['-e', script, target]), 'exit'), [null, 'SIGKILL'])
+  const remaining = async () => {
+    const pids = readdirSync('/proc').map(Number).filter(Boolean)
+    const commands = await Promise.all(pids.map(commandOf))
+    return pids.filter((_, i) => commands[i]?.includes(`--data-dir=${target}`))
+  }
+  t.teardown(async () => (await remaining()).forEach((pid) => void signal(pid, 'SIGKILL')))
+  await eventually(async () => (await remaining()).length === 0, 'the end of etcd')
+  t.regex((await runCommand(['restore', file, '--kv', `etcd:${target}`])).at(-1)!, /^Restored/)
 })

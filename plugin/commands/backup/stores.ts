@@ -19,7 +19,7 @@ export async function openSources(
   const open = opener(defer)
   const folder = folderOf(config.kv)
   if (isManagedEtcd(config.kv)) {
-    const { url, tls } = await reachFolder(folder!, `${file}.${process.pid}.etcd`, defer, warn)
+    const { url, tls } = await reachFolder(folder!, `${file}.etcd.`, defer, warn)
     // Not the URLs with which the stores were added: members may have been replaced since.
     const urlsIn = ({ groups }: StoreLayout) =>
       groups.flatMap(({ cluster, clients }) => (cluster === '' ? [] : storeUrl(tls, clients, cluster)))

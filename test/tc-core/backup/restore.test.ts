@@ -1,5 +1,6 @@
 // What a restore refuses, and what it leaves when it is interrupted.
-import { readFileSync, statSync, writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { BackupWriter } from '../../../tc-core/backup/file.ts'
 import { checkBackup } from '../../../tc-core/backup/restore.ts'
@@ -7,6 +8,7 @@ import { bootstrap } from '../../../tc-core/cluster/metadata/bootstrap.ts'
 import { StorageError } from '../../../tc-core/storage/common/port.ts'
 import { MemoryData, openMemory } from '../../../tc-core/storage/memory.ts'
 import { GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
+import { temporaryDirectory } from '../../support/directory.ts'
 import { controlled } from '../../support/storage.ts'
 import { VirtualCluster } from '../cluster/virtual-cluster.ts'
 import { backupOf, restoreTo } from './virtual-backup.ts'
@@ -31,6 +33,20 @@ test('a file is refused if it is cut anywhere, has any wrong byte, or goes on be
     writeFileSync(path, bytes)
     await t.throwsAsync(checkBackup(path), { code: 'SEATA_BACKUP_DAMAGED' })
   }
+})
+
+test('a backup is not hindered by the remains of another one, and keeps a file that has appeared meanwhile', (t) => {
+  const folder = temporaryDirectory(t)
+  const path = join(folder, 'backup')
+  // In containers, processes often have the same id.
+  const [slow, quick] = [new BackupWriter(path), new BackupWriter(path)]
+  const summary = { cluster: 'test', storeId: '', at: 2, fragments: 1, stores: 1 }
+  quick.finish(summary)
+  const newer = readFileSync(path)
+  t.throws(() => slow.finish({ ...summary, at: 1 }), { message: /exists, and is not overwritten/ })
+  for (const file of [slow, quick]) file.close()
+  t.deepEqual(readFileSync(path), newer)
+  t.deepEqual(readdirSync(folder), ['backup'])
 })
 
 test('a store that is not empty stays as it is, but another cluster may share it', async (t) => {
@@ -67,4 +83,24 @@ test('after an interruption, nothing starts on the store, and only the same rest
   await restoreTo(target, path)
   const { client } = await target.single()
   t.like(await client.commit(xid), { globalStatus: GlobalStatus.Committed })
+})
+
+test('a restore that is repeated with another further store checks that this one is empty', async (t) => {
+  const source = new VirtualCluster({ fragments: 2 })
+  const [used, fresh] = [new MemoryData(), new MemoryData()]
+  await source.node(1, { stores: [openMemory(used)] })
+  await source.gatewayTo([1])
+  const path = await backupOf(t, source, { further: async () => [openMemory(used)] })
+  const target = new VirtualCluster()
+  const first = controlled(target.data, {
+    before(kind) {
+      if (kind === 'set') throw new StorageError('the disk is full')
+    }
+  })
+  await t.throwsAsync(restoreTo(target, path, { first, further: [openMemory(fresh)] }), { message: /disk is full/ })
+  const before = new Map(used.values)
+  await t.throwsAsync(restoreTo(target, path, { further: [openMemory(used)] }), { message: /is not empty/ })
+  t.deepEqual(used.values, before)
+  await restoreTo(target, path, { further: [openMemory(fresh)] })
+  t.false(fresh.values.has('{test:meta}:restoring'))
 })
