@@ -6,6 +6,8 @@ import { send, urlAt } from './requests.ts'
 
 export const DEFAULT_ADDRESSES = { gateway: '127.0.0.1:7091', node: '127.0.0.1:7191' }
 const PROBE_TIMEOUT_MS = 2_000
+/** A command fails without this answer, so it waits as long as for any other. */
+const DETAIL_TIMEOUT_MS = 15_000
 
 /** Called at the first request, so that mistakes in the arguments are reported without one. */
 export type FindServer = () => Promise<string>
@@ -37,7 +39,9 @@ export function serverOf(
 export async function gatewayOfNode(at: string, credentials: Credentials): Promise<string | null> {
   const url = `${urlAt(at)}/health/detail`
   const headers = headersOf(credentials, new URL(url).pathname, 'GET')
-  const { gatewayAddresses: addresses } = fieldsOf((await send(at, url, { headers, timeoutMs: PROBE_TIMEOUT_MS })).text)
+  const { gatewayAddresses: addresses } = fieldsOf(
+    (await send(at, url, { headers, timeoutMs: DETAIL_TIMEOUT_MS })).text
+  )
   if (!Array.isArray(addresses)) return null
   const gateway = await firstListening(
     addresses.map((address) => `${at.startsWith('https:') ? 'https://' : ''}${address}`)

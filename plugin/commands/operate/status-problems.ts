@@ -44,6 +44,7 @@ export function problemsOf({ cluster, status, overview, conflicts, errors }: Rep
       const [, detail] = text.split('\n')
       return `${plain(title)}, for ${duration(now - since)}${detail ? ` (${short(detail, 160)})` : ''}`
     }),
+    ...(status ? [] : [`Alerts are not known: ${plain(errors.status ?? '')}`]),
     ...(overview ? missingText(overview).slice(0, 1) : [`Transactions are not known: ${plain(errors.overview ?? '')}`]),
     ...transactionProblems('Needs action', overview?.failed ?? [], overview?.stages.failed),
     ...transactionProblems('Retried for long', overview?.retrying ?? [], overview?.retryingCount),

@@ -3,7 +3,7 @@ import { mebibytes } from '../../../tc-core/cluster/stores/store-health.ts'
 import { STAGES } from '../../../tc-core/link/operator.ts'
 import { duration, plain, short } from '../common/terminal.ts'
 import { nameOf, type Report } from './status-problems.ts'
-import { rowName } from './views.ts'
+import { inWords, rowName } from './views.ts'
 
 const MAX_EVENTS = 5
 const LEVELS = { room: 'there is room for more load', tight: 'there is little room', full: 'there is no room' }
@@ -85,9 +85,12 @@ function capacityText({
 }
 
 function eventsText({ items }: NonNullable<Report['events']>, now: number): string[] {
-  const lines = items.slice(0, MAX_EVENTS).map(({ at, kind, event, subject, text, by }) => {
-    const words = [kind, event, subject, by && `by ${by}`, text && `(${text})`].filter(Boolean)
-    return `${duration(now - at).padStart(3)} ago  ${short(words.join(' '), 120)}`
-  })
+  const lines = items
+    .slice(0, MAX_EVENTS)
+    .map(inWords)
+    .map(({ at, what, subject, text, by }) => {
+      const words = [what, subject, by && `by ${by}`, text && `(${text})`].filter(Boolean)
+      return `${duration(now - at).padStart(3)} ago  ${short(words.join(' '), 120)}`
+    })
   return lines.length === 0 ? ['none'] : lines
 }

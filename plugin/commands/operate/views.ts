@@ -144,14 +144,24 @@ export function rowName({ table, key }: RowName): string {
   return short(`${table}:${key}`)
 }
 
+/** The names of the API are clear by themselves, except for those of leaders. */
+export function inWords(one: RecentEvent): RecentEvent & { readonly what: string } {
+  const { kind, event, text } = one
+  if (kind !== 'leader') return { ...one, what: `${kind} ${event}` }
+  const fragments = `${text.includes(',') ? 'fragments' : 'fragment'} ${text}`
+  return { ...one, what: event === 'leads' ? 'new leader' : 'no leader', text: fragments }
+}
+
 export function eventTable(items: readonly RecentEvent[]): string[] {
-  const rows = items.map(({ at: ms, kind, event, subject, by, text }) => [
-    at(ms),
-    short(`${kind} ${event}`),
-    short(subject, 64),
-    short(by, 40),
-    short(text, 200)
-  ])
+  const rows = items
+    .map(inWords)
+    .map(({ at: ms, what, subject, by, text }) => [
+      at(ms),
+      short(what),
+      short(subject, 64),
+      short(by, 40),
+      short(text, 200)
+    ])
   return table(['TIME', 'EVENT', 'SUBJECT', 'BY', 'DETAILS'], rows)
 }
 

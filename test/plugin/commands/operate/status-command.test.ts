@@ -65,6 +65,18 @@ test('commands find whichever process runs, and a node leads them to a gateway',
   await t.throwsAsync(runCommand(['cluster'], { SEATA_AT: 'a:b@c' }), { message: /^SEATA_AT is / })
 })
 
+test('status does not say that all is well if it could not read the alerts', async (t) => {
+  const { api } = await start(t)
+  const leader = { at: Date.now(), gateway: 'g1', kind: 'leader', event: 'leads', subject: 'n1', text: '0, 2', by: '' }
+  const proxy = Fastify()
+    .get('/api/v1/status', (_, reply) => reply.code(503).send({ error: 'too busy' }))
+    .get('/api/v1/events', () => ({ items: [leader] }))
+    .get('/*', async ({ url }) => (await api.app.inject(url)).body)
+  t.teardown(() => proxy.close())
+  const text = (await runCommand(['status', '--at', await proxy.listen({ host: '127.0.0.1', port: 0 })])).join('\n')
+  t.regex(text, /! Alerts are not known: too busy.*new leader n1 \(fragments 0, 2\)\nexit 1$/s)
+})
+
 test('the room for more load is that of the tightest process', (t) => {
   const level = (memory: number) => {
     const gateway = { name: 'g1', role: 'gateway', cpu: 30, memory: 5, transactions: null, alerts: [] } as const
