@@ -128,9 +128,14 @@ test('values that cannot work are refused', (t) => {
     [{ mode: 'clustre' }, /mode/],
     [{ nodes: { replica: 5 } }, /replica/],
     [{ store: { url: 'sqlite:/tmp' } }, /url/],
+    [{ options: { kv: 'etcd://a' } }, /set store.url instead of options.kv/],
+    [{ ports: { http: null } }, /http/],
+    [{ store: null }, /'store'|store is required/],
+    [{ nodes: { replicas: '3' } }, /replicas/],
     [{ store: { moreUrls: ['etcd://a'] } }, /needs the mode cluster/],
     [{ access: { file: { ...RULES, open: [] } } }, /must include health/],
     [{ access: { file: RULES }, monitoring: { serviceMonitor: true } }, /the metrics need a login/]
   ]
   for (const [values, message] of refused) t.throws(() => render(values), { message })
+  t.throws(() => helm(['template', 'a'.repeat(48), CHART]), { message: /at most 47 characters/ })
 })

@@ -8,6 +8,17 @@
 {{- if and .Values.options.advertise (eq .Values.mode "cluster") }}
 {{- fail "options.advertise would apply to the links of all nodes: in a cluster, each pod advertises its own address" }}
 {{- end }}
+{{- /* The variables of the pods would win over these options, or a secret would end up in the ConfigMap. */}}
+{{- $values := dict "kv" "store.url" "stores" "store.moreUrls" "clusterKey" "clusterKey.value" "upstream" "upstream.url" "port" "ports.seata" "httpPort" "ports.http" "link" "ports.link" "etcdPort" "ports.etcd" }}
+{{- range $option, $value := $values }}
+{{- if hasKey $.Values.options $option }}
+{{- fail (printf "set %s instead of options.%s" $value $option) }}
+{{- end }}
+{{- end }}
+{{- /* Kubernetes makes a label of the name of a StatefulSet and a hash. If that is too long, it creates no pods. */}}
+{{- if gt (len $name) 47 }}
+{{- fail "the name of the release may have at most 47 characters" }}
+{{- end }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
