@@ -120,12 +120,15 @@ export class ClusterOperations implements Operations {
   }
 
   async act(action: Action, actor: Actor): Promise<ActionPlan> {
-    const fragment = await this.#fragmentFor(action)
-    const plan = await this.#actAt(fragment, action, actor)
-    if (plan.refused || action.action !== 'release') return plan
-    // A row that was locked while its table moved is free only when its other home has released it too.
-    const other = await this.#homeOf(action).catch(() => null)
-    return other === null ? plan : this.#actAt(other, action, actor)
+    const done = new Set<number>()
+    for (let fragment = await this.#fragmentFor(action); ; ) {
+      const plan = await this.#actAt(fragment, action, actor)
+      done.add(fragment)
+      // A row that was locked while its table moved is free only when its other homes have released it too.
+      const other = plan.refused ? null : await this.#homeOf(action).catch(() => null)
+      if (other === null || done.has(other)) return plan
+      fragment = other
+    }
   }
 
   /**

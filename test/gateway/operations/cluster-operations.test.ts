@@ -132,18 +132,19 @@ test('if it is not known whether an action was carried out, it is not repeated, 
   t.is(gone.asks.filter((ask) => ask === 'act').length, 1)
 })
 
-test('a row is released by the fragments that guard it: by two if it was locked while its table moved', async (t) => {
+test('a row is released by the fragments that guard it: by several if it was locked while its table moved', async (t) => {
   const row = { resource: 'jdbc:a/b?c=1', table: 'a:b;c', key: '1_2,3' }
   const lock = { ...row, xid: XID, branch: '7', waiting: [] }
   const similar = { ...lock, table: 'a:b;c2' }
-  const holders = new Set([0, 2])
+  // Each branch of the transaction may have locked it during another move.
+  const holders = new Set([0, 2, 3])
   const answer = ({ fragment, request }: Asked) => {
     if (request.ask === 'act') holders.delete(fragment)
     if (request.ask !== 'locks') return plan()
     const items = holders.has(fragment) ? [similar, lock] : [similar]
     return { items, matches: items.length }
   }
-  const fake = new FakeFragments(3, answer)
+  const fake = new FakeFragments(4, answer)
   t.like(await fake.operations.locks({}, 10), { items: [similar, lock], matches: 2 })
   await fake.operations.act({ action: 'release', xid: XID, row }, ACTOR)
   const placed = fake.asked.filter(({ request }) => request.ask !== 'locks')
@@ -153,7 +154,9 @@ test('a row is released by the fragments that guard it: by two if it was locked 
       [0, 'plan'],
       [0, 'act'],
       [2, 'plan'],
-      [2, 'act']
+      [2, 'act'],
+      [3, 'plan'],
+      [3, 'act']
     ]
   )
   await fake.operations.plan({ action: 'release', xid: XID, row: { ...row, key: '9' } })
