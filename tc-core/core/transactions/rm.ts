@@ -57,6 +57,8 @@ export function register(
   if (known) return registerAgain(f, request, message, session!, known)
   const plan = planBranch(f, message, f.newBranchId())
   if (Array.isArray(plan)) return refuse(f, request, plan)
+  // Before it waits: afterwards the gateway may no longer have the body that it has to send again.
+  if (plan.here.length > 0 && isBehindOwnFence(f)) return f.reply(request, NOT_NOW, 'now')
   const conflict = checkConflict(f, message.xid, message.resourceId, plan.here)
   if (conflict) {
     const waiter = { xid: message.xid, request, until, retry: (until: number) => register(f, request, message, until) }
@@ -64,7 +66,6 @@ export function register(
       refuse(f, request, refusalFor(f, message, session!, plan, conflict))
     return
   }
-  if (plan.here.length > 0 && isBehindOwnFence(f)) return f.reply(request, NOT_NOW, 'now')
   const away = toAsk(plan)
   const down = downHome(f, away)
   if (down !== undefined) return refuse(f, request, ['SEATA_LOCK_STORE_DOWN', message.xid, down])

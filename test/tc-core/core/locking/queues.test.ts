@@ -1,10 +1,12 @@
 // A registration waits for a locked row, first come first served. Every case runs with the row's home in the transactions' fragment, and in another one.
 import test from 'ava'
+import { NOT_NOW } from '../../../../tc-core/core/step/answers.ts'
+import { Outputs } from '../../../../tc-core/core/step/outputs.ts'
 import { MAX_WAITERS, MAX_WAITERS_OF_ROW } from '../../../../tc-core/core/step/row-queues.ts'
 import type { Rule } from '../../../../tc-core/core/step/rules.ts'
 import { runs } from '../../../support/runs.ts'
 import type { Register } from '../clients.ts'
-import { clientOf } from '../harness.ts'
+import { clientOf, Harness } from '../harness.ts'
 import { holds, locked, named, open, scripted } from '../script.ts'
 import { World } from '../world-of-fragments.ts'
 
@@ -167,4 +169,15 @@ test('random walks with queues, moves, lost messages and deposed leaders find no
     t.is(w.run(700), null, `seed ${seed}`)
     for (const { core } of w.leaders) t.is(core.queues.size, 0)
   }
+})
+
+test('a leader that is behind its fence lets nobody wait, because only a request that has just arrived can be sent back at once', (t) => {
+  const h = new Harness({ lockWait: LOCK_WAIT })
+  h.at(h.begin(), 't:1')
+  h.state.fence = 1
+  const out = new Outputs()
+  const message = { type: 11, xid: h.begin(), branchType: 0, resourceId: 'r', lockKey: 't:1', applicationData: '' }
+  h.fragment.step(h.now, { kind: 'request', request: { client: h.client, message } }, out)
+  t.is(out.replies[0]?.message, NOT_NOW)
+  t.is(h.fragment.queues.size, 0)
 })
