@@ -85,8 +85,9 @@ export async function troubleMaker(t: TestContext, port: number) {
     await shop.register(dirty, 'stock', BranchType.AT, `dirty:${rounds}`)
     for (const xid of [refused, dirty]) await shop.rollback(xid)
     const bank = await connect('bank', 'account')
-    bank.onBranch = () => {
-      bank.close()
+    bank.onBranch = ({ xid }) => {
+      // The commit of the previous round is retried here.
+      if (xid === holder) bank.close()
       return PhaseTwo_Committed
     }
     await bank.register(holder, 'account', BranchType.TCC)
