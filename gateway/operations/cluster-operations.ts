@@ -125,7 +125,7 @@ export class ClusterOperations implements Operations {
       const plan = await this.#actAt(fragment, action, actor)
       done.add(fragment)
       // A row that was locked while its table moved is free only when its other homes have released it too.
-      const other = plan.refused ? null : await this.#homeOf(action).catch(() => null)
+      const other = plan.refused ? null : await this.#homeOf(action).catch(mayStayLocked)
       if (other === null || done.has(other)) return plan
       fragment = other
     }
@@ -217,6 +217,11 @@ function shownPlan(plan: ActionPlan): ActionPlan {
     resource: shownResource(one.resource)
   })
   return { ...plan, branches: plan.branches.map(shown), rows: plan.rows.map(shown) }
+}
+
+function mayStayLocked({ message }: Error): never {
+  const text = `the row was released, but ${message}. If its table has moved, it may still be locked there: look at its locks later`
+  throw new NotAnswered('late', text)
 }
 
 function mayBeDone(fragment: number): NotAnswered {

@@ -122,6 +122,8 @@ export class RowQueues {
     }
     this.#setHolder(queue, '')
     this.#byRow.delete(queue.key)
+    // Otherwise it would be served again, and remove a new queue of the same row.
+    this.#touched.delete(queue)
     timers.remove(queue)
   }
 

@@ -181,6 +181,18 @@ test('a row is released although another fragment has no leader, but not if that
   }
 })
 
+test('a release says so if a fragment without a leader may guard the row too', async (t) => {
+  const row = { resource: 'r', table: 't', key: '1' }
+  const fake: FakeFragments = new FakeFragments(2, ({ fragment, request }) => {
+    if (fragment === 1) return 'unavailable'
+    if (request.ask !== 'locks') return plan()
+    return { items: fake.asks.includes('act') ? [] : [{ ...row, xid: XID, branch: '7', waiting: [] }], matches: 0 }
+  })
+  await t.throwsAsync(fake.operations.act({ action: 'release', xid: XID, row }, ACTOR), {
+    message: /^the row was released, but fragment 1 has no leader/
+  })
+})
+
 test('if an RM is at work at the new leader, the action was not carried out', async (t) => {
   const busy = plan({ refused: { code: 'busy', text: 'An RM is at work on a call.' } })
   const fake: FakeFragments = new FakeFragments(2, ({ request }) => {
