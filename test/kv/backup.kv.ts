@@ -14,6 +14,7 @@ import { runCommand } from '../support/command.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually } from '../support/eventually.ts'
 import { longTest } from '../support/long-test.ts'
+import { freePort } from '../support/ports.ts'
 import { connect, ServerProcess } from '../support/processes.ts'
 import { contradictionsIn, statesIn } from '../tc-core/backup/restored.ts'
 import { EtcdServers } from './etcd.ts'
@@ -219,7 +220,11 @@ test.serial('mistakes are refused before anything is created', async (t) => {
 
   await (await single(t, kv)).kill()
   await refuses(/has no data of the cluster other/, 'backup', file, '--kv', kv, '--cluster', 'other')
+  await refuses(/has no store of this kind/, 'backup', file, '--kv', `lmdb:${folder}/data`)
+  t.false(existsSync(join(folder, 'data/data.mdb')))
   await runCommand(['backup', file], { SEATA_KV: kv })
+  const stores = ['--kv', `etcd:${folder}/new`, '--stores', `etcd://127.0.0.1:${await freePort()}`]
+  await refuses(/leave out the option stores/, 'restore', file, ...stores)
   t.regex((await runCommand(['restore', file, '--dry-run']))[0]!, /is intact/)
   await refuses(/exists only within one process/, 'restore', file, '--kv', 'memory:')
   truncateSync(file, 100)

@@ -9,6 +9,7 @@ import type { Config } from '../../config/config.ts'
 import { folderOf, holdsStore, isManagedEtcd, urlsOf } from '../../config/options/values.ts'
 import { createFolder, type Defer, reachFolder } from '../../managed-etcd/folder-store.ts'
 import { storeUrl } from '../../managed-etcd/managed-etcd.ts'
+import { invalid } from '../../system/invalid.ts'
 
 export async function openSources(
   config: Config,
@@ -27,15 +28,17 @@ export async function openSources(
     return { first: await open(url), further }
   }
   // Opening it would create an empty one.
-  if (folder !== null && !holdsStore(folder)) throw new SeataError('SEATA_BACKUP_FAILED', [`${folder} has no store`])
+  if (folder !== null && !holdsStore(folder, config.kv))
+    throw new SeataError('SEATA_BACKUP_FAILED', [`${folder} has no store of this kind`])
   return { first: await open(config.kv), further: () => Promise.all(urlsOf(config.stores).map(open)) }
 }
 
 export async function openTargets(config: Config, defer: Defer): Promise<Pick<RestoreOptions, 'first' | 'further'>> {
   const open = opener(defer)
-  if (isManagedEtcd(config.kv))
-    return { first: await open(await createFolder(folderOf(config.kv)!, defer)), further: [] }
-  return { first: await open(config.kv), further: await Promise.all(urlsOf(config.stores).map(open)) }
+  const further = urlsOf(config.stores)
+  if (!isManagedEtcd(config.kv)) return { first: await open(config.kv), further: await Promise.all(further.map(open)) }
+  if (further.length > 0) throw invalid('a restore to etcd:DIR puts everything there: leave out the option stores')
+  return { first: await open(await createFolder(folderOf(config.kv)!, defer)), further: [] }
 }
 
 /** Opens each store once. */

@@ -128,8 +128,13 @@ export function folderOf(kv: string): string | null {
   return path === undefined ? null : resolve(path)
 }
 
-export function holdsStore(folder: string): boolean {
-  return ['seata.db', 'data.mdb'].some((name) => existsSync(join(folder, name)))
+const STORE_FILES = { 'sqlite:': 'seata.db', 'lmdb:': 'data.mdb' }
+
+/** @param kv only a store of the same kind counts */
+export function holdsStore(folder: string, kv?: string): boolean {
+  return Object.entries(STORE_FILES).some(
+    ([kind, name]) => (kv?.startsWith(kind) ?? true) && existsSync(join(folder, name))
+  )
 }
 
 /**

@@ -27,7 +27,7 @@ export function Stores({ stores }) {
         html`<${Table}
           label=${title}
           columns=${memberColumns()}
-          rows=${one.members}
+          rows=${[...one.members].sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }))}
           keyOf=${(/** @type {Member} */ { name, address }) => `${name} ${address}`}
           toneOf=${(/** @type {Member} */ { trouble }) => (trouble === null ? '' : 'bad')}
         />`
