@@ -6,7 +6,6 @@ import { join } from 'node:path'
 import test from 'ava'
 import type { Page } from 'playwright-core'
 import { BranchStatus, BranchType } from '../../tc-core/wire/messages/codes.ts'
-import { fragmentOf } from '../../tc-core/wire/xid.ts'
 import { SeataClient } from '../client/client.ts'
 import { Cluster } from '../e2e/cluster.ts'
 import { EtcdServers } from '../kv/etcd.ts'
@@ -70,13 +69,15 @@ async function trouble(t: TestContext, port: number, otherPort: number, events: 
 
   // Eight orders a second fail at the other gateway, because a batch job has their row.
   const batch = await begin(job, 'nightly-repricing', HOUR_MS, locking(job, 'storage_tbl:5,6,7'))
+  /** Resolves with the XID if the order has failed because of the row, and not because leaders move. */
   const order = async () => {
     const { xid } = await orders.begin('create-order')
-    await locking(orders, HOT)(xid)
-    await orders.rollback(xid)
-    return xid
+    const { msg } = await locking(orders, HOT)(xid)
+    const { resultCode } = await orders.rollback(xid)
+    return msg.includes(batch) && resultCode === 1 ? xid : ''
   }
-  const refused = await order()
+  let refused = ''
+  await eventually(async () => (refused = await order()) !== '', 'a refused order')
   const ordering = setInterval(() => order().catch(() => {}), 125)
   t.teardown(() => clearInterval(ordering))
 
@@ -96,9 +97,10 @@ async function trouble(t: TestContext, port: number, otherPort: number, events: 
   await eventually(async () => /account-service/.test(await events()), 'the gateway has seen the RM')
   account.close()
   await storage.commit(stuck)
-  /** Applications ask again and again. The leader that refused them may be gone, and who waits is only in its memory. */
-  const wait = () => locking(storage, ROW)(waiting)
-  return { late, dirty, waiting, stuck, batch, refused, wait }
+  // Applications ask again and again. The leader that refused them may be gone, and who waits is only in its memory.
+  const asking = setInterval(() => locking(storage, ROW)(waiting).catch(() => {}), BEAT_MS)
+  t.teardown(() => clearInterval(asking))
+  return { late, dirty, waiting, stuck, batch, refused }
 }
 
 /** Playwright waits for each text; a page that does not say it fails the test. */
@@ -143,19 +145,10 @@ test.serial('ten questions at 3 a.m.', async (t) => {
   await eventually(async () => (await cluster.leaders()).size >= 3, 'a leader for each fragment')
   const url = `http://127.0.0.1:${own.httpPort}/ui/`
   const events = async () => (await fetch(`http://127.0.0.1:${own.httpPort}/api/v1/events`)).text()
-  const { late, dirty, waiting, stuck, batch, refused, wait } = await trouble(t, own.port, other.port, events)
-  // What ended in the last seconds of a leader is lost with it, so another one dies.
-  const leaders = await cluster.leaders()
-  const needed = [late, refused].map((xid) => leaders.get(fragmentOf(xid)))
-  const killed = [...cluster.nodes.keys()].find((name) => !needed.includes(name))!
-  cluster.nodes.get(killed)!.process.child.kill('SIGKILL')
-  const frozen = ((await etcd.leader()) + 1) % 3
-  const pid = etcd.pids[frozen]!
-  process.kill(pid, 'SIGSTOP')
-  t.teardown(() => void process.kill(pid, 'SIGCONT'))
+  const { late, dirty, waiting, stuck, batch, refused } = await trouble(t, own.port, other.port, events)
 
   // The commands are pointed at a node, and find a gateway themselves.
-  const node = [...cluster.nodes.values()].find(({ name }) => name !== killed)!
+  const node = cluster.nodes.get('n1')!
   const prints = async (line: string, ...wanted: (string | RegExp)[]) => {
     let text = ''
     const has = (one: string | RegExp) => (typeof one === 'string' ? text.includes(one) : one.test(text))
@@ -183,7 +176,28 @@ test.serial('ten questions at 3 a.m.', async (t) => {
     texts.reduce((rows, hasText) => rows.filter({ hasText }), page.getByRole('row')).first()
   const numberOf = (xid: string) => xid.split(':').at(-1)!
 
+  // 5. Why did this order fail? By its row, or by the number in the log of the application.
+  // It is asked before the failures, because the history of the last seconds is lost with a leader.
+  await prints('tx list --ended --row 4711', late)
+  await prints(`tx show ${numberOf(refused)}`, `lock-conflict, row ${HOT}, held by ${batch}`)
+  const ended = async () => {
+    await page.getByRole('link', { name: 'Ended', exact: true }).click()
+    await page.locator('[aria-current=true]', { hasText: 'Ended' }).waitFor()
+  }
+  await ask('Transactions', ended, search('Row (key or table:key)', '4711'))
+  await row(late, 'did not decide within 3 s').waitFor()
+  await ask('Transactions', search('XID or its number', numberOf(refused)))
+  await says(page, `because row ${HOT} was locked by ${batch}`)
+
+  const killed = 'n3'
+  cluster.nodes.get(killed)!.process.child.kill('SIGKILL')
+  const frozen = ((await etcd.leader()) + 1) % 3
+  const pid = etcd.pids[frozen]!
+  process.kill(pid, 'SIGSTOP')
+  t.teardown(() => void process.kill(pid, 'SIGCONT'))
+
   // 1. What is wrong now?
+  await ask()
   await says(page, `Node ${killed} does not answer.`)
   await says(page, /^Needs action 1/)
   await says(page, 'nightly-repricing of batch-service blocks others')
@@ -198,7 +212,6 @@ test.serial('ten questions at 3 a.m.', async (t) => {
     /[1-9][\d.]+ failed requests/,
     /exit 1$/
   )
-  await picture(page, 'overview')
 
   // 2. Why is this transaction stuck, given only its number?
   await ask('Transactions', search('XID or its number', numberOf(stuck)))
@@ -207,7 +220,6 @@ test.serial('ten questions at 3 a.m.', async (t) => {
   await prints(`tx show ${numberOf(stuck)}`, `No RM of ${ACCOUNT} is connected`)
 
   // 3. Who holds this row?
-  await eventually(async () => (await wait()).msg.includes(dirty), 'a refusal')
   await ask('Locks', search('Primary key', '4711'))
   await row(ROW, dirty, 'reduce-stock', waiting).waitFor()
   await prints('locks --key 4711', dirty, waiting)
@@ -218,18 +230,6 @@ test.serial('ten questions at 3 a.m.', async (t) => {
   await ask('Applications')
   await row(ACCOUNT, 'Start account-service').waitFor()
   await prints('status', 'start account-service (127.0.0.1)')
-
-  // 5. Why did this order fail? By its row, or by the number in the log of the application.
-  const ended = async () => {
-    await page.getByRole('link', { name: 'Ended', exact: true }).click()
-    await page.locator('[aria-current=true]', { hasText: 'Ended' }).waitFor()
-  }
-  await ask('Transactions', ended, search('Row (key or table:key)', '4711'))
-  await row(late, 'did not decide within 3 s').waitFor()
-  await ask('Transactions', search('XID or its number', numberOf(refused)))
-  await says(page, `because row ${HOT} was locked by ${batch}`)
-  await prints('tx list --ended --row 4711', late)
-  await prints(`tx show ${numberOf(refused)}`, `lock-conflict, row ${HOT}, held by ${batch}`)
 
   // 6. Which row is hot, and who blocks it?
   await ask(() => page.getByRole('link', { name: '5 min', exact: true }).click())
@@ -270,6 +270,12 @@ test.serial('ten questions at 3 a.m.', async (t) => {
     '2 of 3 members are well; 0 more may fail',
     /^capacity +there is/m
   )
+
+  if (process.env.SCREENSHOTS === '1') {
+    // Time for the curves.
+    await ask(() => page.waitForTimeout(60_000))
+    await picture(page, 'overview')
+  }
 
   const of = (xid: string) => `transactions/${encodeURIComponent(xid)}`
   const lists = Object.fromEntries(
