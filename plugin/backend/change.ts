@@ -13,6 +13,7 @@ export const EVENTS = {
   node: ['joined', 'left', 'lost', 'back', 'member', 'learner', 'draining', 'replaced'],
   trouble: ['began', 'ended'],
   group: ['moved'],
+  table: ['moved', 'spread', 'returned'],
   upgrade: ['confirmed'],
   settings: ['changed']
 } as const
@@ -22,9 +23,9 @@ export interface Change {
   readonly kind: EventKind
   /** One of EVENTS. */
   readonly event: string
-  /** What it is about: an XID, or the name of a node, group, application or kind of alert. */
+  /** What it is about: an XID, or the name of a node, group, table, application or kind of alert. */
   readonly subject: string
-  /** For an action: the reason. For a leader: its fragments. For an RM: its machine. */
+  /** For an action: the reason. For a leader or a table: its fragments. For an RM: its machine. */
   readonly text: string
   /** When it happened, if that was before it was noticed (Unix ms). */
   readonly at?: number

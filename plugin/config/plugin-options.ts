@@ -88,7 +88,7 @@ export type PluginOptions = {
   rollbackFailedUnlockEnable?: Switch
   /** An application may end only transactions that it began, and report only on its own branches. Without it, whoever knows an XID may do so, as with Seata. See rules for clients (docs/access.md#what-applications-can-do-to-each-other). Default: `false`. */
   separateApplications?: Switch
-  /** A registration waits in a queue for a row that its holder has had for less than this many ms, and five times as long in all. 0: it is refused at once. Allowed: a whole number of ms, 0 to 800. Default: `200`. */
+  /** A registration waits in a queue for a row that its holder has had for less than this many ms, and five times as long in all. 0: it is refused at once. See hot rows (docs/scaling.md#hot-rows). Allowed: a whole number of ms, 0 to 800. Default: `0`. */
   lockWait?: Duration
   /** Time in ms after the transaction timeout from which an XA branch that its database does not know counts as done. Allowed: a whole number of ms, 0 or more. Default: `60000`. */
   xaerNotaRetryTimeout?: Duration

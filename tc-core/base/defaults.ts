@@ -8,7 +8,7 @@ export const DEFAULT_POLICY = {
   rollbackFailedUnlockEnable: false,
   separateApplications: false,
   xaerNotaRetryTimeout: 60_000,
-  lockWait: 200,
+  lockWait: 0,
   rpcTcRequestTimeout: 15_000
 }
 

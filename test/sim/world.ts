@@ -1,7 +1,6 @@
 // One run of the simulator: a cluster, its clients and its store on virtual time. First there are faults under load. Then the faults end, and
 // everything must recover in time. A violation is a breach, and the same seed reproduces it.
 
-import { DEFAULT_POLICY } from '../../tc-core/base/defaults.ts'
 import type { Logger } from '../../tc-core/base/logger.ts'
 import type { Settings } from '../../tc-core/core/step/settings.ts'
 import { BranchType } from '../../tc-core/wire/messages/codes.ts'
@@ -65,6 +64,7 @@ const LIVE_MS = 5_000
 const REST_MS = 30_000
 /** How late messages arrive if faults delay none (ms). */
 const QUICK_MS = 500
+const LOCK_WAIT_MS = 200
 const EVENTS_MAX = 3_000_000
 /** Fragments that a few transactions fill. */
 const SMALL = { maxTransactions: 8, growAbove: 30, closeAfter: 1, maxFragments: 6 }
@@ -152,6 +152,7 @@ class World implements Stage {
     const settings: Partial<Settings> = {
       retryPeriod: 200 + draw.below(400),
       rpcTcRequestTimeout: 1_500,
+      lockWait: LOCK_WAIT_MS,
       ...(core && { without: core })
     }
     // A loss makes a new cluster of the node that starts then, which the further stores would refuse.
@@ -321,7 +322,7 @@ class World implements Stage {
     const kinds = (this.#loss && FAULTS_BESIDE_LOSS) ?? (aim && FAULTS_OF[aim]) ?? this.#repairs?.faults
     judges.isCalm = (faults === false || kinds?.length === 0) && !this.#situation.unstable
     if (judges.isCalm && !this.#situation.growing && !this.#situation.operated)
-      judges.waits.lockWait = DEFAULT_POLICY.lockWait
+      judges.waits.lockWait = LOCK_WAIT_MS
     if (judges.isCalm || kinds?.every((kind) => QUICK.includes(kind))) judges.patience = QUICK_MS
     if (faults === false || kinds?.length === 0) return
     this.#faults = schedule(this, WORK_FROM_MS, end, kinds)

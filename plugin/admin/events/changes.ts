@@ -1,4 +1,4 @@
-// What has changed in a cluster between two looks at it: leaders, nodes, troubles, the protocol, and where transaction groups belong.
+// What has changed in a cluster between two looks at it: leaders, nodes, troubles, the protocol, and where transaction groups and tables belong.
 
 import type { Change } from '../../backend/change.ts'
 import type { ClusterAnswer, MemberView } from '../api/cluster-view.ts'
@@ -8,6 +8,8 @@ export interface Look {
   readonly nodes: ReadonlyMap<string, { readonly up: boolean; readonly role: string }>
   /** By node. */
   readonly troubles: ReadonlyMap<string, string>
+  /** The homes of the tables that have left their first one, by `table (resource)`. */
+  readonly tables: ReadonlyMap<string, readonly number[]>
   /** Null if there is no cluster. */
   readonly protocol: number | null
   /** The upstream of each group that was moved; null while that is not known. */
@@ -16,7 +18,7 @@ export interface Look {
 
 /** @param before tells what nodes that do not answer said last */
 export function lookAt(
-  { members, fragments }: ClusterAnswer,
+  { members, fragments, tables }: ClusterAnswer,
   more: Pick<Look, 'protocol' | 'groups'>,
   before: Look | null
 ): Look {
@@ -27,7 +29,10 @@ export function lookAt(
     version === null
       ? before?.troubles.get(name)
       : (trouble ?? replicas?.find((replica) => replica.trouble !== null)?.trouble)
+  const away = tables.filter(({ homes }) => homes.length > 0)
+  const homes = new Map(away.map(({ table, resource, homes }) => [`${table} (${resource})`, homes]))
   return {
+    tables: isAnswered ? homes : (before?.tables ?? homes),
     leaders: new Map(fragments.map(({ fragment, leader }) => [fragment, leader])),
     nodes: new Map(members.map((member) => [member.name, { up: member.up, role: roleOf(member) }])),
     troubles: new Map(members.flatMap((member) => [[member.name, troubleOf(member) ?? ''] as const])),
@@ -46,6 +51,7 @@ export function changesBetween(before: Look, after: Look): Change[] {
     ...leaderChanges(before, after),
     ...troubleChanges(before, after),
     ...groupChanges(before, after),
+    ...tableChanges(before, after),
     ...(before.protocol === after.protocol || after.protocol === null
       ? []
       : [{ kind: 'upgrade', event: 'confirmed', subject: '', text: String(after.protocol) } as const])
@@ -81,6 +87,15 @@ function groupChanges({ groups: before }: Look, { groups: after }: Look): Change
   if (!before || !after) return []
   const moved = [...after].filter(([group, place]) => before.get(group) !== place)
   return moved.map(([subject, text]) => ({ kind: 'group', event: 'moved', subject, text }))
+}
+
+function tableChanges({ tables: before }: Look, { tables: after }: Look): Change[] {
+  return [...new Set([...before.keys(), ...after.keys()])].flatMap((subject): Change[] => {
+    const homes = after.get(subject) ?? []
+    if (homes.join() === before.get(subject)?.join()) return []
+    const event = homes.length === 0 ? 'returned' : homes.length === 1 ? 'moved' : 'spread'
+    return [{ kind: 'table', event, subject, text: homes.join(', ') }]
+  })
 }
 
 /** Only the beginning and the end: the words may change meanwhile. */

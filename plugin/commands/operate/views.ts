@@ -147,8 +147,8 @@ export function rowName({ table, key }: RowName): string {
 /** The names of the API are clear by themselves, except for those of leaders. */
 export function inWords(one: RecentEvent): RecentEvent & { readonly what: string } {
   const { kind, event, text } = one
-  if (kind !== 'leader') return { ...one, what: `${kind} ${event}` }
-  const fragments = `${text.includes(',') ? 'fragments' : 'fragment'} ${text}`
+  const fragments = text && `${text.includes(',') ? 'fragments' : 'fragment'} ${text}`
+  if (kind !== 'leader') return { ...one, what: `${kind} ${event}`, text: kind === 'table' ? fragments : text }
   return { ...one, what: event === 'leads' ? 'new leader' : 'no leader', text: fragments }
 }
 

@@ -437,7 +437,7 @@ const TABLE = [
     0,
     // Five times as much must stay below the time for which a fragment waits for a home.
     800,
-    'A registration waits in a queue for a row that its holder has had for less than this many ms, and five times as long in all. 0: it is refused at once.',
+    'A registration waits in a queue for a row that its holder has had for less than this many ms, and five times as long in all. 0: it is refused at once. See [hot rows](scaling.md#hot-rows).',
     CORE,
     'ms'
   ),

@@ -3,7 +3,6 @@
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { DEFAULT_POLICY } from '../../../tc-core/base/defaults.ts'
 import { findTool } from '../../interop/processes.ts'
 import { buildJavaClient, Dialogue } from '../../java/java-client.ts'
 import { peer } from '../peer-side.ts'
@@ -21,7 +20,7 @@ const PEER = { logLevel: 'WARN', heap: '1024m', mode: 'file', flush: 'async', jv
 export async function measureHotRow(args: string[]): Promise<void> {
   const options = {
     rounds: { type: 'string', default: '3' },
-    'lock-wait': { type: 'string', default: String(DEFAULT_POLICY.lockWait) }
+    'lock-wait': { type: 'string', default: '200' }
   } as const
   const { values } = parseArgs({ args, options })
   mkdirSync(DATA, { recursive: true })

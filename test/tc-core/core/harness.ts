@@ -58,7 +58,7 @@ export class Harness {
   constructor(options: HarnessOptions = {}) {
     const { limits, version = '2.6.0', packed = process.env.PACKED !== '0', ...settings } = options
     this.#isPacked = packed
-    this.#settings = { ...DEFAULT_SETTINGS, lockWait: 0, ...settings, limits: { ...DEFAULT_LIMITS, ...limits } }
+    this.#settings = { ...DEFAULT_SETTINGS, ...settings, limits: { ...DEFAULT_LIMITS, ...limits } }
     const state = new State(0, this.#settings.limits)
     state.led()
     this.#follower = new State(0, this.#settings.limits)

@@ -77,7 +77,7 @@ export class World {
     this.random = random(seed)
     this.#options = options
     this.#quiet = options.scripted ?? false
-    this.#settings = { homes: HOMES, lockWait: 0, without: options.without, ...options.settings }
+    this.#settings = { homes: HOMES, without: options.without, ...options.settings }
     this.clients = new Clients(this.random, this.judge, FRAGMENTS, (ask, again) => this.#request(ask, again))
     for (const log of this.logs) this.takeOver(log.fragment)
   }

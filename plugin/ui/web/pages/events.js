@@ -15,7 +15,7 @@ import { named, t, visible } from '../texts/text.js'
  * @typedef {{ items: readonly RecentEvent[], unavailable: readonly string[] }} Answer
  */
 
-const KINDS = ['alert', 'action', 'transaction', 'rm', 'leader', 'node', 'trouble', 'group', 'upgrade', 'settings']
+const KINDS = ['alert', 'action', 'transaction', 'rm', 'leader', 'node', 'trouble', 'group', 'table', 'upgrade', 'settings']
 /** More rows would slow the page down; the filter finds the others. */
 const MAX_ROWS = 300
 
@@ -74,7 +74,8 @@ function subjectOf({ kind, subject }) {
 function detailOf({ kind, text, gateway }) {
   switch (kind) {
     case 'leader':
-      return t('happened.fragments', { count: text.split(',').length, fragments: visible(text) })
+    case 'table':
+      return text && t('happened.fragments', { count: text.split(',').length, fragments: visible(text) })
     case 'rm':
       return t('happened.rmAt', { host: visible(text), gateway: visible(gateway) })
     case 'alert':

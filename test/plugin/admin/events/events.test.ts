@@ -79,6 +79,18 @@ test('lost nodes, their successors, troubles, moves and upgrades are noticed', a
   ])
 })
 
+test('tables that move, spread and return are noticed, and silent nodes do not make them return', async (t) => {
+  const table = { resource: 'db', table: 'stock', to: null, waitsFor: [], rate: 1, movedAtRate: 1 }
+  const calm = cluster([member('n1')], 'n1')
+  const at = (...homes: number[]) => ({ ...calm, tables: [{ ...table, homes }] })
+  const silent = cluster([member('n1', { version: null })], 'n1')
+  const seen = await noticed(calm, at(), at(1), at(1, 2), silent, at(1, 2), { ...calm })
+  t.deepEqual(
+    seen.filter((line) => line.startsWith('table')),
+    ['table moved stock (db) 1', 'table spread stock (db) 1, 2', 'table returned stock (db)']
+  )
+})
+
 test('what a starting gateway learns is no news, and neither is silence of all nodes', async (t) => {
   const seen = await noticed(
     cluster([]),
