@@ -15,7 +15,19 @@ import { named, t, visible } from '../texts/text.js'
  * @typedef {{ items: readonly RecentEvent[], unavailable: readonly string[] }} Answer
  */
 
-const KINDS = ['alert', 'action', 'transaction', 'rm', 'leader', 'node', 'trouble', 'group', 'table', 'upgrade', 'settings']
+const KINDS = [
+  'alert',
+  'action',
+  'transaction',
+  'rm',
+  'leader',
+  'node',
+  'trouble',
+  'group',
+  'table',
+  'upgrade',
+  'settings'
+]
 /** More rows would slow the page down; the filter finds the others. */
 const MAX_ROWS = 300
 
