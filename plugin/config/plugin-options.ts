@@ -34,7 +34,7 @@ export type PluginOptions = {
   clusterKey?: string
   /** With a certificate: `optional` accepts plain connections as well, `required` only encrypted ones, and `verified` only those with a certificate of `tlsCa`. Default: `optional`. */
   tls?: Choice<'optional' | 'required' | 'verified'>
-  /** The same for Seata clients alone: those in Java and Go do not speak TLS, and need `optional` or a tunnel. Default: as `tls`. */
+  /** Like `tls`, for Seata clients alone: those in Java and Go do not speak TLS, and need `optional` or a tunnel. Default: as `tls`. */
   tlsClients?: Choice<'optional' | 'required' | 'verified' | ''>
   /** Certificate of this process, with its chain (PEM). All ports accept encrypted connections then. Read again when it changes. Allowed: the path of a file. */
   tlsCert?: string
@@ -64,7 +64,7 @@ export type PluginOptions = {
   alertSecret?: string
   /** Address at which people open the web console, such as `https://seata.example.com/ui/`. Alerts and traces link to it. Default for alerts: that of this process, if it has one. Allowed: http://… or https://…. */
   consoleUrl?: string
-  /** Number of fragments of a new cluster. An existing cluster keeps its number. Allowed: a whole number, 1 to 128. Default: `1`. */
+  /** Number of fragments of a new cluster: by default 1 for a single process, and 8 for nodes. An existing cluster keeps its number. Allowed: a whole number, 1 to 128. Default: `1`. */
   fragments?: Integer
   /** Number of parts into which the row locks of every table are divided, in a new cluster. Rarely needed: the cluster spreads busy tables by itself. Allowed: a whole number, 1 to 1024. Default: `1`. */
   lockParts?: Integer
@@ -88,7 +88,7 @@ export type PluginOptions = {
   rollbackFailedUnlockEnable?: Switch
   /** An application may end only transactions that it began, and report only on its own branches. Without it, whoever knows an XID may do so, as with Seata. See rules for clients (docs/access.md#what-applications-can-do-to-each-other). Default: `false`. */
   separateApplications?: Switch
-  /** A registration waits in a queue for a row that its holder has had for less than this many ms, and five times as long in all. 0: it is refused at once. See hot rows (docs/scaling.md#hot-rows). Allowed: a whole number of ms, 0 to 800. Default: `0`. */
+  /** Lets a branch wait in a queue for a locked row while its holder has had it for less than this many ms. It waits five times as long at most. 0: it is refused at once. See hot rows (docs/scaling.md#hot-rows). Allowed: a whole number of ms, 0 to 800. Default: `0`. */
   lockWait?: Duration
   /** Time in ms after the transaction timeout from which an XA branch that its database does not know counts as done. Allowed: a whole number of ms, 0 or more. Default: `60000`. */
   xaerNotaRetryTimeout?: Duration
@@ -128,7 +128,7 @@ export type PluginOptions = {
   maxWaiting?: Integer
   /** New transactions per second of all clients together. Further ones are refused. 0: no limit. Rules for clients (docs/access.md#rates) can limit single applications. Allowed: a whole number, 0 to 2147483647. Default: `0`. */
   beginRate?: Integer
-  /** How many of them may begin at once after a pause. 0: as many as in a second. Allowed: a whole number, 0 to 2147483647. Default: `0`. */
+  /** With `beginRate`: how many transactions may begin at once after a pause. 0: as many as in a second. Allowed: a whole number, 0 to 2147483647. Default: `0`. */
   beginBurst?: Integer
   /** Requests that wait while their fragment has no leader. Further ones are refused. Allowed: a whole number, 1 to 2147483647. Default: `50000`. */
   maxParked?: Integer

@@ -36,7 +36,7 @@ export const ELSEWHERE: readonly (readonly [start: RegExp, test: string])[] = [
   [/^npx node examples\/cluster\//, 'test/kv/example-cluster.kv.ts'],
   [/^npx node examples\/automation\//, 'test/kv/automation-example.kv.ts'],
   [/^npx node examples\/shop\//, 'test/java/shop.java.ts'],
-  [/^node transfers.ts/, 'test/traces/jaeger.traces.ts'],
+  [/^npx node transfers.ts/, 'test/traces/jaeger.traces.ts'],
   [/^helm install/, 'test/deploy/api-server.kv.ts'],
   // The settings of Seata's clients, which get them as properties there.
   [/^seata:$/, 'test/interop/java-client.ts'],

@@ -75,7 +75,7 @@ const TABLE = [
     FRONT
   ),
   {
-    ...integer('httpPort', 7091, 0, 65535, 'Port for HTTP (health, metrics, discovery). 0 takes a free port.'),
+    ...integer('httpPort', 7091, 0, 65535, 'Port for HTTP; the second default is for nodes. 0 takes a free port.'),
     defaults: { node: 7191 },
     commandOnly: true
   },
@@ -226,7 +226,7 @@ const TABLE = [
     key: 'tlsClients',
     values: [...TLS_MODES, ''],
     form: `one of ${TLS_MODES.join(', ')}`,
-    doc: 'The same for Seata clients alone: those in Java and Go do not speak TLS, and need `optional` or a tunnel. Default: as `tls`.',
+    doc: 'Like `tls`, for Seata clients alone: those in Java and Go do not speak TLS, and need `optional` or a tunnel. Default: as `tls`.',
     of: ['start', 'gateway']
   }),
   file(
@@ -318,7 +318,7 @@ const TABLE = [
       1,
       1,
       128,
-      'Number of fragments of a new cluster. An existing cluster keeps its number.',
+      'Number of fragments of a new cluster: by default 1 for a single process, and 8 for nodes. An existing cluster keeps its number.',
       CORE
     ),
     defaults: { node: 8 }
@@ -437,7 +437,7 @@ const TABLE = [
     0,
     // Five times as much must stay below the time for which a fragment waits for a home.
     800,
-    'A registration waits in a queue for a row that its holder has had for less than this many ms, and five times as long in all. 0: it is refused at once. See [hot rows](scaling.md#hot-rows).',
+    'Lets a branch wait in a queue for a locked row while its holder has had it for less than this many ms. It waits five times as long at most. 0: it is refused at once. See [hot rows](scaling.md#hot-rows).',
     CORE,
     'ms'
   ),
@@ -557,7 +557,7 @@ const TABLE = [
     0,
     0,
     2 ** 31 - 1,
-    'How many of them may begin at once after a pause. 0: as many as in a second.',
+    'With `beginRate`: how many transactions may begin at once after a pause. 0: as many as in a second.',
     FRONT
   ),
   limit('maxParked', FRONT, 'Requests that wait while their fragment has no leader. Further ones are refused.')
