@@ -23,11 +23,13 @@ export const ATTEMPTS_PROTOCOL = 6
  * need not.
  */
 export const NEWEST_PROTOCOL = 6
-/**
- * Up to this one, earlier versions notice new formats by themselves, and refuse to read them. So a single process does not mark a store for it: users can go
- * back to the earlier version, unless something new was written.
- */
+/** Up to this one, a single process does not mark the store of an earlier version, so that users can go back to that. */
 export const UNMARKED_PROTOCOL = 6
+/**
+ * The newest one that a single process writes to such a store. Earlier versions notice its formats by themselves, and refuse to read them. They would mistake
+ * the note of ATTEMPTS_PROTOCOL for the cause of a decision.
+ */
+export const NOTICED_PROTOCOL = 5
 
 /** The cluster uses a protocol that this process does not support. */
 export class UnsupportedProtocol extends Error {}

@@ -5,7 +5,7 @@ import { SeataError } from '../../base/errors.ts'
 import { systemRuntime } from '../../base/runtime.ts'
 import type { InitialLayout } from '../../link/lock-homes.ts'
 import type { Layout } from '../../link/lock-layout.ts'
-import { NEWEST_PROTOCOL, Protocol, UNMARKED_PROTOCOL } from '../../link/protocol.ts'
+import { NEWEST_PROTOCOL, NOTICED_PROTOCOL, Protocol, UNMARKED_PROTOCOL } from '../../link/protocol.ts'
 import { Abandoned } from '../../replication/slot.ts'
 import type { Storage } from '../../storage/common/port.ts'
 import { lockFolder } from '../../storage/shared/folder-lock.ts'
@@ -37,7 +37,7 @@ const STORE_TIMEOUT_MS = 5_000
 /**
  * Resolves with the layout of the store; `wanted` is written to a new one. Rejects with SEATA_STORE_OPEN_FAILED or SEATA_STORE_WRONG.
  * @param newest the newest protocol that this process supports
- * @param protocol learns which one may be used: the newest, unless a cluster uses the same store
+ * @param protocol learns which one may be used
  * @param workers the processes that will share the work; null: a single one does it
  */
 export async function bootstrap(
@@ -86,7 +86,7 @@ export async function bootstrap(
     throw new SeataError('SEATA_STORE_OPEN_FAILED', [storage.url, trouble], error)
   }
   const { fragments, total, closed, decisions, layout, lockParts, members } = log.state
-  if (members.size === 0) protocol.inUse = newest
+  if (members.size === 0) protocol.inUse = Math.max(protocol.inUse, Math.min(newest, NOTICED_PROTOCOL))
   return {
     storeId: log.storeId,
     fragments,

@@ -68,11 +68,13 @@ test('a process that is started with another number of fragments uses the existi
   t.regex(logger.lines[0]!.text, /created with another number of fragments/)
 })
 
-test('a single process can use the newest protocol, and the version before can still open its store', async (t) => {
+test('a single process writes nothing to the store of an earlier version that this would misread, and it can still open it', async (t) => {
   const data = new MemoryData()
   await bootstrap(openMemory(data), 'c', 'n1', four, OLDEST_PROTOCOL)
   const protocol = new Protocol()
   await bootstrap(openMemory(data), 'c', 'n1', four, NEWEST_PROTOCOL, protocol)
-  t.is(protocol.inUse, NEWEST_PROTOCOL)
+  t.is(protocol.inUse, 5)
   await t.notThrowsAsync(bootstrap(openMemory(data), 'c', 'n1', four, OLDEST_PROTOCOL))
+  await bootstrap(openMemory(new MemoryData()), 'c', 'n1', four, NEWEST_PROTOCOL, protocol)
+  t.is(protocol.inUse, NEWEST_PROTOCOL, 'in a new store')
 })
