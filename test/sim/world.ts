@@ -453,7 +453,7 @@ class World implements Stage {
       else calls += process.gateway.phaseTwo.size
     }
     // An RM may still answer long after its call has timed out.
-    const unanswered = [...this.apps, this.#probe].reduce((sum, app) => sum + app.unanswered, 0)
+    const unanswered = [...this.apps, this.#probe, ...this.#atGateways].reduce((sum, app) => sum + app.unanswered, 0)
     if (calls > unanswered) left.push(`${calls} calls at gateways, and ${unanswered} without an answer`)
     // Nobody needs them any more, unless they have a history have guarded rows, or fill a store.
     const { total, options, nodes } = this.cluster
