@@ -36,8 +36,8 @@ export interface BootstrapOptions {
   readonly former: readonly string[]
   /** The members that the cluster should have. Default: MAX_MEMBERS. */
   size?(): number
-  /** The node has a member in another group, and leaves the places in this one to others. */
-  isSeated?(): boolean
+  /** The node has a member in another group, or was removed from the cluster, and leaves the places in this one to others. */
+  staysOut?(): boolean
   /** The cluster has enough members without this one. */
   onSpare?(): void
   readonly logger: Logger
@@ -65,8 +65,8 @@ export async function bootstrapMember(options: BootstrapOptions): Promise<Initia
   const closePort = await openPort(options, attempt)
   try {
     for (;;) {
-      if (options.isSeated?.()) options.onSpare?.()
-      while (options.isSeated?.()) await sleep(SPARE_POLL_MS, undefined, { signal })
+      if (options.staysOut?.()) options.onSpare?.()
+      while (options.staysOut?.()) await sleep(SPARE_POLL_MS, undefined, { signal })
       const answers = await Promise.all(topology.others.map(({ client }) => etcd.probe(client)))
       signal.throwIfAborted()
       const clusters = [...answers, ...(await Promise.all(options.former.map((client) => etcd.probe(client))))].filter(

@@ -34,7 +34,7 @@ export interface ManagedEtcdOptions {
   /** The members that its group should have. Default: MAX_MEMBERS. */
   size?(): number
   /** See BootstrapOptions. */
-  isSeated?(): boolean
+  staysOut?(): boolean
   /** Encrypts the port of a server, if the node has a certificate. */
   protect(server: Server): () => void
 }
@@ -76,7 +76,7 @@ export class ManagedEtcd {
   #process: EtcdProcess | null = null
   #trouble: string | null = 'etcd has not been started yet'
   #reportedAt = Number.NEGATIVE_INFINITY
-  #isRemoved = false
+  #isRemoved = () => false
   /** Id of the etcd cluster that holds the data. */
   #cluster: string | null = null
   #hasEnded = false
@@ -130,6 +130,7 @@ export class ManagedEtcd {
   /** Removes the members of nodes that leave the cluster. `nodes` returns those that belong to it. */
   async follow(nodes: () => readonly Pick<Member, 'name' | 'role'>[]): Promise<void> {
     const { name, logger } = this.#options
+    this.#isRemoved = () => nodes().every((node) => node.name !== name)
     const known = new Set<string>()
     while (await this.#pause(FOLLOW_MS)) {
       const present = nodes().map(({ name }) => name)
@@ -137,7 +138,6 @@ export class ManagedEtcd {
       for (const node of present) known.add(node)
       const gone = [...known].filter((node) => !present.includes(node))
       if (gone.length === 0) continue
-      if (gone.includes(name)) this.#isRemoved = true
       const members = await this.#etcd.readMembers(this.#clients())
       if (!members) continue
       for (const node of gone) {
@@ -192,6 +192,8 @@ export class ManagedEtcd {
               this.#isLeftOut = true
               this.#trouble = null
             },
+            // A removed node may still run, and must leave a free place to a spare one.
+            staysOut: () => this.#isRemoved() || this.#options.staysOut?.() === true,
             isReplaced: (name) => this.#replaced.includes(name),
             onWait: (reason, isLeftOut = false) => {
               this.#isLeftOut = isLeftOut
@@ -277,7 +279,7 @@ export class ManagedEtcd {
       this.#process = null
       this.#hasEnded = true
       if (this.#closing.signal.aborted) return
-      if (this.#isRemoved) {
+      if (this.#isRemoved()) {
         this.#trouble = 'the node was removed from the cluster, and its etcd member with it'
         return logger.info({}, this.#trouble)
       }

@@ -17,7 +17,7 @@ export class NodeEtcd {
     this.#first = new ManagedEtcd({
       ...options,
       size: () => this.#firstSize,
-      isSeated: () => this.#groups.seat !== undefined
+      staysOut: () => this.#groups.seat !== undefined
     })
     this.#groups = new EtcdGroups(options)
   }
