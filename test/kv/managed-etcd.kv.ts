@@ -109,9 +109,8 @@ test('members come and go with their nodes, and a node that has lost its disk ge
 
   const remove = async (name: string) => {
     for (const command of ['drain', 'leave']) {
-      const { code } = await new ServerProcess(t, [command, name, '--at', `127.0.0.1:${await nodes.ready('n1')}`])
-        .exited
-      t.is(code, 0, `${command} fails`)
+      const process = new ServerProcess(t, [command, name, '--at', `127.0.0.1:${await nodes.ready('n1')}`])
+      t.is((await process.exited).code, 0, `${command} ${name} fails: ${process.stderr}`)
     }
   }
   nodes.start('n4', ['n2'])
