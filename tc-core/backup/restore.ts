@@ -68,10 +68,13 @@ export function restore(backup: CheckedBackup, options: RestoreOptions): Promise
     const marker = Buffer.from(`${RESTORING} ${backup.checksum} ${metas.length}`)
     // Each store has a marker of its own, because a repeated command may name other ones.
     const markers = metas.map((access) => ({ access, key: access === meta ? head : meta.keys.restoring }))
+    const isMarked = async (access: (typeof metas)[number], key: string) =>
+      (await readAll(access, [key]))[0]?.equals(marker)
+    // Only the first store tells that a restore is unfinished: one that was killed at its very end leaves the other markers in stores that go into use.
+    const isRepeated = await isMarked(meta, head)
     for (const { access, key } of markers) {
-      const [found] = await readAll(access, [key])
       const logs = [access, groups, ...fragments].filter(({ storage }) => storage === access.storage)
-      if (!found?.equals(marker)) for (const log of logs) await checkEmpty(log, cluster)
+      if (!isRepeated || !(await isMarked(access, key))) for (const log of logs) await checkEmpty(log, cluster)
     }
     for (const { access, key } of markers)
       if ((await writeSlot(access, key, marker)).kind !== 'written') throw notEmpty(access, cluster)

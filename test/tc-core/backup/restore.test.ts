@@ -104,3 +104,20 @@ test('a restore that is repeated with another further store checks that this one
   await restoreTo(target, path, { further: [openMemory(fresh)] })
   t.false(fresh.values.has('{test:meta}:restoring'))
 })
+
+test('a marker that a finished restore could not delete does not let another one overwrite that store', async (t) => {
+  const source = new VirtualCluster({ fragments: 2 })
+  const [original, restored] = [new MemoryData(), new MemoryData()]
+  await source.node(1, { stores: [openMemory(original)] })
+  await source.gatewayTo([1])
+  const path = await backupOf(t, source, { further: async () => [openMemory(original)] })
+  const further = controlled(restored, {
+    before(kind) {
+      if (kind === 'delete') throw new StorageError('the disk is full')
+    }
+  })
+  await t.throwsAsync(restoreTo(new VirtualCluster(), path, { further: [further] }), { message: /disk is full/ })
+  t.true(restored.values.has('{test:meta}:restoring'))
+  const again = restoreTo(new VirtualCluster(), path, { further: [openMemory(restored)] })
+  await t.throwsAsync(again, { message: /is not empty/ })
+})
