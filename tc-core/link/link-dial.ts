@@ -171,7 +171,7 @@ export class DialledLink {
     this.#handler.foreign(reason)
   }
 
-  /** @param waitMs see LinkConnection.send and may be sent together with later ones */
+  /** @param waitMs see LinkConnection.send */
   send(frame: LinkFrame, waitMs = 0): void {
     if (this.#up) this.#attempt!.connection.send(frame, waitMs)
   }

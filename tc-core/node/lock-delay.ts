@@ -3,11 +3,12 @@
 import { type HomeMessage, RowsFreed } from '../core/model/lock-messages.ts'
 import { BATCH_DELAY_MS } from '../link/protocol.ts'
 
-/** Percent of the time. */
+/** From this load on, a node lets messages wait (percent of its time). */
 const BUSY = 85
+/** The wait grows by a millisecond with every so many nodes. */
 const NODES_PER_MS = 5
 
-/** In ms. */
+/** How long the message may wait (ms). */
 export function delayOf({ type }: HomeMessage, busy: number, nodes: number): number {
   // No client waits for it.
   if (type === RowsFreed.code) return BATCH_DELAY_MS

@@ -144,7 +144,7 @@ export function rowName({ table, key }: RowName): string {
   return short(`${table}:${key}`)
 }
 
-/** The names of the API are clear by themselves, except for those of leaders. */
+/** The names of the API are clear by themselves, except for those of leaders, and for the numbers of fragments. */
 export function inWords(one: RecentEvent): RecentEvent & { readonly what: string } {
   const { kind, event, text } = one
   const fragments = text && `${text.includes(',') ? 'fragments' : 'fragment'} ${text}`
