@@ -8,7 +8,7 @@ import { EtcdServers } from '../kv/etcd.ts'
 import { RULES } from '../plugin/security/access-files.ts'
 import { createCertificate } from '../plugin/security/tls/certificates.ts'
 import { eventually } from '../support/eventually.ts'
-import { freePort, isFree } from '../support/ports.ts'
+import { freePort } from '../support/ports.ts'
 import { ServerProcess } from '../support/processes.ts'
 import { IS_LONG } from '../support/runs.ts'
 import { CHART, helm, isInstalled, render } from './chart.ts'
@@ -19,9 +19,7 @@ const test = isInstalled('helm') ? ava.serial : ava.serial.skip
 const longTest = IS_LONG ? test : () => {}
 
 async function freePorts(): Promise<object> {
-  const [seata, http, link, etcd] = [await freePort(), await freePort(), await freePort(), await freePort()]
-  const isUsable = new Set([seata, http, link, etcd, etcd + 1]).size === 5 && (await isFree(etcd + 1))
-  return isUsable ? { seata, http, link, etcd } : freePorts()
+  return { seata: await freePort(), http: await freePort(), link: await freePort(), etcd: await freePort() }
 }
 
 async function install(t: ExecutionContext, values: object, secrets: Record<string, object> = {}): Promise<Pods> {

@@ -1,6 +1,7 @@
 // A MariaDB for one run: it has a free port, its data in the run's folder and no password, and accepts only local connections.
 import { join } from 'node:path'
-import { accepts, awaitReady, findTool, freePort, type Processes } from './processes.ts'
+import { freePort } from '../support/ports.ts'
+import { accepts, awaitReady, findTool, type Processes } from './processes.ts'
 
 export interface Database {
   readonly port: number

@@ -189,8 +189,6 @@ export async function awaitReady<T>(
   }
 }
 
-export { freePort } from '../support/ports.ts'
-
 export function accepts(port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect(port, '127.0.0.1')

@@ -3,14 +3,14 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { blocksOf } from '../docs/markdown.ts'
 import { createCertificate } from '../plugin/security/tls/certificates.ts'
+import { PATIENCE_MS } from '../support/eventually.ts'
+import { freePort } from '../support/ports.ts'
 import { startCoordinator } from './coordinator.ts'
 import type { GoClient } from './go-client.ts'
 import type { JavaClient } from './java-client.ts'
-import { accepts, awaitReady, findTool, freePort } from './processes.ts'
+import { accepts, awaitReady, findTool } from './processes.ts'
 import { allBut, SETTING_SCENARIOS } from './rounds.ts'
 import { BEGUN, type Stage } from './stage.ts'
-
-const START_MS = 10_000
 
 /** Runs those clients that could be built. */
 export async function runTunnel(
@@ -44,7 +44,7 @@ export async function runTunnel(
   )
   const tunnel = processes.start('stunnel', { command: findTool('stunnel'), args: [settings] })
   try {
-    await awaitReady(tunnel, START_MS, async () => (await accepts(port)) || undefined)
+    await awaitReady(tunnel, PATIENCE_MS, async () => (await accepts(port)) || undefined)
     const address = `127.0.0.1:${port}`
     await go?.run(address, 'tunnel')
     const round = { name: 'tunnel', coordinator: address, skipped: allBut(...SETTING_SCENARIOS) }

@@ -4,8 +4,8 @@ import { accessSync, closeSync, constants, mkdtempSync, openSync, readFileSync, 
 import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { freePort } from '../interop/processes.ts'
 import { PATIENCE_MS } from '../support/eventually.ts'
+import { freePort } from '../support/ports.ts'
 
 const POLL_MS = 50
 const ASK_MS = 500

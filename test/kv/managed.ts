@@ -5,10 +5,8 @@ import { join as path } from 'node:path'
 import { MemberClient } from '../../plugin/managed-etcd/members.ts'
 import type { TestContext } from '../support/context.ts'
 import { temporaryDirectory } from '../support/directory.ts'
-import { freePort, isFree } from '../support/ports.ts'
+import { freePort } from '../support/ports.ts'
 import { ServerProcess } from '../support/processes.ts'
-
-const HIGHEST = 28_000
 
 type Group = 'first' | 'further'
 
@@ -32,20 +30,8 @@ export class ManagedNodes {
 
   static async prepare(t: TestContext, names: readonly string[]): Promise<ManagedNodes> {
     const nodes = new ManagedNodes(t)
-    for (const name of names) await nodes.#choosePorts(name)
+    for (const name of names) nodes.#ports.set(name, await freePort())
     return nodes
-  }
-
-  /** A port for the link, with free ones for etcd above it, all below the range of ephemeral ports. */
-  async #choosePorts(name: string): Promise<void> {
-    for (;;) {
-      const port = await freePort()
-      const isApart = [...this.#ports.values()].every((other) => (other - port) % 1_000 !== 0)
-      if (!isApart || port > HIGHEST) continue
-      if ((await Promise.all([1, 2, 3, 4].map((step) => isFree(port + step * 1_000)))).includes(false)) continue
-      this.#ports.set(name, port)
-      return
-    }
   }
 
   link(name: string): string {

@@ -7,7 +7,7 @@ import { REDIS_TUNING } from '../../tc-core/storage/redis/tuning.ts'
 import type { TestContext } from '../support/context.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually } from '../support/eventually.ts'
-import { systemPort } from '../support/ports.ts'
+import { freePort } from '../support/ports.ts'
 
 const NO_LOGIN = { username: undefined, password: undefined, tls: null }
 
@@ -38,7 +38,7 @@ export class RaftkvServers {
 
   /** Resolves when the group has a leader. */
   static async start(t: TestContext, program: string, size = 3): Promise<RaftkvServers> {
-    const pair = async () => (await Promise.all([systemPort(), systemPort()])) as [number, number]
+    const pair = async () => (await Promise.all([freePort(), freePort()])) as [number, number]
     const servers = new RaftkvServers(
       program,
       temporaryDirectory(t),

@@ -1,7 +1,7 @@
 // A real Redis Cluster without replicas, whose slots a test moves step by step.
 import { SLOTS } from '../../tc-core/storage/redis/slots.ts'
 import { eventually } from '../support/eventually.ts'
-import { systemPort } from '../support/ports.ts'
+import { freePort } from '../support/ports.ts'
 import { command } from './raftkv-servers.ts'
 import { RedisServer } from './redis-server.ts'
 
@@ -16,7 +16,7 @@ export class RedisCluster {
 
   /** Of three nodes, the last one has no slots at first. */
   static async start(): Promise<RedisCluster> {
-    const buses = await Promise.all([systemPort(), systemPort(), systemPort()])
+    const buses = await Promise.all([freePort(), freePort(), freePort()])
     const options = (bus: number) => ['--cluster-enabled', 'yes', '--cluster-port', String(bus)]
     const servers = await Promise.all(buses.map((bus) => RedisServer.start(options(bus))))
     const cluster = new RedisCluster(servers)

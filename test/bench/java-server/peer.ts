@@ -1,11 +1,12 @@
 // Starts the peer: Apache Seata's own Java server 2.0.0 in file, raft, redis or db mode. Its jars come from Maven once and stay in the
 // user's cache.
+
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
-import { once } from 'node:events'
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
-import { type AddressInfo, connect, createServer, type Server } from 'node:net'
+import { connect } from 'node:net'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
+import { freePort } from '../../support/ports.ts'
 import { ON_JAVA_CORE } from '../cores.ts'
 
 export interface PeerOptions {
@@ -137,22 +138,9 @@ async function members(o: PeerOptions, storePort: number | undefined): Promise<M
   })
 }
 
-/** Ports of the system's choice, each with a free one for the console below it. */
-async function freePorts(count: number): Promise<number[]> {
-  const held: Server[] = []
-  const hold = async (wanted: number) => {
-    const server = createServer().listen(wanted)
-    await once(server, 'listening')
-    held.push(server)
-    return (server.address() as AddressInfo).port
-  }
-  const ports: number[] = []
-  while (ports.length < count) {
-    const port = await hold(0)
-    if (await hold(port - HTTP_BELOW).catch(() => 0)) ports.push(port)
-  }
-  await Promise.all(held.map((server) => once(server.close(), 'close')))
-  return ports
+/** Free ports, each with a free one for the console below it. */
+function freePorts(count: number): Promise<number[]> {
+  return Promise.all(Array.from({ length: count }, async () => (await freePort()) + HTTP_BELOW))
 }
 
 function listens(port: number): Promise<boolean> {

@@ -7,6 +7,7 @@ import { HttpPeer } from '../../../gateway/migration/http-peer.ts'
 import { GatewayGone } from '../../../gateway/migration/mover.ts'
 import { NodeRecord } from '../../../gateway/migration/node-record.ts'
 import { NO_CHANGE } from '../../../tc-core/link/group-state.ts'
+import { freePort } from '../../support/ports.ts'
 
 async function serve(t: ExecutionContext, status: number): Promise<string> {
   const server = createServer((_, response) => response.writeHead(status).end('{"seen":[]}'))
@@ -17,11 +18,7 @@ async function serve(t: ExecutionContext, status: number): Promise<string> {
 
 /** An address where nobody listens any more. */
 async function ended(): Promise<string> {
-  const server = createServer()
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-  const { port } = server.address() as AddressInfo
-  await new Promise((resolve) => server.close(resolve))
-  return `http://127.0.0.1:${port}`
+  return `http://127.0.0.1:${await freePort()}`
 }
 
 test('the reason of a node that cannot write the record is passed on', async (t) => {

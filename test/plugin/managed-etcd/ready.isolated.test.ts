@@ -1,8 +1,5 @@
 // When a node with its own etcd is ready, and what it says while its member does not vote. The etcd program and the members are stand-ins.
-import { once } from 'node:events'
 import { mkdirSync, writeFileSync } from 'node:fs'
-import { createServer } from 'node:http'
-import type { AddressInfo } from 'node:net'
 import { delimiter, join } from 'node:path'
 import { mock } from 'node:test'
 import test, { type ExecutionContext } from 'ava'
@@ -11,7 +8,7 @@ import { ManagedEtcd } from '../../../plugin/managed-etcd/managed-etcd.ts'
 import type { EtcdMember } from '../../../plugin/managed-etcd/members.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { eventually } from '../../support/eventually.ts'
-import { silentServer } from '../../support/ports.ts'
+import { freePort, silentServer } from '../../support/ports.ts'
 import { type Answering, standInMember } from './stand-in.ts'
 
 const PROGRAM = '#!/bin/sh\n[ "$1" = --version ] && echo "etcd Version: 3.5.0" || exec sleep 600\n'
@@ -19,11 +16,7 @@ const WAIT_MS = 30_000
 
 /** A node without data listens at the address of its member, and asks there later, so the port has to be known. */
 async function unusedAddress(): Promise<string> {
-  const server = createServer()
-  await once(server.listen(0, '127.0.0.1'), 'listening')
-  const { port } = server.address() as AddressInfo
-  await once(server.close(), 'close')
-  return `127.0.0.1:${port}`
+  return `127.0.0.1:${await freePort()}`
 }
 
 const idOf = (name: string) => String(Number.parseInt(name, 36))
