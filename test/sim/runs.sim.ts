@@ -3,12 +3,14 @@ import test from 'ava'
 import { firstOrAll, IS_LONG, runs } from '../support/runs.ts'
 import { FAILED_SEEDS } from './failed-seeds.ts'
 import { FAULTS } from './faults.ts'
-import { outcomesOf, seeds } from './pool.ts'
+import { outcomesOf, runAll, seeds } from './pool.ts'
 import { Totals } from './totals.ts'
 import type { Outcome } from './world.ts'
 
 const SAME = runs(2, 6)
 const RUNS = runs(6, 25)
+/** The long test goes on until every kind of fault has occurred, which depends on how many kinds there are. */
+const MOST_RUNS = runs(RUNS, 200)
 /** CI also runs the seeds from 1 on, with `npm run sim`. */
 const FIRST = 1_000_001
 
@@ -37,12 +39,14 @@ test.serial(
   `${RUNS} runs with faults have no breach, and include every kind of request; the long ones every kind of fault`,
   async (t) => {
     const totals = new Totals()
-    for (const outcome of await outcomes(FIRST, RUNS)) {
+    const missing = () => Object.keys(FAULTS).filter((name) => totals.faultsOf(name) === 0)
+    await runAll(seeds(FIRST, MOST_RUNS), (outcome) => {
       t.is(outcome.breach, null, `npm run sim -- --seed ${outcome.seed} --trace`)
       totals.add(outcome)
-    }
+      return totals.runs < RUNS || missing().length > 0
+    })
     t.log(totals.text)
-    if (IS_LONG) for (const name of Object.keys(FAULTS)) t.true(totals.faultsOf(name) > 0, name)
+    if (IS_LONG) t.deepEqual(missing(), [])
     for (const name of ['committed', 'rolledBack', 'registered', 'conflicts', 'statuses', 'queries', 'errors']) {
       t.true(totals.count(name) > RUNS, `${totals.count(name)} ${name}`)
     }

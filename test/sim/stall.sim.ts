@@ -151,7 +151,8 @@ test('a paused gateway keeps all its links, and a node that is paused briefly ke
   const { machine, process } = steady.cluster.gateways[0]!
   for (const [target, ms] of [
     [machine, 2_500],
-    [victim.machine, 300]
+    // From 300 ms of silence on, a gateway may try a relay.
+    [victim.machine, 280]
   ] as const) {
     steady.warnings.length = 0
     target.pause()
