@@ -6,8 +6,8 @@ import { eventually, PATIENCE_MS } from '../support/eventually.ts'
 import { freePort } from '../support/ports.ts'
 import { ServerProcess as Process, type ServerProcess } from '../support/processes.ts'
 
-/** Timeout for a node's health report (ms). */
-const ANSWER_MS = 10_000
+/** A node that is silent for so long, because it is paused for example, leads nothing (ms). */
+const SILENT_MS = 10_000
 /** A node only leads after it has read the logs, while a load goes on writing to them (ms). */
 const SETTLE_MS = 4 * PATIENCE_MS
 
@@ -39,8 +39,8 @@ export class NodeProcess {
     this.httpPort = Number(http)
   }
 
-  async fragments(): Promise<FragmentState[]> {
-    const signal = AbortSignal.timeout(ANSWER_MS)
+  async fragments(ms = PATIENCE_MS): Promise<FragmentState[]> {
+    const signal = AbortSignal.timeout(ms)
     const response = await fetch(`http://127.0.0.1:${this.httpPort}/health/detail`, { signal })
     return ((await response.json()) as { fragments: FragmentState[] }).fragments
   }
@@ -136,7 +136,7 @@ export class Cluster {
     const leaders = new Map<number, { name: string; term: number }>()
     for (const node of this.nodes.values()) {
       if (node.process.child.exitCode !== null || node.process.child.signalCode !== null) continue
-      for (const { fragment, role, term } of await node.fragments().catch(() => [])) {
+      for (const { fragment, role, term } of await node.fragments(SILENT_MS).catch(() => [])) {
         if (role === 'leader' && term > (leaders.get(fragment)?.term ?? -1))
           leaders.set(fragment, { name: node.name, term })
       }

@@ -27,7 +27,7 @@ export async function runAtCluster(
   const waiting = new Set(KILL_AFTER[round % KILL_AFTER.length])
   const killed: string[] = []
   const begun = new Set<string>()
-  await cluster.forgetSpans()
+  const since = Date.now()
   try {
     await runClient(
       client,
@@ -57,9 +57,12 @@ export async function runAtCluster(
   }
   const what = `cluster: nodes were killed while ${client.version} ran, and nothing is left over: ${killed.join(', ') || 'none'}`
   stage.tally.check(killed.length > 0, what)
-  const { transactions, complaints } = await cluster.traces()
+  const { transactions, complaints } = await cluster.traces(since, begun)
   const told = `tracing: a valid trace for each of ${transactions} transactions, although the client does no tracing`
-  stage.tally.check(transactions >= begun.size && complaints.length === 0, [told, ...complaints.slice(0, 5)].join('; '))
+  stage.tally.check(
+    transactions === begun.size && complaints.length === 0,
+    [told, ...complaints.slice(0, 5)].join('; ')
+  )
 }
 
 /** Configures a client with only the HTTP address of one gateway. Version 2.0 reads it from the configuration, so both are in the same file. */

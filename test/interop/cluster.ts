@@ -1,9 +1,9 @@
 // The cluster under test: three nodes with one store, and two gateways. Nodes and gateways can be killed while clients run.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { fragmentOf } from '../../tc-core/wire/xid.ts'
 import { Cluster } from '../e2e/cluster.ts'
+import { eventually } from '../support/eventually.ts'
 import type { ServerProcess } from '../support/processes.ts'
 import { complaints, type Kill, stories } from '../tracing/judge.ts'
 import { Receiver } from '../tracing/receiver.ts'
@@ -21,8 +21,6 @@ interface Discovered {
 
 const NODES = ['n1', 'n2', 'n3']
 const GATEWAYS = 2
-const EMPTY_MS = 30_000
-const POLL_MS = 100
 /** Interval at which the processes export spans (ms). */
 const SPANS_MS = 100
 
@@ -31,7 +29,7 @@ export class ClusterUnderTest {
   /** Receives the spans of all processes. The clients do no tracing. */
   readonly #receiver = new Receiver()
   readonly #env: NodeJS.ProcessEnv = { OTEL_BSP_SCHEDULE_DELAY: String(SPANS_MS) }
-  #kills: Kill[] = []
+  readonly #kills: Kill[] = []
   readonly #gateways: GatewayProcess[] = []
   /** All processes that were started, including the killed ones. */
   readonly #programs: { readonly name: string; readonly process: ServerProcess }[] = []
@@ -129,28 +127,30 @@ export class ClusterUnderTest {
     }
     this.#killed.clear()
     await this.#cluster.settled()
-    const until = performance.now() + EMPTY_MS
-    for (;;) {
+    let left: unknown[] = []
+    await eventually(async () => {
       const all = (await Promise.all([...this.#cluster.nodes.values()].map((node) => node.fragments()))).flat()
-      const left = all.filter(({ transactions, locks }) => transactions > 0 || locks > 0)
-      if (left.length === 0) return
-      if (performance.now() > until) throw new InteropError(`left over on the nodes: ${JSON.stringify(left)}`)
-      await sleep(POLL_MS)
+      left = all.filter(({ transactions, locks }) => transactions > 0 || locks > 0)
+      return left.length === 0
+    }).catch((cause) => {
+      throw new InteropError(`left over on the nodes: ${JSON.stringify(left)}`, { cause })
+    })
+  }
+
+  /** Judges the traces that began after `since` (Unix ms). Returns how many of these transactions have one, and all errors. */
+  async traces(since: number, xids: ReadonlySet<string>): Promise<{ transactions: number; complaints: string[] }> {
+    const judge = () => {
+      const traces = [...Map.groupBy(this.#receiver.spans, ({ traceId }) => traceId).values()]
+      const spans = traces.filter((trace) => trace.every(({ start }) => start > since)).flat()
+      const run = { spans, kills: this.#kills, delay: SPANS_MS }
+      return { transactions: stories(run).filter(({ xid }) => xids.has(xid)).length, complaints: complaints(run) }
     }
-  }
-
-  /** Discards all spans so far. */
-  async forgetSpans(): Promise<void> {
-    await sleep(10 * SPANS_MS)
-    this.#receiver.spans.length = 0
-    this.#kills = []
-  }
-
-  /** Returns the number of transactions with a trace, and all errors in the traces. */
-  async traces(): Promise<{ transactions: number; complaints: string[] }> {
-    await sleep(10 * SPANS_MS)
-    const run = { spans: this.#receiver.spans, kills: this.#kills, delay: SPANS_MS }
-    return { transactions: stories(run).length, complaints: complaints(run) }
+    // Spans arrive in batches. What is still missing in the end is a finding.
+    await eventually(() => {
+      const found = judge()
+      return found.transactions === xids.size && found.complaints.length === 0
+    }).catch(() => {})
+    return judge()
   }
 
   killAll(): void {

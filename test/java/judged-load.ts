@@ -7,8 +7,6 @@ import { eventually } from '../support/eventually.ts'
 
 const CALLERS = 16
 const LOOK_MS = 10
-/** How long servers may take to call all branches (ms). They repeat failed calls every second. */
-const SETTLE_MS = 30_000
 /**
  * A transaction that holds a row and is then refused a branch with the same row loses it at a Java server. This happens once or twice in a thousand
  * transactions, and much more often if a gateway mixes up servers.
@@ -66,7 +64,7 @@ export class JudgedLoad {
     this.load.stop()
     await this.#running
     // What is still open then is a finding.
-    await eventually(() => this.open.every((xid) => except.has(xid)), 'the end', SETTLE_MS).catch(() => {})
+    await eventually(() => this.open.every((xid) => except.has(xid)), 'the end').catch(() => {})
     const found = this.judge.verdict().filter((text) => ![...except].some((xid) => text.includes(xid)))
     await this.load.close()
     const lostRows = found.filter((finding) => LOST_ROW.test(finding)).length

@@ -5,7 +5,7 @@ import type { SeataClient } from '../client/client.ts'
 import { Cluster } from '../e2e/cluster.ts'
 import { Receiver } from '../plugin/alerts/receiver.ts'
 import { connect } from '../support/app.ts'
-import { eventually } from '../support/eventually.ts'
+import { eventually, realSleep } from '../support/eventually.ts'
 import { IS_MEASURING } from '../support/measuring.ts'
 import { ServerProcess } from '../support/processes.ts'
 import { EtcdServers } from './etcd.ts'
@@ -68,18 +68,19 @@ test.serial(
     t.log(`and 200 again after ${Date.now() - thawed} ms`)
     await told('solved store-outage', thawed)
 
-    const client = await connect(t, { port: gateways[0]!.port, timeoutMs: 30_000 })
+    const client = await connect(t, { port: gateways[0]!.port })
     await client.registerTM()
     const before = await begins(client, 200)
     const killed = Date.now()
     for (const i of MEMBERS) await etcd.kill(i)
     const first = await begins(client, 1)
-    await new Promise((resolve) => setTimeout(resolve, Math.max(0, killed + PARK_MS + 3_000 - Date.now())))
+    // The outage goes on without requests.
+    await realSleep(Math.max(0, killed + PARK_MS + 3_000 - Date.now()))
     const during = await begins(client, 50)
     for (const i of MEMBERS) etcd.restart(i)
     await etcd.leader()
     const back = performance.now()
-    while (!(await begins(client, 1))[0]!.ok) if (performance.now() - back > 30_000) t.fail('no begin succeeds')
+    await eventually(async () => (await begins(client, 1))[0]!.ok, 'a successful begin')
     t.log(`a begin succeeds ${(performance.now() - back).toFixed(0)} ms after etcd has a leader`)
     const after = await begins(client, 200)
     const [a, b, c] = [before, during, after].map((all) => median(all).toFixed(1))
@@ -107,7 +108,8 @@ test.serial('the death of a node, and of all nodes, is told once, by whoever is 
   const dead = Date.now()
   await Promise.all([...cluster.nodes.values()].map((node) => node.process.kill('SIGKILL')))
   await told('open no-nodes', dead)
-  await new Promise((resolve) => setTimeout(resolve, 5_000))
+  // The other gateway gets as long as is promised for an alert.
+  await realSleep(ALERT_MS)
   t.deepEqual(receiver.words.slice(2), ['open no-nodes'], 'several gateways have told the same')
   for (const [name, node] of [...cluster.nodes]) await cluster.node(name, node.link)
   await eventually(() => receiver.words.includes('solved no-nodes'), 'the end')
@@ -121,7 +123,7 @@ test.serial('a single process stays up without its store, answers fast, and reco
   const args = ['start', '--kv', etcd.url, '--port', '0', '--http-port', '0']
   const process = new ServerProcess(t, args, { SEATA_ALERT_URL: receiver.url })
   const { port, httpPort } = await process.ready()
-  const client = await connect(t, { port, timeoutMs: 30_000 })
+  const client = await connect(t, { port })
   await client.registerTM()
   t.true((await begins(client, 20)).every(({ ok }) => ok))
   for (const fail of [() => etcd.pause(0), () => etcd.kill(0)]) {
@@ -138,7 +140,7 @@ test.serial('a single process stays up without its store, answers fast, and reco
     else etcd.restart(0)
     await etcd.leader()
     const back = performance.now()
-    while (!(await begins(client, 1))[0]!.ok) if (performance.now() - back > 30_000) t.fail('no begin succeeds')
+    await eventually(async () => (await begins(client, 1))[0]!.ok, 'a successful begin')
     t.log(`a begin succeeds ${(performance.now() - back).toFixed(0)} ms after etcd has a leader`)
   }
   const all = Array(2).fill(['open store-outage', 'solved store-outage']).flat()

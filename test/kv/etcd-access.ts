@@ -6,9 +6,9 @@ import { callEtcd } from '../../plugin/managed-etcd/grpc.ts'
 import { formatAddress, parseAddress } from '../../tc-core/base/address.ts'
 import { readTlsFiles, type TlsFiles } from '../../tc-core/storage/common/tls-files.ts'
 import { createCertificate } from '../plugin/security/tls/certificates.ts'
+import { PATIENCE_MS } from '../support/eventually.ts'
 import type { ManagedNodes } from './managed.ts'
 
-const PATIENCE_MS = 60_000
 const authority = createCertificate({ name: 'authority', names: [] })
 
 export function issue({ folder }: ManagedNodes, name: string, names: readonly string[]): Required<TlsFiles> {

@@ -3,6 +3,7 @@ import Fastify, { type FastifyInstance } from 'fastify'
 import seata, { type SeataOptions } from '../../plugin/index.ts'
 import { SeataClient } from '../client/client.ts'
 import type { TestContext } from './context.ts'
+import { PATIENCE_MS } from './eventually.ts'
 
 export interface App {
   readonly app: FastifyInstance
@@ -12,7 +13,7 @@ export interface App {
 
 /** Starts a coordinator in this process, with an in-memory store. It is closed at the end of the test. */
 export async function startApp(t: TestContext, options: SeataOptions = {}): Promise<App> {
-  const app = Fastify({ forceCloseConnections: true })
+  const app = Fastify({ forceCloseConnections: true, pluginTimeout: PATIENCE_MS })
   t.teardown(() => app.close())
   await app.register(seata, { port: 0, kv: 'memory:', ...options })
   await app.ready()

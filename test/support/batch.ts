@@ -7,6 +7,7 @@ import { setFlagsFromString } from 'node:v8'
 import { crc32 } from 'node:zlib'
 import test from 'ava'
 import { declarations } from './recorded-ava.ts'
+import { extendRequestTimeouts } from './request-timeouts.ts'
 
 const TESTS = join(import.meta.dirname, '..')
 /** Each number below this has a file in test/batches. */
@@ -28,6 +29,7 @@ export async function declareBatch(batch: number): Promise<void> {
   // Most code is used by a few tests only, so optimizing it takes longer than it saves.
   setFlagsFromString('--invocation-count-for-maglev=4000')
   setFlagsFromString('--invocation-count-for-turbofan=60000')
+  extendRequestTimeouts()
   // Ava starts to run as soon as the first test is declared. So declarations are recorded until all files are loaded.
   const recorder = new URL('recorded-ava.ts', import.meta.url).href
   const hooks = registerHooks({ resolve: (name, context, next) => next(name === 'ava' ? recorder : name, context) })

@@ -6,11 +6,8 @@ import { join } from 'node:path'
 import { stringify } from 'yaml'
 import type { TestContext } from '../support/context.ts'
 import { temporaryDirectory } from '../support/directory.ts'
-import { eventually } from '../support/eventually.ts'
+import { eventually, PATIENCE_MS } from '../support/eventually.ts'
 import { freePort } from '../support/ports.ts'
-
-const START_MS = 30_000
-const ANSWER_MS = 5_000
 
 type Answer<T> = { readonly status: string; readonly data: T }
 
@@ -44,12 +41,12 @@ export class Prometheus {
 
   async #ready(): Promise<void> {
     const asked = () =>
-      fetch(`${this.#url}/-/ready`, { signal: AbortSignal.timeout(ANSWER_MS) }).then(
+      fetch(`${this.#url}/-/ready`, { signal: AbortSignal.timeout(PATIENCE_MS) }).then(
         ({ ok }) => ok,
         () => false
       )
     const isOver = () => this.#child.exitCode !== null || this.#child.pid === undefined
-    await eventually(async () => isOver() || (await asked()), `Prometheus: ${this.#said}`, START_MS)
+    await eventually(async () => isOver() || (await asked()), `Prometheus: ${this.#said}`)
     if (isOver()) throw new Error(`Prometheus ended: ${this.#said}`)
   }
 
@@ -57,7 +54,7 @@ export class Prometheus {
   async #get<T>(path: string, query: Readonly<Record<string, string>>): Promise<T | null> {
     const url = `${this.#url}/api/v1/${path}?${new URLSearchParams(query)}`
     try {
-      const answer = (await (await fetch(url, { signal: AbortSignal.timeout(ANSWER_MS) })).json()) as Answer<T>
+      const answer = (await (await fetch(url, { signal: AbortSignal.timeout(PATIENCE_MS) })).json()) as Answer<T>
       return answer.status === 'success' ? answer.data : null
     } catch {
       return null
@@ -87,7 +84,7 @@ export class Prometheus {
 
 /** The complaints of promtool about metrics in text format. */
 export function promtool(metrics: string): string[] {
-  const options = { input: metrics, encoding: 'utf8', timeout: START_MS } as const
+  const options = { input: metrics, encoding: 'utf8', timeout: PATIENCE_MS } as const
   const { stdout, stderr, error } = spawnSync('promtool', ['check', 'metrics'], options)
   if (error) throw error
   return (stdout + stderr).split('\n').filter((line) => line !== '')

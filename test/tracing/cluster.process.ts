@@ -9,7 +9,7 @@ import { Load } from '../e2e/load.ts'
 import type { TestContext } from '../support/context.ts'
 import { eventually } from '../support/eventually.ts'
 import { connect } from '../support/processes.ts'
-import { complaints, edges, type Kill, type Story, storeCallOf, stories } from './judge.ts'
+import { complaints, edges, type Kill, losses, type Story, storeCallOf, stories } from './judge.ts'
 import { Receiver } from './receiver.ts'
 
 const CALLERS = 8
@@ -52,9 +52,8 @@ test('one trace for each transaction, with all hops and parents and nested times
   const more = () => load.more(TRANSACTIONS)
   await more()
   const decided = await decidedAt('n1', t, cluster, gateway.port)
-  // By then n1 has sent the spans of this transaction.
-  await eventually(() => receiver.spans.some(({ attributes }) => attributes['seata.xid'] === decided.xid))
-  await new Promise((resolve) => setTimeout(resolve, 5 * DELAY_MS))
+  const ofDecided = () => receiver.spans.filter(({ attributes }) => attributes['seata.xid'] === decided.xid)
+  await eventually(() => events(ofDecided()).has('seata.decision'), 'the span of the decision')
   // From now on, the RM answers the next call.
   decided.answer()
   const kills: Kill[] = [{ node: 'n1', at: Date.now() }]
@@ -77,7 +76,10 @@ test('one trace for each transaction, with all hops and parents and nested times
     () => stories(run).filter(({ root, rootLost }) => root ?? rootLost).length >= begun.size,
     'every transaction as a span'
   ).catch(() => {})
-  await new Promise((resolve) => setTimeout(resolve, 5 * DELAY_MS))
+  // Processes that stop send the spans that they still have.
+  await load.close()
+  await gateway.process.kill('SIGTERM')
+  await Promise.all([...cluster.nodes.values()].map((node) => node.process.kill('SIGTERM')))
 
   const told = stories(run)
   t.deepEqual(complaints(run).slice(0, 10), [])
@@ -88,7 +90,9 @@ test('one trace for each transaction, with all hops and parents and nested times
 
   const lost = told.filter(({ rootLost }) => rootLost)
   t.true(lost.length < SAMPLE, `${lost.length} transactions ended just before the kill`)
-  const whole = told.filter(({ rootLost, spans }) => !rootLost && untouched(spans, kills))
+  const { from, to } = losses(run)[0]!
+  const isUntouched = (spans: Story['spans']) => spans.every(({ start, end }) => start > to + 1000 || end < from)
+  const whole = told.filter(({ rootLost, spans }) => !rootLost && isUntouched(spans))
   const committed = whole.filter((story) => story.root!.attributes['seata.status'] === 'Committed' && called(story))
   t.true(committed.length > SAMPLE, `${committed.length} commits with a branch`)
   for (const story of committed) {
@@ -148,7 +152,6 @@ test('one trace for each transaction, with all hops and parents and nested times
     `${receiver.spans.length} spans of ${told.length} transactions, ${moved.length} lived through a change of leader; ` +
       `${lost.length} ended in the moment of the kill`
   )
-  await load.close()
 })
 
 /** Returns a transaction whose commit a node has decided, and whose RM is silent until `answer` is called, and all that were begun to find one. */
@@ -174,11 +177,6 @@ async function decidedAt(node: string, t: TestContext, cluster: Cluster, port: n
   await eventually(() => called, 'the call of the RM')
   const answer = () => (client.onBranch = () => BranchStatus.PhaseTwo_Committed)
   return { xid, begun, answer, ask: () => client.status(xid) }
-}
-
-/** No span of it can have been lost with a process. */
-function untouched(spans: Story['spans'], kills: readonly Kill[]): boolean {
-  return kills.every(({ at }) => spans.every((s) => s.start > at + 1000 || s.end < at - 2 * DELAY_MS - 500))
 }
 
 function called({ spans }: Story): boolean {

@@ -9,15 +9,16 @@ import { errorMessage } from '../../tc-core/base/errors.ts'
 import { DEFAULT_LIMITS } from '../../tc-core/base/limits.ts'
 import type { LinkRequest, Upstream } from '../../tc-core/link/contract.ts'
 import { StorageError } from '../../tc-core/storage/common/port.ts'
-import { MemoryData } from '../../tc-core/storage/memory.ts'
+import { MemoryData, openMemory } from '../../tc-core/storage/memory.ts'
 import { traceIdOf } from '../../tc-core/telemetry/trace-context.ts'
 import { Tracing } from '../../tc-core/telemetry/tracing.ts'
-import { exceptionOrdinal } from '../../tc-core/wire/messages/codes.ts'
+import { BranchStatus, exceptionOrdinal } from '../../tc-core/wire/messages/codes.ts'
 import { writeBody } from '../../tc-core/wire/messages/index.ts'
 import { V2_0_0 } from '../../tc-core/wire/messages/version.ts'
 import { isTraced } from '../../tc-core/wire/xid.ts'
 import { connect } from '../support/app.ts'
-import { NodeHarness } from '../support/coordinator.ts'
+import { TestClock } from '../support/clock.ts'
+import { type Message, NodeHarness } from '../support/coordinator.ts'
 import { eventually } from '../support/eventually.ts'
 import { recordingLog } from '../support/log.ts'
 import { controlled } from '../support/storage.ts'
@@ -230,4 +231,35 @@ test('the call that waits for a failing store has an event for it', async (t) =>
   const [call] = named('setIfAbsent test')
   t.is(call!.events[0]!.name, 'seata.store.trouble')
   t.regex(String(call!.events[0]!.attributes!['seata.reason']), /no space left on device/)
+})
+
+test('each call to an RM is a span, with its attempt and its outcome', async (t) => {
+  const { tracing, named } = sdk()
+  const runtime = TestClock.automatic(5)
+  const settings = { retryPeriod: 50, rpcTcRequestTimeout: 200 }
+  const h = new NodeHarness({ storage: openMemory(), tracing, runtime, settings })
+  t.teardown(() => h.node.stop(0))
+  await h.node.start()
+  const { xid } = (await h.request({ type: 1, timeout: 60_000, transactionName: 'tx' }, { trace: CLIENT })) as Message
+  await h.request({ type: 11, xid, branchType: 1, resourceId: 'db', lockKey: '', applicationData: '' })
+  void h.request({ type: 7, xid, extraData: '' })
+  // The first call gets no answer.
+  const answers = [BranchStatus.PhaseTwo_CommitFailed_Retryable, BranchStatus.PhaseTwo_Committed]
+  for (const [i, status] of answers.entries()) {
+    await runtime.until(() => h.calls.length > i + 1)
+    h.calls[i + 1]!.done(status)
+  }
+  await runtime.until(() => named('seata.RM/BranchCommit').length === 3)
+  t.deepEqual(
+    named('seata.RM/BranchCommit').map((span) => [
+      span.attributes['seata.attempt'],
+      span.attributes['error.type'],
+      span.events[0]?.attributes?.['seata.branch.status']
+    ]),
+    [
+      [1, 'timeout', undefined],
+      [2, undefined, answers[0]],
+      [3, undefined, answers[1]]
+    ]
+  )
 })

@@ -4,7 +4,7 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test from 'ava'
 import { temporaryDirectory } from '../support/directory.ts'
-import { eventually } from '../support/eventually.ts'
+import { eventually, PATIENCE_MS } from '../support/eventually.ts'
 import { connect, NodeProgram } from '../support/processes.ts'
 import { Receiver } from './receiver.ts'
 
@@ -31,7 +31,7 @@ test('the app in docs/tracing.md works as described', async (t) => {
   const response = await fetch(`http://127.0.0.1:${httpPort}/transfers`, {
     method: 'POST',
     headers: { traceparent: CALLER },
-    signal: AbortSignal.timeout(10_000)
+    signal: AbortSignal.timeout(PATIENCE_MS)
   })
   const { traceparent } = (await response.json()) as { traceparent: string }
   const tm = await connect(t, { port: Number(port) })

@@ -31,13 +31,22 @@ export interface Story {
   readonly rootLost: boolean
 }
 
-export function stories({ spans, kills = [], delay }: Run): Story[] {
-  return [...Map.groupBy(spans, ({ traceId }) => traceId)].map(([traceId, own]) => {
+/** For each kill, the period (Unix ms) whose spans may be lost. On a busy machine a process is behind, so the last span that has arrived counts. */
+export function losses({ spans, kills = [], delay }: Run): { from: number; to: number }[] {
+  return kills.map(({ node, at }) => {
+    const sent = spans.reduce((last, { from, end }) => (from === node && end < at ? Math.max(last, end) : last), 0)
+    return { from: (sent || at) - 2 * delay - 500, to: at }
+  })
+}
+
+export function stories(run: Run): Story[] {
+  const lost = losses(run)
+  return [...Map.groupBy(run.spans, ({ traceId }) => traceId)].map(([traceId, own]) => {
     const xid = String(own.find(({ attributes }) => attributes['seata.xid'])?.attributes['seata.xid'] ?? '')
     const root = own.find(({ name }) => name === ROOT)
     const last = Math.max(...own.map(({ end }) => end))
-    const rootLost =
-      !root && kills.some(({ at }) => last > at - 2 * delay - 500 && Math.min(...own.map((s) => s.start)) < at)
+    const first = Math.min(...own.map(({ start }) => start))
+    const rootLost = !root && lost.some(({ from, to }) => last > from && first < to)
     return { xid, traceId, spans: own, root, rootLost }
   })
 }

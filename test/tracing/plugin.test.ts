@@ -166,9 +166,12 @@ test.serial(
       await tm.commit(begun.xid)
       return begun
     })
-    const back = await tm.begin()
-    await tm.register(back.xid, 'db', 0, 't:1')
-    t.is(spans().length, 0)
+    const back = await quickly(async () => {
+      const begun = await tm.begin()
+      await tm.register(begun.xid, 'db', 0, 't:1')
+      t.is(spans().length, 0)
+      return begun
+    })
     await tm.rollback(back.xid)
     await over(back.xid)
     t.is(root(back.xid)!.attributes['error.type'], 'rolled-back')
@@ -199,41 +202,18 @@ test.serial(
 test.serial('transactions that are always kept are limited as well, and each is kept completely', async (t) => {
   const limit = 3
   const { tm, spans, named } = await start(t, 'ours', OFF, { traceLimit: limit })
-  const before = performance.now()
-  for (let i = 0; i < 30; i++) {
-    const { xid } = await tm.begin()
-    await tm.register(xid, 'db', 1, '')
-    await tm.rollback(xid)
-  }
-  const seconds = Math.ceil((performance.now() - before) / 1000) + 1
+  await quickly(async () => {
+    for (let i = 0; i < 30; i++) {
+      const { xid } = await tm.begin()
+      await tm.register(xid, 'db', 1, '')
+      await tm.rollback(xid)
+    }
+  })
   await eventually(() => named('seata.transaction').length >= limit)
   const roots = named('seata.transaction').map((span) => span.spanContext().traceId)
-  t.true(roots.length <= limit * seconds && roots.length < 30, `${roots.length} in ${seconds} s`)
+  t.is(roots.length, limit)
   for (const span of spans()) t.true(roots.includes(span.spanContext().traceId), span.name)
   t.is(named('seata.RM/BranchRollback').length, roots.length)
-})
-
-test.serial('each call to an RM is a span, with its attempt and its outcome', async (t) => {
-  const { tm, named, over } = await start(t, 'ours', {}, { rpcTcRequestTimeout: 200 })
-  const { xid } = await tm.begin()
-  await tm.register(xid, 'db', 1, '')
-  const answers = ['silent', BranchStatus.PhaseTwo_CommitFailed_Retryable, BranchStatus.PhaseTwo_Committed] as const
-  let calls = 0
-  tm.onBranch = () => answers[calls++]!
-  await tm.commit(xid)
-  await over(xid)
-  t.deepEqual(
-    named('seata.RM/BranchCommit').map((span) => [
-      span.attributes['seata.attempt'],
-      span.attributes['error.type'],
-      span.events[0]?.attributes?.['seata.branch.status']
-    ]),
-    [
-      [1, 'timeout', undefined],
-      [2, undefined, BranchStatus.PhaseTwo_CommitFailed_Retryable],
-      [3, undefined, BranchStatus.PhaseTwo_Committed]
-    ]
-  )
 })
 
 test.serial('OpenMetrics has the trace of an observation, if it is traced', async (t) => {

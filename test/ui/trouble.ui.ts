@@ -52,7 +52,7 @@ test.serial('a lost network is noticed, although it says nothing', async (t) => 
   await page.goto(fake.url)
   await page.getByRole('heading', { name: 'Needs action' }).waitFor()
   await page.route('**/api/**', () => {})
-  await page.getByText('The data below are from').first().waitFor({ timeout: 50_000 })
+  await page.getByText('The data below are from').first().waitFor()
   t.pass()
 })
 

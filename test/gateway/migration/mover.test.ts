@@ -2,7 +2,6 @@
 import test from 'ava'
 import type { Survey } from '../../../gateway/migration/move-plan.ts'
 import { GatewayGone, type GatewayPeer, type MoveRequest, Mover } from '../../../gateway/migration/mover.ts'
-import { systemRuntime } from '../../../tc-core/base/runtime.ts'
 import {
   changed,
   type GroupRecord,
@@ -11,6 +10,7 @@ import {
   NO_MOVES,
   NODES
 } from '../../../tc-core/link/group-state.ts'
+import { TestClock } from '../../support/clock.ts'
 
 const UPSTREAMS: Survey['upstreams'] = [
   [NODES, []],
@@ -60,8 +60,9 @@ function start(gateways: Record<string, { name?: string; fails?: Error; isQuiet?
     }
   }
   const open = { open: 0, oldest: 0, wait: 0, xids: [] as string[] }
+  const clock = TestClock.automatic()
   const mover = new Mover({
-    clock: systemRuntime,
+    clock,
     record,
     upstreams: UPSTREAMS,
     configured: () => 'java',
@@ -80,7 +81,7 @@ function start(gateways: Record<string, { name?: string; fails?: Error; isQuiet?
     }
     return lines.join('\n')
   }
-  return { move, record, heard, open, state: () => state }
+  return { move, record, heard, open, clock, state: () => state }
 }
 
 test('a gateway that answers takes part in a move, even if somebody says that it has ended', async (t) => {
@@ -116,13 +117,13 @@ test('a move that nobody ends does not block the next one', async (t) => {
 })
 
 test('a move that is cancelled, or takes too long, ends at once for every gateway', async (t) => {
-  const { move, heard, open, state } = start({ a: {}, b: {} })
+  const { move, heard, open, clock, state } = start({ a: {}, b: {} })
   Object.assign(open, { open: 1, oldest: 5_000, xids: ['x:1:1'] })
   t.regex(await move(), /1 transaction is still open, the oldest for 5\.0 s: x:1:1\. Nothing has changed\.$/)
   t.is(heard.a!.move, null)
-  const begin = systemRuntime.steady()
+  const begin = clock.steady()
   t.regex(await move({ patience: 15_000 }, () => true), /the move was cancelled/)
-  t.true(systemRuntime.steady() - begin < 5_000)
+  t.true(clock.steady() - begin < 5_000)
   t.is(heard.b!.move, null)
   t.is(state().move, null)
 })

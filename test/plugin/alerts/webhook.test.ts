@@ -8,6 +8,7 @@ import { systemRuntime } from '../../../tc-core/base/runtime.ts'
 import type { TestContext } from '../../support/context.ts'
 import { eventually } from '../../support/eventually.ts'
 import { recordingLog } from '../../support/log.ts'
+import { keepRequestTimeouts } from '../../support/request-timeouts.ts'
 import { alertOf, Receiver } from './receiver.ts'
 
 function webhook(t: TestContext, url: string, secret = '') {
@@ -89,6 +90,7 @@ test('a receiver that refuses one alert gets the others', async (t) => {
 })
 
 test('a receiver that does not answer is given up after 5 s, and closing does not wait for it', async (t) => {
+  keepRequestTimeouts(t)
   const receiver = await Receiver.start(t)
   receiver.status = 0
   const { hook, logger } = webhook(t, receiver.url)

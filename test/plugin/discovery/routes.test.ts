@@ -1,6 +1,7 @@
 // Seata's discovery over HTTP, as clients with `registry.type: raft` use it: the list of gateways, and waiting for changes.
 
 import { connect } from 'node:net'
+import { mock } from 'node:test'
 import test from 'ava'
 import Fastify from 'fastify'
 import { DiscoveryGroups } from '../../../gateway/discovery/groups.ts'
@@ -292,8 +293,9 @@ test('limit: watches; one more gets 304 soon, and one above twice the limit at o
   const known = `default=${metadata.term}`
   const watching = Array.from({ length: 3 }, () => watch(known))
   await eventually(() => metadata.watches === 3)
+  const arrived = mock.method(metadata, 'watch')
   const more = Array.from({ length: 3 }, () => watch(known))
-  await eventually(() => metadata.watches === 6)
+  await eventually(() => arrived.mock.callCount() === 3)
   const within = stopwatch(t)
   const beyond = await watch(known)
   t.like(beyond, { status: 304, body: '' })

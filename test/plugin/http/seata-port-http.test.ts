@@ -151,15 +151,18 @@ test('a close waits for an answer, but not for silent connections or endless req
   })
   const requests = ['GET /health HTTP/1.1\r\n', 'GET /endless HTTP/1.1\r\nhost: x\r\n\r\n', 'G']
   const others = await Promise.all(requests.map((first) => dial(t, port, first)))
+  let idleAtServer!: Socket
+  app.server.on('request', ({ url, socket }) => void (url === '/health' && (idleAtServer = socket)))
   const idle = await dial(t, port, 'GET /health HTTP/1.1\r\nhost: x\r\n\r\n')
   await once(idle, 'data')
   const slow = fetch(`http://127.0.0.1:${port}/slow`)
   const none = answer
   await eventually(() => answer !== none && app.seata.health().connections === 0)
   const within = stopwatch(t)
+  // The answer comes when the close has begun, and in the same turn, so that the time for answers cannot be up before.
+  idleAtServer.once('close', () => answer())
   const ended = app.close()
   await closed(idle)
-  answer()
   t.is(await (await slow).text(), 'done')
   await ended
   within(4_000)

@@ -4,6 +4,7 @@ import { callbackOf, signedHeaders } from '../../../plugin/participants/callback
 import { type Attempt, MAX_RUNNING, Pacing } from '../../../plugin/participants/pacing.ts'
 import { Participant } from '../../../plugin/participants/participant.ts'
 import { keptConnections } from '../../../tc-core/base/http-client.ts'
+import { TestClock } from '../../support/clock.ts'
 import { PATIENCE_MS } from '../../support/eventually.ts'
 import { recordingLog } from '../../support/log.ts'
 import { startCallbackServer } from './services.ts'
@@ -16,16 +17,11 @@ const BRANCH = {
   applicationData: 'null'
 }
 
-function manualClock() {
-  const clock = { time: 1_000_000, now: () => clock.time, steady: () => clock.time }
-  return clock
-}
-
 async function start(t: ExecutionContext, timeout = PATIENCE_MS) {
   const server = await startCallbackServer(t)
   const { transport, close } = keptConnections()
   t.teardown(close)
-  const [clock, logger] = [manualClock(), recordingLog()]
+  const [clock, logger] = [new TestClock(), recordingLog()]
   const participant = new Participant('stock', { clock, logger, transport })
   participant.endpoint = { url: `${server.url}?key=hidden`, keys: [Buffer.alloc(32)], timeout }
   return { server, participant, clock, logger }
@@ -34,7 +30,7 @@ async function start(t: ExecutionContext, timeout = PATIENCE_MS) {
 test('only 200 and 204 end a branch, only 409 needs an operator, and a redirect is not followed', async (t) => {
   const { server, participant, clock, logger } = await start(t)
   const resultOf = (answer: (typeof server.answers)[number]) => {
-    clock.time += 60_000
+    clock.skip(60_000)
     server.answers.push(answer)
     return participant.commit(BRANCH)
   }
@@ -97,10 +93,10 @@ test('the signature is that of the example of Standard Webhooks, once for each k
 
 /** Offers the callbacks once a second, as a coordinator does. Returns those that were sent, as `second:id`. */
 function offer(seconds: number, ids: readonly string[], attemptOf: (id: string, second: number) => Attempt): string[] {
-  const clock = manualClock()
+  const clock = new TestClock()
   const pacing = new Pacing(clock)
   const [sent, waiting] = [[] as string[], new Set(ids)]
-  for (let second = 0; second < seconds; second++, clock.time += 1_000) {
+  for (let second = 0; second < seconds; second++, clock.skip(1_000)) {
     for (const id of [...waiting].filter((one) => pacing.begin(one))) {
       sent.push(`${second}:${id}`)
       pacing.end(id, attemptOf(id, second))
@@ -132,7 +128,7 @@ test('callbacks that never get an answer do not keep others from their turn', (t
 })
 
 test('the callbacks under way to one participant are limited', (t) => {
-  const pacing = new Pacing(manualClock())
+  const pacing = new Pacing(new TestClock())
   for (let i = 0; i < MAX_RUNNING; i++) t.true(pacing.begin(`id${i}`))
   t.false(pacing.begin('more'))
   pacing.end('id0', 'ended')

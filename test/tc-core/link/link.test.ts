@@ -1,6 +1,7 @@
 // Links: every frame arrives intact, however the bytes are split, and a link with invalid frames or a silent peer is closed once.
 
 import { Duplex } from 'node:stream'
+import { setImmediate as turn } from 'node:timers/promises'
 import test from 'ava'
 import fc from 'fast-check'
 import { Reader, Writer } from '../../../tc-core/base/bytes.ts'
@@ -72,8 +73,6 @@ function bytesOf(...list: readonly AnyMessage[]): Buffer {
   }
   return Buffer.from(w.written)
 }
-
-const turn = () => new Promise<void>((resolve) => setImmediate(resolve))
 
 const text = fc.string({ unit: 'grapheme', maxLength: 40 })
 const integer = fc.integer({ min: -(2 ** 31), max: 2 ** 31 - 1 })

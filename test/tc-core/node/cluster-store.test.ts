@@ -161,13 +161,10 @@ test('a replica that missed some records reads them when the next one arrives, a
   })
   const late = await cluster.node('n2', { storage })
   const leader = () => cluster.nodes.get(cluster.leadersOf(0)[0] ?? 'n1')!.fragment(0)!
-  let steady = 0
-  let before = 0
-  await eventually(() => {
-    const isSteady = leader().index - late.fragment(0)!.index <= 50 && readings === before
-    before = readings
-    steady = isSteady ? steady + 1 : 0
-    return steady > 100
+  await eventually(async () => {
+    const before = readings
+    await load.through(200)
+    return leader().index - late.fragment(0)!.index <= 50 && readings === before
   }, 'following by what is pushed alone')
   await load.stop()
   t.deepEqual(load.failures, [])

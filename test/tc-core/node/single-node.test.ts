@@ -283,9 +283,9 @@ test('on a store without linearizable reads, an append proves the leadership for
 })
 
 test('deadlines and retries work without any incoming request', async (t) => {
-  const h = new NodeHarness({ storage: openMemory(), settings: { retryPeriod: 20 } })
+  const h = new NodeHarness({ storage: openMemory(), settings: { retryPeriod: 20 }, runtime: TestClock.automatic(5) })
   await h.node.start()
-  const xid = await h.begin(30)
+  const xid = await h.begin(500)
   await h.request(tcc(xid))
   for (let attempt = 0; attempt < 3; attempt++) {
     await eventually(() => h.calls.length > attempt)

@@ -2,11 +2,12 @@
 import test from 'ava'
 import { DEFAULT_SNAPSHOTS } from '../../../tc-core/base/defaults.ts'
 import { DEFAULT_LIMITS } from '../../../tc-core/base/limits.ts'
-import { type Clock, systemRuntime } from '../../../tc-core/base/runtime.ts'
+import type { Clock } from '../../../tc-core/base/runtime.ts'
 import { Fragment } from '../../../tc-core/core/fragment.ts'
 import { DEFAULT_SETTINGS } from '../../../tc-core/core/step/settings.ts'
 import { Replica } from '../../../tc-core/replica/replica.ts'
 import { MemoryData } from '../../../tc-core/storage/memory.ts'
+import { TestClock } from '../../support/clock.ts'
 import { eventually } from '../../support/eventually.ts'
 import { recordingLog } from '../../support/log.ts'
 import { controlled } from '../../support/storage.ts'
@@ -14,10 +15,11 @@ import { controlled } from '../../support/storage.ts'
 /** Long timers that were not cancelled wait until the test fires them. */
 function heldTimers() {
   const held = new Set<() => void>()
+  const running = TestClock.automatic(5)
   const clock: Clock = {
-    ...systemRuntime,
+    ...running,
     timer: (ms, then) => {
-      if (ms < 500) return systemRuntime.timer(ms, then)
+      if (ms < 500) return running.timer(ms, then)
       held.add(then)
       return () => void held.delete(then)
     }
@@ -31,7 +33,7 @@ function heldTimers() {
   return { clock, held, fire }
 }
 
-function replica(data: MemoryData, node: string, clock: Clock = systemRuntime): Replica {
+function replica(data: MemoryData, node: string, clock: Clock = TestClock.automatic(5)): Replica {
   return new Replica({
     cluster: 'test',
     fragment: 0,
@@ -105,7 +107,7 @@ test('a transferred lead that cannot be taken stops the fragment, not the proces
   const { lead } = Fragment.prototype
   t.teardown(() => {
     Fragment.prototype.lead = lead
-    return b.stop(0)
+    return Promise.all([a.stop(0), b.stop(0)])
   })
   Fragment.prototype.lead = () => {
     throw new TypeError('a fault')

@@ -4,11 +4,11 @@ import test from 'ava'
 import { Writer } from '../../../tc-core/base/bytes.ts'
 import { DEFAULT_SNAPSHOTS } from '../../../tc-core/base/defaults.ts'
 import { DEFAULT_LIMITS } from '../../../tc-core/base/limits.ts'
-import { systemRuntime } from '../../../tc-core/base/runtime.ts'
 import { DEFAULT_SETTINGS } from '../../../tc-core/core/step/settings.ts'
 import { Replica } from '../../../tc-core/replica/replica.ts'
 import { MemoryData } from '../../../tc-core/storage/memory.ts'
 import { writeBody } from '../../../tc-core/wire/messages/index.ts'
+import { TestClock } from '../../support/clock.ts'
 import type { TestContext } from '../../support/context.ts'
 import { eventually } from '../../support/eventually.ts'
 import { recordingLog } from '../../support/log.ts'
@@ -19,6 +19,7 @@ import { clientOf } from '../core/harness.ts'
 /** Replicas of one fragment on one store. Every operation goes through `before`. */
 function world(t: TestContext) {
   const data = new MemoryData()
+  const clock = TestClock.automatic(5)
   const pushed: Buffer[] = []
   const losses: string[] = []
   let readings = 0
@@ -40,7 +41,7 @@ function world(t: TestContext) {
       storage,
       settings: { ...DEFAULT_SETTINGS, limits: DEFAULT_LIMITS },
       snapshots: DEFAULT_SNAPSHOTS,
-      clock: systemRuntime,
+      clock,
       logger: recordingLog(),
       downstream: () => null,
       sendHomeMessage: () => {},

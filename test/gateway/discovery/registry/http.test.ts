@@ -8,6 +8,7 @@ import { openEtcd } from '../../../../gateway/discovery/registry/etcd.ts'
 import { openNacos } from '../../../../gateway/discovery/registry/nacos.ts'
 import type { OpenRegistry } from '../../../../gateway/discovery/registry/registry.ts'
 import type { TestContext } from '../../../support/context.ts'
+import { keepRequestTimeouts } from '../../../support/request-timeouts.ts'
 import { open } from './http-registry.ts'
 
 const kindOf = (load: OpenRegistry) => load.name.slice('open'.length).toLowerCase()
@@ -38,6 +39,7 @@ test('limit: the size of an answer', async (t) => {
 })
 
 test('limit: the time for an answer, to its last byte', async (t) => {
+  keepRequestTimeouts(t)
   const port = await serve(t, (_, response) => void response.write('{'))
   await t.throwsAsync(() => open(`nacos://127.0.0.1:${port}`, openNacos).keep(), {
     message: /no answer within 2000 ms$/

@@ -31,6 +31,7 @@ test('the examples in the docs are valid', (t) => {
   const examples = [...page.matchAll(/```yaml\n(clients:.*?)```/gs)].map(([, text]) => text!)
   t.is(examples.length, 1)
   process.env.PAYMENT_SECRET = 'secret'
+  t.teardown(() => delete process.env.PAYMENT_SECRET)
   for (const text of examples) t.truthy(open(t, text).admission, text)
   t.is(Object.keys(parse(examples[0]!).clients).join(), 'allow,keys,rates')
 })

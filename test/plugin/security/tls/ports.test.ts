@@ -2,6 +2,7 @@
 
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
+import { mock } from 'node:test'
 import { type ConnectionOptions, connect as connectTls, type TLSSocket } from 'node:tls'
 import test from 'ava'
 import { Acceptor, type AcceptorOptions } from '../../../../plugin/security/tls/acceptor.ts'
@@ -147,9 +148,12 @@ test('clients that say nothing or garbage do not keep out others', async (t) => 
   t.is(accepted.length, 2)
 })
 
-test('many that connect at once are all served', async (t) => {
+test.serial('many that connect at once are all served', async (t) => {
   const places = 8
   const { port } = await open(t, { places, placesInRush: 5 * places })
+  const now = performance.now()
+  const clock = mock.method(performance, 'now', () => now)
+  t.teardown(() => clock.mock.restore())
   const sockets = await Promise.all(Array.from({ length: 5 * places }, () => plain(t, port)))
   for (const socket of sockets) t.is(await echo(socket, 'x'), 'x')
 })

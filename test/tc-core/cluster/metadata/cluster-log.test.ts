@@ -1,5 +1,6 @@
 // The cluster log: nodes that join at the same time over a failing store end with the same state, and no join is lost or duplicated.
 
+import { setImmediate as turn } from 'node:timers/promises'
 import test from 'ava'
 import { Writer } from '../../../../tc-core/base/bytes.ts'
 import { ClusterLog } from '../../../../tc-core/cluster/metadata/cluster-log.ts'
@@ -18,7 +19,6 @@ import { type Random, random } from '../../core/random.ts'
 const keys = new Keys('test', 'meta')
 const rules = { fragments: 4, lockParts: 1, replicas: 3 }
 const member = (name: string) => ({ name, link: `${name}:9091`, http: `${name}:7191` })
-const turn = () => new Promise<void>((resolve) => setImmediate(resolve))
 
 function metaLog(
   storage: Storage,
@@ -31,7 +31,7 @@ function metaLog(
     node,
     writer: BigInt(node.charCodeAt(1)),
     now: () => 0,
-    sleep: turn,
+    sleep: () => turn(),
     onTrouble: (error: StorageError | null) => void (error && more.troubles?.push(error.message)),
     abandoned: more.abandoned ?? (() => false)
   })

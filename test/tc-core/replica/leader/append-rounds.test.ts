@@ -6,7 +6,7 @@ import { StorageError } from '../../../../tc-core/storage/common/port.ts'
 import { MemoryData } from '../../../../tc-core/storage/memory.ts'
 import { TestClock } from '../../../support/clock.ts'
 import { NodeHarness } from '../../../support/coordinator.ts'
-import { eventually } from '../../../support/eventually.ts'
+import { eventually, turns } from '../../../support/eventually.ts'
 import { controlled, gate } from '../../../support/storage.ts'
 
 const begin = { type: 1, timeout: 60_000, transactionName: 'tx' }
@@ -83,23 +83,6 @@ test('a fragment whose appends fail is the only one that does not serve', async 
   await h.node.stop(1000)
 })
 
-/** A clock that the test controls. */
-function manualClock() {
-  const deferred: (() => void)[] = []
-  return {
-    ...systemRuntime,
-    ms: 1000,
-    steady() {
-      return this.ms
-    },
-    timer: () => () => {},
-    defer: (then: () => void) => void deferred.push(then),
-    endTurn: () => {
-      for (const then of deferred.splice(0)) then()
-    }
-  }
-}
-
 test('all leaders of an embedded store share rounds; with a remote store each has its own', (t) => {
   const [embedded, remote] = [{ embedded: true }, {}]
   t.is(AppendRounds.of(embedded, systemRuntime), AppendRounds.of(embedded, systemRuntime))
@@ -107,8 +90,8 @@ test('all leaders of an embedded store share rounds; with a remote store each ha
   t.not(AppendRounds.of(remote, systemRuntime), AppendRounds.of(remote, systemRuntime))
 })
 
-test('with a remote store, a leader may append again before its last record is confirmed', (t) => {
-  const clock = manualClock()
+test('with a remote store, a leader may append again before its last record is confirmed', async (t) => {
+  const clock = new TestClock()
   const rounds = AppendRounds.of({}, clock)
   const seen: boolean[] = []
   const flush: Flush = (isOpen) => {
@@ -118,13 +101,13 @@ test('with a remote store, a leader may append again before its last record is c
   }
   for (let i = 0; i < 2; i++) {
     rounds.schedule(flush)
-    clock.endTurn()
+    await turns(1)
   }
   t.deepEqual(seen, [true, true])
 })
 
 test('the clients of all fragments are awaited together', async (t) => {
-  const clock = manualClock()
+  const clock = new TestClock()
   const rounds = AppendRounds.of({ embedded: true }, clock)
   const opened: string[] = []
   const flushes = ['a', 'b'].map(
@@ -135,17 +118,17 @@ test('the clients of all fragments are awaited together', async (t) => {
       }
   )
   const [a, b] = [rounds.begin(), rounds.begin()]
-  clock.ms += 4
+  clock.skip(4)
   const ends = [rounds.end(a, 4, flushes[0]!), rounds.end(b, 4, flushes[1]!)]
   await Promise.all(ends)
   t.deepEqual(opened, [])
-  const come = (count: number) => {
+  const come = async (count: number) => {
     for (let i = 0; i < count; i++) rounds.requestArrived()
     rounds.schedule(flushes[0]!)
-    clock.endTurn()
+    await turns(1)
   }
-  come(5)
+  await come(5)
   t.deepEqual(opened, [], 'five of eight have returned')
-  come(1)
+  await come(1)
   t.deepEqual(opened, ['a', 'b'])
 })

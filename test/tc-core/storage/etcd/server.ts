@@ -1,8 +1,10 @@
 // A fake etcd member for tests without a real etcd: a map behind gRPC. Tests can hold, fail or lose each call.
+
 import { Server, ServerCredentials, type ServerUnaryCall, type sendUnaryData, status } from '@grpc/grpc-js'
 import protobuf from 'protobufjs/minimal.js'
 import type { Storage } from '../../../../tc-core/storage/common/port.ts'
 import { openEtcd } from '../../../../tc-core/storage/etcd/etcd.ts'
+import type { TestContext } from '../../../support/context.ts'
 import { eventually } from '../../../support/eventually.ts'
 
 const { Reader, Writer } = protobuf
@@ -69,10 +71,6 @@ function keysIn(op: Fields): string[] {
 /** Whether one of the branches of a transaction contains a put. */
 const hasPut = (fields: Fields) => [2, 3].some((branch) => bytesIn(fields, branch).some((op) => fieldsOf(op).has(2)))
 
-interface Teardown {
-  teardown(then: () => unknown): void
-}
-
 export class StandIn {
   readonly #data: StandInData
   readonly #server = new Server({ 'grpc.max_receive_message_length': -1 })
@@ -88,7 +86,7 @@ export class StandIn {
 
   /** Started now, and stopped at the end of the test. */
   static async start(
-    t: Teardown,
+    t: TestContext,
     data = new StandInData(),
     credentials = ServerCredentials.createInsecure()
   ): Promise<StandIn> {
@@ -193,7 +191,7 @@ export class StandIn {
 }
 
 /** The fakes of one cluster, and its URL. */
-export async function cluster(t: Teardown, size: number, login = '') {
+export async function cluster(t: TestContext, size: number, login = '') {
   const data = new StandInData()
   const members = await Promise.all(Array.from({ length: size }, () => StandIn.start(t, data)))
   const url = `etcd://${login}${members.map(({ address }) => address).join(',')}`
@@ -201,7 +199,7 @@ export async function cluster(t: Teardown, size: number, login = '') {
 }
 
 /** Closed at the end of the test. */
-export async function open(t: Teardown, url: string): Promise<Storage> {
+export async function open(t: TestContext, url: string): Promise<Storage> {
   const storage = await openEtcd(url)
   t.teardown(() => storage.close())
   return storage

@@ -6,10 +6,16 @@ import test from 'ava'
 import { StorageError } from '../../../../tc-core/storage/common/port.ts'
 import { openStorage } from '../../../../tc-core/storage/open.ts'
 import { openRedis } from '../../../../tc-core/storage/redis/redis.ts'
-import { REDIS_TUNING } from '../../../../tc-core/storage/redis/tuning.ts'
 import { createCertificate } from '../../../plugin/security/tls/certificates.ts'
+import { eventually } from '../../../support/eventually.ts'
 import { bytes, laneTo, open, PATIENT, slot, start } from './harness.ts'
 import type { StandIn } from './stand-in.ts'
+
+/** Resolves when the call fails for this reason. On a busy machine its time may be up before the store has given the reason. */
+function fails(call: () => Promise<unknown>, reason: RegExp): Promise<void> {
+  const isIt = (error: unknown) => error instanceof StorageError && reason.test(error.message)
+  return eventually(() => call().then(() => false, isIt), `a failure like ${reason}`)
+}
 
 test('a silent connection is closed, so a late answer is not taken for that of another command', async (t) => {
   const cluster = await start(t)
@@ -31,12 +37,14 @@ test.serial('an operation rejects within its time limit and reports the last fai
   const cluster = await start(t)
   const lane = await laneTo(t, cluster, { operationMs: 400 })
   cluster.leader = null
-  const error = await t.throwsAsync(lane.setIfAbsent('k', bytes('v')), { instanceOf: StorageError })
-  t.regex(error!.message, /^not done within 400 ms; 127\.0\.0\.1:\d+: CLUSTERDOWN No raft leader$/)
-  await t.throwsAsync(lane.get('k'), { instanceOf: StorageError, message: /No raft leader/ })
+  await fails(
+    () => lane.setIfAbsent('k', bytes('v')),
+    /^not done within 400 ms; 127\.0\.0\.1:\d+: CLUSTERDOWN No raft leader$/
+  )
+  await fails(() => lane.get('k'), /No raft leader/)
   await cluster.stop()
   await t.throwsAsync(lane.delete(['k']), { instanceOf: StorageError })
-  await t.throwsAsync(lane.get('k'), { instanceOf: StorageError, message: /ECONNREFUSED/ })
+  await fails(() => lane.get('k'), /ECONNREFUSED/)
   for (const i of [0, 1, 2]) await cluster.up(i)
   cluster.leader = 1
   t.deepEqual(await slot(lane, 'k', 'v'), { kind: 'written' })
@@ -63,7 +71,7 @@ test.serial('a store that was taken for the only copy is never left for another 
   const cluster = await start(t)
   cluster.leader = 1
   const lane = (await open(t, `redis://${cluster.name(0)}`, { operationMs: 400 })).lane('0')
-  await t.throwsAsync(lane.get('k'), { instanceOf: StorageError, message: /MOVED.*name all nodes/ })
+  await fails(() => lane.get('k'), /MOVED.*name all nodes/)
   t.true(cluster.seen.every(({ node }) => node === 0))
   const told = (await open(t, `redis://${cluster.name(0)}?reads=stale`)).lane('0')
   t.is(await told.get('k'), null)
@@ -101,10 +109,10 @@ test('credentials: a password with or without a user, and never in a message or 
   await open(t, `redis://seata:${secret}@${both.hosts}`)
   t.deepEqual(words(both), ['seata', 's3:cr@t'])
   const code = 'SEATA_STORE_OPEN_FAILED'
-  const wrong = await t.throwsAsync(openStorage(`redis://:wr0ng@${alone.hosts}`), { code, message: /WRONGPASS/ })
+  const wrong = await t.throwsAsync(open(t, `redis://:wr0ng@${alone.hosts}`), { code, message: /WRONGPASS/ })
   t.notRegex(wrong!.message, /wr0ng/)
   t.is(alone.seen.filter(({ name, args }) => name === 'AUTH' && args[0]!.toString() === 'wr0ng').length, 1)
-  await t.throwsAsync(openStorage(`redis://${alone.hosts}`), { code, message: /NOAUTH/ })
+  await t.throwsAsync(open(t, `redis://${alone.hosts}`), { code, message: /NOAUTH/ })
 })
 
 test('TLS: accepted with the right certificate authority, refused without it', async (t) => {
@@ -146,7 +154,7 @@ test.serial('closing waits for calls in flight, refuses later ones, and closes a
   await t.throwsAsync(lane.get('k'), { instanceOf: StorageError, message: /closed/ })
   const sockets = cluster.nodes.flatMap((node) => [...node.sockets])
   await Promise.all(sockets.map((socket) => new Promise((resolve) => socket.once('close', resolve))))
-  const mute = await openRedis(`redis://${cluster.hosts}`, { ...REDIS_TUNING, operationMs: 100 })
+  const mute = await openRedis(`redis://${cluster.hosts}`, { ...PATIENT, operationMs: 100 })
   cluster.fault = () => ({ line: null })
   const unheard = t.throwsAsync(mute.lane('0').set('k', bytes('v')), { instanceOf: StorageError })
   await mute.close()
