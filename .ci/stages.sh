@@ -3,7 +3,8 @@ set -uo pipefail
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 work=$(mktemp -d)
-trap 'rm -rf "$work"' EXIT
+lanes=() # The process groups that `background` has started.
+trap 'kill -- "${lanes[@]/#/-}" 2> /dev/null; rm -rf "$work"' EXIT
 touch "$work/times" "$work/counts" "$work/failures" "$work/all.log"
 export FORCE_COLOR=0 PATH=$PATH:$work/consul/bin:$work/kubernetes/bin
 
@@ -48,14 +49,14 @@ counted() { # result log
 # Runs a command once, and counts its tests. If it fails without a failed test, as types and lint do, that counts as one failure.
 stage() { # command
   echo "=== $*"
-  local start=$SECONDS log code bad
+  local log code bad TIMEFORMAT='%R %U %S'
   log=$(mktemp -p "$work")
-  "$@" 2>&1 | tee "$log"
+  { time "$@" 2>&1 | tee "$log"; } 2> "$log.time"
   code=${PIPESTATUS[0]}
   bad=$(counted failed "$log")
   [ "$code" = 0 ] || [ "$bad" -gt 0 ] || bad=1
   echo "$(counted passed "$log") $bad $(counted skipped "$log")" >> "$work/counts"
-  printf '%6d s  %s\n' $((SECONDS - start)) "$*" >> "$work/times"
+  echo "$(awk 'END { printf "%6d s %6d s", $1, $2 + $3 }' "$log.time")  $*" >> "$work/times"
   cat "$log" >> "$work/all.log"
   if [ "$bad" -gt 0 ]; then
     # Ava's closing lines are left out, so that only the summary has totals.
@@ -64,9 +65,15 @@ stage() { # command
   [ "$bad" = 0 ]
 }
 
-# Runs stages beside the following ones. `summary` waits for them, and prints their output.
+# Runs stages beside the following ones, because most tests with real servers wait more than they compute.
+# `summary` waits for them, and prints their output.
 background() { # a stage, or a function with several
-  "$@" > "$(mktemp -p "$work" background.XXXX)" 2>&1 &
+  local lane=$work/lane${#lanes[@]}
+  echo "--- $* did not run to its end" > "$lane.unfinished"
+  set -m
+  { "$@"; [ $? -gt 1 ] || rm "$lane.unfinished"; } < /dev/null > "$lane.log" 2>&1 &
+  set +m
+  lanes+=($!)
 }
 
 # Ava prints "✔ folder › file › title (1m 2.5s)". This adds up the times of each file.
@@ -80,10 +87,11 @@ slowest_files() {
 # Prints times and failures, and ends the script. The last line is "N passed, N failed", with ", N skipped" if there are any.
 summary() {
   wait
-  cat "$work"/background.* 2> /dev/null
+  cat "$work"/lane*.log 2> /dev/null
+  cat "$work"/lane*.unfinished 2> /dev/null | tee -a "$work/failures" | sed 's/.*/0 1 0/' >> "$work/counts"
   local passed failed skipped
   read -r passed failed skipped < <(awk '{ p += $1; f += $2; s += $3 } END { print p + 0, f + 0, s + 0 }' "$work/counts")
-  echo "=== Stages"
+  echo "=== Stages (elapsed time, CPU time)"
   cat "$work/times"
   printf '%6d s  in all\n' "$SECONDS"
   echo "=== Slowest files (sum of their tests)"
