@@ -1,6 +1,7 @@
 // Three nodes and a gateway as processes, under load, with a killed leader: checks the spans that an OTLP receiver gets.
 
 import test from 'ava'
+import { traceIdOf } from '../../tc-core/telemetry/trace-context.ts'
 import { BranchStatus } from '../../tc-core/wire/messages/codes.ts'
 import { fragmentOf } from '../../tc-core/wire/xid.ts'
 import { Cluster } from '../e2e/cluster.ts'
@@ -52,7 +53,7 @@ test('one trace for each transaction, with all hops and parents and nested times
   const more = () => load.more(TRANSACTIONS)
   await more()
   const decided = await decidedAt('n1', t, cluster, gateway.port)
-  const ofDecided = () => receiver.spans.filter(({ attributes }) => attributes['seata.xid'] === decided.xid)
+  const ofDecided = () => receiver.spans.filter(({ traceId }) => traceId === traceIdOf(decided.xid))
   await eventually(() => events(ofDecided()).has('seata.decision'), 'the span of the decision')
   // From now on, the RM answers the next call.
   decided.answer()
