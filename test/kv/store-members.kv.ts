@@ -63,7 +63,10 @@ longTest(
     await told('solved store-at-risk')
     const storage = await openStorage(etcd.url)
     t.teardown(() => storage.close())
-    for (let i = 0; i < 52; i++) await storage.lane('').set(`filler${i}`, Buffer.alloc(QUOTA / 64))
+    // How much space etcd needs for a value depends on which writes it commits together, so it is asked.
+    const used = async () => Math.max(...(await storage.members!()!).flat().map(({ usedBytes }) => usedBytes ?? 0))
+    for (let i = 0; (await used()) < 0.82 * QUOTA; i++)
+      await storage.lane('').set(`filler${i}`, Buffer.alloc(QUOTA / 256))
     await told('open store-space')
   }
 )
