@@ -22,7 +22,7 @@ test.serial(
   'the same seed gives exactly the same run, in any process and after any other runs; other seeds give other runs',
   async (t) => {
     const first = await outcomes(1, SAME)
-    const again = await outcomes(1, SAME)
+    const again = (await outcomesOf([...seeds(1, SAME)].reverse(), 1)).reverse()
     t.deepEqual(again, first)
     t.is(new Set(first.map(({ hash }) => hash)).size, SAME)
   }

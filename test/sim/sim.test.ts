@@ -1,14 +1,12 @@
-// The simulator: a seed always gives the same run, and runs with faults have no breaches. `npm run test:sim` has more runs.
+// The simulator: one run with faults, and its virtual time. `npm run test:sim` has more runs.
 import test from 'ava'
 import { outcomesOf, seeds } from './pool.ts'
 import { Time } from './time.ts'
 
-test('runs with faults have no breach, and a seed gives exactly the same run after any other runs', async (t) => {
-  const [first, other, again] = await outcomesOf([...seeds(1_000_001, 2), ...seeds(1_000_001, 1)], 1)
-  for (const { seed, breach } of [first!, other!]) t.is(breach, null, `npm run sim -- --seed ${seed} --trace`)
-  t.true(first!.counts.committed! > 10)
-  t.deepEqual(again, first)
-  t.not(other!.hash, first!.hash)
+test('a run with faults has no breach', async (t) => {
+  const [outcome] = await outcomesOf(seeds(1_000_001, 1), 1)
+  t.is(outcome!.breach, null, `npm run sim -- --seed ${outcome!.seed} --trace`)
+  t.true(outcome!.counts.committed! > 10)
 })
 
 test('all ticks and promises are completed between two events, and cancelled events do not run', async (t) => {

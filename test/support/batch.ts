@@ -10,8 +10,11 @@ import { declarations } from './recorded-ava.ts'
 import { extendRequestTimeouts } from './request-timeouts.ts'
 
 const TESTS = join(import.meta.dirname, '..')
-/** Each number below this has a file in test/batches. */
-export const BATCHES = 5
+/**
+ * Each number below this has a file in test/batches. Ava's `concurrency` in package.json is the same, so that the isolated files use the cores when
+ * the first batches have ended.
+ */
+export const BATCHES = 4
 
 /** The test files of a batch. A file's batch follows from its name alone, so adding a file moves no other. */
 export function filesOf(batch: number): string[] {
