@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { setFlagsFromString } from 'node:v8'
 import { crc32 } from 'node:zlib'
-import test from 'ava'
+import test, { registerCompletionHandler } from 'ava'
 import { declarations } from './recorded-ava.ts'
 import { extendRequestTimeouts } from './request-timeouts.ts'
 
@@ -43,6 +43,7 @@ export async function declareBatch(batch: number): Promise<void> {
   }
   hooks.deregister()
   flushCompileCache()
+  exitAfterFailure()
   for (const { file, modifiers, args } of loaded) {
     if (modifiers.some((name) => name.endsWith('Each')))
       throw new Error(
@@ -52,4 +53,11 @@ export async function declareBatch(batch: number): Promise<void> {
     const [title, ...rest] = typeof args[0] === 'string' ? args : [modifiers.join('.'), ...args]
     declare(`${file} › ${title}`, ...rest)
   }
+}
+
+/** A failed test may leave a server running. Ava would then wait for its timeout before it says what has failed. */
+function exitAfterFailure(): void {
+  let hasFailed = false
+  test.afterEach.always((t) => void (hasFailed ||= !t.passed))
+  registerCompletionHandler(() => hasFailed && process.exit(1))
 }

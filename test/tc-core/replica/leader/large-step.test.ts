@@ -5,6 +5,7 @@ import { DEFAULT_SETTINGS } from '../../../../tc-core/core/step/settings.ts'
 import { type Storage, StorageError } from '../../../../tc-core/storage/common/port.ts'
 import { MemoryData as Data, type MemoryData, openMemory } from '../../../../tc-core/storage/memory.ts'
 import { BranchStatus, BranchType, GlobalStatus } from '../../../../tc-core/wire/messages/codes.ts'
+import { TestClock } from '../../../support/clock.ts'
 import { type Message, NodeHarness } from '../../../support/coordinator.ts'
 import { eventually } from '../../../support/eventually.ts'
 
@@ -36,7 +37,10 @@ test('a rollback of thousands of branches exceeds the limit of the store, is com
   const storage = strict(data, refused)
   const branches = 24_000
   const settings = { ...DEFAULT_SETTINGS, limits: { ...DEFAULT_LIMITS, maxBranches: branches } }
-  const h = new NodeHarness({ storage, settings })
+  // On real time, a busy machine would answer that the rollback goes on.
+  const runtime = TestClock.automatic(5)
+  const h = new NodeHarness({ storage, settings, runtime })
+  t.teardown(() => h.node.stop(0))
   await h.node.start()
   const long = `${'h'.repeat(57)}:8091:1`
   const { xid } = (await h.request({ type: 1, timeout: 600_000, transactionName: 'tx' }, { xid: long })) as Message
@@ -53,9 +57,9 @@ test('a rollback of thousands of branches exceeds the limit of the store, is com
   t.deepEqual(refused, [])
   await h.begin()
   await h.node.stop(1000)
-  const next = new NodeHarness({ storage, settings })
+  const next = new NodeHarness({ storage, settings, runtime })
+  t.teardown(() => next.node.stop(0))
   await next.node.start()
   await eventually(() => next.node.health.ok)
   t.is(next.node.health.fragments[0]!.transactions, 1)
-  await next.node.stop(1000)
 })
