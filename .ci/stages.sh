@@ -51,8 +51,9 @@ stage() { # command
   echo "=== $*"
   local log code bad TIMEFORMAT='%R %U %S'
   log=$(mktemp -p "$work")
-  { time "$@" 2>&1 | tee "$log"; } 2> "$log.time"
-  code=${PIPESTATUS[0]}
+  # In a subshell, because `time` would also count the lanes that end meanwhile.
+  (time "$@" 2>&1 | tee "$log") 2> "$log.time"
+  code=$?
   bad=$(counted failed "$log")
   [ "$code" = 0 ] || [ "$bad" -gt 0 ] || bad=1
   echo "$(counted passed "$log") $bad $(counted skipped "$log")" >> "$work/counts"
