@@ -162,5 +162,10 @@ test('a paused gateway keeps all its links, and a node that is paused briefly ke
     t.deepEqual(steady.warnings, [])
     t.true(process!.links.state.every(({ up, through }) => up && through === null))
   }
+  victim.machine.pause()
+  await steady.advance(300)
+  victim.machine.resume()
+  await steady.advance(2_000)
+  t.true(process!.links.state.every(({ up, through }) => up && through === null))
   t.deepEqual(steady.leaders, leads)
 })
