@@ -16,7 +16,7 @@ import { POD_ADDRESSES, type Pod, Pods } from './pods.ts'
 import { assertCommits } from './transaction.ts'
 
 const test = isInstalled('helm') ? ava.serial : ava.serial.skip
-const longTest = IS_LONG ? test : () => {}
+const longTest = IS_LONG ? test : ava.serial.skip
 
 async function freePorts(): Promise<object> {
   return { seata: await freePort(), http: await freePort(), link: await freePort(), etcd: await freePort() }

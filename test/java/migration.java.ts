@@ -23,8 +23,9 @@ const MOVES = 3
 const TIMEOUT_MS = 60_000
 /** With the default of one second, a busy machine makes a Raft group change its leader, which rolls back all open transactions. */
 const STEADY_LEADER = '-Dseata.server.raft.election-timeout-ms=10000'
-/** A move has limits on real time. If it runs into one, it changes nothing and is given again. */
-const TOO_SLOW = /Nothing has changed|no transaction can begin at \S+ now|no answer within \d+ ms/
+/** A move has limits on real time. If it runs into one, the command says so and is given again, as an operator would do. */
+const TOO_SLOW =
+  /Nothing has changed|took too long|the store does not answer|no transaction can begin at \S+ now|no answer within \d+ ms/
 /** Only ends a test that would otherwise hang (ms). Java servers leave some work for 130 s. */
 const MOVE_MS = 300_000
 
@@ -197,7 +198,7 @@ class Migration {
       'requests that failed'
     )
     t.regex(this.#output, /^payment_tx_group moves too: it locks rows of jdbc:db, as order_tx_group does$/m)
-    t.is(this.#output.match(/^moved to /gm)?.length, MOVES)
+    t.is(this.#output.match(/^(moved to|all of them are at) /gm)?.length, MOVES)
     t.log(`${this.#judge.transactions.size} transactions`)
     for (const load of this.#loads) await load.close()
   }

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import type { SeataError } from '../../plugin/client/index.ts'
 import { findTool } from '../interop/processes.ts'
-import { type AtDatabase, atTest } from '../plugin/client/at/harness.ts'
+import { type AtDatabase, atTest, longAtTest } from '../plugin/client/at/harness.ts'
 import { eventually, PATIENCE_MS } from '../support/eventually.ts'
 import { startClient } from '../support/node-client.ts'
 import { IS_LONG } from '../support/runs.ts'
@@ -289,8 +289,7 @@ function shares(checks: typeof ALL, addressOf: (t: ExecutionContext, database: A
 const ours = async (_: unknown, { port }: AtDatabase) => `127.0.0.1:${port}`
 const javas = (t: ExecutionContext) => startJavaServers(t, 'file').then(({ host, port }) => `${host}:${port}`)
 
-if (IS_LONG) {
-  atTest('Node locks each kind of key as Java does, or refuses it', keysMeet)
-  atTest('Node and Java share a database on our coordinator', shares(ALL, ours))
-  atTest("Node and Java share a database on Java's server", shares(ALL, javas))
-} else atTest('Node and Java share a database on our coordinator', shares(ALL.slice(0, 2), ours), 'mysql')
+longAtTest('Node locks each kind of key as Java does, or refuses it', keysMeet)
+if (IS_LONG) atTest('Node and Java share a database on our coordinator', shares(ALL, ours))
+else atTest('Node and Java share a database on our coordinator', shares(ALL.slice(0, 2), ours), 'mysql')
+longAtTest("Node and Java share a database on Java's server", shares(ALL, javas))

@@ -15,6 +15,17 @@ const ALERT_MS = 5_000
 const SLACK_MS = 2_500
 const QUICK_MS = 100
 const MEMBERS = [0, 1, 2]
+const TWO_OUTAGES = Array(2).fill(['open store-outage', 'solved store-outage']).flat()
+
+/** On a busy machine, a slow election or restart rightly causes further alerts. So those of other kinds only count while measuring. */
+function assertAlerts(t: ExecutionContext, { words }: Receiver, expected: string[]): void {
+  const kindOf = (alert: string) => alert.split(' ')[1]
+  const kinds = expected.map(kindOf)
+  t.deepEqual(
+    words.filter((alert) => IS_MEASURING || kinds.includes(kindOf(alert))),
+    expected
+  )
+}
 
 async function started(t: ExecutionContext) {
   const etcd = await EtcdServers.start()
@@ -29,12 +40,13 @@ async function started(t: ExecutionContext) {
     return (await Promise.all(answers)).map(({ status }) => status).join()
   }
   await eventually(async () => (await health()) === '200,200', 'healthy gateways')
-  /** Resolves when the receiver has this alert, and logs how long that took. */
-  const told = async (words: string, since: number) => {
-    await eventually(() => receiver.words.at(-1) === words, `the alert ${words}, after ${receiver.words}`)
-    const ms = receiver.received.at(-1)!.at - since
-    t.log(`${words}: after ${ms} ms, by ${receiver.received.at(-1)!.message.sender}`)
-    if (IS_MEASURING) t.true(ms <= ALERT_MS + SLACK_MS, `the alert ${words} came after ${ms} ms`)
+  /** Resolves when this is the last word on its problem, and logs how long that took. */
+  const told = async (state: string, kind: string, since: number) => {
+    const last = () => receiver.about(kind).at(-1)
+    await eventually(() => last()?.message.state === state, `the alert ${state} ${kind}`)
+    const ms = last()!.at - since
+    t.log(`${state} ${kind}: after ${ms} ms, by ${last()!.message.sender}`)
+    if (IS_MEASURING) t.true(ms <= ALERT_MS + SLACK_MS, `the alert ${state} ${kind} came after ${ms} ms`)
   }
   return { etcd, cluster, gateways, health, receiver, told }
 }
@@ -56,17 +68,17 @@ test.serial(
   'an idle cluster reports that the store is frozen or dead, requests fail at once after the first seconds, and all recovers',
   async (t) => {
     const { etcd, gateways, health, receiver, told } = await started(t)
-    t.deepEqual(receiver.words, [], 'a cluster that starts is no problem')
+    if (IS_MEASURING) t.deepEqual(receiver.words, [], 'a cluster that starts is no problem')
     const frozen = Date.now()
     for (const i of MEMBERS) etcd.pause(i)
     await eventually(async () => (await health()) === '503,503', 'gateways that report the outage')
     t.log(`/health of the gateways is 503 after ${Date.now() - frozen} ms without traffic`)
-    await told('open store-outage', frozen)
+    await told('open', 'store-outage', frozen)
     for (const i of MEMBERS) etcd.resume(i)
     const thawed = Date.now()
     await eventually(async () => (await health()) === '200,200', 'healthy gateways')
     t.log(`and 200 again after ${Date.now() - thawed} ms`)
-    await told('solved store-outage', thawed)
+    await told('solved', 'store-outage', thawed)
 
     const client = await connect(t, { port: gateways[0]!.port })
     await client.registerTM()
@@ -90,8 +102,8 @@ test.serial(
     t.true(during.every(({ ok }) => !ok))
     if (IS_MEASURING) t.true(median(during) <= QUICK_MS, `begins take ${b} ms in the middle of an outage`)
     t.true(after.every(({ ok }) => ok))
-    await eventually(() => receiver.words.length === 4, 'the end of the second outage')
-    t.deepEqual(receiver.words, Array(2).fill(['open store-outage', 'solved store-outage']).flat())
+    await eventually(() => receiver.about('store-outage').length >= 4, 'the end of the second outage')
+    assertAlerts(t, receiver, TWO_OUTAGES)
   }
 )
 
@@ -100,20 +112,20 @@ test.serial('the death of a node, and of all nodes, is told once, by whoever is 
   const { link, process } = cluster.nodes.get('n1')!
   const killed = Date.now()
   await process.kill('SIGKILL')
-  await told('open missing-replicas', killed)
-  t.is(receiver.received[0]!.message.sender, 'n2')
-  const again = await cluster.node('n1', link)
-  await eventually(() => receiver.words.length === 2, 'the end')
-  t.deepEqual(receiver.words, ['open missing-replicas', 'solved missing-replicas'])
+  await told('open', 'missing-replicas', killed)
+  t.is(receiver.about('missing-replicas')[0]!.message.sender, 'n2')
+  await cluster.node('n1', link)
+  await eventually(() => receiver.about('missing-replicas').length >= 2, 'the end')
+  const oneDeath = ['open missing-replicas', 'solved missing-replicas']
+  assertAlerts(t, receiver, oneDeath)
   const dead = Date.now()
   await Promise.all([...cluster.nodes.values()].map((node) => node.process.kill('SIGKILL')))
-  await told('open no-nodes', dead)
+  await told('open', 'no-nodes', dead)
   // The other gateway gets as long as is promised for an alert.
   await realSleep(ALERT_MS)
-  t.deepEqual(receiver.words.slice(2), ['open no-nodes'], 'several gateways have told the same')
+  assertAlerts(t, receiver, [...oneDeath, 'open no-nodes'])
   for (const [name, node] of [...cluster.nodes]) await cluster.node(name, node.link)
   await eventually(() => receiver.words.includes('solved no-nodes'), 'the end')
-  t.truthy(again)
 })
 
 test.serial('a single process stays up without its store, answers fast, and recovers by itself', async (t) => {
@@ -142,8 +154,8 @@ test.serial('a single process stays up without its store, answers fast, and reco
     const back = performance.now()
     await eventually(async () => (await begins(client, 1))[0]!.ok, 'a successful begin')
     t.log(`a begin succeeds ${(performance.now() - back).toFixed(0)} ms after etcd has a leader`)
+    // An outage that follows at once would count as the same one.
+    await eventually(() => receiver.about('store-outage').at(-1)?.message.state === 'solved', 'the end of the outage')
   }
-  const all = Array(2).fill(['open store-outage', 'solved store-outage']).flat()
-  await eventually(() => receiver.words.length >= all.length, 'the last alert')
-  t.deepEqual(receiver.words, all)
+  assertAlerts(t, receiver, TWO_OUTAGES)
 })

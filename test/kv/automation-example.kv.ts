@@ -23,7 +23,6 @@ function start(t: ExecutionContext): NodeProgram {
 test.serial(
   'the demonstration shows repair, a new node, growth and a drained node, and no transaction fails',
   async (t) => {
-    t.timeout(600_000)
     const before = folders()
     const program = start(t)
     const { code } = await program.exited

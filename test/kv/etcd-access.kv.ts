@@ -3,13 +3,11 @@ import test from 'ava'
 import { canRead, flagsOf, issue, openPorts } from './etcd-access.ts'
 import { ManagedNodes } from './managed.ts'
 
-const LONG_MS = 300_000
 const ALL = ['n1', 'n2'] as const
 
 test.serial(
   'nodes with their own certificates find the common name, and refuse a service on their machine',
   async (t) => {
-    t.timeout(LONG_MS)
     const nodes = await ManagedNodes.prepare(t, ALL)
     const own = ALL.map((name) => issue(nodes, name, [name, '127.0.0.1', 'seata']))
     const service = issue(nodes, 'payments', ['payments', '127.0.0.1'])
@@ -24,7 +22,6 @@ test.serial(
 )
 
 test.serial('a node does not start with a name that its own certificate lacks', async (t) => {
-  t.timeout(LONG_MS)
   const nodes = await ManagedNodes.prepare(t, ['n1'])
   const node = nodes.start('n1', ['n1'], [...flagsOf(issue(nodes, 'n1', ['127.0.0.1'])), '--etcd-cert-name', 'seata'])
   t.is((await node.exited).code, 2)
@@ -34,7 +31,6 @@ test.serial('a node does not start with a name that its own certificate lacks', 
 test.serial(
   'without encryption, a web page can neither write nor read, and the node says what the key does not protect',
   async (t) => {
-    t.timeout(LONG_MS)
     const nodes = await ManagedNodes.prepare(t, ['n1'])
     const node = nodes.start('n1', ['n1'], [], { SEATA_CLUSTER_KEY: 'only we know' })
     await nodes.ready('n1')

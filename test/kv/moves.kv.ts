@@ -17,7 +17,6 @@ const ROUNDS = runs(3, 25)
 const CALLERS = 32
 
 test(`${ROUNDS * TABLES} moves of homes with killed nodes pass the judge, and no request fails`, async (t) => {
-  t.timeout(900_000)
   const etcd = await EtcdServers.start(1)
   t.teardown(() => etcd.stop())
   // As if it had grown from a single process.

@@ -7,7 +7,7 @@ import { Cluster } from '../e2e/cluster.ts'
 import { conclude, startLoad } from '../e2e/judged.ts'
 import { connect } from '../support/app.ts'
 import { eventually } from '../support/eventually.ts'
-import { longTestOrSkip } from '../support/long-test.ts'
+import { longTest } from '../support/long-test.ts'
 import { IS_MEASURING } from '../support/measuring.ts'
 import { buildRaftkv, RaftkvServers } from './raftkv-servers.ts'
 
@@ -37,68 +37,62 @@ async function killLeader(store: RaftkvServers, more: (count: number) => Promise
   store.startAll()
 }
 
-longTestOrSkip(
-  'one group: nothing is lost while its leader is killed, and a second group is added under load',
-  async (t) => {
-    const program = buildRaftkv(t)
-    const [first, second] = await Promise.all([RaftkvServers.start(t, program), RaftkvServers.start(t, program)])
-    t.true(await kvCheck(second.url, () => {}, undefined, 50))
-    const cluster = new Cluster(t, first.url, ['--fragments', '3'])
-    for (const name of NODES) await cluster.node(name)
-    const gateway = await cluster.gateway()
-    await cluster.settled(3)
-    const run = startLoad(t, gateway.port, CALLERS)
-    for (let kills = 0; kills < 2; kills++) await killLeader(first, (count) => run.load.more(count))
-    for (const { name, link, process } of [...cluster.nodes.values()]) {
-      await process.kill('SIGTERM')
-      await cluster.node(name, link, { args: ['--stores', second.url] })
-    }
-    const isUsed = async () => {
-      const added = (await statusOf(cluster)).fragments.filter(({ store }) => store === 1)
-      return added.length >= 3 && added.every(({ load }) => (load?.requests ?? 0) > 0)
-    }
-    await eventually(isUsed, 'requests in three fragments of the second store', 120_000)
-    await killLeader(second, (count) => run.load.more(count))
-    await conclude(t, cluster, run)
+longTest('one group: nothing is lost while its leader is killed, and a second group is added under load', async (t) => {
+  const program = buildRaftkv(t)
+  const [first, second] = await Promise.all([RaftkvServers.start(t, program), RaftkvServers.start(t, program)])
+  t.true(await kvCheck(second.url, () => {}, undefined, 50))
+  const cluster = new Cluster(t, first.url, ['--fragments', '3'])
+  for (const name of NODES) await cluster.node(name)
+  const gateway = await cluster.gateway()
+  await cluster.settled(3)
+  const run = startLoad(t, gateway.port, CALLERS)
+  for (let kills = 0; kills < 2; kills++) await killLeader(first, (count) => run.load.more(count))
+  for (const { name, link, process } of [...cluster.nodes.values()]) {
+    await process.kill('SIGTERM')
+    await cluster.node(name, link, { args: ['--stores', second.url] })
   }
-)
+  const isUsed = async () => {
+    const added = (await statusOf(cluster)).fragments.filter(({ store }) => store === 1)
+    return added.length >= 3 && added.every(({ load }) => (load?.requests ?? 0) > 0)
+  }
+  await eventually(isUsed, 'requests in three fragments of the second store', 120_000)
+  await killLeader(second, (count) => run.load.more(count))
+  await conclude(t, cluster, run)
+})
 
-longTestOrSkip(
-  'four groups: nothing is lost while leaders are killed, and a whole store is lost and returns',
-  async (t) => {
-    const program = buildRaftkv(t)
-    const stores = await Promise.all([3, 3, 1, 1].map((size) => RaftkvServers.start(t, program, size)))
-    const [first, ...further] = stores.map(({ url }) => url)
-    const cluster = new Cluster(t, first)
-    // Each node has the further stores in another order.
-    for (const [i, name] of NODES.entries())
-      await cluster.node(name, undefined, {
-        args: ['--stores', [...further.slice(i), ...further.slice(0, i)].join(' ')]
-      })
-    const gateway = await cluster.gateway()
+longTest('four groups: nothing is lost while leaders are killed, and a whole store is lost and returns', async (t) => {
+  const program = buildRaftkv(t)
+  const stores = await Promise.all([3, 3, 1, 1].map((size) => RaftkvServers.start(t, program, size)))
+  const [first, ...further] = stores.map(({ url }) => url)
+  const cluster = new Cluster(t, first)
+  // Each node has the further stores in another order.
+  for (const [i, name] of NODES.entries())
+    await cluster.node(name, undefined, {
+      args: ['--stores', [...further.slice(i), ...further.slice(0, i)].join(' ')]
+    })
+  const gateway = await cluster.gateway()
+  await cluster.settled(FRAGMENTS)
+  const run = startLoad(t, gateway.port, CALLERS)
+  for (const store of stores.slice(0, 2)) await killLeader(store, (count) => run.load.more(count))
+  for (const lost of [1, 0]) {
+    const before = await termsBeside(cluster, lost)
+    await stores[lost]!.killAll()
+    const isDown = async () => (await statusOf(cluster)).stores[lost]!.trouble !== null
+    await eventually(isDown, `the trouble of store ${lost}`)
+    await run.load.more(TRANSACTIONS, `without store ${lost}`)
+    await checkDegraded(t, cluster, gateway)
+    await checkGauges(t, cluster, lost)
+    const changed = (await termsBeside(cluster, lost)).filter((term) => !before.includes(term))
+    t.log(`without store ${lost}, other fragments got new leaders: ${changed.join(', ') || 'none'}`)
+    // A starved node loses its leads, too.
+    if (IS_MEASURING) t.deepEqual(changed, [])
+    stores[lost]!.startAll()
+    await eventually(async () => !(await isDown()), `the return of store ${lost}`)
     await cluster.settled(FRAGMENTS)
-    const run = startLoad(t, gateway.port, CALLERS)
-    for (const store of stores.slice(0, 2)) await killLeader(store, (count) => run.load.more(count))
-    for (const lost of [1, 0]) {
-      const before = await termsBeside(cluster, lost)
-      await stores[lost]!.killAll()
-      const isDown = async () => (await statusOf(cluster)).stores[lost]!.trouble !== null
-      await eventually(isDown, `the trouble of store ${lost}`)
-      await run.load.more(TRANSACTIONS, `without store ${lost}`)
-      await checkDegraded(t, cluster, gateway)
-      await checkGauges(t, cluster, lost)
-      const changed = (await termsBeside(cluster, lost)).filter((term) => !before.includes(term))
-      t.log(`without store ${lost}, other fragments got new leaders: ${changed.join(', ') || 'none'}`)
-      // A starved node loses its leads, too.
-      if (IS_MEASURING) t.deepEqual(changed, [])
-      stores[lost]!.startAll()
-      await eventually(async () => !(await isDown()), `the return of store ${lost}`)
-      await cluster.settled(FRAGMENTS)
-      await run.load.more(TRANSACTIONS, `after the return of store ${lost}`)
-    }
-    await conclude(t, cluster, run)
+    await run.load.more(TRANSACTIONS, `after the return of store ${lost}`)
   }
-)
+  await conclude(t, cluster, run)
+})
 
 /** All processes are ready, new TCC transactions commit, and rows of the lost store are refused with the reason. */
 async function checkDegraded(t: ExecutionContext, cluster: Cluster, gateway: { port: number; httpPort: number }) {

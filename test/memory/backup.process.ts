@@ -1,17 +1,15 @@
 // A backup and a restore of a million open transactions need no more memory than those of a few.
 import { statSync } from 'node:fs'
 import { join } from 'node:path'
-import test from 'ava'
 import { BranchType } from '../../tc-core/wire/messages/codes.ts'
 import { temporaryDirectory } from '../support/directory.ts'
+import { longTest } from '../support/long-test.ts'
 import { connect, NodeProgram, ServerProcess } from '../support/processes.ts'
-import { IS_LONG } from '../support/runs.ts'
 
 const TRANSACTIONS = 1_000_000
 const BATCH = 1_000
 const MAX_RSS_MIB = 256
 const TELL_RSS = `data:text/javascript,process.on('exit', () => console.error('RSS', process.resourceUsage().maxRSS))`
-const longTest = IS_LONG ? test : test.skip
 
 longTest('a million open transactions with their locks are backed up and restored in bounded memory', async (t) => {
   t.timeout(30 * 60_000)

@@ -14,7 +14,7 @@ const RESOURCES_PER_RM = 5_000
 const CALLERS = 100
 /** Less than the hour by which the clock jumps. */
 const TIMEOUT_MS = 3_000_000
-const CLOCK = new URL('clock.ts', import.meta.url)
+const CLOCK = new URL('../support/hours-ahead.ts', import.meta.url)
 
 export interface Capped {
   readonly server: ServerProcess

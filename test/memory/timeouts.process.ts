@@ -13,7 +13,6 @@ const KINDS = ['a table per row', 'one row', 'a resource per row', 'data with on
 
 for (const kind of firstOrAll(KINDS)) {
   test.serial(`${kind}: the process survives the timeouts and a restart, and rolls everything back`, async (t) => {
-    t.timeout(PATIENCE_MS)
     const kv = `sqlite:${temporaryDirectory(t)}`
     const first = await startCapped(t, kv, HEAP_MIB)
     const client = await application(t, first.port)
@@ -29,7 +28,6 @@ for (const kind of firstOrAll(KINDS)) {
 }
 
 test.serial('transactions that were admitted without branches cannot exhaust the heap with them', async (t) => {
-  t.timeout(PATIENCE_MS)
   const { port } = await startCapped(t, `sqlite:${temporaryDirectory(t)}`, HEAP_MIB)
   const client = await application(t, port)
   const begun = await Promise.all(Array.from({ length: 2000 }, () => client.begin('pay', PATIENCE_MS)))
@@ -41,7 +39,6 @@ test.serial('transactions that were admitted without branches cannot exhaust the
 })
 
 test.serial('a leader admits no more than fits into a follower with less memory', async (t) => {
-  t.timeout(PATIENCE_MS)
   const env = heapOf(2048)
   const cluster = new Cluster(t, undefined, ['--fragments', '1'], env)
   await cluster.node('large')

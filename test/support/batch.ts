@@ -26,6 +26,8 @@ export function filesOf(batch: number): string[] {
 
 /** Declares the tests of all files of a batch. They run one after the other, and their titles begin with their file. */
 export async function declareBatch(batch: number): Promise<void> {
+  if (globSync('batches/*.batch.ts', { cwd: TESTS }).length !== BATCHES)
+    throw new Error(`test/batches needs ${BATCHES} files, or some tests would never run`)
   // All batches share few cores. Helper threads of the garbage collector would only wait for each other.
   setFlagsFromString('--no-parallel-scavenge')
   setFlagsFromString('--heap-growing-percent=300')

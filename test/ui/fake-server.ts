@@ -28,7 +28,7 @@ export interface Fake {
 
 type Query = Record<string, string | undefined>
 
-/** @param again the port of an earlier server, as after a restart */
+/** @param again a port that a later server uses again, as after a restart */
 export async function startFake(t: TestContext, prefix = '', traceUrl = '', again = 0): Promise<Fake> {
   const app = Fastify({ forceCloseConnections: true })
   const fake = {

@@ -136,7 +136,6 @@ async function pictureAll(page: Page, url: string, places: Readonly<Record<strin
 }
 
 test.serial('ten questions at 3 a.m.', async (t) => {
-  t.timeout(600_000)
   const etcd = await EtcdServers.start()
   t.teardown(() => etcd.stop())
   const cluster = new Cluster(t, etcd.url, ['--fragments', '3'])

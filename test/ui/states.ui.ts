@@ -190,7 +190,6 @@ const VIEWS: readonly View[] = [
 for (const view of VIEWS) {
   const name = [view.width ? 'phone' : 'desktop', view.dark ? 'dark' : 'light', view.locale ?? 'English'].join(', ')
   test.serial(`all states: ${name}`, async (t) => {
-    t.timeout(600_000)
     const fake = await startFake(t)
     const usual = { ...fake }
     const { page } = await open(t, fake.url, view)

@@ -1,6 +1,7 @@
 // The pages when the server is slow, the network is lost or answers do not arrive: nothing old or unsure may look new or done.
 import { setTimeout as sleep } from 'node:timers/promises'
 import test from 'ava'
+import { freePort } from '../support/ports.ts'
 import { closeBrowser, open } from './browser.ts'
 import * as data from './fake-data.ts'
 import { startFake } from './fake-server.ts'
@@ -107,10 +108,10 @@ test.serial('nothing in a table is drawn over the next column', async (t) => {
 })
 
 test.serial('a page goes on after its server was restarted', async (t) => {
-  const fake = await startFake(t)
+  const port = await freePort()
+  const fake = await startFake(t, '', '', port)
   const { page } = await open(t, fake.url)
   await page.getByRole('heading', { name: 'Needs action 1' }).waitFor()
-  const { port } = fake.app.server.address() as { port: number }
   await fake.app.close()
   await page.getByText('The server does not answer.').waitFor()
   const later = await startFake(t, '', '', port)

@@ -1,5 +1,5 @@
 // The data sets that released versions wrote are backed up with this version, and restored to another store completely.
-import './clock.ts'
+import '../support/time-of-day.ts'
 
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
@@ -7,8 +7,8 @@ import type { CoordinatorHealth } from '../../plugin/index.ts'
 import { startApp } from '../support/app.ts'
 import { runCommand } from '../support/command.ts'
 import { temporaryDirectory } from '../support/directory.ts'
+import { setTime } from '../support/time-of-day.ts'
 import { StandIn as Redis } from '../tc-core/storage/redis/stand-in.ts'
-import { setTime } from './clock.ts'
 import { countsOf, expectAll } from './contents.ts'
 import { DATA_SETS, type DataSet, load, putFiles } from './stored.ts'
 

@@ -12,7 +12,6 @@ const KEY = { SEATA_CLUSTER_KEY: 'only we know' }
 const LONG_MS = 600_000
 
 test('a cluster of 0.2.0 closes its etcd to services in a rolling restart, and a node can go back', async (t) => {
-  t.timeout(LONG_MS)
   const nodes = await ManagedNodes.prepare(t, ALL)
   const own = issue(nodes, 'seata', ['127.0.0.1'])
   const service = issue(nodes, 'payments', ['payments'])

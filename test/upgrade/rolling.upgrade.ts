@@ -17,7 +17,6 @@ const NODES = ['n1', 'n2', 'n3'] as const
 
 for (const commit of TESTED) {
   test(`a cluster of ${commit} is upgraded process by process under load, and back, judged from outside`, async (t) => {
-    t.timeout(900_000)
     const etcd = await EtcdServers.start(1)
     t.teardown(() => etcd.stop())
     // Small snapshots: each version has to read what the other one saved. With a key, each also has to prove to the other that it knows it.
@@ -68,7 +67,6 @@ for (const commit of TESTED) {
 longTest(
   'a cluster of the last release is upgraded under load, and spreads its hot table when that is confirmed',
   async (t) => {
-    t.timeout(900_000)
     const etcd = await EtcdServers.start(1)
     t.teardown(() => etcd.stop())
     const cluster = new Cluster(t, etcd.url, ['--fragments', '2'])

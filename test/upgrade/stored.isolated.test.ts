@@ -1,5 +1,5 @@
 // The data sets that released versions wrote open with this version: every transaction, branch, lock and outcome is there, and comes to its end.
-import './clock.ts'
+import '../support/time-of-day.ts'
 
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
@@ -9,9 +9,9 @@ import { createApp } from '../../plugin/server/http.ts'
 import { startNode } from '../../plugin/server/node-command.ts'
 import { startApp } from '../support/app.ts'
 import { temporaryDirectory } from '../support/directory.ts'
+import { setTime } from '../support/time-of-day.ts'
 import { StandIn as Etcd, StandInData } from '../tc-core/storage/etcd/server.ts'
 import { StandIn as Redis } from '../tc-core/storage/redis/stand-in.ts'
-import { setTime } from './clock.ts'
 import { type Counts, countsOf, expectAll } from './contents.ts'
 import { DATA_SETS, type DataSet, load, putFiles } from './stored.ts'
 

@@ -40,7 +40,6 @@ for (const commit of TESTED) {
   const both = (t: ExecutionContext) => [new Version(t, folder), new Version(t, root)] as const
 
   test(`every command of ${commit}, how it ends, and what it prints`, async (t) => {
-    t.timeout(900_000)
     const [theirs, ours] = both(t)
     const { stdout } = await theirs.run(['--help'])
     const commands = [...stdout.matchAll(/^fastify-seata (\S+)/gm)].map(([, command]) => command!)
@@ -64,14 +63,12 @@ for (const commit of TESTED) {
   })
 
   test(`one process: every route, field and metric of ${commit}`, async (t) => {
-    t.timeout(600_000)
     const [theirs, ours] = both(t)
     await Promise.all([theirs.start(), ours.start()])
     expectAll(t, theirs.surface, ours.surface)
   })
 
   test(`a cluster: every route, field and metric of ${commit}`, async (t) => {
-    t.timeout(900_000)
     const [theirs, ours] = both(t)
     for (const version of [theirs, ours]) await version.cluster()
     expectAll(t, theirs.surface, ours.surface)

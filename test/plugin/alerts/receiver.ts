@@ -63,4 +63,9 @@ export class Receiver {
   get words(): string[] {
     return this.received.map(({ message }) => `${message.state} ${message.problem!.split('/').at(-1)}`)
   }
+
+  /** The alerts about one kind of problem. */
+  about(kind: string) {
+    return this.received.filter(({ message }) => message.problem!.endsWith(`/${kind}`))
+  }
 }

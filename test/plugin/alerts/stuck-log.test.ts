@@ -1,12 +1,11 @@
 // Transactions that are retried for ever appear in the log of the process that leads them.
 import test from 'ava'
 import { logStuck } from '../../../plugin/alerts/stuck-log.ts'
-import { systemRuntime } from '../../../tc-core/base/runtime.ts'
 import type { LinkRequest } from '../../../tc-core/link/contract.ts'
 import { OperateResult } from '../../../tc-core/wire/messages/index.ts'
 import { bodyOf } from '../../gateway/fake-upstream.ts'
 import { summary } from '../../gateway/operations/fake-fragments.ts'
-import { eventually } from '../../support/eventually.ts'
+import { TestClock } from '../../support/clock.ts'
 import { recordingLog } from '../../support/log.ts'
 
 test('one line a minute names the oldest ones of all fragments that the process leads', async (t) => {
@@ -22,21 +21,15 @@ test('one line a minute names the oldest ones of all fragments that the process 
     const json = JSON.stringify({ retrying: retrying[link.fragment] ?? [] })
     link.answer(bodyOf({ type: OperateResult.code, json }))
   }
-  const periods: number[] = []
-  const runtime = {
-    ...systemRuntime,
-    timer: (ms: number, then: () => void) => {
-      if (ms === 60_000) periods.push(ms)
-      return systemRuntime.timer(ms === 60_000 && periods.length < 3 ? 1 : ms, then)
-    }
-  }
+  const runtime = new TestClock()
   const fragments = () => [
     { fragment: 0, role: 'leader' as const },
     { fragment: 1, role: 'leader' as const },
     { fragment: 2, role: 'follower' as const }
   ]
   t.teardown(logStuck({ fragments, request, logger, runtime }))
-  await eventually(() => logger.lines.length === 2, 'a line for each of two minutes')
+  await runtime.advance(150_000)
+  t.is(logger.lines.length, 2)
   t.false(asked.includes(2))
   const [{ level, text, fields }] = logger.lines as [(typeof logger.lines)[0]]
   t.is(level, 'warn')
@@ -51,8 +44,8 @@ test('nothing is logged if all is well', async (t) => {
     answers++
     link.answer(bodyOf({ type: OperateResult.code, json: '{"retrying":[]}' }))
   }
-  const runtime = { ...systemRuntime, timer: (_: number, then: () => void) => systemRuntime.timer(1, then) }
+  const runtime = new TestClock()
   t.teardown(logStuck({ fragments: () => [{ fragment: 0, role: 'leader' }], request, logger, runtime }))
-  await eventually(() => answers > 3, 'some questions')
+  await runtime.until(() => answers > 3, 'some questions')
   t.deepEqual(logger.lines, [])
 })

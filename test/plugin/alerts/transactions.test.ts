@@ -2,12 +2,11 @@
 import test from 'ava'
 import { transactionGauges } from '../../../plugin/alerts/transaction-gauges.ts'
 import { TroubledTransactions } from '../../../plugin/alerts/transactions.ts'
-import { systemRuntime } from '../../../tc-core/base/runtime.ts'
 import type { LinkRequest } from '../../../tc-core/link/contract.ts'
 import { OperateResult } from '../../../tc-core/wire/messages/index.ts'
 import { bodyOf } from '../../gateway/fake-upstream.ts'
 import { summary } from '../../gateway/operations/fake-fragments.ts'
-import { eventually } from '../../support/eventually.ts'
+import { TestClock } from '../../support/clock.ts'
 
 test('a transaction that is retried is reported after a minute, and by the next leader at once', async (t) => {
   let answers = 0
@@ -16,12 +15,7 @@ test('a transaction that is retried is reported after a minute, and by the next 
     const json = JSON.stringify({ failed: [summary('failed', 1)], retrying: [summary('a', 2), summary('b', 3)] })
     link.answer(bodyOf({ type: OperateResult.code, json }))
   }
-  let now = 1
-  const runtime = {
-    ...systemRuntime,
-    steady: () => now,
-    timer: (_: number, then: () => void) => systemRuntime.timer(1, then)
-  }
+  const runtime = new TestClock()
   const transactions = new TroubledTransactions({
     fragments: () => [{ fragment: 0, role: 'leader' }],
     request,
@@ -29,13 +23,13 @@ test('a transaction that is retried is reported after a minute, and by the next 
   })
   t.teardown(() => transactions.close())
   const found = () => transactions.findings.map(({ subject }) => subject).join()
-  await eventually(() => answers > 3)
+  await runtime.until(() => answers > 3)
   t.is(found(), 'failed')
   transactions.reported = new Set(['b'])
-  await eventually(() => found() !== 'failed')
+  await runtime.until(() => found() !== 'failed')
   t.is(found(), 'failed,b', 'a transaction that people know of seems to be solved after a failover')
-  now += 60_000
-  await eventually(() => found() === 'failed,a,b')
+  await runtime.advance(60_000)
+  t.is(found(), 'failed,a,b')
 })
 
 test('a failure is one event, and the gauges follow the state', async (t) => {
@@ -46,11 +40,7 @@ test('a failure is one event, and the gauges follow the state', async (t) => {
     answers++
     link.answer(bodyOf({ type: OperateResult.code, json: JSON.stringify(overview) }))
   }
-  const runtime = {
-    ...systemRuntime,
-    steady: () => 1,
-    timer: (_: number, then: () => void) => systemRuntime.timer(1, then)
-  }
+  const runtime = new TestClock()
   const noted: object[] = []
   const fragments = () =>
     [0, 1].map((fragment) => ({ fragment, role: fragment === 0 ? 'leader' : 'follower' }) as const)
@@ -62,9 +52,9 @@ test('a failure is one event, and the gauges follow the state', async (t) => {
     () => 10_000
   )
   const values = () => gauges.flatMap((family) => family.samples().map(({ value }) => value))
-  await eventually(() => answers > 3)
+  await runtime.until(() => answers > 3)
   t.deepEqual(values(), [1, 250, 0, 9, 7, 0])
   t.deepEqual(noted, [{ kind: 'transaction', event: 'rollback-failed', subject: 'x', text: 'dirty', at: 1_500 }])
   overview = { stages: { failed: 0 }, failed: [], retrying: [], retryingCount: 0 }
-  await eventually(() => values().every((value) => value === 0))
+  await runtime.until(() => values().every((value) => value === 0))
 })

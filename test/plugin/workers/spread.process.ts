@@ -1,17 +1,14 @@
 // Workers spread a busy table as nodes do. That needs hundreds of requests a second, so the test depends on the machine.
-import test from 'ava'
 import type { TableStatus } from '../../../tc-core/cluster/admin/table-view.ts'
 import { BranchStatus, BranchType } from '../../../tc-core/wire/messages/codes.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { eventually } from '../../support/eventually.ts'
-import { IS_MEASURING } from '../../support/measuring.ts'
+import { measurement } from '../../support/measuring.ts'
 import { connect, ServerProcess } from '../../support/processes.ts'
 import { WorkersProcess } from './servers.ts'
 
 const CALLERS = 64
 const ROWS = [...'abcdefgh']
-/** AVA fails on a file without tests. */
-const measurement = IS_MEASURING ? test : test.skip
 
 measurement(
   'workers spread a hot table, and a single process keeps the locks from before and during the move',

@@ -41,6 +41,8 @@ async function start(t: ExecutionContext, options: { kv: string }, sessions: () 
     const { statusCode, body } = await app.inject({ method: 'POST', url: `/api/v1${path}`, payload })
     return { status: statusCode, body: JSON.parse(body) }
   }
+  // A list waits only a second for the console, and then goes without its transactions.
+  if (sessions()) await eventually(async () => (await get('/transactions')).items.length > 0, 'the list of the console')
   return { app, get, post }
 }
 

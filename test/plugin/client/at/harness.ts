@@ -8,6 +8,7 @@ import type { Dialect } from '../../../../plugin/client/databases/database.ts'
 import { type App, startApp } from '../../../support/app.ts'
 import { type DatabaseServer, runSql, startMariaDb, startMySql, startPostgres } from '../../../support/databases.ts'
 import { eventually } from '../../../support/eventually.ts'
+import { longTest } from '../../../support/long-test.ts'
 import { startClient, type TestClient } from '../../../support/node-client.ts'
 
 interface Driver {
@@ -111,20 +112,24 @@ test.after.always(async () => {
   await Promise.allSettled([...servers.values()].map(async (server) => (await server).stop()))
 })
 
-/** Declares the test once for each database, or for those of one dialect. Each gets an empty database. */
+/** Declares the test once for each database, for those of one dialect, or for MariaDB alone. Each gets an empty database. */
 export function atTest(
   title: string,
   run: (t: ExecutionContext, database: AtDatabase) => Promise<void>,
-  only?: Dialect
+  only?: Dialect | 'MariaDB',
+  declare: typeof longTest = test.serial
 ) {
-  for (const driver of DRIVERS.filter(({ dialect }) => dialect === (only ?? dialect))) {
-    test.serial(`${driver.name}: ${title}`, async (t) => {
+  for (const driver of DRIVERS.filter(({ dialect, name }) => [undefined, dialect, name].includes(only))) {
+    declare(`${driver.name}: ${title}`, async (t) => {
       if (!servers.has(driver.name)) servers.set(driver.name, driver.start())
       const url = await (await servers.get(driver.name)!).createDatabase()
       await run(t, databaseOf(t, driver, url, await startApp(t, { retryPeriod: 100 })))
     })
   }
 }
+
+/** The same for a test that is skipped without LONG_TESTS=1. */
+export const longAtTest: typeof atTest = (title, run, only) => atTest(title, run, only, longTest)
 
 function databaseOf(t: ExecutionContext, driver: Driver, url: string, { app, port }: App): AtDatabase {
   const sql = (text: string) => runSql(url, text)

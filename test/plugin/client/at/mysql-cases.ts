@@ -5,8 +5,7 @@ import { promisify } from 'node:util'
 import type { ExecutionContext } from 'ava'
 import { atSql } from '../../../../plugin/client/at/migration.ts'
 import { findTool } from '../../../interop/processes.ts'
-import { IS_LONG } from '../../../support/runs.ts'
-import { type AtDatabase, atTest, type Service } from './harness.ts'
+import { type AtDatabase, atTest, longAtTest, type Service } from './harness.ts'
 
 const STOCK = `CREATE TABLE stock (id INT AUTO_INCREMENT PRIMARY KEY, amount INT NOT NULL);
   INSERT INTO stock VALUES (1, 100), (2, 100), (3, 100)`
@@ -213,19 +212,22 @@ mysqlTest('IGNORE is undone, except where MariaDB reports updates that it has sk
   else await isRestored(skipped, TAKE)
 })
 
-mysqlTest('periods and foreign keys on virtual columns, which only MariaDB has, are refused', async (t, database) => {
-  if (!(await isMariaDb(database))) return void t.pass()
-  const schema = `${STOCK}; CREATE TABLE line (id INT PRIMARY KEY, a INT, item INT AS (a), KEY (item), FOREIGN KEY (item) REFERENCES stock (id));
+atTest(
+  'periods and foreign keys on virtual columns, which only MariaDB has, are refused',
+  async (t, database) => {
+    const schema = `${STOCK}; CREATE TABLE line (id INT PRIMARY KEY, a INT, item INT AS (a), KEY (item), FOREIGN KEY (item) REFERENCES stock (id));
     CREATE TABLE stay (id INT, a DATE, b DATE, PERIOD FOR p (a, b), PRIMARY KEY (id, p WITHOUT OVERLAPS));
     INSERT INTO line (id, a) VALUES (1, 1); INSERT INTO stay VALUES (1, '2020-01-01', '2021-01-01')`
-  const { isRestored, isRefused } = await start(t, database, schema)
-  await isRefused('DELETE FROM line', /`line`.*foreign key.*virtual column item/)
-  await isRefused(
-    "UPDATE stay FOR PORTION OF p FROM '2020-03-01' TO '2020-05-01' SET id = id",
-    /`stay`.*FOR PORTION OF/
-  )
-  await isRestored('DELETE FROM stay', 'DELETE FROM stock WHERE id = 2')
-})
+    const { isRestored, isRefused } = await start(t, database, schema)
+    await isRefused('DELETE FROM line', /`line`.*foreign key.*virtual column item/)
+    await isRefused(
+      "UPDATE stay FOR PORTION OF p FROM '2020-03-01' TO '2020-05-01' SET id = id",
+      /`stay`.*FOR PORTION OF/
+    )
+    await isRestored('DELETE FROM stay', 'DELETE FROM stock WHERE id = 2')
+  },
+  'MariaDB'
+)
 
 mysqlTest('a function that ignores the error of a limit leaves no change behind', async (t, database) => {
   const schema = `${STOCK}; CREATE FUNCTION careless() RETURNS INT DETERMINISTIC
@@ -409,8 +411,9 @@ mysqlTest('the output of at-sql runs in the program mariadb', async (t, database
   await checksOf(t, database, await database.service()).isRestored(TAKE)
 })
 
-if (IS_LONG)
-  mysqlTest('limit: 100,000 rows are refused, and 40,000 are undone with higher limits', async (t, database) => {
+longAtTest(
+  'limit: 100,000 rows are refused, and 40,000 are undone with higher limits',
+  async (t, database) => {
     const digit = `(${Array.from({ length: 10 }, (_, n) => `SELECT ${n} AS n`).join(' UNION ')})`
     const fill = `INSERT INTO stock (amount) SELECT a.n FROM ${[...'abcde'].map((name) => `${digit} ${name}`)}`
     const { isRefused } = await start(t, database, `${STOCK}; ${fill}`)
@@ -418,4 +421,6 @@ if (IS_LONG)
     const large = await database.service({ resourceId: 'large', maxRows: 200_000, maxBytes: 2 ** 25 })
     await checksOf(t, database, large).isRestored('UPDATE stock SET amount = amount + 1 LIMIT 40000')
     await checksOf(t, database, large).isRestored('DELETE FROM stock LIMIT 40000')
-  })
+  },
+  'mysql'
+)

@@ -5,8 +5,7 @@ import { atSql } from '../../../../plugin/client/at/migration.ts'
 import type { SeataError } from '../../../../plugin/client/common/errors.ts'
 import { runCommand } from '../../../support/command.ts'
 import { runSql } from '../../../support/databases.ts'
-import { IS_LONG } from '../../../support/runs.ts'
-import { type AtDatabase, atTest } from './harness.ts'
+import { type AtDatabase, atTest, longAtTest } from './harness.ts'
 
 /** Parts of titles, one for each mechanism. The other cases run only with LONG_TESTS=1. */
 const IN_EVERY_RUN = [
@@ -25,7 +24,8 @@ const IN_EVERY_RUN = [
 ]
 
 const pgTest: typeof atTest = (title, run) => {
-  if (IS_LONG || IN_EVERY_RUN.some((part) => title.includes(part))) atTest(title, run, 'postgres')
+  const declare = IN_EVERY_RUN.some((part) => title.includes(part)) ? atTest : longAtTest
+  declare(title, run, 'postgres')
 }
 
 const FAMILY = `CREATE TABLE parent (id int PRIMARY KEY, code text UNIQUE, total int DEFAULT 0);

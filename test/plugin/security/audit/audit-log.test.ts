@@ -10,7 +10,7 @@ import { FileSink, type Sink, StreamSink } from '../../../../plugin/security/aud
 import type { AuditRecord } from '../../../../tc-core/base/audit.ts'
 import type { TestContext } from '../../../support/context.ts'
 import { temporaryDirectory } from '../../../support/directory.ts'
-import { eventually } from '../../../support/eventually.ts'
+import { eventually, PATIENCE_MS } from '../../../support/eventually.ts'
 import { recordingLog } from '../../../support/log.ts'
 
 const DONE: AuditRecord = {
@@ -25,7 +25,7 @@ const REFUSED: AuditRecord = { ...DONE, result: 'refused', action: 'link', reaso
 
 function open(t: TestContext, sink: Sink, more: { maxWaiting?: number; closeMs?: number } = {}) {
   const logger = recordingLog()
-  const log = new AuditLog({ process: 'g1', sink, logger, retryMs: 1, ...more })
+  const log = new AuditLog({ process: 'g1', sink, logger, retryMs: 1, closeMs: PATIENCE_MS, ...more })
   t.teardown(() => void log.close())
   return { log, logger }
 }

@@ -1,6 +1,5 @@
 // The cluster log: nodes that join at the same time over a failing store end with the same state, and no join is lost or duplicated.
 
-import { setImmediate as turn } from 'node:timers/promises'
 import test from 'ava'
 import { Writer } from '../../../../tc-core/base/bytes.ts'
 import { ClusterLog } from '../../../../tc-core/cluster/metadata/cluster-log.ts'
@@ -11,7 +10,7 @@ import { encodeRecord, RecordKind } from '../../../../tc-core/replication/record
 import { Abandoned } from '../../../../tc-core/replication/slot.ts'
 import type { Lane, Storage, StorageError } from '../../../../tc-core/storage/common/port.ts'
 import { MemoryData, openMemory } from '../../../../tc-core/storage/memory.ts'
-import { eventually } from '../../../support/eventually.ts'
+import { eventually, turns } from '../../../support/eventually.ts'
 import { type Faults, openFaultyMemory } from '../../../support/faulty-memory.ts'
 import { controlled } from '../../../support/storage.ts'
 import { type Random, random } from '../../core/random.ts'
@@ -31,7 +30,7 @@ function metaLog(
     node,
     writer: BigInt(node.charCodeAt(1)),
     now: () => 0,
-    sleep: () => turn(),
+    sleep: () => turns(1),
     onTrouble: (error: StorageError | null) => void (error && more.troubles?.push(error.message)),
     abandoned: more.abandoned ?? (() => false)
   })
@@ -39,9 +38,6 @@ function metaLog(
 
 /** A store that randomly loses, delays and misreports operations. */
 function unreliable(r: Random): Faults {
-  const turns = async (n: number) => {
-    for (let i = 0; i < n; i++) await turn()
-  }
   return {
     delay: () => r.below(6),
     fate: ({ kind }) => {

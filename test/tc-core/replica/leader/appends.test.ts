@@ -1,26 +1,11 @@
 // When a leader sends records to the store: how many at a time, and in which order.
 import test from 'ava'
-import { type Runtime, systemRuntime } from '../../../../tc-core/base/runtime.ts'
 import { MemoryData } from '../../../../tc-core/storage/memory.ts'
 import { BranchStatus } from '../../../../tc-core/wire/messages/codes.ts'
 import { TestClock } from '../../../support/clock.ts'
 import { NodeHarness } from '../../../support/coordinator.ts'
-import { eventually } from '../../../support/eventually.ts'
+import { eventually, turns } from '../../../support/eventually.ts'
 import { controlled, gate } from '../../../support/storage.ts'
-
-/** A clock that the test controls; timers run in real time. */
-function clockAt(ms: number): Runtime & { ms: number } {
-  return {
-    ...systemRuntime,
-    ms,
-    now: function () {
-      return this.ms
-    },
-    steady: function () {
-      return this.ms
-    }
-  }
-}
 
 const entries = (data: MemoryData) => [...data.values.keys()].filter((key) => key.includes(':e:')).length
 
@@ -35,7 +20,7 @@ test('a record waits for the one before: requests that arrive meanwhile share it
   for (let i = 0; i < 4; i++) {
     begins.push(h.begin())
     await eventually(() => appends.waiting === 1)
-    for (let turn = 0; turn < 5; turn++) await new Promise((resolve) => setImmediate(resolve))
+    await turns()
     t.is(appends.waiting, 1)
   }
   const before = entries(data)
@@ -55,9 +40,9 @@ test('the next record is sent to the store before the replies of the previous on
       return appends.pass()
     }
   }
-  const clock = clockAt(Date.now())
+  const clock = new TestClock()
   const h = new NodeHarness({ storage: controlled(new MemoryData(), control), runtime: clock })
-  await h.node.start()
+  await clock.run(h.node.start())
   const send = h.node.request.bind(h.node)
   h.node.request = (request) =>
     send({
@@ -67,37 +52,37 @@ test('the next record is sent to the store before the replies of the previous on
         request.answer(body)
       }
     })
-  await Promise.all([h.begin(), h.begin()])
+  await clock.run(Promise.all([h.begin(), h.begin()]))
   happened.length = 0
   appends.close()
   const first = h.begin()
   // The delay was in vain, so the next record is not delayed.
-  clock.ms++
+  clock.pass(1)
   await eventually(() => appends.waiting === 1)
   const second = h.begin()
-  for (let turn = 0; turn < 5; turn++) await new Promise((resolve) => setImmediate(resolve))
+  await turns()
   appends.open()
   await Promise.all([first, second])
   t.deepEqual(happened, ['append', 'append', 'answer', 'answer'])
-  await h.node.stop(1000)
+  await clock.run(h.node.stop(1000))
 })
 
 test('a record waits until the clients that were just answered have sent their next request: one record for all', async (t) => {
   const appends = gate()
   const data = new MemoryData()
   const control = { before: (kind: string) => (kind === 'setIfAbsent' ? appends.pass() : undefined) }
-  const clock = clockAt(Date.now())
+  const clock = new TestClock()
   const h = new NodeHarness({ storage: controlled(data, control), runtime: clock })
-  await h.node.start()
+  await clock.run(h.node.start())
   appends.close()
   const first = [h.begin(), h.begin()]
   await eventually(() => appends.waiting === 1)
   const second = [h.begin(), h.begin()]
-  clock.ms += 4
+  clock.pass(4)
   appends.open()
   appends.close()
   await Promise.all(first)
-  for (let turn = 0; turn < 5; turn++) await new Promise((resolve) => setImmediate(resolve))
+  await turns()
   t.is(appends.waiting, 0, 'it waits')
   const before = entries(data)
   const third = [h.begin(), h.begin()]
@@ -105,29 +90,29 @@ test('a record waits until the clients that were just answered have sent their n
   appends.open()
   await Promise.all([...second, ...third])
   t.is(entries(data) - before, 1)
-  await h.node.stop(1000)
+  await clock.run(h.node.stop(1000))
 })
 
 test('a client that sends no further request delays the others no longer than a record takes', async (t) => {
   const appends = gate()
   const control = { before: (kind: string) => (kind === 'setIfAbsent' ? appends.pass() : undefined) }
-  const clock = clockAt(Date.now())
+  const clock = new TestClock()
   const h = new NodeHarness({ storage: controlled(new MemoryData(), control), runtime: clock })
-  await h.node.start()
+  await clock.run(h.node.start())
   appends.close()
   const first = h.begin()
   await eventually(() => appends.waiting === 1)
   const second = h.begin()
-  clock.ms += 4
+  clock.pass(4)
   appends.open()
   appends.close()
   await first
   t.is(appends.waiting, 0)
-  clock.ms += 4
+  clock.pass(4)
   await eventually(() => appends.waiting === 1)
   appends.open()
-  await second
-  await h.node.stop(1000)
+  await clock.run(second)
+  await clock.run(h.node.stop(1000))
   t.pass()
 })
 

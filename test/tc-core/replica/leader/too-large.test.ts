@@ -5,8 +5,8 @@ import { writeSlot } from '../../../../tc-core/replication/slot.ts'
 import { type Storage, ValueTooLarge } from '../../../../tc-core/storage/common/port.ts'
 import { MemoryData, openMemory } from '../../../../tc-core/storage/memory.ts'
 import { GlobalStatus } from '../../../../tc-core/wire/messages/codes.ts'
+import { TestClock } from '../../../support/clock.ts'
 import { NodeHarness } from '../../../support/coordinator.ts'
-import { eventually } from '../../../support/eventually.ts'
 
 /** A store that accepts no values above `max` bytes. */
 function small(data: MemoryData, max: () => number): Storage {
@@ -47,7 +47,8 @@ test('a value that is too large is tried once, and the error names the reason', 
 
 test('a fragment whose record is too large reports that, drops the record, and serves again from its log', async (t) => {
   let max = 100_000
-  const h = new NodeHarness({ storage: small(new MemoryData(), () => max) })
+  const runtime = TestClock.automatic()
+  const h = new NodeHarness({ storage: small(new MemoryData(), () => max), runtime })
   t.teardown(() => h.node.stop(0))
   await h.node.start()
   const xid = await h.begin()
@@ -57,6 +58,6 @@ test('a fragment whose record is too large reports that, drops the record, and s
   const [fragment] = h.node.health.fragments
   t.is(fragment!.role, 'stopped')
   t.regex(fragment!.trouble!, /bytes are too many/)
-  await eventually(() => h.node.health.ok)
+  await runtime.until(() => h.node.health.ok)
   t.is(await h.status(xid), GlobalStatus.Begin)
 })

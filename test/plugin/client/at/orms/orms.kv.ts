@@ -11,7 +11,7 @@ import { temporaryDirectory } from '../../../../support/directory.ts'
 import { eventually } from '../../../../support/eventually.ts'
 import { NodeProgram } from '../../../../support/processes.ts'
 import { IS_LONG } from '../../../../support/runs.ts'
-import { type AtDatabase, atTest } from '../harness.ts'
+import { type AtDatabase, atTest, longAtTest } from '../harness.ts'
 import { install } from './install.ts'
 import { ORMS, type Orm, PAGE } from './orms.ts'
 
@@ -115,7 +115,7 @@ async function prismaWithoutExtension(t: ExecutionContext, database: AtDatabase)
   t.deepEqual(await database.sql('SELECT id FROM entry'), [{ id: 1 }])
 }
 
-if (IS_LONG) atTest('Prisma is refused without the extension', prismaWithoutExtension, 'postgres')
+longAtTest('Prisma is refused without the extension', prismaWithoutExtension, 'postgres')
 
 async function walkThrough(t: ExecutionContext, database: AtDatabase): Promise<void> {
   await database.sql("CREATE TABLE stock (item text PRIMARY KEY, free integer); INSERT INTO stock VALUES ('tea', 10)")
@@ -150,4 +150,4 @@ async function walkThrough(t: ExecutionContext, database: AtDatabase): Promise<v
   await app.kill('SIGKILL')
 }
 
-if (IS_LONG) atTest('the walk-through of the manual works as it is printed', walkThrough, 'postgres')
+longAtTest('the walk-through of the manual works as it is printed', walkThrough, 'postgres')
