@@ -29,7 +29,9 @@ export async function runAll(
       child.on('exit', (code) => reject(new Error(`a process of the simulator ended with ${code}`)))
       next()
     })
-  await Promise.all(Array.from({ length: workers }, () => work(fork(new URL('worker.ts', import.meta.url)))))
+  const execArgv = ['--import', import.meta.resolve('../support/compile-cache.ts'), ...process.execArgv]
+  const start = () => fork(new URL('worker.ts', import.meta.url), { execArgv })
+  await Promise.all(Array.from({ length: workers }, () => work(start())))
 }
 
 /** Runs all jobs, and returns their outcomes in the order in which they ended. */

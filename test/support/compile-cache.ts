@@ -1,4 +1,5 @@
-// Ava loads this before every test file. With the cache, only the first worker strips the types from a module and compiles it.
+// Ava loads this before every test file, and so do the simulator's processes. With the cache, only the first of them strips the types from a module
+// and compiles it.
 import { enableCompileCache } from 'node:module'
 import { join } from 'node:path'
 

@@ -3,7 +3,7 @@
 /** Set by .ci/release. */
 export const IS_LONG = process.env.LONG_TESTS === '1'
 
-/** The number of seeds or cases of a random test: `short` in npm test, and `long` with LONG_TESTS=1. */
+/** The number of seeds, cases or clients of a test: `short` in npm test, and `long` with LONG_TESTS=1. */
 export function runs(short: number, long: number): number {
   return IS_LONG ? long : short
 }

@@ -15,6 +15,7 @@ import { TestClock } from '../../support/clock.ts'
 import type { TestContext } from '../../support/context.ts'
 import { eventually } from '../../support/eventually.ts'
 import { recordingLog } from '../../support/log.ts'
+import { runs } from '../../support/runs.ts'
 import { controlled } from '../../support/storage.ts'
 
 /** How many times faster than real time a cluster in a test runs at most. */
@@ -167,7 +168,7 @@ export class Load {
   readonly carriedOut = new Map<bigint, number>()
   done = 0
 
-  constructor(t: TestContext, client: SeataClient, callers = 8) {
+  constructor(t: TestContext, client: SeataClient, callers = runs(4, 8)) {
     this.#client = client
     t.teardown(() => {
       this.#stopped = true
