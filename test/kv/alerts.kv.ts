@@ -40,6 +40,10 @@ async function started(t: ExecutionContext) {
     return (await Promise.all(answers)).map(({ status }) => status).join()
   }
   await eventually(async () => (await health()) === '200,200', 'healthy gateways')
+  if (IS_MEASURING) t.deepEqual(receiver.words, [], 'a cluster that starts is no problem')
+  const count = (state: string) => receiver.words.filter((alert) => alert.startsWith(state)).length
+  await eventually(() => count('open') <= count('solved'), 'the end of the alerts of a slow start')
+  receiver.received.length = 0
   /** Resolves when this is the last word on its problem, and logs how long that took. */
   const told = async (state: string, kind: string, since: number) => {
     const last = () => receiver.about(kind).at(-1)
@@ -68,7 +72,6 @@ test.serial(
   'an idle cluster reports that the store is frozen or dead, requests fail at once after the first seconds, and all recovers',
   async (t) => {
     const { etcd, gateways, health, receiver, told } = await started(t)
-    if (IS_MEASURING) t.deepEqual(receiver.words, [], 'a cluster that starts is no problem')
     const frozen = Date.now()
     for (const i of MEMBERS) etcd.pause(i)
     await eventually(async () => (await health()) === '503,503', 'gateways that report the outage')
@@ -138,7 +141,7 @@ test.serial('a single process stays up without its store, answers fast, and reco
   const client = await connect(t, { port })
   await client.registerTM()
   t.true((await begins(client, 20)).every(({ ok }) => ok))
-  for (const fail of [() => etcd.pause(0), () => etcd.kill(0)]) {
+  for (const [round, fail] of [() => etcd.pause(0), () => etcd.kill(0)].entries()) {
     const failed = Date.now()
     await fail()
     const [first] = await begins(client, 1)
@@ -155,7 +158,7 @@ test.serial('a single process stays up without its store, answers fast, and reco
     await eventually(async () => (await begins(client, 1))[0]!.ok, 'a successful begin')
     t.log(`a begin succeeds ${(performance.now() - back).toFixed(0)} ms after etcd has a leader`)
     // An outage that follows at once would count as the same one.
-    await eventually(() => receiver.about('store-outage').at(-1)?.message.state === 'solved', 'the end of the outage')
+    await eventually(() => receiver.about('store-outage').length >= 2 * (round + 1), 'the end of the outage')
   }
   assertAlerts(t, receiver, TWO_OUTAGES)
 })

@@ -28,7 +28,7 @@ export function checkout(commit: string): string {
   const parent = mkdtempSync(join(tmpdir(), 'seata-released-'))
   process.once('exit', () => rmSync(parent, { recursive: true, force: true }))
   const folder = join(parent, commit)
-  mkdirSync(folder)
+  mkdirSync(folder, { recursive: true })
   const archive = execFileSync('git', ['-C', root, 'archive', commit], { maxBuffer: 2 ** 30 })
   execFileSync('tar', ['-x', '-C', folder], { input: archive })
   symlinkSync(dependenciesOf(folder), join(folder, 'node_modules'))

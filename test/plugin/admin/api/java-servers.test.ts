@@ -4,7 +4,7 @@ import Fastify from 'fastify'
 import seata from '../../../../plugin/index.ts'
 import { connect } from '../../../support/app.ts'
 import { eventually } from '../../../support/eventually.ts'
-import { stopwatch } from '../../../support/measuring.ts'
+import { IS_MEASURING, stopwatch } from '../../../support/measuring.ts'
 import { startJava } from '../../backend/java-server.ts'
 import { at } from './app.ts'
 
@@ -42,7 +42,8 @@ async function start(t: ExecutionContext, options: { kv: string }, sessions: () 
     return { status: statusCode, body: JSON.parse(body) }
   }
   // A list waits only a second for the console, and then goes without its transactions.
-  if (sessions()) await eventually(async () => (await get('/transactions')).items.length > 0, 'the list of the console')
+  if (!IS_MEASURING && sessions())
+    await eventually(async () => (await get('/transactions')).items.length > 0, 'the list of the console')
   return { app, get, post }
 }
 
