@@ -58,6 +58,10 @@ export class Program {
     })
   }
 
+  get pid(): number | undefined {
+    return this.#child?.pid
+  }
+
   signal(signal: NodeJS.Signals): void {
     this.#child?.kill(signal)
   }

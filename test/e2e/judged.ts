@@ -1,5 +1,7 @@
 // Runs a cluster under load while one node after the other fails, and checks the result with the judge.
+
 import type { ExecutionContext } from 'ava'
+import { freeze } from '../support/freeze.ts'
 import type { Cluster } from './cluster.ts'
 import { Judge } from './judge.ts'
 import { Load } from './load.ts'
@@ -35,7 +37,7 @@ export async function judged(
   for (const [i, signal] of failures.entries()) {
     await more(`before failure ${i}`)
     const node = cluster.nodes.get(`n${(i % 3) + 1}`)!
-    if (signal === 'SIGSTOP') node.process.child.kill(signal)
+    if (signal === 'SIGSTOP') await freeze(node.process.child.pid!)
     else await node.process.kill(signal)
     await more(`after ${signal} of ${node.name}`)
     if (signal === 'SIGSTOP') node.process.child.kill('SIGCONT')

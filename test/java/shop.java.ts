@@ -6,6 +6,7 @@ import type { Order } from '../../examples/shop/orders.ts'
 import { type Books, type Service, Shop } from '../../examples/shop/shop.ts'
 import { startCallee } from '../plugin/client/routes/service.ts'
 import { eventually, realSleep } from '../support/eventually.ts'
+import { freeze } from '../support/freeze.ts'
 import { longTest } from '../support/long-test.ts'
 import { NodeProgram } from '../support/processes.ts'
 
@@ -168,7 +169,7 @@ longTest('shop: each process is killed in each phase under load; money and stock
       // A participant that stands still keeps phase two from ending.
       const frozen = shop.programs.get(name === 'payment' || name === 'shipping' ? name : 'orders')!
       if (phase !== 'open') {
-        frozen.signal('SIGSTOP')
+        await freeze(frozen.pid!)
         probe.pass()
         await eventually(async () => (await stageOf(probe.xid)) !== 'open', 'the decision')
       }

@@ -73,7 +73,7 @@ test.serial(
   async (t) => {
     const { etcd, gateways, health, receiver, told } = await started(t)
     const frozen = Date.now()
-    for (const i of MEMBERS) etcd.pause(i)
+    for (const i of MEMBERS) await etcd.pause(i)
     await eventually(async () => (await health()) === '503,503', 'gateways that report the outage')
     t.log(`/health of the gateways is 503 after ${Date.now() - frozen} ms without traffic`)
     await told('open', 'store-outage', frozen)

@@ -125,7 +125,7 @@ function timing(lane: Lane, took: (ms: number) => void): Lane {
 /** Opens a store that is connected to this member. The others are paused meanwhile. */
 async function openOn(t: ExecutionContext, member: number): Promise<Storage> {
   const others = [0, 1, 2].filter((i) => i !== member)
-  for (const i of others) servers.pause(i)
+  for (const i of others) await servers.pause(i)
   try {
     return await open(t)
   } finally {

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { PATIENCE_MS } from '../support/eventually.ts'
+import { freeze } from '../support/freeze.ts'
 import { freePort } from '../support/ports.ts'
 
 const POLL_MS = 50
@@ -148,8 +149,8 @@ export class EtcdServers {
     if (!member.child) this.#launch(member)
   }
 
-  pause(i: number): void {
-    this.#members[i]!.child!.kill('SIGSTOP')
+  pause(i: number): Promise<void> {
+    return freeze(this.#members[i]!.child!.pid!)
   }
 
   resume(i: number): void {

@@ -4,6 +4,7 @@ import { Cluster, type NodeProcess } from '../e2e/cluster.ts'
 import { Judge } from '../e2e/judge.ts'
 import { Load } from '../e2e/load.ts'
 import { eventually } from '../support/eventually.ts'
+import { freeze } from '../support/freeze.ts'
 import { EtcdServers } from './etcd.ts'
 
 const FRAGMENTS = 8
@@ -64,7 +65,7 @@ test('killed and frozen nodes are replaced by a fourth one, return by themselves
   await whole(t, n1, 'n3', 'member')
   await cluster.settled()
 
-  n2.process.child.kill('SIGSTOP')
+  await freeze(n2.process.child.pid!)
   await whole(t, n1, 'n2', 'replaced')
   n2.process.child.kill('SIGCONT')
   await whole(t, n1, 'n2', 'member')

@@ -12,6 +12,7 @@ import { EtcdServers } from '../kv/etcd.ts'
 import { runCommand } from '../support/command.ts'
 import type { TestContext } from '../support/context.ts'
 import { eventually } from '../support/eventually.ts'
+import { freeze } from '../support/freeze.ts'
 import { closeBrowser, open } from './browser.ts'
 
 test.after.always(closeBrowser)
@@ -192,7 +193,7 @@ test.serial('ten questions at 3 a.m.', async (t) => {
   cluster.nodes.get(killed)!.process.child.kill('SIGKILL')
   const frozen = ((await etcd.leader()) + 1) % 3
   const pid = etcd.pids[frozen]!
-  process.kill(pid, 'SIGSTOP')
+  await freeze(pid)
   t.teardown(() => void process.kill(pid, 'SIGCONT'))
 
   // 1. What is wrong now?

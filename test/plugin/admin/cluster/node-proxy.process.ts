@@ -2,6 +2,7 @@
 import test from 'ava'
 import { Cluster } from '../../../e2e/cluster.ts'
 import { eventually } from '../../../support/eventually.ts'
+import { freeze } from '../../../support/freeze.ts'
 
 test('a real gateway: the details of each node, of a frozen one and of a killed one', async (t) => {
   const cluster = new Cluster(t)
@@ -13,7 +14,7 @@ test('a real gateway: the details of each node, of a frozen one and of a killed 
   t.is((await get('n3')).status, 404)
 
   const { child } = cluster.nodes.get('n1')!.process
-  child.kill('SIGSTOP')
+  await freeze(child.pid!)
   t.is((await get('n1')).status, 504)
   child.kill('SIGCONT')
   await eventually(async () => (await get('n1')).status === 200)

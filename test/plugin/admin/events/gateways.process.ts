@@ -4,6 +4,7 @@ import test from 'ava'
 import { Cluster } from '../../../e2e/cluster.ts'
 import { runCommand } from '../../../support/command.ts'
 import { eventually } from '../../../support/eventually.ts'
+import { freeze } from '../../../support/freeze.ts'
 import { connect } from '../../../support/processes.ts'
 import { at } from '../api/app.ts'
 
@@ -40,7 +41,7 @@ test('any gateway lists what was done at another, and says when that one is sile
   const promotions = async () => (await ask()).items.filter(({ event }: any) => event === 'member')
   await eventually(async () => (await promotions()).length > 0, 'it is an event')
   t.like(await promotions(), [{ subject: 'n2', by: 'Lee' }])
-  other.process.child.kill('SIGSTOP')
+  await freeze(other.process.child.pid!)
   await eventually(async () => (await ask()).unavailable.length === 1, 'the silent one is named')
   other.process.child.kill('SIGCONT')
 })

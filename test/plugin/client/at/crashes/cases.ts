@@ -7,6 +7,7 @@ import { atSql } from '../../../../../plugin/client/index.ts'
 import { runSql, startMariaDb, startPostgres } from '../../../../support/databases.ts'
 import { temporaryDirectory } from '../../../../support/directory.ts'
 import { eventually, realSleep } from '../../../../support/eventually.ts'
+import { freeze } from '../../../../support/freeze.ts'
 import { longTest } from '../../../../support/long-test.ts'
 import { NodeProgram, ServerProcess } from '../../../../support/processes.ts'
 import type { Transfer } from './service.ts'
@@ -103,7 +104,7 @@ async function killEach(t: ExecutionContext): Promise<void> {
       // A bank that stands still keeps phase two from ending.
       const frozen = running[name === 'payer' ? name : 'payee'].child
       if (phase !== 'open') {
-        frozen.kill('SIGSTOP')
+        await freeze(frozen.pid!)
         release()
         await eventually(async () => (await stage()) !== 'open', 'the decision')
       }
