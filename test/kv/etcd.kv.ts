@@ -125,8 +125,8 @@ function timing(lane: Lane, took: (ms: number) => void): Lane {
 /** Opens a store that is connected to this member. The others are paused meanwhile. */
 async function openOn(t: ExecutionContext, member: number): Promise<Storage> {
   const others = [0, 1, 2].filter((i) => i !== member)
-  for (const i of others) await servers.pause(i)
   try {
+    for (const i of others) await servers.pause(i)
     return await open(t)
   } finally {
     for (const i of others) servers.resume(i)
@@ -149,6 +149,7 @@ for (const [what, { do: harmIt, undo }] of Object.entries(harm)) {
         const writer = new Writer(storage.lane('0'), t.log)
         await writer.goesOn(200)
         writer.gap = 0
+        t.teardown(() => void undo(leader))
         await harmIt(leader)
         await writer.goesOn(200)
         const { gap, longestCall } = writer

@@ -33,6 +33,7 @@ test.serial(
     t.deepEqual(all.map(({ role }) => role).sort(), ['follower', 'follower', 'leader'])
     t.true(all.every(({ usedBytes, lag }) => usedBytes! > 0 && lag! < 10))
     const frozen = (leader + 1) % 3
+    t.teardown(() => etcd.resume(frozen))
     await etcd.pause(frozen)
     t.like((await members())[frozen], { name: `m${frozen}`, role: 'unknown', trouble: 'no answer within 1000 ms' })
     etcd.resume(frozen)
@@ -49,6 +50,7 @@ longTest(
     const gateway = await cluster.gateway()
     const told = (words: string) => eventually(() => receiver.words.includes(words), `the alert ${words}`)
     const frozen = ((await etcd.leader(3)) + 1) % 3
+    t.teardown(() => etcd.resume(frozen))
     await etcd.pause(frozen)
     await told('open store-at-risk')
     const { stores } = (await (
