@@ -11,7 +11,8 @@ const MEMBER = object(
     usedBytes: orNull(whole('Size of its data; null if it does not tell')),
     quotaBytes: orNull(whole('The size at which it refuses writes; null if there is none, or it does not tell'))
   },
-  'A server of the store'
+  'A server of the store',
+  { unsafe: list(text('A setting and its remedy'), 'Settings with which it can lose confirmed writes') }
 )
 
 export const STORE = object(

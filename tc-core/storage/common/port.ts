@@ -37,6 +37,8 @@ export interface StoreMember {
   readonly usedBytes: number | null
   /** The size at which it refuses writes. */
   readonly quotaBytes: number | null
+  /** Its settings that can lose confirmed writes, each with its remedy: `it has no append-only file: set appendonly yes`. */
+  readonly unsafe?: readonly string[]
 }
 
 export interface Storage {
