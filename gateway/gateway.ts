@@ -14,10 +14,12 @@ import type { TableHomes } from '../tc-core/link/table-homes.ts'
 import type { Family } from '../tc-core/telemetry/metrics.ts'
 import { NO_TRACING, type Tracing } from '../tc-core/telemetry/tracing.ts'
 import type { Failure } from '../tc-core/wire/failure.ts'
-import { BranchRegister, isBadBody } from '../tc-core/wire/messages/index.ts'
+import { TELL_COMMITTED } from '../tc-core/wire/messages/codes.ts'
+import { BranchRegister, GlobalStatus, isBadBody, writeBody } from '../tc-core/wire/messages/index.ts'
 import { type Admission, foreignResource, type Overload } from './clients/admission.ts'
 import type { ClientSession } from './clients/client-session.ts'
 import { Drain } from './clients/drain.ts'
+import { unregisteredResource } from './clients/go-client.ts'
 import { failedBody, Intake, type IntakeTarget } from './clients/intake.ts'
 import { Listener } from './clients/listener.ts'
 import { GatewayMetrics } from './clients/metrics.ts'
@@ -220,6 +222,8 @@ export class Gateway implements Downstream, IntakeTarget {
       if (foreign !== null) return this.#fail(pending, 'SEATA_RESOURCE_REFUSED', foreign)
       const homes = pending.type === BranchRegister.code ? this.#homes : null
       if (homes) this.begins.learnHome(xid, reader, pending.dialect, homes)
+      if (pending.type === BranchRegister.code && pending.session.isGo) this.#adoptResource(pending)
+      if (pending.type === GlobalStatus.code && pending.session.wantsCommitted) this.#askForCommitted(pending, xid)
     } catch (error) {
       if (!isBadBody(error)) throw error
       return this.#fail(pending, 'SEATA_BODY_UNREADABLE', error.message)
@@ -228,6 +232,20 @@ export class Gateway implements Downstream, IntakeTarget {
     const known = this.#options.upstream.fragmentOf?.(xid, pending.client)
     pending.fragment = known ?? fragmentOfXid(xid, (fragment) => pending.names(fragment), this.#ring)
     this.#send(pending, xid)
+  }
+
+  /** Whoever registers a branch can also end it. */
+  #adoptResource(pending: Pending): void {
+    const { session } = pending
+    const parts = unregisteredResource(pending, session.resources, this.phaseTwo.rms.bytes)
+    if (parts.length > 0 && !session.closed) this.rmServes(session, parts)
+  }
+
+  #askForCommitted(pending: Pending, xid: string): void {
+    const request = { type: GlobalStatus.code, xid, extraData: TELL_COMMITTED }
+    this.#scratch.pos = 0
+    writeBody(this.#scratch, request, pending.dialect)
+    pending.replaceBody(this.#scratch.written)
   }
 
   #beginContext({ client }: Pending): BeginContext {
@@ -363,7 +381,7 @@ export class Gateway implements Downstream, IntakeTarget {
   renamed(session: ClientSession, before: Client): void {
     const { upstream } = this.#options
     upstream.clientGone(before)
-    if (!session.isRm) return
+    if (!session.isRm && !session.isGo) return
     this.phaseTwo.rms.clientIdChanged(session, before.clientId)
     for (const list of session.resources.lists()) upstream.rmServes(session.client!, list)
     session.addWork(session.resources.bytes)

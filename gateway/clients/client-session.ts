@@ -10,6 +10,7 @@ import { type Frame, FrameError, FrameReader, type Header, writeFrame } from '..
 import { Codec, MessageType } from '../../tc-core/wire/messages/codes.ts'
 import { ResourceList } from '../../tc-core/wire/resource-list.ts'
 import { fromSeata, newContext } from '../../tc-core/wire/serializers/serializer.ts'
+import { misleadsGo } from './go-client.ts'
 import type { Traffic } from './metrics.ts'
 
 /** The listener, as a session sees it. */
@@ -28,7 +29,10 @@ export interface SessionOwner {
   failed(session: ClientSession, error: unknown): void
   /** The number of bytes held of unfinished frames changed by `bytes`. */
   heldChanged(bytes: number): void
+  /** Logs what the client cannot be told. Each kind has its own rate limit. */
+  warn(session: ClientSession, kind: string, text: string): void
   closed(session: ClientSession): void
+  timer(ms: number, then: () => void): void
   readonly maxInFlight: number
   /** Requests of all sessions that wait for an answer. */
   waiting: number
@@ -42,6 +46,10 @@ const TURN_WORK = 256 * 1024
 const NO_BYTES = Buffer.alloc(0)
 /** A client with this many requests in flight gets a quarter of each turn. */
 const MANY_IN_FLIGHT = 500
+/** A reset discards answers that are still on their way (ms). */
+const BEFORE_RESET_MS = 50
+const UNANSWERED_COMMIT =
+  'a commit of seata-go has failed or has an unknown outcome. It gets no answer, because it takes every answer for a success'
 const OUT_BYTES = 1024
 const OUT_BYTES_KEPT = 64 * 1024
 
@@ -72,6 +80,7 @@ export class ClientSession {
 
   /** Null until the client registered. */
   client: Client | null = null
+  isTm = false
   isRm = false
   readonly resources = new ResourceList()
   /** Dialect and serializer of the registration. Calls to the client use the same. */
@@ -169,9 +178,23 @@ export class ClientSession {
     return this.client?.clientId ?? ''
   }
 
-  /** seata-go, the only client with this dialect, sends no answer if the commit or rollback of a branch fails. */
+  /** seata-go is the only client with this dialect. See go-client.ts. */
+  get isGo(): boolean {
+    return this.dialect.shortMsg
+  }
+
+  /** seata-go sends no answer if the commit or rollback of a branch fails. */
   get answersFailures(): boolean {
-    return !this.dialect.shortMsg
+    return !this.isGo
+  }
+
+  /** Seata's RocketMQ producers ask as RMs, and discard their message for Finished. TMs ask until they get Finished; that of seata-go never asks. */
+  get wantsCommitted(): boolean {
+    return !this.isTm || this.isGo
+  }
+
+  warn(kind: string, text: string): void {
+    this.#owner.warn(this, kind, text)
   }
 
   /** The client can be asked to commit or roll back a branch. */
@@ -241,6 +264,7 @@ export class ClientSession {
 
   /** Sends the response to a request. */
   answer(request: Omit<Header, 'messageType'>, body: Buffer, traceparent = ''): void {
+    if (this.isGo && misleadsGo(body)) return this.warn('commit', UNANSWERED_COMMIT)
     const { version, codec, compressor, id } = request
     this.send({ version, messageType: MessageType.Response, codec, compressor, id, traceparent }, body)
   }
@@ -307,9 +331,11 @@ export class ClientSession {
     this.stream.resume()
   }
 
-  destroy(): void {
+  /** @param resets seata-go 2 connects again after a reset, but never after an orderly close */
+  destroy(resets = this.isGo): void {
     this.closed = true
-    this.stream.destroy()
+    if (resets && this.stream.resetAndDestroy && !('encrypted' in this.stream)) this.stream.resetAndDestroy()
+    else this.stream.destroy()
   }
 
   /** The connection will be closed as soon as all requests are answered. */
@@ -342,9 +368,11 @@ export class ClientSession {
 
   /** Sends what is left and closes. Input is still read, because the client's end of the stream is only seen behind it. */
   end(): void {
+    if (this.#ignoresInput) return
     this.#ignoresInput = true
     this.flush()
-    this.stream.end()
+    if (this.isGo) this.#owner.timer(BEFORE_RESET_MS, () => this.closed || this.destroy())
+    else this.stream.end()
     this.#adjustReading()
   }
 }

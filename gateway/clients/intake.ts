@@ -1,7 +1,7 @@
 // Handles each frame of a client: a ping, a registration, requests to fragments, or the answer to a phase-two call. All else gets a clear error.
 
 import { Reader, Writer } from '../../tc-core/base/bytes.ts'
-import { type AnswerCode, ERRORS } from '../../tc-core/base/errors.ts'
+import { type AnswerCode, ERRORS, errorText } from '../../tc-core/base/errors.ts'
 import type { Dialect } from '../../tc-core/base/fields.ts'
 import type { AnyMessage } from '../../tc-core/base/schema.ts'
 import { formatTraceparent, parseTraceparent } from '../../tc-core/base/traceparent.ts'
@@ -22,6 +22,7 @@ import {
 import { dialectOf, isKnownCodec, toSeata } from '../../tc-core/wire/serializers/serializer.ts'
 import type { Admission, Overload } from './admission.ts'
 import type { ClientSession } from './client-session.ts'
+import { revealsGo } from './go-client.ts'
 import { MergedAnswers, mergeResult, type Part, type Parts, splitMerged } from './merged.ts'
 import type { GatewayMetrics } from './metrics.ts'
 import { type Body, type Envelope, Pending, type PendingOwner } from './pending.ts'
@@ -76,6 +77,7 @@ export class Intake {
   }
 
   frame(session: ClientSession, frame: Frame): void {
+    if (session.closed) return
     const { version, codec, compressor, id, messageType } = frame
     if (messageType === MessageType.Ping) {
       return session.send({ version, messageType: MessageType.Pong, codec, compressor, id }, NO_BODY)
@@ -86,6 +88,10 @@ export class Intake {
     if (!body) return
     const type = body.bytes.readUInt16BE(body.start)
     const treatment = treatmentOf(type)
+    if (!session.client && treatment !== 'registration' && treatment !== undefined) {
+      if (messageType !== MessageType.Response) this.#target.metrics.rejected(type, 'Unknown')
+      return closeUnregistered(session)
+    }
     switch (treatment) {
       case 'registration':
         return this.#registration(session, frame, dialect, body)
@@ -96,7 +102,7 @@ export class Intake {
       case undefined:
         return this.#error(session, frame, dialect, type, 'SEATA_NOT_A_REQUEST', type)
       default:
-        if (!session.client) return this.#error(session, frame, dialect, type, 'SEATA_NOT_REGISTERED')
+        if (!session.isTm && revealsGo(session.client!.version, type)) session.dialect = { version, shortMsg: true }
         if (session.overfull) return this.#error(session, frame, dialect, type, 'SEATA_OVERLOADED', session.inFlight)
         // This check comes as early as possible: refusing must cost almost nothing, or transactions that have begun make no progress.
         if (treatment === 'begin') {
@@ -150,9 +156,15 @@ export class Intake {
 
   /** The body cannot be read, so its type is unknown. Clients first register, as TM or RM: they get both results, and ignore the other one. */
   #unknownSerializer(session: ClientSession, frame: Frame, dialect: Dialect): null {
+    // From 2.1 on, a client cannot read the refusal, which is in another serializer than its own.
+    const name = serializerName(frame.codec)
+    session.warn(
+      name,
+      `the client uses the serializer ${name}, which is not supported: set its transport.serialization to seata`
+    )
     const header = { ...frame, codec: Codec.Seata, compressor: 0 }
     for (const type of session.client ? [0] : [RegisterTM.code, RegisterRM.code]) {
-      this.#error(session, header, dialect, type, 'SEATA_CODEC_UNKNOWN', serializerName(frame.codec))
+      this.#error(session, header, dialect, type, 'SEATA_CODEC_UNKNOWN', name)
     }
     return null
   }
@@ -197,7 +209,6 @@ export class Intake {
 
   #merged(session: ClientSession, frame: Frame, dialect: Dialect, body: Body): void {
     const { version, codec, compressor, id } = frame
-    if (!session.client) return this.#error(session, frame, dialect, 0, 'SEATA_NOT_REGISTERED')
     if (session.overfull) return this.#error(session, frame, dialect, 0, 'SEATA_OVERLOADED', session.inFlight)
     let split: Parts
     try {
@@ -266,6 +277,12 @@ export class Intake {
     const body = failedBody(this.#scratch, type, session.client?.version ?? 0, dialect, code, ...details)
     session.answer(frame, body)
   }
+}
+
+/** seata-go may have sent the registration over another connection. It recovers by connecting again, and would take a failed commit for a success. */
+function closeUnregistered(session: ClientSession): void {
+  session.warn('unregistered', `the connection is closed: ${errorText('SEATA_NOT_REGISTERED')}`)
+  session.destroy(true)
 }
 
 /** Returns the body of a failed result; valid until the writer is used again. */

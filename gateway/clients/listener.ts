@@ -31,7 +31,8 @@ const IDLE_MS = 15_000
 /** If a response's header is not followed by its body within this time (ms), the RM failed while it wrote the response. */
 const HEADER_ONLY_MS = 1_000
 const SWEEP_MS = 500
-/** How requests begin that are HTTP. The preface of HTTP/2, `PRI * HTTP/2.0`, is none of them. */
+const HTTP2_PREFACE = 'PRI * HTTP/2'
+/** How requests of HTTP/1 begin. */
 const HTTP_METHODS = ['GET ', 'HEAD ', 'POST ', 'PUT ', 'PATCH ', 'DELETE ', 'OPTIONS ']
 const LATE_MS = 4 * SWEEP_MS
 
@@ -75,6 +76,14 @@ export class Listener implements SessionOwner {
     this.#options.runtime.defer(then)
   }
 
+  timer(ms: number, then: () => void): void {
+    this.#options.runtime.timer(ms, then)
+  }
+
+  warn(session: ClientSession, kind: string, text: string): void {
+    this.#log(kind, 'warn', { client: session.address, application: session.client?.applicationId }, text)
+  }
+
   #log(kind: string, level: keyof Logger, fields: object, text: string): void {
     let limit = this.#logLimits.get(kind)
     if (!limit) this.#logLimits.set(kind, (limit = new RateLimited()))
@@ -97,6 +106,10 @@ export class Listener implements SessionOwner {
 
   handOver(session: ClientSession, first: Buffer): boolean {
     const { http } = this.#options
+    if (first.toString('latin1', 0, HTTP2_PREFACE.length) === HTTP2_PREFACE) {
+      this.#reject(session, 'SEATA_TRANSPORT_UNKNOWN')
+      return true
+    }
     if (!http || !isHttp(first)) return false
     session.closed = true
     this.closed(session)

@@ -165,12 +165,16 @@ export class Pending implements LinkRequest {
     return this.traceparent === '' ? '' : (this.spans?.clientTraceparent ?? this.traceparent)
   }
 
+  /** Sends this body instead of the client's. */
+  replaceBody(body: Buffer): void {
+    this.kept = true
+    this.bytes = Buffer.from(body)
+    this.start = 0
+    this.end = body.length
+  }
+
   /** Copies the body, because the connection reuses the buffer that it arrived in. */
   keep(): void {
-    if (this.kept) return
-    this.kept = true
-    this.bytes = Buffer.from(this.bytes.subarray(this.start, this.end))
-    this.start = 0
-    this.end = this.bytes.length
+    if (!this.kept) this.replaceBody(this.bytes.subarray(this.start, this.end))
   }
 }

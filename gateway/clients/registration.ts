@@ -3,6 +3,7 @@
 import { MAX_ALL_RESOURCES_BYTES, MAX_RESOURCES_BYTES, MAX_TEXT_BYTES } from '../../tc-core/base/limits.ts'
 import type { AnyMessage, MessageOf } from '../../tc-core/base/schema.ts'
 import type { Client } from '../../tc-core/link/contract.ts'
+import { earlierResourcesOf } from '../../tc-core/link/rm-search.ts'
 import { formatClientId } from '../../tc-core/wire/client-id.ts'
 import type { Frame } from '../../tc-core/wire/frame.ts'
 import { MessageType } from '../../tc-core/wire/messages/codes.ts'
@@ -69,6 +70,10 @@ export function takeRegistration(
     const before = session.client
     identify(session, message as ClientIdentity, frame, frame.messageType === MessageType.OneWay)
     if (before && before !== session.client) registry.renamed(session, before)
+    // After a lost connection, this is all that seata-go registers.
+    if (session.isGo && !session.isTm && !session.isRm)
+      registry.rmServes(session, [earlierResourcesOf(session.clientId)])
+    session.isTm = true
     return accepted(type)
   }
   const { resourceIds } = message as MessageOf<typeof RegisterRM>
@@ -79,6 +84,7 @@ export function takeRegistration(
   }
   // The first registration identifies the connection. A later RegisterRM only adds resources, as on the Java server.
   if (!session.client) identify(session, message as ClientIdentity, frame, false)
+  if (session.isGo && !session.isRm) registry.rmDrops(session, [earlierResourcesOf(session.clientId)])
   session.isRm = true
   registry.rmServes(session, list)
   return accepted(type)

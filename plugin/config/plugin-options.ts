@@ -86,6 +86,8 @@ export type PluginOptions = {
   maxRollbackRetryTimeout?: Duration
   /** Unlock the rows of a rollback that is given up. Other transactions may then read or change dirty data. Default: `false`. */
   rollbackFailedUnlockEnable?: Switch
+  /** Roll back instead of committing if a Java client from 2.4 to 2.6 has reported a failed XA branch. See XA (docs/clients.md#xa-with-java-24-to-26). Default: `false`. */
+  rollbackFailedXa?: Switch
   /** An application may end only transactions that it began, and report only on its own branches. Without it, whoever knows an XID may do so, as with Seata. See rules for clients (docs/access.md#what-applications-can-do-to-each-other). Default: `false`. */
   separateApplications?: Switch
   /** Lets a branch wait in a queue for a locked row while its holder has had it for less than this many ms. It waits five times as long at most. 0: it is refused at once. See hot rows (docs/scaling.md#hot-rows). Allowed: a whole number of ms, 0 to 800. Default: `0`. */

@@ -6,6 +6,7 @@ export const DEFAULT_POLICY = {
   maxCommitRetryTimeout: -1,
   maxRollbackRetryTimeout: -1,
   rollbackFailedUnlockEnable: false,
+  rollbackFailedXa: false,
   separateApplications: false,
   xaerNotaRetryTimeout: 60_000,
   lockWait: 0,

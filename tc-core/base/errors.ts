@@ -165,7 +165,6 @@ export const ERRORS = {
   ),
   SEATA_OVERLOADED: transaction('FailedStore', 'too many requests are waiting (%s), try again later'),
   SEATA_UNAVAILABLE: transaction('FailedStore', 'no leader serves fragment %s, try again later'),
-  SEATA_NOT_REGISTERED: runtime('register as TM or RM first'),
   SEATA_UPSTREAM_IS_GATEWAY: runtime(
     'this is a gateway in front of Java servers, and another gateway takes it for one: correct the option upstream there'
   ),
@@ -180,6 +179,11 @@ export const ERRORS = {
   SEATA_NOT_A_REQUEST: runtime('message type %s is not a request to a coordinator'),
 
   SEATA_FRAME_INVALID: { effect: 'connection closed', text: 'the client sent data that is not a valid frame: %s' },
+  SEATA_NOT_REGISTERED: { effect: 'connection closed', text: 'register as TM or RM first' },
+  SEATA_TRANSPORT_UNKNOWN: {
+    effect: 'connection closed',
+    text: 'the client speaks gRPC or HTTP/2, which is not supported: set its transport.protocol to seata'
+  },
   SEATA_IDLE: { effect: 'connection closed', text: 'the client sent nothing for %s ms' },
   SEATA_TOO_MANY_CLIENTS: { effect: 'connection closed', text: 'there are %s connections and that is the limit' },
   SEATA_TOO_MUCH_HELD: {

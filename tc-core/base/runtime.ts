@@ -31,6 +31,8 @@ export interface ByteStream {
   write(bytes: Uint8Array): unknown
   end(): unknown
   destroy(error?: Error): unknown
+  /** Closes with a TCP reset. Throws if the connection is encrypted. */
+  resetAndDestroy?(): unknown
   pause(): unknown
   resume(): unknown
   on(event: 'data', then: (chunk: Buffer) => void): unknown

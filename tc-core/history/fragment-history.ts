@@ -4,6 +4,7 @@ import type { Logger } from '../base/logger.ts'
 import type { Clock } from '../base/runtime.ts'
 import type { LeaderView } from '../core/inspect/leader-view.ts'
 import type { Session } from '../core/model/global-session.ts'
+import { COMMITTED_WITHOUT } from '../core/model/notes.ts'
 import { recall } from '../core/step/logged-notes.ts'
 import type { Storage } from '../storage/common/port.ts'
 import { GlobalStatus } from '../wire/messages/codes.ts'
@@ -180,7 +181,9 @@ export class FragmentHistory {
 function kindOf(notes: Session['notes'], status: number, isSlow: boolean): Kind {
   if (isSlow || (status !== GlobalStatus.Committed && status !== GlobalStatus.Finished)) return NOTABLE
   if (!notes) return ORDINARY
-  return notes.attempts > 0 || notes.cause?.kind === 'operator' || notes.list.some(({ kind }) => kind === 'action')
+  return notes.attempts > 0 ||
+    notes.cause?.kind === 'operator' ||
+    notes.list.some(({ kind, text }) => kind === 'action' || text === COMMITTED_WITHOUT)
     ? NOTABLE
     : ORDINARY
 }

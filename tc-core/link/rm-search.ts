@@ -11,6 +11,12 @@ export interface Rm {
   readonly usable: boolean
 }
 
+/** A resource id that stands for all resources which an application had at one IP address. It is the last choice. */
+export function earlierResourcesOf(clientId: string): string {
+  const { applicationId, ip } = parseClientId(clientId)
+  return `${applicationId.replaceAll(',', ' ')}@${ip}#*`
+}
+
 export class RmSearch<T extends Rm> {
   /** After a client has reconnected, several connections have the same client id. The last one counts. */
   readonly #byClientId = new Map<string, T[]>()
@@ -79,6 +85,10 @@ export class RmSearch<T extends Rm> {
     resourceId,
     anyApplication
   }: Pick<BranchCall, 'clientId' | 'resourceId' | 'anyApplication'>): T | undefined {
+    return this.#find(clientId, resourceId, anyApplication) ?? this.#find(clientId, earlierResourcesOf(clientId), false)
+  }
+
+  #find(clientId: string, resourceId: string, anyApplication: boolean): T | undefined {
     const serves = (rm: T) =>
       rm.usable && rm.resources.has(resourceId) && this.#byClientId.get(rm.clientId)!.at(-1) === rm
     const exact = this.#byClientId.get(clientId)?.at(-1)

@@ -320,7 +320,10 @@ test('requests that are refused before their type or client is known are counted
   const { gateway, port } = await start(t)
   const c = await RawClient.connect(port)
   t.teardown(() => c.destroy())
-  for (const id of [1, 2]) t.regex((await c.request(begin, { id })).msg, /register as TM or RM first/)
+  for (const id of [1, 2]) {
+    const stranger = await RawClient.connect(port)
+    await t.throwsAsync(stranger.request(begin, { id }), { message: /closed/ })
+  }
   c.sendHex(
     frameOf(begin, { id: 3 })
       .toString('hex')

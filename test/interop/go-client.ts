@@ -1,4 +1,5 @@
 // Builds the Go program, and runs it with a coordinator and with a cluster.
+import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { ClusterUnderTest } from './cluster.ts'
 import { startCoordinator } from './coordinator.ts'
@@ -8,15 +9,7 @@ import { BEGUN, CHECK, type Stage, type Watcher } from './stage.ts'
 
 const CLIENT = 'seata-go 1.2.0'
 /** Features that the Go client lacks, or that work with no coordinator. docs/clients.md has the details. */
-const NOT_OFFERED = [
-  'at',
-  'lock',
-  'xa',
-  'saga',
-  'reconnect',
-  ...SETTINGS.map(({ feature }) => feature),
-  'registry raft'
-]
+const NOT_OFFERED = ['at', 'lock', 'xa', 'saga', ...SETTINGS.map(({ feature }) => feature), 'registry raft']
 
 const SOURCES = join(import.meta.dirname, 'go')
 const BUILD_MS = 400_000
@@ -66,6 +59,17 @@ export class GoClient {
       '1000'
     ])
     await this.run(coordinator.address, undefined, {}, ['failures']).finally(() => coordinator.stop())
+  }
+
+  /** Restarts the coordinator within a transaction. */
+  async runRestart(): Promise<void> {
+    const { processes, folder } = this.#stage
+    const coordinator = await startCoordinator(processes, join(folder, 'go-restart'))
+    const line = (text: string) => {
+      if (text.startsWith('ok reconnect: before'))
+        void coordinator.restart().then(() => writeFile(join(folder, 'go-restarted'), ''))
+    }
+    await this.run(coordinator.address, undefined, { line }, ['restart']).finally(() => coordinator.stop())
   }
 
   /** Runs the program with one gateway of a cluster, and kills a leader. */

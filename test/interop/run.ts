@@ -159,6 +159,7 @@ async function run(stage: Stage, cluster: ClusterUnderTest, options: Options): P
   await timed('example', () => runExample(stage, address).catch((error) => tally.fail('example', error)))
   const go = skip.includes('go') ? null : await runGo(stage, address)
   if (go && coordinator) await timed('go failures', () => go.runFailures().catch((error) => tally.fail('go', error)))
+  if (go && coordinator) await timed('go restart', () => go.runRestart().catch((error) => tally.fail('go', error)))
   const built: JavaClient[] = []
   for (const [i, version] of versions.entries()) {
     console.log(`seata-all ${version}`)

@@ -425,6 +425,13 @@ const TABLE = [
     of: CORE
   },
   {
+    key: 'rollbackFailedXa',
+    type: 'boolean',
+    default: DEFAULT_POLICY.rollbackFailedXa,
+    doc: 'Roll back instead of committing if a Java client from 2.4 to 2.6 has reported a failed XA branch. See [XA](clients.md#xa-with-java-24-to-26).',
+    of: CORE
+  },
+  {
     key: 'separateApplications',
     type: 'boolean',
     default: DEFAULT_POLICY.separateApplications,

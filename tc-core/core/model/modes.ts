@@ -18,6 +18,10 @@ export function needsNoCommit(branch: Branch): boolean {
   return branch.branchType === BranchType.XA && branch.status === BranchStatus.PhaseOne_RDONLY
 }
 
+export function isFailedXa({ branchType, status }: Pick<Branch, 'branchType' | 'status'>): boolean {
+  return branchType === BranchType.XA && status === BranchStatus.PhaseOne_Failed
+}
+
 /** Whether the branch needs no rollback: the RM has rolled it back by itself. */
 export function needsNoRollback({ status }: Branch): boolean {
   return status === BranchStatus.PhaseOne_Failed || status === BranchStatus.PhaseOne_PrepareFailed

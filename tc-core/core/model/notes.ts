@@ -20,6 +20,9 @@ export interface Note {
   readonly row: string
 }
 
+/** The text of a `report` about a failed XA branch. */
+export const COMMITTED_WITHOUT = 'The transaction was committed without this branch.'
+
 type Happened = Omit<Note, 'at' | 'times'>
 
 /** Later notes replace those in the middle: the first and the newest ones tell most. */

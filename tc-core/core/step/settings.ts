@@ -16,6 +16,8 @@ export interface OperatorSettings {
   readonly maxRollbackRetryTimeout: number
   /** Whether rows are freed when a rollback is given up. Their data may be dirty then. */
   readonly rollbackFailedUnlockEnable: boolean
+  /** Whether a failed XA branch of a Java client from 2.4 to 2.6 turns a commit into a rollback. */
+  readonly rollbackFailedXa: boolean
   /** Whether an application may end only transactions that it began, and report only on its own branches. */
   readonly separateApplications: boolean
   /** How long after the transaction's timeout an XA branch that is unknown to its database counts as done (ms). */

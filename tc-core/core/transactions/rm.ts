@@ -7,7 +7,7 @@ import { finalHomes } from '../../link/lock-layout.ts'
 import { SPREAD } from '../../link/table-homes.ts'
 import { BranchStatus, BranchType, GlobalStatus, statusName } from '../../wire/messages/codes.ts'
 import type { BranchRegister, BranchReport } from '../../wire/messages/index.ts'
-import { V2_3_0 } from '../../wire/messages/version.ts'
+import { V2_3_0, V2_4_0, V2_7_0 } from '../../wire/messages/version.ts'
 import { byHome, type Division, toAsk } from '../locking/by-home.ts'
 import { isBehindOwnFence } from '../locking/drain.ts'
 import { checkConflict } from '../locking/lock-sweep.ts'
@@ -18,7 +18,7 @@ import type { Branch, Session } from '../model/global-session.ts'
 import type { Request } from '../model/inputs.ts'
 import { readLockKey, rowName, writeLockKey } from '../model/lock-key.ts'
 import type { Share } from '../model/lock-messages.ts'
-import { joinsAnyTime, locksRows, phaseTwoOf } from '../model/modes.ts'
+import { isFailedXa, joinsAnyTime, locksRows, phaseTwoOf } from '../model/modes.ts'
 import { note } from '../model/notes.ts'
 import type { Conflict } from '../state/locks.ts'
 import { conflictCode, failure, NOT_NOW, success } from '../step/answers.ts'
@@ -245,13 +245,23 @@ export function report(f: Context, request: Request, message: MessageOf<typeof B
   if (!useAsAnswer(f, session, branch, branchStatus)) {
     const growth = textBytes(applicationData) - textBytes(branch.applicationData)
     const fits = growth <= 0 || mayGrow(f, session, growth)
-    const status = branchStatus > BranchStatus.PhaseOne_PrepareFailed ? BranchStatus.Unknown : branchStatus
+    const status = reportedStatus(f, request, branch, branchStatus)
     if (status !== BranchStatus.PhaseOne_Done) note(f, session, 'report', { branchId, status })
     // The status counts even if the data is refused: a branch that has failed must not be committed.
     f.emit({ type: BranchChanged.code, xid, branchId, status, applicationData: fits ? applicationData : '' })
     if (!fits) return refuse(f, request, ['SEATA_BRANCH_MEMORY_FULL', xid])
   }
   f.reply(request, success(message, {}), 'confirmed')
+}
+
+/**
+ * Java clients 2.4 to 2.6 prepare an XA branch when its connection is closed, where Spring swallows errors. They report a failure in the same way as a
+ * deliberate local rollback, after which an application may want to commit. So the operator chooses.
+ */
+function reportedStatus(f: Context, { client: { version } }: Request, { branchType }: Branch, status: number): number {
+  if (status > BranchStatus.PhaseOne_PrepareFailed) return BranchStatus.Unknown
+  const mayBeHidden = isFailedXa({ branchType, status }) && version >= V2_4_0 && version < V2_7_0
+  return mayBeHidden && f.settings.rollbackFailedXa ? BranchStatus.PhaseOne_PrepareFailed : status
 }
 
 /**

@@ -5,7 +5,13 @@ import type { MessageOf } from '../../base/schema.ts'
 import type { Client } from '../../link/contract.ts'
 import type { Cause } from '../../link/operator.ts'
 import { shownResource } from '../../link/shown-resource.ts'
-import { answerToCommit, BranchStatus, GlobalStatus } from '../../wire/messages/codes.ts'
+import {
+  answerToCommit,
+  BranchStatus,
+  GlobalStatus,
+  isCommitDecided,
+  TELL_COMMITTED
+} from '../../wire/messages/codes.ts'
 import type {
   GlobalBegin,
   GlobalCommit,
@@ -18,8 +24,8 @@ import { freeRows, tellRollbacking } from '../locking/unlock.ts'
 import { SessionBegun, SessionTraced, StatusChanged } from '../model/effects.ts'
 import { type Branch, canCommitAsync, type Session } from '../model/global-session.ts'
 import type { Request } from '../model/inputs.ts'
-import { mustNotCommit } from '../model/modes.ts'
-import { noteDecision } from '../model/notes.ts'
+import { isFailedXa, mustNotCommit } from '../model/modes.ts'
+import { COMMITTED_WITHOUT, note, noteDecision } from '../model/notes.ts'
 import { begun, failure, NOT_NOW, status as statusOf } from '../step/answers.ts'
 import type { Context } from '../step/context.ts'
 import { directionOf } from '../step/direction.ts'
@@ -122,6 +128,7 @@ export function commit(f: Context, request: Request, message: MessageOf<typeof G
     // The only status of a rollback that every TM takes for a failed commit.
     return f.reply(request, statusOf(message, client, GlobalStatus.TimeoutRollbacking), 'confirmed')
   }
+  warnOfFailedXa(f, session)
   f.timers.remove(session)
   failWaiting(f, session, GlobalStatus.Committing)
   if (session.branches.every(canCommitAsync) && !isSaga(session)) {
@@ -132,6 +139,18 @@ export function commit(f: Context, request: Request, message: MessageOf<typeof G
   }
   decide(f, session, GlobalStatus.Committing, REQUESTED)
   startPass(f, session, { kind: 'commit', retrying: false, waiting: [request] }, 'confirmed')
+}
+
+/** The application may not know: see `reportedStatus`. */
+function warnOfFailedXa(f: Context, session: Session): void {
+  const failed = session.branches.find(isFailedXa)
+  if (!failed) return
+  const { branchId, resourceId, status } = failed
+  note(f, session, 'report', { branchId, status, text: COMMITTED_WITHOUT })
+  const what = `is committed without its failed XA branch ${branchId} on ${shownResource(resourceId)}`
+  const advice =
+    'Java clients 2.4 to 2.6 can hide a failed prepare from the application: see the option rollbackFailedXa'
+  f.note('warn', session.xid, `Global transaction[${session.xid}] ${what}. ${advice}`)
 }
 
 export function rollback(f: Context, request: Request, message: MessageOf<typeof GlobalRollback>): void {
@@ -199,9 +218,10 @@ function decide(f: Context, session: Session, status: number, cause: Cause): voi
 export function status(f: Context, request: Request, message: MessageOf<typeof GlobalStatusRequest>): void {
   const { client } = request
   if (message.xid === '') return f.reply(request, failure(message, client, 'SEATA_XID_INVALID', ['']), 'now')
-  // Like Seata's server, which forgets transactions when they end: its clients ask until they get Finished. Repeated commits and rollbacks get the
+  // Like Seata's server, which forgets transactions when they end: its TMs ask until they get Finished. Repeated commits and rollbacks get the
   // real outcome.
-  const known = f.state.live(message.xid)?.status ?? GlobalStatus.Finished
+  const isTold = message.extraData === TELL_COMMITTED && isCommitDecided(f.state.outcome(message.xid))
+  const known = f.state.live(message.xid)?.status ?? (isTold ? GlobalStatus.Committed : GlobalStatus.Finished)
   f.reply(request, statusOf(message, client, known), 'confirmed')
 }
 

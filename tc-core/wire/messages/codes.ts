@@ -27,6 +27,9 @@ export const GlobalStatus = {
   StopRollbackOrRollbackRetry: 20
 } as const
 
+/** The `extraData` of a status request that wants Committed instead of Finished. Java servers and nodes before 0.4 ignore it. */
+export const TELL_COMMITTED = 'tell-committed'
+
 export const BranchStatus = {
   Unknown: 0,
   Registered: 1,
@@ -132,6 +135,21 @@ export function answerToCommit(status: number): number {
       return status
   }
 }
+
+/** Whether the transaction is committed, even if phase two has not ended. */
+export function isCommitDecided(status: number): boolean {
+  return COMMIT_DECIDED.has(status)
+}
+
+const COMMIT_DECIDED: ReadonlySet<number> = new Set([
+  GlobalStatus.Committing,
+  GlobalStatus.CommitRetrying,
+  GlobalStatus.AsyncCommitting,
+  GlobalStatus.Committed,
+  GlobalStatus.CommitFailed,
+  GlobalStatus.CommitRetryTimeout,
+  GlobalStatus.StopCommitOrCommitRetry
+])
 
 /** The first version that knows a status above Finished. */
 function knownSince(status: number): number {

@@ -50,7 +50,7 @@ test('seata-go is called again after one timeout, and a late answer counts altho
   )
   t.deepEqual([calls.length, await status()], [2, GlobalStatus.CommitRetrying])
   await confirm(calls[0]!)
-  t.deepEqual([calls.length, await status()], [2, GlobalStatus.Finished])
+  t.deepEqual([calls.length, await status()], [2, GlobalStatus.Committed])
 })
 
 test('another client is left time to finish its work', async (t) => {

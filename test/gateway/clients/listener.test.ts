@@ -176,5 +176,5 @@ test('connections whose first bytes begin an HTTP request are handed over, and a
   socket.write('GET /health HTTP/1.1\r\n')
   await eventually(() => listener.sessions.size === 0)
   t.deepEqual(taken, [])
-  t.is(logger.lines[0]?.fields?.code, 'SEATA_FRAME_INVALID')
+  t.is(logger.lines[0]?.fields?.code, 'SEATA_TRANSPORT_UNKNOWN')
 })

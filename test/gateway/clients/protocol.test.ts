@@ -86,17 +86,6 @@ test('limits: names and resource ids of a registration; a refused one changes no
   })
 })
 
-test('requests of an unregistered client get an error, and the connection stays open', async (t) => {
-  const c = await raw(t)
-  const answer = await c.request(begin, { id: 3 })
-  t.like(answer, { type: 2, resultCode: 0 })
-  t.regex(answer.msg, /register as TM or RM first/)
-  const merged = await c.request({ type: 59, messages: [begin], msgIds: [4] }, { id: 5 })
-  t.like(merged, { type: 16, resultCode: 0 })
-  t.like(await c.registerTM(), { identified: true })
-  t.is((await c.request(begin, { id: 6 })).resultCode, 1)
-})
-
 for (const [probe, text] of [
   ['unknown-codec', /serializer 99 is not supported/],
   ['unknown-compressor', /compressor 99 is not supported/],

@@ -100,9 +100,9 @@ const ACCEPTED: readonly Accepted[] = [
     holds: (d) => d.java === undefined && d.ours !== undefined
   },
   {
-    row: 'requests before registration',
-    in: /unregistered/,
-    holds: (d) => (d.java === true && d.ours === false) || (d.java === undefined && d.ours !== undefined)
+    row: 'an envelope before registration',
+    in: /merged-unregistered/,
+    holds: (d) => d.java === false && d.ours === true
   },
   {
     row: 'invalid frames',

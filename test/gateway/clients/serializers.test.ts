@@ -141,10 +141,12 @@ test('unknown compressors are refused with a list of the supported ones; if we c
   const p = await peer(t)
   p.sendBody(javaCompressors().get('raw')!, 1, 1, 0, 8)
   t.regex((await p.answer(1)).message.msg, /compressor 8 is not supported, use one of none, gzip, zip, 7z, bzip2, lz4/)
+  p.sendBody(Buffer.from('00650000000000000000', 'hex'), 1, 2, 0, 0)
+  await p.answer(2)
   p.sendBody(javaCompressors().get('7z')!, 1, 3, 0, 3)
   const { message, ...header } = await p.answer(3)
   t.is(header.compressor, 3)
-  t.regex(message.msg, /register as TM or RM first/)
+  t.like(message, { type: 16, resultCode: 1 })
   for (const [name, compressor] of [
     ['bzip2', 4],
     ['lz4', 5]
@@ -152,6 +154,6 @@ test('unknown compressors are refused with a list of the supported ones; if we c
     p.sendBody(javaCompressors().get(name)!, 1, compressor, 0, compressor)
     const { message, ...header } = await p.answer(compressor)
     t.is(header.compressor, 0)
-    t.regex(message.msg, /register as TM or RM first/)
+    t.like(message, { type: 16, resultCode: 1 })
   }
 })

@@ -38,6 +38,8 @@ function start(frame: (session: ClientSession) => void, isSlow = false) {
     headerWithoutBody() {},
     invalidFrame() {},
     failed() {},
+    warn() {},
+    timer() {},
     closed() {},
     heldChanged() {},
     maxInFlight: 100,

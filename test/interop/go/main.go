@@ -31,6 +31,7 @@ const settings = `seata:
     type: file
   client:
     tm:
+      commit-retry-count: 1
       default-global-transaction-timeout: 60s
   getty:
     reconnect-interval: 0
@@ -116,6 +117,8 @@ func main() {
 	c := &checks{}
 	if len(os.Args) > 2 && os.Args[2] == "failures" {
 		failures(c)
+	} else if len(os.Args) > 2 && os.Args[2] == "restart" {
+		restart(c)
 	} else {
 		log := &callLog{calls: map[string][]string{}}
 		t := transfer{debit: proxy("debit", log), credit: proxy("credit", log)}
@@ -146,9 +149,10 @@ func byHand(c *checks) {
 		what   string
 		do     func(context.Context, *tm.GlobalTransaction) error
 		status message.GlobalStatus
+		later  message.GlobalStatus
 	}{
-		{"commit", manager.Commit, message.GlobalStatusCommitted},
-		{"rollback", manager.Rollback, message.GlobalStatusRollbacked},
+		{"commit", manager.Commit, message.GlobalStatusCommitted, message.GlobalStatusCommitted},
+		{"rollback", manager.Rollback, message.GlobalStatusRollbacked, message.GlobalStatusFinished},
 	} {
 		ctx := tm.InitSeataContext(context.Background())
 		tm.SetTxName(ctx, "interop-go by hand")
@@ -157,8 +161,7 @@ func byHand(c *checks) {
 		c.equal("tm: status after begin", statusOf(gtx.Xid), message.GlobalStatusBegin)
 		c.equal("tm: "+end.what, end.do(ctx, gtx), nil)
 		c.equal("tm: status that it tells", gtx.TxStatus, end.status)
-		// As with Seata's own server, an ended transaction is Finished, whatever its outcome.
-		c.equal("tm: status after it", statusOf(gtx.Xid), message.GlobalStatusFinished)
+		c.equal("tm: status after it", statusOf(gtx.Xid), end.later)
 	}
 }
 
@@ -229,4 +232,28 @@ func atOnce(c *checks, t transfer, log *callLog) {
 		all = append(all, w)
 	}
 	c.equal(fmt.Sprintf("parallel: wrong among %d at once", n), all, []string{})
+}
+
+// The coordinator is restarted within a transaction. Afterwards a commit comes too late, and must not look like a success.
+func restart(c *checks) {
+	log := &callLog{calls: map[string][]string{}}
+	t := transfer{debit: proxy("debit", log), credit: proxy("credit", log)}
+	xid, err := t.run(5*time.Minute, 5, func(ctx context.Context) error {
+		c.equal("reconnect: before the restart", statusOf(tm.GetXID(ctx)), message.GlobalStatusBegin)
+		for _, err := os.Stat("go-restarted"); err != nil; _, err = os.Stat("go-restarted") {
+			time.Sleep(50 * time.Millisecond)
+		}
+		// A request is lost if it overtakes the registration of the new connection.
+		for statusOf(tm.GetXID(ctx)) != message.GlobalStatusBegin {
+			time.Sleep(50 * time.Millisecond)
+		}
+		return nil
+	})
+	c.equal("reconnect: commit", err, nil)
+	c.eventually("reconnect: calls", func() string { return log.of(xid) }, "[debit prepare 5 debit commit 5]")
+	_, err = t.run(time.Second, 3, func(ctx context.Context) error {
+		c.eventually("reconnect: timeout", func() string { return log.of(tm.GetXID(ctx)) }, "[debit prepare 3 debit rollback 3]")
+		return nil
+	})
+	c.equal("timeout: a late commit returns an error", err != nil, true)
 }

@@ -9,6 +9,7 @@ test('the settings of fragments contain their options, and no secrets or other o
     maxCommitRetryTimeout: 2,
     maxRollbackRetryTimeout: 3,
     rollbackFailedUnlockEnable: true,
+    rollbackFailedXa: true,
     separateApplications: true,
     lockWait: 10,
     xaerNotaRetryTimeout: 4,

@@ -1,5 +1,5 @@
 // Rules for Seata clients at the gateway: who may register, and that nobody does anything without it.
-import { connect } from 'node:net'
+
 import test from 'ava'
 import type { ClientSession } from '../../../../gateway/clients/client-session.ts'
 import { EarlyRms, MAX_EARLY, MAX_WAIT_MS } from '../../../../plugin/security/clients/early-rms.ts'
@@ -7,6 +7,7 @@ import { Writer } from '../../../../tc-core/base/bytes.ts'
 import { writeFrame } from '../../../../tc-core/wire/frame.ts'
 import { PACKAGES } from '../../../../tc-core/wire/messages/codes.ts'
 import { writeProtobuf } from '../../../../tc-core/wire/serializers/protobuf-messages.ts'
+import { frameOf } from '../../../client/raw.ts'
 import { begin } from '../../../gateway/fake-upstream.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { GROUP, rm, signed, startWith, tm } from './clients.ts'
@@ -45,7 +46,7 @@ test('without rules everybody may register, and with an empty list nobody', asyn
 })
 
 test('a client that is not registered can do nothing, whatever the form of its messages', async (t) => {
-  const { from, upstream, gateway, port } = await startWith(t, { allow: [{ networks: ['127.0.0.1'] }] })
+  const { from, upstream, gateway } = await startWith(t, { allow: [{ networks: ['127.0.0.1'] }] })
   const allowed = await from()
   await allowed.request(rm('db'), { id: 1 })
   let outcome: unknown
@@ -63,25 +64,23 @@ test('a client that is not registered can do nothing, whatever the form of its m
     ...[11, 21].map((type) => ({ type, ...branch })),
     { type: 13, xid: XID, branchId: 5n, branchStatus: 5, resourceId: 'db', applicationData: '', branchType: 0 }
   ]
-  const protobuf = connect(port, '127.0.0.1')
-  t.teardown(() => protobuf.destroy())
-  let id = 10
   for (const request of requests) {
-    t.regex((await stranger.request(request, { id: ++id })).msg, /register as TM or RM first/, `${request.type}`)
-    const merged = { type: 59, messages: [request], msgIds: [1] }
-    t.regex((await stranger.request(merged, { id: ++id })).msg, /register as TM or RM first/, `${request.type} merged`)
     const w = new Writer()
-    writeFrame(w, { version: 1, messageType: 0, codec: 2, compressor: 0, id }, writeProtobuf(request, PROTOBUF))
-    protobuf.write(Buffer.from(w.written))
+    writeFrame(w, { version: 1, messageType: 0, codec: 2, compressor: 0, id: 2 }, writeProtobuf(request, PROTOBUF))
+    const merged = { type: 59, messages: [request], msgIds: [1] }
+    for (const frame of [frameOf(request, { id: 2 }), frameOf(merged, { id: 2 }), w.written]) {
+      const refused = await from('127.0.0.9')
+      await refused.request(tm(), { id: 1 })
+      refused.socket.write(frame)
+      await refused.closed
+      t.deepEqual(refused.received, [])
+    }
   }
-  const answers: Buffer[] = []
-  protobuf.on('data', (chunk: Buffer) => void answers.push(chunk))
-  await eventually(() => Buffer.concat(answers).toString().split('register as TM or RM first').length > requests.length)
   // The answer to another client's call.
   const answer = { type: 4, resultCode: 1, xid: XID, branchId: 5n, branchStatus: 5 }
   stranger.send(answer, { id: callId, messageType: 1 })
   stranger.send(answer, { id: 99, messageType: 1 })
-  await stranger.request(begin, { id: ++id }).catch(() => {})
+  await stranger.closed
   t.deepEqual(upstream.requests, [])
   t.is(outcome, undefined)
   allowed.send(answer, { id: callId, messageType: 1 })
