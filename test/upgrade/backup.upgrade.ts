@@ -1,4 +1,4 @@
-// The data sets that released versions wrote are backed up with this version, and restored to another store completely.
+// The data sets that released versions wrote are backed up with this version, and restored to another store completely. So are their own backup files.
 import '../support/time-of-day.ts'
 
 import { join } from 'node:path'
@@ -10,7 +10,7 @@ import { temporaryDirectory } from '../support/directory.ts'
 import { setTime } from '../support/time-of-day.ts'
 import { StandIn as Redis } from '../tc-core/storage/redis/stand-in.ts'
 import { countsOf, expectAll } from './contents.ts'
-import { DATA_SETS, type DataSet, load, putFiles } from './stored.ts'
+import { BACKUPS, DATA_SETS, type DataSet, load, putFiles } from './stored.ts'
 
 /** The data sets of etcd and of Redis are keys with values, the others are files. */
 async function storeWith(t: ExecutionContext, scheme: string, values: DataSet['values']): Promise<string> {
@@ -25,14 +25,15 @@ async function storeWith(t: ExecutionContext, scheme: string, values: DataSet['v
   return `redis://${redis.hosts}`
 }
 
-const sets = DATA_SETS.map((name) => ({ name, ...load(name) }))
+const sets = [...DATA_SETS, ...BACKUPS].map((name) => ({ name, ...load(name) }))
 
 for (const { name, contents, values } of sets.sort((a, b) => a.contents.writtenAt - b.contents.writtenAt)) {
   test.serial(`${name} is restored completely`, async (t) => {
     setTime(contents.writtenAt)
     const folder = temporaryDirectory(t)
     const [file, kv] = [join(folder, 'backup'), `sqlite:${folder}/data`]
-    await runCommand(['backup', file, '--kv', await storeWith(t, name.split('-')[1]!, values)])
+    if (BACKUPS.includes(name)) putFiles(folder, values)
+    else await runCommand(['backup', file, '--kv', await storeWith(t, name.split('-')[1]!, values)])
     await runCommand(['restore', file, '--kv', kv])
     const { app, port } = await startApp(t, { kv })
     await expectAll(t, port, contents, async () => countsOf((app.seata.health() as CoordinatorHealth).fragments))

@@ -6,7 +6,7 @@ import { pathToFileURL } from 'node:url'
 import test from 'ava'
 import { optionsFor } from '../../plugin/config/options/options.ts'
 import { compile, packageOf } from './packages.ts'
-import { checkout, TESTED } from './released.ts'
+import { checkout, internalsOf, TESTED } from './released.ts'
 
 const root = join(import.meta.dirname, '../..')
 const PROGRAM = join(import.meta.dirname, 'program.ts')
@@ -83,8 +83,10 @@ export const options = (theirs: Omit<OptionsOf<typeof before.default>, Narrowed>
   })
 
   test(`a program that takes everything does with this version what it does with ${commit}`, async (t) => {
-    const { OPTIONS, hasOption, defaultOf } = (await import(
-      join(released, 'plugin/options.ts')
+    const { OPTIONS, hasOption, defaultOf } = (await internalsOf(
+      commit,
+      released,
+      'options'
     )) as typeof import('../../plugin/config/options/options.ts')
     const all = OPTIONS.filter((option) => hasOption('plugin', option))
     const defaults = Object.fromEntries(all.map((option) => [option.key, defaultOf('plugin', option)]))

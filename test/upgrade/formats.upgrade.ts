@@ -1,6 +1,5 @@
 // A released version and this one follow the same log and read each other's snapshots: the rows that are locked are the same in all of them.
 
-import { join } from 'node:path'
 import test from 'ava'
 import { Writer } from '../../tc-core/base/bytes.ts'
 import { DEFAULT_LIMITS } from '../../tc-core/base/limits.ts'
@@ -12,7 +11,7 @@ import { BranchType } from '../../tc-core/wire/messages/codes.ts'
 import { restore } from '../support/state.ts'
 import { Harness } from '../tc-core/core/harness.ts'
 import { Walk } from '../tc-core/core/walk.ts'
-import { checkout, TESTED } from './released.ts'
+import { checkout, internalsOf, TESTED } from './released.ts'
 
 interface Core {
   readonly State: typeof State
@@ -47,11 +46,9 @@ function rowsOf({ locks }: State): string[] {
 
 for (const commit of TESTED) {
   test(`${commit} and this version`, async (t) => {
-    const core = join(checkout(commit), 'tc-core/core')
-    const effects = await import(join(core, 'effects.ts'))
-    const theirs: Core = { ...(await import(join(core, 'state.ts'))), ...(await import(join(core, 'snapshot.ts'))) }
+    const theirs = await internalsOf(commit, checkout(commit), 'core')
     for (let seed = 1; seed <= 20; seed++) {
-      const { h, step } = walkTo(seed, (bytes) => effects.readEffects(bytes, (effect: never) => follower.apply(effect)))
+      const { h, step } = walkTo(seed, (bytes) => theirs.readEffects(bytes, (effect: never) => follower.apply(effect)))
       const follower = new theirs.State(0, DEFAULT_LIMITS)
       follower.led()
       for (let n = 0; n < 400; n++) step()

@@ -7,7 +7,7 @@ import * as ourArguments from '../../plugin/commands/common/arguments.ts'
 import * as ourConfig from '../../plugin/config/config.ts'
 import type * as ourOptions from '../../plugin/config/options/options.ts'
 import { temporaryDirectory } from '../support/directory.ts'
-import { checkout, TESTED } from './released.ts'
+import { checkout, internalsOf, TESTED } from './released.ts'
 
 type Options = typeof ourOptions
 type Option = ourOptions.Option
@@ -63,20 +63,15 @@ function same(t: ExecutionContext, theirs: () => object, ours: () => object, opt
 
 for (const commit of TESTED) {
   const folder = checkout(commit)
-  const load = (name: string) => import(join(folder, `plugin/${name}.ts`)) as Promise<unknown>
-  const [options, theirArguments, theirConfig] = (await Promise.all(['options', 'arguments', 'config'].map(load))) as [
-    Options,
-    typeof ourArguments,
-    typeof ourConfig
-  ]
+  const released: Options & typeof ourArguments & typeof ourConfig = await internalsOf(commit, folder, 'options')
 
   for (const command of COMMANDS) {
     test(`${command} has every option of ${commit}`, (t) => {
       const file = join(temporaryDirectory(t), 'seata.yml')
       // Without nodes there is no gateway.
       const needed = command === 'gateway' ? { nodes: 'n1:9091' } : {}
-      for (const option of options.OPTIONS.filter((one) => options.hasOption(command, one))) {
-        const [flag, variable] = [options.flagOf(option), options.variableOf(option)]
+      for (const option of released.OPTIONS.filter((one) => released.hasOption(command, one))) {
+        const [flag, variable] = [released.flagOf(option), released.variableOf(option)]
         for (const value of valuesOf(option)) {
           const ways: [args: string[], env: NodeJS.ProcessEnv][] = [
             [[`${flag}=${value}`], { SEATA_NODES: needed.nodes }],
@@ -88,7 +83,7 @@ for (const commit of TESTED) {
           writeFileSync(file, JSON.stringify({ ...needed, [option.key]: value }))
           for (const [args, env] of ways) {
             const read = (by: typeof ourArguments) => () => by.readArguments(command, args, env).config
-            same(t, read(theirArguments), read(ourArguments), option, value)
+            same(t, read(released), read(ourArguments), option, value)
           }
         }
       }
@@ -96,10 +91,10 @@ for (const commit of TESTED) {
   }
 
   test(`the plugin has every option of ${commit}`, (t) => {
-    for (const option of options.OPTIONS.filter((one) => options.hasOption('plugin', one)))
+    for (const option of released.OPTIONS.filter((one) => released.hasOption('plugin', one)))
       for (const value of valuesOf(option)) {
         const read = (by: typeof ourConfig) => () => by.configure({ [option.key]: value }, 'plugin')
-        same(t, read(theirConfig), read(ourConfig), option, value)
+        same(t, read(released), read(ourConfig), option, value)
       }
   })
 
@@ -125,12 +120,12 @@ for (const commit of TESTED) {
       clusterKey: ['plain words', '"a\\nb"', "'it''s'", '" x "', '|\n  a\n  b\n', '>-\n  a\n  b', '!!str 5', 'a#b']
     }
     for (const [key, texts] of Object.entries(written)) {
-      const option = options.OPTIONS.find((one) => one.key === key)!
+      const option = released.OPTIONS.find((one) => one.key === key)!
       for (const text of texts) {
         writeFileSync(file, `# ours\n${key}: ${text}\n`)
         const read = (by: typeof ourArguments) => () => by.readArguments('node', ['--config', file], {}).config
-        t.notThrows(read(theirArguments), text)
-        same(t, read(theirArguments), read(ourArguments), option, text)
+        t.notThrows(read(released), text)
+        same(t, read(released), read(ourArguments), option, text)
       }
     }
   })

@@ -19,9 +19,25 @@ import { runs } from '../support/runs.ts'
 const root = join(import.meta.dirname, '../..')
 
 /** Every commit that users run: what it stored has to open, and its processes have to work beside ours. */
-export const RELEASED = ['b8c4942', '73d68de'] as const
+export const RELEASED = ['b8c4942', '73d68de', '355affa'] as const
 /** The releases that the tests run: the last one, and all of them with LONG_TESTS=1. */
 export const TESTED = RELEASED.slice(-runs(1, RELEASED.length))
+
+const FLAT = {
+  options: ['plugin/options.ts', 'plugin/arguments.ts', 'plugin/config.ts'],
+  core: ['tc-core/core/effects.ts', 'tc-core/core/state.ts', 'tc-core/core/snapshot.ts']
+}
+const LAYERED = {
+  options: ['plugin/config/options/options.ts', 'plugin/commands/common/arguments.ts', 'plugin/config/config.ts'],
+  core: ['test/support/state.ts', 'tc-core/core/state/state.ts', 'tc-core/core/snapshot/snapshot.ts']
+}
+/** Where each release has the private modules that tests compare with ours. */
+const MODULES = { b8c4942: FLAT, '73d68de': FLAT, '355affa': LAYERED }
+
+/** All exports of one part of a release. @param folder its checkout */
+export async function internalsOf(commit: (typeof RELEASED)[number], folder: string, part: keyof typeof FLAT) {
+  return Object.assign({}, ...(await Promise.all(MODULES[commit][part].map((path) => import(join(folder, path))))))
+}
 
 /** A folder with the sources of `commit` and its dependencies, removed when the process ends. */
 export function checkout(commit: string): string {

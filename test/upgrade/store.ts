@@ -1,4 +1,6 @@
 // Writes the data sets of a released version that `npm test` opens: `npx node test/upgrade/store.ts COMMIT`, once with each release.
+import { execFileSync } from 'node:child_process'
+import { join } from 'node:path'
 import { Cluster } from '../e2e/cluster.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { ServerProcess } from '../support/processes.ts'
@@ -36,6 +38,12 @@ async function byCluster(name: string): Promise<void> {
   save(`${commit}-${name}`, { contents, values })
 }
 
+function backupOf(kv: string): Map<string, Buffer> {
+  const folder = temporaryDirectory(t)
+  execFileSync(process.execPath, [join(released, 'plugin/cli.ts'), 'backup', join(folder, 'backup'), '--kv', kv])
+  return filesOf(folder)
+}
+
 const data = new StandInData()
 try {
   const [sqlite, lmdb] = [temporaryDirectory(t), temporaryDirectory(t)]
@@ -45,6 +53,8 @@ try {
   t.teardown(() => redis.stop())
   await byOne('redis', `redis://${redis.hosts}`, () => redis.values)
   await byCluster('etcd')
+  const kv = `sqlite:${temporaryDirectory(t)}`
+  await byOne('backup', kv, () => backupOf(kv), '--fragments', '3')
 } finally {
   for (const end of ends) await end()
 }

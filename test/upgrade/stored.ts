@@ -12,8 +12,11 @@ export interface DataSet {
   readonly values: ReadonlyMap<string, Buffer>
 }
 
-/** `COMMIT-STORE` of each that is kept. */
-export const DATA_SETS: readonly string[] = readdirSync(folder).map((name) => basename(name, '.json.gz'))
+const names = readdirSync(folder).map((name) => basename(name, '.json.gz'))
+/** `COMMIT-backup` of each set that is one backup file, named `backup`. */
+export const BACKUPS: readonly string[] = names.filter((name) => name.endsWith('-backup'))
+/** `COMMIT-STORE` of the others. */
+export const DATA_SETS: readonly string[] = names.filter((name) => !BACKUPS.includes(name))
 
 export function save(name: string, { contents, values }: DataSet): void {
   const texts = [...values].map(([key, value]) => [key, value.toString('base64')] as const)
