@@ -5,6 +5,21 @@ import type { EtcdTopology } from './topology.ts'
 
 const schemeOf = ({ tlsCert }: Config) => (tlsCert === '' ? 'http' : 'https')
 
+const variableOf = (flag: string) => `ETCD_${flag.replaceAll('-', '_').toUpperCase()}`
+
+/** Our defaults, which etcd's own variables may change. */
+const TUNING = {
+  // Without these, the database fills up.
+  'auto-compaction-mode': 'periodic',
+  'auto-compaction-retention': '5m',
+  'quota-backend-bytes': 8 * 1024 ** 3,
+  // etcd keeps this many writes in memory, and 5,000 more. Up to 3.5 its default is 100,000, which takes gigabytes.
+  'snapshot-count': 2_000,
+  // Otherwise a member of 3.4 that was cut off deposes the leader when it returns.
+  'pre-vote': true,
+  'log-level': 'warn'
+}
+
 export function peerUrlOf(config: Config, { own }: EtcdTopology): string {
   return `${schemeOf(config)}://${own.peer}`
 }
@@ -30,15 +45,13 @@ export function argumentsOf(
     'advertise-client-urls': `${scheme}://${own.client}`,
     'listen-peer-urls': listen(own.peer),
     'initial-advertise-peer-urls': `${scheme}://${own.peer}`,
-    // Without these, the database fills up.
-    'auto-compaction-mode': 'periodic',
-    'auto-compaction-retention': '5m',
-    'quota-backend-bytes': 8 * 1024 ** 3,
+    ...Object.fromEntries(
+      Object.entries(TUNING).map(([flag, value]) => [flag, process.env[variableOf(flag)] || value])
+    ),
     // A web page can send JSON to any port, but not gRPC. Nor shall it read etcd's metrics.
     'enable-grpc-gateway': false,
     cors: 'http://none.invalid:1',
     logger: 'zap',
-    'log-level': 'warn',
     ...(tlsCert !== '' && { ...tlsOf('', tlsCert, tlsKey, tlsCa), ...tlsOf('peer-', tlsCert, tlsKey, tlsCa) }),
     ...(certificateName && { 'client-cert-allowed-hostname': certificateName }),
     // etcd refuses to start with both ways of restricting members.
@@ -60,8 +73,14 @@ const NEVER = ['force-new-cluster', 'strict-reconfig-check', 'discovery', 'disco
 /** etcd reads all its settings from variables, too, and refuses to start if one contradicts a flag. Our own variables may contain secrets. */
 export function environmentFor(args: readonly string[]): NodeJS.ProcessEnv {
   const flags = [...args.map((arg) => arg.slice(2).split('=')[0]!), ...OWN, ...NEVER]
-  const taken = new Set(flags.map((flag) => `ETCD_${flag.replaceAll('-', '_').toUpperCase()}`))
+  const taken = new Set(flags.map(variableOf))
   return Object.fromEntries(
     Object.entries(process.env).filter(([name]) => !taken.has(name) && !name.startsWith('SEATA_'))
   )
+}
+
+/** The variables of etcd that are set, and have no effect. */
+export function ignoredVariables(args: readonly string[]): string[] {
+  const used = [...Object.keys(environmentFor(args)), ...Object.keys(TUNING).map(variableOf)]
+  return Object.keys(process.env).filter((name) => name.startsWith('ETCD_') && !used.includes(name))
 }

@@ -104,9 +104,9 @@ class Backup {
 
   /** Removed fragments are copied too: their logs continue if they are added again. */
   async #addFragments(): Promise<void> {
-    const { cluster, first, further } = this.#options
+    const { first, further } = this.#options
     const layout = this.#log.state.stores
-    const stores = await findStores(this.#log, cluster, first, await further(layout))
+    const stores = await findStores(this.#log, first, await further(layout), this.#calls.identityOf)
     for (let fragment = this.#copies.length; fragment < layout.known; fragment++) {
       const access = this.#calls.access(stores[layout.of(fragment)]!, fragment)
       this.#copies.push(new FragmentCopy(fragment, access, this.#file, this.#options))

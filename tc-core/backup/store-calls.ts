@@ -2,9 +2,10 @@
 import { SeataError } from '../base/errors.ts'
 import type { Clock } from '../base/runtime.ts'
 import { ClusterLog } from '../cluster/metadata/cluster-log.ts'
+import { type Identity, readIdentity } from '../cluster/stores/identity.ts'
 import type { LogAccess } from '../replication/context.ts'
 import { Keys } from '../replication/keys.ts'
-import { Abandoned } from '../replication/slot.ts'
+import { Abandoned, retry } from '../replication/slot.ts'
 import type { Storage } from '../storage/common/port.ts'
 
 /** Enough for an election in the store (ms). */
@@ -44,6 +45,11 @@ export class StoreCalls {
   clusterLog(storage: Storage, node: string, writer = 0n): ClusterLog {
     const now = () => this.#clock.steady()
     return new ClusterLog({ ...this.access(storage, 'meta'), cluster: this.#cluster, node, writer, now })
+  }
+
+  readonly identityOf = (storage: Storage): Promise<Identity> => {
+    const access = this.access(storage, 'meta')
+    return retry(access, () => readIdentity(access.lane, this.#cluster))
   }
 
   /** Rejects with `code` if the store has failed. Calls that are still under way then are not retried. */

@@ -1,5 +1,5 @@
 // The commands `backup` and `restore` with real stores and processes. The judge follows one load from store to store.
-import { spawn } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, readdirSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -248,4 +248,27 @@ test.serial('a restore to a folder of etcd that was killed leaves no etcd behind
   t.teardown(async () => (await remaining()).forEach((pid) => void signal(pid, 'SIGKILL')))
   await eventually(async () => (await remaining()).length === 0, 'the end of etcd')
   t.regex((await runCommand(['restore', file, '--kv', `etcd:${target}`])).at(-1)!, /^Restored/)
+})
+
+test.serial('a backup passes through a pipe, and a broken one fails both commands', async (t) => {
+  const [folder, TMPDIR] = [temporaryDirectory(t), temporaryDirectory(t)]
+  const running = await single(t, `sqlite:${folder}/old`)
+  const client = await connect(t, { port: running.port })
+  await client.registerTM()
+  const { xid } = await client.begin('open', 3_600_000)
+  await running.kill()
+  const seata = `"${process.execPath}" "${join(import.meta.dirname, '../../plugin/cli.ts')}"`
+  const backUp = (rest: string) =>
+    spawnSync('sh', ['-c', `${seata} backup - --kv sqlite:old ${rest}`], {
+      cwd: folder,
+      env: { ...process.env, TMPDIR },
+      encoding: 'utf8'
+    })
+  t.regex(backUp('> /dev/full').stderr, /no backup was made: standard output fails: ENOSPC/)
+  t.regex(backUp(`| head -c 99 | ${seata} restore - --kv sqlite:cut`).stderr, /ends too early, after 99 bytes/)
+  t.is(backUp(`| ${seata} restore - --kv sqlite:new`).status, 0)
+  t.deepEqual([readdirSync(folder).sort(), readdirSync(TMPDIR)], [['new', 'old'], []])
+  const later = await connect(t, { port: (await single(t, `sqlite:${folder}/new`)).port })
+  await later.registerTM()
+  t.like(await later.commit(xid), { globalStatus: GlobalStatus.Committed })
 })

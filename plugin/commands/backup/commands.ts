@@ -3,6 +3,7 @@ import { statSync } from 'node:fs'
 import { backUp } from '../../../tc-core/backup/backup.ts'
 import { BackupWriter, type Summary } from '../../../tc-core/backup/file.ts'
 import { checkBackup, restore } from '../../../tc-core/backup/restore.ts'
+import { safeText } from '../../../tc-core/base/one-line.ts'
 import { systemRuntime as clock } from '../../../tc-core/base/runtime.ts'
 import { isManagedEtcd } from '../../config/options/values.ts'
 import type { Defer } from '../../managed-etcd/folder-store.ts'
@@ -10,6 +11,7 @@ import { invalid } from '../../system/invalid.ts'
 import { readArguments } from '../common/arguments.ts'
 import type { Command, Context } from '../common/command.ts'
 import { reporter, sizeText } from './progress.ts'
+import { STANDARD_STREAM, saveInput, sendToOutput, temporaryFile } from './standard-streams.ts'
 import { openSources, openTargets } from './stores.ts'
 
 type Flags = Readonly<Record<string, string | true>>
@@ -25,21 +27,26 @@ function withStoreOptions(command: Command, description: string, cluster: string
 }
 
 export function defineBackup(command: Command, context: Context): void {
-  const about = 'fastify-seata backup FILE --kv URL: copies all data to a new file, also while the coordinator runs'
+  const about =
+    'fastify-seata backup FILE --kv URL: copies all data to a new file, also while the coordinator runs. - is standard output'
   withStoreOptions(command, about, 'default').action((path: string, flags: Flags) =>
     withCleanup((defer) => runBackup(path, flags, context, defer))
   )
 }
 
 export function defineRestore(command: Command, context: Context): void {
-  const about = 'fastify-seata restore FILE --kv URL: writes a backup to an empty store of any kind'
+  const about =
+    'fastify-seata restore FILE --kv URL: writes a backup to an empty store of any kind. - is standard input'
   withStoreOptions(command, about, 'that in the backup')
     .option('--dry-run', 'only check the file')
     .action((path: string, flags: Flags) => withCleanup((defer) => runRestore(path, flags, context, defer)))
 }
 
-async function runBackup(path: string, flags: Flags, { env, terminal: { print } }: Context, defer: Defer) {
+async function runBackup(name: string, flags: Flags, { env, terminal }: Context, defer: Defer) {
   const { config, given } = optionsOf(flags, env)
+  const isPiped = name === STANDARD_STREAM
+  const path = isPiped ? temporaryFile('output', defer) : name
+  const print = isPiped ? (line: string) => void process.stderr.write(`${safeText(line)}\n`) : terminal.print
   const file = new BackupWriter(path)
   defer(() => file.close())
   const warn = (text: string) => print(`Warning: ${text}`)
@@ -56,18 +63,20 @@ async function runBackup(path: string, flags: Flags, { env, terminal: { print } 
     progress,
     warn
   })
-  print(`Wrote ${path}, ${sizeText(file.bytes)}: ${describe(summary)}`)
+  if (isPiped) await sendToOutput(path)
+  print(`Wrote ${isPiped ? 'to standard output' : path}, ${sizeText(file.bytes)}: ${describe(summary)}`)
 }
 
-async function runRestore(path: string, { dryRun, ...flags }: Flags, context: Context, defer: Defer) {
+async function runRestore(name: string, { dryRun, ...flags }: Flags, context: Context, defer: Defer) {
   const { print } = context.terminal
   const options = dryRun ? null : optionsOf(flags, context.env)
+  const path = name === STANDARD_STREAM ? await saveInput(defer) : name
   const { size } = statSync(path)
   const report = reporter(print)
   const progressOf = (what: string) => (bytes: number) =>
     report(() => `${Math.floor((100 * bytes) / size)} % of ${sizeText(size)} ${what}`)
   const backup = await checkBackup(path, progressOf('checked'))
-  print(`${path} is intact: ${describe(backup.summary)}`)
+  print(`${name === STANDARD_STREAM ? 'The backup' : path} is intact: ${describe(backup.summary)}`)
   if (!options) return
   const { config, given } = options
   const cluster = 'cluster' in given ? config.cluster : backup.summary.cluster

@@ -42,16 +42,16 @@ export function notFound(id: string): string {
 }
 
 /**
- * For tools: all stores of a cluster by their numbers. Rejects with SEATA_STORE_REFUSED if one is missing, or with StorageError.
+ * For tools: all stores of a cluster by their numbers. Rejects with SEATA_STORE_REFUSED if one is missing.
  * @param log has been read from `first`
  */
 export async function findStores(
   log: Pick<ClusterLog, 'state' | 'storeId'>,
-  cluster: string,
   first: Storage,
-  further: readonly Storage[]
+  further: readonly Storage[],
+  identityOf: (storage: Storage) => Promise<Identity>
 ): Promise<Storage[]> {
-  const identities = await Promise.all(further.map((storage) => readIdentity(storage.lane('meta'), cluster)))
+  const identities = await Promise.all(further.map(identityOf))
   const found = log.state.stores.added.map(({ id, url }) => {
     const at = identities.findIndex((identity) => identity.id === id)
     const refusal = at < 0 ? notFound(id) : refusalOf(identities[at]!, log.storeId)

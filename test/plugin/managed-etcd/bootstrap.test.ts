@@ -4,7 +4,7 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import test, { type ExecutionContext } from 'ava'
 import { configure } from '../../../plugin/config/config.ts'
-import { argumentsOf, environmentFor } from '../../../plugin/managed-etcd/arguments.ts'
+import { argumentsOf, environmentFor, ignoredVariables } from '../../../plugin/managed-etcd/arguments.ts'
 import { bootstrapMember } from '../../../plugin/managed-etcd/bootstrap.ts'
 import { MemberClient } from '../../../plugin/managed-etcd/members.ts'
 import { silentLog } from '../../support/log.ts'
@@ -85,14 +85,17 @@ test.serial('variables of etcd cannot move its data or change how it begins', (t
     'ETCD_DATA_DIR',
     'ETCD_INITIAL_CLUSTER_TOKEN'
   ]
-  const all = [...refused, 'ETCD_HEARTBEAT_INTERVAL']
+  const all = [...refused, 'ETCD_HEARTBEAT_INTERVAL', 'ETCD_QUOTA_BACKEND_BYTES']
   t.teardown(() => {
     for (const name of all) delete process.env[name]
   })
   for (const name of all) process.env[name] = '1'
   const own = { link: OWN, client: 'a:2', peer: 'a:3' }
   const topology = { ip: '127.0.0.1', own, others: [], isShared: false, founders: FOUNDERS }
-  const environment = environmentFor(argumentsOf(configure({ kv: 'etcd:./data' }, 'node'), 'a', topology, '/data'))
+  const args = argumentsOf(configure({ kv: 'etcd:./data' }, 'node'), 'a', topology, '/data')
+  const environment = environmentFor(args)
+  t.true(args.includes('--quota-backend-bytes=1') && args.includes('--snapshot-count=2000'))
+  t.deepEqual(ignoredVariables(args).sort(), refused.toSorted())
   t.deepEqual(
     all.filter((name) => name in environment),
     ['ETCD_HEARTBEAT_INTERVAL']

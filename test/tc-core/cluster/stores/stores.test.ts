@@ -1,5 +1,6 @@
 // A cluster with several stores: where logs lie, what a dead store stops and what it does not, and stores that must be refused.
 import test from 'ava'
+import { StoreCalls } from '../../../../tc-core/backup/store-calls.ts'
 import { bootstrap } from '../../../../tc-core/cluster/metadata/bootstrap.ts'
 import { ClusterLog } from '../../../../tc-core/cluster/metadata/cluster-log.ts'
 import { findStores } from '../../../../tc-core/cluster/stores/identity.ts'
@@ -173,7 +174,7 @@ test("another cluster's store is not added", async (t) => {
   )
 })
 
-test('a tool finds the stores of a cluster by their ids', async (t) => {
+test('a tool finds the stores of a cluster by their ids, and waits for one that is away', async (t) => {
   const cluster = new StoredCluster()
   await cluster.running(['ABC'])
   const first = cluster.storage('A')
@@ -183,10 +184,11 @@ test('a tool finds the stores of a cluster by their ids', async (t) => {
   const find = (letters: string) =>
     findStores(
       log,
-      'test',
       first,
-      [...letters].map((letter) => cluster.storage(letter))
+      [...letters].map((letter) => cluster.storage(letter)),
+      new StoreCalls('test', { steady: () => 0, sleep: async () => cluster.down.clear() }).identityOf
     )
+  cluster.down.add('B')
   t.deepEqual(
     (await find('CB')).map(({ url }) => url),
     ['test://A', 'test://B', 'test://C']
