@@ -171,16 +171,16 @@ export class Links implements Upstream, NodeLinkOwner {
   }
 
   /** Tells every node where clients reach this gateway. */
-  announce(transaction: string, control: string): void {
-    this.#ownAddress = { name: this.#options.name, transaction, control }
-    this.#broadcast({ type: f.GatewayAt.code, transaction, control })
+  announce(transaction: string, control: string, direct = ''): void {
+    this.#ownAddress = { name: this.#options.name, transaction, control, ...(direct && { direct }) }
+    this.#broadcast({ type: f.GatewayAt.code, transaction, control, direct })
     this.gatewaysChanged()
   }
 
   /** This gateway stops: clients are no longer sent to it. */
   withdraw(): void {
     this.#ownAddress = null
-    this.#broadcast({ type: f.GatewayAt.code, transaction: '', control: '' })
+    this.#broadcast({ type: f.GatewayAt.code, transaction: '', control: '', direct: '' })
   }
 
   /** All gateways of the cluster, this one first. */
@@ -213,7 +213,7 @@ export class Links implements Upstream, NodeLinkOwner {
   up(link: NodeLink): void {
     this.reachedAt = this.runtime.steady()
     this.#refusals.delete(link.address)
-    if (this.#ownAddress) link.send({ type: f.GatewayAt.code, ...this.#ownAddress })
+    if (this.#ownAddress) link.send({ type: f.GatewayAt.code, direct: '', ...this.#ownAddress })
     this.#options.logger.info({ node: link.node, address: link.address }, 'the link to a node is up')
     for (const frame of this.#rms.frames()) link.send(frame)
     this.#prune()

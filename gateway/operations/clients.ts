@@ -70,6 +70,7 @@ function versionOf(version: number): string {
 
 /**
  * Asks other gateways for their own part of a list. `unavailable`: those that do not answer, or whose version does not have the list.
+ * `withoutRoute`: only the latter.
  * @param query what makes a gateway answer only for itself
  */
 export async function askGateways<Item>(
@@ -77,13 +78,14 @@ export async function askGateways<Item>(
   path: string,
   logRefusal?: RefusalLog,
   query = 'local=true'
-): Promise<{ lists: readonly (readonly Item[])[]; unavailable: readonly string[] }> {
+): Promise<{ lists: readonly (readonly Item[])[]; unavailable: readonly string[]; withoutRoute: readonly string[] }> {
   const answers = await Promise.allSettled(
     gateways.map(({ url, key }) => itemsAt<Item>(`${url}${path}?${query}`, key, logRefusal))
   )
   return {
     lists: answers.flatMap((answer) => (answer.status === 'fulfilled' ? [answer.value] : [])),
-    unavailable: gateways.flatMap(({ name }, i) => (answers[i]!.status === 'rejected' ? [name] : []))
+    unavailable: gateways.flatMap(({ name }, i) => (answers[i]!.status === 'rejected' ? [name] : [])),
+    withoutRoute: answers.flatMap((one, i) => ('reason' in one && one.reason.cause === 404 ? gateways[i]!.name : []))
   }
 }
 
@@ -91,5 +93,5 @@ async function itemsAt<Item>(url: string, key: string, logRefusal?: RefusalLog):
   const response = await signedGet(url, key, REQUEST_TIMEOUT_MS)
   if (response.ok) return (JSON.parse(response.text) as { items: Item[] }).items
   logRefusal?.(response)
-  throw new Error(`HTTP ${response.status}`)
+  throw new Error(`HTTP ${response.status}`, { cause: response.status })
 }

@@ -19,7 +19,8 @@ import type { Shutdown } from '../system/shutdown.ts'
 import { apiRoutes } from './api/api-routes.ts'
 import { reportCluster } from './api/cluster.ts'
 import { openapiRoute } from './api/openapi.ts'
-import { statusRoute } from './api/status.ts'
+import { problemsRoute } from './api/problems.ts'
+import { reportStatus, type StatusOptions, statusRoute } from './api/status.ts'
 import { changeMembersOf } from './cluster/change-members.ts'
 import type { EventLog } from './events/event-log.ts'
 import { Events } from './events/events.ts'
@@ -48,11 +49,12 @@ export async function gatewayApi(scope: FastifyInstance, context: GatewayApiCont
     ...others(),
     ...reachableNodes(backend).map(({ name, http }) => ({ name, url: `http://${http}`, key }))
   ]
+  const cluster = () => reportCluster(backend, key, logRefusal)
   const events = new Events({
     log: context.eventLog,
     sessions: () => gateway.sessions,
     clock: systemRuntime,
-    cluster: () => reportCluster(backend, key, logRefusal),
+    cluster,
     more: () => ({ protocol: backend.protocol(), groups: backend.movedGroups?.() ?? null }),
     others: processes,
     logRefusal
@@ -68,14 +70,16 @@ export async function gatewayApi(scope: FastifyInstance, context: GatewayApiCont
 
   scope.register(apiRoutes, { operations, ownClients, backend, shutdown, key })
   scope.register(recentRoutes, { events, gateway, others, logRefusal, shutdown })
-  scope.register(statusRoute, {
+  const status: StatusOptions = {
     name: backend.name,
     role: backend.local ? 'coordinator' : 'gateway',
     fragments: () => backend.local?.health.fragments ?? [],
     openAlerts: context.openAlerts,
     others: processes,
     logRefusal
-  })
+  }
+  scope.register(statusRoute, status)
+  scope.register(problemsRoute, { operations, cluster, status: () => reportStatus(status) })
   scope.register(openapiRoute, context)
   scope.register(seataConsoleRoutes, {
     operations,

@@ -5,16 +5,16 @@ import { safeLine } from '../../tc-core/base/one-line.ts'
 import { every, type Runtime, systemRuntime } from '../../tc-core/base/runtime.ts'
 import { type Family, gauge } from '../../tc-core/telemetry/metrics.ts'
 import type { Change } from '../backend/change.ts'
+import { distinct, subjectsOf } from '../problems/finding.ts'
+import { describe, KIND_NAMES, type Kind } from '../problems/kinds.ts'
+import { MAX_SUBJECTS } from '../problems/list.ts'
 import type { Alert } from './alert.ts'
-import { describe, KIND_NAMES, type Kind } from './kinds.ts'
 import type { OpenAlert } from './open-alerts.ts'
 import { type Notice, type Observation, Problems, type ReportedProblem } from './problems.ts'
 import type { Webhook } from './webhook.ts'
 
 const PERIOD_MS = 500
-/** What one alert lists at most. */
-const MAX_SUBJECTS = 20
-/** The same for its event. */
+/** Subjects in the event of an alert. */
 const MAX_NOTED = 3
 
 export interface AlertSource {
@@ -79,12 +79,13 @@ export class Alerts {
   #report(notice: Notice): void {
     const { logger, webhook, note } = this.#options
     const message = this.#messageOf(notice)
-    const { problem, state, since, subjects, title } = message
-    if (state === 'open') logger.warn({ problem, since, subjects }, title)
+    const { problem, state, since, subjects, title, text } = message
+    if (state === 'open')
+      logger[describe(notice.kind).isError ? 'error' : 'warn']({ problem, since, subjects, text }, title)
     else logger.info({ problem, since }, title)
     webhook?.send(message)
     const event = state === 'open' ? 'opened' : 'solved'
-    note?.({ kind: 'alert', event, subject: notice.kind, text: [...new Set(subjects)].slice(0, MAX_NOTED).join(', ') })
+    note?.({ kind: 'alert', event, subject: notice.kind, text: subjects.slice(0, MAX_NOTED).join(', ') })
   }
 
   get open(): OpenAlert[] {
@@ -99,6 +100,8 @@ export class Alerts {
         since: Date.parse(since),
         subjects,
         count,
+        // An alert that was taken over from another process has only subjects.
+        findings: findings.filter(({ values, detail }) => values || detail).slice(0, MAX_SUBJECTS),
         page: describe(notice.kind).page
       }
     })
@@ -116,8 +119,8 @@ export class Alerts {
     const { name, cluster, console } = this.#options
     const { title, advice, page } = describe(kind)
     // Subjects and details may contain names from clients.
-    const subjects = findings.map(({ subject }) => safeLine(subject))
-    const details = findings.filter(({ detail }) => detail !== '')
+    const subjects = subjectsOf(findings).map(safeLine)
+    const details = distinct(findings).filter(({ detail }) => detail !== '')
     const lines = details.slice(0, MAX_SUBJECTS).map(({ subject, detail }) => safeLine(`${subject}: ${detail}`))
     const now = this.#runtime.now()
     const isOpen = state === 'open'

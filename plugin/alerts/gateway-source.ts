@@ -1,11 +1,11 @@
-// Reports that a gateway reaches no node: if all nodes are dead, only gateways can send an alert. Other problems are reported by the nodes.
+// Reports that a gateway reaches no node: if all nodes are dead, only gateways can send an alert. Nodes report all else but the gateway's load.
 
 import { signedGet } from '../../gateway/http/signed-post.ts'
 import type { LinkState } from '../../gateway/nodes/links.ts'
 import type { OtherGateway } from '../../gateway/operations/clients.ts'
 import { type Clock, systemRuntime } from '../../tc-core/base/runtime.ts'
+import { findProblems, type Load } from '../problems/rules.ts'
 import type { AlertSource } from './alerts.ts'
-import type { Finding } from './kinds.ts'
 import type { ReportedProblem } from './problems.ts'
 
 /** A gateway that starts may wait this long for the first node (ms). */
@@ -18,6 +18,7 @@ export interface GatewaySourceOptions {
   readonly nodes: () => readonly LinkState[]
   /** The other gateways. The nodes report them, so the last list is kept for when no node answers. */
   readonly others: () => readonly OtherGateway[]
+  readonly loads?: () => readonly Load[]
   readonly clock?: Clock
 }
 
@@ -40,7 +41,7 @@ export class GatewaySource implements AlertSource {
   }
 
   observe() {
-    const { name, nodes, others } = this.#options
+    const { name, nodes, others, loads } = this.#options
     const links = nodes()
     const now = this.#clock.steady()
     const isReached = links.some(({ up }) => up)
@@ -51,14 +52,13 @@ export class GatewaySource implements AlertSource {
     }
     const isFound = links.length > 0 && !isReached && (this.#hasReached || now - this.#since >= START_MS)
     if (isFound && now - this.#askedAt >= 2 * ASK_MS) void this.#ask(now)
-    const subject = `gateway ${name}`
     const isReported = isFound && (this.#hasReported || !this.#isCovered)
-    const findings: Finding[] = isReported ? [{ kind: 'no-nodes', subject, detail: '' }] : []
+    const findings = findProblems({ cutOff: isReported ? { name, reason: '' } : null, loads: loads?.() ?? [] })
     return { findings, isReporter: true, others: new Map() }
   }
 
   share(reported: readonly ReportedProblem[]): void {
-    this.#hasReported = reported.length > 0
+    this.#hasReported = reported.some(({ kind }) => kind === 'no-nodes')
   }
 
   async #ask(now: number): Promise<void> {

@@ -2,20 +2,22 @@
 
 import { fieldsOf } from '../../tc-core/base/http-client.ts'
 import type { ClusterStatus } from '../../tc-core/cluster/admin/cluster-status.ts'
+import type { GatewaysSeen } from '../../tc-core/cluster/peers/departures.ts'
 import type { ClusterNode, ClusterNodeHealth } from '../../tc-core/node/cluster-node.ts'
+import type { DatabaseUse } from '../../tc-core/replica/common/database-uses.ts'
+import { distinct, type Finding, readFindings } from '../problems/finding.ts'
+import { isKind } from '../problems/kinds.ts'
+import { type Facts, findProblems, unlessRoom } from '../problems/rules.ts'
 import type { AlertSource } from './alerts.ts'
-import { type StoreState, saturated, storeFindings, storeRisks, unlessRoom } from './findings.ts'
-import { type Finding, isKind, type Kind, readFindings } from './kinds.ts'
 import type { ReportedProblem } from './problems.ts'
-import type { TroubledTransactions } from './transactions.ts'
+import type { Watched } from './process-source.ts'
+import { withLastingTrouble } from './store-state.ts'
 
 /** A node that has just joined does not know yet what the others lead and hold. They report the cluster meanwhile (ms). */
 const START_MS = 5_000
 
-export interface NodeSourceOptions {
-  readonly node: Pick<ClusterNode, 'health' | 'status' | 'notices'>
-  readonly store: StoreState
-  readonly transactions: TroubledTransactions
+export interface NodeSourceOptions extends Watched {
+  readonly node: Pick<ClusterNode, 'health' | 'status' | 'notices' | 'gatewaysSeen'>
   /** Whether this node can send alerts. A node that cannot becomes the reporter only if no node can. */
   readonly sends: boolean
   /** Only for tests. Default: START_MS. */
@@ -27,11 +29,14 @@ interface Shared {
   readonly sends: boolean
   readonly findings: readonly Finding[]
   readonly told: readonly ReportedProblem[]
+  /** These can be judged only together with those of the other nodes. */
+  readonly gateways: GatewaysSeen
+  readonly databases: readonly DatabaseUse[]
 }
 
 export class NodeSource implements AlertSource {
   readonly #options: NodeSourceOptions
-  #own: readonly Finding[] = []
+  #own: Omit<Shared, 'sends' | 'told'> = read('')
   #told: readonly ReportedProblem[] = []
   #joinedAt: number | null = null
 
@@ -44,12 +49,17 @@ export class NodeSource implements AlertSource {
   }
 
   observe() {
-    const { node, store, transactions } = this.#options
+    const { node, store, transactions, resources, databases } = this.#options
     // Both take milliseconds if there are many fragments.
     const { health, status } = node
-    const { name } = health
-    const outage = storeFindings(store, health.stores, `node ${name}`)
-    this.#own = [...outage, ...storeRisks(health.stores), ...transactions.findings, ...saturated(health.fragments)]
+    const { name, trouble, fragments: replicas } = health
+    const stores = { where: `node ${name}`, stores: withLastingTrouble(health.stores, store) }
+    const nodes = [{ name, up: true, trouble, replicas, disks: resources.disks }]
+    this.#own = {
+      findings: [...findProblems({ ...stores, nodes, loads: [{ name, ...resources.load }] }), ...transactions.findings],
+      gateways: node.gatewaysSeen,
+      databases: databases.recent(performance.now())
+    }
     const heard = new Map([...node.notices.heard].map(([other, json]) => [other, read(json)]))
     const told = [...heard.values()].flatMap((shared) => shared.told)
     const known = [...this.#told, ...told].filter(({ kind }) => kind === 'transactions')
@@ -57,36 +67,24 @@ export class NodeSource implements AlertSource {
     // In a cluster of version 0.1, nodes do not hear each other: one reports the cluster, and each its own transactions.
     if (!node.notices.usable && !isFirst(name, status))
       return { findings: transactions.findings, isReporter: true, others: new Map() }
-    const findings = [...this.#own, ...[...heard.values()].flatMap((shared) => shared.findings)]
-    // Without the store, no fragment can have a leader, and nobody can tell who holds what.
-    if (outage.length < Math.max(1, health.stores.length)) findings.push(...this.#clusterFindings(health, status))
+    const all = [this.#own, ...heard.values()]
+    const together = findProblems({
+      ...stores,
+      ...this.#clusterFacts(health, status),
+      gateways: all.map((shared) => shared.gateways),
+      databases: all.flatMap((shared) => shared.databases)
+    })
+    const findings = [...all.flatMap((shared) => shared.findings), ...together]
     const others = new Map([...heard].map(([other, { told }]) => [other, told]))
     const open = status.fragments.filter(({ closed }) => !closed).length
-    return { findings: unlessRoom(findings, open), isReporter: this.#isReporter(name, heard), others }
+    return { findings: unlessRoom(distinct(findings), open), isReporter: this.#isReporter(name, heard), others }
   }
 
-  #clusterFindings(
-    { name: me, members, missingReplicas, stores }: ClusterNodeHealth,
-    { fragments }: ClusterStatus
-  ): Finding[] {
+  #clusterFacts({ name: me, members, missingReplicas }: ClusterNodeHealth, { fragments }: ClusterStatus): Facts {
     const { startMs = START_MS } = this.#options
     const now = performance.now()
     if (members.some(({ name }) => name === me)) this.#joinedAt ??= now
-    if (now - (this.#joinedAt ?? now) < startMs) return []
-    const cutOff = stores.flatMap((store) => (store.trouble === null ? [] : store.fragments))
-    const leaderless = fragments.flatMap(({ leader, fragment }) =>
-      leader === null && !cutOff.includes(fragment) ? fragment : []
-    )
-    // A fragment without a leader mostly lacks replicas as well, but that is the smaller problem.
-    const missing = missingReplicas.filter(
-      ({ fragment }) => !leaderless.includes(fragment) && !cutOff.includes(fragment)
-    )
-    return [
-      ...leaderless.map((fragment) => findingOf('no-leader', fragment, '')),
-      ...missing.map(({ fragment, has, wants }) =>
-        findingOf('missing-replicas', fragment, `${has} of ${wants} replicas`)
-      )
-    ]
+    return now - (this.#joinedAt ?? now) < startMs ? {} : { nodes: members, fragments, missingReplicas }
   }
 
   /** The first node by name that can send alerts; if there is none, the first one logs them. */
@@ -98,7 +96,7 @@ export class NodeSource implements AlertSource {
   share(told: readonly ReportedProblem[]): void {
     const { node, sends } = this.#options
     this.#told = told
-    node.notices.send(JSON.stringify({ sends, findings: this.#own, told } satisfies Shared))
+    node.notices.send(JSON.stringify({ ...this.#own, sends, told } satisfies Shared))
   }
 }
 
@@ -106,19 +104,19 @@ function isFirst(me: string, { members }: ClusterStatus): boolean {
   return members.filter(({ up }) => up).every(({ name }) => name >= me)
 }
 
-function findingOf(kind: Kind, fragment: number, detail: string): Finding {
-  return { kind, subject: `fragment ${fragment}`, detail }
+function itemsOf<Item>(list: readonly Item[] | undefined): Item[] {
+  return Array.isArray(list) ? list.filter(Boolean) : []
 }
 
 /** Another version may send something else: what is not understood is left out. */
 function read(json: string): Shared {
-  const { sends, findings, told } = fieldsOf<Shared>(json)
-  const list: readonly (Partial<ReportedProblem> | null)[] = Array.isArray(told) ? told : []
+  const { sends, findings, told, gateways, databases } = fieldsOf<Shared>(json)
   return {
     sends: sends === true,
     findings: readFindings(findings),
-    told: list.flatMap((one) => {
-      const { kind, subjects, age } = one ?? {}
+    gateways: { lost: itemsOf(gateways?.lost), fine: itemsOf(gateways?.fine) },
+    databases: itemsOf(databases),
+    told: itemsOf(told).flatMap(({ kind, subjects, age }) => {
       const isUsable = isKind(kind) && Array.isArray(subjects) && typeof age === 'number'
       return isUsable ? { kind, subjects: subjects.map(String), age } : []
     })

@@ -1,5 +1,12 @@
 // The alerts that are open now, for the API: those that one process knows, and those of several as one list.
 import { list, object, type TypeOf, text, time, whole } from '../../tc-core/base/json-schema.ts'
+import { VALUES } from '../problems/list.ts'
+
+const FINDING = object(
+  { kind: text('That of the alert'), subject: text('What it is about'), detail: text('What is known, in English') },
+  'One thing that is wrong',
+  { values: VALUES }
+)
 
 export const OPEN_ALERT = object(
   {
@@ -11,13 +18,16 @@ export const OPEN_ALERT = object(
     count: whole('How many subjects there are'),
     page: text('The page of the web console that shows more')
   },
-  'An open alert'
+  'An open alert',
+  { findings: list(FINDING, 'The details for programs, at most 20') }
 )
 export type OpenAlert = TypeOf<typeof OPEN_ALERT>
 
-/** Shared by the features of a process: the alerts set `list`, and the API calls it. */
+/** Shared by the features of a process: the alerts set these, and the API calls them. */
 export class OpenAlerts {
   list: () => readonly OpenAlert[] = () => []
+  /** In percent. */
+  load = (): { cpu: number; memory: number } => ({ cpu: 0, memory: 0 })
 }
 
 /** One of each kind, from the process that knows most about it. The oldest first. */

@@ -1,6 +1,7 @@
 // The alerts of a process, as a feature: from its options and what it can see.
 import type { FastifyInstance } from 'fastify'
 import type { Logger } from '../../tc-core/base/logger.ts'
+import type { DatabaseUses } from '../../tc-core/replica/common/database-uses.ts'
 import type { StoreAnswers } from '../../tc-core/replica/common/store-answers.ts'
 import type { Family } from '../../tc-core/telemetry/metrics.ts'
 import type { Backend } from '../backend/backend-port.ts'
@@ -13,6 +14,7 @@ import type { GatewaySourceOptions } from './gateway-source.ts'
 import type { NodeSourceOptions } from './node-source.ts'
 import type { OpenAlerts } from './open-alerts.ts'
 import { processSource } from './process-source.ts'
+import { Resources } from './resources.ts'
 import { logStuck } from './stuck-log.ts'
 import { transactionGauges } from './transaction-gauges.ts'
 import { TroubledTransactions } from './transactions.ts'
@@ -31,6 +33,7 @@ interface AlertsContext {
 interface NodeContext extends AlertsContext {
   readonly node: NodeSourceOptions['node']
   readonly storeAnswers: StoreAnswers
+  readonly databases: DatabaseUses
 }
 
 interface GatewayContext extends AlertsContext {
@@ -41,7 +44,7 @@ interface GatewayContext extends AlertsContext {
 }
 
 export async function nodeAlerts(_scope: FastifyInstance, context: NodeContext): Promise<void> {
-  const { name, node, storeAnswers: answers, config } = context
+  const { name, node, storeAnswers: answers, databases, config } = context
   const { NodeSource } = await import('./node-source.ts')
   const starting = () => (node.health.members.some((member) => member.name === name) ? null : node.health.trouble)
   const store = { answers, starting, since: performance.now() }
@@ -49,6 +52,8 @@ export async function nodeAlerts(_scope: FastifyInstance, context: NodeContext):
     node,
     transactions: watchTransactions(context, name),
     store,
+    databases,
+    resources: watchResources(context, () => node.health.stores),
     sends: config.alertUrl !== ''
   })
   await startAlerts(context, source, () => '')
@@ -57,23 +62,27 @@ export async function nodeAlerts(_scope: FastifyInstance, context: NodeContext):
 export async function gatewayAlerts(_scope: FastifyInstance, context: GatewayContext): Promise<void> {
   const { name, backend, others, consoleUrl } = context
   const { local, nodes } = backend
+  const resources = watchResources(context, () => local?.health.stores ?? [])
   if (!local) {
+    const loads = () => [{ name, ...resources.load }]
     const { GatewaySource } = await import('./gateway-source.ts')
-    return startAlerts(context, new GatewaySource({ name, nodes, others }), consoleUrl)
+    return startAlerts(context, new GatewaySource({ name, nodes, others, loads }), consoleUrl)
   }
-  const fragments = () => local.health.fragments
-  const starting = () => (fragments().length === 0 ? (backend.troubles()[0] ?? null) : null)
+  const starting = () => (local.health.fragments.length === 0 ? (backend.troubles()[0] ?? null) : null)
   const store = { answers: local.storeAnswers, starting, since: performance.now() }
-  await startAlerts(
-    context,
-    processSource({
-      fragments,
-      stores: () => local.health.stores,
-      transactions: watchTransactions(context, 'local'),
-      store
-    }),
-    consoleUrl
-  )
+  const watched = { store, resources, databases: local.databases, transactions: watchTransactions(context, 'local') }
+  await startAlerts(context, processSource(local, watched), consoleUrl)
+}
+
+function watchResources(
+  { config, shutdown, openAlerts }: AlertsContext,
+  stores: () => readonly { readonly url: string }[]
+): Resources {
+  // Only the option names the folder of a managed etcd.
+  const resources = new Resources(() => [config.kv, ...stores().map(({ url }) => url)])
+  openAlerts.load = () => resources.load
+  shutdown.add('background', resources.stop)
+  return resources
 }
 
 function watchTransactions(
@@ -82,7 +91,10 @@ function watchTransactions(
 ): TroubledTransactions {
   const transactions = new TroubledTransactions(led, (change) => eventLog.add(change))
   families.push(...transactionGauges(node, () => transactions.overviews, Date.now))
-  shutdown.add('background', logStuck({ ...led, logger }))
+  shutdown.add(
+    'background',
+    logStuck(() => transactions.overviews, logger)
+  )
   shutdown.add('background', () => transactions.close())
   return transactions
 }

@@ -1,6 +1,7 @@
 // Turns repeated findings into two notices for each problem: that it has begun, and that it is solved. Several processes find the same problem, and
 // one of them, the reporter, sends new ones. A process that has reported a problem owns it and also reports its end; if it dies, the reporter takes over.
-import { describe, type Finding, KIND_NAMES, type Kind } from './kinds.ts'
+import type { Finding } from '../problems/finding.ts'
+import { describe, KIND_NAMES, type Kind } from '../problems/kinds.ts'
 
 export interface Notice {
   readonly kind: Kind
@@ -159,10 +160,11 @@ export class Problems {
     return false
   }
 
-  #update(problem: Problem, { isReporter, now }: Observation): Notice | null {
-    const { kind, foundSince, goneSince } = problem
+  #update(problem: Problem, { isReporter, now, findings }: Observation): Notice | null {
+    const { kind, foundSince } = problem
     if (foundSince === 0) {
-      if (problem.openSince === 0 || now - goneSince < problem.resolveMs) return null
+      if (describe(kind).needsStore && findings.some((one) => one.kind === 'store-outage')) problem.goneSince = now
+      if (problem.openSince === 0 || now - problem.goneSince < problem.resolveMs) return null
       const notice = problem.owner === this.#me ? problem.notice('solved', now) : null
       problem.close(now)
       return notice

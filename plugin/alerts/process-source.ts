@@ -1,31 +1,41 @@
 // The problems of a coordinator in one process.
 import type { NodeHealth } from '../../tc-core/node/single-node.ts'
+import type { DatabaseUses } from '../../tc-core/replica/common/database-uses.ts'
+import { findProblems, unlessRoom } from '../problems/rules.ts'
 import type { AlertSource } from './alerts.ts'
-import { type StoreState, saturated, storeFindings, storeRisks, unlessRoom } from './findings.ts'
-import type { Finding } from './kinds.ts'
+import type { Resources } from './resources.ts'
+import { type StoreState, withLastingTrouble } from './store-state.ts'
 import type { TroubledTransactions } from './transactions.ts'
 
-export function processSource(options: {
-  readonly fragments: () => NodeHealth['fragments']
+/** What every process with fragments watches. */
+export interface Watched {
   readonly store: StoreState
-  readonly stores: () => NodeHealth['stores']
   readonly transactions: TroubledTransactions
-}): AlertSource {
+  readonly resources: Pick<Resources, 'disks' | 'load'>
+  readonly databases: DatabaseUses
+}
+
+export function processSource(node: { readonly health: NodeHealth }, watched: Watched): AlertSource {
+  const { store, transactions, resources, databases } = watched
+  const name = 'local'
   return {
     observe() {
-      const fragments = options.fragments()
-      const stores = options.stores()
-      const outage = storeFindings(options.store, stores, 'this process')
-      const findings = [...outage, ...storeRisks(stores), ...options.transactions.findings, ...saturated(fragments)]
-      // Without the store, no fragment can have a leader.
-      if (outage.length === 0) findings.push(...fragments.flatMap(leaderless))
-      return { findings: unlessRoom(findings, fragments.length), isReporter: true, others: new Map() }
+      const { fragments: replicas, stores } = node.health
+      const findings = findProblems({
+        where: 'this process',
+        stores: withLastingTrouble(stores, store),
+        nodes: [{ name, up: true, replicas, disks: resources.disks }],
+        fragments: replicas.map((one) => ({ fragment: one.fragment, leader: isLed(one) ? name : null })),
+        loads: [{ name, ...resources.load }],
+        databases: databases.recent(performance.now())
+      })
+      findings.push(...transactions.findings)
+      return { findings: unlessRoom(findings, replicas.length), isReporter: true, others: new Map() }
     }
   }
 }
 
 /** A fragment that is still reading its log is not reported: the process has just started. */
-function leaderless({ fragment, role, trouble }: NodeHealth['fragments'][number]): Finding[] {
-  const isLed = trouble === null || (role !== 'leader' && role !== 'stopped')
-  return isLed ? [] : [{ kind: 'no-leader', subject: `fragment ${fragment}`, detail: trouble }]
+function isLed({ role, trouble }: NodeHealth['fragments'][number]): boolean {
+  return trouble === null || (role !== 'leader' && role !== 'stopped')
 }

@@ -1,26 +1,22 @@
 // Logs transactions whose phase two does not come to an end: once a minute, as long as there are some, in the process that leads them.
 import type { Logger } from '../../tc-core/base/logger.ts'
 import { every, systemRuntime } from '../../tc-core/base/runtime.ts'
-import type { TransactionSummary } from '../../tc-core/link/operator.ts'
-import { askLed, type LedFragments } from '../backend/led-overviews.ts'
+import type { FragmentOverview, TransactionSummary } from '../../tc-core/link/operator.ts'
 
 const PERIOD_MS = 60_000
 /** XIDs in a line. */
 const MAX_NAMED = 10
 
 /** Returns a function that ends it. */
-export function logStuck(options: LedFragments & { readonly logger: Logger }): () => void {
-  const { logger, runtime = systemRuntime } = options
-  const ask = askLed(options)
-  const look = async () => {
-    const stuck = (await ask()).flatMap((overview) => overview?.retrying ?? [])
+export function logStuck(
+  overviews: () => readonly Pick<FragmentOverview, 'retrying'>[],
+  logger: Logger,
+  runtime = systemRuntime
+): () => void {
+  return every(runtime, PERIOD_MS, () => {
+    const stuck = overviews().flatMap(({ retrying }) => retrying)
     if (stuck.length > 0) logger.warn(...lineOf(stuck.sort((a, b) => a.begun - b.begun)))
-  }
-  return every(
-    runtime,
-    PERIOD_MS,
-    () => void look().catch((err) => logger.error({ err }, 'stuck transactions cannot be listed'))
-  )
+  })
 }
 
 function lineOf(stuck: readonly TransactionSummary[]): [object, string] {

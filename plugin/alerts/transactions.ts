@@ -1,9 +1,10 @@
 // Finds the transactions that need a person, among those of the fragments that this process leads.
 import { every, systemRuntime } from '../../tc-core/base/runtime.ts'
-import type { FragmentOverview, TransactionSummary } from '../../tc-core/link/operator.ts'
+import type { ConflictReport, FragmentOverview } from '../../tc-core/link/operator.ts'
 import type { Change } from '../backend/change.ts'
 import { askLed, type LedFragments } from '../backend/led-overviews.ts'
-import type { Finding } from './kinds.ts'
+import type { Finding } from '../problems/finding.ts'
+import { BLOCKING_MS, CONFLICTS_MS, findProblems } from '../problems/rules.ts'
 
 const PERIOD_MS = 2_000
 /** An overview of very many transactions takes long. Pauses keep that below this share of a fragment's time, but are at most this long (ms). */
@@ -34,6 +35,18 @@ export class TroubledTransactions {
     const { runtime = systemRuntime } = options
     const ask = askLed(options)
     this.#now = () => runtime.steady()
+    let holders: ConflictReport['holders'] = []
+    let holdersAt = runtime.steady()
+    const look = async () => {
+      if (runtime.steady() - holdersAt >= BLOCKING_MS / 2) {
+        holdersAt = runtime.steady()
+        const reports = await ask((queries, fragment) =>
+          queries.ask(fragment, { ask: 'conflicts', range: CONFLICTS_MS })
+        )
+        holders = reports.flatMap((report) => report?.holders ?? [])
+      }
+      this.#take(await ask((queries, fragment) => queries.ask(fragment, { ask: 'overview' })), holders, runtime.now())
+    }
     this.#stop = every(runtime, PERIOD_MS, () => {
       const asked = runtime.steady()
       if (asked < this.#askAt) return
@@ -42,13 +55,12 @@ export class TroubledTransactions {
         const now = runtime.steady()
         this.#askAt = now + Math.min((now - asked) / SHARE, MAX_PAUSE_MS)
       }
-      ask()
-        .then((overviews) => this.#take(overviews))
-        .then(done, done)
+      look().then(done, done)
     })
   }
 
-  #take(answers: readonly (FragmentOverview | null)[]): void {
+  /** @param at Unix ms */
+  #take(answers: readonly (FragmentOverview | null)[], holders: ConflictReport['holders'], at: number): void {
     const overviews = answers.filter((answer) => answer !== null)
     // Transactions of a fragment that does not answer are not solved.
     if (overviews.length < answers.length) return
@@ -60,7 +72,8 @@ export class TroubledTransactions {
     const isLong = (xid: string) => now - this.#retriedSince.get(xid)! >= RETRIED_MS
     const stuck = retried.filter(({ xid }) => this.reported.has(xid) || isLong(xid))
     const all = [...overviews.flatMap(({ failed }) => failed), ...stuck].sort((a, b) => a.begun - b.begun)
-    this.findings = all.slice(0, MAX_FOUND).map(findingOf)
+    const oldest = overviews.flatMap((overview) => overview.oldest ?? [])
+    this.findings = findProblems({ transactions: { now: at, stuck: all.slice(0, MAX_FOUND), oldest, holders } })
   }
 
   #noteFailures(overviews: readonly FragmentOverview[]): void {
@@ -76,9 +89,4 @@ export class TroubledTransactions {
   close(): void {
     this.#stop()
   }
-}
-
-function findingOf({ xid, status, application, name, trouble }: TransactionSummary): Finding {
-  const detail = `${name} of ${application} is in status ${status}${trouble && `: ${trouble}`}`
-  return { kind: 'transactions', subject: xid, detail }
 }

@@ -11,6 +11,7 @@ import type { GatewayAddress, Upstream } from '../../tc-core/link/contract.ts'
 import type { GroupRecord } from '../../tc-core/link/group-state.ts'
 import type { MissingReplicas } from '../../tc-core/link/link-frames.ts'
 import type { NodeHealth } from '../../tc-core/node/single-node.ts'
+import type { DatabaseUses } from '../../tc-core/replica/common/database-uses.ts'
 import type { StoreAnswers } from '../../tc-core/replica/common/store-answers.ts'
 import type { Family } from '../../tc-core/telemetry/metrics.ts'
 import type { Config } from '../config/config.ts'
@@ -60,7 +61,11 @@ export interface Backend {
   /** What operators can see and do. Default: ClusterOperations, which knows only our own nodes. */
   operations?(options: ClusterOperationsOptions): Operations
   /** The node in this process; null if there is none. */
-  readonly local: { readonly health: NodeHealth; readonly storeAnswers: StoreAnswers } | null
+  readonly local: {
+    readonly health: NodeHealth
+    readonly storeAnswers: StoreAnswers
+    readonly databases: DatabaseUses
+  } | null
   /** The nodes in other processes. */
   nodes(): readonly (LinkState & { readonly http: string | undefined })[]
   leaders(): ClusterHealth['fragments']
@@ -76,8 +81,8 @@ export interface Backend {
   open(): Promise<void>
   /** Resolves when the backend serves, or is found to be unable to: see `health`. This may take any time. */
   start(): Promise<void>
-  /** Tells clients where to connect: `host:port` for Seata's protocol and for HTTP. */
-  announce(transaction: string, control: string): void
+  /** Tells clients where to connect: `host:port` for Seata's protocol and for HTTP. See GatewayAddress for `direct`. */
+  announce(transaction: string, control: string, direct?: string): void
   /** Sends clients to other gateways. */
   withdraw(): void
   /** Waits up to `ms` for requests in flight. */

@@ -49,7 +49,7 @@ export function clusterBackend({ config, logger, metadata, transport, shown }: C
     families: [routeFamily(() => links.mismatches)],
     open: async () => {},
     start: async () => links.start(),
-    announce: (transaction, control) => links.announce(transaction, control),
+    announce: (...addresses) => links.announce(...addresses),
     withdraw: () => links.withdraw(),
     stop: async () => links.close(),
     troubles,

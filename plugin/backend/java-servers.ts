@@ -65,8 +65,8 @@ export function withJavaServers(own: NodesBackend | null, { config, logger, meta
     join: (http) => moves?.join(http),
     open: async () => own?.open(),
     start: async () => own?.start(),
-    announce: (transaction, control) => {
-      if (own) own.announce(transaction, control)
+    announce: (transaction, control, direct) => {
+      if (own) own.announce(transaction, control, direct)
       else metadata.set([{ name: 'local', transaction, control }])
     },
     withdraw: () => own?.withdraw(),

@@ -1,8 +1,7 @@
-// Asks the fragments that this process leads for their overviews.
+// Asks the fragments that this process leads about their transactions.
 import type { AdminQueries } from '../../gateway/operations/admin-queries.ts'
 import { type Runtime, systemRuntime } from '../../tc-core/base/runtime.ts'
 import type { Upstream } from '../../tc-core/link/contract.ts'
-import type { FragmentOverview } from '../../tc-core/link/operator.ts'
 import type { FragmentHealth } from '../../tc-core/replica/common/fragment-health.ts'
 
 export interface LedFragments {
@@ -15,13 +14,15 @@ export interface LedFragments {
 /** The returned function resolves with null for a fragment that does not answer: it has another leader now, or its trouble is reported elsewhere. */
 export function askLed({ fragments, request, runtime = systemRuntime }: LedFragments) {
   let queries: AdminQueries | undefined
-  return async (): Promise<(FragmentOverview | null)[]> => {
+  return async <Answer>(
+    ask: (queries: AdminQueries, fragment: number) => Promise<Answer>
+  ): Promise<(Answer | null)[]> => {
     const led = fragments().filter(({ role }) => role === 'leader')
     if (led.length === 0) return []
     // Loaded late, because a node needs no other part of the gateway.
     const { AdminQueries } = await import('../../gateway/operations/admin-queries.ts')
     queries ??= new AdminQueries({ upstream: { request, exists: () => false }, runtime })
-    const asked = led.map(({ fragment }) => queries!.ask(fragment, { ask: 'overview' }))
+    const asked = led.map(({ fragment }) => ask(queries!, fragment))
     const answers = await Promise.allSettled(asked)
     return answers.map((answer) => (answer.status === 'fulfilled' ? answer.value : null))
   }

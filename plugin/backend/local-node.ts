@@ -43,7 +43,8 @@ export function localBackend({ config, logger, metadata, tracing, audit }: Local
       get health() {
         return node.health
       },
-      storeAnswers: metrics.storeAnswers
+      storeAnswers: metrics.storeAnswers,
+      databases: metrics.databases
     },
     nodes: () => [],
     leaders: () =>

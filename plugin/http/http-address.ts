@@ -1,7 +1,7 @@
 // Where other processes reach the HTTP routes of an app.
 import type { AddressInfo } from 'node:net'
 import type { FastifyInstance } from 'fastify'
-import { formatAddress, LOOPBACK_HOST, parseAddress } from '../../tc-core/base/address.ts'
+import { formatAddress, LOOPBACK_HOST, parseAddress, reachable } from '../../tc-core/base/address.ts'
 import type { Config } from '../config/config.ts'
 
 export interface HttpAddress {
@@ -38,6 +38,13 @@ export class RoutesAddress {
   /** `host:port`, for other machines. */
   get control(): string {
     return formatAddress({ host: this.#host, port: this.#listens?.port ?? 0 })
+  }
+
+  /** `host:port` where the server itself listens; empty if that is `control`. */
+  get direct(): string {
+    const listens = this.#listens
+    const direct = listens ? formatAddress({ host: reachable(listens.address), port: listens.port }) : ''
+    return direct === this.control ? '' : direct
   }
 
   get urls(): HttpAddress {

@@ -28,7 +28,11 @@ export async function announceOnStart(context: GatewayContext): Promise<() => Pr
   }
   const announce = () => {
     if (isStopping || state !== 'serving' || !server.server.listening) return
-    backend.announce(gateway.advertised, worker.control || routesAddress.control)
+    backend.announce(
+      gateway.advertised,
+      worker.control || routesAddress.control,
+      worker.control ? '' : routesAddress.direct
+    )
     registries?.announce(gateway.advertised, routesAddress.control)
   }
   server.addHook('onListen', async () => {

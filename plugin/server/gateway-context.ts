@@ -18,6 +18,7 @@ import { VERSION } from '../system/version.ts'
 import { joinTracing } from '../telemetry/telemetry.ts'
 import { backendOf } from './backend.ts'
 import type { Context } from './features.ts'
+import { otherGateways } from './other-gateways.ts'
 
 /** How long a stopping gateway of a cluster still serves its clients (ms). Clients that use discovery leave it meanwhile. */
 const LINGER_MS = 1_000
@@ -63,11 +64,11 @@ export async function openGateway(app: FastifyInstance, common: Context, prefix:
     fragments: () => backend.local?.health.fragments ?? [],
     request: (request) => backend.upstream.request(request)
   }
-  const others = () =>
-    backend
-      .gateways()
-      .filter(({ name }) => name !== backend.name)
-      .map(({ name, control }) => ({ name, url: routesAddress.urlAt(control), key: config.clusterKey }))
+  const others = otherGateways({
+    gateways: () => backend.gateways().filter(({ name }) => name !== backend.name),
+    urlAt: (address) => routesAddress.urlAt(address),
+    key: config.clusterKey
+  })
   const groups = new DiscoveryGroups({
     served: config.discoveryGroups.split(',').filter(Boolean),
     logger,

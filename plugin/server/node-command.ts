@@ -145,7 +145,16 @@ export async function startNode(
     }
   }
   const eventLog = new EventLog(name, systemRuntime)
-  const context = { ...common, eventLog, name, node, health, led, storeAnswers: metrics.storeAnswers }
+  const context = {
+    ...common,
+    eventLog,
+    name,
+    node,
+    health,
+    led,
+    storeAnswers: metrics.storeAnswers,
+    databases: metrics.databases
+  }
   registerFeatures(app, context, [healthRoutes, metricsRoutes, nodeApi, nodeAlerts, security.loginRoutes ?? []].flat())
   warnIfOpen(context, config.host)
   shutdown.addLimited('drain', 'transferring the leaderships', DRAIN_TIMEOUT_MS + CLOSE_TIMEOUT_MS, () =>

@@ -92,6 +92,8 @@ export interface GatewayAddress {
   readonly name: string
   readonly transaction: string
   readonly control: string
+  /** Where its HTTP server listens, if `control` is another address, such as that of a load balancer. */
+  readonly direct?: string
 }
 
 /**

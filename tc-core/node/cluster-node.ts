@@ -21,6 +21,7 @@ import type { ClusterEvent, ClusterState, Member } from '../cluster/metadata/clu
 import type { PlacementRules } from '../cluster/metadata/placement.ts'
 import { viewFrame } from '../cluster/metadata/view-frame.ts'
 import { Announcement } from '../cluster/peers/announcement.ts'
+import type { GatewaysSeen } from '../cluster/peers/departures.ts'
 import { Gateways } from '../cluster/peers/gateways.ts'
 import type { NodeParts } from '../cluster/peers/node-parts.ts'
 import { Notices } from '../cluster/peers/notices.ts'
@@ -207,6 +208,7 @@ export class ClusterNode {
       runtime
     )
     this.#gateways = new Gateways({
+      clock: runtime,
       logger,
       directory: this.#directory,
       request: (request) => strays.request(request),
@@ -521,6 +523,10 @@ export class ClusterNode {
     return [own ?? [], this.stores.mistakes, troublesOf(fragments.filter(({ role }) => role === 'stopped'))].flat()
   }
 
+  get gatewaysSeen(): GatewaysSeen {
+    return this.#gateways.seen
+  }
+
   get health(): ClusterNodeHealth {
     const { name, storage } = this.#options
     const members = [...this.#cluster.log.state.members.values()].map((member) => ({
@@ -536,7 +542,9 @@ export class ClusterNode {
       protocol: { inUse: this.#protocol.inUse, newest: this.#protocol.newest },
       members,
       gateways: [...this.#gateways.all].map((gateway) => gateway.name),
-      gatewayAddresses: [...this.#gateways.all].flatMap(({ place }) => place?.control ?? []),
+      gatewayAddresses: [...this.#gateways.all].flatMap(({ place }) =>
+        [place?.control ?? [], place?.direct ?? []].flat()
+      ),
       fragments: this.#replicas.health,
       missingReplicas: this.#replicas.holders.missing,
       tables: tablesOf(this.#cluster.log.state.layout, this.automation.newest?.loads ?? new Map())

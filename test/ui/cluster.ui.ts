@@ -20,7 +20,7 @@ test.serial('a killed node is seen, and a node is drained and removed with the k
   await page.getByText('No problems').waitFor()
 
   await cluster.nodes.get('n3')!.process.kill('SIGKILL')
-  await page.getByRole('link', { name: 'Node n3 does not answer.' }).click()
+  await page.getByRole('link', { name: 'Node n3 does not answer' }).click()
   await page.getByRole('heading', { name: 'Nodes 3' }).waitFor()
   // The others lead its fragments now.
   const row = (name: string) =>

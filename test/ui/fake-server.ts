@@ -2,6 +2,7 @@
 
 import Fastify, { type FastifyInstance } from 'fastify'
 import { isAuthorized } from '../../gateway/http/signature.ts'
+import { problemsOf } from '../../plugin/admin/api/problems-view.ts'
 import { uiRoutes } from '../../plugin/ui/routes.ts'
 import type {
   ActionPlan,
@@ -64,11 +65,16 @@ export async function startFake(t: TestContext, prefix = '', traceUrl = '', agai
 
 function questions(scope: FastifyInstance, fake: Fake): void {
   scope.get('/api/v1/overview', () => overview(fake))
-  scope.get('/api/v1/cluster', () => {
+  const cluster = () => {
     const cluster = data.cluster()
     if (!fake.isFine) return cluster
     const fragments = cluster.fragments.map(({ fragment }) => ({ fragment, leader: 'n1' }))
     return { ...cluster, ok: true, troubles: [], members: cluster.members.slice(0, 2), fragments }
+  }
+  scope.get('/api/v1/cluster', cluster)
+  scope.get('/api/v1/problems', () => {
+    const answers = { cluster: cluster(), status: data.status(fake.isFine), overview: overview(fake) }
+    return { items: problemsOf({ ...answers, conflicts: null, errors: {} }, Date.now()) }
   })
   scope.get('/api/v1/rates', () => ({ items: data.rates(), unavailable: [] }))
   scope.get('/api/v1/status', () => data.status(fake.isFine))

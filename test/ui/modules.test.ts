@@ -89,16 +89,6 @@ test('the timeline has a lane for each branch, and leaves out the attempts in th
   t.deepEqual([lane.bars.length, lane.hidden], [7, 14])
 })
 
-test('only a live transaction that has blocked others for a while, and still does, is a problem', async (t) => {
-  const { blockers } = await load('model/problems.js')
-  const holder = (xid: string, first: number, last: number, ended: number | null = null) => {
-    return { first, last, refusals: 9, row: { table: 't', key: '1' }, transaction: { xid, ended } }
-  }
-  const holders = [holder('long', 0, 50_000), holder('brief', 49_000, 50_000), holder('past', 0, 20_000)]
-  const found = blockers({ holders: [...holders, holder('ended', 0, 50_000, 50_001)] }, 51_000)
-  t.deepEqual(found, [{ xid: 'long', ended: null, row: 't:1', refusals: 9 }])
-})
-
 test('commands for a repair cannot be changed by a text from a client', async (t) => {
   const { commandsFor, dirtyBranches } = await load('model/repair.js')
   const now = Date.now()
@@ -152,7 +142,7 @@ test('the signed path of an action is one that proxies leave as it is', async (t
 })
 
 test('a thousand transactions with the same trouble are one line', async (t) => {
-  const { grouped } = await load('model/problems.js')
+  const { grouped } = await load('model/groups.js')
   const one = data.transaction({ status: 'RollbackFailed', trouble: 'row 17 is dirty' })
   const groups = grouped([one, { ...one, xid: 'b', trouble: 'row 4 is dirty' }, { ...one, xid: 'c', name: 'refund' }])
   t.deepEqual(

@@ -198,17 +198,17 @@ test.serial('ten questions at 3 a.m.', async (t) => {
 
   // 1. What is wrong now?
   await ask()
-  await says(page, `Node ${killed} does not answer.`)
+  await says(page, `Node ${killed} does not answer`)
   await says(page, /^Needs action 1/)
-  await says(page, 'nightly-repricing of batch-service blocks others')
-  await row('Transactions need action', dirty).waitFor()
-  await row('One more failure stops the store').waitFor()
+  await says(page, `Transaction ${batch} blocks others`)
+  await says(page, `Transaction ${dirty} needs action`)
+  await says(page, 'The store will stop with one more failure')
   await page.locator('.key', { hasText: /^requests [1-9]/ }).waitFor()
   await prints(
     'status',
     /^PROBLEMS/,
-    `Needs action: ${dirty}`,
-    `Blocks others: ${batch}`,
+    `${dirty} needs action`,
+    `${batch} blocks others: nightly-repricing of batch-service`,
     /[1-9][\d.]+ failed requests/,
     /exit 1$/
   )
@@ -226,7 +226,7 @@ test.serial('ten questions at 3 a.m.', async (t) => {
 
   // 4. Which service must I restart?
   await ask()
-  await says(page, 'Start account-service (127.0.0.1).')
+  await says(page, 'start account-service (127.0.0.1).')
   await ask('Applications')
   await row(ACCOUNT, 'Start account-service').waitFor()
   await prints('status', 'start account-service (127.0.0.1)')
@@ -260,13 +260,13 @@ test.serial('ten questions at 3 a.m.', async (t) => {
   // 8. Which node is ill? 9. Is the store healthy? 10. Is there room for more load?
   await ask('Cluster')
   await row(killed, 'Does not answer').waitFor()
-  await says(page, `Store has lost m${frozen}. One more failure stops it.`)
+  await says(page, `member m${frozen}: `)
   await says(page, /room for more load\. Closest to its limit/)
   await row('g2', 'Gateway', /\d+ %/).waitFor()
   await prints(
     'status',
-    `Node ${killed}: it does not answer`,
-    `Store: member m${frozen}`,
+    `Node ${killed} does not answer`,
+    `one more failure: member m${frozen}`,
     '2 of 3 members are well; 0 more may fail',
     /^capacity +there is/m
   )

@@ -1,7 +1,7 @@
 // The sources of the pages: their first lines, and that both languages have every text.
 import test from 'ava'
-import { KIND_NAMES } from '../../plugin/alerts/kinds.ts'
 import { EVENTS } from '../../plugin/backend/change.ts'
+import { KIND_NAMES } from '../../plugin/problems/kinds.ts'
 import { ACTIONS, STAGES, stageOf } from '../../tc-core/link/operator.ts'
 import { BranchStatus, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { filesOf, load, textOf } from './web.ts'
@@ -50,7 +50,7 @@ test('every name that the server sends has a text', async (t) => {
       `happened.${kind}`,
       ...events.map((name) => (kind === 'action' ? `action.${name}` : `happened.${kind}.${name}`))
     ]),
-    ...KIND_NAMES.flatMap((kind) => [`alert.${kind}`, `advice.${kind}`]),
+    ...KIND_NAMES.map((kind) => `alert.${kind}`),
     ...Object.keys(GlobalStatus).map((name) => `status.${name}`),
     ...Object.keys(BranchStatus).map((name) => `answer.${name}`)
   ]

@@ -75,7 +75,7 @@ test.serial('while parts do not answer, nobody says that all is well', async (t)
   fake.isFine = true
   const { page } = await open(t, fake.url)
   await page.getByText('No problems').waitFor()
-  await page.route('**/api/v1/cluster', (route) => route.fulfill({ status: 504, json: { error: 'no answer' } }))
+  await page.route('**/api/v1/problems', (route) => route.fulfill({ status: 504, json: { error: 'no answer' } }))
   await page.getByText('The server answered 504').waitFor()
   t.is(await page.getByText('No problems').count(), 0)
 })

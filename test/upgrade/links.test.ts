@@ -89,7 +89,8 @@ const FRAMES: readonly (readonly [frame: f.LinkFrame, hex: string])[] = [
     { type: f.Follows.code, ready: true, list, reached: [{ fragment: 1, index: 3, term: 4 }], fullMemory: null },
     '010001000100000000000002' + '000100010000000000000300000000000004'
   ],
-  [{ type: f.GatewayAt.code, transaction: 't', control: 'c' }, '000174000163'],
+  // `direct` follows the bytes of 0.3.
+  [{ type: f.GatewayAt.code, transaction: 't', control: 'c', direct: 'd' }, '000174000163' + '000164'],
   [{ type: f.Gateways.code, json: '[]' }, '000000025b5d'],
   [{ type: f.Proof.code, mac: bytes('m') }, '6d'],
   [{ type: f.Relay.code, link: 'l' }, '00016c'],
@@ -116,6 +117,11 @@ test('the frame of 0.2 about followed fragments ends after their list', (t) => {
   t.like(fields, { ready: true, list, reached: [], fullMemory: null })
 })
 
+test('a gateway of 0.3 names no direct address', (t) => {
+  const fields = readFields(f.GatewayAt, new Reader(Buffer.from('000174000163', 'hex')), OWN_DIALECT)
+  t.like(fields, { control: 'c', direct: '' })
+})
+
 test('a node tells gateways of its cluster and of each other in the words that they know', async (t) => {
   const cluster = new TestCluster(t)
   const { health } = await cluster.node('n1')
@@ -123,7 +129,7 @@ test('a node tells gateways of its cluster and of each other in the words that t
   const told = new Map<number, unknown>()
   const identity = { role: f.LinkRole.Gateway, cluster: 'test', name: 'g1', writer: 1n, protocol: new Protocol() }
   const gateway: DialledLink = new DialledLink(link, identity, systemRuntime, {
-    up: () => gateway.send({ type: f.GatewayAt.code, transaction: '127.0.0.1:1', control: '127.0.0.1:2' }),
+    up: () => gateway.send({ type: f.GatewayAt.code, transaction: '127.0.0.1:1', control: '127.0.0.1:2', direct: '' }),
     frame: (frame) => 'json' in frame && told.set(frame.type, JSON.parse(frame.json)),
     down: () => {},
     refused: () => {},

@@ -42,7 +42,8 @@ export const CLUSTER = object(
           transaction: text('host:port for Seata clients'),
           control: text('host:port for HTTP')
         },
-        'A gateway'
+        'A gateway',
+        { direct: text('host:port where its HTTP server listens, if that is not `control`') }
       ),
       'All gateways, this one first'
     )

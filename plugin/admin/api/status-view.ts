@@ -36,6 +36,7 @@ export const STATUS = object(
     items: list(process, 'This process first'),
     unavailable: list(text('Name'), 'Processes that did not answer, or are older than 0.3: what they know is missing')
   },
-  'Open alerts, and the load of each process'
+  'Open alerts, and the load of each process',
+  { unreachable: list(text('Name'), 'Those of `unavailable` that should have answered') }
 )
 export type Status = TypeOf<typeof STATUS>

@@ -2,20 +2,15 @@
 import type { FastifyInstance } from 'fastify'
 import type { RefusalLog } from '../../../gateway/http/refusal-log.ts'
 import { askGateways, type OtherGateway } from '../../../gateway/operations/clients.ts'
-import { every, systemRuntime } from '../../../tc-core/base/runtime.ts'
 import type { FragmentHealth } from '../../../tc-core/replica/common/fragment-health.ts'
-import { measureBusy } from '../../../tc-core/telemetry/busy.ts'
-import { memory } from '../../../tc-core/telemetry/memory.ts'
 import { mergedAlerts, type OpenAlerts } from '../../alerts/open-alerts.ts'
 import { about, needs } from '../../http/route-options.ts'
 import { useValidation } from '../../http/validation.ts'
+import { FULL_PERCENT } from '../../problems/rules.ts'
 import { CLIENT_QUERY } from './inputs.ts'
 import { type ProcessStatus, RESOURCES, STATUS, STATUS_PATH, type Status } from './status-view.ts'
 
-/** The time over which the use of the processor is measured (ms). */
-const CPU_MS = 5_000
 const TIGHT_PERCENT = 70
-const FULL_PERCENT = 90
 
 export const STATUS_ROUTE = { url: STATUS_PATH, ...needs('viewer') }
 
@@ -28,23 +23,23 @@ export interface StatusOptions extends Pick<ProcessStatus, 'name' | 'role'> {
 }
 
 export async function statusRoute(scope: FastifyInstance, options: StatusOptions): Promise<void> {
-  const { name, role, fragments, openAlerts, others, logRefusal } = options
-  // The work of the start is no load, so it is 0 until the first measurement.
-  let cpu = 0
-  const busy = measureBusy()
-  const stop = every(systemRuntime, CPU_MS, () => void (cpu = busy()))
-  scope.addHook('onClose', async () => stop())
   useValidation(scope)
   const schema = { ...about('Open alerts, and the room for more load', STATUS), querystring: CLIENT_QUERY }
-  scope.get<{ Querystring: { local: boolean } }>(STATUS_PATH, { ...STATUS_ROUTE, schema }, async ({ query }) => {
-    const { lists, unavailable } = await askGateways<ProcessStatus>(
-      query.local ? [] : others(),
-      STATUS_PATH,
-      logRefusal
-    )
-    const load = { cpu, memory: Math.round(memory.saturation * 100), transactions: fullness(fragments()) }
-    return statusOf([{ name, role, ...load, alerts: openAlerts.list() }, ...lists.flat()], unavailable)
-  })
+  scope.get<{ Querystring: { local: boolean } }>(STATUS_PATH, { ...STATUS_ROUTE, schema }, ({ query }) =>
+    reportStatus(options, query.local ? [] : options.others())
+  )
+}
+
+export async function reportStatus(options: StatusOptions, others = options.others()): Promise<Status> {
+  const { name, role, fragments, openAlerts, logRefusal } = options
+  const { lists, withoutRoute } = await askGateways<ProcessStatus>(others, STATUS_PATH, logRefusal)
+  const own = { name, role, ...openAlerts.load(), transactions: fullness(fragments()), alerts: openAlerts.list() }
+  // Behind a load balancer, another process may have answered than the one that was asked.
+  const items = [...new Map([own, ...lists.flat()].map((one) => [`${one.role} ${one.name}`, one])).values()]
+  const unavailable = others.map((other) => other.name)
+  for (const one of items.slice(1))
+    if (unavailable.includes(one.name)) unavailable.splice(unavailable.indexOf(one.name), 1)
+  return { ...statusOf(items, unavailable), unreachable: unavailable.filter((one) => !withoutRoute.includes(one)) }
 }
 
 /** New transactions go to the fragments that have room, so one full fragment is no limit. */

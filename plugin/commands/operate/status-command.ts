@@ -1,9 +1,10 @@
 // `fastify-seata status`: what is wrong now, on one screen, and as an exit code.
+
+import { problemsOf } from '../../admin/api/problems-view.ts'
 import type { Command, Context } from '../common/command.ts'
 import type { Call } from './act.ts'
 import { callsApi } from './api-command.ts'
-import { problemsOf, type Report } from './status-problems.ts'
-import { statusScreen } from './status-views.ts'
+import { problemText, type Report, statusScreen } from './status-views.ts'
 
 const HELP = `fastify-seata status    what is wrong now, the nodes and the store, the load, and the last events
 
@@ -23,7 +24,8 @@ export function defineStatus(command: Command, context: Context): void {
     const now = Date.now()
     const problems = problemsOf(report, now)
     const ok = problems.length === 0
-    const lines = values.json ? [JSON.stringify({ ok, problems, ...report })] : statusScreen(report, problems, now)
+    const json = { ok, problems: problems.map((one) => problemText(one, now)), details: problems, ...report }
+    const lines = values.json ? [JSON.stringify(json)] : statusScreen(report, problems, now)
     for (const line of lines) terminal.print(line)
     if (!ok) terminal.fail?.(1)
   })

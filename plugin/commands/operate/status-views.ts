@@ -1,14 +1,23 @@
 // The screen of `fastify-seata status`.
 import { mebibytes } from '../../../tc-core/cluster/stores/store-health.ts'
-import { STAGES } from '../../../tc-core/link/operator.ts'
+import { STAGES, type TransactionSummary } from '../../../tc-core/link/operator.ts'
+import type { Answers } from '../../admin/api/problems-view.ts'
+import type { RecentEvent } from '../../admin/events/event-log.ts'
+import type { Rate } from '../../admin/events/rates.ts'
+import type { Problem } from '../../problems/list.ts'
 import { duration, plain, short } from '../common/terminal.ts'
-import { nameOf, type Report } from './status-problems.ts'
 import { inWords, rowName } from './views.ts'
+
+export interface Report extends Answers {
+  readonly at: string
+  readonly rates: { readonly items: readonly Rate[]; readonly unavailable?: readonly string[] } | null
+  readonly events: { readonly items: readonly RecentEvent[] } | null
+}
 
 const MAX_EVENTS = 5
 const LEVELS = { room: 'there is room for more load', tight: 'there is little room', full: 'there is no room' }
 
-export function statusScreen(report: Report, problems: readonly string[], now: number): string[] {
+export function statusScreen(report: Report, problems: readonly Problem[], now: number): string[] {
   const { at, cluster, errors } = report
   const unknown = (part: keyof Report) => [`not known: ${plain(errors[part] ?? '')}`]
   const facts: [string, readonly string[]][] = [
@@ -18,15 +27,28 @@ export function statusScreen(report: Report, problems: readonly string[], now: n
     ['transactions', report.overview ? [transactionsText(report.overview, now)] : unknown('overview')],
     ['last minute', report.rates ? [ratesText(report.rates)] : unknown('rates')],
     ['hot row', report.conflicts ? hotText(report.conflicts) : unknown('conflicts')],
-    ['capacity', report.status ? capacityText(report.status) : unknown('status')],
+    ['capacity', report.status ? capacityText(report.status, cluster) : unknown('status')],
     ['events', report.events ? eventsText(report.events, now) : unknown('events')]
   ]
   return [
     `${problems.length === 0 ? 'No problems' : 'PROBLEMS'} at ${plain(at)}`,
-    ...problems.map((problem) => `  ! ${problem}`),
+    ...problems.flatMap((problem, i) => [
+      `  ! ${problemText(problem, now)}`,
+      ...(problems[i + 1]?.code === problem.code ? [] : [`    ${plain(problem.advice)}`])
+    ]),
     '',
     ...facts.flatMap(([name, lines]) => lines.map((line, i) => `${(i === 0 ? name : '').padEnd(13)} ${line}`))
   ]
+}
+
+export function problemText({ title, detail, subjects: [first = ''], count, since }: Problem, now: number): string {
+  const example = count > 1 && /^\d/.test(title) ? `, such as ${plain(first)}` : ''
+  const age = since === undefined ? '' : ` (alert for ${duration(now - since)})`
+  return `${plain(title)}${example}${detail && `: ${short(detail, 500)}`}${age}`
+}
+
+function nameOf({ xid, name, application }: TransactionSummary): string {
+  return `${plain(xid)} (${short(name, 40)} of ${short(application, 30)})`
 }
 
 function nodesText({ members, fragments }: Report['cluster']): string {
@@ -74,10 +96,11 @@ function hotText({ rows: [row], holders, unavailable }: NonNullable<Report['conf
   ]
 }
 
-function capacityText({
-  tightest: { level, process, resource, percent },
-  unavailable
-}: NonNullable<Report['status']>): string[] {
+function capacityText(
+  { tightest: { level, process, resource, percent }, unavailable }: NonNullable<Report['status']>,
+  { members, fragments }: Report['cluster']
+): string[] {
+  if (members.length > 0 && fragments.every(({ leader }) => leader === null)) return ['none: no fragment has a leader']
   return [
     `${LEVELS[level]}; closest to its limit: ${resource} of ${plain(process)}, ${percent} %`,
     ...(unavailable.length === 0 ? [] : [`load and alerts are not known of ${unavailable.map(plain).join(', ')}`])

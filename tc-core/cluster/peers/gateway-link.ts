@@ -69,10 +69,11 @@ export class GatewayLink {
         directory.serves(this, frame.clientId, resourceIds)
         return this.#owner.resources(resourceIds)
       }
-      case f.GatewayAt.code:
-        this.place =
-          frame.transaction === '' ? null : { name: this.name, transaction: frame.transaction, control: frame.control }
+      case f.GatewayAt.code: {
+        const { transaction, control, direct } = frame
+        this.place = transaction === '' ? null : { name: this.name, transaction, control, ...(direct && { direct }) }
         return this.#owner.placeChanged()
+      }
       case f.RmDrops.code:
         return directory.drops(this, frame.clientId, splitResourceIds(frame.resourceIds))
       case f.RmGone.code:

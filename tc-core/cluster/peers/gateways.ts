@@ -1,13 +1,16 @@
 // The gateways that have a link to this node.
 import type { Logger } from '../../base/logger.ts'
+import type { Clock } from '../../base/runtime.ts'
 import type { LinkIdentity } from '../../link/link-attempt.ts'
 import type { LinkConnection } from '../../link/link-connection.ts'
 import * as f from '../../link/link-frames.ts'
 import type { LinkEnd } from '../../link/link-server.ts'
+import { Departures, type GatewaysSeen } from './departures.ts'
 import { GatewayLink, type GatewayLinkOwner } from './gateway-link.ts'
 
 export interface GatewaysOptions extends Omit<GatewayLinkOwner, 'placeChanged' | 'used'> {
   readonly logger: Logger
+  readonly clock: Clock
   /** A gateway has connected. */
   up(gateway: GatewayLink): void
 }
@@ -15,16 +18,29 @@ export interface GatewaysOptions extends Omit<GatewayLinkOwner, 'placeChanged' |
 export class Gateways {
   readonly all = new Set<GatewayLink>()
   readonly #options: GatewaysOptions
+  readonly #departures: Departures
 
   constructor(options: GatewaysOptions) {
     this.#options = options
+    this.#departures = new Departures(options.clock)
+  }
+
+  get seen(): GatewaysSeen {
+    return this.#departures.seen([...this.all].map(({ name }) => name))
   }
 
   add(connection: LinkConnection, hello: Pick<LinkIdentity, 'name' | 'writer'>): LinkEnd {
     const { logger, up, ...owner } = this.#options
+    let servedAt: GatewayLink['place'] = null
+    // A gateway may have several links for a moment, and some only test a path.
+    const isOnlyLink = () => ![...this.all].some((other) => other !== gateway && other.place?.name === hello.name)
     const gateway: GatewayLink = new GatewayLink(hello, connection, {
       ...owner,
-      placeChanged: () => this.#sendAddresses(),
+      placeChanged: () => {
+        if (gateway.place && !servedAt && isOnlyLink()) this.#departures.arrived(gateway.place)
+        servedAt ??= gateway.place
+        this.#sendAddresses()
+      },
       used: () => {
         for (const other of this.all) if (other !== gateway && other.writer === gateway.writer) other.replaced()
       }
@@ -36,6 +52,7 @@ export class Gateways {
       frame: (frame) => gateway.frame(frame),
       closed: () => {
         this.all.delete(gateway)
+        if (servedAt && isOnlyLink()) this.#departures.left(gateway.name, servedAt, gateway.place !== null)
         gateway.closed()
         this.#sendAddresses()
         logger.info({ gateway: gateway.name }, 'a gateway disconnected')

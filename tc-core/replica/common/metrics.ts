@@ -20,6 +20,7 @@ import {
 } from '../../telemetry/metrics.ts'
 import { GlobalStatus } from '../../wire/messages/codes.ts'
 import { OperateResult } from '../../wire/messages/operate.ts'
+import { DatabaseUses } from './database-uses.ts'
 import type { FragmentHealth } from './fragment-health.ts'
 import { StoreAnswers } from './store-answers.ts'
 
@@ -130,6 +131,7 @@ export class NodeMetrics {
   /** The application that was counted last. The next transaction mostly belongs to the same one. */
   #last: { readonly names: Names; readonly application: Application } | null = null
   #rotatedAt = 0
+  readonly databases = new DatabaseUses()
   /** Of the first store. */
   readonly storeAnswers = new StoreAnswers()
   /** By the number of the store. */

@@ -16,7 +16,15 @@ import type { LogContext } from '../../replication/context.ts'
 import { RecordKind } from '../../replication/record.ts'
 import { Abandoned } from '../../replication/slot.ts'
 import { traceTime } from '../../telemetry/tracing.ts'
-import { GlobalBegin, isBadBody, Operate, OperateResult, readBody, writeBody } from '../../wire/messages/index.ts'
+import {
+  BranchRegister,
+  GlobalBegin,
+  isBadBody,
+  Operate,
+  OperateResult,
+  readBody,
+  writeBody
+} from '../../wire/messages/index.ts'
 import { Alarm } from '../common/alarm.ts'
 import type { ReplicaOptions } from '../common/replica-options.ts'
 import { AdminQueries, type History } from './admin-queries.ts'
@@ -139,6 +147,10 @@ export class Leader {
       if (!isBadBody(error)) throw error
       const type = link.bytes.readUInt16BE(link.start)
       return this.#writeAnswer(link, failure({ type }, link.client, 'SEATA_BODY_UNREADABLE', [error.message]))
+    }
+    if (message.type === BranchRegister.code) {
+      const { resourceId, applicationData } = message as MessageOf<typeof BranchRegister>
+      this.#options.metrics?.databases.see(resourceId, applicationData, link.client.applicationId)
     }
     const request = this.#open.add(link, message, this.#options.clock.steady())
     if (message.type === Operate.code && this.#ask(request, message as MessageOf<typeof Operate>)) return

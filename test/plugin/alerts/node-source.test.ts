@@ -2,6 +2,7 @@
 import test from 'ava'
 import { NodeSource } from '../../../plugin/alerts/node-source.ts'
 import type { TroubledTransactions } from '../../../plugin/alerts/transactions.ts'
+import { DatabaseUses } from '../../../tc-core/replica/common/database-uses.ts'
 import { StoreAnswers } from '../../../tc-core/replica/common/store-answers.ts'
 
 const fragment = (fragment: number, more = {}) => ({ fragment, leader: 'n1', closed: false, ...more })
@@ -34,6 +35,7 @@ function source({
   const node = {
     health: { name: 'n2', fragments: own, missingReplicas, members, stores },
     status: { fragments, members },
+    gatewaysSeen: { lost: [], fine: [] },
     notices: { heard, usable, send: (json: string) => void sent.push(json) }
   }
   const transactions = { findings: [] } as unknown as TroubledTransactions
@@ -41,6 +43,8 @@ function source({
     node: node as never,
     store: { answers, starting: () => null, since: 0 },
     transactions,
+    resources: { disks: [], load: { cpu: 0, memory: 0 } },
+    databases: new DatabaseUses(),
     sends,
     startMs
   }
@@ -54,7 +58,7 @@ const says = (more: object) => JSON.stringify({ sends: true, findings: [], told:
 test('it reports fragments without a leader and missing replicas, but only the store if that does not answer', (t) => {
   const { subjects, missingReplicas, answers } = source({ fragments: [fragment(0), fragment(1, { leader: null })] })
   missingReplicas.push({ fragment: 0, has: 1, wants: 3 }, { fragment: 1, has: 0, wants: 3 })
-  t.deepEqual(subjects(), ['no-leader fragment 1', 'missing-replicas fragment 0'])
+  t.deepEqual(subjects(), ['missing-replicas fragment 0', 'no-leader fragment 1'])
   answers.called(performance.now() - 3_000)
   t.deepEqual(subjects(), ['store-outage store'])
   answers.answered(performance.now())
@@ -106,7 +110,7 @@ test('in a cluster of version 0.1, the first living member reports the cluster',
   const { subjects, members } = source({ usable: false, fragments: [fragment(0, { leader: null })] })
   t.deepEqual(subjects(), [])
   members[0]!.up = false
-  t.deepEqual(subjects(), ['no-leader fragment 0'])
+  t.deepEqual(subjects(), ['node-lost node n1', 'no-leader fragment 0'])
 })
 
 test('a node that has just joined does not report what it has not heard yet', (t) => {
@@ -136,4 +140,14 @@ test('it goes on reporting transactions that any node has told people of', (t) =
   ])
   one.observe()
   t.deepEqual([...transactions.reported].sort(), ['a', 'b'])
+})
+
+test('gateways and databases are judged by what all nodes have seen', (t) => {
+  const { heard, subjects } = source()
+  const use = (resource: string) => [{ database: 'd1', resource, application: 'shop' }]
+  heard.set('n1', says({ databases: use('a'), gateways: { lost: [{ name: 'g1', address: 'x:1' }] } }))
+  heard.set('n3', says({ databases: use('a'), gateways: { fine: ['g1'] } }))
+  t.deepEqual(subjects(), [])
+  heard.set('n3', says({ databases: use('b') }))
+  t.deepEqual(subjects(), ['gateway-lost gateway g1', 'split-locks database d1'])
 })

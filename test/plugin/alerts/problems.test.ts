@@ -1,7 +1,8 @@
 // When people are told of a problem and its end, and by whom, if several processes see the same.
 import test from 'ava'
-import type { Finding, Kind } from '../../../plugin/alerts/kinds.ts'
 import { type Notice, Problems, type ReportedProblem } from '../../../plugin/alerts/problems.ts'
+import type { Finding } from '../../../plugin/problems/finding.ts'
+import type { Kind } from '../../../plugin/problems/kinds.ts'
 import { random } from '../../tc-core/core/random.ts'
 
 const TICK_MS = 500
@@ -133,4 +134,13 @@ test('whichever processes die and return: what was told ends, and the last word 
     twice += repeated.length
   }
   t.true(twice <= 10, `${twice} alerts were told twice`)
+})
+
+test('a store at risk that stops altogether is not said to be solved', (t) => {
+  const world = new World('n1')
+  world.run(10_000, [of('risk', 'store-at-risk')])
+  world.run(60_000, [of('outage', 'store-outage')])
+  t.deepEqual(world.words, ['n1 open risk', 'n1 open outage'])
+  world.run(5_000, [])
+  t.deepEqual(world.words.slice(2).sort(), ['n1 solved outage', 'n1 solved risk'])
 })

@@ -1,7 +1,7 @@
 // Resources in trouble: without an RM, or with one that fails. Only the transactions that wait for them know it.
 import { useEffect, useState } from 'preact/hooks'
 import { get, transactionPath } from '../server/http.js'
-import { grouped } from './problems.js'
+import { grouped } from './groups.js'
 
 /**
  * @import { BranchDetail, FragmentOverview, TransactionDetail } from '../../../../tc-core/link/operator.ts'

@@ -1,11 +1,11 @@
 // Nodes, fragments with their leaders and replicas, gateways, and the store.
 import { useState } from 'preact/hooks'
-import { clusterProblems } from '../model/problems.js'
 import { Name, Notice, Trouble } from '../parts/basic.js'
 import { Capacity } from '../parts/capacity.js'
 import { html } from '../parts/html.js'
 import { MemberDialog } from '../parts/member-dialog.js'
 import { MovedTables } from '../parts/moved-tables.js'
+import { Problems, useProblems } from '../parts/problems.js'
 import { Stores } from '../parts/stores.js'
 import { Table } from '../parts/table.js'
 import { useData } from '../server/live.js'
@@ -28,6 +28,7 @@ export function ClusterPage() {
   const live = /** @type {import('../server/live.js').Live<ClusterAnswer>} */ (
     useData('api/v1/cluster', { every: 3_000 })
   )
+  const problems = useProblems().data?.items ?? []
   const { data, reload } = live
   if (data === null) {
     return html`<div class="title"><h1>${t('page.cluster')}</h1></div>
@@ -38,7 +39,7 @@ export function ClusterPage() {
     <div class="title"><h1>${t('page.cluster')}</h1></div>
     <${Trouble} of=${live} />
     ${done !== '' && html`<${Notice} tone="good">${done}<//>`}
-    ${clusterProblems(data).map(({ tone, text }) => html`<${Notice} key=${text} tone=${tone}>${text}<//>`)}
+    <${Problems} of=${problems.filter(({ page }) => page === 'cluster')} />
     ${stores.length === 0 && html`<dl class="facts"><div><dt>${t('store')}</dt><dd><${Name} text=${store} mono whole /></dd></div></dl>`}
     <section>
       <h2>${t('nodes')} <span class="quiet">${count(members.length)}</span></h2>

@@ -1,25 +1,24 @@
 // The first page: what is wrong right now, then how much is going on.
 
-import { blockers, clusterProblems, grouped, isOverdue } from '../model/problems.js'
-import { useTroubled } from '../model/troubled.js'
-import { Alerts } from '../parts/alerts.js'
+import { useEffect } from 'preact/hooks'
+import { grouped } from '../model/groups.js'
 import { Age, Incomplete, Name, Status, Trouble, toneOf, Xid } from '../parts/basic.js'
 import { capacityText } from '../parts/capacity.js'
 import { Curves } from '../parts/curves.js'
 import { html } from '../parts/html.js'
+import { Problems, useProblems } from '../parts/problems.js'
 import { Ranking } from '../parts/ranking.js'
 import { Table } from '../parts/table.js'
 import { useData } from '../server/live.js'
-import { link, route, transactionLink } from '../state/route.js'
+import { link, route } from '../state/route.js'
 import { now } from '../state/state.js'
 import { count, duration } from '../texts/format.js'
 import { fromServer } from '../texts/server-text.js'
-import { named, t, visible } from '../texts/text.js'
+import { named, t } from '../texts/text.js'
 
 /**
  * @import { FragmentOverview, Stage, TransactionSummary } from '../../../../tc-core/link/operator.ts'
- * @import { ClusterAnswer } from '../../../admin/api/cluster-view.ts'
- * @import { Group } from '../model/problems.js'
+ * @import { Group } from '../model/groups.js'
  */
 
 const STAGES = /** @type {Stage[]} */ (['failed', 'rolling-back', 'committing', 'paused', 'open'])
@@ -31,7 +30,7 @@ export function OverviewPage() {
     /** @type {import('../server/live.js').Live<FragmentOverview & { unavailable: number[], reasons?: string[] }>} */ (
       useData('api/v1/overview', { event: 'overview' })
     )
-  const cluster = /** @type {import('../server/live.js').Live<ClusterAnswer>} */ (useData('api/v1/cluster'))
+  const problems = useProblems()
   const status = /** @type {import('../server/live.js').Live<import('../../../admin/api/status-view.ts').Status>} */ (
     useData('api/v1/status')
   )
@@ -43,53 +42,16 @@ export function OverviewPage() {
       useData(`api/v1/conflicts?range=${ranked}`)
     )
   const { data } = live
-  const { alerts = [], tightest } = status.data ?? {}
-  const problems = clusterProblems(cluster.data)
-  if (tightest?.level === 'full') problems.push({ tone: 'warn', text: capacityText(tightest) })
-  const blocking = blockers(conflicts.data, conflicts.at)
-  const missing = useTroubled(data).filter(({ isMissing }) => isMissing)
-  const overdue = isOverdue(data, now.value)
-  const isFine =
-    data !== null &&
-    cluster.data !== null &&
-    live.error === null &&
-    cluster.error === null &&
-    data.unavailable.length + (data.reasons?.length ?? 0) === 0 &&
-    !status.busy &&
-    !conflicts.busy &&
-    alerts.length + blocking.length + missing.length === 0 &&
-    problems.length + data.failed.length + data.retrying.length === 0 &&
-    !overdue
+  const { tightest } = status.data ?? {}
+  const isFine = live.error === null && problems.error === null && problems.data?.items.length === 0
+  // The overview is streamed, so it knows first.
+  useEffect(() => void (problems.data && problems.reload()), [data?.stages.failed === 0, data?.retrying.length === 0])
   return html`
     <h1 class="hidden">${t('page.overview')}</h1>
-    <${Trouble} of=${live.error === null ? cluster : live} />
+    <${Trouble} of=${live.error === null ? problems : live} />
     ${isFine && html`<p class="fine"><span aria-hidden="true">✓</span> ${t('overview.fine')}</p>`}
-    ${
-      problems.length + missing.length + blocking.length > 0 &&
-      html`<section>
-        <h2>${t('overview.problems')}</h2>
-        <ul class="problems">
-          ${problems.map(({ tone, text }) => html`<li key=${text} class=${tone}><a href=${link('cluster')}>${text}</a></li>`)}
-          ${missing.map(
-            ({ resource, services }) => html`<li key=${resource} class="bad">
-              <a href=${link('transactions', { resource })}>
-                ${t('problem.rm', { resource: visible(resource) })} ${services.length > 0 && t('problem.start', { services: visible(services.join(', ')) })}
-              </a>
-            </li>`
-          )}
-          ${blocking.map(
-            ({ xid, name, application, row, refusals }) => html`<li key=${xid} class="warn">
-              <a href=${transactionLink(xid)}>
-                ${t('problem.blocks', { name: visible(name), application: visible(application), row: visible(row), number: count(refusals) })}
-              </a>
-            </li>`
-          )}
-        </ul>
-      </section>`
-    }
-    <${Alerts} of=${alerts} />
+    <${Problems} of=${problems.data?.items ?? []} />
     <${Incomplete} of=${data} />
-    ${overdue !== null && html`<p class="notice bad">${t('overview.overdue')} <${Xid} xid=${overdue.xid} /></p>`}
     <${Groups} title=${t('overview.failed')} stage="failed" of=${data?.failed ?? []} total=${data?.stages.failed ?? 0} />
     <${Groups} title=${t('overview.retrying')} of=${data?.retrying ?? []} total=${data?.retryingCount ?? 0} />
     <section>

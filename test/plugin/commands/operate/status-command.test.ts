@@ -24,7 +24,10 @@ test('status names a stuck transaction, whose number is enough to look at it and
   for (let i = 0; i < 3; i++)
     await api.client.register((await api.client.begin('wait')).xid, RESOURCE, BranchType.AT, 'stock:1')
   const bad = await run('status')
-  t.true(bad.includes(`! Needs action: ${xid} (buy\\u001b of test-app). The RM of`), bad)
+  t.true(
+    bad.includes(`! Transaction ${xid} needs action: buy\\u001b of test-app is in status RollbackFailed: The RM of`),
+    bad
+  )
   t.true(bad.includes(`stock:1: 3 refusals, last held by ${xid}`) && bad.endsWith('exit 1'), bad)
   t.like(JSON.parse((await run('status', '--json')).split('\n')[0]!), { ok: false, problems: { length: 1 } })
   t.regex(
@@ -74,7 +77,7 @@ test('status does not say that all is well if it could not read the alerts', asy
     .get('/*', async ({ url }) => (await api.app.inject(url)).body)
   t.teardown(() => proxy.close())
   const text = (await runCommand(['status', '--at', await proxy.listen({ host: '127.0.0.1', port: 0 })])).join('\n')
-  t.regex(text, /! Alerts are not known: too busy.*new leader n1 \(fragments 0, 2\)\nexit 1$/s)
+  t.regex(text, /! Nothing is known of alerts: too busy.*new leader n1 \(fragments 0, 2\)\nexit 1$/s)
 })
 
 test('the room for more load is that of the tightest process', (t) => {

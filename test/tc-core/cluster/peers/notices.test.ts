@@ -4,6 +4,7 @@ import { NodeSource } from '../../../../plugin/alerts/node-source.ts'
 import type { TroubledTransactions } from '../../../../plugin/alerts/transactions.ts'
 import { AUTOMATION_PROTOCOL } from '../../../../tc-core/link/protocol.ts'
 import type { ClusterNode } from '../../../../tc-core/node/cluster-node.ts'
+import { DatabaseUses } from '../../../../tc-core/replica/common/database-uses.ts'
 import { StoreAnswers } from '../../../../tc-core/replica/common/store-answers.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { TestCluster } from '../cluster.ts'
@@ -13,7 +14,16 @@ const NAMES = ['n1', 'n2', 'n3']
 function sourceOf(node: ClusterNode): NodeSource {
   const store = { answers: new StoreAnswers(), since: performance.now(), starting: () => null }
   const transactions = { findings: [] } as unknown as TroubledTransactions
-  return new NodeSource({ node, store, transactions, sends: true, startMs: 0 })
+  const resources = { disks: [], load: { cpu: 0, memory: 0 } }
+  return new NodeSource({
+    node,
+    store,
+    resources,
+    databases: new DatabaseUses(),
+    transactions,
+    sends: true,
+    startMs: 0
+  })
 }
 
 test('every node hears the newest notice of all others, and none of dead ones', async (t) => {

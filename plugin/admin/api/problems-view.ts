@@ -1,0 +1,88 @@
+// The problems of a cluster now, from other answers of the API. `fastify-seata status` uses it too, so it works with gateways of earlier versions.
+import type { OVERVIEW, Ranking } from '../../../gateway/operations/operations.ts'
+import type { TypeOf } from '../../../tc-core/base/json-schema.ts'
+import type { OpenAlert } from '../../alerts/open-alerts.ts'
+import { type Finding, found, readFindings } from '../../problems/finding.ts'
+import { isKind, type Kind } from '../../problems/kinds.ts'
+import { listOf, type Problem } from '../../problems/list.ts'
+import { type Facts, findProblems, unlessRoom } from '../../problems/rules.ts'
+import type { ClusterAnswer } from './cluster-view.ts'
+import type { Status } from './status-view.ts'
+
+/** The answers of the routes of the same names. One that failed is null, and has its reason in `errors`. */
+export interface Answers {
+  readonly cluster: ClusterAnswer
+  readonly status: Status | null
+  readonly overview: TypeOf<typeof OVERVIEW> | null
+  readonly conflicts: Ranking | null
+  readonly errors: Readonly<Record<string, string | undefined>>
+}
+
+/** Their alerts end some seconds after a repair, which a complete overview shows at once. */
+const IN_OVERVIEW: readonly Kind[] = ['transactions', 'overdue', 'blocking']
+
+export function problemsOf(answers: Answers, now: number): Problem[] {
+  const { cluster, status, overview } = answers
+  const findings = unlessRoom(findProblems(factsOf(answers, now)), cluster.fragments.length)
+  // Alerts add what only the processes themselves can see.
+  for (const alert of status?.items.flatMap(({ alerts }) => alerts) ?? []) {
+    const known = new Set(findings.flatMap(({ kind, subject }) => (kind === alert.kind ? subject : [])))
+    if (overview?.unavailable.length === 0 && IN_OVERVIEW.includes(alert.kind as Kind)) continue
+    findings.push(...findingsOf(alert).filter(({ subject }) => !known.has(subject)))
+  }
+  const alerts = status?.alerts ?? []
+  const later = alerts.filter(({ kind }) => !isKind(kind)).map(ofLaterVersion)
+  return [...listOf([...findings, ...unknownIn(answers, findings)]), ...later].map((problem) => {
+    const since = alerts.find(({ kind }) => kind === problem.code)?.since
+    return since === undefined ? problem : { ...problem, since }
+  })
+}
+
+function factsOf({ cluster, status, overview, conflicts }: Answers, now: number): Facts {
+  const { stores, members, fragments, troubles, gateways } = cluster
+  // A node in the gateway's own process has no address.
+  const isCutOff = members.some(({ address }) => address) && (fragments.length === 0 || !members.some(({ up }) => up))
+  return {
+    stores,
+    fragments,
+    // A node that was never reached has no name.
+    nodes: members.map((member) => ({ ...member, name: member.name || member.address })),
+    cutOff: isCutOff
+      ? { name: gateways[0]?.name ?? '', reason: fragments.length > 0 ? '' : troubles.join('; ') }
+      : null,
+    loads: status?.items ?? [],
+    transactions: {
+      now,
+      stuck: overview ? [...overview.failed, ...overview.retrying] : [],
+      oldest: overview?.oldest ? [overview.oldest] : [],
+      holders: conflicts?.holders.filter(({ transaction }) => transaction?.ended === null) ?? []
+    }
+  }
+}
+
+/** Processes before version 0.4 send only lines of text. */
+function findingsOf({ kind, findings, subjects, text }: OpenAlert): Finding[] {
+  const lines = text.split('\n')
+  const detailOf = (head: string) => lines.find((line) => line.startsWith(head))?.slice(head.length) ?? ''
+  return readFindings(findings ?? subjects.map((subject) => ({ kind, subject, detail: detailOf(`${subject}: `) })))
+}
+
+function ofLaterVersion({ kind: code, title, text, subjects, count, page }: OpenAlert): Problem {
+  const [advice = '', detail = ''] = text.split('\n')
+  return { code, severity: 'warning', subjects, count, title, detail, advice, page }
+}
+
+/** Without an answer, nobody may be told that all is well. What another problem explains is left out. */
+function* unknownIn({ cluster, status, overview, errors }: Answers, findings: readonly Finding[]): Iterable<Finding> {
+  const unknown = (subject: string, reason = '') => found('unknown', subject, { reason })
+  const isStopped = findings.some(({ kind }) =>
+    ['store-outage', 'no-leader', 'no-nodes', 'node-failing'].includes(kind)
+  )
+  if (!status) yield unknown('alerts', errors.status)
+  for (const name of status?.unreachable ?? []) yield unknown(`process ${name}`, 'no answer over HTTP')
+  if (isStopped) return
+  if (!overview) yield unknown('transactions', errors.overview)
+  for (const fragment of overview?.unavailable ?? []) yield unknown(`fragment ${fragment}`, 'no answer from its leader')
+  // Such as Java servers that do not answer.
+  for (const reason of [...(overview?.reasons ?? []), ...cluster.troubles]) yield unknown('some transactions', reason)
+}

@@ -1,0 +1,48 @@
+// Measures what this process may run out of: processor time, memory, and the disks of stores in folders.
+import { statfs } from 'node:fs/promises'
+import { resolve } from 'node:path'
+import { every, systemRuntime } from '../../tc-core/base/runtime.ts'
+import { measureBusy } from '../../tc-core/telemetry/busy.ts'
+import { memory } from '../../tc-core/telemetry/memory.ts'
+import type { Disk } from '../problems/rules.ts'
+
+const PERIOD_MS = 5_000
+/** `sqlite:DIR` or `etcd:DIR`, but not `etcd://HOST`, or the socket over which workers reach their store. */
+const IN_FOLDER = /^(?!shared:)\w+:(?!\/\/[^/])(.+)$/
+
+export class Resources {
+  disks: readonly Disk[] = []
+  readonly stop: () => void
+  /** The work of the start is no load, so it is 0 until the first measurement. */
+  #cpu = 0
+  #isAsking = false
+
+  /** @param urls of the stores */
+  constructor(urls: () => readonly string[], runtime = systemRuntime) {
+    const busy = measureBusy()
+    this.stop = every(runtime, PERIOD_MS, () => {
+      this.#cpu = busy()
+      // A disk that hangs must not take all threads.
+      if (!this.#isAsking) void this.#askDisks(urls())
+    })
+  }
+
+  /** In percent. */
+  get load(): { cpu: number; memory: number } {
+    return { cpu: this.#cpu, memory: Math.round(memory.saturation * 100) }
+  }
+
+  async #askDisks(urls: readonly string[]): Promise<void> {
+    this.#isAsking = true
+    const folders = new Set(urls.flatMap((url) => IN_FOLDER.exec(url)?.[1] ?? []))
+    const answers = await Promise.allSettled([...folders].map(diskOf))
+    // A folder that is missing is reported by its store.
+    this.disks = answers.flatMap((answer) => (answer.status === 'fulfilled' ? answer.value : []))
+    this.#isAsking = false
+  }
+}
+
+async function diskOf(folder: string): Promise<Disk> {
+  const { bsize, bavail, blocks } = await statfs(folder)
+  return { folder: resolve(folder), freeBytes: bsize * bavail, sizeBytes: bsize * blocks }
+}

@@ -1,0 +1,35 @@
+// One thing that is wrong, such as a fragment without a leader. Processes send these to each other.
+import { describe, isKind, type Kind, type Values } from './kinds.ts'
+
+export interface Finding {
+  readonly kind: Kind
+  /** What it is about: `fragment 3`, `node n1`, or an XID. */
+  readonly subject: string
+  /** Processes before version 0.4 send none. */
+  readonly values?: Values
+  /** The values in English words; may be empty. */
+  readonly detail: string
+}
+
+export function found(kind: Kind, subject: string, values: Values = {}): Finding {
+  return { kind, subject, values, detail: describe(kind).detail(values) }
+}
+
+/** Several processes may have found the same. */
+export function distinct(findings: readonly Finding[]): Finding[] {
+  return [...new Map(findings.map((one) => [`${one.kind} ${one.subject} ${one.detail}`, one])).values()]
+}
+
+export function subjectsOf(findings: readonly Finding[]): string[] {
+  return [...new Set(findings.map(({ subject }) => subject))]
+}
+
+/** Reads findings of another process, which may be of another version: what is not understood is left out. */
+export function readFindings(list: unknown): Finding[] {
+  if (!Array.isArray(list)) return []
+  return list.flatMap((one) => {
+    const { kind, subject, detail, values } = (one ?? {}) as Partial<Finding>
+    if (!isKind(kind) || typeof subject !== 'string' || typeof detail !== 'string') return []
+    return { kind, subject, detail, ...(values && typeof values === 'object' && { values }) }
+  })
+}

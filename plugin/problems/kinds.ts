@@ -1,0 +1,237 @@
+// The kinds of problems, and how each is described to people. The console has the Chinese texts, in texts/problems-zh.js.
+
+/** What is known about a problem. Texts may come from clients. */
+export type Values = Readonly<Record<string, string | number>>
+
+interface Description {
+  /** critical: requests fail, or data can become wrong. warning: everything still works. */
+  readonly severity: 'critical' | 'warning'
+  /** How long it must last before it is an alert (ms), so that failovers and restarts are none. */
+  readonly openMs: number
+  /** The alert is solved when nothing is found for this long (ms). */
+  readonly resolveMs: number
+  /** It cannot be seen while a store does not answer, which does not solve it. */
+  readonly needsStore?: boolean
+  /** It is logged as an error, because data may be wrong already, and no request fails for it. */
+  readonly isError?: boolean
+  title(subjects: readonly string[]): string
+  detail(values: Values): string
+  /** What it means, and what to do. */
+  readonly advice: string
+  /** The page of the web console that shows more. */
+  readonly page: string
+}
+
+const MAX_NAMED = 3
+const RESOLVE_MS = 1_500
+/** A node is back by then, and has read its logs (ms). */
+const RESTART_MS = 60_000
+
+/** `fragments 1, 2 and 5`, or their number if there are many. */
+function list(subjects: readonly string[]): string {
+  const [first = ''] = subjects
+  if (subjects.length === 1) return first
+  const word = /^[a-z]+(?= )/.exec(first)?.[0] ?? ''
+  const plural = word.endsWith('s') ? `${word}es` : `${word}s`
+  if (subjects.length > MAX_NAMED) return `${subjects.length} ${plural}`
+  const names = subjects.map((subject) => subject.slice(word.length).trim())
+  return `${plural} ${names.slice(0, -1).join(', ')} and ${names.at(-1)}`
+}
+
+function sentence(text: string): string {
+  return text.charAt(0).toUpperCase() + text.slice(1)
+}
+
+/** `The store` if there is only one; otherwise `Store 2`, or `Stores 1 and 2`. */
+function stores(subjects: readonly string[]): string {
+  const numbered = subjects.filter((subject) => subject !== 'store')
+  return numbered.length === 0 ? 'The store' : sentence(list(numbered))
+}
+
+/** `Node n1 does`, or `Nodes n1 and n2 do`. */
+function they(subjects: readonly string[], one: string, many: string): string {
+  const who = subjects[0]?.startsWith('store') ? stores(subjects) : sentence(list(subjects))
+  return `${who} ${subjects.length > 1 ? many : one}`
+}
+
+function transactions(xids: readonly string[], one: string, many: string): string {
+  return xids.length === 1 ? `Transaction ${xids[0]} ${one}` : `${xids.length} transactions ${many}`
+}
+
+const CRITICAL = { severity: 'critical', resolveMs: RESOLVE_MS, page: 'cluster' } as const
+const WARNING = { ...CRITICAL, severity: 'warning' } as const
+/** After a failover, the next leader needs a moment to report them. */
+const OF_TRANSACTIONS = { resolveMs: 10_000, page: 'transactions' } as const
+
+/** In the order in which they are shown: causes before their effects. */
+const KINDS = {
+  'store-outage': {
+    ...CRITICAL,
+    openMs: 500,
+    title: (subjects) => `${they(subjects, 'does', 'do')} not answer`,
+    detail: ({ where, reason }) => (where ? `${where}: ${reason}` : `${reason}`),
+    advice:
+      'Transactions cannot begin or end while the store cannot be used. Check the servers of the store, and the network between them and the nodes.'
+  },
+  'no-nodes': {
+    ...CRITICAL,
+    openMs: 3_000,
+    title: (subjects) => `No node answers ${list(subjects)}`,
+    detail: ({ reason }) => `${reason}`,
+    advice: 'No transaction can begin or end here. Start the nodes, or check the network between them and the gateways.'
+  },
+  'node-failing': {
+    ...CRITICAL,
+    openMs: RESTART_MS,
+    needsStore: true,
+    title: (subjects) => `${they(subjects, 'does', 'do')} not work`,
+    detail: ({ reason }) => `${reason}`,
+    advice: 'Its log has more. Remove the cause, and restart the node if it does not recover.'
+  },
+  'no-leader': {
+    ...CRITICAL,
+    openMs: 2_500,
+    title: (subjects) => `${they(subjects, 'has', 'have')} no leader`,
+    detail: ({ nodes, reason }) => [reason, nodes && `check node ${nodes}`].filter(Boolean).join('; '),
+    advice:
+      'Requests for their transactions fail. Start the nodes that hold these fragments, or look into the logs of those that run.'
+  },
+  'gateway-lost': {
+    ...CRITICAL,
+    openMs: 2_000,
+    title: (subjects) => `${they(subjects, 'is', 'are')} lost`,
+    detail: ({ address }) => `dead, frozen or cut off at ${address}`,
+    advice:
+      'Its clients may hang, and its RMs get no calls. Restart or replace it, or check the network between it and the nodes.'
+  },
+  'split-locks': {
+    ...CRITICAL,
+    openMs: 0,
+    isError: true,
+    title: (subjects) => `${they(subjects, 'has', 'have')} several resource ids, which share no locks`,
+    detail: ({ resources }) => `${resources}`,
+    advice:
+      'A rollback can undo committed changes. Give all pools of the database the same resourceId. If one is a copy made from a dump, give the copy a new id: see "One database with two resource ids" in docs/on-call.md.',
+    page: 'applications'
+  },
+  transactions: {
+    ...CRITICAL,
+    ...OF_TRANSACTIONS,
+    openMs: 0,
+    title: (xids) => `${transactions(xids, 'needs', 'need')} action`,
+    detail: ({ name, application, status, reason }) =>
+      `${name} of ${application} is in status ${status}${reason && `: ${reason}`}`,
+    advice:
+      'Phase two does not succeed, and rows may stay locked. The web console and `tx show` say why, and what can be done.'
+  },
+  overdue: {
+    ...CRITICAL,
+    ...OF_TRANSACTIONS,
+    openMs: 10_000,
+    title: (xids) => `${transactions(xids, 'is', 'are')} long past the timeout, and not rolled back`,
+    detail: ({ fragment }) => `the leader of fragment ${fragment} does not act`,
+    advice: 'Compare the clocks of the machines, and read the log of that leader. `tx rollback` ends the transaction.'
+  },
+  'node-lost': {
+    ...WARNING,
+    openMs: RESTART_MS,
+    title: (subjects) => `${they(subjects, 'does', 'do')} not answer`,
+    detail: () => '',
+    advice: 'Start it again, or check its network. If it is gone for good, remove it with `fastify-seata leave`.'
+  },
+  'store-unsafe': {
+    ...WARNING,
+    openMs: 0,
+    needsStore: true,
+    title: (subjects) => `${stores(subjects)} can lose confirmed data`,
+    detail: ({ member, reason }) => `member ${member}: ${reason}`,
+    advice:
+      'Transactions and locks can be forgotten without a trace. Change the setting, also in the configuration file.'
+  },
+  'store-at-risk': {
+    ...WARNING,
+    // Members are asked every two seconds, and an election takes as long.
+    openMs: 5_000,
+    needsStore: true,
+    title: (subjects) => `${stores(subjects)} will stop with one more failure`,
+    detail: ({ reason }) => `${reason}`,
+    advice:
+      'Everything works, but the store has lost members and has none to spare. Stop no other member or node until they are back, or replaced.'
+  },
+  'store-member': {
+    ...WARNING,
+    openMs: 5_000,
+    needsStore: true,
+    title: (subjects) => `${they(subjects, 'has', 'have')} lost a member`,
+    detail: ({ reason }) => `${reason}`,
+    advice: 'Everything works, and the store survives a further failure. Start the member again, or replace it.'
+  },
+  'store-space': {
+    ...WARNING,
+    openMs: 1_000,
+    title: (subjects) => `${they(subjects, 'is', 'are')} nearly full`,
+    detail: ({ used, quota, member }) => `${used} of ${quota} are used${member && ` by member ${member}`}`,
+    advice:
+      'At its quota the store refuses writes, and no transaction can begin or end. Compact and defragment etcd, raise the quota, lower historyBytes, or add a store.'
+  },
+  'disk-space': {
+    ...WARNING,
+    openMs: 1_000,
+    title: (subjects) => `The disk of ${list(subjects)} is nearly full`,
+    detail: ({ folder, free, size }) => `${free} of ${size} are free for ${folder}`,
+    advice: 'On a full disk, no transaction can begin or end. Delete other files, enlarge it, or lower historyBytes.'
+  },
+  'missing-replicas': {
+    ...WARNING,
+    openMs: 3_000,
+    title: (subjects) => `${they(subjects, 'lacks', 'lack')} replicas`,
+    detail: ({ has, wants, nodes }) => `${has} of ${wants} replicas${nodes && `; check node ${nodes}`}`,
+    advice:
+      'Everything works, but further failures may leave fragments without a leader. Start the missing node again, or add another one.'
+  },
+  saturation: {
+    ...WARNING,
+    openMs: 1_000,
+    title: () => 'There is hardly room for more transactions',
+    detail: ({ transactions, limit }) => `${transactions} of at most ${limit} transactions`,
+    advice:
+      'Soon new transactions are refused. Look for transactions that do not end; otherwise raise maxTransactions or add fragments.',
+    page: 'overview'
+  },
+  overload: {
+    ...WARNING,
+    openMs: 300_000,
+    title: (subjects) => `${they(subjects, 'is', 'are')} at the limit`,
+    detail: ({ resource, percent }) => `${resource} ${percent} %`,
+    advice: 'Requests become slow, or are refused. Add processes or workers, or give this one more memory.'
+  },
+  blocking: {
+    ...WARNING,
+    ...OF_TRANSACTIONS,
+    openMs: 60_000,
+    title: (xids) => `${transactions(xids, 'blocks', 'block')} others`,
+    detail: ({ name, application, refusals, row }) =>
+      `${application && `${name} of ${application}; `}${refusals} requests were refused, the last at row ${row}`,
+    advice: 'Let its application end it, or use `tx rollback`. Split long jobs into short transactions.'
+  },
+  // Only whoever asks can find this, so it is never an alert.
+  unknown: {
+    ...WARNING,
+    openMs: 0,
+    title: (subjects) => `Nothing is known of ${subjects.length > MAX_NAMED ? list(subjects) : subjects.join(', ')}`,
+    detail: ({ reason }) => `${reason}`,
+    advice: 'Further problems may be hidden. Check that all processes run, and that gateways reach their HTTP ports.'
+  }
+} as const satisfies Readonly<Record<string, Description>>
+
+export type Kind = keyof typeof KINDS
+
+export const KIND_NAMES = Object.keys(KINDS) as readonly Kind[]
+
+export function describe(kind: Kind): Description {
+  return KINDS[kind]
+}
+
+export function isKind(kind: unknown): kind is Kind {
+  return typeof kind === 'string' && Object.hasOwn(KINDS, kind)
+}

@@ -1,0 +1,63 @@
+// Findings as a short list for people: one item for all with the same cause, and causes before their effects.
+import { list, object, oneOf, type TypeOf, text, time, whole } from '../../tc-core/base/json-schema.ts'
+import { type Finding, subjectsOf } from './finding.ts'
+import { describe, KIND_NAMES, type Kind } from './kinds.ts'
+
+/** Of one kind, so that all fit on a screen. The last one stands for the rest. */
+const MAX_ITEMS = 4
+export const MAX_SUBJECTS = 20
+
+export const VALUES = {
+  type: 'object',
+  description: 'What `detail` says, as texts and numbers. Processes before 0.4 send none',
+  additionalProperties: true
+} as const
+
+export const PROBLEM = object(
+  {
+    code: text('The kind of problem, as in alerts: for example no-leader'),
+    severity: oneOf(['critical', 'warning'], 'critical: requests fail, or data can become wrong'),
+    subjects: list(text('For example `node n1`, or an XID'), `What it is about, at most ${MAX_SUBJECTS}`),
+    count: whole('How many subjects are known'),
+    title: text('What is wrong, in English'),
+    detail: text('What is known about the first subject, in English; may be empty'),
+    advice: text('What to do, in English'),
+    page: text('The page of the web console that shows more')
+  },
+  'A problem',
+  { values: VALUES, since: time('When the alert of this kind began, if there is one yet') }
+)
+export type Problem = TypeOf<typeof PROBLEM>
+
+export function listOf(findings: readonly Finding[]): Problem[] {
+  const byKind = Map.groupBy(findings, ({ kind }) => kind)
+  return KIND_NAMES.flatMap((kind) => {
+    const groups = [...Map.groupBy(byKind.get(kind) ?? [], causeOf).values()]
+    const rest = groups.length > MAX_ITEMS ? groups.splice(MAX_ITEMS - 1).flat() : []
+    if (rest.length > 0) groups.push(rest.map(({ subject }) => ({ kind, subject, detail: '' })))
+    return groups.map((group) => itemOf(kind, group))
+  })
+}
+
+/** Rows and counts differ from one to the next. Elsewhere numbers are parts of names. */
+function causeOf({ kind, detail }: Finding): string {
+  return kind === 'transactions' || kind === 'saturation' ? detail.replace(/\d+/g, '#') : detail
+}
+
+function itemOf(code: Kind, group: readonly Finding[]): Problem {
+  const { severity, title, advice, page } = describe(code)
+  const { values, detail } = group[0]!
+  const all = subjectsOf(group)
+  const subjects = all.slice(0, MAX_SUBJECTS)
+  return {
+    code,
+    severity,
+    subjects,
+    count: all.length,
+    title: title(all),
+    detail,
+    advice,
+    page,
+    ...(values && { values })
+  }
+}

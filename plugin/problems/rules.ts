@@ -1,0 +1,187 @@
+// Decides what is a problem. Alerts, `fastify-seata status` and the console only differ in where they get their facts from.
+import type { GatewaysSeen } from '../../tc-core/cluster/peers/departures.ts'
+import { mebibytes, memberTrouble, type StoreHealth, spaceTrouble } from '../../tc-core/cluster/stores/store-health.ts'
+import type { MissingReplicas } from '../../tc-core/link/link-frames.ts'
+import type { ConflictReport, TransactionSummary } from '../../tc-core/link/operator.ts'
+import { isNearlyFull } from '../../tc-core/link/room.ts'
+import type { DatabaseUse } from '../../tc-core/replica/common/database-uses.ts'
+import type { FragmentHealth } from '../../tc-core/replica/common/fragment-health.ts'
+import { fragmentOf } from '../../tc-core/wire/xid.ts'
+import { distinct, type Finding, found } from './finding.ts'
+
+export interface NodeFacts {
+  readonly name: string
+  readonly up: boolean
+  readonly trouble?: string | null
+  readonly replicas?: readonly FragmentHealth[] | null
+  /** Those with a store in a folder. */
+  readonly disks?: readonly Disk[]
+}
+
+export interface Disk {
+  readonly folder: string
+  readonly freeBytes: number
+  readonly sizeBytes: number
+}
+
+/** In percent of what the process can use. */
+export interface Load {
+  readonly name: string
+  readonly cpu: number
+  readonly memory: number
+}
+
+/** What is left out is not judged. */
+export interface Facts {
+  /** Who has looked at the stores: `node n1`. */
+  readonly where?: string
+  readonly stores?: readonly StoreHealth[]
+  readonly nodes?: readonly NodeFacts[]
+  /** `nodes`: those that should hold it. */
+  readonly fragments?: readonly { fragment: number; leader: string | null; nodes?: readonly string[] }[]
+  readonly missingReplicas?: readonly MissingReplicas[]
+  readonly loads?: readonly Load[]
+  /** From each node. */
+  readonly gateways?: readonly GatewaysSeen[]
+  readonly databases?: readonly DatabaseUse[]
+  /** A gateway that can use none of its nodes. */
+  readonly cutOff?: { readonly name: string; readonly reason: string } | null
+  readonly transactions?: {
+    /** Unix ms. */
+    readonly now: number
+    /** Failed, or retried for long. */
+    readonly stuck: readonly TransactionSummary[]
+    readonly oldest: readonly TransactionSummary[]
+    /** Holders of rows that others were refused, unless they are known to have ended. */
+    readonly holders: ConflictReport['holders']
+  }
+}
+
+export const FULL_PERCENT = 90
+/** A disk is nearly full below both: a tenth of a large one lasts for long. */
+const MIN_FREE_SHARE = 0.1
+const MIN_FREE_BYTES = 5 * 2 ** 30
+/** Conflicts are normal. They are a problem if one transaction has caused them for this long, and still did this recently (ms). */
+export const BLOCKING_MS = 10_000
+/** How far back conflicts have to be known for that (ms). */
+export const CONFLICTS_MS = 60_000
+/** Leaders roll a transaction back within a second of its timeout (ms). */
+const OVERDUE_MS = 60_000
+const MAX_RESOURCES = 5
+
+const RULES = [ofStores, ofNodes, ofFragments, ofRoom, ofGateways, ofDatabases, ofTransactions]
+
+export function findProblems(facts: Facts): Finding[] {
+  return distinct(RULES.flatMap((rule) => [...rule(facts)]))
+}
+
+/** One full fragment is no problem: new transactions begin in others. This needs the findings of all nodes. */
+export function unlessRoom(findings: readonly Finding[], openFragments: number): Finding[] {
+  const full = findings.filter(({ kind }) => kind === 'saturation')
+  return full.length >= openFragments ? [...findings] : findings.filter(({ kind }) => kind !== 'saturation')
+}
+
+function* ofStores({ stores = [], where = '' }: Facts): Iterable<Finding> {
+  for (const store of stores) {
+    const { trouble, members, spare, usedBytes, quotaBytes } = store
+    const subject = stores.length === 1 ? 'store' : `store ${store.store}`
+    const reason = memberTrouble(store)
+    if (trouble !== null) yield found('store-outage', subject, { where, reason: trouble })
+    else if (reason !== null) {
+      const lost = members.flatMap((member) => (member.trouble === null ? [] : member.name)).join(', ')
+      yield found(spare === 0 ? 'store-at-risk' : 'store-member', subject, { members: lost, reason })
+    }
+    if (spaceTrouble(store) !== null) {
+      const member = members.find((one) => one.usedBytes === usedBytes)?.name ?? ''
+      yield found('store-space', subject, { used: mebibytes(usedBytes!), quota: mebibytes(quotaBytes!), member })
+    }
+    for (const { name: member, unsafe = [] } of members)
+      if (unsafe.length > 0) yield found('store-unsafe', subject, { member, reason: unsafe.join('; ') })
+  }
+}
+
+/** Then the store is at fault, and not the fragment or its nodes. */
+function lacksStore({ stores = [] }: Facts, fragment?: number): boolean {
+  const down = stores.filter(({ trouble }) => trouble !== null)
+  return down.some(
+    ({ store, fragments }) =>
+      down.length === stores.length || (fragment === undefined ? store === 0 : fragments.includes(fragment))
+  )
+}
+
+function troubleOf({ trouble, replicas }: NodeFacts, facts: Facts): string | undefined {
+  if (trouble && !lacksStore(facts)) return trouble
+  const ill = replicas?.find((one) => one.trouble && !lacksStore(facts, one.fragment))
+  return ill && `fragment ${ill.fragment}: ${ill.trouble}`
+}
+
+function* ofNodes(facts: Facts): Iterable<Finding> {
+  for (const node of facts.nodes ?? []) {
+    const reason = troubleOf(node, facts)
+    if (reason) yield found('node-failing', `node ${node.name}`, { reason })
+    else if (!node.up) yield found('node-lost', `node ${node.name}`)
+  }
+}
+
+function* ofFragments(facts: Facts): Iterable<Finding> {
+  const ill = (facts.nodes ?? []).flatMap((node) => (!node.up || troubleOf(node, facts) ? node.name : []))
+  const missing = new Map(facts.missingReplicas?.map((one) => [one.fragment, one]))
+  for (const { fragment, leader, nodes: holders = ill } of facts.fragments ?? []) {
+    const lack = missing.get(fragment)
+    if ((leader !== null && !lack) || lacksStore(facts, fragment)) continue
+    const suspects = [holders.filter((name) => ill.includes(name)), ill, holders].find(({ length }) => length > 0)
+    const nodes = suspects?.toSorted().join(', ') ?? ''
+    const replicas = facts.nodes?.flatMap((node) => node.replicas ?? [])
+    const reason = replicas?.find((one) => one.fragment === fragment && one.trouble)?.trouble ?? ''
+    // A fragment without a leader mostly lacks replicas as well, but that is the smaller problem.
+    if (leader === null) yield found('no-leader', `fragment ${fragment}`, { nodes, reason })
+    else if (lack) yield found('missing-replicas', `fragment ${fragment}`, { has: lack.has, wants: lack.wants, nodes })
+  }
+}
+
+function* ofRoom({ nodes = [], loads = [] }: Facts): Iterable<Finding> {
+  for (const { name, replicas, disks = [] } of nodes) {
+    for (const { folder, freeBytes, sizeBytes } of disks)
+      if (freeBytes < Math.min(sizeBytes * MIN_FREE_SHARE, MIN_FREE_BYTES))
+        yield found('disk-space', `node ${name}`, { folder, free: mebibytes(freeBytes), size: mebibytes(sizeBytes) })
+    for (const { fragment, role, transactions, maxTransactions: limit } of replicas ?? [])
+      if (role === 'leader' && isNearlyFull(transactions, limit))
+        yield found('saturation', `fragment ${fragment}`, { transactions, limit })
+  }
+  for (const load of loads)
+    for (const resource of ['cpu', 'memory'] as const)
+      if (load[resource] >= FULL_PERCENT)
+        yield found('overload', `process ${load.name}`, { resource, percent: load[resource] })
+}
+
+function* ofGateways({ gateways = [], cutOff }: Facts): Iterable<Finding> {
+  if (cutOff) yield found('no-nodes', `gateway ${cutOff.name}`, { reason: cutOff.reason })
+  // A node that was frozen has lost all gateways, and may have missed that one has left.
+  const fine = new Set(gateways.flatMap((seen) => seen.fine))
+  for (const { name, address } of gateways.flatMap(({ lost }) => lost))
+    if (!fine.has(name)) yield found('gateway-lost', `gateway ${name}`, { address })
+}
+
+function* ofDatabases({ databases = [] }: Facts): Iterable<Finding> {
+  for (const [database, uses] of Map.groupBy(databases, (use) => use.database)) {
+    const named = new Map(uses.map(({ resource, application }) => [resource, `${resource} (${application})`]))
+    if (named.size === 1) continue
+    const resources = [...named.values()].sort().slice(0, MAX_RESOURCES).join(', ')
+    yield found('split-locks', `database ${database}`, { resources })
+  }
+}
+
+function* ofTransactions({ transactions }: Facts): Iterable<Finding> {
+  if (!transactions) return
+  const { now, stuck, oldest, holders } = transactions
+  for (const { xid, name, application, status, trouble: reason } of stuck)
+    yield found('transactions', xid, { name, application, status, reason })
+  for (const { xid, stage, begun, timeout } of oldest)
+    if (stage === 'open' && now - begun - timeout > OVERDUE_MS)
+      yield found('overdue', xid, { fragment: fragmentOf(xid) })
+  for (const { xid, transaction, first, last, refusals, row } of holders) {
+    const { name = '', application = '' } = transaction ?? {}
+    if (last - first >= BLOCKING_MS && now - last <= BLOCKING_MS)
+      yield found('blocking', xid, { name, application, refusals, row: `${row.table}:${row.key}` })
+  }
+}

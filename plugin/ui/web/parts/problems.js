@@ -1,0 +1,34 @@
+// The problems that the server has found, each with what to do.
+import { useData } from '../server/live.js'
+import { link, transactionLink } from '../state/route.js'
+import { wordsOf } from '../texts/problem-text.js'
+import { t, visible } from '../texts/text.js'
+import { Age } from './basic.js'
+import { html } from './html.js'
+
+/** @import { Problem } from '../../../problems/list.ts' */
+
+/** @returns {import('../server/live.js').Live<{ items: Problem[] }>} */
+export function useProblems() {
+  return useData('api/v1/problems', { every: 3_000 })
+}
+
+/** @param {{ of: readonly Problem[] }} props */
+export function Problems({ of }) {
+  if (of.length === 0) return null
+  return html`<section>
+    <h2>${t('overview.problems')}</h2>
+    <ul class="problems">
+      ${of.map((problem, i) => {
+        const { code, severity, page, count, subjects, since } = problem
+        const { title, detail, advice } = wordsOf(problem)
+        const href = page === 'transactions' && count === 1 ? transactionLink(subjects[0] ?? '') : link(page)
+        return html`<li key=${`${code} ${i}`} class=${severity === 'critical' ? 'bad' : 'warn'}>
+          ${since && html`<span class="since small-text">${t('problem.alert')} <${Age} at=${since} /></span>`}
+          <a href=${href}>${visible(title)}</a> <bdi>${visible(detail)}</bdi>
+          <div class="small-text">${visible(advice)}</div>
+        </li>`
+      })}
+    </ul>
+  </section>`
+}

@@ -1,0 +1,45 @@
+// The detail and the advice of each kind of problem, in Chinese. The English ones come from the server.
+
+/** @type {Record<import('../../../problems/kinds.ts').Kind, [string, string]>} */
+export const PROBLEMS_ZH = {
+  'store-outage': ['{reason}', '请检查存储服务器，以及它们与节点之间的网络。'],
+  'no-nodes': ['{reason}', '请启动节点，或检查节点与网关之间的网络。'],
+  'node-failing': ['{reason}', '详情见该节点的日志。请排除原因；如果没有恢复，请重启节点。'],
+  'no-leader': ['请检查节点 {nodes}。{reason}', '请启动持有这些分片的节点，或查看它们的日志。'],
+  'gateway-lost': [
+    '它（{address}）已终止、卡死或网络中断。',
+    '它的客户端可能挂起，RM 收不到调用。请重启或替换它，或检查它与节点之间的网络。'
+  ],
+  'split-locks': [
+    '{resources}',
+    '回滚可能撤销已提交的修改。请为该数据库的所有连接池设置相同的 resourceId。如果其中一个是由转储生成的副本，请按值班手册为副本设置新的 ID。'
+  ],
+  transactions: [
+    '{application} 的 {name}，状态：{status}。{reason}',
+    '二阶段未能成功，行可能一直被锁定。事务页面会说明原因和处理方法。'
+  ],
+  overdue: ['分片 {fragment} 的主节点没有处理它。', '请核对各机器的时钟，并查看该主节点的日志。也可以手动回滚该事务。'],
+  'node-lost': ['', '请重新启动它，或检查它的网络。如果它不再恢复，请将其移除。'],
+  'store-unsafe': ['成员 {member}：{reason}', '事务和锁可能无声无息地丢失。请修改该设置，并写入配置文件。'],
+  'store-at-risk': ['已失去成员 {members}。', '在失联的成员恢复或被替换之前，不要停止其他成员或节点。'],
+  'store-member': ['已失去成员 {members}。', '请重新启动或替换该成员。'],
+  'store-space': [
+    '成员 {member} 已使用 {used}，配额为 {quota}。',
+    '请压缩并整理 etcd、调高配额、调低 historyBytes，或添加存储。'
+  ],
+  'disk-space': [
+    '{folder} 所在磁盘共 {size}，剩余 {free}。',
+    '磁盘写满后，事务无法开始或结束。请删除其他文件、扩容，或调低 historyBytes。'
+  ],
+  'missing-replicas': [
+    '应有 {wants} 个副本，现有 {has} 个。请检查节点 {nodes}。',
+    '请重新启动缺失的节点，或添加新节点。'
+  ],
+  saturation: ['现有 {transactions} 个事务，上限为 {limit}。', '请查找迟迟不结束的事务，或调高 maxTransactions。'],
+  overload: ['{resource} {percent} %', '请求会变慢或被拒绝。请增加进程或工作进程，或分配更多内存。'],
+  blocking: [
+    '{application} 的 {name}：{refusals} 个请求被拒绝，最近一次在行 {row}。',
+    '请让应用结束该事务，或手动回滚。长任务应拆分为多个短事务。'
+  ],
+  unknown: ['{reason}', '可能还有未显示的问题。请确认所有进程都在运行，且网关能访问它们的 HTTP 端口。']
+}

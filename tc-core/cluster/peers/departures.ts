@@ -1,0 +1,63 @@
+// The gateways that a node has had. Gateways are no members of the cluster, so only this tells that one is missing.
+import type { Clock } from '../../base/runtime.ts'
+import type { GatewayAddress } from '../../link/contract.ts'
+
+export interface GatewaysSeen {
+  /** Their links have ended while they served clients. */
+  readonly lost: readonly { readonly name: string; readonly address: string }[]
+  /** The names of those that have a link, have stopped in order, or were replaced. */
+  readonly fine: readonly string[]
+}
+
+/** Nothing tells that a gateway was killed on purpose. Its clients have gone elsewhere by then (ms). */
+export const LOST_MS = 3_600_000
+export const MAX_DEPARTURES = 200
+
+interface Departure {
+  readonly address: string
+  readonly at: number
+  isLost: boolean
+}
+
+export class Departures {
+  readonly #clock: Pick<Clock, 'steady'>
+  /** By name, the oldest first. */
+  readonly #gone = new Map<string, Departure>()
+
+  constructor(clock: Pick<Clock, 'steady'>) {
+    this.#clock = clock
+  }
+
+  /** @param isLost it has not said that it stops */
+  left(name: string, place: GatewayAddress, isLost: boolean): void {
+    this.#gone.delete(name)
+    this.#gone.set(name, { address: addressOf(place), isLost, at: this.#clock.steady() })
+    if (this.#gone.size > MAX_DEPARTURES) this.#gone.delete(this.#gone.keys().next().value!)
+  }
+
+  /** Default names are random, and a new pod has a new address. So any further gateway replaces a lost one. */
+  arrived(place: GatewayAddress): void {
+    if (this.#gone.delete(place.name)) return
+    const gone = [...this.#gone.values()]
+    const lost = gone.filter(({ isLost }) => isLost)
+    const isThere = ({ address }: Departure) => address === addressOf(place)
+    // One that was stopped and started again is no further one.
+    const replaced = lost.find(isThere) ?? (gone.some(isThere) ? null : lost[0])
+    if (replaced) replaced.isLost = false
+  }
+
+  seen(linked: readonly string[]): GatewaysSeen {
+    const now = this.#clock.steady()
+    // A node that has missed an orderly stop may notice it much later, and must be contradicted until it forgets it.
+    for (const [name, { isLost, at }] of this.#gone) if (now - at >= LOST_MS * (isLost ? 1 : 2)) this.#gone.delete(name)
+    const gone = [...this.#gone]
+    return {
+      lost: gone.flatMap(([name, { address, isLost }]) => (isLost ? { name, address } : [])),
+      fine: [...linked, ...gone.flatMap(([name, { isLost }]) => (isLost ? [] : name))]
+    }
+  }
+}
+
+function addressOf({ direct, control }: GatewayAddress): string {
+  return direct ?? control
+}

@@ -1,0 +1,117 @@
+// What is a problem, who is named for it, and how problems are listed.
+import { readFileSync } from 'node:fs'
+import test from 'ava'
+import { problemsOf } from '../../../plugin/admin/api/problems-view.ts'
+import { statusOf } from '../../../plugin/admin/api/status.ts'
+import { found } from '../../../plugin/problems/finding.ts'
+import { KIND_NAMES } from '../../../plugin/problems/kinds.ts'
+import { listOf } from '../../../plugin/problems/list.ts'
+import { type Facts, findProblems } from '../../../plugin/problems/rules.ts'
+import { DatabaseUses, MAX_USES, REMEMBERED_MS } from '../../../tc-core/replica/common/database-uses.ts'
+import { summary } from '../../gateway/operations/fake-fragments.ts'
+
+const lines = (facts: Facts) => listOf(findProblems(facts)).map(({ title, detail }) => `${title}: ${detail}`)
+const subjects = (facts: Facts) => findProblems(facts).map(({ kind, subject }) => `${kind} ${subject}`)
+
+test('fragments without a leader name the nodes at fault, in one line', (t) => {
+  const nodes = ['n1', 'n2', 'n3'].map((name) => ({ name, up: name === 'n1' }))
+  const fragments = [0, 1].map((fragment) => ({ fragment, leader: null, nodes: ['n1', 'n2'] }))
+  t.deepEqual(lines({ nodes, fragments }), [
+    'Fragments 0 and 1 have no leader: check node n2',
+    'Nodes n2 and n3 do not answer: '
+  ])
+})
+
+test('a disk is nearly full below a tenth, unless gigabytes are left', (t) => {
+  const of = (free: number, size: number) =>
+    lines({
+      nodes: [{ name: 'n1', up: true, disks: [{ folder: '/d', freeBytes: free * 2 ** 20, sizeBytes: size * 2 ** 20 }] }]
+    })
+  t.deepEqual([...of(20, 200), ...of(6_000, 1e6), ...of(0, 0)], [])
+  t.deepEqual(of(19, 200), ['The disk of node n1 is nearly full: 19 MiB of 200 MiB are free for /d'])
+})
+
+test('a transaction is a problem if it has blocked others for a while and still does, or outlives its timeout', (t) => {
+  const row = { resource: 'db', table: 't', key: '1' }
+  const holder = (xid: string, first: number, last: number) => ({ xid, first, last, refusals: 9, row })
+  const holders = [holder('long', 0, 99_000), holder('brief', 98_000, 99_000), holder('past', 0, 20_000)]
+  const open = (xid: string, timeout: number) => ({ ...summary(xid, 0), stage: 'open', timeout }) as const
+  const oldest = [open('late', 39_000), open('slow', 41_000)]
+  t.deepEqual(subjects({ transactions: { now: 100_000, stuck: [], oldest, holders } }), [
+    'overdue late',
+    'blocking long'
+  ])
+})
+
+test('a database with two resource ids is a problem, until one is no longer used or gets another id', (t) => {
+  const uses = new DatabaseUses()
+  const see = (resource: string, database: string) =>
+    uses.see(resource, JSON.stringify({ autoCommit: true, undoLog: 'node-mysql', database }), 'shop')
+  const at = (now: number) => lines({ databases: uses.recent(now) })
+  see('mysql://root:secret@a/x', 'd1')
+  uses.see('tcc', '{"database":"d1"}', 'other')
+  t.deepEqual(at(1), [])
+  see('b', 'd1')
+  t.regex(at(2).join(), /^Database d1 has several resource ids.*: b \(shop\), mysql:.*a\/x \(shop\)$/)
+  t.notRegex(at(2).join(), /secret/)
+  see('b', 'd2')
+  t.deepEqual(at(3), [])
+  see('b', 'd1')
+  t.is(at(REMEMBERED_MS).length, 1)
+  t.deepEqual(at(REMEMBERED_MS + 1), [])
+  for (let n = 0; n < 2 * MAX_USES; n++) see(`r${n}`, `other${n}`)
+  t.is(uses.recent(REMEMBERED_MS + 1).length, MAX_USES - 1, 'there is room for the next one')
+})
+
+test('a list has four items of a kind at most, and counts all subjects', (t) => {
+  const all = Array.from({ length: 50 }, (_, n) => found('gateway-lost', `gateway g${n}`, { address: `a:${n}` }))
+  t.deepEqual(
+    listOf(all).map(({ count, subjects }) => `${subjects.length}/${count}`),
+    ['1/1', '1/1', '1/1', '20/47']
+  )
+})
+
+test('alerts of other versions are problems too, and so is a process that cannot be asked', (t) => {
+  const alert = {
+    title: 'T',
+    text: 'Do it.\nfragment 1: 1 of 3',
+    since: 5,
+    subjects: ['fragment 1'],
+    count: 1,
+    page: ''
+  }
+  const alerts = ['missing-replicas', 'later'].map((kind) => ({ ...alert, kind }))
+  const node = { name: 'n1', role: 'node', cpu: 90, memory: 0, transactions: 0, alerts } as const
+  const cluster = {
+    ok: true,
+    troubles: [],
+    store: '',
+    stores: [],
+    members: [],
+    fragments: [],
+    tables: [],
+    gateways: []
+  }
+  const status = { ...statusOf([node], ['g2', 'old']), unreachable: ['g2'] }
+  const problems = problemsOf({ cluster, status, overview: null, conflicts: null, errors: { overview: 'busy' } }, 9)
+  t.deepEqual(
+    problems.map(({ title, detail }) => `${title}: ${detail}`),
+    [
+      'Fragment 1 lacks replicas: 1 of 3',
+      'Process n1 is at the limit: cpu 90 %',
+      'Nothing is known of process g2: no answer over HTTP',
+      'Nothing is known of transactions: busy',
+      'T: fragment 1: 1 of 3'
+    ]
+  )
+})
+
+test('the manual explains every kind, in both languages', (t) => {
+  for (const name of ['on-call.md', 'on-call.zh-CN.md']) {
+    const page = readFileSync(new URL(`../../../docs/${name}`, import.meta.url), 'utf8')
+    t.deepEqual(
+      KIND_NAMES.filter((kind) => !page.includes(`\`${kind}\``)),
+      []
+    )
+  }
+})
