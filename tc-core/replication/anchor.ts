@@ -106,9 +106,9 @@ export async function explainMissing(
         chunks = chunksOf(newest)
         continue
       }
-      // A stale read may miss the anchor, but then it cannot show what was written after it.
+      // A stale read may miss the anchor, but then it cannot show what was written after it. Of two writes in flight, either may have been first.
       const isOrphan = own !== undefined && written?.equals(own.bytes) === true
-      if (!isOrphan && !log.storage?.linearizableReads)
+      if ((!isOrphan || anchor.confirmed) && !log.storage?.linearizableReads)
         throw new StorageError(`${anchor.key} was confirmed, and cannot be read: the store is behind, or has lost it`)
       // If the operator accepts the loss, a new log grows toward this index, and would take the value for its own.
       if (isOrphan) await lane.delete([own.key])

@@ -1,6 +1,7 @@
 // Seeds that failed once, with the cause. After changes of the workload or the faults a seed gives a different run, but they are cheap to keep.
 export const FAILED_SEEDS: Readonly<Record<number, string>> = {
   18: 'an RM that never answers was not counted, so the call to it was reported as a leftover',
+  81: 'the second of two appends in flight arrived first, and a stale read of that state was taken for a loss',
   500153:
     'a late write brought the last record back into a store that had lost it, and a follower took the lead behind it',
   800110: 'a claim of a trimmed index counted, because the read that checked it was stale',

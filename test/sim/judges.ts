@@ -99,6 +99,11 @@ export class Judges {
     })
   }
 
+  /** The branches whose RMs rely on their rows now. */
+  get held(): (Held & { readonly branchId: bigint })[] {
+    return Array.from(this.#held, ([branchId, held]) => ({ ...held, branchId }))
+  }
+
   begun(xid: string): void {
     this.count.begun++
     const logged = this.history.transactions.get(xid)

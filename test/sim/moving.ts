@@ -12,6 +12,7 @@ export class Shuffle implements AutomationRule {
   isStopped = false
   readonly #names: Names
   readonly #random: Random
+  #turn = 0
   #next: (TableName & { readonly to: readonly number[] }) | null = null
 
   constructor(names: Names, random: Random) {
@@ -22,7 +23,8 @@ export class Shuffle implements AutomationRule {
   observe(_: Sample, { total }: ClusterState): void {
     const random = this.#random
     const to = new Set(Array.from({ length: random.below(4) }, () => random.below(total)))
-    const table = { resourceId: random.pick(this.#names.resources), table: this.#names.table, to: [...to] }
+    const { resources, tables } = this.#names
+    const table = { resourceId: random.pick(resources), table: tables[this.#turn++ % tables.length]!, to: [...to] }
     this.#next = !this.isStopped && random.next() < 0.5 ? table : null
   }
 

@@ -9,14 +9,15 @@ export interface Row {
 export interface Names {
   application(name: string): string
   readonly resources: readonly string[]
-  readonly table: string
+  /** Each key belongs to one of them. */
+  readonly tables: readonly string[]
   readonly keys: readonly string[]
 }
 
 export const PLAIN: Names = {
   application: (name) => `app-${name}`,
   resources: ['db1', 'db2'],
-  table: 't',
+  tables: ['t', 'u', 'v'],
   keys: ['0', '1', '2', '3', '4', '5', '6']
 }
 
@@ -24,7 +25,7 @@ export const PLAIN: Names = {
 export const ODD: Names = {
   application: (name) => `shop:eu-${name}#1^x`,
   resources: ['jdbc:mysql://10.0.0.1:3306,10.0.0.2:3306/a;b^c|d#e', 'jdbc:mysql://10.0.0.1:3306,10.0.0.3:3306/a'],
-  table: 'shop.car^1#_',
+  tables: ['shop.car^1#_', 'shop.car', 'Order_2'],
   keys: ['A;1', 'A;2', 'a_b', '2026-01-02 12:30:00', 'x^y#z|', 'é/7', '"8"']
 }
 
@@ -44,5 +45,6 @@ export function rowOf(name: string): Row {
 
 /** The lock key as Java clients write it. */
 export function lockKeyOf(rows: readonly Row[]): string {
-  return rows.length === 0 ? '' : `${rows[0]!.table}:${rows.map(({ pk }) => pk).join(',')}`
+  const tables = [...Map.groupBy(rows, ({ table }) => table)]
+  return tables.map(([table, own]) => `${table}:${own.map(({ pk }) => pk)}`).join(';')
 }

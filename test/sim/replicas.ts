@@ -25,6 +25,14 @@ export class Replicas {
     return Array.from({ length: this.#cluster.total }, (_, fragment) => fragment)
   }
 
+  /** The nodes that have a replica, or should have one. */
+  #holders(fragment: number): Cluster['nodes'] {
+    return this.#cluster.nodes.filter(
+      ({ name, process }) =>
+        !process || process.fragment(fragment) || process.log.state.nodesOf(fragment).includes(name)
+    )
+  }
+
   /** Compares followers only, because the state of a leader is ahead of the log. */
   compare(): void {
     for (const fragment of this.#fragments) {
@@ -63,9 +71,10 @@ export class Replicas {
     for (const { name, role } of this.#cluster.nodes[0]!.process?.health.members ?? [])
       if (role === 'replaced') left.push(`${name} is replaced`)
     for (const fragment of this.#fragments) {
-      const hosts = this.#cluster.nodes.map(({ name, process }) => ({ name, host: process?.fragment(fragment) }))
+      const hosts = this.#holders(fragment).map(({ name, process }) => ({ name, host: process?.fragment(fragment) }))
       const leaders = hosts.filter(({ host }) => host?.role === 'leader')
       if (leaders.length !== 1) left.push(`fragment ${fragment} has ${leaders.length} leaders`)
+      if (hosts.length !== Math.min(3, this.#cluster.nodes.length)) left.push(`${hosts.length} replicas of ${fragment}`)
       const indexes = new Set(hosts.map(({ host }) => host?.index))
       if (indexes.size > 1) left.push(`fragment ${fragment} is at ${[...indexes]}`)
       for (const { name, host } of hosts) {
@@ -81,7 +90,7 @@ export class Replicas {
     }
     if (left.length === 0) {
       for (const fragment of this.#fragments) {
-        for (const { name, process } of this.#cluster.nodes) {
+        for (const { name, process } of this.#holders(fragment)) {
           const host = process!.fragment(fragment)!
           // An added fragment may be closed at this moment. Then the state of its leader is ahead of the log.
           if (host.role === 'leader' && fragment >= this.#cluster.options.fragments) continue

@@ -32,6 +32,12 @@ export interface Situation {
   readonly waiting: boolean
   /** There are two stores, and a third is added. */
   readonly stored: boolean
+  /** There are four to seven nodes, so none has every fragment. */
+  readonly many: boolean
+  /** A branch has rows of up to three tables. */
+  readonly tables: boolean
+  /** Backups are made amid the faults, and one is restored. */
+  readonly backedUp: boolean
 }
 
 /** The share of runs with each condition. */
@@ -47,10 +53,13 @@ const SHARES: Readonly<Record<keyof Situation, number>> = {
   longTransactions: 0.1,
   operated: 0.3,
   growing: 0.2,
-  losing: 0.05,
+  losing: 0.08,
   moving: 0.4,
   waiting: 0.5,
-  stored: 0.25
+  stored: 0.35,
+  many: 0.25,
+  tables: 0.5,
+  backedUp: 0.3
 }
 
 export function situationOf(random: Random, wanted: Partial<Situation> = {}): Situation {

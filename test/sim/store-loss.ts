@@ -27,7 +27,7 @@ export class StoreLoss {
 
   /** Schedules the loss after `from` (ms). */
   schedule(from: number, done: () => void): void {
-    const { time, kv, random, cluster, trace } = this.#stage
+    const { time, kv, random, cluster, stores, trace } = this.#stage
     let copy = new Map<string, Buffer>()
     const copiedAt = from + random.below(500)
     const lostAt = copiedAt + 1 + random.below(random.next() < 0.3 ? 20 : 1_000)
@@ -36,10 +36,12 @@ export class StoreLoss {
     const neighbour = random.next() < 0.4 ? random.pick(cluster.nodes) : null
     time.at(lostAt - 100, () => neighbour?.kill(false))
     time.at(lostAt, () => {
-      trace(`fault: the store ${copy.size > 0 ? `goes back to ${copiedAt}` : 'is emptied'}`)
+      const letter = stores.letters.length > 1 ? random.pick(stores.letters) : 'A'
+      const isLost = ([key]: [string, Buffer]) => stores.letterOf(key) === letter
+      trace(`fault: store ${letter} ${copy.size > 0 ? `goes back to ${copiedAt}` : 'is emptied'}`)
       this.at = time.now
       this.#ends = Array.from({ length: cluster.total }, (_, fragment) => this.#judges.history.endOf(fragment))
-      kv.goBack(copy)
+      kv.goBack(new Map([...[...copy].filter(isLost), ...[...kv.values].filter((entry) => !isLost(entry))]))
       // The judges know only the first value of a key, so they cannot follow a log that goes on in place of a record that was never confirmed.
       kv.onRewrite = (key) => this.#isNextRecord(key) && done()
       neighbour?.start()
@@ -47,7 +49,7 @@ export class StoreLoss {
     time.at(lostAt + NOTICE_MS, () => {
       const isBroken = this.#ends.some((end, fragment) => this.#readable(fragment) < end)
       const says = cluster.nodes.some(({ process }) =>
-        [process!.health, ...process!.health.fragments].some(({ trouble }) => trouble)
+        [process!.health, ...process!.health.fragments, ...process!.health.stores].some(({ trouble }) => trouble)
       )
       if (isBroken && !says) throw new Breach('the store has lost records, and no node says so')
       done()

@@ -44,6 +44,12 @@ export class SimStores {
     for (const { process, machine } of cluster.nodes) process?.stores.give(this.#open('C', machine))
   }
 
+  /** The store that has a key of the simulated one. */
+  letterOf(key: string): string {
+    const [, name, log] = /^\{(\w+):(\w+)/.exec(key)!
+    return name === 'sim' ? (this.#owners.get(log!) ?? 'A') : name!
+  }
+
   #keyIn(letter: string, key: string, isWrite = false): string {
     const fragment = /^\{sim:(\d+)\}/.exec(key)?.[1]
     if (fragment !== undefined && isWrite && !this.#owners.has(fragment)) this.#owners.set(fragment, letter)

@@ -226,8 +226,9 @@ export class App {
     return [...keys]
   }
 
-  #rows(resourceId: string, keys: readonly string[], table = this.#options.names.table): Row[] {
-    return keys.map((pk) => ({ resourceId, table, pk }))
+  #rows(resourceId: string, keys: readonly string[], table?: string): Row[] {
+    const { tables, keys: all } = this.#options.names
+    return keys.map((pk) => ({ resourceId, table: table ?? tables[Math.max(0, all.indexOf(pk)) % tables.length]!, pk }))
   }
 
   async begin(timeout: number, kind = ''): Promise<string | null> {

@@ -8,6 +8,7 @@ import { fragmentOf } from '../../tc-core/wire/xid.ts'
 import { Breach } from '../tc-core/core/judge.ts'
 import { type Random, random } from '../tc-core/core/random.ts'
 import { Automated, overlookCounters } from './automated.ts'
+import { Backups } from './backups.ts'
 import { Cluster } from './cluster.ts'
 import { QUICK, schedule } from './faults.ts'
 import { growWrongly } from './grown.ts'
@@ -95,6 +96,7 @@ class World implements Stage {
   readonly #replicas: Replicas
   readonly #repairs: Repairs | null
   readonly #loss: StoreLoss | null
+  readonly #backups: Backups | null
   readonly #automated: Automated
   readonly #shuffles: readonly Shuffle[]
   readonly #isRecorded: boolean
@@ -118,11 +120,9 @@ class World implements Stage {
     this.judges = new Judges(() => this.time.now)
     const planted = isPlanted(without) ? without : undefined
     const StoreKind = planted === 'newest-snapshot' ? ChainKv : Kv
-    this.kv = new StoreKind(
-      this.network,
-      chance(4),
-      draw.next() < 0.75 && !NEED_STALE_READS.includes(aim ?? ''),
-      (key, value) => this.judges.history.first(key, value)
+    const isLinearizable = draw.next() < 0.75 && !NEED_STALE_READS.includes(aim ?? '')
+    this.kv = new StoreKind(this.network, chance(4), isLinearizable, (key, value) =>
+      this.judges.history.first(key, value)
     )
     this.kv.embedded = aim === undefined && seed % 4 === 1
     // Anchors would also stop some bugs that other rules are there for.
@@ -140,13 +140,17 @@ class World implements Stage {
         moving: false,
         stored: false,
         waiting: false,
+        many: false,
+        tables: false,
+        backedUp: false,
         ...SITUATION_OF[aim]
       }
     )
     const { twins, unstable, snapshots, old, large, deep, wide, longTransactions, operated } = this.#situation
     const often = { records: 1, ms: 50 }
     const seldom = { records: 12 + draw.below(50), ms: 1_000 + draw.below(4_000) }
-    this.#names = this.#situation.odd ? ODD : PLAIN
+    const names = this.#situation.odd ? ODD : PLAIN
+    this.#names = this.#situation.tables ? names : { ...names, tables: names.tables.slice(0, 1) }
     const numbers = planted === 'call-numbers' ? new CallNumbers() : undefined
     const { core, log } = hooksOf(without)
     const settings: Partial<Settings> = {
@@ -155,8 +159,7 @@ class World implements Stage {
       lockWait: LOCK_WAIT_MS,
       ...(core && { without: core })
     }
-    // A loss makes a new cluster of the node that starts then, which the further stores would refuse.
-    this.stores = new SimStores(this.kv, this.#situation.stored && !this.#situation.losing, planted)
+    this.stores = new SimStores(this.kv, this.#situation.stored, planted)
     const isSilent = () => this.kv.conditions.silent || this.stores.down.has('A')
     this.#automated = new Automated(this.network, isSilent, planted, (error) => this.#fail(error))
     const fragments = large ? 1 : wide ? 3 : 2
@@ -166,7 +169,7 @@ class World implements Stage {
       chance(5),
       this.kv,
       {
-        nodes: draw.next() < 0.8 ? 3 : 2,
+        nodes: this.#situation.many ? 4 + draw.below(4) : draw.next() < 0.8 ? 3 : 2,
         gateways: 2,
         fragments,
         // Mutations are tested with several homes per table, because more can go wrong there.
@@ -216,6 +219,9 @@ class World implements Stage {
     const { cluster, judges, trace } = this
     const { homes } = cluster
     this.#repairs = operated ? new Repairs({ cluster, homes, judges, random: chance(15), trace }) : null
+    // Failed transactions would never end in the restored cluster, and a backup needs fresh reads.
+    const isBackedUp = this.#situation.backedUp && !operated && !this.#loss && isLinearizable
+    this.#backups = isBackedUp ? new Backups(this, judges, chance(15)) : null
   }
 
   get resources(): readonly string[] {
@@ -271,9 +277,11 @@ class World implements Stage {
       this.#start()
       await this.time.run(() => this.#done || this.#breach !== null || this.time.events > EVENTS_MAX)
       if (!this.#done) this.#breach ??= `after ${this.time.events} events it is not done`
+      if (this.#breach === null) await this.#backups?.check(this.#names)
     } catch (error) {
       this.#fail(error)
     } finally {
+      this.#backups?.close()
       for (const heal of heals) heal()
       process.off('unhandledRejection', rejected)
       process.off('uncaughtException', rejected)
@@ -285,7 +293,10 @@ class World implements Stage {
       calls: this.kv.calls,
       errors: this.kv.errors,
       ...Object.fromEntries(this.#changes),
-      ...this.#repairs?.counts
+      ...this.#repairs?.counts,
+      ...this.#backups?.counts,
+      runsWithManyNodes: Number(this.#situation.many),
+      lossesAmongStores: Number(this.#hasLost && this.#situation.stored)
     }
     const { hash, events, now } = this.time
     return {
@@ -309,6 +320,7 @@ class World implements Stage {
     if (this.#situation.large) this.#crowd()
     if (this.#situation.unstable) for (const app of this.apps) app.switchGateways()
     this.#repairs?.begin()
+    this.#backups?.takeUntil(end).catch((error) => this.#fail(error))
     if (this.stores.letters.length > 1) time.at(WORK_FROM_MS + random.below(end / 3), () => this.stores.add(this))
     this.#scheduleFaults(end)
     this.#watchReplicas()
