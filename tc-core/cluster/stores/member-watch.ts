@@ -50,8 +50,9 @@ export class MemberWatch {
   }
 }
 
-/** The healthy voters beyond a majority. */
+/** The healthy voters beyond those that it needs. */
 function spareOf(group: readonly StoreMember[]): number {
   const voters = group.filter(({ role }) => role !== 'learner')
-  return voters.filter(({ trouble }) => trouble === null).length - Math.floor(voters.length / 2) - 1
+  const needed = group.some(({ servesAlone }) => servesAlone) ? 1 : Math.floor(voters.length / 2) + 1
+  return voters.filter(({ trouble }) => trouble === null).length - needed
 }

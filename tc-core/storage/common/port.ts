@@ -37,6 +37,8 @@ export interface StoreMember {
   readonly usedBytes: number | null
   /** The size at which it refuses writes. */
   readonly quotaBytes: number | null
+  /** It needs no majority of its shard, unlike the member of a Raft group. */
+  readonly servesAlone?: boolean
   /** Its settings that can lose confirmed writes, each with its remedy: `it has no append-only file: set appendonly yes`. */
   readonly unsafe?: readonly string[]
 }

@@ -1,6 +1,8 @@
 // A connection to one node through node-redis. Its own reconnecting, offline queue, RESP 3 and automatic commands (except AUTH) are off, because they
 // are unsafe here or done better by the channel. A connection is closed at its first fault.
 
+import { isIP } from 'node:net'
+import { checkServerIdentity, type PeerCertificate } from 'node:tls'
 import { createClient, ErrorReply, RESP_TYPES } from 'redis'
 import { systemRuntime } from '../../base/runtime.ts'
 import { withDeadline } from '../../base/timing.ts'
@@ -34,22 +36,32 @@ const template = createClient({
 })
 
 /** What a connection needs to know. */
-type Login = Pick<RedisAddress, 'username' | 'password' | 'tls'>
+type Login = Pick<RedisAddress, 'username' | 'password' | 'tls'> & {
+  /** Further names for which the node's certificate is accepted. */
+  readonly aliases?: readonly string[]
+}
 type Limits = Pick<RedisTuning, 'connectMs' | 'commandMs'>
 
 function clientTo(node: string, address: Login, tuning: Limits) {
   const { host, port } = splitNode(node)
-  const { username, password, tls } = address
+  const { username, password, tls, aliases = [] } = address
   const socket = { host, port, connectTimeout: tuning.connectMs, reconnectStrategy: false as const }
   return template.duplicate({
     ...(password === undefined ? {} : { username, password }),
-    socket: tls ? { ...socket, ...readTlsFiles(tls), tls: true, ...serverName(host) } : socket
+    socket: tls ? { ...socket, ...readTlsFiles(tls), tls: true, ...identityOf([host, ...aliases]) } : socket
   })
 }
 
-/** Server name for TLS. It must be a name, not an IP address. */
-function serverName(host: string): { servername?: string } {
-  return /^[\d.]+$|:/.test(host) ? {} : { servername: host }
+function identityOf(hosts: readonly string[]) {
+  // TLS allows no IP address here.
+  const servername = hosts.find((host) => isIP(host) === 0)
+  return {
+    ...(servername && { servername }),
+    checkServerIdentity: (_: string, certificate: PeerCertificate) => {
+      const errors = hosts.map((host) => checkServerIdentity(host, certificate))
+      return errors.includes(undefined) ? undefined : errors[0]
+    }
+  }
 }
 
 export class Connection {
@@ -107,6 +119,11 @@ export class Connection {
     } finally {
       this.#sentTimes.shift()
     }
+  }
+
+  /** For commands that not all engines have, and not all users may call: a refusal gives null. */
+  sendOptional(args: readonly string[]): Promise<Reply> {
+    return this.send(args).catch((error) => (error instanceof NodeError ? null : Promise.reject(error)))
   }
 
   #checkDeadline(): void {

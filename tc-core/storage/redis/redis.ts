@@ -17,10 +17,10 @@ import { RedisLane } from './lane.ts'
 import { Leader } from './leader.ts'
 import { ShardedLane } from './sharded-lane.ts'
 import { Shards } from './shards.ts'
-import { rangesIn, type SlotRange } from './slots.ts'
+import { rangesIn, SLOTS, type SlotRange } from './slots.ts'
 import { RedisSurvey } from './survey.ts'
 import { REDIS_TUNING, type RedisTuning } from './tuning.ts'
-import { parseRedisUrl, type RedisAddress } from './url.ts'
+import { parseRedisUrl, type RedisAddress, splitNode } from './url.ts'
 
 /**
  * Rejects with SEATA_STORE_OPEN_FAILED if the URL is invalid, if no node answers until `signal` or for `openMs`, or if a node refuses the
@@ -38,7 +38,7 @@ export async function openRedis(
   const leader = new Leader(address.nodes, ranges?.[0]?.nodes[0] ?? first, !single)
   const connect = (node: string) => Connection.open(node, address, tuning)
   const channels = Array.from({ length: address.connections }, () => new Channel(leader, connect, tuning))
-  const survey = new RedisSurvey(connect)
+  const survey = new RedisSurvey(connect, address)
   return {
     url: address.url,
     linearizableReads: single || address.reads === 'linearizable',
@@ -53,9 +53,12 @@ export async function openRedis(
 }
 
 function sharded(address: RedisAddress, ranges: readonly SlotRange[], tuning: RedisTuning): Storage {
-  const connect = (node: string) => Connection.open(node, address, tuning)
+  // A cluster announces IP addresses by default, and certificates mostly have only names.
+  const given = address.nodes.map((node) => splitNode(node).host)
+  const connect = (node: string): Promise<Connection> =>
+    Connection.open(node, { ...address, aliases: [shards.hostnameOf(node) ?? [], given].flat() }, tuning)
   const shards = new Shards(ranges, { seeds: address.nodes, connections: address.connections, tuning, connect })
-  const survey = new RedisSurvey(connect)
+  const survey = new RedisSurvey(connect, address)
   const leads = (node: string) => shards.nodes.some(([leader]) => leader === node)
   return {
     url: address.url,
@@ -113,18 +116,28 @@ async function probeNode(node: string, address: RedisAddress, tuning: RedisTunin
       throw /^NO(?:AUTH|PERM)/.test(error.message) ? new CredentialsRefused(error.message) : error
     })
     const slots = await connection.send(['CLUSTER', 'SLOTS']).catch((error) => {
-      if (error instanceof NodeError) return MAY_HAVE_COPIES.test(error.message) ? [] : null
+      if (error instanceof NodeError) return MAY_HAVE_COPIES.test(error.message) ? REFUSED : null
       throw error
     })
     const ranges = slots === null ? null : rangesIn(slots, node)
     const shards = new Set(ranges?.map(({ nodes }) => nodes[0])).size
-    // Raft stores imitate CLUSTER SLOTS to name their leader, but their nodes have no ids.
-    const id = shards === 1 ? await connection.send(['CLUSTER', 'MYID']).catch(() => null) : null
-    return { first: node, ranges, isCluster: shards > 1 || /^[0-9a-f]{40}$/.test(String(id)) }
+    const isCluster = shards > 1 || (ranges !== null && (await isClusterNode(connection)))
+    if (!isCluster || shards > 0) return { first: node, ranges, isCluster }
+    if (slots !== REFUSED) throw new Error('the Redis Cluster is not formed yet: no node has slots')
+    // Redirects tell where the slots are.
+    return { first: node, ranges: [{ first: 0, last: SLOTS - 1, nodes: [node] }], isCluster }
   } finally {
     connection.drop('closed')
   }
 }
+
+/** Raft stores imitate CLUSTER SLOTS to name their leader, but their nodes have no ids. */
+async function isClusterNode(connection: Connection): Promise<boolean> {
+  if (/^[0-9a-f]{40}$/.test(String(await connection.sendOptional(['CLUSTER', 'MYID'])))) return true
+  return /^redis_mode:cluster|^server_mode:cluster/m.test(String(await connection.sendOptional(['INFO'])))
+}
+
+const REFUSED = Symbol('refused')
 
 /** Errors that do not tell whether there are other copies. */
 const MAY_HAVE_COPIES = /^(?:NOPERM|LOADING|CLUSTERDOWN|NOCLUSTER)|permission/i

@@ -62,3 +62,9 @@ export class Redirect {
 function addressOf(host: string, port: string, node: string): string {
   return `${host.replace(/^\[|\]$/g, '') || node.slice(0, node.lastIndexOf(':'))}:${port}`
 }
+
+/** A list in which each name is followed by its value. */
+export function pairsIn(reply: unknown): Record<string, string | undefined> {
+  const items = Array.isArray(reply) ? reply.map(String) : []
+  return Object.fromEntries(items.flatMap((name, i) => (i % 2 === 0 ? [[name, items[i + 1]]] : [])))
+}

@@ -7,7 +7,7 @@ import { Channel } from './channel.ts'
 import type { Connection, Reply } from './connection.ts'
 import { Leader } from './leader.ts'
 import { Redirect } from './replies.ts'
-import { rangesIn, SLOTS, type SlotRange, slotOf } from './slots.ts'
+import { rangesIn, SLOTS, type SlotRange, slotOf, UNKNOWN_HOST } from './slots.ts'
 import type { RedisTuning } from './tuning.ts'
 
 /** What a command with several keys gives while its slot migrates: they may be on two nodes, so each has to be asked for alone. */
@@ -59,6 +59,10 @@ export class Shards {
     return [...new Map(this.#ranges.map(({ nodes }) => [nodes[0], nodes])).values()]
   }
 
+  hostnameOf(node: string): string | undefined {
+    return this.#ranges.find(({ hostnames }) => hostnames?.has(node))?.hostnames?.get(node)
+  }
+
   ownerOf(key: string): string {
     return this.#owners[slotOf(key)]!
   }
@@ -81,10 +85,16 @@ export class Shards {
       if (!(reply instanceof Redirect)) return reply
       onRedirect?.()
       if (reply.kind !== 'MOVED' && keys.length > 1) return KEY_BY_KEY
-      target = reply.kind === 'ASK' ? reply.node : null
-      if (reply.kind === 'MOVED') this.#owners[slot] = reply.node
-      if (reply.kind !== 'TRYAGAIN') this.#shardAt(reply.node).leader.node = reply.node
-      if (performance.now() >= end) throw new StorageError(`no node accepts slot ${slot}: ${reply.text}`)
+      const isUnknown: boolean = reply.node.startsWith(`${UNKNOWN_HOST}:`)
+      target = reply.kind === 'ASK' && !isUnknown ? reply.node : null
+      // The table has the IP address of such a node, once the slot is there.
+      if (isUnknown) await this.refresh()
+      else if (reply.kind !== 'TRYAGAIN') {
+        if (reply.kind === 'MOVED') this.#owners[slot] = reply.node
+        this.#shardAt(reply.node).leader.node = reply.node
+      }
+      const advice = isUnknown ? '. Set cluster-announce-hostname on every node' : ''
+      if (performance.now() >= end) throw new StorageError(`no node accepts slot ${slot}: ${reply.text}${advice}`)
       // Two nodes may name each other for a moment.
       const { pauseMinMs, pauseMaxMs } = this.#options.tuning
       if (!target && redirects > 0) await sleep(backoff(redirects, pauseMinMs, pauseMaxMs))

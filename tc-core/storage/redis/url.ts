@@ -15,6 +15,8 @@ export interface RedisAddress {
   /** The guarantee for reads that the user states in the URL; null if the URL says nothing. */
   readonly reads: 'linearizable' | 'stale' | null
   readonly connections: number
+  /** The user states that the service keeps confirmed writes in a log of its own, whatever INFO says. */
+  readonly isDurable?: true
 }
 
 const FORM = /^(rediss?):\/\/(?:(.*)@)?([^@/?]+)(?:\/(\d*))?(?:\?(.*))?$/s
@@ -26,7 +28,7 @@ const STANDARD_PORT = '6379'
  */
 const STANDARD_CONNECTIONS = 8
 const MAX_CONNECTIONS = 64
-const OPTIONS: readonly string[] = ['reads', 'connections', ...TLS_OPTIONS]
+const OPTIONS: readonly string[] = ['reads', 'durable', 'connections', ...TLS_OPTIONS]
 
 /** Parses `redis[s]://[USER:PASSWORD@]HOST:PORT[,HOST:PORT…][?OPTIONS]`. Throws SEATA_STORE_OPEN_FAILED. */
 export function parseRedisUrl(text: string): RedisAddress {
@@ -45,6 +47,7 @@ export function parseRedisUrl(text: string): RedisAddress {
   if (reads !== null && reads !== 'linearizable' && reads !== 'stale') {
     throw refuse('reads is linearizable or stale')
   }
+  if ((options.get('durable') ?? 'yes') !== 'yes') throw refuse('durable can only be yes')
   const connections = Number(options.get('connections') ?? STANDARD_CONNECTIONS)
   if (!Number.isInteger(connections) || connections < 1 || connections > MAX_CONNECTIONS) {
     throw refuse(`connections is a number from 1 to ${MAX_CONNECTIONS}`)
@@ -58,6 +61,7 @@ export function parseRedisUrl(text: string): RedisAddress {
       ...parseCredentials(credentials),
       tls: scheme === 'redis' ? null : tlsFilesIn(options),
       reads,
+      ...(options.has('durable') && { isDurable: true }),
       connections
     }
   } catch (error) {
