@@ -5,7 +5,7 @@ import client from 'fastify-seata/client'
 
 const app = Fastify()
 await app.register(coordinator, { port: 0, kv: 'memory:' })
-await app.register(client)
+await app.register(client, { nested: 'outside' })
 
 const reserve = app.seata.tcc('stock', {
   fence: false, // in production a pool of pg or mysql2, which guards against repeated and early calls

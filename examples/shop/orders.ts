@@ -48,6 +48,7 @@ async function takeStock({ item, quantity }: Order): Promise<void> {
 /** A TCC action, because an order must not look confirmed before the decision. */
 const record = app.seata.tcc('order', {
   fence: pool,
+  nested: 'outside',
   async prepare({ order, quantity }: Order, { client }) {
     const sql = 'INSERT INTO orders VALUES ($1, $2, false) ON CONFLICT DO NOTHING'
     if ((await client.query(sql, [order, quantity])).rowCount === 0) throw refusal(409, 'this order exists already')

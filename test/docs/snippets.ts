@@ -17,6 +17,7 @@ export const TESTS_OF: Readonly<Record<string, readonly string[]>> = {
   'docs/node-at.md': ['test/plugin/client/at/orms/orms.kv.ts'],
   'docs/node-branches.md': ['test/plugin/client/branches/page-cases.ts'],
   'docs/node-client.md': ['test/docs/node-client.process.ts'],
+  'docs/node-frameworks.md': ['test/plugin/client/libraries/frameworks.kv.ts'],
   'docs/node-routes.md': ['test/docs/node-routes.process.ts'],
   'docs/on-call.md': [GUIDES, WITH_STORES],
   'docs/operating.md': [GUIDES],

@@ -59,7 +59,7 @@ async function checkActions(t: ExecutionContext, java: JavaServers, mode: Mode):
       (await pool.query('SELECT status FROM tcc_fence_log ORDER BY 1')).rows.map(({ status }) => status),
       statuses
     )
-    await pool.query('TRUNCATE notes, tcc_fence_log')
+    await pool.query('TRUNCATE notes; DELETE FROM tcc_fence_log')
   }
 
   await seata.transaction({}, async () => {

@@ -31,7 +31,7 @@ export interface PrismaExtension {
 }
 
 export interface AtApi {
-  /** Returns the pool with automatic rollback: its changes in a global transaction are undone with that. The given pool stays as it is. */
+  /** Returns the pool with automatic rollback: its changes in a global transaction are undone with that. The given pool does not take part. */
   at<Pool extends DatabasePool>(pool: Pool, options?: AtOptions): Pool
   /**
    * Resolves when no other global transaction holds one of these rows, so that their values are final. Select them FOR UPDATE first. Rejects with

@@ -42,7 +42,7 @@ export class PhaseOne implements Branches {
     captured: Captured,
     holdsRows: boolean
   ): Promise<UndoRecord | undefined> {
-    const { resources, resourceId, schema } = this.#parts
+    const { resources, resourceId, schema, transactions } = this.#parts
     const { xid } = transaction
     try {
       for (const { name, problem } of captured.tables) if (problem) throw cannotUndo(name, problem)
@@ -51,7 +51,12 @@ export class PhaseOne implements Branches {
       // With `autoCommit: false` the coordinator fails fast if the holder of a row is rolling back, for which it needs our database locks.
       // The console chooses the SQL of its repair guide by `undoLog`.
       const { id: database } = await schema.installation()
-      const applicationData = JSON.stringify({ autoCommit: !holdsRows, undoLog: `node-${schema.dialect}`, database })
+      const applicationData = JSON.stringify({
+        autoCommit: !holdsRows,
+        undoLog: `node-${schema.dialect}`,
+        database,
+        log: await schema.logId()
+      })
       const lockKeys = this.#lockKeysOf(captured)
       const branchId = await resources.register({
         xid,
@@ -60,6 +65,8 @@ export class PhaseOne implements Branches {
         lockKeys,
         applicationData
       })
+      transactions.extending(xid)
+      transaction.noteBranch()
       return { xid, branchId, changes }
     } catch (error) {
       if (hasCode(error, 'SEATA_NO_ANSWER')) transaction.setRollbackOnly(error)
@@ -69,6 +76,7 @@ export class PhaseOne implements Branches {
 
   async reportStayed(transaction: ManagedTransaction, error: SeataError): Promise<void> {
     const { resources, resourceId } = this.#parts
+    transaction.noteBranch()
     transaction.setRollbackOnly(error)
     const applicationData = JSON.stringify({ stayed: error.message })
     // If this fails too, only the caller learns of it.
@@ -113,6 +121,7 @@ export class PhaseOne implements Branches {
 
   async waitForRows(name: string, keys: readonly RowKey[]): Promise<void> {
     const { resources, resourceId, settings, schema } = this.#parts
+    await this.current()?.committing
     const transaction = this.current()
     transaction?.assertOpen()
     if (!Array.isArray(keys) || keys.length > settings.maxRows)

@@ -4,9 +4,10 @@ import type { Logger } from '../../../tc-core/base/logger.ts'
 import { BranchType } from '../../../tc-core/wire/messages/codes.ts'
 import { hasCode, SeataError } from '../common/errors.ts'
 import type { Branch, PhaseTwoResult, Resource } from '../connection/resource.ts'
+import { isMissingTable } from '../databases/own-tables.ts'
 import { decodeChanges, UNDO_CONTEXT } from './common/changes.ts'
 import type { Engine } from './common/engine.ts'
-import { BATCH, type LoggedBranch, UndoLog, UndoStatus } from './common/undo-log.ts'
+import { BATCH, type LoggedBranch, UndoStatus } from './common/undo-log.ts'
 import type { AtParts } from './phase-one.ts'
 import { undo } from './undo.ts'
 
@@ -53,16 +54,15 @@ export class PhaseTwo implements Resource {
   }
 
   async #rollback(branch: Branch): Promise<PhaseTwoResult> {
-    const undoLog = await this.#undoLog()
-    const { id } = await this.#parts.schema.installation()
-    const { database = id, stayed } = fieldsOf(branch.applicationData)
+    const { stayed } = fieldsOf(branch.applicationData)
     if (stayed) throw new SeataError('SEATA_CANNOT_UNDO', String(stayed))
-    return this.#engine.database.transaction(async (session) => {
+    return this.#parts.schema.withLog(async (undoLog, session) => {
       const restorer = await this.#engine.restorer(session)
-      const row = await undoLog.lockOrGuard(session, branch)
+      const row = await undoLog.lockOrGuard(session, branch).catch((cause) => {
+        throw isMissingTable(cause) ? new SeataError('SEATA_CANNOT_UNDO', 'undo_log was dropped', { cause }) : cause
+      })
       if (row?.status === UndoStatus.Guard) {
-        if (database !== id)
-          throw new Error(`the branch was written to another database with the resource id ${this.id}`)
+        await this.#checkSameLog(branch, await undoLog.id(session))
         return 'done'
       }
       // A Java service or a later release has written it, and gets the call when it is back.
@@ -73,12 +73,28 @@ export class PhaseTwo implements Resource {
     })
   }
 
+  /** A missing record proves that nothing is left to undo only in the log to which the branch would have written. */
+  async #checkSameLog(branch: Branch, logId: string): Promise<void> {
+    const { schema } = this.#parts
+    const { id } = await schema.installation()
+    // The branches of Java name neither, and those of 0.3.0 name no log.
+    const { database = id, log = logId } = fieldsOf(branch.applicationData)
+    if (log !== logId && (database === id || schema.hadLog(log)))
+      throw new SeataError(
+        'SEATA_CANNOT_UNDO',
+        'undo_log was emptied or replaced, so the record of the branch may be lost'
+      )
+    if (database !== id)
+      throw new Error(
+        `the branch was written to another database with the resource id ${this.id}, or to an undo_log that was replaced`
+      )
+  }
+
   /** Deletes old guards, and old undo logs whose transactions have ended. Without its log, the rollback of a stuck one would change nothing. */
   async deleteOld(isClosed: () => boolean): Promise<void> {
-    const { settings, transactions } = this.#parts
-    const undoLog = await this.#undoLog()
+    const { settings, transactions, schema } = this.#parts
     for (let after = ''; !isClosed(); ) {
-      const rows = await this.#engine.database.transaction((session) => undoLog.old(session, settings.retention, after))
+      const rows = await schema.withLog((undoLog, session) => undoLog.old(session, settings.retention, after))
       if (rows.length === 0) return
       const ended: LoggedBranch[] = []
       for (const row of rows) {
@@ -90,12 +106,7 @@ export class PhaseTwo implements Resource {
     }
   }
 
-  async #delete(branches: readonly LoggedBranch[]): Promise<void> {
-    const undoLog = await this.#undoLog()
-    await this.#engine.database.transaction((session) => undoLog.delete(session, branches))
-  }
-
-  async #undoLog(): Promise<UndoLog> {
-    return new UndoLog((await this.#parts.schema.installation()).undoLog, this.#engine.database.dialect)
+  #delete(branches: readonly LoggedBranch[]): Promise<void> {
+    return this.#parts.schema.withLog((undoLog, session) => undoLog.delete(session, branches))
   }
 }

@@ -3,7 +3,8 @@ import type { EventEmitter } from 'node:events'
 import type { Logger } from '../../../tc-core/base/logger.ts'
 import { invalidOption } from '../common/errors.ts'
 import type { Resources } from '../connection/resource.ts'
-import { PLAIN_POOL, plainPoolOf } from '../databases/plain-pool.ts'
+import { mysqlPoolOf } from '../databases/mysql.ts'
+import { PLAIN_POOL, plainPoolOf, watchUse } from '../databases/plain-pool.ts'
 import { withMembers } from '../databases/wrap.ts'
 import type { Transactions } from '../transactions/transaction.ts'
 import type { Engine } from './common/engine.ts'
@@ -21,6 +22,7 @@ interface Wrapped {
   readonly schema: Schema
   readonly phaseOne: PhaseOne
   readonly phaseTwo: PhaseTwo
+  readonly unwatch: () => void
 }
 
 export class AtPools {
@@ -59,7 +61,7 @@ export class AtPools {
       this.#resources.declare(phaseTwo)
       const on = this.#prisma.watch(pool as unknown as EventEmitter, (): unknown => wrapper)
       const wrapper = withMembers(pool, { ...engine.membersOfPool(phaseOne, settings), on, [PLAIN_POOL]: pool })
-      this.#wrapped.set(wrapper, { engine, schema, phaseOne, phaseTwo })
+      this.#wrapped.set(wrapper, { engine, schema, phaseOne, phaseTwo, unwatch: this.#warnOfUse(pool, resourceId) })
       this.#timer ??= this.#transactions.outside(() =>
         setInterval(() => this.maintain(), MAINTENANCE_INTERVAL_MS).unref()
       )
@@ -73,6 +75,20 @@ export class AtPools {
     },
 
     prismaExtension: () => this.#prisma.extension()
+  }
+
+  #warnOfUse(original: object, resourceId: string): () => void {
+    let hasWarned = false
+    return watchUse(mysqlPoolOf(original) ?? original, () => {
+      const transaction = this.#transactions.current()
+      // An action undoes its work itself.
+      if (hasWarned || !transaction || transaction.isEnded || this.#transactions.isInPhaseOne) return
+      hasWarned = true
+      this.#log.warn(
+        { xid: transaction.xid, resourceId, stack: new Error('first use').stack },
+        'the original pool is used in a global transaction, and a rollback will not undo its writes: use the pool that at() returns'
+      )
+    })
   }
 
   /** Checks the migrations of all pools so far. */
@@ -100,6 +116,7 @@ export class AtPools {
   async close(): Promise<void> {
     this.#isClosed = true
     clearInterval(this.#timer)
+    for (const { unwatch } of this.#wrapped.values()) unwatch()
     await this.#maintaining
     await Promise.allSettled([...this.#wrapped.values()].map(({ engine }) => engine.database.close()))
   }

@@ -1,9 +1,12 @@
 // What the client knows of a database: whether its migration is there, and which tables can be undone.
 import type { Logger } from '../../../tc-core/base/logger.ts'
 import { SeataError } from '../common/errors.ts'
-import type { Dialect } from '../databases/database.ts'
+import type { Dialect, Session } from '../databases/database.ts'
 import { cannotUndo, type Engine, type Installation } from './common/engine.ts'
+import { UndoLog } from './common/undo-log.ts'
 
+/** How many ids of replaced undo logs are remembered. */
+const MAX_LOG_IDS = 100
 /** A log line names no more tables. */
 const MAX_NAMED = 20
 
@@ -12,6 +15,8 @@ export class Schema {
   readonly #log: Logger
   #known: Promise<Installation> | undefined
   #reported = ''
+  /** The ids that the undo log has had, the newest first. */
+  #logIds: readonly string[] = []
 
   constructor(engine: Engine, log: Logger) {
     this.#engine = engine
@@ -32,13 +37,45 @@ export class Schema {
 
   /** Rejects if a table with our triggers cannot be undone. Writes to other tables are refused when they happen. */
   async check(): Promise<void> {
-    const { name, problem } = (await this.installation()).tables.find(({ problem }) => problem) ?? {}
+    const { tables, isLogExposed, undoLog } = await this.installation()
+    if (isLogExposed)
+      this.#log.warn(
+        { table: undoLog },
+        'other roles can read rows in undo_log that row-level security hides: drop it while no transaction is open, and apply the SQL from at-sql again'
+      )
+    const { name, problem } = tables.find(({ problem }) => problem) ?? {}
     if (problem) throw cannotUndo(name!, problem)
   }
 
   /** Notices migrations that ran since the start. */
   async refresh(): Promise<void> {
     this.#known = Promise.resolve(await this.#inspect())
+    if (this.#logIds.length > 0) await this.#readLogId()
+  }
+
+  /** As it was last read. An outdated one can only make a rollback ask for a person. */
+  async logId(): Promise<string> {
+    return this.#logIds[0] ?? this.#readLogId()
+  }
+
+  hadLog(id: unknown): boolean {
+    return this.#logIds.includes(id as string)
+  }
+
+  /** Runs a local transaction on the undo log. Like a rollback, it does not take a role that the application sets on its connections. */
+  async withLog<T>(work: (log: UndoLog, session: Session) => Promise<T>): Promise<T> {
+    const log = new UndoLog((await this.installation()).undoLog, this.dialect)
+    return this.#engine.database.transaction(async (session) => {
+      if (this.dialect === 'postgres')
+        await session.query('SET TRANSACTION ISOLATION LEVEL READ COMMITTED; SET LOCAL ROLE NONE')
+      return work(log, session)
+    })
+  }
+
+  async #readLogId(): Promise<string> {
+    const id = await this.withLog((log, session) => log.id(session))
+    this.#logIds = [...new Set([id, ...this.#logIds])].slice(0, MAX_LOG_IDS)
+    return id
   }
 
   async #inspect(): Promise<Installation> {

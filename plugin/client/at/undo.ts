@@ -1,5 +1,5 @@
 // Undoes the changes of one branch, unless somebody else has written its rows.
-import { type Change, idOf, isSameRow, type KeyOf, netOf } from './common/changes.ts'
+import { type Change, idOf, isSameRow, type KeyOf, type NetChange, netOf, type Row } from './common/changes.ts'
 import { cannotUndo, type Restorer, type Table } from './common/engine.ts'
 
 /** Rejects with SEATA_CANNOT_UNDO if only a person can help. The caller must then roll its local transaction back. */
@@ -8,47 +8,31 @@ export async function undo(restorer: Restorer, changes: readonly Change[]): Prom
   for (const change of changes) if (!tables.has(change.table)) tables.set(change.table, await tableOf(restorer, change))
   const keyOf: KeyOf = (table) => tables.get(table)!.key
 
-  const restoredAlready = new Set<string>()
   for (const [table, net] of Map.groupBy(netOf(changes, keyOf), ([, { table }]) => table)) {
     const rows = await restorer.lock(
       table,
       net.map(([, { before, after }]) => (after ?? before)!)
     )
     const current = new Map(rows.map((row) => [idOf(table, row, keyOf), row]))
+    const [changed] = net.find(([id, change]) => !isAsLeft(tables.get(table)!, change, current.get(id) ?? null)) ?? []
     // Its key is equal for the database, but has another text: the type of the key may have changed. It must not pass for deleted.
     const ids = new Set(net.map(([id]) => id))
-    const respelled = [...current.keys()].find((id) => !ids.has(id))
-    if (respelled) throw cannotUndo(table, `the row ${respelled} was written outside of global transactions`)
-    for (const [id, { before, after }] of net) {
-      const row = current.get(id) ?? null
-      if (isSameRow(after, row)) continue
-      if (!isSameRow(before, row)) throw cannotUndo(table, `the row ${id} was written outside of global transactions`)
-      restoredAlready.add(id)
-    }
-    if (net.some(([id, { before }]) => !before && restoredAlready.has(id))) await checkDeleted(restorer, table, changes)
+    const dirty = [...current.keys()].find((id) => !ids.has(id)) ?? changed
+    if (dirty) throw cannotUndo(table, `the row ${dirty} was written outside of global transactions`)
   }
-
-  const open = (table: string, row: Change['before']) =>
-    row && !restoredAlready.has(idOf(table, row, keyOf)) ? row : null
-  const left = changes
-    .map((change) => ({
-      ...change,
-      before: open(change.table, change.before),
-      after: open(change.table, change.after)
-    }))
-    .filter(({ before, after }) => before || after)
-  if (left.length > 0) await restorer.restore(left)
+  await restorer.restore(changes)
 }
 
-/** An inserted row may be missing because its partition was detached, or its table was replaced. It then still exists. */
-async function checkDeleted(restorer: Restorer, table: string, changes: readonly Change[]): Promise<void> {
-  for (const relation of new Set(changes.map((change) => change.table === table && change.relation))) {
-    if (relation && (await restorer.includes?.(table, relation)) === false)
-      throw cannotUndo(table, 'an inserted row is in a table or partition that no longer belongs to it')
-  }
+/** A row that has its old value again is dirty too: somebody may have spent what the branch had added. */
+function isAsLeft({ columns }: Table, { before, after }: NetChange, row: Row | null): boolean {
+  if (isSameRow(after, row)) return true
+  // MariaDB shows a trigger new values of generated columns, but does not store them if nothing else has changed.
+  return (
+    isSameRow(before, row) && columns.every(({ name, isGenerated }) => isGenerated || before?.[name] === after?.[name])
+  )
 }
 
-/** The schema may have changed since phase one. An added column does no harm. */
+/** The schema may have changed since phase one. */
 async function tableOf(restorer: Restorer, { table: name, before, after }: Change): Promise<Table> {
   const table = await restorer.describe(name)
   if (!table) throw cannotUndo(name, 'it no longer exists')

@@ -1,7 +1,6 @@
 // `tcc` and `step` of a client: checks what users declare, and makes resources of it.
-import type { Logger } from '../../../tc-core/base/logger.ts'
 import { invalidOption } from '../common/errors.ts'
-import { checkKeys } from '../common/options.ts'
+import { checkKeys, checkNested, type Settings } from '../common/options.ts'
 import type { Resources } from '../connection/resource.ts'
 import type { Transactions } from '../transactions/transaction.ts'
 import type { Action, ActionOptions, Declarations } from './definitions.ts'
@@ -10,7 +9,7 @@ import { type Handlers, TccAction } from './tcc-action.ts'
 
 /** The length is that of the column `action_name`. */
 const NAME = /^[^\s,\p{C}]{1,64}$/u
-const OPTIONS = ['fence', 'effects', 'retention']
+const OPTIONS = ['fence', 'effects', 'nested', 'retention']
 const HOUR_MS = 3_600_000
 const DEFAULT_RETENTION_MS = 7 * 24 * HOUR_MS
 const MAX_RETENTION_MS = 3_650 * 24 * HOUR_MS
@@ -18,15 +17,15 @@ const MAX_RETENTION_MS = 3_650 * 24 * HOUR_MS
 export class Actions {
   readonly #transactions: Transactions
   readonly #resources: Resources
-  readonly #log: Logger
+  readonly #settings: Settings
   readonly #fences: Fences
   readonly #actions: TccAction[] = []
 
-  constructor(transactions: Transactions, resources: Resources, log: Logger) {
+  constructor(transactions: Transactions, resources: Resources, settings: Settings) {
     this.#transactions = transactions
     this.#resources = resources
-    this.#log = log
-    this.#fences = new Fences(log)
+    this.#settings = settings
+    this.#fences = new Fences(settings.log)
   }
 
   readonly api: Declarations = {
@@ -57,9 +56,18 @@ export class Actions {
   }
 
   #declare<Input, Result>(name: string, options: ActionOptions<unknown>, handlers: Handlers): Action<Input, Result> {
+    const nested = checkNested(`nested of ${name}`, options.nested) ?? this.#settings.nested
     const fence = options.fence === false ? undefined : this.#fences.of(options.fence)
     const isExternal = options.effects === 'external'
-    const action = new TccAction(name, { handlers, fence, isExternal, resources: this.#resources, log: this.#log })
+    const action = new TccAction(name, {
+      handlers,
+      fence,
+      isExternal,
+      nested,
+      transactions: this.#transactions,
+      resources: this.#resources,
+      log: this.#settings.log
+    })
     this.#resources.declare(action)
     this.#actions.push(action)
     if (fence) this.#fences.keepClean(fence, name, options.retention ?? DEFAULT_RETENTION_MS)

@@ -1,4 +1,5 @@
 // What users write to declare a TCC action or a saga step.
+import type { Nested } from '../common/options.ts'
 import type { DatabasePool } from '../databases/database.ts'
 import type { AfterJson } from './input.ts'
 
@@ -12,7 +13,7 @@ export type ClientOf<Pool> = Pool extends { promise(): infer Promises }
       : undefined
 
 export interface BranchContext<Client> {
-  /** A connection in the local transaction of the fence. Do not commit or release it. */
+  /** A connection in the local transaction of the fence. Do not commit it. It works only until the handler has ended. */
   readonly client: Client
   readonly xid: string
   readonly branchId: bigint
@@ -30,6 +31,11 @@ export interface ActionOptions<Pool> {
   readonly fence: Pool
   /** `external` if phase one changes anything outside the local transaction of `client`. Default: `local`. */
   readonly effects?: 'local' | 'external' | undefined
+  /**
+   * With `outside`, this action alone undoes what its phase one does. With `join`, SQL on a wrapped pool, actions and calls become further branches,
+   * which undo themselves. Default: the client's option, or `join` with a warning.
+   */
+  readonly nested?: Nested | undefined
   /** How long the fence keeps the row of a branch that has ended, in ms. Default: 7 days. */
   readonly retention?: number | undefined
 }
@@ -70,9 +76,4 @@ export interface Declarations {
     name: string,
     definition: StepDefinition<Input, Result, Pool>
   ): Action<Input, Result>
-}
-
-/** Thrown by a handler of phase two that can never succeed. The coordinator stops calling it, and the transaction waits for a person. */
-export class NeedsOperator extends Error {
-  override readonly name = 'NeedsOperator'
 }

@@ -1,4 +1,5 @@
 // The input of an action on its way to phase two: the coordinator keeps it as JSON, in the application data of the branch.
+import { fieldsOf } from '../../../tc-core/base/http-client.ts'
 import { SeataError } from '../common/errors.ts'
 
 /** What both coordinators accept by default. */
@@ -44,6 +45,24 @@ export function encodeInput(action: string, input: unknown, xid: string): string
   if (bytes > MAX_DATA_BYTES)
     throw invalid(`takes ${bytes} bytes with its envelope, and the limit is ${MAX_DATA_BYTES}`)
   return text
+}
+
+/** What the coordinator knows of phase one, beside the input. Java's server may lose an update, so only `true` proves something. */
+export interface Progress {
+  /** The row of the fence is committed. Undefined if nobody would report that, as in the branches of 0.3.0. */
+  readonly fenced?: boolean | undefined
+  /** The caller of phase one got an error. */
+  readonly failed?: boolean | undefined
+}
+
+/** Undefined if the input leaves no room. @param encoded a result of `encodeInput` */
+export function withProgress(encoded: string, progress: Progress): string | undefined {
+  const text = JSON.stringify({ ...JSON.parse(encoded), ...progress })
+  return Buffer.byteLength(text) <= MAX_DATA_BYTES ? text : undefined
+}
+
+export function progressOf(applicationData: string): Progress {
+  return fieldsOf(applicationData)
 }
 
 /** Throws if the text is not from `encodeInput`. */

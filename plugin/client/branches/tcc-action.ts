@@ -1,12 +1,14 @@
 // One TCC action: registers its branches, runs their phase one, and serves their phase two.
 import { type Logger, RateLimited } from '../../../tc-core/base/logger.ts'
 import { BranchStatus, BranchType } from '../../../tc-core/wire/messages/codes.ts'
-import { hasCode } from '../common/errors.ts'
+import { hasCode, NeedsOperator } from '../common/errors.ts'
+import type { Nested } from '../common/options.ts'
+import { Running } from '../common/running.ts'
 import type { Branch, PhaseTwoResult, Resource, Resources } from '../connection/resource.ts'
-import type { ManagedTransaction } from '../transactions/transaction.ts'
-import { type BranchContext, NeedsOperator, type PrepareContext } from './definitions.ts'
+import type { ManagedTransaction, Transactions } from '../transactions/transaction.ts'
+import type { BranchContext, PrepareContext } from './definitions.ts'
 import type { Fence } from './fence/fence.ts'
-import { decodeInput, encodeInput } from './input.ts'
+import { decodeInput, encodeInput, type Progress, progressOf, withProgress } from './input.ts'
 
 export interface Handlers {
   prepare(input: unknown, context: PrepareContext<unknown>): unknown
@@ -18,8 +20,18 @@ export interface TccParts {
   readonly handlers: Handlers
   readonly fence: Fence | undefined
   readonly isExternal: boolean
+  readonly nested: Nested | undefined
+  readonly transactions: Transactions
   readonly resources: Resources
   readonly log: Logger
+}
+
+/** Phase one of a branch, while it runs. */
+interface Attempt {
+  readonly transaction: ManagedTransaction
+  readonly branch: Branch
+  progress: Progress
+  hasNested: boolean
 }
 
 export class TccAction implements Resource {
@@ -28,6 +40,8 @@ export class TccAction implements Resource {
   readonly #parts: TccParts
   /** The coordinator repeats each call every second. */
   readonly #waitLog = new RateLimited()
+  readonly #attempts = new Running<string, Attempt>()
+  #hasWarned = false
   #checked: Promise<void> | undefined
 
   constructor(name: string, parts: TccParts) {
@@ -45,18 +59,25 @@ export class TccAction implements Resource {
   }
 
   async call(transaction: ManagedTransaction, input: unknown): Promise<unknown> {
-    const applicationData = encodeInput(this.id, input, transaction.xid)
+    const { fence, transactions } = this.#parts
+    const encoded = encodeInput(this.id, input, transaction.xid)
     // Without the table, the branch could not even be rolled back.
     await this.ready()
-    const branch = await this.#register(transaction, applicationData)
+    transactions.extending(transaction.xid)
+    const branch = await this.#register(transaction, (fence && withProgress(encoded, { fenced: false })) ?? encoded)
+    const attempt: Attempt = { transaction, branch, progress: {}, hasNested: false }
+    this.#attempts.set(keyOf(branch), attempt)
     try {
       // The rollback may have run already, and without a fence nothing would undo the prepare.
       if (transaction.signal.aborted) transaction.assertOpen()
-      return await this.#prepare(branch, input, transaction.signal)
+      const result = await this.#prepare(attempt, input)
+      transaction.noteBranch()
+      return result
     } catch (error) {
-      // The caller may catch the error and go on. A branch that is not prepared must then not be committed.
-      if (!(await this.#withdraw(branch))) transaction.setRollbackOnly(error)
+      await this.#preventCommit(attempt, error)
       throw error
+    } finally {
+      this.#attempts.delete(keyOf(branch))
     }
   }
 
@@ -73,16 +94,67 @@ export class TccAction implements Resource {
     try {
       return { ...branch, branchId: await this.#parts.resources.register(branch) }
     } catch (error) {
-      if (hasCode(error, 'SEATA_NO_ANSWER')) transaction.setRollbackOnly(error)
+      if (!hasCode(error, 'SEATA_NO_ANSWER')) throw error
+      transaction.noteBranch()
+      transaction.setRollbackOnly(error)
       throw error
     }
   }
 
-  #prepare(branch: Branch, input: unknown, signal: AbortSignal): unknown {
-    const { handlers, fence, isExternal } = this.#parts
-    const run = (client?: unknown) => handlers.prepare(input, { ...contextOf(branch, client), signal })
+  /** The coordinator learns that the fence has a row, so that phase two can tell a lost row from a prepare that never ran. */
+  async #prepare(attempt: Attempt, input: unknown): Promise<unknown> {
+    const { fence, isExternal } = this.#parts
+    const run = (client?: unknown) => this.#runPrepare(attempt, input, client)
+    const reportRow = () => this.#report(attempt, { fenced: true })
     if (!fence) return run()
-    return isExternal ? fence.prepareExternal(branch, run) : fence.prepare(branch, run)
+    if (isExternal) return fence.prepareExternal(attempt.branch, run, reportRow)
+    const result = await fence.prepare(attempt.branch, run)
+    await reportRow()
+    return result
+  }
+
+  #runPrepare(attempt: Attempt, input: unknown, client: unknown): Promise<unknown> {
+    const { handlers, nested, transactions, log } = this.#parts
+    const { xid, signal } = attempt.transaction
+    // The queries of ORMs start only when they are awaited.
+    const run = async () => await handlers.prepare(input, { ...contextOf(attempt.branch, client), signal })
+    if (nested === 'outside') return transactions.outside(run)
+    const onNested = () => {
+      attempt.hasNested = true
+      if (nested || this.#hasWarned) return
+      this.#hasWarned = true
+      log.warn(
+        { xid, action: this.id },
+        `phase one of ${this.id} adds further branches, so a rollback may undo its work twice: set nested: 'outside' if the action undoes that work itself, or else nested: 'join'`
+      )
+    }
+    return transactions.inPhaseOne(xid, onNested, run)
+  }
+
+  /** The caller may catch the error and go on, and a launcher in another process may never hear of it. */
+  async #preventCommit(attempt: Attempt, error: unknown): Promise<void> {
+    const { transaction, branch } = attempt
+    const isWithdrawn = await this.#withdraw(branch)
+    if (!isWithdrawn || attempt.hasNested) transaction.setRollbackOnly(error)
+    if (isWithdrawn || transaction.isLauncher) return
+    if (!(await this.#report(attempt, { failed: true }))) transaction.noteBranch()
+  }
+
+  /** Resolves with whether the coordinator has confirmed it. */
+  async #report(attempt: Attempt, progress: Progress): Promise<boolean> {
+    const { resources, log } = this.#parts
+    const { branch } = attempt
+    attempt.progress = { ...attempt.progress, ...progress }
+    const applicationData = withProgress(branch.applicationData, attempt.progress)
+    if (!applicationData) return false
+    try {
+      const status = progress.failed ? BranchStatus.Registered : BranchStatus.PhaseOne_Done
+      await resources.report({ ...branch, applicationData }, status)
+      return true
+    } catch (err) {
+      log.debug({ err, xid: branch.xid, action: this.id }, 'the progress of a branch could not be reported')
+      return false
+    }
   }
 
   /** Takes a branch whose prepare has failed out of its transaction, if it certainly needs no rollback. Resolves with whether that was done. */
@@ -99,15 +171,11 @@ export class TccAction implements Resource {
   }
 
   async #finish(decision: 'commit' | 'rollback', branch: Branch): Promise<PhaseTwoResult> {
-    const { handlers, fence, log } = this.#parts
+    const { log } = this.#parts
     const about = { xid: branch.xid, branchId: String(branch.branchId), action: this.id }
-    const run = (client?: unknown) => handlers[decision](inputOf(branch), contextOf(branch, client))
     try {
-      if (!fence) {
-        await run()
-        return 'done'
-      }
-      const result = await fence[decision](branch, run)
+      await this.ready()
+      const result = await (decision === 'commit' ? this.#commit(branch) : this.#rollback(branch))
       if (result === 'again')
         this.#waitLog.pass(performance.now(), (held) =>
           log.warn({ ...about, held }, `the ${decision} of a branch waits, because its phase one has not succeeded`)
@@ -121,10 +189,38 @@ export class TccAction implements Resource {
       return 'needsOperator'
     }
   }
+
+  /** A launcher that tolerates a failed call commits whatever the callee has left. A branch whose phase one did not succeed is rolled back then. */
+  async #commit(branch: Branch): Promise<PhaseTwoResult> {
+    const { fence } = this.#parts
+    if (this.#attempts.get(keyOf(branch))) return 'again'
+    const { failed, fenced } = progressOf(branch.applicationData)
+    if (failed) return this.#rollback(branch)
+    const commit = this.#handler('commit', branch)
+    if (!fence) return commit().then(() => 'done')
+    const result = await fence.commit(branch, commit)
+    return result === 'unprepared' ? fence.cancel(branch, this.#handler('rollback', branch), fenced) : result
+  }
+
+  #rollback(branch: Branch): Promise<PhaseTwoResult> {
+    const rollback = this.#handler('rollback', branch)
+    const { fence } = this.#parts
+    return fence
+      ? fence.rollback(branch, rollback, progressOf(branch.applicationData).fenced)
+      : rollback().then(() => 'done')
+  }
+
+  #handler(name: 'commit' | 'rollback', branch: Branch): (client?: unknown) => Promise<unknown> {
+    return async (client) => this.#parts.handlers[name](inputOf(branch), contextOf(branch, client))
+  }
 }
 
-function contextOf({ xid, branchId }: Branch, client: unknown): BranchContext<unknown> {
-  return { client, xid, branchId, key: `${xid}:${branchId}` }
+function keyOf({ xid, branchId }: Branch): string {
+  return `${xid}:${branchId}`
+}
+
+function contextOf(branch: Branch, client: unknown): BranchContext<unknown> {
+  return { client, xid: branch.xid, branchId: branch.branchId, key: keyOf(branch) }
 }
 
 function inputOf({ applicationData }: Branch): unknown {

@@ -50,6 +50,7 @@ export interface SeataErrorDetails {
   readonly xid?: string | undefined
   readonly cause?: unknown
   readonly outcome?: Outcome | undefined
+  readonly isPending?: boolean | undefined
 }
 
 export class SeataError extends Error {
@@ -59,12 +60,15 @@ export class SeataError extends Error {
   readonly xid: string | undefined
   /** Set by the errors that report how a transaction ended. */
   readonly outcome: Outcome | undefined
+  /** With SEATA_ROLLED_BACK: the transaction will never commit, but not all branches are known to be undone yet. */
+  readonly isPending: boolean | undefined
 
-  constructor(code: SeataErrorCode, message: string, { xid, cause, outcome }: SeataErrorDetails = {}) {
+  constructor(code: SeataErrorCode, message: string, { xid, cause, outcome, isPending }: SeataErrorDetails = {}) {
     super(message, cause === undefined ? undefined : { cause })
     this.code = code
     this.xid = xid
     this.outcome = outcome
+    this.isPending = isPending
   }
 }
 
@@ -79,4 +83,9 @@ export function invalidOption(name: string, expected: string): SeataError {
 
 export function clientClosed(xid?: string): SeataError {
   return new SeataError('SEATA_CLIENT_CLOSED', 'the client is closed', { xid })
+}
+
+/** Thrown by a handler of phase two that can never succeed. The coordinator stops calling it, and the transaction waits for a person. */
+export class NeedsOperator extends Error {
+  override readonly name = 'NeedsOperator'
 }

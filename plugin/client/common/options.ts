@@ -13,6 +13,9 @@ export interface RegistryOptions {
   readonly password?: string | undefined
 }
 
+/** Whether SQL, actions and calls in phase one of an action run outside the global transaction, or join it as further branches. */
+export type Nested = 'outside' | 'join'
+
 /** See docs/node-client.md. All times are in ms. */
 export interface ClientOptions {
   /** Phase two goes to the processes with this name, so it has to stay the same across releases. */
@@ -43,6 +46,8 @@ export interface ClientOptions {
   readonly maxPhaseTwo?: number | undefined
   /** The origins whose HTTP calls carry the XID, such as `http://payment:8080`. Default: none. */
   readonly propagateTo?: readonly string[] | undefined
+  /** The default for the option `nested` of actions. */
+  readonly nested?: Nested | undefined
   /** Such as pino. Default: warnings and errors go to the console. */
   readonly logger?: Logger | undefined
 }
@@ -58,7 +63,7 @@ const NUMBERS = {
 
 export const CLIENT_OPTIONS: readonly string[] = [
   ...['applicationId', 'servers', 'registry', 'transactionGroup', 'tls', 'accessKey', 'secretKey'],
-  ...['failFast', 'propagateTo', 'logger', ...Object.keys(NUMBERS)]
+  ...['failFast', 'propagateTo', 'nested', 'logger', ...Object.keys(NUMBERS)]
 ]
 
 /** The checked options, with their defaults. */
@@ -70,6 +75,7 @@ export interface Settings extends Readonly<typeof NUMBERS> {
   readonly tls: ConnectionOptions | undefined
   readonly key: { readonly name: string; readonly secret: string } | undefined
   readonly failFast: boolean
+  readonly nested: Nested | undefined
   readonly log: Logger
 }
 
@@ -80,7 +86,7 @@ export interface Registry {
 }
 
 /** The largest delay of a timer, and the largest timeout in Seata's protocol. */
-const MAX_NUMBER = 2 ** 31 - 1
+export const MAX_NUMBER = 2 ** 31 - 1
 const NAME = /^[^\s:,]{1,128}$/
 
 const consoleLog: Logger = {
@@ -119,6 +125,7 @@ export function readOptions(options: ClientOptions): Settings {
     tls,
     key: key && { name: key[0], secret: key[1] },
     failFast,
+    nested: checkNested('nested', options.nested),
     log: logger
   }
 }
@@ -126,6 +133,11 @@ export function readOptions(options: ClientOptions): Settings {
 export function checkPositive(name: string, value: number): number {
   if (Number.isInteger(value) && value > 0 && value <= MAX_NUMBER) return value
   throw invalidOption(name, `a whole number from 1 to ${MAX_NUMBER}`)
+}
+
+export function checkNested(name: string, value: Nested | undefined): Nested | undefined {
+  if (value === undefined || value === 'outside' || value === 'join') return value
+  throw invalidOption(name, 'outside or join')
 }
 
 /** A misspelled option would silently have no effect. */

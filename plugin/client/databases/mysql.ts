@@ -2,7 +2,7 @@
 import type { EventEmitter } from 'node:events'
 import { SeataError } from '../common/errors.ts'
 import type { Database, Session } from './database.ts'
-import { plainPoolOf } from './plain-pool.ts'
+import { ownUse, plainPoolOf } from './plain-pool.ts'
 
 interface Connection {
   query(sql: string): Promise<[{ serverStatus: number }]>
@@ -43,7 +43,7 @@ export class MysqlDatabase implements Database {
    * earlier ones. So autocommit is turned off, and a savepoint shows whether the transaction at the end is still the one that began.
    */
   async transaction<T>(work: (session: Session) => Promise<T>): Promise<T> {
-    const connection = await this.#promises.getConnection()
+    const connection = await ownUse(() => this.#promises.getConnection())
     let autocommit = 0
     try {
       const [{ serverStatus }] = await connection.query('START TRANSACTION')

@@ -2,6 +2,7 @@
 import type { EventEmitter } from 'node:events'
 import { SeataError } from '../common/errors.ts'
 import type { Database, Session } from './database.ts'
+import { ownUse } from './plain-pool.ts'
 
 interface PgClient extends EventEmitter {
   query(query: string | object): Promise<{ rows: unknown[][] }>
@@ -29,7 +30,7 @@ export class PostgresDatabase implements Database {
   }
 
   async transaction<T>(work: (session: Session) => Promise<T>): Promise<T> {
-    const client = await this.#pool.connect()
+    const client = await ownUse(() => this.#pool.connect())
     // Without a listener, a connection that breaks while it is in use ends the process. The next query reports the error.
     client.on('error', ignore)
     let isBroken = false

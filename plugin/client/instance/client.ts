@@ -36,7 +36,7 @@ export interface Client extends Declarations, AtApi, OutgoingApi {
   join<T>(xid: string, work: Work<T>): Promise<T>
   /** The transaction of the calling code. */
   current(): Transaction | undefined
-  /** The headers that carry the current transaction to another service; none outside a transaction. Throws if it has ended. */
+  /** The headers that carry the current transaction to another service; none outside a transaction. Throws if it has ended, and is not committed. */
   headers(): Record<string, string>
   /** Refuses new transactions, waits for running ones and for phase two, and disconnects. */
   close(): Promise<void>
@@ -86,9 +86,9 @@ export function openClient(options: ClientOptions, environment: Environment = {}
   const servers = new Servers(tmRole(settings, runtime), network)
   const transactions = new TransactionManager(servers)
   const resources = new ResourceManager(network, () => transactions.traceparent())
-  const actions = new Actions(transactions, resources, log)
+  const actions = new Actions(transactions, resources, settings)
   const pools = new AtPools(transactions, resources, log)
-  const outgoing = new Outgoing(transactions, options.propagateTo)
+  const outgoing = new Outgoing(transactions, log, options.propagateTo)
   let discovery: Discovery | undefined
   let closing: Promise<void> | undefined
 
@@ -149,10 +149,13 @@ export function openClient(options: ClientOptions, environment: Environment = {}
       outgoing.install()
       return transactions.join(xid, work)
     },
-    current: () => transactions.current(),
+    current: () => transactions.visible(),
     headers() {
-      const xid = transactions.current() && transactions.required().xid
-      return xid ? xidHeaders(xid) : {}
+      if (!transactions.current()) return {}
+      const transaction = transactions.required()
+      transactions.extending(transaction.xid)
+      transaction.noteBranch()
+      return xidHeaders(transaction.xid)
     },
     close
   }

@@ -3,8 +3,14 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import { invalidOption, SeataError } from '../common/errors.ts'
 import type { ManagedTransaction, Transactions } from '../transactions/transaction.ts'
 
-/** Reports the status of the answer, or why there is none. Only the first report counts. */
-export type EndCall = (result: number | Error) => void
+export interface Call {
+  /** Reports the status of the answer, or why there is none. Only the first report counts. */
+  end(result: number | Error): void
+  /** Makes the transaction roll back, even if the call may fail. @param reason follows the callee's origin in a sentence */
+  forbidCommit(reason: string): void
+}
+
+export const IS_ROLLBACK_ONLY = 'has made the transaction rollback-only'
 
 export class Calls {
   readonly transactions: Transactions
@@ -23,20 +29,30 @@ export class Calls {
   }
 
   /** Makes the commit wait for a call. Throws SEATA_TRANSACTION_ENDED. */
-  begin(transaction: ManagedTransaction, origin: string): EndCall {
-    transaction.assertOpen()
-    const { promise, resolve } = Promise.withResolvers<void>()
-    void transaction.track(() => promise)
-    let mustSucceed = this.#tolerant.getStore() !== transaction
-    return (result) => {
-      const isAnswer = typeof result === 'number'
-      if (mustSucceed && (!isAnswer || result >= 500)) {
-        const message = isAnswer ? `${origin} answered ${result}` : `${origin} did not answer`
-        const details = { xid: transaction.xid, cause: isAnswer ? undefined : result }
-        transaction.setRollbackOnly(new SeataError('SEATA_CALL_FAILED', message, details))
+  begin(transaction: ManagedTransaction, origin: string): Call {
+    const { xid } = transaction
+    const release = transaction.hold()
+    this.transactions.extending(xid)
+    const mayFail = this.#tolerant.getStore() === transaction
+    const fail = (reason: string, cause?: unknown) =>
+      transaction.setRollbackOnly(new SeataError('SEATA_CALL_FAILED', `${origin} ${reason}`, { xid, cause }))
+    let hasEnded = false
+    return {
+      end(result) {
+        if (hasEnded) return
+        hasEnded = true
+        const isAnswer = typeof result === 'number'
+        const hasFailed = !isAnswer || result >= 500
+        // A caller with mayFail accepts what a failed callee has left, but a nested transaction is all or nothing.
+        if (!hasFailed || transaction.isNested) transaction.noteBranch()
+        if (hasFailed && !mayFail)
+          fail(isAnswer ? `answered ${result}` : 'did not answer', isAnswer ? undefined : result)
+        release()
+      },
+      forbidCommit(reason) {
+        transaction.noteBranch()
+        fail(reason)
       }
-      mustSucceed = false
-      resolve()
     }
   }
 }

@@ -1,4 +1,5 @@
 // Puts the interceptors of all clients of the process in front of the dispatcher that fetch and undici use by default.
+import { runInThisContext } from 'node:vm'
 import type { Interceptor } from './undici.ts'
 
 interface Dispatcher {
@@ -7,7 +8,11 @@ interface Dispatcher {
 
 /** Where all copies of undici, including that of Node.js, keep the dispatcher. The number is the generation of its interface. */
 const SLOTS = [Symbol.for('undici.globalDispatcher.1'), Symbol.for('undici.globalDispatcher.2')]
-const globals = globalThis as Record<symbol, Dispatcher | undefined>
+/** Jest gives tests a global object of their own, while `fetch` keeps using the real one. */
+const REALMS = new Set<Record<symbol, Dispatcher | undefined> & { Headers?: unknown }>([
+  globalThis,
+  runInThisContext('globalThis')
+])
 
 const interceptors = new Set<Interceptor>()
 const originals = new WeakMap<Dispatcher, Dispatcher>()
@@ -15,19 +20,23 @@ const originals = new WeakMap<Dispatcher, Dispatcher>()
 /** May be repeated, and then also covers a dispatcher that the program has set in the meantime. */
 export function intercept(interceptor: Interceptor): void {
   interceptors.add(interceptor)
-  // Node.js creates the dispatcher when it first loads its fetch.
-  void globalThis.Headers
-  for (const slot of SLOTS) {
-    const dispatcher = globals[slot]
-    if (dispatcher && !originals.has(dispatcher)) globals[slot] = wrap(dispatcher)
+  for (const globals of REALMS) {
+    // Node.js creates the dispatcher when it first loads its fetch.
+    void globals.Headers
+    for (const slot of SLOTS) {
+      const dispatcher = globals[slot]
+      if (dispatcher && !originals.has(dispatcher)) globals[slot] = wrap(dispatcher)
+    }
   }
 }
 
 export function stopIntercepting(interceptor: Interceptor): void {
   if (!interceptors.delete(interceptor) || interceptors.size > 0) return
-  for (const slot of SLOTS) {
-    const original = originals.get(globals[slot]!)
-    if (original) globals[slot] = original
+  for (const globals of REALMS) {
+    for (const slot of SLOTS) {
+      const original = originals.get(globals[slot]!)
+      if (original) globals[slot] = original
+    }
   }
 }
 

@@ -4,12 +4,12 @@ import { errorMonitor } from 'node:events'
 import type { ClientRequest, IncomingMessage } from 'node:http'
 import { SeataError } from '../common/errors.ts'
 import type { ManagedTransaction } from '../transactions/transaction.ts'
-import type { Calls, EndCall } from './calls.ts'
-import { traceHeaders, XID_SPELLINGS, xidHeaders } from './headers.ts'
+import { type Call, type Calls, IS_ROLLBACK_ONLY } from './calls.ts'
+import { ROLLBACK_ONLY_HEADER, traceHeaders, XID_SPELLINGS, xidHeaders } from './headers.ts'
 
 /** Returns a function that undoes it. */
 export function watchNodeHttp(calls: Calls): () => void {
-  const running = new WeakMap<ClientRequest, EndCall>()
+  const running = new WeakMap<ClientRequest, Call>()
 
   function onRequest(message: unknown): void {
     const { request } = message as { request: ClientRequest }
@@ -18,14 +18,21 @@ export function watchNodeHttp(calls: Calls): () => void {
     try {
       const origin = listedOrigin(request, transaction, calls.origins)
       if (origin === undefined) return
+      if (transaction.committing && !request.headersSent) {
+        holdBack(
+          request,
+          transaction.committing.then(() => calls.transactions.current()?.assertOpen())
+        )
+        return
+      }
       transaction.assertOpen()
       if (request.headersSent) throw refuse(transaction, `a call to ${origin} has Expect, or its headers as an array`)
       setHeaders(request, transaction.xid)
-      const end = calls.begin(transaction, origin)
-      running.set(request, end)
+      const call = calls.begin(transaction, origin)
+      running.set(request, call)
       // Listeners of 'response' or 'error' would change what Node.js does if the caller has none.
-      request.once(errorMonitor, end)
-      request.once('close', () => end(statusOf(request) ?? new Error('the connection was closed')))
+      request.once(errorMonitor, call.end)
+      request.once('close', () => call.end(statusOf(request) ?? new Error('the connection was closed')))
     } catch (error) {
       // Nothing has been sent yet, and the callee must not work outside the transaction.
       request.destroy(error as Error)
@@ -34,7 +41,9 @@ export function watchNodeHttp(calls: Calls): () => void {
 
   function onResponse(message: unknown): void {
     const { request, response } = message as { request: ClientRequest; response: IncomingMessage }
-    running.get(request)?.(response.statusCode!)
+    const call = running.get(request)
+    if (response.headers[ROLLBACK_ONLY_HEADER]) call?.forbidCommit(IS_ROLLBACK_ONLY)
+    call?.end(response.statusCode!)
   }
 
   subscribe('http.client.request.created', onRequest)
@@ -43,6 +52,30 @@ export function watchNodeHttp(calls: Calls): () => void {
     unsubscribe('http.client.request.created', onRequest)
     unsubscribe('http.client.response.finish', onResponse)
   }
+}
+
+/** Sends nothing of the request until `permit` resolves, and destroys it if that rejects. */
+function holdBack(request: ClientRequest, permit: Promise<unknown>): void {
+  const { write, end, flushHeaders } = request
+  const held: (() => void)[] = []
+  const later =
+    (method: (...args: never[]) => unknown, result: unknown) =>
+    (...args: unknown[]) => {
+      held.push(() => Reflect.apply(method, request, args))
+      return result
+    }
+  Object.assign(request, {
+    write: later(write, false),
+    end: later(end, request),
+    flushHeaders: later(flushHeaders, undefined)
+  })
+  permit
+    .finally(() => Object.assign(request, { write, end, flushHeaders }))
+    .then(() => {
+      for (const send of held) send()
+      request.emit('drain')
+    })
+    .catch((error) => request.destroy(error))
 }
 
 function setHeaders(request: ClientRequest, xid: string): void {

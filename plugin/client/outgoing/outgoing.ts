@@ -1,5 +1,7 @@
 // Carries a client's transactions to other services.
+import type { Logger } from '../../../tc-core/base/logger.ts'
 import type { Transactions } from '../transactions/transaction.ts'
+import { watchAttempts } from './attempts.ts'
 import { Calls } from './calls.ts'
 import { intercept, stopIntercepting } from './global-dispatcher.ts'
 import { watchNodeHttp } from './node-http.ts'
@@ -15,12 +17,15 @@ export interface OutgoingApi {
 export class Outgoing {
   readonly api: OutgoingApi
   readonly #calls: Calls
-  #unwatch: (() => void) | undefined
+  readonly #log: Logger
+  readonly #warnedOf = new Set<string>()
+  #unwatch: (() => void)[] | undefined
   #isClosed = false
 
-  constructor(transactions: Transactions, propagateTo: readonly string[] | undefined) {
+  constructor(transactions: Transactions, log: Logger, propagateTo: readonly string[] | undefined) {
     const calls = new Calls(transactions, propagateTo)
     this.#calls = calls
+    this.#log = log
     this.api = { interceptor: createInterceptor(calls), mayFail: (work) => calls.mayFail(work) }
   }
 
@@ -28,12 +33,25 @@ export class Outgoing {
   install(): void {
     if (this.#isClosed || this.#calls.origins.size === 0) return
     intercept(this.api.interceptor)
-    this.#unwatch ??= watchNodeHttp(this.#calls)
+    this.#unwatch ??= [watchNodeHttp(this.#calls), watchAttempts((origin) => this.#warnIfMissed(origin))]
+  }
+
+  /** Only a warning, because undici may start a queued request in the context of another caller. */
+  #warnIfMissed(url: string): void {
+    const transaction = this.#calls.transactions.current()
+    if (!transaction || transaction.isEnded) return
+    const origin = URL.parse(url)?.origin ?? ''
+    if (!this.#calls.origins.has(origin) || this.#warnedOf.has(origin)) return
+    this.#warnedOf.add(origin)
+    this.#log.warn(
+      { xid: transaction.xid, origin },
+      'a call in a global transaction carries no XID, because it has its own dispatcher: compose that with seata.interceptor'
+    )
   }
 
   close(): void {
     this.#isClosed = true
     stopIntercepting(this.api.interceptor)
-    this.#unwatch?.()
+    for (const unwatch of this.#unwatch ?? []) unwatch()
   }
 }

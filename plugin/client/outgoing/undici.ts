@@ -1,8 +1,9 @@
-// The XID on calls of fetch and undici. Their diagnostics channel is no use here: for a queued request it fires in the context of another one.
+// The XID on calls of fetch and undici. Their diagnostics channel cannot find the transaction: for a queued request it fires in the context of another one.
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { SeataError } from '../common/errors.ts'
-import type { Calls, EndCall } from './calls.ts'
-import { traceHeadersForUndici, XID_SPELLINGS, xidHeaders } from './headers.ts'
+import { Attempts, CALL_HEADER, pairsOf, traceHeadersForUndici } from './attempts.ts'
+import type { Calls } from './calls.ts'
+import { XID_SPELLINGS, xidHeaders } from './headers.ts'
 
 interface DispatchOptions {
   readonly origin?: string | URL | undefined
@@ -24,6 +25,15 @@ const RESULT_AT: ReadonlyMap<string | symbol, number> = new Map([
   ['onRequestUpgrade', 1],
   ['onResponseError', 1]
 ])
+/** The methods after which no further request is sent. */
+const LAST: readonly unknown[] = [
+  'onComplete',
+  'onUpgrade',
+  'onError',
+  'onResponseEnd',
+  'onRequestUpgrade',
+  'onResponseError'
+]
 
 export function createInterceptor(calls: Calls): Interceptor {
   // Marks options that have the XID already: a call passes twice if the program has composed its dispatcher from the global one.
@@ -44,20 +54,36 @@ export function createInterceptor(calls: Calls): Interceptor {
         throw new SeataError('SEATA_OPTION_INVALID', message, { xid: transaction.xid })
       }
       const isListed = calls.origins.has(origin)
-      const sent = isListed
-        ? { ...options, [carries]: true, headers: toObject(withXid(options.headers, transaction.xid)) }
+      if (isListed && transaction.committing) {
+        transaction.committing
+          .then(() => intercept(dispatch)(options, handler))
+          .catch((error) => reject(handler, error))
+        return true
+      }
+      const headers = isListed && toObject(withXid(options.headers, transaction.xid))
+      const attempts = isListed ? new Attempts(calls.begin(transaction, origin), calls.origins) : undefined
+      const sent = attempts
+        ? { ...options, [carries]: true, headers: { ...headers, [CALL_HEADER]: attempts.id } }
         : options
-      const end = isListed ? calls.begin(transaction, origin) : () => {}
-      const observed = observe(handler, end)
+      const observed = observe(handler, attempts)
       try {
         // A socket keeps the context in which it was opened, and later serves other callers.
         return calls.transactions.outside(() => dispatch(sent, observed))
       } catch (error) {
-        end(error as Error)
+        attempts?.end(error as Error)
+        attempts?.close()
         throw error
       }
     }
   return intercept as unknown as Interceptor
+}
+
+function reject(
+  handler: { onError?(error: unknown): void; onResponseError?(controller: null, error: unknown): void },
+  error: unknown
+): void {
+  if (handler.onError) handler.onError(error)
+  else handler.onResponseError?.(null, error)
 }
 
 function originOf({ origin }: DispatchOptions): string {
@@ -67,8 +93,7 @@ function originOf({ origin }: DispatchOptions): string {
 /** Undici takes headers as an object, as an iterable of pairs, or as a flat array. */
 function withoutXid(headers: unknown): Header[] {
   let pairs: Header[]
-  if (Array.isArray(headers) && !Array.isArray(headers[0]))
-    pairs = headers.flatMap((name, i): Header[] => (i % 2 === 0 ? [[String(name), headers[i + 1]]] : []))
+  if (Array.isArray(headers) && !Array.isArray(headers[0])) pairs = pairsOf(headers)
   else if (Symbol.iterator in Object(headers)) pairs = [...(headers as Iterable<Header>)]
   else pairs = Object.entries(headers ?? {})
   return pairs.filter(([name]) => !XID_SPELLINGS.includes(name.toLowerCase()))
@@ -91,7 +116,7 @@ function toObject(headers: readonly Header[]): Record<string, unknown> {
 }
 
 /** Reports the result of the call. The handler runs in the caller's context, because it may dispatch a redirect or a retry. */
-function observe(handler: object, end: EndCall): object {
+function observe(handler: object, attempts: Attempts | undefined): object {
   const inContext = AsyncLocalStorage.snapshot()
   return new Proxy(handler, {
     get(target, key) {
@@ -104,7 +129,8 @@ function observe(handler: object, end: EndCall): object {
           const at = RESULT_AT.get(key)
           const result = at === undefined ? undefined : (args[at] as number | Error)
           const isInterim = typeof result === 'number' && result < 200 && result !== 101
-          if (result !== undefined && !isInterim) end(result)
+          if (result !== undefined && !isInterim) attempts?.end(result)
+          if (LAST.includes(key)) attempts?.close()
         }
       }
     }

@@ -2,43 +2,74 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import type { FastifyError, FastifyReply } from 'fastify'
 import { hasCode, SeataError } from '../common/errors.ts'
-import type { ManagedTransaction } from '../transactions/transaction.ts'
-import { checkSendable, discard, guardRaw, type Head, headOf, hold, restoreHead, unpack } from './response.ts'
+import { ROLLBACK_ONLY_HEADER } from '../outgoing/headers.ts'
+import type { ManagedTransaction, Transactions } from '../transactions/transaction.ts'
+import { Checkpoint } from './checkpoint.ts'
+import { type AnswerOptions, readBody, type UpstreamAnswer } from './commit-if.ts'
+import {
+  checkSendable,
+  discard,
+  guardRaw,
+  type Head,
+  type HttpError,
+  headOf,
+  hold,
+  restoreHead,
+  unpack,
+  withStatus
+} from './response.ts'
 
-type HttpError = Error & { readonly statusCode: number }
 type Done = (error: Error | null, payload?: unknown) => void
 
 /** Tells an error handler that answers for an abandoned handler from that handler, which still has the same reply. */
 const answering = new AsyncLocalStorage<Exchange>()
+const END_EVENTS: readonly unknown[] = ['finish', 'error', 'close']
 
 export class Exchange {
   readonly transaction: ManagedTransaction
   readonly #reply: FastifyReply
-  /** As the hooks before the handler left it. An error that replaces a success starts from here. */
-  readonly #initialHead: Head
+  readonly #transactions: Transactions
+  readonly #options: AnswerOptions
+  readonly #checkpoint: Checkpoint
   #phase: 'working' | 'deciding' | 'decided' = 'working'
   #wasSent = false
   /** The transaction was rolled back while the handler still ran, and the caller is answered in its place. */
   #isAbandoned = false
   /** The error that has replaced the response. */
   #error: HttpError | undefined
+  /** What the handler got from its own call of `commit`. */
+  #commitError: HttpError | undefined
   /** An error handler may answer 200, so the status does not show every failure. */
   #failure: { readonly cause: unknown } | undefined
   /** Set by the proxy, from its request until it has the answer. */
   awaitsUpstream = false
 
-  constructor(reply: FastifyReply, transaction: ManagedTransaction) {
+  constructor(
+    reply: FastifyReply,
+    transaction: ManagedTransaction,
+    transactions: Transactions,
+    options: AnswerOptions
+  ) {
     this.transaction = transaction
     this.#reply = reply
-    this.#initialHead = headOf(reply)
+    this.#transactions = transactions
+    this.#options = options
+    this.#checkpoint = new Checkpoint(reply)
+    // Otherwise the caller could choose whether commitIf gets a compressed body.
+    if (options.commitIf) delete reply.request.raw.headers['accept-encoding']
     this.#watchReply()
     this.#bindBodyEvents()
+    this.#unbindEndEvents()
     const stopListening = transaction.onAbort(() => this.#abandonHandler())
     const { commit } = transaction
     transaction.commit = () => {
       // The handler learns the outcome from this call, and answers itself.
       if (transaction.isLauncher) stopListening()
-      return commit.call(transaction).catch((error: Error) => Promise.reject(withStatus(error)))
+      return commit.call(transaction).catch(async (error: Error) => {
+        this.#commitError = toHttp(error)
+        await this.#restoreSession()
+        throw error
+      })
     }
   }
 
@@ -49,11 +80,18 @@ export class Exchange {
     const { send, header, callNotFound, hijack } = reply
     reply.header = (name: string, value: unknown) => (this.#isLate ? reply : header.call(reply, name, value))
     reply.send = (...args) => {
+      if (this.#isAbandoned && this.#phase === 'deciding') {
+        discard(args[0])
+        return reply
+      }
       const wasSent = this.#wasSent
       this.#wasSent = true
       // Our onError hook is not enough: Fastify skips it if an earlier one fails.
       if (args[0] instanceof Error) this.fail(args[0])
+      transaction.endNestedCallers()
       try {
+        this.#checkpoint.beforeHooks()
+        if (this.#error) return this.#transactions.outside(() => send.apply(reply, args))
         // A callback may answer from the context of another request, and hooks and streams would inherit that.
         return transaction.enter(() => send.apply(reply, args))
       } catch (error) {
@@ -92,12 +130,23 @@ export class Exchange {
     raw.emit = (...args: unknown[]) => transaction.enter(() => Reflect.apply(emit, raw, args))
   }
 
+  /** `onResponse` hooks listen to these events. They are no part of the work, whatever its outcome. */
+  #unbindEndEvents(): void {
+    const { raw } = this.#reply
+    const { emit } = raw
+    raw.emit = (...args: unknown[]) => {
+      const call = () => Reflect.apply(emit, raw, args)
+      return END_EVENTS.includes(args[0]) ? this.#transactions.outside(call) : call()
+    }
+  }
+
   /** A response is on its way, although it may not have left yet. */
   get isAnswered(): boolean {
     return this.#wasSent || this.#isAbandoned
   }
 
   fail(cause: unknown): void {
+    if (!this.#failure && cause && cause === this.#commitError) this.#checkpoint.restore(this.#commitError.statusCode)
     this.#failure ??= { cause }
   }
 
@@ -133,7 +182,7 @@ export class Exchange {
     const body = unpack(reply, payload)
     if (this.#phase === 'decided') {
       const sent = this.#isLate ? answering.run(this, () => this.#errorInsteadOf(body)) : body
-      this.#correctStatus()
+      answering.run(this, () => this.#correctHead())
       done(null, sent)
       return
     }
@@ -141,25 +190,63 @@ export class Exchange {
     checkSendable(head, body)
     this.#phase = 'deciding'
     hold(body)
-    void this.#decide(head.status).then((error) => {
-      this.#phase = 'decided'
-      if (reply.raw.headersSent) return discard(body)
-      if (error) {
-        // An error handler need not set a status.
-        restoreHead(reply, { ...this.#initialHead, status: error.statusCode })
-        discard(body)
-        this.#error = error
-        return this.#isAbandoned ? answering.run(this, done, error) : done(error)
-      }
-      // A second response, such as that of Fastify's handlerTimeout, may have changed the head in the meantime.
-      restoreHead(reply, head)
-      this.#correctStatus()
-      try {
-        done(null, body)
-      } catch (failure) {
-        done(failure as Error)
-      }
-    })
+    void this.#decideAndSend(head, body, done)
+  }
+
+  async #decideAndSend(head: Head, given: unknown, done: Done): Promise<void> {
+    const reply = this.#reply
+    const isAsked = this.#options.commitIf && head.status < 400 && !this.#failure && !this.transaction.isEnded
+    const { body = given, error: thrown } = isAsked ? await this.#askCommitIf(head, given) : {}
+    const error = (await this.#decide(head.status)) ?? thrown
+    if (error) {
+      discard(body)
+      return this.#answerWith(error, done)
+    }
+    this.#phase = 'decided'
+    if (reply.raw.headersSent) return discard(body)
+    // A second response, such as that of Fastify's handlerTimeout, may have changed the head in the meantime.
+    restoreHead(reply, head)
+    if (body !== given) reply.removeHeader('transfer-encoding')
+    this.#correctHead()
+    try {
+      done(null, body)
+    } catch (failure) {
+      done(failure as Error)
+    }
+  }
+
+  /** Resolves with the body, which takes the place of a stream. At a rollback it waits no longer. */
+  async #askCommitIf({ status, headers }: Head, payload: unknown): Promise<{ body?: Buffer; error?: HttpError }> {
+    const { transaction } = this
+    const { commitIf, bufferLimit } = this.#options
+    const ask = async () => {
+      const body = await readBody(payload, transaction, bufferLimit)
+      const answer = { statusCode: status, headers, body } as UpstreamAnswer
+      if ((await commitIf!(answer, this.#reply.request)) !== true) this.fail(new Error('commitIf refused the answer'))
+      return payload ? { body } : {}
+    }
+    try {
+      return await Promise.race([ask(), new Promise<object>((resolve) => transaction.onAbort(() => resolve({})))])
+    } catch (cause) {
+      this.fail(cause)
+      return { error: withStatus(new Error(`commitIf could not decide: ${(cause as Error)?.message}`, { cause }), 500) }
+    }
+  }
+
+  /** Gives the request to the error handler. That and its hooks run outside the transaction, which has ended. */
+  async #answerWith(error: HttpError, send: (error: Error) => void): Promise<void> {
+    await this.#restoreSession()
+    this.#phase = 'decided'
+    if (this.#reply.raw.headersSent) return
+    // An error handler need not set a status.
+    this.#checkpoint.restore(error.statusCode)
+    this.#error = error
+    this.#transactions.outside(() => answering.run(this, send, error))
+  }
+
+  async #restoreSession(): Promise<void> {
+    if (this.transaction.outcome !== 'committed')
+      await this.#transactions.outside(() => this.#checkpoint.restoreSession())
   }
 
   /** The calling code is a handler whose request has been given to the error handler. */
@@ -170,7 +257,7 @@ export class Exchange {
   #errorInsteadOf(body: unknown): string {
     const { statusCode, code, message } = this.#error as HttpError & { code?: string }
     discard(body)
-    restoreHead(this.#reply, { ...this.#initialHead, status: statusCode })
+    this.#checkpoint.restore(statusCode)
     this.#reply.type('application/json; charset=utf-8')
     return JSON.stringify({ statusCode, code, message })
   }
@@ -187,42 +274,48 @@ export class Exchange {
     }
     if (status >= 400) this.fail(new Error(`the route answered ${status}`))
     else if (isCallerGone(this.#reply)) this.fail(this.#closedEarly())
-    if (this.#failure) {
-      await transaction.rollback(this.#failure.cause)
-      return undefined
-    }
+    const failure = this.#failure
+    if (failure) void transaction.rollback(failure.cause)
     try {
       await transaction.complete()
       return undefined
     } catch (error) {
-      return withStatus(error as Error)
+      // The route's own failure stands for a rollback, but not for one that is stuck.
+      const isTold = !transaction.isLauncher || hasCode(error, 'SEATA_ROLLED_BACK') || error === this.#commitError
+      return failure && isTold ? undefined : toHttp(error as Error)
     }
   }
 
-  /** Keeps the status from telling the caller a wrong outcome. */
-  #correctStatus(): void {
+  /** Keeps the status and headers from telling the caller a wrong outcome. */
+  #correctHead(): void {
     const { statusCode } = this.#reply
-    const { isLauncher, isRollbackOnly, outcome } = this.transaction
+    const { isLauncher, isRollbackOnly, forbidsCommit, outcome } = this.transaction
+    this.#checkpoint.afterHooks()
+    if (!isLauncher && forbidsCommit) this.#reply.header(ROLLBACK_ONLY_HEADER, 'true')
     if (isLauncher) {
       // 503 invites the caller to repeat the request.
-      if (statusCode === 503 && outcome !== 'rolledBack') this.#reply.code(500)
+      const isStuck = hasCode(this.#error ?? this.#commitError, 'SEATA_NEEDS_OPERATOR')
+      if (statusCode === 503 && (outcome !== 'rolledBack' || isStuck)) this.#reply.code(500)
       // The handler still runs, and may set a status of its own.
-      if (statusCode < 400 && this.#isAbandoned) this.#reply.code(503)
+      if (statusCode < 400 && this.#isAbandoned) this.#reply.code(this.#error?.statusCode ?? 503)
     } else if ((statusCode < 400 && this.#failure) || (statusCode < 500 && isRollbackOnly)) {
-      // The status is all that the launcher learns.
+      // A launcher in Java reads only the status.
       this.#reply.code(500)
     }
   }
 
-  /** Answers in place of the handler, as at the timeout. It sends an empty success, which `send` replaces by the error of the rollback. */
+  /** Answers in place of the handler, as at the timeout. */
   #abandonHandler(): void {
     if (this.isAnswered || this.#reply.sent || isCallerGone(this.#reply)) return
     this.#isAbandoned = true
     queueMicrotask(() => {
       // A listener of the transaction's signal may have answered in the meantime.
       if (this.#wasSent) return
-      this.#reply.raw.statusCode = 200
-      this.#reply.send()
+      this.#phase = 'deciding'
+      this.transaction
+        .complete()
+        .catch((error) => this.#answerWith(toHttp(error), () => this.#reply.send(error)))
+        .catch((err) => this.#reply.log.error({ err }, 'the error of a rollback could not be sent'))
     })
   }
 
@@ -245,8 +338,8 @@ export class Exchange {
 }
 
 /** Proxies and clients repeat a request that got 503, so only a certain rollback has that status. */
-function withStatus(error: Error): HttpError {
-  return Object.assign(error, { statusCode: hasCode(error, 'SEATA_ROLLED_BACK') ? 503 : 500 })
+function toHttp(error: Error): HttpError {
+  return withStatus(error, hasCode(error, 'SEATA_ROLLED_BACK') ? 503 : 500)
 }
 
 export function isCallerGone({ raw, request }: FastifyReply): boolean {

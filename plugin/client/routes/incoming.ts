@@ -15,7 +15,9 @@ export function hideXid(request: FastifyRequest): void {
   const { headers } = request.raw
   for (const name of XID_SPELLINGS) {
     if (headers[name] === undefined) continue
-    if (NAMES.includes(name)) offers.set(request, [...(offers.get(request) ?? []), headers[name]])
+    // As in Java's filter, an empty header counts as none.
+    if (NAMES.includes(name) && headers[name] !== '')
+      offers.set(request, [...(offers.get(request) ?? []), headers[name]])
     delete headers[name]
   }
 }

@@ -1,27 +1,14 @@
 // Transactional routes of @fastify/http-proxy: the upstream gets the XID, and its whole answer decides.
 import { Readable } from 'node:stream'
 import type { FastifyReply, FastifyRequest } from 'fastify'
-import { invalidOption, SeataError } from '../common/errors.ts'
-import { traceHeadersForUndici, XID_SPELLINGS, xidHeaders } from '../outgoing/headers.ts'
+import { SeataError } from '../common/errors.ts'
+import { traceHeadersForUndici } from '../outgoing/attempts.ts'
+import { XID_SPELLINGS, xidHeaders } from '../outgoing/headers.ts'
+import { type AnswerOptions, readBody } from './commit-if.ts'
 import { type Exchange, isCallerGone } from './exchange.ts'
-import { discard, type Head, headOf, restoreHead } from './response.ts'
+import { discard, type Head, headOf, restoreHead, withStatus } from './response.ts'
 
 type Headers = Record<string, string | string[] | undefined>
-
-export interface UpstreamAnswer {
-  readonly statusCode: number
-  readonly headers: Headers
-  readonly body: Buffer
-}
-
-export interface ProxyOptions {
-  /** Asked for an answer with a status below 400. Unless it returns true, the transaction is rolled back. The caller gets the answer in both cases. */
-  readonly commitIf?: ((answer: UpstreamAnswer, request: FastifyRequest) => boolean | Promise<boolean>) | undefined
-  /** The longest body of a successful answer, in bytes. Default: 1 MiB. */
-  readonly bufferLimit?: number | undefined
-}
-
-const DEFAULT_BUFFER_LIMIT = 1024 * 1024
 
 // The parts of @fastify/reply-from that are used here. The client does not depend on that package.
 interface UpstreamResponse {
@@ -39,14 +26,8 @@ interface ProxyReply {
   from(source?: string, options?: FromOptions): unknown
 }
 
-export function checkProxyOptions({ commitIf, bufferLimit }: ProxyOptions): void {
-  if (commitIf !== undefined && typeof commitIf !== 'function') throw invalidOption('commitIf', 'a function')
-  if (bufferLimit !== undefined && !(Number.isSafeInteger(bufferLimit) && bufferLimit >= 0))
-    throw invalidOption('bufferLimit', 'a number of bytes')
-}
-
 /** Changes `reply.from` for one request, so that it also works if the proxy has a `handler` of its own. */
-export function forwardInTransaction(reply: FastifyReply, exchange: Exchange, options: ProxyOptions): void {
+export function forwardInTransaction(reply: FastifyReply, exchange: Exchange, options: AnswerOptions): void {
   const proxyReply = reply as unknown as ProxyReply
   const { from } = proxyReply
   proxyReply.from = (source, given = {}) => {
@@ -71,7 +52,7 @@ export function forwardInTransaction(reply: FastifyReply, exchange: Exchange, op
   }
 }
 
-function withXid(headers: Headers, xid: string, { commitIf }: ProxyOptions): Headers {
+function withXid(headers: Headers, xid: string, { commitIf }: AnswerOptions): Headers {
   const sent = inLowerCase(headers)
   // The proxy would remove the headers that Connection names.
   for (const name of ['connection', ...XID_SPELLINGS]) delete sent[name]
@@ -91,7 +72,7 @@ async function relay(
   exchange: Exchange,
   response: UpstreamResponse,
   head: Head,
-  { commitIf, bufferLimit = DEFAULT_BUFFER_LIMIT, onResponse }: ProxyOptions & FromOptions
+  { commitIf, bufferLimit, onResponse }: AnswerOptions & FromOptions
 ): Promise<void> {
   const { statusCode, headers } = response
   let { stream } = response
@@ -102,7 +83,7 @@ async function relay(
       if (statusCode >= 500) exchange.transaction.setRollbackOnly(failure)
       exchange.fail(failure)
     } else {
-      const body = await readBody(stream, bufferLimit, exchange)
+      const body = await readAnswer(stream, bufferLimit, exchange)
       if (commitIf && (await commitIf({ statusCode, headers, body }, reply.request)) !== true)
         exchange.fail(new Error('commitIf refused the answer of the upstream'))
       if (exchange.isAnswered) return
@@ -122,22 +103,12 @@ async function relay(
 }
 
 /** Reads the whole body before the commit, because it can still break off after a status of 200. */
-async function readBody(stream: Readable, limit: number, { transaction }: Exchange): Promise<Buffer> {
-  const chunks: Buffer[] = []
-  let length = 0
-  const stopListening = transaction.onAbort(() => discard(stream))
+async function readAnswer(stream: Readable, limit: number | undefined, { transaction }: Exchange): Promise<Buffer> {
   try {
-    for await (const chunk of stream as AsyncIterable<Buffer>) {
-      length += chunk.length
-      if (length > limit) throw new RangeError(`it is longer than bufferLimit, ${limit} bytes`)
-      chunks.push(chunk)
-    }
-    return Buffer.concat(chunks)
+    return await readBody(stream, transaction, limit)
   } catch (cause) {
     const { xid } = transaction
     const message = `the upstream's answer in ${xid} cannot be read: ${(cause as Error).message}`
-    throw Object.assign(new SeataError('SEATA_CALL_FAILED', message, { xid, cause }), { statusCode: 502 })
-  } finally {
-    stopListening()
+    throw withStatus(new SeataError('SEATA_CALL_FAILED', message, { xid, cause }), 502)
   }
 }

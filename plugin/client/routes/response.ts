@@ -22,6 +22,13 @@ export function restoreHead(reply: FastifyReply, { status, headers }: Head): voi
   reply.raw.statusCode = status
 }
 
+export type HttpError = Error & { readonly statusCode: number }
+
+/** NestJS passes a status on only if the error has all fields of the package http-errors. */
+export function withStatus(error: Error, status: number): HttpError {
+  return Object.assign(error, { statusCode: status, status, expose: true })
+}
+
 /** Fastify applies the status and headers of a `Response` only after the last hook. Returns its body, or any other payload as it is. */
 export function unpack(reply: FastifyReply, payload: unknown): unknown {
   if (Object.prototype.toString.call(payload) !== '[object Response]') return payload
@@ -54,7 +61,7 @@ export function discard(payload: unknown): void {
 }
 
 const isStream = (payload: unknown): payload is Readable => typeof (payload as Readable)?.pipe === 'function'
-const isWebStream = (payload: unknown): payload is ReadableStream =>
+export const isWebStream = (payload: unknown): payload is ReadableStream =>
   typeof (payload as ReadableStream)?.getReader === 'function'
 const ignore = () => {}
 

@@ -6,12 +6,14 @@ import { checkKeys } from '../common/options.ts'
 import type { Outgoing } from '../outgoing/outgoing.ts'
 import type { ManagedTransaction, TransactionOptions, Transactions } from '../transactions/transaction.ts'
 import { checkTransactionOptions } from '../transactions/transaction-manager.ts'
+import { type AnswerOptions, checkAnswerOptions } from './commit-if.ts'
 import { Exchange, isCallerGone } from './exchange.ts'
 import { hideXid, type Trust, trustedXid } from './incoming.ts'
-import { checkProxyOptions, forwardInTransaction, type ProxyOptions } from './proxy.ts'
+import { forwardInTransaction } from './proxy.ts'
+import { withStatus } from './response.ts'
 
 /** The name defaults to the route's method and URL. */
-export type RouteTransaction = Omit<TransactionOptions, 'signal'> & ProxyOptions
+export type RouteTransaction = Omit<TransactionOptions, 'signal'> & AnswerOptions
 
 export interface RouteServices {
   readonly transactions: Transactions
@@ -80,7 +82,7 @@ export function optionsOf(given: RouteTransaction | true): RouteTransaction {
   checkKeys('config.transaction', given, OPTIONS)
   const { commitIf, bufferLimit, ...options } = given
   checkTransactionOptions(options)
-  checkProxyOptions({ commitIf, bufferLimit })
+  checkAnswerOptions({ commitIf, bufferLimit })
   return given
 }
 
@@ -112,7 +114,7 @@ function addHooks(
     }
     if (!transaction) return services.transactions.outside(done)
     if (reply.sent || isCallerGone(reply)) return void transaction.rollback(new Error('the request ended early'))
-    const exchange = new Exchange(reply, transaction)
+    const exchange = new Exchange(reply, transaction, services.transactions, isProxy ? {} : options)
     exchanges.set(request, exchange)
     if (isProxy) forwardInTransaction(reply, exchange, options)
     transaction.enter(done)
@@ -133,8 +135,11 @@ function addHooks(
       if (exchange) exchange.send(payload, next)
       else next()
     })
-    if (!isProxy && (options.commitIf ?? options.bufferLimit) !== undefined)
-      throw invalidOption('a route with commitIf or bufferLimit', 'one of @fastify/http-proxy')
+    if (isProxy) return
+    if (scope.pluginName.startsWith('@fastify/http-proxy'))
+      throw invalidOption('@fastify/http-proxy', 'of version 11.2 or later to pass the XID to its upstream')
+    if (options.bufferLimit !== undefined && !options.commitIf)
+      throw invalidOption('a route with bufferLimit', 'one of @fastify/http-proxy, or have commitIf')
   })
 }
 
@@ -147,7 +152,7 @@ async function open(
     outgoing.install()
     return await transactions.open(options, await trustedXid(request, trust))
   } catch (error) {
-    if (error instanceof SeataError) Object.assign(error, { statusCode: BAD_REQUEST.includes(error.code) ? 400 : 503 })
+    if (error instanceof SeataError) withStatus(error, BAD_REQUEST.includes(error.code) ? 400 : 503)
     throw error
   }
 }

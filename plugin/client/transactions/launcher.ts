@@ -1,15 +1,20 @@
 // A transaction that this process has begun, and decides.
 import type { Span } from '@opentelemetry/api'
+import { withDeadline } from '../../../tc-core/base/timing.ts'
 import { statusName } from '../../../tc-core/wire/messages/codes.ts'
 import { type Outcome, SeataError, type SeataErrorCode } from '../common/errors.ts'
+import { MAX_NUMBER } from '../common/options.ts'
 import { endSpan, traceparentOf } from '../common/tracing.ts'
 import { type Decision, Scope, type Shared } from './scope.ts'
 import type { Verdict } from './transaction.ts'
 
 const COMMITTED: Decision = { outcome: 'committed' }
+/** How long after the timeout the caller still waits for the rollback (ms). A phase one that hangs holds up the rollback of its branch. */
+const ROLLBACK_GRACE_MS = 1_000
 
 export class Launcher extends Scope {
   readonly isLauncher = true
+  isCommittedEarly = false
   readonly #timeout: number
   readonly #deadline: number
   readonly #stopTimer: () => void
@@ -28,6 +33,8 @@ export class Launcher extends Scope {
   }
 
   commit(): Promise<void> {
+    this.isCommittedEarly = true
+    this.endNestedCallers()
     return this.complete()
   }
 
@@ -48,25 +55,47 @@ export class Launcher extends Scope {
     const cause = new Error(`the coordinator answered ${statusName(verdict.status)}`)
     if (verdict.outcome === 'committed') return this.#end(this.#needsOperator('committed', cause))
     if (verdict.outcome !== 'rolledBack') return this.#end(this.#unknown(cause))
-    return this.#end(verdict.needsOperator ? this.#needsOperator('rolledBack', cause) : this.#rolledBack(cause))
+    return this.#awaitRollback(this.#resultOfRollback(verdict, cause), cause)
   }
 
-  protected async fail(cause: unknown): Promise<Decision> {
+  protected fail(cause: unknown): Promise<Decision> {
     const { requests, log } = this.shared
     const { xid } = this
-    // No commit was sent, so without an answer the outcome is still certain.
-    const verdict = await requests.rollback(xid, traceparentOf(this.span)).catch((err: unknown) => {
-      log.warn({ xid, err }, 'a rollback got no answer: the coordinator rolls the transaction back at its timeout')
-    })
-    if (verdict?.outcome === 'committed')
-      return this.#end(this.#failure('SEATA_ALREADY_COMMITTED', 'committed', 'was committed by somebody else', cause))
-    if (!verdict?.needsOperator) return this.#end(this.#rolledBack(cause))
-    log.error({ xid, status: statusName(verdict.status) }, 'a branch cannot be rolled back, and needs an operator')
-    return this.#end(this.#needsOperator('rolledBack', cause))
+    const result = requests.rollback(xid, traceparentOf(this.span)).then(
+      (verdict) => this.#resultOfRollback(verdict, cause),
+      // No commit was sent, so without an answer the outcome is still certain.
+      (err: unknown) => {
+        log.warn({ xid, err }, 'a rollback got no answer: the coordinator rolls the transaction back at its timeout')
+        return this.#rollingBack(cause)
+      }
+    )
+    return this.#awaitRollback(result, cause)
   }
 
-  #rolledBack(cause: unknown): Decision {
-    return this.#failure('SEATA_ROLLED_BACK', 'rolledBack', 'was rolled back', cause)
+  async #awaitRollback(result: Promise<Decision>, cause: unknown): Promise<Decision> {
+    const { clock } = this.shared
+    const ms = Math.min(Math.max(0, this.#deadline - clock.steady()) + ROLLBACK_GRACE_MS, MAX_NUMBER)
+    return this.#end(await withDeadline(clock, ms, result, () => this.#rollingBack(cause)))
+  }
+
+  async #resultOfRollback(answer: Verdict, cause: unknown): Promise<Decision> {
+    const { requests, log } = this.shared
+    const { xid } = this
+    const { outcome, settled, needsOperator, status } = await requests.followRollback(xid, answer)
+    if (outcome === 'committed')
+      return this.#failure('SEATA_ALREADY_COMMITTED', 'committed', 'was committed by somebody else', cause)
+    if (needsOperator) {
+      log.error({ xid, status: statusName(status) }, 'a branch cannot be rolled back, and needs an operator')
+      return this.#needsOperator('rolledBack', cause)
+    }
+    if (settled || outcome === 'unknown')
+      return this.#failure('SEATA_ROLLED_BACK', 'rolledBack', 'was rolled back', cause)
+    log.warn({ xid, status: statusName(status) }, 'a branch is not rolled back yet: the coordinator keeps trying')
+    return this.#rollingBack(cause)
+  }
+
+  #rollingBack(cause: unknown): Decision {
+    return this.#failure('SEATA_ROLLED_BACK', 'rolledBack', 'is being rolled back', cause, true)
   }
 
   #unknown(cause: unknown): Decision {
@@ -78,10 +107,10 @@ export class Launcher extends Scope {
     return this.#failure('SEATA_NEEDS_OPERATOR', outcome, text, cause)
   }
 
-  #failure(code: SeataErrorCode, outcome: Outcome, text: string, cause: unknown): Decision {
+  #failure(code: SeataErrorCode, outcome: Outcome, text: string, cause: unknown, isPending?: true): Decision {
     const { xid } = this
     const message = `the transaction ${xid} ${text}${cause instanceof Error ? `: ${cause.message}` : ''}`
-    return { outcome, error: new SeataError(code, message, { xid, outcome, cause }) }
+    return { outcome, error: new SeataError(code, message, { xid, outcome, cause, isPending }) }
   }
 
   #end(decision: Decision): Decision {

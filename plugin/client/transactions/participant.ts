@@ -24,14 +24,21 @@ export class Participant extends Scope {
   }
 }
 
-/** Its failure dooms the outer work, even if the error is caught there: some of its branches may exist, and others not. */
+/**
+ * It commits as a whole or not at all. So the outer work waits for it even without `await`, and is doomed by its failure even if the error is caught:
+ * some of its branches may exist, and others not.
+ */
 export class NestedParticipant extends Participant {
+  override readonly isNested = true
   readonly #outer: Scope
+  readonly #releaseOuter: () => void
   readonly #stopFollowing: () => void
+  #hasSucceeded = false
 
   constructor(outer: Scope, shared: Shared) {
     super(outer.xid, shared, outer.span)
     this.#outer = outer
+    this.#releaseOuter = outer.hold()
     this.#stopFollowing = outer.onAbort((reason) => void this.abandon(reason))
   }
 
@@ -43,16 +50,38 @@ export class NestedParticipant extends Participant {
     return this.#outer.isRollbackOnly
   }
 
+  override get effective(): Scope | undefined {
+    return this.#hasSucceeded ? this.#outer.effective : this
+  }
+
   override setRollbackOnly(cause?: unknown): void {
     super.setRollbackOnly(cause)
     this.#outer.setRollbackOnly(cause)
   }
 
-  override track<T>(work: () => Promise<T>): Promise<T> {
-    return super.track(() => this.#outer.track(work))
+  override noteBranch(): void {
+    this.#outer.noteBranch()
+  }
+
+  override endUpTo(outermost: Scope): void {
+    if (this.xid !== outermost.xid) return
+    // The caller of this scope gets the same result when its work ends.
+    this.complete().catch(() => {})
+    this.#outer.endUpTo(outermost)
+  }
+
+  override abandon(cause: unknown): Promise<Decision> {
+    this.#outer.setRollbackOnly(cause)
+    return super.abandon(cause)
+  }
+
+  protected override succeed(): Promise<Decision> {
+    this.#hasSucceeded = true
+    return super.succeed()
   }
 
   protected override beforeDecision(): void {
     this.#stopFollowing()
+    this.#releaseOuter()
   }
 }

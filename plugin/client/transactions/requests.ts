@@ -1,5 +1,6 @@
 // The requests of a TM, and what their answers mean. Java's TM takes some answers for a success that are none, so nothing is copied from it here.
 import type { MessageOf } from '../../../tc-core/base/schema.ts'
+import { backoff } from '../../../tc-core/base/timing.ts'
 import { GlobalStatus as Status } from '../../../tc-core/wire/messages/codes.ts'
 import {
   GlobalBegin,
@@ -64,6 +65,9 @@ function isOfStore(exception: Result['exception']): boolean {
   return exception === 'FailedStore' || exception === 'FailedWriteSession' || exception === 'NotRaftLeader'
 }
 
+/** Not all branches have been asked yet, so one may still refuse. */
+const UNTRIED: readonly number[] = [Status.Rollbacking, Status.TimeoutRollbacking]
+
 const isDecided = (answer: Ended) => isReliable(answer) && answer.globalStatus !== Status.Begin
 const ofCaller = () => traceparentOf(activeSpan())
 
@@ -111,6 +115,21 @@ export class Requests implements TransactionRequests {
 
   status(xid: string): Promise<Verdict> {
     return this.#ask(GlobalStatus.code, xid, this.#status, ofCaller())
+  }
+
+  /** The coordinator answers at once if somebody else has begun the rollback, or its own timer. This waits for the result, up to `connectTimeout`. */
+  async followRollback(xid: string, first: Verdict): Promise<Verdict> {
+    const { runtime, settings } = this.#servers
+    const end = runtime.steady() + settings.connectTimeout
+    let verdict = first
+    for (let polls = 1; UNTRIED.includes(verdict.status) && runtime.steady() < end; polls++) {
+      await new Promise<void>((resolve) => runtime.timer(backoff(polls, 10, 250), resolve))
+      const next = await this.status(xid).catch(() => undefined)
+      if (next?.status === Status.Finished) return verdictOf(Status.Rollbacked)
+      if (next?.outcome !== 'rolledBack') break
+      verdict = next
+    }
+    return verdict
   }
 
   async #ask(type: number, xid: string, policy: Policy<Ended>, traceparent: string): Promise<Verdict> {

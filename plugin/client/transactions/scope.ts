@@ -3,6 +3,7 @@ import type { AsyncLocalStorage } from 'node:async_hooks'
 import type { Span } from '@opentelemetry/api'
 import type { Logger } from '../../../tc-core/base/logger.ts'
 import type { Clock } from '../../../tc-core/base/runtime.ts'
+import { Activity } from '../common/activity.ts'
 import { type Outcome, SeataError } from '../common/errors.ts'
 import type { Running } from '../common/running.ts'
 import { inSpan } from '../common/tracing.ts'
@@ -28,6 +29,7 @@ export interface Decision {
 export abstract class Scope implements ManagedTransaction {
   readonly xid: string
   abstract readonly isLauncher: boolean
+  readonly isNested: boolean = false
   /** The span of the transaction, if this process has begun it. */
   readonly span: Span | undefined
   outcome: Outcome | undefined
@@ -39,8 +41,14 @@ export abstract class Scope implements ManagedTransaction {
   #controller: AbortController | undefined
   #abortion: { readonly reason: unknown } | undefined
   #onAbort: Set<(reason: unknown) => void> | undefined
-  #tracked = 0
-  #onIdle: (() => void) | undefined
+  /** `waiting`: the work has returned, but some of what it has started still runs. */
+  #phase: 'working' | 'waiting' | 'ended' = 'working'
+  readonly #activity = new Activity()
+  #onWait: Set<() => void> | undefined
+  #stopWaiting: (() => void) | undefined
+  #hasBranches = false
+  /** `setRollbackOnly` was called, as opposed to work that has only failed. */
+  #isMarked = false
   #stopListening: (() => void) | undefined
 
   constructor(xid: string, shared: Shared, span: Span | undefined) {
@@ -57,7 +65,20 @@ export abstract class Scope implements ManagedTransaction {
   abstract commit(): Promise<void>
 
   get isEnded(): boolean {
-    return this.#decision !== undefined
+    return this.#phase === 'ended'
+  }
+
+  get committing(): Promise<unknown> | undefined {
+    return this.isLauncher && this.isEnded && !this.#doom && !this.outcome ? this.#decision : undefined
+  }
+
+  get forbidsCommit(): boolean {
+    return this.#isMarked && this.#hasBranches
+  }
+
+  /** The scope for code that was started in this one. After a commit there is none. */
+  get effective(): Scope | undefined {
+    return this.outcome === 'committed' && !this.#doom ? undefined : this
   }
 
   get isRollbackOnly(): boolean {
@@ -76,6 +97,12 @@ export abstract class Scope implements ManagedTransaction {
     return () => void listeners.delete(listener)
   }
 
+  onWait(listener: () => void): () => void {
+    if (this.#phase !== 'working') listener()
+    const listeners = (this.#onWait ??= new Set()).add(listener)
+    return () => void listeners.delete(listener)
+  }
+
   /** Rolls back when the signal is aborted, also if it is already. */
   follow(signal: AbortSignal): void {
     const abort = () => void this.rollback(signal.reason)
@@ -85,7 +112,13 @@ export abstract class Scope implements ManagedTransaction {
   }
 
   setRollbackOnly(cause?: unknown): void {
+    if (this.isLauncher && this.isEnded) return
+    this.#isMarked = true
     this.#doom ??= { cause }
+  }
+
+  noteBranch(): void {
+    this.#hasBranches = true
   }
 
   assertOpen(): void {
@@ -102,15 +135,26 @@ export abstract class Scope implements ManagedTransaction {
     return this.enter(async () => await work(this))
   }
 
-  async track<T>(work: () => Promise<T>): Promise<T> {
+  hold(): () => void {
     this.assertOpen()
-    this.#tracked++
+    return this.#activity.begin()
+  }
+
+  async track<T>(work: () => Promise<T>): Promise<T> {
+    const release = this.hold()
     try {
       return await work()
     } finally {
-      if (--this.#tracked === 0) this.#onIdle?.()
+      release()
     }
   }
+
+  endNestedCallers(): void {
+    this.shared.storage.getStore()?.endUpTo(this)
+  }
+
+  /** Completes this scope and those around it, as far as they are nested in `outermost`. */
+  endUpTo(_outermost: Scope): void {}
 
   async complete(): Promise<void> {
     const { error } = await (this.#decision ??= this.#decide())
@@ -123,20 +167,21 @@ export abstract class Scope implements ManagedTransaction {
 
   /** Like `rollback`, with the whole decision. A commit that still waits for tracked work becomes a rollback as well. */
   abandon(cause: unknown): Promise<Decision> {
-    const isWaiting = this.#onIdle !== undefined
-    if (this.#decision && !isWaiting) return this.#decision
-    this.setRollbackOnly(cause)
-    this.#onIdle?.()
+    if (this.#phase !== 'ended') this.#doom ??= { cause }
+    this.#stopWaiting?.()
     return (this.#decision ??= this.#decide(false))
   }
 
   async #decide(waits = true): Promise<Decision> {
-    if (waits && this.#tracked > 0) {
-      await new Promise<void>((resolve) => (this.#onIdle = resolve))
-      this.#onIdle = undefined
+    if (waits && this.#activity.isBusy) {
+      this.#phase = 'waiting'
+      for (const listener of this.#onWait ?? []) listener()
+      await new Promise<void>((resolve) => this.#activity.idle().then((this.#stopWaiting = resolve)))
     }
+    if (this.#activity.isBusy) this.noteBranch()
     this.#stopListening?.()
     this.beforeDecision()
+    this.#phase = 'ended'
     const doom = this.#doom
     const deciding = doom ? this.fail(doom.cause) : this.succeed()
     // Listeners may call this object, so they run only when the decision has been stored.

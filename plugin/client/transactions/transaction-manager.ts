@@ -16,11 +16,13 @@ const DEFAULT_TIMEOUT_MS = 60_000
 /** The length of the column `transaction_name` in the database of Java's server. */
 const MAX_NAME_LENGTH = 128
 const OPTIONS = ['name', 'timeout', 'propagation', 'signal']
+const IGNORE_OUTER: readonly unknown[] = ['requiresNew', 'notSupported']
 
 export class TransactionManager implements Transactions {
   readonly requests: Requests
   readonly #shared: Shared
   readonly #beginning = new Running<object>()
+  readonly #phaseOne = new AsyncLocalStorage<{ readonly xid: string; onNested(): void }>()
   #isClosing = false
   #isAbandoned = false
 
@@ -32,11 +34,17 @@ export class TransactionManager implements Transactions {
   }
 
   current(): Scope | undefined {
-    return this.#shared.storage.getStore()
+    return this.#shared.storage.getStore()?.effective
+  }
+
+  /** Like `current`, but work that has called `commit` itself still finds its transaction. */
+  visible(): Scope | undefined {
+    const scope = this.#shared.storage.getStore()
+    return scope instanceof Launcher && scope.isCommittedEarly ? scope : scope?.effective
   }
 
   required(): Scope {
-    const scope = this.current()
+    const scope = this.current() ?? this.#shared.storage.getStore()
     if (!scope) throw noTransaction()
     scope.assertOpen()
     return scope
@@ -44,6 +52,19 @@ export class TransactionManager implements Transactions {
 
   outside<T>(callback: () => T): T {
     return this.#shared.storage.run(undefined, callback)
+  }
+
+  inPhaseOne<T>(xid: string, onNested: () => void, callback: () => T): T {
+    return this.#phaseOne.run({ xid, onNested }, callback)
+  }
+
+  get isInPhaseOne(): boolean {
+    return this.#phaseOne.getStore() !== undefined
+  }
+
+  extending(xid: string): void {
+    const phaseOne = this.#phaseOne.getStore()
+    if (phaseOne?.xid === xid) phaseOne.onNested()
   }
 
   /** For the requests of the calling code. */
@@ -60,6 +81,8 @@ export class TransactionManager implements Transactions {
   async transaction<T>(options: TransactionOptions, work: Work<T, Transaction | undefined>): Promise<T> {
     checkTransactionOptions(options)
     checkWork(work)
+    const committing = this.current()?.committing
+    if (committing && !IGNORE_OUTER.includes(options.propagation)) await committing
     const scope = await this.#open(options, this.current())
     return await (scope ? runToEnd(scope, work) : this.outside(async () => await work(undefined)))
   }
@@ -154,12 +177,12 @@ function runToEnd<T>(scope: Scope, work: Work<T>): Promise<T> {
   })
 }
 
-/** The error of the work stands for a rollback. Any other outcome needs an error that says so. */
+/** The error of the work stands for a rollback. Any other outcome, and a rollback that is stuck, needs an error that says so. */
 async function errorAfter(scope: Scope, thrown: unknown): Promise<unknown> {
   const { outcome, error } = await scope.abandon(thrown)
   if (!scope.isLauncher) return thrown
   // A nested call could only ask for the rollback, which has happened now.
-  if (outcome === 'rolledBack') return hasCode(thrown, 'SEATA_ROLLBACK_ONLY') ? error : thrown
+  if (hasCode(error, 'SEATA_ROLLED_BACK')) return hasCode(thrown, 'SEATA_ROLLBACK_ONLY') ? error : thrown
   const { xid } = scope
   const text = `the work failed after the transaction ${xid} was committed`
   return error ?? new SeataError('SEATA_ALREADY_COMMITTED', text, { xid, outcome, cause: thrown })

@@ -31,15 +31,29 @@ export type Work<T, Given = Transaction> = (transaction: Given) => T | PromiseLi
 
 /** The first call of `commit`, `complete` or `rollback` decides. A timeout or the signal of the options calls `rollback`. */
 export interface ManagedTransaction extends Transaction {
-  /** It is being decided, or has been. A participant's share has ended when its work has. */
+  /** It is being decided, or has been. A participant's share has ended when its work has, and all that is tracked. */
   readonly isEnded: boolean
+  /** Set while the commit is under way; never rejects. Leftover work waits for it, and then asks for the current transaction again. */
+  readonly committing: Promise<unknown> | undefined
+  /** It was made rollback-only, and may have branches. The launcher must learn that, even if it tolerates a failed call. */
+  readonly forbidsCommit: boolean
   readonly isRollbackOnly: boolean
+  /** It is inside another scope of this process. */
+  readonly isNested: boolean
   /** Set before `commit`, `complete` or `rollback` settle. */
   readonly outcome: Outcome | undefined
   /** Throws SEATA_TRANSACTION_ENDED if `isEnded`. */
   assertOpen(): void
   /** Like a listener of `signal`, which is expensive to create. Returns a function that removes it. */
   onAbort(listener: (reason: unknown) => void): () => void
+  /** Calls `listener` when the work has returned, and the decision waits for what is tracked. Returns a function that removes it. */
+  onWait(listener: () => void): () => void
+  /** The work may have added a branch that a commit would make final, here or in a callee. */
+  noteBranch(): void
+  /** The calling code asks for the decision, and may wait for it. So the nested transactions in which it runs end now. */
+  endNestedCallers(): void
+  /** Makes the commit wait until the returned function is called. Throws like `assertOpen`. */
+  hold(): () => void
   /** Calls a function in the context of this transaction. */
   enter<T>(callback: () => T): T
   /** Like `enter`, but also awaits the result in the context, because the queries of ORMs start only then. Decides nothing. */
@@ -82,7 +96,7 @@ export interface TransactionRequests {
 
 export interface Transactions {
   readonly requests: TransactionRequests
-  /** The transaction of the calling code, also if it has ended. */
+  /** The transaction of the calling code, also if it has ended, unless by a commit. */
   current(): ManagedTransaction | undefined
   /** Like `current`, but throws SEATA_NO_TRANSACTION or SEATA_TRANSACTION_ENDED. */
   required(): ManagedTransaction
@@ -93,4 +107,9 @@ export interface Transactions {
   open(options: TransactionOptions, incomingXid?: string): Promise<ManagedTransaction | undefined>
   /** Calls a function outside any transaction. */
   outside<T>(callback: () => T): T
+  /** Calls phase one of an action. The listener is told whenever that adds a further branch to the transaction, or passes its XID on. */
+  inPhaseOne<T>(xid: string, onNested: () => void, callback: () => T): T
+  readonly isInPhaseOne: boolean
+  /** The calling code adds a branch to this transaction, or passes its XID on. */
+  extending(xid: string): void
 }

@@ -40,7 +40,7 @@ export async function startInventory(folder: string, rows: number) {
     async settle(committed) {
       deducted[name] += committed
       await eventually(
-        async () => (await runSql(urlOf(name), 'SELECT 1 FROM undo_log LIMIT 1')).length === 0,
+        async () => (await runSql(urlOf(name), 'SELECT 1 FROM undo_log WHERE branch_id > 0 LIMIT 1')).length === 0,
         'phase two'
       )
     }

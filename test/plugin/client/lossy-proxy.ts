@@ -1,4 +1,4 @@
-// A proxy in front of a coordinator that can lose the answer to a commit.
+// A proxy in front of a coordinator that can lose its answers.
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer } from 'node:net'
 import { FrameReader } from '../../../tc-core/wire/frame.ts'
@@ -6,15 +6,27 @@ import { GlobalCommitResult } from '../../../tc-core/wire/messages/index.ts'
 import type { TestContext } from '../../support/context.ts'
 
 /** The first answer to a commit closes its connection instead of arriving. Further connections wait for `reopen`. Resolves with the port. */
-export async function losingFirstCommit(t: TestContext, host: string, port: number, reopen = async () => {}) {
+export function losingFirstCommit(t: TestContext, host: string, port: number, reopen?: () => Promise<void>) {
+  let commits = 0
+  return losingAnswers(t, host, port, (code) => code === GlobalCommitResult.code && commits++ === 0, reopen)
+}
+
+/** The same for each message whose type `isLost` chooses. */
+export async function losingAnswers(
+  t: TestContext,
+  host: string,
+  port: number,
+  isLost: (code: number) => boolean,
+  reopen = async () => {}
+) {
   let lost: Promise<void> | undefined
-  const server = createServer(async (client) => {
+  const server = createServer({ noDelay: true }, async (client) => {
     client.on('error', () => {})
     await lost
-    const upstream = connect(port, host).on('error', () => {})
+    const upstream = connect({ port, host, noDelay: true }).on('error', () => {})
     const frames = new FrameReader(
       ({ bytes, bodyStart, bodyEnd }) => {
-        if (lost || bodyEnd === bodyStart || bytes.readUInt16BE(bodyStart) !== GlobalCommitResult.code) return
+        if (bodyEnd === bodyStart || !isLost(bytes.readUInt16BE(bodyStart))) return
         lost = reopen()
         client.destroy()
       },

@@ -49,6 +49,11 @@ export class AtConnection {
     return true
   }
 
+  /** The statement comes too late for its transaction, whose commit is under way. `run` lets it wait for the outcome. */
+  get isBehindCommit(): boolean {
+    return !this.owner && this.#branches.current()?.committing !== undefined
+  }
+
   /** Throws unless a cursor or a stream may be sent now. Its end is not known, so it cannot get a local transaction of its own. */
   checkStream(sql: string): void {
     const transaction = this.#branches.current() ?? this.owner
@@ -66,6 +71,13 @@ export class AtConnection {
     const kind = this.#kindOf(sql)
     const run = () => this.runTracked(transaction, sql, send, kind)
     if (!transaction || kind === 'rollback') return run()
+    if (this.isBehindCommit) {
+      return this.#enqueue(async () => {
+        await transaction.committing
+        this.#branches.current()?.assertOpen()
+        return this.#step(undefined, sql, send, kind)
+      })
+    }
     if (kind !== 'commit' || !transaction.isEnded) return transaction.track(run)
     // Whoever gets an error for a COMMIT takes the local transaction for ended.
     return this.#enqueue(async () => {
@@ -187,6 +199,17 @@ export class AtConnection {
     if (last === 'begin') this.#local = 'plain'
     else if (last === 'commit' || last === 'rollback' || last === 'prepare') this.#local = undefined
   }
+}
+
+/** Runs a statement of a pool in the transaction of the calling code, or outside if that has been committed meanwhile. */
+export async function trackStatement<T>(
+  branches: Branches,
+  run: (transaction?: ManagedTransaction) => Promise<T>
+): Promise<T> {
+  const committing = branches.current()?.committing
+  if (committing) await committing
+  const transaction = branches.current()
+  return transaction ? transaction.track(() => run(transaction)) : run()
 }
 
 export function unsupported(message: string, transaction?: { readonly xid: string }): SeataError {

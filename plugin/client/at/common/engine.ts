@@ -9,7 +9,7 @@ export interface Table {
   readonly name: string
   /** As Java's client writes it in lock keys. */
   readonly lockName: string
-  readonly columns: readonly { readonly name: string }[]
+  readonly columns: readonly { readonly name: string; readonly isGenerated?: boolean }[]
   readonly key: readonly string[]
   /** The text of each key column is the one that Java's client uses. */
   readonly hasJavaKey: boolean
@@ -55,6 +55,8 @@ export interface Installation {
   readonly id: string
   /** The name of `undo_log` in SQL. */
   readonly undoLog: string
+  /** The log shows rows that row-level security hides, to whoever may read it. */
+  readonly isLogExposed?: boolean
   /** The tables that have our triggers. */
   readonly tables: readonly Table[]
   /** The names of the others. */
@@ -67,8 +69,6 @@ export interface Restorer {
   describe(table: string): Promise<Table | null>
   /** Locks and returns the rows that have the keys of these. */
   lock(table: string, rows: readonly Row[]): Promise<Row[]>
-  /** Whether the relation of a change is still this table, or one of its partitions. */
-  includes?(table: string, relation: string): Promise<boolean>
   /** Undoes exactly these changes, and changes no other row. */
   restore(changes: readonly Change[]): Promise<void>
 }

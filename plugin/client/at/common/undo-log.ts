@@ -1,5 +1,6 @@
 // The table `undo_log` in phase two. It is the one of Java's client, so services in both languages can share it.
 
+import { randomBytes } from 'node:crypto'
 import { SeataError } from '../../common/errors.ts'
 import type { Dialect, Session } from '../../databases/database.ts'
 import { UNDO_CONTEXT } from './changes.ts'
@@ -21,6 +22,10 @@ export interface UndoRow {
   readonly changes: Buffer
 }
 
+/** The key of the row whose `context` is the id of the log. Its date keeps Java's client from deleting it. */
+const ID_ROW = { xid: 'fastify-seata', branchId: 0n }
+const NEVER_OLD = "'9999-01-01'"
+
 /** How many rows one statement deletes or lists. */
 export const BATCH = 200
 
@@ -40,14 +45,27 @@ export class UndoLog {
     this.#id = `CAST(? AS ${this.#isMysql ? 'SIGNED' : 'BIGINT'})`
   }
 
-  /** Inserts a guard before it locks: that waits for a local commit that is under way, and locks no gap in MySQL. */
-  async lockOrGuard(session: Session, branch: LoggedBranch): Promise<UndoRow | undefined> {
+  /** A table that was emptied or created again gets another id. */
+  async id(session: Session): Promise<string> {
+    const select = `SELECT context FROM ${this.#table} WHERE xid = ? AND branch_id = ${this.#id}`
+    const read = async () => (await session.query(select, keyOf(ID_ROW)))[0]?.[0]
+    const found = await read()
+    if (!found) await this.#insertGuard(session, ID_ROW, `id=${randomBytes(8).toString('hex')}`, NEVER_OLD)
+    return String(found ?? (await read()))
+  }
+
+  async #insertGuard(session: Session, branch: LoggedBranch, context: string, created: string): Promise<void> {
     const ifAbsent = this.#isMysql ? 'ON DUPLICATE KEY UPDATE log_status = log_status' : 'ON CONFLICT DO NOTHING'
     await session.query(
       `INSERT INTO ${this.#table} (xid, branch_id, context, rollback_info, log_status, log_created, log_modified)
-       VALUES (?, ${this.#id}, '${UNDO_CONTEXT}', '{}', ${UndoStatus.Guard}, LOCALTIMESTAMP, LOCALTIMESTAMP) ${ifAbsent}`,
-      keyOf(branch)
+       VALUES (?, ${this.#id}, ?, '{}', ${UndoStatus.Guard}, ${created}, LOCALTIMESTAMP) ${ifAbsent}`,
+      [...keyOf(branch), context]
     )
+  }
+
+  /** Inserts a guard before it locks: that waits for a local commit that is under way, and locks no gap in MySQL. */
+  async lockOrGuard(session: Session, branch: LoggedBranch): Promise<UndoRow | undefined> {
+    await this.#insertGuard(session, branch, UNDO_CONTEXT, 'LOCALTIMESTAMP')
     // The application may have replaced the parser of pg for bytea.
     const changes = this.#isMysql ? 'rollback_info' : "encode(rollback_info, 'base64')"
     const [row] = await session.query(

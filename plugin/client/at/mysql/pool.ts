@@ -1,11 +1,12 @@
 // A pool of `mysql2` whose statements take part in the global transaction of the code that sends them.
-import type { EventEmitter } from 'node:events'
-import { PLAIN_POOL } from '../../databases/plain-pool.ts'
+
+import { ownUse, PLAIN_POOL } from '../../databases/plain-pool.ts'
 import { inCallerContext, withMembers } from '../../databases/wrap.ts'
-import { AtConnection, type Branches, unsupported } from '../common/connection.ts'
+import { AtConnection, type Branches, trackStatement, unsupported } from '../common/connection.ts'
 import type { Capture } from '../common/engine.ts'
 import type { CapturedConnection } from './capture.ts'
 import type { Callback, ConnectionConfig, Pool } from './driver.ts'
+import type { PausableConnection } from './row-flow.ts'
 import {
   type Arguments,
   type Command,
@@ -19,7 +20,7 @@ import {
 type Method = 'query' | 'execute'
 type Sender = Record<Method, (...args: Arguments) => Command>
 
-interface Connection extends Sender, EventEmitter {
+interface Connection extends Sender, PausableConnection {
   readonly config: ConnectionConfig & { readonly gracefulEnd?: boolean }
   format(sql: string, values: unknown, namedPlaceholders?: boolean): string
   prepare(options: unknown, callback?: Callback): unknown
@@ -47,19 +48,20 @@ export function poolMembers(given: object, pool: Pool, branches: Branches, captu
   const known = new WeakMap<Connection, WrappedConnection>()
 
   function getConnection(callback: (error: unknown, connection?: WrappedConnection) => void): void {
-    pool.getConnection((error, result) => {
+    const connected: Callback = (error, result) => {
       const connection = result as Connection
       if (error) return callback(error)
       if (!known.has(connection)) known.set(connection, new WrappedConnection(connection, pool, branches, captureOf))
       callback(null, known.get(connection))
-    })
+    }
+    ownUse(() => pool.getConnection(connected))
   }
 
   function send(method: Method, args: Arguments): Command {
     const transaction = branches.current()
     if (!transaction) return callPlainly((...args) => (pool as unknown as Sender)[method](...args), args)
-    const statement = new Statement(commandOf(pool, args), callbackOf(args))
-    const outcome = transaction.track(async () => {
+    const statement = new Statement(commandOf(pool, args), callbackOf(args), transaction)
+    const outcome = trackStatement(branches, async (transaction) => {
       const wrapped = await new Promise<WrappedConnection>((resolve, reject) =>
         getConnection((error, wrapped) => (error ? reject(error) : resolve(wrapped!)))
       )
@@ -75,7 +77,7 @@ export function poolMembers(given: object, pool: Pool, branches: Branches, captu
         wrapped.release()
       }
     })
-    return statement.report(outcome, transaction)
+    return statement.report(outcome)
   }
 
   const members = {
@@ -141,10 +143,10 @@ class WrappedConnection {
   #send(sql: string, args: Arguments, call: (...args: Arguments) => Command): Command {
     if (this.at.passes(sql)) return callPlainly(call, args)
     const transaction = this.#branches.current() ?? this.at.owner
-    const statement = new Statement(commandOf(this.#pool, args), callbackOf(args))
+    const statement = new Statement(commandOf(this.#pool, args), callbackOf(args), transaction)
     const start: Start = (callback) => call(...withCallback(args, callback))
     const outcome = this.at.run(sql, () => statement.send(this.connection, start))
-    return statement.report(outcome, transaction)
+    return statement.report(outcome)
   }
 
   #prepare(options: unknown, callback: Callback | undefined): unknown {

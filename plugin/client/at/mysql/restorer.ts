@@ -3,7 +3,7 @@ import { hasCode } from '../../common/errors.ts'
 import { type Change, idOf, isSameRow, type KeyOf, type NetChange, netOf, type Row } from '../common/changes.ts'
 import { cannotUndo, type Restorer } from '../common/engine.ts'
 import { type Catalog, columnsNamed, type KeySide, type MysqlTable } from './catalog.ts'
-import { errnoOf, type Queryable, query, quoted, type Rows } from './driver.ts'
+import { errnoOf, type Queryable, query, quoted, type Rows, textLiteral } from './driver.ts'
 import { UNDOING } from './objects.ts'
 import { batchesOf, matching, undoStatements } from './undo-statements.ts'
 import { imageSql, rowOf } from './values.ts'
@@ -25,6 +25,12 @@ const NO_SUCH_TABLE = 1146
 /** Bad values, violated constraints, or an error that a trigger raised. */
 const PERMANENT_STATE = /^(22|23|45)/
 const CHECK_VIOLATED = 3819
+
+/** A row as it must be after the undo, and any version of it for its key. */
+interface Expected {
+  readonly key: Row
+  readonly before: Row | null
+}
 
 export class MysqlRestorer implements Restorer {
   readonly #connection: Queryable
@@ -90,16 +96,18 @@ export class MysqlRestorer implements Restorer {
 
   async #restore(changes: readonly Change[]): Promise<void> {
     const byTable = Map.groupBy(changes, ({ table }) => table)
+    const expected = new Map<string, Map<string, Expected>>()
     for (const [name, own] of byTable) {
+      await this.#checkDefaults(this.#table(name), own)
+      expected.set(name, await this.#expectedRows(name, own))
       for (const sql of undoStatements(this.#table(name), own)) await this.#query(name, sql)
     }
     const [[count] = []] = await query(this.#connection, `SELECT ${UNDOING}`)
     if (Number(count) > changes.reduce((sum, change) => sum + this.#firingsOf(change), 0))
       throw cannotUndo([...byTable.keys()].join(', '), 'a trigger of the application would change other rows')
     for (const [name, own] of byTable) {
-      const net = netOf(own, this.#keyOf)
-      await this.#checkRows(name, net)
-      await this.#checkForeignKeys(this.#table(name), [...net.values()])
+      await this.#checkRows(name, expected.get(name)!)
+      await this.#checkForeignKeys(this.#table(name), [...netOf(own, this.#keyOf).values()])
     }
   }
 
@@ -110,10 +118,47 @@ export class MysqlRestorer implements Restorer {
     return this.#table(table).triggers.filter((name) => name.endsWith(event)).length
   }
 
-  async #checkRows(name: string, net: ReadonlyMap<string, NetChange>): Promise<void> {
-    const keys = Array.from(net.values(), ({ before, after }) => (before ?? after)!)
+  /** Outside its strict mode, the server would invent a value for a column that was added after the row was deleted. */
+  async #checkDefaults({ name, lockName, columns }: MysqlTable, changes: readonly Change[]): Promise<void> {
+    const image = changes.find(({ after }) => !after)?.before
+    const added = columns.filter((column) => image && !column.isGenerated && !Object.hasOwn(image, column.name))
+    if (added.length === 0) return
+    const required = await query(
+      this.#connection,
+      `SELECT column_name FROM information_schema.columns WHERE table_schema = DATABASE() AND table_name = ${textLiteral(lockName)}
+        AND is_nullable = 'NO' AND column_default IS NULL AND extra NOT LIKE '%auto_increment%'`
+    )
+    const missing = added.find((column) => required.flat().includes(column.name))
+    if (missing)
+      throw cannotUndo(name, `a deleted row has no value for the new column ${missing.name}, which has no default`)
+  }
+
+  /** A row that the branch has changed and changed back is written too, and must stay as it is now. */
+  async #expectedRows(name: string, changes: readonly Change[]): Promise<Map<string, Expected>> {
+    const byId = (rows: readonly Row[]) => new Map(rows.map((row) => [idOf(name, row, this.#keyOf), row]))
+    const net = netOf(changes, this.#keyOf)
+    const written = [
+      ...byId(
+        changes.flatMap(({ before, after }) =>
+          isSameRow(before, after) ? [] : [before, after].filter((row) => row !== null)
+        )
+      )
+    ]
+    const kept = byId(
+      await this.lock(
+        name,
+        written.filter(([id]) => !net.has(id)).map(([, row]) => row)
+      )
+    )
+    return new Map(
+      written.map(([id, key]) => [id, { key, before: (net.has(id) ? net.get(id)!.before : kept.get(id)) ?? null }])
+    )
+  }
+
+  async #checkRows(name: string, expected: ReadonlyMap<string, Expected>): Promise<void> {
+    const keys = Array.from(expected.values(), ({ key }) => key)
     const rows = new Map((await this.lock(name, keys)).map((row) => [idOf(name, row, this.#keyOf), row]))
-    for (const [id, { before }] of net) {
+    for (const [id, { before }] of expected) {
       const row = rows.get(id) ?? null
       if (isSameRow(before, row)) continue
       const column = before && row && Object.keys(before).find((column) => before[column] !== row[column])

@@ -4,6 +4,7 @@ import { inCallerContext } from '../../databases/wrap.ts'
 import type { ManagedTransaction } from '../../transactions/transaction.ts'
 import { unsupported } from '../common/connection.ts'
 import type { Callback } from './driver.ts'
+import { type PausableConnection, RowFlow } from './row-flow.ts'
 
 /** What `query` and `execute` return. Without a callback, it emits the rows. */
 export interface Command extends EventEmitter {
@@ -13,6 +14,7 @@ export interface Command extends EventEmitter {
   readonly _queryOptions?: object
   /** A stream of the rows pauses this. */
   _connection?: unknown
+  stream(options?: object): EventEmitter
 }
 
 export type Arguments = [sql: string | Partial<Command>, values?: unknown, callback?: unknown]
@@ -44,35 +46,47 @@ export class Statement {
   readonly command: Command
   readonly #callback: Callback | undefined
   readonly #emit: (event: string, ...args: unknown[]) => boolean
+  readonly #transaction: ManagedTransaction | undefined
+  #stream: EventEmitter | undefined
   #hasRows = false
 
-  constructor(command: Command, callback: Callback | undefined) {
+  constructor(command: Command, callback: Callback | undefined, transaction: ManagedTransaction | undefined) {
     this.command = command
+    this.#transaction = transaction
+    const { stream } = command
+    command.stream = (options) => (this.#stream = stream.call(command, options))
     this.#callback = inCallerContext(callback)
     this.#emit = inCallerContext(command.emit.bind(command))
   }
 
   /** Resolves with the arguments of the callback after the error, or with the headers that are still to be emitted. */
-  send(connection: EventEmitter, start: Start): Promise<unknown[]> {
+  async send(connection: PausableConnection, start: Start): Promise<unknown[]> {
+    if (this.#callback)
+      return new Promise((resolve, reject) => start((error, ...results) => (error ? reject(error) : resolve(results))))
+    if (this.#hasRows) throw unsupported('a statement that has streamed rows cannot be repeated after a conflict')
+    const flow = new RowFlow(connection, this.#transaction)
+    return this.#emitRows(connection, start, flow).finally(() => flow.end())
+  }
+
+  #emitRows(connection: EventEmitter, start: Start, flow: RowFlow): Promise<unknown[]> {
     return new Promise((resolve, reject) => {
-      if (this.#callback) return void start((error, ...results) => (error ? reject(error) : resolve(results)))
-      if (this.#hasRows) throw unsupported('a statement that has streamed rows cannot be repeated after a conflict')
       const headers: unknown[] = []
       let isHeader = false
       // The driver tells only the connection when it breaks during a statement without a callback.
       connection.once('error', reject)
-      this.command._connection = connection
+      this.command._connection = flow
       start()
         .on('fields', (fields) => (isHeader = !fields) || this.#emit('fields', fields))
         .on('result', (row, index) => {
           if (isHeader) return headers.push(row)
           this.#hasRows = true
-          return this.#emit('result', row, index)
+          return flow.failure ?? this.#emit('result', row, index)
         })
         .on('error', reject)
         .on('end', () => {
           connection.off('error', reject)
-          resolve(headers)
+          if (flow.failure && this.#hasRows) reject(flow.failure)
+          else resolve(headers)
         })
     })
   }
@@ -81,7 +95,8 @@ export class Statement {
    * Reports the outcome outside of the promise, so that an error of the caller's code is thrown as the driver would. An error for which nobody
    * listens makes the transaction roll back.
    */
-  report(outcome: Promise<unknown>, transaction: ManagedTransaction | undefined): Command {
+  report(outcome: Promise<unknown>): Command {
+    const transaction = this.#transaction
     const finish = (error: unknown, results: unknown[] = []) => {
       if (this.#callback) this.#callback(error, ...results)
       else if (!error) for (const header of results) this.#emitHeader(header)
@@ -92,6 +107,8 @@ export class Statement {
       (results) => process.nextTick(finish, null, results),
       (error) => {
         if (!this.#callback && this.command.listenerCount('error') === 0) transaction?.setRollbackOnly(error)
+        // The launcher reports the rollback, which must not also crash a program that only pipes the stream.
+        if (transaction?.signal.aborted || transaction?.isRollbackOnly) this.#stream?.on('error', () => {})
         process.nextTick(finish, error)
       }
     )

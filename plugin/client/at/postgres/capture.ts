@@ -1,10 +1,11 @@
 // Phase one on a connection of `pg`. Our statements travel together with BEGIN and COMMIT, so a local transaction costs one more round trip.
 import { SeataError } from '../../common/errors.ts'
+import type { FoundTable } from '../../databases/own-tables.ts'
 import { statementsOf } from '../../databases/statements.ts'
 import { UNDO_CONTEXT } from '../common/changes.ts'
 import { type Capture, type Captured, cannotUndo, type Limits, type Send, type UndoRecord } from '../common/engine.ts'
 import { rollbackCameFirst, UndoStatus } from '../common/undo-log.ts'
-import { changesOf, codeOf, explain, type Image, type PgClient, type PgTable, selectJson, tableOf } from './images.ts'
+import { changesOf, codeOf, explain, type Image, type PgClient, type PgTable, select, tableOf } from './images.ts'
 import { startCapture } from './objects.ts'
 import { tryUndo } from './trial.ts'
 
@@ -15,8 +16,7 @@ export interface CapturedClient extends PgClient {
 
 export interface CaptureOptions {
   readonly limits: Limits
-  /** The name of `undo_log` in SQL. */
-  undoLog(): string
+  undoLog(): FoundTable
   /** Adds the problems that depend on more than one table's description. */
   judge(tables: readonly PgTable[]): PgTable[]
 }
@@ -33,6 +33,8 @@ export class PgCapture implements Capture {
   readonly #client: CapturedClient
   readonly #options: CaptureOptions
   #hasSentDdl = false
+  /** The name under which the current role may write the undo log. The application may change roles in each local transaction. */
+  #undoLog = ''
 
   constructor(client: CapturedClient, options: CaptureOptions) {
     this.#client = client
@@ -52,13 +54,16 @@ export class PgCapture implements Capture {
   }
 
   async take(): Promise<Captured> {
-    type Taken = { tables: PgTable[]; images: Image[] } | null
-    const taken = await selectJson<Taken>(this.#client, 'SELECT seata.take()').catch((cause) => {
+    const { stored, view = stored } = this.#options.undoLog()
+    const sql = `SELECT seata.take(), has_table_privilege(to_regclass(${this.#client.escapeLiteral(stored)}), 'INSERT')`
+    const [[json, mayInsert] = []] = await select(this.#client, sql).catch((cause) => {
       if (codeOf(cause) !== IN_FAILED_TRANSACTION) return explain(cause)
       const text = 'the local transaction is rolled back, because a statement in it had failed'
       throw new SeataError('SEATA_LOCAL_TRANSACTION_LOST', text, { cause })
     })
-    if (!taken) return NOTHING
+    if (!json) return NOTHING
+    const taken: { tables: PgTable[]; images: Image[] } = JSON.parse(json)
+    this.#undoLog = mayInsert === 't' ? stored : view
     if (this.#hasSentDdl) throw cannotUndo('the schema', 'DDL is not recorded')
     const tables = this.#options.judge(taken.tables.map(tableOf))
     const changes = changesOf(taken.images, tables)
@@ -70,7 +75,7 @@ export class PgCapture implements Capture {
     const client = this.#client
     if (!record) return client.query('COMMIT').catch(explain)
     const { xid, branchId, changes } = record
-    const insert = `INSERT INTO ${this.#options.undoLog()} (xid, branch_id, context, rollback_info, log_status, log_created, log_modified)
+    const insert = `INSERT INTO ${this.#undoLog} (xid, branch_id, context, rollback_info, log_status, log_created, log_modified)
       VALUES (${client.escapeLiteral(xid)}, ${branchId}, '${UNDO_CONTEXT}', decode('${changes.toString('base64')}', 'base64'), ${UndoStatus.Changes}, LOCALTIMESTAMP, LOCALTIMESTAMP)`
     const results = await client.query(`${insert}; COMMIT`).catch((cause) => {
       if (codeOf(cause) === UNIQUE_VIOLATION) throw rollbackCameFirst(xid, cause)

@@ -3,6 +3,7 @@
 import { formatAddress } from '../../../../tc-core/base/address.ts'
 import { invalidOption } from '../../common/errors.ts'
 import type { Database, Session } from '../../databases/database.ts'
+import { type FoundTable, findOwnTable } from '../../databases/own-tables.ts'
 import { type PgPool, PostgresDatabase } from '../../databases/postgres.ts'
 import type { Branches } from '../common/connection.ts'
 import { type Engine, type Installation, type Limits, notInstalled, type Restorer } from '../common/engine.ts'
@@ -24,8 +25,10 @@ const TABLES = `SELECT c.oid, format('%I.%I', nspname, relname) AS name,
     AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = c.oid AND deptype = 'e')
   ORDER BY name`
 
-const UNDO_LOG = `SELECT format('%I.%I', nspname, relname), to_regclass('seata.installation')
-  FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace WHERE c.oid = to_regclass('undo_log')`
+/** Whether row-level security limits a role that may read the table $1 directly. */
+const EXPOSED = `SELECT FROM pg_class log, aclexplode(log.relacl) LEFT JOIN pg_roles ON pg_roles.oid = grantee
+  WHERE log.oid = $1::regclass AND privilege_type = 'SELECT' AND grantee <> log.relowner AND rolbypassrls IS NOT TRUE AND EXISTS (
+    SELECT FROM pg_trigger JOIN pg_class c ON c.oid = tgrelid WHERE tgname = '${TRIGGER}' AND c.relrowsecurity AND c.relowner <> grantee)`
 
 const INSPECT = `SELECT json_build_object(
     'tables', coalesce(json_agg(seata.describe(oid)) FILTER (WHERE has_trigger), '[]'),
@@ -41,7 +44,7 @@ export class PostgresEngine implements Engine {
   readonly resourceId: string
   readonly database: Database
   readonly #pool: PgPool
-  #undoLog = ''
+  #undoLog: FoundTable | undefined
   #mayTurnOffTriggers = false
 
   constructor(pool: PgPool) {
@@ -55,13 +58,14 @@ export class PostgresEngine implements Engine {
 
   membersOfPool(branches: Branches, limits: Limits): Record<string, unknown> {
     const judge = (tables: readonly PgTable[]) => this.#judge(tables)
-    return poolMembers(this.#pool as unknown as Pool, branches, { limits, undoLog: () => this.#undoLog, judge })
+    return poolMembers(this.#pool as unknown as Pool, branches, { limits, undoLog: () => this.#undoLog!, judge })
   }
 
   inspect(): Promise<Installation> {
     return this.database.transaction(async (session) => {
       const client = session.client as PgClient
-      const [[undoLog, installation] = []] = await select(client, UNDO_LOG)
+      const undoLog = await findOwnTable(session, 'undo_log', 'session_user')
+      const [[installation] = []] = await select(client, "SELECT to_regclass('seata.installation')")
       if (!undoLog || !installation) throw notInstalled('the database is not prepared for automatic rollback')
       const [[id, version] = []] = await select(client, 'SELECT id, version FROM seata.installation')
       if (Number(version) !== VERSION) throw notInstalled(`the triggers have version ${version}, and not ${VERSION}`)
@@ -77,8 +81,9 @@ export class PostgresEngine implements Engine {
       const judged = tables
         .flatMap((table) => this.#judge([tableOf(table)]))
         .map((table) => (readOnly.includes(table.name) ? { ...table, problem: null } : table))
+      const isLogExposed = (await select(client, EXPOSED, [undoLog.stored])).length > 0
       // Services with other search paths may each have an `undo_log`, and cannot stand in for each other.
-      return { id: `${id} ${undoLog}`, undoLog, tables: judged, otherTables }
+      return { id: `${id} ${undoLog.stored}`, undoLog: undoLog.usable, isLogExposed, tables: judged, otherTables }
     })
   }
 
@@ -99,9 +104,7 @@ export class PostgresEngine implements Engine {
   /** One rollback may take longer than the limits that the application has chosen for each of its statements. */
   async restorer(session: Session): Promise<Restorer> {
     const client = session.client as PgClient
-    await client.query(
-      `SET TRANSACTION ISOLATION LEVEL READ COMMITTED; SET LOCAL lock_timeout = ${LOCK_TIMEOUT_MS}; SET LOCAL statement_timeout = ${UNDO_TIMEOUT_MS}`
-    )
+    await client.query(`SET LOCAL lock_timeout = ${LOCK_TIMEOUT_MS}; SET LOCAL statement_timeout = ${UNDO_TIMEOUT_MS}`)
     return PgRestorer.open({
       query: (query) =>
         client.query({ ...(typeof query === 'string' ? { text: query } : query), query_timeout: UNDO_TIMEOUT_MS })

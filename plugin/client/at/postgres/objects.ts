@@ -1,7 +1,8 @@
 // The tables and functions that record row changes in PostgreSQL. They are the same for every application.
+import { ownTableSql } from '../../databases/own-tables.ts'
 import { DESCRIBE, TRIGGER } from './describe.ts'
 
-/** Raised with each change of these objects. A client works only with its own version. */
+/** Raised with each change of these objects that an earlier client cannot work with. A client works only with its own version. */
 export const VERSION = 1
 /** The SQLSTATE of their errors. */
 export const REFUSED = 'SE001'
@@ -19,18 +20,27 @@ export const TEXT_SETTINGS = [
 /** The text of a `regclass` or `regtype` names its schema only if that is not in the search path. */
 const WITH_TEXT_SETTINGS = [...TEXT_SETTINGS, 'search_path = pg_catalog'].map((setting) => `SET ${setting}`).join(' ')
 
-/** The table of Java's client. */
-const UNDO_LOG = `CREATE TABLE IF NOT EXISTS undo_log (
-  id            BIGSERIAL    PRIMARY KEY,
-  branch_id     BIGINT       NOT NULL,
-  xid           VARCHAR(128) NOT NULL,
-  context       VARCHAR(128) NOT NULL,
-  rollback_info BYTEA        NOT NULL,
-  log_status    INT          NOT NULL,
-  log_created   TIMESTAMP(0) NOT NULL,
-  log_modified  TIMESTAMP(0) NOT NULL,
-  CONSTRAINT ux_undo_log UNIQUE (xid, branch_id)
-)`
+/** It has the columns of Java's table. The view shows a record only to those who may read all rows of its tables. */
+const UNDO_LOG = ownTableSql({
+  name: 'undo_log',
+  columns: `
+    id            BIGINT,
+    branch_id     BIGINT       NOT NULL,
+    xid           VARCHAR(128) NOT NULL,
+    context       VARCHAR(128) NOT NULL,
+    rollback_info BYTEA        NOT NULL,
+    log_status    INT          NOT NULL,
+    log_created   TIMESTAMP(0) NOT NULL,
+    log_modified  TIMESTAMP(0) NOT NULL,
+    CONSTRAINT ux_undo_log PRIMARY KEY (xid, branch_id)`,
+  shown: `NOT EXISTS (
+      SELECT FROM regexp_matches(encode(rollback_info, 'escape'), '"relation":"([0-9]+)","statement":[0-9]', 'g') AS found,
+        coalesce(pg_partition_root(found[1]::oid)::oid, found[1]::oid) AS root
+      WHERE row_security_active(root) OR NOT has_table_privilege(root, 'SELECT'))`
+})
+
+/** Only Java's client uses it, and names it in its statements. */
+const JAVA_SEQUENCE = 'CREATE SEQUENCE IF NOT EXISTS undo_log_id_seq'
 
 /**
  * No row of it is ever committed. The rows of a transaction form a linked list, which begins at the setting `seata.last_image`. Reading them through
@@ -146,8 +156,11 @@ END $$`
 /** Each statement may be repeated. */
 export const OBJECTS: readonly string[] = [
   UNDO_LOG,
+  JAVA_SEQUENCE,
   'CREATE SCHEMA IF NOT EXISTS seata',
   'CREATE TABLE IF NOT EXISTS seata.installation AS SELECT gen_random_uuid() AS id, 0 AS version',
+  // A dump of the schema alone has the table without its row.
+  'INSERT INTO seata.installation SELECT gen_random_uuid(), 0 WHERE NOT EXISTS (SELECT FROM seata.installation)',
   IMAGES,
   CAPTURE,
   TEXT_OF,

@@ -1,13 +1,15 @@
 // A pool of `pg` whose statements take part in the global transaction of the code that sends them.
 import type { EventEmitter } from 'node:events'
+import { ownUse } from '../../databases/plain-pool.ts'
 import { deliver, inCallerContext, withMembers } from '../../databases/wrap.ts'
-import { AtConnection, type Branches, unsupported } from '../common/connection.ts'
+import { AtConnection, type Branches, trackStatement, unsupported } from '../common/connection.ts'
 import { type CapturedClient, type CaptureOptions, PgCapture } from './capture.ts'
 
 interface Config {
   readonly text?: string
   readonly callback?: unknown
   readonly submit?: unknown
+  handleError?(error: unknown, connection: unknown): void
   /** Of pg-query-stream. */
   readonly cursor?: Config
 }
@@ -16,6 +18,7 @@ type Arguments = [config: string | Config, values?: unknown, callback?: unknown]
 type Connected = (error: unknown, client?: Client, release?: (error?: unknown) => void) => void
 
 interface Client extends CapturedClient, EventEmitter {
+  readonly connection: unknown
   query(...args: Arguments): Promise<never>
   release(error?: unknown): void
 }
@@ -44,21 +47,20 @@ export function poolMembers(pool: Pool, branches: Branches, options: CaptureOpti
 
   return {
     connect(callback?: Connected) {
-      if (!callback) return pool.connect().then((client) => wrapped(client).wrapper)
+      if (!callback) return ownUse(() => pool.connect()).then((client) => wrapped(client).wrapper)
       const connected: Connected = (error, client, release) => {
         const wrapper = client && wrapped(client).wrapper
         callback(error, wrapper, wrapper?.release ?? release)
       }
-      return pool.connect(inCallerContext(connected))
+      return ownUse(() => pool.connect(inCallerContext(connected)))
     },
 
     query(...args: Arguments) {
-      const transaction = branches.current()
-      if (!transaction) return pool.query(...withBoundCallback(args))
+      if (!branches.current()) return pool.query(...withBoundCallback(args))
       const { sql, callback, send, isStream } = queryOf(args)
-      const result = transaction.track(async () => {
+      const result = trackStatement(branches, async (transaction) => {
         if (isStream) throw unsupported('a cursor or a stream needs a client of its own', transaction)
-        const client = await pool.connect()
+        const client = await ownUse(() => pool.connect())
         const { connection, wrapper } = wrapped(client)
         // Without a listener, a connection that breaks ends the process. The statement reports the error.
         client.on('error', ignore)
@@ -78,8 +80,16 @@ function clientMembers(client: Client, connection: AtConnection) {
       const { sql, callback, send, isStream } = queryOf(args)
       if (connection.passes(sql)) return client.query(...withBoundCallback(args))
       if (!isStream) return deliver(connection.run(sql, send(client)), callback)
-      connection.checkStream(sql)
-      return client.query(...withBoundCallback(args))
+      const bound = withBoundCallback(args)
+      if (!connection.isBehindCommit) {
+        connection.checkStream(sql)
+        return client.query(...bound)
+      }
+      const stream = args[0] as Config
+      connection
+        .run(sql, async () => void client.query(...bound))
+        .catch((error) => stream.handleError?.(error, client.connection))
+      return stream
     },
 
     // The pool gives the client a new function for each use.

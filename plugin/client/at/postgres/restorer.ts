@@ -69,11 +69,6 @@ export class PgRestorer implements Restorer {
     return (await select(this.#client, lockStatement(table), [keys])).map(([record]) => read(record!))
   }
 
-  async includes(name: string, relation: string): Promise<boolean> {
-    const sql = 'SELECT WHERE $1::regclass = coalesce(pg_partition_root($2::oid), $2::oid)'
-    return (await select(this.#client, sql, [name, relation])).length > 0
-  }
-
   async restore(changes: readonly Change[]): Promise<void> {
     const client = this.#client
     const names = [...this.#tables.keys()]

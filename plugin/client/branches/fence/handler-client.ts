@@ -1,11 +1,15 @@
-// The connection that a handler gets. If a handler could commit, as the `transaction` function of an ORM does, the fence would count half of its work as done.
+// The connection that a handler gets. All its statements are in the local transaction of the fence, which would otherwise count half of the work as done.
+import { Activity } from '../../common/activity.ts'
 import { SeataError } from '../../common/errors.ts'
+
 import type { Dialect } from '../../databases/database.ts'
 import { kindsOf } from '../../databases/statements.ts'
-import { withMembers } from '../../databases/wrap.ts'
+import { deliver, inCallerContext, withMembers } from '../../databases/wrap.ts'
 
 type Statement = string | { readonly text?: string; readonly sql?: string } | undefined
+type Method = (...args: unknown[]) => unknown
 
+/** The `transaction` function of an ORM would do this. */
 function refuse(): never {
   throw new SeataError(
     'SEATA_STATEMENT_UNSUPPORTED',
@@ -13,15 +17,58 @@ function refuse(): never {
   )
 }
 
-export function handlerClient(client: unknown, dialect: Dialect): unknown {
-  const driver = client as Record<string, (...args: unknown[]) => unknown>
+/** After a success, this waits for statements that the handler has not awaited. Later ones are refused: the connection is back in its pool. */
+export async function runHandler<T>(
+  handler: (client: unknown) => T | PromiseLike<T>,
+  client: unknown,
+  dialect: Dialect
+): Promise<T> {
+  const activity = new Activity()
+  let hasEnded = false
+
+  function send(target: object, method: string, args: unknown[]): unknown {
+    const callback = args.find((one) => typeof one === 'function') as Method | undefined
+    if (hasEnded) {
+      const error = new SeataError(
+        'SEATA_LOCAL_TRANSACTION_LOST',
+        'the client of a handler was used after the handler had ended'
+      )
+      return deliver(Promise.reject(error), callback)
+    }
+    const call = (given: unknown[]) => Reflect.apply(Reflect.get(target, method), target, given) as Promise<unknown>
+    if (!callback) {
+      const result = call(args)
+      return typeof result?.finally === 'function' ? result.finally(activity.begin()) : result
+    }
+    const report = inCallerContext((...results: unknown[]) => {
+      end()
+      callback(...results)
+    })
+    const result = call(args.with(args.indexOf(callback), report))
+    const end = activity.begin()
+    return result
+  }
+
   const checked =
     (method: string) =>
     (statement: Statement, ...rest: unknown[]) => {
       const sql = typeof statement === 'string' ? statement : (statement?.text ?? statement?.sql ?? '')
       if (kindsOf(sql, dialect).some((kind) => kind !== 'other' && kind !== 'setting')) refuse()
-      return driver[method]!(statement, ...rest)
+      return send(client as object, method, [statement, ...rest])
     }
-  const ofMysql = { execute: checked('execute'), beginTransaction: refuse, commit: refuse, rollback: refuse }
-  return withMembers(driver, { query: checked('query'), ...(dialect === 'mysql' && ofMysql) })
+
+  async function prepare(statement: Statement): Promise<object> {
+    const prepared = (await checked('prepare')(statement)) as object
+    return withMembers(prepared, { execute: (...args: unknown[]) => send(prepared, 'execute', args) })
+  }
+
+  const ofMysql = { execute: checked('execute'), prepare, beginTransaction: refuse, commit: refuse, rollback: refuse }
+  const members = { query: checked('query'), release() {}, ...(dialect === 'mysql' && ofMysql) }
+  try {
+    const result = await handler(withMembers(client as object, members))
+    await activity.idle()
+    return result
+  } finally {
+    hasEnded = true
+  }
 }

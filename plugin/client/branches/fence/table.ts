@@ -1,6 +1,9 @@
-// The table of the fence. It is the one of Seata's Java client, so services in both languages can share it.
+// The table of the fence. It has the name and columns of the one of Seata's Java client.
 import { invalidOption } from '../../common/errors.ts'
 import type { Dialect } from '../../databases/database.ts'
+import { ownTableSql } from '../../databases/own-tables.ts'
+
+export const FENCE_TABLE = 'tcc_fence_log'
 
 export const FenceStatus = {
   Tried: 1,
@@ -9,20 +12,24 @@ export const FenceStatus = {
   /** The rollback came first, or the prepare failed. The row keeps a late prepare out. */
   Suspended: 4,
   /** Not one of Java's: a prepare with external effects has begun, and has not succeeded yet. */
-  Started: 5
+  Started: 5,
+  /** Not one of Java's: that prepare never succeeded, so the branch was rolled back although its transaction committed. */
+  Cancelled: 6
 } as const
 
 const TABLES: Readonly<Record<Dialect, string>> = {
-  postgres: `CREATE TABLE IF NOT EXISTS tcc_fence_log (
-  xid          VARCHAR(128) NOT NULL,
-  branch_id    BIGINT       NOT NULL,
-  action_name  VARCHAR(64)  NOT NULL,
-  status       SMALLINT     NOT NULL,
-  gmt_create   TIMESTAMP(3) NOT NULL,
-  gmt_modified TIMESTAMP(3) NOT NULL,
-  PRIMARY KEY (xid, branch_id)
-);
-CREATE INDEX IF NOT EXISTS tcc_fence_log_gmt_modified ON tcc_fence_log (gmt_modified);`,
+  postgres: `${ownTableSql({
+    name: FENCE_TABLE,
+    columns: `
+    xid          VARCHAR(128) NOT NULL,
+    branch_id    BIGINT       NOT NULL,
+    action_name  VARCHAR(64)  NOT NULL,
+    status       SMALLINT     NOT NULL,
+    gmt_create   TIMESTAMP(3) NOT NULL,
+    gmt_modified TIMESTAMP(3) NOT NULL,
+    PRIMARY KEY (xid, branch_id)`,
+    indexed: 'gmt_modified'
+  })};`,
   mysql: `CREATE TABLE IF NOT EXISTS tcc_fence_log (
   xid          VARCHAR(128) NOT NULL,
   branch_id    BIGINT       NOT NULL,

@@ -116,15 +116,15 @@ atTest('a dirty write stops the rollback, and nothing of the branch is restored'
   t.regex(String(service.lines.find(({ level }) => level === 'error')?.fields?.err), /stock.*"2".*outside/)
 })
 
-atTest('a row that a person has restored already is skipped', async (t, database) => {
+atTest('a row that somebody has taken back to its old value is dirty', async (t, database) => {
   await database.migrate(STOCK)
   const service = await database.service()
   const result = await service.rollBack(async () => {
     await service.pool.query('UPDATE stock SET amount = 0')
     await database.sql('UPDATE stock SET amount = 100 WHERE id = 2')
   })
-  t.is(result, 'rolledBack')
-  t.deepEqual(await amounts(database), [100, 100, 100])
+  t.is(result, 'needsOperator')
+  t.deepEqual(await amounts(database), [0, 100, 0])
 })
 
 atTest('a rollback that comes before the local commit makes that fail', async (t, database) => {
@@ -137,7 +137,7 @@ atTest('a rollback that comes before the local commit makes that fail', async (t
   )
   t.deepEqual(await amounts(database), [100, 100, 100])
   t.deepEqual(
-    (await database.sql('SELECT log_status FROM undo_log')).map((row) => row.log_status),
+    (await database.sql('SELECT log_status FROM undo_log WHERE branch_id > 0')).map((row) => row.log_status),
     [1]
   )
 })
@@ -228,14 +228,12 @@ atTest('waitForRows waits for undecided changes of others', async (t, database) 
   })
 })
 
-atTest('work in an ended transaction throws, and a statement that nobody awaits is waited for', async (t, database) => {
+atTest('work after a rollback throws, and a statement that nobody awaits is waited for', async (t, database) => {
   await database.migrate(STOCK)
   const service = await database.service()
   let ended: any
-  await service.commit(() => {
-    ended = service.transactions.current()
-    void service.pool.query(TAKE)
-  })
+  await service.commit(() => void service.pool.query(TAKE))
+  await service.rollBack(() => (ended = service.transactions.current()))
   t.deepEqual(await amounts(database), [99, 100, 100])
   await t.throwsAsync(
     ended.run(() => service.pool.query(TAKE)),
@@ -332,7 +330,7 @@ atTest('old undo logs are deleted, unless their transactions are still open', as
     `INSERT INTO undo_log (xid, branch_id, context, rollback_info, log_status, log_created, log_modified) VALUES ${rows}`
   )
   await service.pools.maintain()
-  const left = await database.sql('SELECT branch_id FROM undo_log ORDER BY branch_id')
+  const left = await database.sql("SELECT branch_id FROM undo_log WHERE xid <> 'fastify-seata' ORDER BY branch_id")
   t.deepEqual(
     left.map((row) => Number(row.branch_id)),
     [0, 3, 4]

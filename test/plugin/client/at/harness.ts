@@ -146,7 +146,7 @@ function databaseOf(t: ExecutionContext, driver: Driver, url: string, { app, por
     sql,
     pool,
     dump: () => driver.dump(url),
-    undoLogs: async () => (await sql('SELECT xid FROM undo_log')).length,
+    undoLogs: async () => (await sql('SELECT xid FROM undo_log WHERE branch_id > 0')).length,
     async migrate(before, tables) {
       if (before) await sql(before)
       const own = pool(1)
@@ -180,15 +180,15 @@ function serviceOf(client: TestClient, driver: Driver, pool: any, plain: any): S
         await work((xid = transaction.xid))
         throw ROLL_BACK
       })
-      await failing.catch((error) => {
-        if (error !== ROLL_BACK && error.code !== 'SEATA_NEEDS_OPERATOR') throw error
-      })
+      const error = await failing.catch((error) => error)
+      if (error !== ROLL_BACK && error.code !== 'SEATA_NEEDS_OPERATOR') throw error
       let needsOperator = false
       await eventually(async () => {
         const verdict = await client.transactions.requests.status(xid)
         needsOperator = verdict.needsOperator
         return needsOperator || verdict.outcome === 'unknown'
       }, 'the end of the rollback')
+      if (needsOperator === (error === ROLL_BACK)) throw new Error(`the caller was told the wrong outcome: ${error}`)
       return needsOperator ? 'needsOperator' : 'rolledBack'
     }
   }

@@ -556,18 +556,15 @@ pgTest('the time limits and type parsers of the pool do not stop a rollback', as
   t.is((await database.sql('SELECT FROM item')).length, 10)
 })
 
-pgTest(
-  'an inserted row that was deleted is skipped, but not one that has left with its partition',
-  async (t, database) => {
-    await database.migrate(`CREATE TABLE sale (id int PRIMARY KEY) PARTITION BY RANGE (id);
+pgTest('an inserted row that was deleted, or has left with its partition, is dirty', async (t, database) => {
+  await database.migrate(`CREATE TABLE sale (id int PRIMARY KEY) PARTITION BY RANGE (id);
     CREATE TABLE early PARTITION OF sale FOR VALUES FROM (0) TO (10)`)
-    const service = await database.service()
-    const insertAnd = (other: string) =>
-      service.rollBack(() => service.pool.query('INSERT INTO sale VALUES (1)').then(() => database.sql(other)))
-    t.is(await insertAnd('DELETE FROM sale'), 'rolledBack')
-    t.is(await insertAnd('ALTER TABLE sale DETACH PARTITION early'), 'needsOperator')
-  }
-)
+  const service = await database.service()
+  const insertAnd = (id: number, other: string) =>
+    service.rollBack(() => service.pool.query(`INSERT INTO sale VALUES (${id})`).then(() => database.sql(other)))
+  t.is(await insertAnd(1, 'DELETE FROM sale'), 'needsOperator')
+  t.is(await insertAnd(2, 'ALTER TABLE sale DETACH PARTITION early'), 'needsOperator')
+})
 
 pgTest('a connection takes part again after PREPARE TRANSACTION', async (t, database) => {
   await database.migrate(FAMILY)

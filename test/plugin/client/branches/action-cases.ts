@@ -3,7 +3,7 @@
 import { mock } from 'node:test'
 import type { ExecutionContext } from 'ava'
 import { CLEAN_INTERVAL_MS } from '../../../../plugin/client/branches/fence/fences.ts'
-import { FenceStatus } from '../../../../plugin/client/branches/fence/table.ts'
+import { FenceStatus, fenceSql } from '../../../../plugin/client/branches/fence/table.ts'
 import type { ClientOptions } from '../../../../plugin/client/index.ts'
 import { type Client, type Environment, openClient } from '../../../../plugin/client/instance/client.ts'
 import { systemRuntime } from '../../../../tc-core/base/runtime.ts'
@@ -11,7 +11,7 @@ import { startApp } from '../../../support/app.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { silentLog } from '../../../support/log.ts'
 import { startClient } from '../../../support/node-client.ts'
-import { databaseTest, note, unguarded } from './drivers.ts'
+import { databaseTest, dropFence, note, unguarded } from './drivers.ts'
 
 const { Committed, RolledBack, Suspended } = FenceStatus
 const ROLLED_BACK = { code: 'SEATA_ROLLED_BACK' }
@@ -169,7 +169,7 @@ databaseTest('200 callers share 2 connections, and each sees its own transaction
 
 databaseTest('a missing table fails the start, or else the first call, before a branch exists', async (t, database) => {
   const { port, seata } = await start(t)
-  await database.sql('ALTER TABLE tcc_fence_log RENAME TO elsewhere')
+  await database.sql(dropFence(database))
   const missing = { code: 'SEATA_FENCE_UNAVAILABLE', message: /fence-sql/ }
   const early = openClient({
     applicationId: 'early',
@@ -182,7 +182,7 @@ databaseTest('a missing table fails the start, or else the first call, before a 
   const action = declareNoting(seata, database.pool())
   await t.throwsAsync(action.ready(), missing)
   await seata.transaction({}, () => t.throwsAsync(action('early'), missing))
-  await database.sql('ALTER TABLE elsewhere RENAME TO tcc_fence_log')
+  await database.sql(fenceSql(database.dialect))
   await seata.transaction({}, () => action('later'))
   t.deepEqual(await database.notes(), ['prepare later', 'commit later'])
 })
@@ -206,4 +206,42 @@ databaseTest('rows are deleted seven days after their branches have ended', asyn
   clean()
   await eventually(async () => (await database.statuses()).length < 2, 'the clean-up')
   t.deepEqual(await database.statuses(), [Suspended])
+})
+
+databaseTest('a branch whose row or table is lost needs an operator, whatever the decision', async (t, database) => {
+  const { seata } = await start(t)
+  const action = declareNoting(seata, database.pool())
+  // The first is what Java's cleaner does when another branch of the XID has ended long ago.
+  for (const loss of [
+    "DELETE FROM tcc_fence_log WHERE xid IN ('XID')",
+    dropFence(database),
+    `${dropFence(database)}; ${fenceSql(database.dialect)}`
+  ]) {
+    for (const outcome of ['committed', 'rolledBack']) {
+      await database.sql(fenceSql(database.dialect))
+      const result = seata.transaction({}, async ({ xid }) => {
+        await action('one')
+        await database.sql(loss.replace('XID', xid))
+        if (outcome === 'rolledBack') throw new Error('declined')
+      })
+      t.like(await t.throwsAsync(result), { code: 'SEATA_NEEDS_OPERATOR', outcome }, loss)
+    }
+  }
+})
+
+databaseTest('a caught failure of a prepare that has added further branches rolls back', async (t, database) => {
+  const { seata } = await start(t)
+  const fence = database.pool()
+  const inner = declareNoting(seata, fence)
+  const outer = seata.step('outer', {
+    fence,
+    nested: 'join',
+    run: () => inner('one').then(() => inner('fails')),
+    compensate() {}
+  })
+  await t.throwsAsync(
+    seata.transaction({}, () => outer().catch(ignore)),
+    ROLLED_BACK
+  )
+  t.deepEqual(await database.notes(), ['prepare one', 'rollback one'])
 })

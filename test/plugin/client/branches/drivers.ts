@@ -31,6 +31,10 @@ export function unguarded(client: unknown, sql: string): Promise<unknown> {
   return Object.getPrototypeOf(client).query.call(client, sql)
 }
 
+export function dropFence({ dialect }: TestDatabase): string {
+  return dialect === 'postgres' ? 'DROP TABLE seata.tcc_fence_log CASCADE' : 'DROP TABLE tcc_fence_log'
+}
+
 export function note(client: unknown, text: string): Promise<unknown> {
   return (client as Queryable).query(`INSERT INTO notes (note) VALUES ('${text}')`)
 }

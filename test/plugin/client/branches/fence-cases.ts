@@ -6,7 +6,7 @@ import { Fences } from '../../../../plugin/client/branches/fence/fences.ts'
 import { FenceStatus, fenceSql } from '../../../../plugin/client/branches/fence/table.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { silentLog } from '../../../support/log.ts'
-import { databaseTest, note, type Queryable, type TestDatabase, unguarded } from './drivers.ts'
+import { databaseTest, dropFence, note, type Queryable, type TestDatabase, unguarded } from './drivers.ts'
 
 const { Tried, Committed, RolledBack, Suspended, Started } = FenceStatus
 
@@ -43,7 +43,7 @@ function held(text: string) {
 databaseTest('each handler runs once, and a decision is not reversed', async (t, database) => {
   const fence = fenceOf(t, database)
   const other = branchOf(1)
-  t.is(await fence.commit(BRANCH, writes('early')), 'again')
+  t.is(await fence.commit(BRANCH, writes('early')), 'unprepared')
   await fence.prepare(BRANCH, writes('prepare'))
   await fence.prepare(other, writes('prepare other'))
   await t.throwsAsync(fence.prepare(BRANCH, writes('twice')), ENDED)
@@ -126,8 +126,10 @@ databaseTest('a prepare with external effects that has failed is never committed
   const fence = fenceOf(t, database)
   await t.throwsAsync(fence.prepareExternal(BRANCH, () => Promise.reject(new Error('no'))))
   t.deepEqual(await database.statuses(), [Started])
-  t.is(await fence.commit(BRANCH, writes('commit')), 'again')
-  t.deepEqual(await database.notes(), [])
+  t.is(await fence.commit(BRANCH, writes('commit')), 'unprepared')
+  t.is(await fence.cancel(BRANCH, writes('rollback'), true), 'done')
+  t.is(await fence.commit(BRANCH, writes('commit')), 'done')
+  t.deepEqual(await database.notes(), ['rollback'])
 })
 
 databaseTest('the rollback of a failed prepare is certain only if nothing of it was committed', async (t, database) => {
@@ -258,7 +260,32 @@ databaseTest('the check names the command that makes a missing table', async (t,
   const fence = fenceOf(t, database)
   await database.sql(fenceSql(database.dialect))
   await fence.check()
-  await database.sql('DROP TABLE tcc_fence_log')
+  await database.sql(dropFence(database))
   const message = new RegExp(`no table tcc_fence_log.*fastify-seata fence-sql ${database.dialect}`)
   await t.throwsAsync(fence.check(), { code: 'SEATA_FENCE_UNAVAILABLE', message })
 })
+
+databaseTest(
+  'a commit ends a branch without a row only if its prepare would have reported one',
+  async (t, database) => {
+    const fence = fenceOf(t, database)
+    t.is(await fence.cancel(BRANCH, writes('rollback'), undefined), 'again')
+    await t.throwsAsync(fence.cancel(BRANCH, writes('rollback'), true), { name: 'NeedsOperator' })
+    t.is(await fence.cancel(BRANCH, writes('rollback'), false), 'done')
+    await t.throwsAsync(fence.prepare(BRANCH, writes('late')), ENDED)
+    t.deepEqual(await database.notes(), [])
+  }
+)
+
+databaseTest(
+  'statements that a handler does not await commit with it, and later ones are refused',
+  async (t, database) => {
+    let kept: unknown
+    await fenceOf(t, database).prepare(BRANCH, (client) => {
+      kept = client
+      void note(client, 'debit').then(() => note(client, 'credit'))
+    })
+    await t.throwsAsync(note(kept, 'late'), LOST)
+    t.deepEqual(await database.notes(), ['debit', 'credit'])
+  }
+)

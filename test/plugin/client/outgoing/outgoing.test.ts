@@ -5,9 +5,10 @@ import { createServer as createHttpsServer, get as httpsGet } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import { text } from 'node:stream/consumers'
 import test, { type ExecutionContext } from 'ava'
-import { Agent, getGlobalDispatcher, interceptors, Pool, request, setGlobalDispatcher } from 'undici'
+import { Agent, getGlobalDispatcher, interceptors, Pool, RetryAgent, request, setGlobalDispatcher } from 'undici'
 import { createClient } from '../../../../plugin/client/index.ts'
 import { turns } from '../../../support/eventually.ts'
+import { startClient } from '../../../support/node-client.ts'
 import { createCertificate } from '../../security/tls/certificates.ts'
 import { sharedCoordinator, startCallee, xidsIn } from '../routes/service.ts'
 
@@ -224,4 +225,81 @@ test.serial('the last client to close restores the global dispatcher', async (t)
   t.not(getGlobalDispatcher(), ORIGINAL)
   await second.close()
   t.is(getGlobalDispatcher(), ORIGINAL)
+})
+
+for (const [name, call] of Object.entries(CALLERS)) {
+  test.serial(`${name}: a call during the commit is sent after it without the XID, or never if it fails`, async (t) => {
+    const { origin, requests } = await startCallee(t)
+    const { api, transactions } = await startClient(t, Number(server().split(':')[1]), { propagateTo: [origin] })
+    const results: Promise<unknown>[] = []
+    const run = (isRefused: boolean) =>
+      api.transaction({}, async (transaction) => {
+        if (isRefused) await transactions.requests.rollback(transaction.xid)
+        const committed = transaction.commit()
+        results.push(call(origin).catch((error) => error.code ?? error.cause.code))
+        await committed
+      })
+    await run(false)
+    await t.throwsAsync(run(true), ROLLED_BACK)
+    t.deepEqual(await Promise.all(results), [200, 'SEATA_TRANSACTION_ENDED'])
+    t.deepEqual(
+      requests.map(({ headers }) => xidsIn(headers)),
+      [[]]
+    )
+  })
+
+  test.serial(`${name}: mayFail does not tolerate a callee that is rollback-only`, async (t) => {
+    const { origin } = await startCallee(t, (_, response) =>
+      response.writeHead(500, { 'Seata-Rollback-Only': 'true' }).end()
+    )
+    const seata = await start(t, origin)
+    await t.throwsAsync(
+      seata.transaction({}, () => seata.mayFail(() => call(origin))),
+      { ...ROLLED_BACK, message: /rollback-only/ }
+    )
+  })
+}
+
+test.serial('a global dispatcher that retries rolls back, unless the callee had refused the request', async (t) => {
+  const { origin, requests } = await startCallee(t, ({ url, socket }, response) => {
+    if (requests.length % 2 === 0) response.end()
+    else if (url === '/hang-up') socket.destroy()
+    else response.writeHead(Number(url!.slice(1))).end()
+  })
+  const seata = await start(t, origin)
+  const retry = { minTimeout: 1 }
+  for (const dispatcher of [new Agent().compose(interceptors.retry(retry)), new RetryAgent(new Agent(), retry)]) {
+    useDispatcher(t, dispatcher)
+    for (const path of ['/503', '/hang-up'])
+      await t.throwsAsync(
+        seata.transaction({}, () => fetch(origin + path)),
+        { ...ROLLED_BACK, message: /twice/ }
+      )
+    t.true((await seata.transaction({}, () => fetch(`${origin}/429`))).ok)
+  }
+  t.false(requests.some(({ headers }) => 'seata-call' in headers))
+})
+
+test.serial('a global dispatcher that redirects gives the XID only to listed origins', async (t) => {
+  const [unlisted, second] = [await startCallee(t), await startCallee(t)]
+  const first = await startCallee(t, ({ url }, response) => response.writeHead(307, { location: url!.slice(2) }).end())
+  const seata = await start(t, first.origin, second.origin)
+  useDispatcher(t, new Agent().compose(interceptors.redirect({ maxRedirections: 1 })))
+  await seata.transaction({}, async ({ xid }) => {
+    for (const { origin } of [unlisted, second]) await request(`${first.origin}/?${origin}`)
+    t.deepEqual(
+      [unlisted, second].map(({ requests }) => xidsIn(requests[0]!.headers)),
+      [[], [xid, xid]]
+    )
+  })
+})
+
+test.serial('a dispatcher without the interceptor gets one warning', async (t) => {
+  const { origin } = await startCallee(t)
+  const { api, lines } = await startClient(t, Number(server().split(':')[1]), { propagateTo: [origin] })
+  const warnings = () => lines.filter(({ text }) => text.includes('carries no XID')).length
+  await api.transaction({}, () => request(origin))
+  t.is(warnings(), 0)
+  for (const dispatcher of [new Agent(), new Agent()]) await api.transaction({}, () => request(origin, { dispatcher }))
+  t.is(warnings(), 1)
 })

@@ -168,15 +168,10 @@ test('an XID joins only if trust returns true, after authentication', async (t) 
   const { app } = trusting
   for (const headers of [{ TX_XID: XID }, { 'Seata-Xid': XID }, { TX_XID: XID, 'Seata-Xid': XID }])
     t.deepEqual(await get(app, '/mandatory', headers), { xid: XID, isLauncher: false })
-  for (const headers of [
-    { TX_XID: XID, 'Seata-Xid': `${XID}2` },
-    { TX_XID: `${XID}, ${XID}` },
-    { TX_XID: '' },
-    { TX_XID: "x';--" }
-  ])
+  for (const headers of [{ TX_XID: XID, 'Seata-Xid': `${XID}2` }, { TX_XID: `${XID}, ${XID}` }, { TX_XID: "x';--" }])
     t.like(await get(app, '/required', headers), { statusCode: 400, code: 'SEATA_XID_INVALID' })
   t.like(await get(app, '/never', { TX_XID: XID }), { statusCode: 400, code: 'SEATA_IN_TRANSACTION' })
-  t.deepEqual(await get(app, '/never', {}), {})
+  for (const headers of [{}, { TX_XID: '' }]) t.deepEqual(await get(app, '/never', headers), {})
 })
 
 test('a participant whose work has failed never answers with a success', async (t) => {
@@ -242,7 +237,7 @@ test('bad options stop the start', async (t) => {
     t.throws(() => app.get('/', { config: { transaction: transaction as RouteTransaction } }, describe), invalid)
     t.throws(() => app.seata.proxied({}, transaction as RouteTransaction), invalid)
   }
-  app.get('/', { config: { transaction: { commitIf: () => true } } }, describe)
+  app.get('/', { config: { transaction: { bufferLimit: 1 } } }, describe)
   await t.throwsAsync(async () => app.ready(), { ...invalid, message: /http-proxy/ })
 })
 

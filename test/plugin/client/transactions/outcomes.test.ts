@@ -33,12 +33,16 @@ test('every status in the answer to a commit', async (t) => {
   t.deepEqual(server.named('GlobalRollback'), [])
 })
 
-test('after a rollback the error of the work is thrown, unless somebody else has committed', async (t) => {
+test('after a rollback the error of the work is thrown, unless it is stuck or somebody else has committed', async (t) => {
   const { api, server, clock, client } = await scripted(t, { connectTimeout: 50 })
   for (const globalStatus of Object.values(GlobalStatus)) {
     server.script.GlobalRollback = () => ({ globalStatus })
     const isCommit = [2, 3, 8, 9, 10, 16, 19].includes(globalStatus)
-    const expected = isCommit ? 'SEATA_ALREADY_COMMITTED committed' : BROKEN
+    const expected = isCommit
+      ? 'SEATA_ALREADY_COMMITTED committed'
+      : [12, 14, 17, 20].includes(globalStatus)
+        ? 'SEATA_NEEDS_OPERATOR rolledBack'
+        : BROKEN
     t.is(await clock.run(summary(api.transaction({}, broken))), expected, statusName(globalStatus))
   }
   t.deepEqual(
@@ -207,4 +211,27 @@ test('a begin is repeated without an answer, and a refused one runs no work', as
   t.is(await clock.run(api.transaction({}, nothing)), 'result')
   for (const message of [/failed with BeginFailed/, /XID is not valid/])
     await t.throwsAsync(clock.run(api.transaction({}, () => t.fail())), { code: 'SEATA_UNAVAILABLE', message })
+})
+
+test('a rollback that the coordinator has begun by itself is followed to its result', async (t) => {
+  const { api, server, clock } = await scripted(t)
+  const running = { globalStatus: GlobalStatus.TimeoutRollbacking }
+  server.script.GlobalCommit = () => running
+  for (const [globalStatus, expected] of [
+    [GlobalStatus.TimeoutRollbackFailed, { code: 'SEATA_NEEDS_OPERATOR' }],
+    [GlobalStatus.TimeoutRollbackRetrying, { code: 'SEATA_ROLLED_BACK', isPending: true }],
+    [GlobalStatus.Finished, { code: 'SEATA_ROLLED_BACK', isPending: undefined }]
+  ] as const) {
+    server.script.GlobalStatus = inTurn(running, { globalStatus })
+    t.like(await t.throwsAsync(clock.run(api.transaction({}, nothing))), expected)
+  }
+})
+
+test('the caller waits for a rollback only until a second after the timeout', async (t) => {
+  const { api, server, clock } = await scripted(t)
+  server.script.GlobalRollback = () => 'silence'
+  const start = clock.steady()
+  const error = await t.throwsAsync(clock.run(api.transaction({ timeout: 700 }, forever)))
+  t.like(error, { code: 'SEATA_ROLLED_BACK', isPending: true, cause: { code: 'SEATA_TIMEOUT' } })
+  t.true(Math.abs(clock.steady() - start - 1_700) < 50)
 })

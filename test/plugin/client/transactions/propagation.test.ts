@@ -112,7 +112,7 @@ test('200 concurrent pieces of work each see their own transaction, or none', as
   t.true(server.peers[0]!.chunks < 10)
 })
 
-test('work that outlives its transaction throws, unless it asks for a new one', async (t) => {
+test('work that outlives a rollback or an unknown outcome throws, unless it asks for a new one', async (t) => {
   const { api, client } = await scripted(t)
   const gate = Promise.withResolvers<void>()
   const late = async () => {
@@ -132,7 +132,7 @@ test('work that outlives its transaction throws, unless it asks for a new one', 
     await api.transaction({ propagation: 'requiresNew' }, () => {})
   }
   const running: Promise<void>[] = []
-  await api.transaction({}, () => void running.push(late()))
+  await t.throwsAsync(api.transaction({}, (transaction) => transaction.setRollbackOnly(running.push(late()))))
   await api.join(XID, () => void running.push(late()))
   gate.resolve()
   await Promise.all(running)

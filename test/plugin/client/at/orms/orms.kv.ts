@@ -11,8 +11,8 @@ import { temporaryDirectory } from '../../../../support/directory.ts'
 import { eventually } from '../../../../support/eventually.ts'
 import { NodeProgram } from '../../../../support/processes.ts'
 import { IS_LONG } from '../../../../support/runs.ts'
+import { install } from '../../libraries/install.ts'
 import { type AtDatabase, atTest, longAtTest } from '../harness.ts'
-import { install } from './install.ts'
 import { ORMS, type Orm, PAGE } from './orms.ts'
 
 const ROOT = join(import.meta.dirname, '../../../../..')
@@ -57,7 +57,7 @@ async function concurrentRequests(t: ExecutionContext, database: AtDatabase, nam
   // An ORM that collects the queries of one tick may send them all in the context of the first.
   const start = barrier()
   const beforeDecisions = barrier(async () => {
-    for (const { xid, rollback_info } of await database.sql('SELECT * FROM undo_log'))
+    for (const { xid, rollback_info } of await database.sql('SELECT * FROM undo_log WHERE branch_id > 0'))
       for (const { after } of JSON.parse(rollback_info).changes) logged.push(`${after.id} ${xid}`)
   })
   for (const fate of FATES) {

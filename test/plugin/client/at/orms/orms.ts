@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import mysql from 'mysql2'
 import pg from 'pg'
 import type { Dialect } from '../../../../../plugin/client/databases/database.ts'
-import { install, installPrisma } from './install.ts'
+import { install, installPrisma } from '../../libraries/install.ts'
 
 export const PAGE = readFileSync(new URL('../../../../../docs/node-at.md', import.meta.url), 'utf8')
 

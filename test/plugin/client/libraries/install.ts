@@ -1,17 +1,17 @@
-// Installs ORMs into a folder below the project's node_modules, from where they find the project's own `pg` and `mysql2`.
+// Installs ORMs and frameworks into a folder below the project's node_modules, from where they find the project's own `pg` and `mysql2`.
 import { execFile } from 'node:child_process'
 import { copyFileSync, existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import manifest from './package.json' with { type: 'json' }
 
-const CACHE = join(import.meta.dirname, '../../../../../node_modules/.cache/orms')
+const CACHE = join(import.meta.dirname, '../../../../node_modules/.cache/libraries')
 const run = promisify(execFile)
 
 /** Resolves with the folder that has these packages in its node_modules. */
 export async function install(...names: (keyof typeof manifest.dependencies)[]): Promise<string> {
   const packages = names.map((name) => `${name}@${manifest.dependencies[name]}`)
-  const folder = join(CACHE, packages.join('+').replaceAll('/', '-'))
+  const folder = join(CACHE, packages.join('+').replace(/[/:]/g, '-'))
   const done = join(folder, 'installed')
   if (existsSync(done)) return folder
   mkdirSync(folder, { recursive: true })

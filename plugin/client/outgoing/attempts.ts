@@ -1,0 +1,125 @@
+// The requests that undici really sends for a call. A dispatcher may retry or redirect behind our interceptor, which sees only the last answer.
+import { randomUUID } from 'node:crypto'
+import { hasSubscribers, subscribe, unsubscribe } from 'node:diagnostics_channel'
+import { Running } from '../common/running.ts'
+import { type Call, IS_ROLLBACK_ONLY } from './calls.ts'
+import { ROLLBACK_ONLY_HEADER, traceHeaders, XID_SPELLINGS } from './headers.ts'
+
+/** Names the call on its way through the dispatcher, and is removed before the request is sent. */
+export const CALL_HEADER = 'seata-call'
+const CREATE = 'undici:request:create'
+
+interface Request {
+  readonly origin: string | URL
+  readonly host: string | null
+  /** Names and values in turn. A text before undici 6. */
+  headers: unknown[] | string
+}
+
+interface Message {
+  readonly request: Request
+  readonly response: { readonly statusCode: number; readonly headers: readonly unknown[] | object }
+}
+
+const running = new Running<unknown, Attempts>()
+const byRequest = new WeakMap<Request, Attempts>()
+const watchers = new Set<(origin: string) => void>()
+
+export class Attempts {
+  readonly id = randomUUID()
+  readonly #call: Call
+  readonly #origins: ReadonlySet<string>
+  /** The last request was sent, and neither redirected nor refused. */
+  #mayHaveWorked = false
+  #isRedirected = false
+  #isRepeated = false
+  #hasSucceeded = false
+
+  constructor(call: Call, origins: ReadonlySet<string>) {
+    this.#call = call
+    this.#origins = origins
+    running.set(this.id, this)
+  }
+
+  /** The first request goes to the listed origin, even if a proxy or a cache of addresses has changed that. */
+  mayCarryXid({ origin, host }: Request): boolean {
+    if (!this.#isRedirected) return true
+    const url = URL.parse(String(origin))
+    return this.#origins.has(url?.origin ?? '') || this.#origins.has(`${url?.protocol}//${host}`)
+  }
+
+  sent(): void {
+    this.#isRepeated ||= this.#mayHaveWorked
+    this.#mayHaveWorked = true
+    this.#checkRepetition()
+  }
+
+  answered({ statusCode, headers }: Message['response']): void {
+    const names = Array.isArray(headers) ? pairsOf(headers).map(([name]) => name) : Object.keys(headers)
+    if (names.some((name) => name.toLowerCase() === ROLLBACK_ONLY_HEADER)) this.#call.forbidCommit(IS_ROLLBACK_ONLY)
+    if (statusCode >= 300 && statusCode < 500) this.#mayHaveWorked = false
+    if (statusCode >= 300 && statusCode < 400) this.#isRedirected = true
+  }
+
+  /** Reports what the caller gets. A dispatcher may still repeat the request if the body breaks off. */
+  end(result: number | Error): void {
+    this.#hasSucceeded ||= typeof result === 'number' && result < 500
+    this.#checkRepetition()
+    this.#call.end(result)
+  }
+
+  close(): void {
+    running.delete(this.id)
+  }
+
+  #checkRepetition(): void {
+    if (this.#isRepeated && this.#hasSucceeded)
+      this.#call.forbidCommit('got a request again from a dispatcher that retries, and may have done its work twice')
+  }
+}
+
+export function pairsOf(headers: readonly unknown[]): [name: string, value: unknown][] {
+  return headers.flatMap((name, i): [string, unknown][] => (i % 2 === 0 ? [[String(name), headers[i + 1]]] : []))
+}
+
+function onCreate(message: unknown): void {
+  const { request } = message as Message
+  const { headers } = request
+  const pairs = pairsOf(typeof headers === 'string' ? headers.split(/: (.*)\r\n/).slice(0, -1) : headers)
+  const isXid = (name: string) => XID_SPELLINGS.includes(name.toLowerCase())
+  const attempts = running.get(pairs.find(([name]) => name === CALL_HEADER)?.[1])
+  if (!attempts) {
+    if (!pairs.some(([name]) => isXid(name))) for (const watcher of watchers) watcher(String(request.origin))
+    return
+  }
+  const carriesXid = attempts.mayCarryXid(request)
+  if (carriesXid) byRequest.set(request, attempts)
+  const kept = pairs.filter(([name]) => name !== CALL_HEADER && (carriesXid || !isXid(name)))
+  request.headers = typeof headers === 'string' ? kept.map((pair) => `${pair.join(': ')}\r\n`).join('') : kept.flat()
+}
+
+const CHANNELS = Object.entries({
+  [CREATE]: onCreate,
+  'undici:client:sendHeaders': ({ request }: Message) => byRequest.get(request)?.sent(),
+  'undici:request:headers': ({ request, response }: Message) => byRequest.get(request)?.answered(response)
+}) as [string, (message: unknown) => void][]
+
+/** Returns a function that undoes it. @param withoutXid is told of each request that carries no XID */
+export function watchAttempts(withoutXid: (origin: string) => void): () => void {
+  if (watchers.size === 0) for (const channel of CHANNELS) subscribe(...channel)
+  watchers.add(withoutXid)
+  return () => {
+    if (watchers.delete(withoutXid) && watchers.size === 0) for (const channel of CHANNELS) unsubscribe(...channel)
+  }
+}
+
+/** An instrumentation of undici appends its own `traceparent`, and a callee ignores that header if it comes twice. */
+export function traceHeadersForUndici(): Record<string, string> {
+  const headers = traceHeaders()
+  if (Object.keys(headers).length === 0) return headers
+  // A channel does not tell how many subscribers it has.
+  const wasSubscribed = unsubscribe(CREATE, onCreate)
+  const isInstrumented = hasSubscribers(CREATE)
+  if (wasSubscribed) subscribe(CREATE, onCreate)
+  return isInstrumented ? {} : headers
+}

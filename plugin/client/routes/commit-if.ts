@@ -1,0 +1,52 @@
+// `commitIf`: for frameworks and upstreams that report errors with a successful status, the whole answer decides.
+import { Readable } from 'node:stream'
+import type { FastifyRequest } from 'fastify'
+import { invalidOption } from '../common/errors.ts'
+import type { ManagedTransaction } from '../transactions/transaction.ts'
+import { discard, isWebStream } from './response.ts'
+
+/** That of a proxy's upstream, or of the route's own handler. */
+export interface UpstreamAnswer {
+  readonly statusCode: number
+  readonly headers: Record<string, string | string[] | undefined>
+  readonly body: Buffer
+}
+
+export interface AnswerOptions {
+  /** Asked for an answer with a status below 400. Unless it returns true, the transaction is rolled back. The caller gets the answer in both cases. */
+  readonly commitIf?: ((answer: UpstreamAnswer, request: FastifyRequest) => boolean | Promise<boolean>) | undefined
+  /** The longest stream that is read before the commit, in bytes. Default: 1 MiB. */
+  readonly bufferLimit?: number | undefined
+}
+
+const DEFAULT_BUFFER_LIMIT = 1024 * 1024
+
+export function checkAnswerOptions({ commitIf, bufferLimit }: AnswerOptions): void {
+  if (commitIf !== undefined && typeof commitIf !== 'function') throw invalidOption('commitIf', 'a function')
+  if (bufferLimit !== undefined && !(Number.isSafeInteger(bufferLimit) && bufferLimit >= 0))
+    throw invalidOption('bufferLimit', 'a number of bytes')
+}
+
+/** Reads any payload that Fastify can send. Gives up when the transaction is rolled back. */
+export async function readBody(
+  payload: unknown,
+  transaction: ManagedTransaction,
+  limit = DEFAULT_BUFFER_LIMIT
+): Promise<Buffer> {
+  if (Buffer.isBuffer(payload)) return payload
+  if (!payload || typeof payload === 'string') return Buffer.from(String(payload ?? ''))
+  const stream = isWebStream(payload) ? Readable.fromWeb(payload as never) : (payload as Readable)
+  const chunks: Buffer[] = []
+  let length = 0
+  const stopListening = transaction.onAbort(() => discard(stream))
+  try {
+    for await (const chunk of stream) {
+      length += Buffer.byteLength(chunk)
+      if (length > limit) throw new RangeError(`the body is longer than bufferLimit, ${limit} bytes`)
+      chunks.push(Buffer.from(chunk))
+    }
+    return Buffer.concat(chunks)
+  } finally {
+    stopListening()
+  }
+}

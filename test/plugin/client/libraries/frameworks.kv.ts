@@ -1,0 +1,176 @@
+// The client under real frameworks and plugins, and the recipes of docs/node-frameworks.md. The first run installs them from the npm registry.
+import { execFile } from 'node:child_process'
+import { writeFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import test from 'ava'
+import { blocksOf, ROOT } from '../../../docs/markdown.ts'
+import { temporaryDirectory } from '../../../support/directory.ts'
+import { longTest } from '../../../support/long-test.ts'
+import { packageOf } from '../../../upgrade/packages.ts'
+import { createService, type Service, sharedCoordinator, startCallee, TRANSACTIONAL } from '../routes/service.ts'
+import { install } from './install.ts'
+
+const server = sharedCoordinator()
+const [MERCURIUS, TRPC, NEST, EXPRESS] = blocksOf('docs/node-frameworks.md', 'js')
+const BOTH = ['committed', 'rolled back']
+
+const loader = async (...names: Parameters<typeof install>) =>
+  createRequire(join(await install(...names), 'package.json'))
+const follow = (recipe: string | undefined, given: object, result = '') =>
+  new Function(...Object.keys(given), `return (async () => { ${recipe}\nreturn ${result} })()`)(...Object.values(given))
+const fatesOf = ({ fate }: Service) => Promise.all([fate(0), fate(1)])
+
+/** The second order fails after its work. */
+async function order({ work, xids }: Service): Promise<number> {
+  const isSecond = xids.length === 1
+  await work()
+  if (isSecond) throw new Error('declined')
+  return 1
+}
+
+test.serial('mercurius', async (t) => {
+  const require = await loader('mercurius', 'graphql')
+  const service = await createService(t, server())
+  const { app } = service
+  const schema = 'type Query { a: Int } type Mutation { order: Int }'
+  await follow(MERCURIUS, {
+    app,
+    mercurius: require('mercurius'),
+    schema,
+    resolvers: { Mutation: { order: () => order(service) } }
+  })
+  for (const _ of BOTH)
+    t.is(
+      (await app.inject({ method: 'POST', url: '/graphql', payload: { query: 'mutation { order }' } })).statusCode,
+      200
+    )
+  t.deepEqual(await fatesOf(service), BOTH)
+})
+
+test.serial('tRPC, with a batch', async (t) => {
+  const require = await loader('@trpc/server')
+  const service = await createService(t, server())
+  const { app } = service
+  const trpc = require('@trpc/server').initTRPC.create()
+  const router = trpc.router({
+    order: (await follow(TRPC, { app, trpc }, 'transactional')).mutation(() => order(service))
+  })
+  await app.register(require('@trpc/server/adapters/fastify').fastifyTRPCPlugin, { trpcOptions: { router } })
+  t.is((await app.inject({ method: 'POST', url: '/order,order?batch=1', payload: {} })).statusCode, 207)
+  t.deepEqual(await fatesOf(service), BOTH)
+})
+
+for (const hasFilter of [true, false]) {
+  test.serial(
+    `NestJS ${hasFilter ? 'with a filter that answers 200' : 'passes on the 503 of a rollback'}`,
+    async (t) => {
+      const require = await loader(
+        '@nestjs/common',
+        '@nestjs/core',
+        '@nestjs/platform-fastify',
+        'reflect-metadata',
+        'rxjs'
+      )
+      const { Controller, Module, Post } = require('@nestjs/common')
+      const { FastifyAdapter, RouteConfig } = require('@nestjs/platform-fastify')
+      const service = await createService(t, server())
+      const { app } = service
+      class Orders {
+        place() {
+          return hasFilter ? order(service) : order(service).catch(() => app.seata.current()!.setRollbackOnly())
+        }
+      }
+      class Shop {}
+      for (const decorate of [
+        Post(),
+        RouteConfig(hasFilter ? await follow(NEST, {}, 'config') : { transaction: true })
+      ])
+        decorate(Orders.prototype, 'place', Object.getOwnPropertyDescriptor(Orders.prototype, 'place'))
+      Controller()(Orders)
+      Module({ controllers: [Orders] })(Shop)
+      const nest = await require('@nestjs/core').NestFactory.create(Shop, new FastifyAdapter(app), {
+        logger: false,
+        abortOnError: false
+      })
+      if (hasFilter)
+        nest.useGlobalFilters({
+          catch: (_: Error, host: any) => void host.switchToHttp().getResponse().code(200).send({ errors: [] })
+        })
+      await nest.init()
+      for (const status of [201, hasFilter ? 200 : 503])
+        t.is((await app.inject({ method: 'POST', url: '/' })).statusCode, status)
+      t.deepEqual(await fatesOf(service), BOTH)
+    }
+  )
+}
+
+test.serial('Express', async (t) => {
+  const app = (await loader('express'))('express')().set('env', 'test')
+  const service = await createService(t, server())
+  await service.app.ready()
+  await follow(EXPRESS, { app, seata: service.app.seata, placeOrder: () => order(service) })
+  const { origin } = await startCallee(t, app)
+  for (const status of [200, 500]) t.is((await fetch(`${origin}/orders`, { method: 'POST' })).status, status)
+  t.deepEqual(await fatesOf(service), BOTH)
+})
+
+for (const name of ['@fastify/secure-session', '@fastify/session'] as const) {
+  test.serial(`${name}: after a failed commit, session and cookies are as before the handler`, async (t) => {
+    const require = await loader('@fastify/cookie', name)
+    const service = await createService(t, server())
+    const app: any = service.app
+    await app.register(require('@fastify/cookie'))
+    await app.register(require(name), {
+      ...(name === '@fastify/session' ? { secret: 'x'.repeat(32) } : { key: Buffer.alloc(32) }),
+      cookie: { secure: false }
+    })
+    app.setErrorHandler((_error: Error, _request: unknown, reply: any) => reply.setCookie('flash', 'sorry').send())
+    app.get('/', async ({ session }: any) => session.get('state'))
+    const preHandler = async (_: unknown, reply: any) => void reply.setCookie('login', 'renewed')
+    app.get(
+      '/:state',
+      { ...TRANSACTIONAL, preHandler },
+      async ({ session, params: { state }, transaction }: any, reply: any) => {
+        session.set('state', state)
+        reply.setCookie('receipt', state)
+        if (state === 'timeout') await new Promise(service.expire)
+        if (state !== 'unpaid') transaction.setRollbackOnly()
+        if (state === 'early') await transaction.commit()
+        return {}
+      }
+    )
+    const cookiesOf = ({ cookies }: any) => Object.fromEntries(cookies.map(({ name, value }: any) => [name, value]))
+    const cookies = cookiesOf(await app.inject('/unpaid'))
+    for (const url of ['/paid', '/early', '/timeout']) {
+      const answer = await app.inject({ url, cookies })
+      t.deepEqual([answer.statusCode, cookiesOf(answer)], [503, { login: 'renewed', flash: 'sorry' }], url)
+      t.is((await app.inject({ url: '/', cookies })).body, 'unpaid', url)
+    }
+  })
+}
+
+test.serial('a proxy that is too old to pass the XID on stops the start', async (t) => {
+  const proxy = (await loader('http-proxy-11-1'))('http-proxy-11-1')
+  const { app } = await createService(t, server())
+  app.register(proxy, app.seata.proxied({ upstream: (await startCallee(t)).origin }))
+  await t.throwsAsync(async () => void (await app.ready()), { code: 'SEATA_OPTION_INVALID', message: /11\.2 or later/ })
+})
+
+longTest('fetch carries the XID under Jest', async (t) => {
+  const jest = (await loader('jest')).resolve('jest/bin/jest')
+  const { origin, requests } = await startCallee(t)
+  const cwd = temporaryDirectory(t)
+  writeFileSync(join(cwd, 'package.json'), '{"jest":{"transform":{},"testTimeout":600000}}')
+  writeFileSync(
+    join(cwd, 'a.test.mjs'),
+    `import { createClient } from '${packageOf(ROOT)}/dist/plugin/client/index.js'
+    test('calls', async () => {
+      const seata = await createClient({ applicationId: 'shop', servers: ['${server()}'], propagateTo: ['${origin}'] })
+      await seata.transaction({}, ({ xid }) => fetch('${origin}/' + xid)).finally(seata.close)
+    })`
+  )
+  await promisify(execFile)(process.execPath, ['--experimental-vm-modules', jest, '-i', '--no-cache'], { cwd })
+  t.is(`/${requests[0]!.headers.tx_xid}`, requests[0]!.url)
+})

@@ -1,0 +1,146 @@
+// Runs generated programs on two services, a coordinator and PostgreSQL, and judges them by the accounts and by the coordinator's own record.
+import { join } from 'node:path'
+import pg from 'pg'
+import { Agent, getGlobalDispatcher, interceptors, setGlobalDispatcher } from 'undici'
+import { type Runtime, systemRuntime } from '../../../../tc-core/base/runtime.ts'
+import {
+  BranchRegisterResult,
+  BranchReportResult,
+  GlobalCommitResult,
+  GlobalRollbackResult
+} from '../../../../tc-core/wire/messages/index.ts'
+import { startApp } from '../../../support/app.ts'
+import type { TestContext } from '../../../support/context.ts'
+import { startPostgres } from '../../../support/databases.ts'
+import { eventually, PATIENCE_MS } from '../../../support/eventually.ts'
+import { recordingLog } from '../../../support/log.ts'
+import { startClient } from '../../../support/node-client.ts'
+import { freePort } from '../../../support/ports.ts'
+import { losingAnswers } from '../lossy-proxy.ts'
+import { HOUR_MS } from '../routes/service.ts'
+import type { Program } from './program.ts'
+import { Run } from './run.ts'
+import { createService } from './service.ts'
+
+const LOSABLE: number[] = [BranchRegisterResult, BranchReportResult, GlobalCommitResult, GlobalRollbackResult].map(
+  ({ code }) => code
+)
+
+type End = 'committed' | 'rolledBack' | 'stuck' | 'open'
+
+/** Resolves with a function that runs one program. @param released the sources of 0.3.0, to use its client */
+export async function openBank(t: TestContext, released?: string) {
+  const load = (path: string) =>
+    import(join(released ?? join(import.meta.dirname, '../../../..'), 'plugin/client', path))
+  const [{ addClient }, { atSql, fenceSql }] = await Promise.all([load('routes/plugin.ts'), load('index.ts')])
+  const server = await startPostgres()
+  t.teardown(() => server.stop())
+  const plain = new pg.Pool({ connectionString: await server.createDatabase(), max: 40 }).on('error', () => {})
+  t.teardown(() => plain.end())
+  await plain.query(
+    'CREATE TABLE account (seed int, id int, balance int DEFAULT 0, held int DEFAULT 0, PRIMARY KEY (seed, id))'
+  )
+  for (const sql of [fenceSql('postgres'), ...(await atSql(plain))]) await plain.query(sql)
+
+  let run: Run
+  let answers = 0
+  const { port } = await startApp(t, { routes: 'none', retryPeriod: 20 })
+  const { requests } = (await startClient(t, port)).transactions
+  const lossy = await losingAnswers(
+    t,
+    '127.0.0.1',
+    port,
+    (code) => LOSABLE.includes(code) && answers++ === run.program.lostAnswer
+  )
+  const dispatcher = getGlobalDispatcher()
+  t.teardown(() => setGlobalDispatcher(dispatcher))
+  setGlobalDispatcher(new Agent().compose(interceptors.retry({ minTimeout: 1, statusCodes: [503], errorCodes: [] })))
+
+  /** The program says when its timeout has passed. */
+  const timer: Runtime['timer'] = (ms, then) => {
+    if (ms < HOUR_MS / 2) return systemRuntime.timer(ms, then)
+    if (run.isExpired) return systemRuntime.timer(50, then)
+    run.onTimeout = then
+    return () => (run.onTimeout = undefined)
+  }
+  const calleePort = await freePort()
+  const callee = `http://127.0.0.1:${calleePort}`
+  const logger = recordingLog()
+  async function start(applicationId: string) {
+    const options = {
+      applicationId,
+      servers: [`127.0.0.1:${lossy}`],
+      propagateTo: [callee],
+      logger,
+      trust: () => true,
+      connectTimeout: PATIENCE_MS
+    }
+    const service = await createService({
+      run: () => run,
+      plain,
+      callee,
+      actionOptions: released ? {} : { nested: 'outside' },
+      addClient: (app) => addClient(app, options, { runtime: { ...systemRuntime, timer } })
+    })
+    t.teardown(() => service.app.close())
+    await service.app.ready()
+    return service
+  }
+  await (await start('callee')).app.listen({ host: '127.0.0.1', port: calleePort })
+  const { launch } = await start('launcher')
+
+  async function trueEnd(): Promise<End> {
+    const hasEnded = () =>
+      requests
+        .status(run.xid)
+        .then(({ outcome, settled, needsOperator }) => outcome === 'unknown' || settled || needsOperator)
+    try {
+      await eventually(hasEnded, 'the end of the transaction')
+    } catch {
+      return 'open'
+    }
+    // Only a repeated decision is answered with the outcome of a transaction that has ended.
+    const { outcome, needsOperator } = await requests.rollback(run.xid)
+    return needsOperator ? 'stuck' : (outcome as End)
+  }
+
+  return async (program: Program): Promise<{ end: End; faults: string[] }> => {
+    run = new Run(program)
+    answers = logger.lines.length = 0
+    const count = program.writes.flatMap(({ entries }) => entries).length
+    await plain.query('INSERT INTO account SELECT $1, generate_series(0, $2 - 1)', [program.seed, count])
+    const { code, message = '' } = await launch()
+    const isPending =
+      message.includes('is being rolled back') || logger.lines.some(({ text }) => text.includes('not rolled back yet'))
+    run.answered.resolve()
+    await run.ended()
+    const end = await trueEnd()
+    const told =
+      { committed: 'committed', SEATA_NEEDS_OPERATOR: 'stuck', SEATA_OUTCOME_UNKNOWN: 'unknown' }[code!] ?? 'rolledBack'
+    if (told !== end && !(isPending && end === 'stuck')) run.faults.push(`told ${told}, but it is ${end}`)
+    const { rows } = await plain.query('SELECT balance, held FROM account WHERE seed = $1 ORDER BY id', [program.seed])
+    return { end, faults: [...new Set([...run.faults, ...faultsOf(run, end, rows)])] }
+  }
+}
+
+function* faultsOf(
+  { program, payments, spent, succeeded, later }: Run,
+  end: End,
+  rows: { balance: number; held: number }[]
+) {
+  const moved = rows.map(({ balance }) => balance)
+  for (const { account, amount } of [...payments.values()].flat()) moved[account]! += amount
+  for (const account of spent) moved[account]! += 10
+  if (later !== undefined && later !== (end === 'committed'))
+    yield `later work ${later ? 'runs' : 'fails'} when it is ${end}`
+  if (end === 'stuck' && spent.length === 0) yield 'stuck without a plain writer'
+  if (end === 'stuck' || end === 'open') return
+  if (moved.reduce((sum, amount) => sum + amount) !== 0) yield `money does not add up when it is ${end}`
+  if (rows.some(({ held }) => held !== 0)) yield 'money stays reserved'
+  for (const write of program.writes) {
+    const expected = Number(end === 'committed' && succeeded.has(write))
+    for (const { account, amount } of write.entries)
+      if (moved[account] !== expected * amount)
+        yield `${write.kind} happened ${moved[account]! / amount} times, not ${expected}`
+  }
+}

@@ -1,0 +1,41 @@
+// One run of a generated program: what its code has seen, and the payment provider that it uses.
+import type { Entry, Program, Write } from './program.ts'
+
+export class Run {
+  readonly program: Program
+  xid = ''
+  /** The writes whose callers got no error. */
+  readonly succeeded = new Set<Write>()
+  /** The accounts from which a plain writer has taken 10. */
+  readonly spent: number[] = []
+  /** The provider's payments by idempotency key. A refund leaves no entries, and keeps a late payment out. */
+  readonly payments = new Map<string, readonly Entry[]>()
+  readonly retried = new Set<string>()
+  readonly faults: string[] = []
+  /** Resolves when the caller has its answer. */
+  readonly answered = Promise.withResolvers<void>()
+  /** Whether code that ran after that has succeeded. */
+  later: boolean | undefined
+  isExpired = false
+  onTimeout: (() => void) | undefined
+  readonly #running: Promise<unknown>[] = []
+
+  constructor(program: Program) {
+    this.program = program
+  }
+
+  expire(): Promise<void> {
+    this.isExpired = true
+    this.onTimeout?.()
+    return this.answered.promise
+  }
+
+  watch<T>(work: Promise<T>): Promise<T> {
+    this.#running.push(work.catch(() => {}))
+    return work
+  }
+
+  async ended(): Promise<void> {
+    while (this.#running.length > 0) await this.#running.pop()
+  }
+}

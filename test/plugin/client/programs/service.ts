@@ -1,0 +1,170 @@
+// A service that runs generated programs, as their launcher or as a callee.
+import Fastify, { type FastifyInstance } from 'fastify'
+import type { Pool } from 'pg'
+import { turns } from '../../../support/eventually.ts'
+import { HOUR_MS, TRANSACTIONAL } from '../routes/service.ts'
+import type { Entry, Node, Write } from './program.ts'
+import type { Run } from './run.ts'
+
+export interface Surroundings {
+  run(): Run
+  readonly plain: Pool
+  readonly callee: string
+  /** Options of actions that not every release has. */
+  readonly actionOptions: object
+  addClient(app: FastifyInstance): void
+}
+
+type Queryable = Pick<Pool, 'query'>
+
+/** Resolves with the app, and with a function that runs the current program and gives the code of its error, or `committed`. */
+export async function createService({ run, plain, callee, actionOptions, addClient }: Surroundings) {
+  const app = Fastify({ forceCloseConnections: true, pluginTimeout: 0 })
+  addClient(app)
+  await app.after()
+  const { seata } = app
+  const pool = seata.at(plain)
+
+  const add = (on: Queryable, { account, amount }: Entry, balance: number, held = 0) =>
+    on.query('UPDATE account SET balance = balance + $3, held = held + $4 WHERE seed = $1 AND id = $2', [
+      run().program.seed,
+      account,
+      balance * amount,
+      held * amount
+    ])
+
+  async function addAll(on: Queryable, entries: readonly Entry[], balance: number, held = 0) {
+    for (const entry of entries) await add(on, entry, balance, held)
+  }
+
+  async function haveTrouble({ trouble }: Write) {
+    if (trouble === 'fails') throw new Error('declined')
+    if (trouble === 'hangs') await run().expire()
+  }
+
+  async function prepareOn(client: Queryable, write: Write, balance: number, held: number) {
+    const one = (entry: Entry) => run().watch(client.query('SELECT 1').then(() => add(client, entry, balance, held)))
+    if (write.order === 'all') return Promise.all([haveTrouble(write), ...write.entries.map(one)])
+    if (write.order === 'inTurn') await addAll(client, write.entries, balance, held)
+    else write.entries.forEach(one)
+    return haveTrouble(write)
+  }
+
+  const prepared = new Set<string>()
+  const ofProvider = {
+    ...actionOptions,
+    async prepare(write: Write, { key }: { key: string }) {
+      if (!run().payments.has(key)) run().payments.set(key, write.entries)
+      await haveTrouble(write)
+    },
+    commit(write: Write, { key }: { key: string }) {
+      if (write.trouble === 'fails' && run().payments.has(key)) run().faults.push('a failed prepare was committed')
+    },
+    rollback: (_: unknown, { key }: { key: string }) => void run().payments.set(key, [])
+  }
+  const fenced = { ...actionOptions, fence: pool }
+  const writers = {
+    external: seata.tcc('external', { ...ofProvider, fence: pool, effects: 'external' }),
+    unfenced: seata.tcc('unfenced', { ...ofProvider, fence: false }),
+    tcc: seata.tcc('tcc', {
+      ...fenced,
+      prepare: (write: Write, { client }) => prepareOn(client, write, 0, 1),
+      commit: ({ entries }, { client }) => addAll(client, entries, 1, -1),
+      rollback: ({ entries }, { client }) => addAll(client, entries, 0, -1)
+    }),
+    step: seata.step('step', {
+      ...fenced,
+      run: (write: Write, { client }) => prepareOn(client, write, 1, 0),
+      compensate: ({ entries }, { client }) => addAll(client, entries, -1)
+    }),
+    pooled: seata.step('pooled', {
+      ...fenced,
+      effects: 'external',
+      async run(write: Write, { key }) {
+        await addAll(pool, write.entries, 1)
+        prepared.add(key)
+        await haveTrouble(write)
+      },
+      compensate: ({ entries }, { key }) => prepared.delete(key) && addAll(pool, entries, -1)
+    }),
+    async at(write: Write) {
+      const rows = write.entries.map(
+        ({ account, amount }) => `(${account}, ${write.trouble === 'fails' ? '1 / 0' : amount})`
+      )
+      await pool.query(
+        `UPDATE account SET balance = balance + amount FROM (VALUES ${rows}) AS entry (number, amount) WHERE seed = ${run().program.seed} AND id = number`
+      )
+      if (write.trouble !== 'spent') return
+      const sql = 'UPDATE account SET balance = balance - 10 WHERE seed = $1 AND id = $2 AND balance = 10 RETURNING id'
+      for (const { id } of (await plain.query(sql, [run().program.seed, write.entries.at(-1)!.account])).rows)
+        run().spent.push(id)
+    }
+  }
+
+  const execute = (node: Node): Promise<unknown> => run().watch(interpret(node))
+
+  async function interpret(node: Node): Promise<unknown> {
+    switch (node.type) {
+      case 'write':
+        await writers[node.kind](node)
+        return run().succeeded.add(
+          run().program.writes.find(({ entries }) => entries[0]!.account === node.entries[0]!.account)!
+        )
+      case 'throw':
+        throw new Error('declined')
+      case 'timeout':
+        return run().expire()
+      case 'pause':
+        return turns(3)
+      case 'inTurn':
+        for (const part of node.parts) await execute(part)
+        return
+      case 'all':
+        return Promise.all(node.parts.map(execute))
+      case 'nested':
+        return seata.transaction({}, () => execute(node.body))
+      case 'caught':
+        return execute(node.body).catch(() => {})
+      case 'unawaited':
+        return void execute(node.body)
+      case 'mayFail':
+        return seata.mayFail(() => execute(node.body)).catch(() => {})
+      case 'later': {
+        const later = run().answered.promise.then(() => execute(node.body))
+        return void run().watch(
+          later.then(
+            () => (run().later = true),
+            () => (run().later = false)
+          )
+        )
+      }
+      case 'call': {
+        const response = await fetch(callee, { method: 'PUT', headers: { node: JSON.stringify(node) } })
+        const text = await response.text()
+        if (!response.ok) throw new Error(text)
+      }
+    }
+  }
+
+  app.put('/', { config: { transaction: { propagation: 'mandatory' } } }, async ({ headers, socket }, reply) => {
+    const text = String(headers.node)
+    const { body, trouble } = JSON.parse(text)
+    await execute(body).finally(() => trouble === 'lost' && socket.destroy())
+    if (trouble === 'retries' && !run().retried.has(text)) reply.code(503)
+    run().retried.add(text)
+    return 'done'
+  })
+
+  async function work() {
+    run().xid = seata.current()!.xid
+    await execute(run().program.body)
+    return { code: 'committed' }
+  }
+  app.post('/', TRANSACTIONAL, work)
+
+  async function launch(): Promise<{ code?: string; message?: string }> {
+    if (run().program.isRoute) return (await app.inject({ method: 'POST', url: '/' })).json()
+    return seata.transaction({ timeout: HOUR_MS }, work).catch((error) => error)
+  }
+  return { app, launch }
+}

@@ -1,0 +1,101 @@
+// Work that nobody awaits is wholly inside its transaction, or wholly outside.
+import test, { type ExecutionContext } from 'ava'
+import type { ClientOptions } from '../../../../plugin/client/index.ts'
+import { startApp } from '../../../support/app.ts'
+import { turns } from '../../../support/eventually.ts'
+import { startClient } from '../../../support/node-client.ts'
+
+async function start(t: ExecutionContext, options: Partial<ClientOptions> = {}) {
+  const client = await startClient(t, (await startApp(t, { routes: 'none', retryPeriod: 10 })).port, options)
+  const ends: string[] = []
+  const act = client.api.tcc('act', {
+    fence: false,
+    async prepare(name: string) {
+      if (name === 'slow') await turns(50)
+      if (name === 'fails') throw new Error('no')
+    },
+    commit: (name) => void ends.push(`commit ${name}`),
+    rollback: (name) => void ends.push(`rollback ${name}`)
+  })
+  return { ...client, seata: client.api, act, ends }
+}
+
+test('the commit waits for all running branches, and for those that follow them directly', async (t) => {
+  const { seata, act, ends } = await start(t)
+  await seata.transaction({}, () => {
+    void act('quick')
+    void act('slow').then(() => act('next'))
+  })
+  t.deepEqual(ends, ['commit quick', 'commit slow', 'commit next'])
+})
+
+test('the commit waits for a nested transaction, whose failure prevents it', async (t) => {
+  const { seata, act, ends } = await start(t)
+  const run = (last: () => unknown) =>
+    seata.transaction(
+      {},
+      () =>
+        void seata
+          .transaction({}, () =>
+            act('debit')
+              .then(() => turns(50))
+              .then(last)
+          )
+          .catch(() => {})
+    )
+  await run(() => act('credit'))
+  await t.throwsAsync(
+    run(() => Promise.reject(new Error('no'))),
+    { code: 'SEATA_ROLLED_BACK' }
+  )
+  t.deepEqual(ends, ['commit debit', 'commit credit', 'rollback debit'])
+})
+
+test('an early commit does not wait for the nested transactions that call it', async (t) => {
+  const { seata, act, ends } = await start(t)
+  await seata.transaction({}, async (outer) => {
+    await seata.transaction({}, () => seata.transaction({}, () => act('one').then(() => outer.commit())))
+    t.is(seata.current(), outer)
+  })
+  t.deepEqual(ends, ['commit one'])
+})
+
+test('code that starts during the commit waits for it, and is then outside', async (t) => {
+  const { seata, act, ends } = await start(t)
+  let later!: Promise<boolean>
+  await seata.transaction({}, () => {
+    later = turns(1).then(async () => {
+      const isLauncher = await seata.transaction({}, ({ isLauncher }) => act('later').then(() => isLauncher))
+      t.deepEqual([seata.current(), seata.headers()], [undefined, {}])
+      return isLauncher
+    })
+  })
+  t.true(await later)
+  t.deepEqual(ends, ['commit later'])
+})
+
+test('a commit rolls back the branch of a participant whose prepare has failed', async (t) => {
+  const { seata, act, ends, transactions } = await start(t)
+  await seata.transaction({}, async ({ xid }) => {
+    await t.throwsAsync(transactions.outside(() => seata.join(xid, () => act('fails'))))
+    await act('other')
+  })
+  t.deepEqual(ends, ['rollback fails', 'commit other'])
+})
+
+for (const [ofClient, nested, joins, warnings] of [
+  [undefined, undefined, true, 1],
+  [undefined, 'outside', false, 0],
+  ['outside', undefined, false, 0],
+  ['outside', 'join', true, 0]
+] as const) {
+  test(`nested: ${nested} for an action, and ${ofClient} for its client`, async (t) => {
+    const { seata, act, lines } = await start(t, { nested: ofClient })
+    const run = () => seata.transaction({}, ({ isLauncher }) => act('inner').then(() => !isLauncher))
+    const definition = { fence: false, nested, run, compensate() {} } as const
+    const step = seata.step('outer', definition)
+    t.deepEqual(await seata.transaction({}, () => Promise.all([step(), step()])), [joins, joins])
+    t.is(lines.filter(({ text }) => text.includes('adds further branches')).length, warnings)
+    t.throws(() => seata.step('bad', { ...definition, nested: 'inside' as never }), { message: /outside or join/ })
+  })
+}
