@@ -12,6 +12,7 @@ const cluster = async () => (await import('./operate/cluster-command.ts')).defin
 const member = async () => (await import('./operate/member-command.ts')).defineMemberCommand
 const move = async () => (await import('./operate/move-command.ts')).defineMove
 const testAlert = async () => (await import('./test-alert.ts')).defineTestAlert
+const storeSql = async () => (await import('./store-sql.ts')).defineStoreSql
 const fenceSql = async () => (await import('./fence-sql.ts')).defineFenceSql
 const atSql = async () => (await import('./at-sql.ts')).defineAtSql
 const backups = () => import('./backup/commands.ts')
@@ -41,6 +42,7 @@ const COMMANDS: readonly (readonly [usage: string, summary: string, load: () => 
   ['backup FILE', 'copy all data of the stores to a file', async () => (await backups()).defineBackup],
   ['restore FILE', 'write a backup to an empty store of any kind', async () => (await backups()).defineRestore],
   ['test-alert', 'send a test alert, and show what the receiver answers', testAlert],
+  ['store-sql DATABASE', 'the table of a store in postgres or mysql, for a user who may not create it', storeSql],
   ['fence-sql DATABASE', 'the table that TCC actions and saga steps need, for postgres or mysql', fenceSql],
   ['at-sql URL', 'the table and the triggers that automatic rollback needs in a database', atSql],
   ['password', 'a password for the access file', async () => (await secrets()).definePassword],

@@ -24,7 +24,7 @@ export type PluginOptions = {
   traceUrl?: string
   /** Address that clients use to reach the coordinator; it is part of every XID. The port 0 stands for the one that it listens on. For a node: the link address that others use. Default: the address on which it listens, or the first address of the machine if it listens on all. Allowed: HOST:PORT of at most 44 characters. */
   advertise?: string
-  /** The store that holds the log. Allowed: sqlite:DIR, lmdb:DIR, memory:, etcd:DIR, etcd[s]://[USER:PASSWORD@]HOST:PORT[,HOST:PORT…], redis[s]://[USER:PASSWORD@]HOST:PORT[,HOST:PORT…][?reads=linearizable]. Default: `sqlite:./data`. */
+  /** The store that holds the log. Allowed: sqlite:DIR, lmdb:DIR, memory:, etcd:DIR, etcd[s]://[USER:PASSWORD@]HOST:PORT[,HOST:PORT…], redis[s]://[USER:PASSWORD@]HOST:PORT[,HOST:PORT…][?reads=linearizable], mysql://USER:PASSWORD@HOST/DATABASE, postgres://USER:PASSWORD@HOST/DATABASE. Default: `sqlite:./data`. */
   kv?: string
   /** The id that the store must have, as `storeId` in /health/detail shows it. An emptied or wrong store is then refused at the start. Allowed: four groups of four hex digits, such as 3f9a-07c2-e415-b86d. */
   storeId?: string

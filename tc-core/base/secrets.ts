@@ -1,4 +1,7 @@
 // Secrets as people write them, and texts that must not show them.
+import { storePattern } from './store-kinds.ts'
+
+const FOLDER = new RegExp(`^${storePattern('folder')}$`, 's')
 
 /** A secret without what files and variables add by accident: white space, a byte order mark, and quotes that no shell has removed. */
 export function bareSecret(secret: string): string {
@@ -27,7 +30,7 @@ export function mayBeCutInLogin(url: string): boolean {
 /** A URL without its login and its secret parameters, for logs and messages. The URL may be malformed. */
 export function withoutLogin(url: string): string {
   // The path of a folder may contain an `@`.
-  if (/^(sqlite:|lmdb:|etcd:(?!\/\/)[^:]*$)/.test(url)) return url
+  if (FOLDER.test(url)) return url
   if (mayBeCutInLogin(url)) return url.replace(/\/\/.*/s, '//…')
   const hasScheme = /^\W*(\w+:){1,2}\/\//.test(url)
   const shown = url.replace(/((?:^|[?&;,\s])\w*(?:pass|password|passwd|pwd|secret|token|auth)=).*/is, '$1…')

@@ -2,23 +2,30 @@
 
 import { SeataError } from '../base/errors.ts'
 import { withoutLogin } from '../base/secrets.ts'
-import { STORAGE_URLS, type Storage } from './common/port.ts'
+import { placeOf, STORE_FORMS, type StoreName, storeKindOf } from '../base/store-kinds.ts'
+import type { Storage } from './common/port.ts'
+
+/** Only the engine in use is loaded: LMDB has a native library, and each client costs 0.2 s and 30 MB. */
+const ENGINES: Record<StoreName, (url: string, signal?: AbortSignal) => Promise<Storage>> = {
+  sqlite: async (url) => (await import('./sqlite/sqlite.ts')).openSqlite(placeOf(url)),
+  lmdb: async (url) => (await import('./lmdb/lmdb.ts')).openLmdb(placeOf(url)),
+  memory: async () => (await import('./memory.ts')).openMemory(),
+  // Its node opens it by its address. For anybody else, the engine says how to write one.
+  managedEtcd: (url, signal) => ENGINES.etcd(url, signal),
+  etcd: async (url, signal) => (await import('./etcd/etcd.ts')).openEtcd(url, signal),
+  redis: async (url, signal) => (await import('./redis/redis.ts')).openRedis(url, undefined, signal),
+  mysql: async (url, signal) => (await import('./sql/sql.ts')).openSql('mysql', url, signal),
+  postgres: async (url, signal) => (await import('./sql/sql.ts')).openSql('postgres', url, signal)
+}
 
 /**
  * Rejects with SEATA_STORE_OPEN_FAILED. Creates the directory if it does not exist. Opening etcd or Redis is retried for 5 s; `signal` stops the
  * retries, and the attempt in progress ends within 1 s.
  */
 export async function openStorage(url: string, signal?: AbortSignal): Promise<Storage> {
-  const [scheme, ...rest] = url.split(':')
-  const address = rest.join(':')
-  // Only the engine in use is loaded: LMDB has a native library, and each client costs 0.2 s and 30 MB.
-  if (scheme === 'sqlite' && address !== '') return (await import('./sqlite/sqlite.ts')).openSqlite(address)
-  if (scheme === 'memory') return (await import('./memory.ts')).openMemory()
-  if (scheme === 'lmdb' && address !== '') return (await import('./lmdb/lmdb.ts')).openLmdb(address)
-  if (scheme === 'redis' || scheme === 'rediss')
-    return (await import('./redis/redis.ts')).openRedis(url, undefined, signal)
-  if (scheme === 'etcd' || scheme === 'etcds') return (await import('./etcd/etcd.ts')).openEtcd(url, signal)
-  // The store of another process of this machine: only for our own processes, so it is not among STORAGE_URLS.
-  if (scheme === 'shared') return (await import('./shared/client.ts')).openShared(address)
-  throw new SeataError('SEATA_STORE_OPEN_FAILED', [withoutLogin(url), `a store is one of ${STORAGE_URLS.join(', ')}`])
+  // The store of another process of this machine. It is only for our own processes, so it is not in the table.
+  if (url.startsWith('shared:')) return (await import('./shared/client.ts')).openShared(placeOf(url))
+  const kind = storeKindOf(url)
+  if (kind && (kind.place === 'nothing' || placeOf(url) !== '')) return ENGINES[kind.name](url, signal)
+  throw new SeataError('SEATA_STORE_OPEN_FAILED', [withoutLogin(url), `a store is one of ${STORE_FORMS}`])
 }

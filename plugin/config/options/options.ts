@@ -3,8 +3,8 @@
 
 import { DEFAULT_POLICY, DEFAULT_SNAPSHOTS } from '../../../tc-core/base/defaults.ts'
 import { DEFAULT_LIMITS, MAX_LOCK_PARTS } from '../../../tc-core/base/limits.ts'
+import { STORE_FORMS, storePattern } from '../../../tc-core/base/store-kinds.ts'
 import { DEFAULT_HISTORY } from '../../../tc-core/history/settings.ts'
-import { STORAGE_URLS } from '../../../tc-core/storage/common/port.ts'
 import { MAX_XID_BYTES } from '../../../tc-core/wire/xid.ts'
 import { type Command, hasOption, type Option } from './option.ts'
 import { ROUTES_OPTION } from './routes.ts'
@@ -21,6 +21,7 @@ const MAX_DAYS = 36_500
 const PORT = '([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5])'
 const HOST = '[^\\s,/|]+'
 const WEB_HOST = '(\\[[0-9A-Fa-f:.]+\\]|[A-Za-z0-9_.-]+)(:[0-9]{1,5})?'
+const NETWORK_STORE = storePattern('servers', '\\S+')
 const URL_PATTERN = '^(https?://.+)?$'
 const TLS_MODES = ['optional', 'required', 'verified'] as const
 export const FORMAT_NAMES = ['json', 'dingtalk', 'wecom', 'feishu', 'slack', 'alertmanager'] as const
@@ -153,16 +154,16 @@ const TABLE = [
     type: 'string',
     holds: 'store',
     default: 'sqlite:./data',
-    pattern: '^(sqlite:.+|lmdb:.+|memory:|rediss?://.+|etcds?://.+|etcd:[^:]+)$',
-    form: STORAGE_URLS.join(', '),
+    pattern: `^${storePattern()}$`,
+    form: STORE_FORMS,
     doc: 'The store that holds the log.',
     of: CORE
   },
   text({
     key: 'stores',
     holds: 'urls',
-    pattern: '^((rediss?|etcds?)://\\S+( (rediss?|etcds?)://\\S+)*)?$',
-    form: 'URLs of etcd or Redis-compatible stores, separated by spaces',
+    pattern: `^(${NETWORK_STORE}( ${NETWORK_STORE})*)?$`,
+    form: 'URLs of etcd or Redis-compatible stores or of databases, separated by spaces',
     doc: 'Further stores besides `kv`, in any order. The logs of the fragments are spread over all of them. See [several stores](kv.md#several-stores).',
     of: ['node']
   }),

@@ -1,7 +1,9 @@
 // Parses the values of options. The same rules apply to flags, variables, files and the options of the plugin.
+
 import { existsSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join, resolve } from 'node:path'
+import { placeOf, STORE_KINDS, storeKindOf } from '../../../tc-core/base/store-kinds.ts'
 import type { Holds, Option } from './option.ts'
 import { amountOf } from './units.ts'
 
@@ -102,8 +104,10 @@ function storeOf(text: string): string {
   if (/^:?memory:?\/*$/i.test(text)) return 'memory:'
   const [, scheme = '', rest = ''] = /^([a-z]+)(?::(.*))?$/is.exec(text) ?? []
   const engine = scheme.toLowerCase()
-  const isFolder = engine === 'sqlite' || engine === 'lmdb' || isManagedEtcd(`${engine}:${rest}`)
-  if (!isFolder) return rest === '' ? text : `${engine}:${membersOf(rest)}`
+  if (engine === 'jdbc' && storeKindOf(rest)?.isSql) return rest
+  const kind = storeKindOf(`${engine}:${rest}`)
+  if (kind?.isSql) return `${engine}:${rest}`
+  if (kind?.place !== 'folder') return rest === '' ? text : `${engine}:${membersOf(rest)}`
   // The path may be written as in a URL: `sqlite://./data`.
   const path = strip(rest)
     .replace(/^\/\/(?=[.~]|$)/, '')
@@ -119,22 +123,18 @@ function membersOf(rest: string): string {
 
 /** `etcd:DIR`: the node starts its own etcd there. */
 export function isManagedEtcd(kv: unknown): boolean {
-  return typeof kv === 'string' && /^etcd:(?!\/\/)./.test(kv)
+  return typeof kv === 'string' && storeKindOf(kv)?.name === 'managedEtcd' && placeOf(kv) !== ''
 }
 
 /** The folder of an embedded store, or of a managed etcd; null for other stores. */
 export function folderOf(kv: string): string | null {
-  const [, path] = /^(?:sqlite|lmdb|etcd(?!:\/\/)):(.+)$/s.exec(kv) ?? []
-  return path === undefined ? null : resolve(path)
+  return storeKindOf(kv)?.place === 'folder' && placeOf(kv) !== '' ? resolve(placeOf(kv)) : null
 }
-
-const STORE_FILES = { 'sqlite:': 'seata.db', 'lmdb:': 'data.mdb' }
 
 /** @param kv only a store of the same kind counts */
 export function holdsStore(folder: string, kv?: string): boolean {
-  return Object.entries(STORE_FILES).some(
-    ([kind, name]) => (kv?.startsWith(kind) ?? true) && existsSync(join(folder, name))
-  )
+  const kinds = kv === undefined ? STORE_KINDS : [storeKindOf(kv)]
+  return kinds.some((kind) => kind?.file !== undefined && existsSync(join(folder, kind.file)))
 }
 
 /**

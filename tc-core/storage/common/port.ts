@@ -135,16 +135,6 @@ export function checkSize(value: Uint8Array, max: number): void {
   throw new ValueTooLarge(`a value of ${value.length} bytes is too large: this store takes at most ${max}`)
 }
 
-/** The URL formats of `--kv`, for messages and help. */
-export const STORAGE_URLS = [
-  'sqlite:DIR',
-  'lmdb:DIR',
-  'memory:',
-  'etcd:DIR',
-  'etcd[s]://[USER:PASSWORD@]HOST:PORT[,HOST:PORT…]',
-  'redis[s]://[USER:PASSWORD@]HOST:PORT[,HOST:PORT…][?reads=linearizable]'
-] as const
-
 /** Splits keys into groups of at most `size`, one for each request. */
 export function chunked(keys: readonly string[], size: number): string[][] {
   return Array.from({ length: Math.ceil(keys.length / size) }, (_, i) => keys.slice(i * size, (i + 1) * size))

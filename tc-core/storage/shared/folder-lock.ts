@@ -2,9 +2,9 @@
 
 import { join } from 'node:path'
 import { SeataError } from '../../base/errors.ts'
+import { placeOf, storeKindOf } from '../../base/store-kinds.ts'
 import { makePrivateFile } from '../common/directory.ts'
 
-const EMBEDDED = /^(?:sqlite|lmdb):(.+)$/
 const FILE = 'workers.lock'
 
 /**
@@ -13,8 +13,8 @@ const FILE = 'workers.lock'
  * @param url of a store that is open, so the folder exists
  */
 export function lockFolder(url: string): () => void {
-  const [, folder] = EMBEDDED.exec(url) ?? []
-  if (folder === undefined) return () => {}
+  if (!storeKindOf(url)?.file) return () => {}
+  const folder = placeOf(url)
   // Node.js has no file locks of its own. Those of SQLite end with the process, and need no server. It is not imported, because old versions lack it.
   const { DatabaseSync } = process.getBuiltinModule('node:sqlite')
   // Whoever can read the file can lock it.

@@ -1,0 +1,50 @@
+// What the SQL store needs of a kind of database. Each call is one statement, and commits by itself.
+import type { Socket } from 'node:net'
+import type { Expected } from '../common/port.ts'
+import type { Server, SqlAddress } from './url.ts'
+
+export const TABLE = 'fastify_seata_log'
+
+export interface Write {
+  readonly key: string
+  readonly value: Buffer
+  readonly after?: Expected | undefined
+}
+
+export interface Row {
+  readonly k: string | Buffer
+  readonly v: Buffer
+}
+
+export interface Connection {
+  /** Finds or creates the table, and checks it. To be called once, before all calls that use it. */
+  prepare(): Promise<void>
+  isReadOnly(): Promise<boolean>
+  /** Resolves with the keys that it wrote: none that existed or whose `after` is missing. If there is such a one, it may leave out others too. */
+  insert(writes: readonly Write[]): Promise<readonly string[]>
+  /** @param locks the rows are locked for a moment, so that no proxy sends the read to a replica */
+  read(keys: readonly string[], locks?: boolean): Promise<readonly Row[]>
+  set(key: string, value: Buffer): Promise<unknown>
+  delete(keys: readonly string[]): Promise<unknown>
+  /** The settings with which the server can lose commits, each with its remedy. */
+  unsafe(): Promise<string[]>
+  /** Says goodbye, so that the server logs no aborted connection. */
+  end(): Promise<void>
+}
+
+export interface Dialect {
+  readonly port: number
+  /** @param socket not connected yet. Destroying it ends the connection */
+  connect(socket: Socket, server: Server, address: SqlAddress, isEncrypted: boolean): Promise<Connection>
+  /** `no-tls`: the server cannot encrypt. `privilege` and `mistake`: a person has to act. Null: waiting may help. */
+  kindOf(error: Error): 'no-tls' | 'privilege' | 'mistake' | null
+}
+
+/** The database cannot be used as it is set up. */
+export class SetupError extends Error {}
+
+export function missingDriver(name: string): (error: NodeJS.ErrnoException) => never {
+  return (error) => {
+    throw error.code === 'ERR_MODULE_NOT_FOUND' ? new SetupError(`the driver is missing: npm install ${name}`) : error
+  }
+}

@@ -1,0 +1,134 @@
+// The SQL store on MySQL and MariaDB. It avoids INSERT IGNORE, which cuts values, and the row count of ON DUPLICATE KEY, which depends on the driver.
+import type { Connection as Client, QueryError, ResultSetHeader } from 'mysql2/promise'
+import { readTlsFiles } from '../common/tls-files.ts'
+import { type Connection, type Dialect, missingDriver, type Row, SetupError, TABLE } from './dialect.ts'
+
+/** Keys are binary, because collations take `Prod` and `prod` for the same. */
+const CREATE = `CREATE TABLE IF NOT EXISTS ${TABLE} (k VARBINARY(255) PRIMARY KEY, v MEDIUMBLOB NOT NULL) ENGINE=InnoDB`
+const DEFINITION = /[`"]k[`"] varbinary\(255\).*[`"]v[`"] (medium|long)blob.*PRIMARY KEY \([`"]k[`"]\).*ENGINE=InnoDB/s
+
+export const mysqlSql = (user: string) => `${CREATE};\nGRANT SELECT, INSERT, UPDATE, DELETE ON ${TABLE} TO '${user}';`
+
+/** The largest statement, with its values in hex. */
+const MIN_PACKET_BYTES = 4 * 1024 * 1024
+/** Semi-synchronous replication that waits this long for its replica counts as having no fallback (ms). */
+const NO_FALLBACK_MS = 3_600_000
+const DUPLICATE_KEY = 1062
+const NO_SUCH_TABLE = 1146
+const NO_PRIVILEGE = [1044, 1142, 1143]
+/** A wrong login, host or database, an expired password, required encryption, and a binary log of statements. */
+const MISTAKES = [1045, 1049, 1130, 1251, 1698, 1820, 1862, 3159, 1665]
+
+/** Needs no escaping, whatever the character set and SQL mode. */
+const hex = (value: string | Buffer) => `x'${(typeof value === 'string' ? Buffer.from(value) : value).toString('hex')}'`
+
+export async function mysql(): Promise<Dialect> {
+  const { createConnection } = await import('mysql2/promise').catch(missingDriver('mysql2'))
+  return {
+    port: 3306,
+    async connect(socket, { host, port }, { user, password, database, tlsMode, tlsFiles }, isEncrypted) {
+      const stream = socket.connect(host.startsWith('/') ? { path: host } : { host, port }).setNoDelay()
+      // For an IP address, the driver gives TLS no name, and the certificate would be compared with `localhost`.
+      Object.assign(stream, { _host: host })
+      const checks = { rejectUnauthorized: tlsMode.startsWith('verify'), verifyIdentity: tlsMode === 'verify-full' }
+      const tls = isEncrypted && { ssl: { ...readTlsFiles(tlsFiles), ...checks } }
+      const client = await createConnection({
+        stream,
+        host,
+        user,
+        password: password || process.env.MYSQL_PWD || '',
+        database,
+        ...tls
+      })
+      client.on('error', () => {})
+      await client.query(
+        "SET SESSION autocommit = 1, sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION', sql_select_limit = 1000000, innodb_lock_wait_timeout = 1, lock_wait_timeout = 1"
+      )
+      await client.query('SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED')
+      // Otherwise a delete logs each value again. MySQL wants a privilege for this.
+      await client.query("SET SESSION binlog_row_image = 'MINIMAL'").catch(() => {})
+      return connectionOf(client)
+    },
+    kindOf(error) {
+      const { code, errno = 0 } = error as QueryError
+      if (code === 'HANDSHAKE_NO_SSL_SUPPORT') return 'no-tls'
+      return NO_PRIVILEGE.includes(errno) ? 'privilege' : MISTAKES.includes(errno) ? 'mistake' : null
+    }
+  }
+}
+
+function connectionOf(client: Client): Connection {
+  const query = async <T = Record<string, string>[]>(sql: string) => (await client.query(sql))[0] as T
+  const unless = (errno: number) => (error: QueryError) => (error.errno === errno ? null : Promise.reject(error))
+  /** MySQL 8.0.26 has renamed `master` to `source`. */
+  async function show(what: 'VARIABLES' | 'STATUS', names: readonly string[]): Promise<Record<string, string>> {
+    const all = names.flatMap((name) => [`'${name}'`, `'${name.replace('master', 'source')}'`])
+    const rows = await query(`SHOW GLOBAL ${what} WHERE Variable_name IN (${all.join()})`)
+    return Object.fromEntries(rows.map((row) => [row.Variable_name!.replace('source', 'master'), row.Value!]))
+  }
+  return {
+    async prepare() {
+      const { max_allowed_packet: packet } = await show('VARIABLES', ['max_allowed_packet'])
+      if (Number(packet) < MIN_PACKET_BYTES)
+        throw new SetupError(`max_allowed_packet is ${packet}: set it to 4M or more`)
+      const found = await query(`SHOW CREATE TABLE ${TABLE}`).catch(unless(NO_SUCH_TABLE))
+      if (!found) await query(CREATE)
+      else if (!DEFINITION.test(found[0]!['Create Table']!))
+        throw new SetupError(`the table ${TABLE} differs from what "fastify-seata store-sql mysql" prints`)
+    },
+    isReadOnly: async () => Number((await query(`SELECT ${WRITABLE} AS writable FOR UPDATE`))[0]!.writable) === 0,
+    async insert(writes) {
+      const rows = writes.map(({ key, value }) => `SELECT ${hex(key)} k, ${hex(value)} v`)
+      const anchors = writes.flatMap(({ after }) =>
+        after
+          ? `(SELECT LEFT(a.v, ${after.prefix.length}) FROM ${TABLE} a WHERE a.k = ${hex(after.key)}) = ${hex(after.prefix)}`
+          : []
+      )
+      const sql = `INSERT INTO ${TABLE} SELECT * FROM (${rows.join(' UNION ALL ')}) n WHERE ${[WRITABLE, ...anchors].join(' AND ')}`
+      const result = await query<ResultSetHeader>(sql).catch(unless(DUPLICATE_KEY))
+      return result?.affectedRows === writes.length ? writes.map(({ key }) => key) : []
+    },
+    read: (keys, locks) =>
+      query<Row[]>(`SELECT k, v FROM ${TABLE} WHERE k IN (${keys.map(hex).join()})${locks ? ' FOR UPDATE' : ''}`),
+    set: (key, value) =>
+      query(
+        `INSERT INTO ${TABLE} VALUES (${hex(key)}, IF(${WRITABLE}, ${hex(value)}, NULL)) ON DUPLICATE KEY UPDATE v = VALUES(v)`
+      ),
+    delete: (keys) => query(`DELETE FROM ${TABLE} WHERE k IN (${keys.map(hex).join()})`),
+    async unsafe() {
+      const semiSync = ['enabled', 'wait_point', 'timeout'].map((name) => `rpl_semi_sync_master_${name}`)
+      const settings = await show('VARIABLES', [
+        'innodb_flush_log_at_trx_commit',
+        'log_bin',
+        'sync_binlog',
+        'wsrep_on',
+        ...semiSync
+      ])
+      const status =
+        settings.rpl_semi_sync_master_enabled === 'ON' && (await show('STATUS', ['Rpl_semi_sync_master_status']))
+      return unsafeIn({ ...settings, ...status })
+    },
+    end: () => client.end()
+  }
+}
+
+/** `read_only` does not stop an administrator's writes, so the statements check it themselves. MariaDB 12 gives its value as a word. */
+const WRITABLE = "(CONCAT(@@global.read_only) IN ('0', 'OFF') AND NOT @@global.innodb_read_only)"
+
+function unsafeIn(values: Readonly<Record<string, string>>): string[] {
+  const { innodb_flush_log_at_trx_commit: flush, sync_binlog: sync, rpl_semi_sync_master_timeout: timeout } = values
+  const isSemiSync = values.rpl_semi_sync_master_enabled === 'ON'
+  return [
+    (flush === '0' || flush === '2') && `innodb_flush_log_at_trx_commit is ${flush}: set it to 1`,
+    values.log_bin === 'ON' && sync !== '1' && `sync_binlog is ${sync}: set it to 1`,
+    values.wsrep_on === 'ON' && 'Galera can lose commits: use another kind of replication',
+    isSemiSync &&
+      values.rpl_semi_sync_master_wait_point === 'AFTER_COMMIT' &&
+      'the wait point of semi-synchronous replication is AFTER_COMMIT: set it to AFTER_SYNC',
+    isSemiSync &&
+      Number(timeout) < NO_FALLBACK_MS &&
+      `semi-synchronous replication confirms commits alone after ${timeout} ms: set its timeout to an hour or more`,
+    values.Rpl_semi_sync_master_status === 'OFF' &&
+      'semi-synchronous replication has fallen back to asynchronous: bring the replica back before any failover'
+  ].filter((text) => text !== false)
+}

@@ -1,0 +1,127 @@
+// The SQL store on PostgreSQL. Sessions have no state and statements no names, so PgBouncer may hand each statement to another backend.
+import type { Client, DatabaseError } from 'pg'
+import { readTlsFiles } from '../common/tls-files.ts'
+import { type Connection, type Dialect, missingDriver, SetupError, TABLE } from './dialect.ts'
+
+/** Migration tools of apps look only at their own schemas. */
+const SCHEMA = 'fastify_seata'
+/** Every row is deleted later. Giving the space back would lock the table. */
+const DEFINITION = `${TABLE} (k text COLLATE "C" PRIMARY KEY, v bytea NOT NULL)
+  WITH (vacuum_truncate = off, toast.vacuum_truncate = off, autovacuum_vacuum_scale_factor = 0.05)`
+
+export const postgresSql = (user: string) => `CREATE SCHEMA IF NOT EXISTS ${SCHEMA};
+CREATE TABLE IF NOT EXISTS ${SCHEMA}.${DEFINITION};
+GRANT USAGE ON SCHEMA ${SCHEMA} TO "${user}";
+GRANT SELECT, INSERT, UPDATE, DELETE ON ${SCHEMA}.${TABLE} TO "${user}";`
+
+/** In any schema, so that processes with other privileges or another search path never begin a second log. */
+const FIND = `SELECT relnamespace::regnamespace::text AS schema, relpersistence = 'p' AS logged FROM pg_class WHERE relname = '${TABLE}' AND relkind = 'r'`
+/** IF NOT EXISTS alone fails when two processes start together. */
+const CREATE = `DO $$ BEGIN
+  PERFORM pg_advisory_xact_lock(hashtext('${TABLE}'));
+  IF EXISTS (${FIND}) THEN RETURN; END IF;
+  BEGIN
+    IF to_regnamespace('${SCHEMA}') IS NULL THEN CREATE SCHEMA ${SCHEMA}; END IF;
+    CREATE TABLE ${SCHEMA}.${DEFINITION};
+  EXCEPTION WHEN insufficient_privilege THEN CREATE TABLE ${DEFINITION};
+  END;
+END $$`
+/**
+ * A condition that is always true, and changes two settings for its statement. While a commit waits for the standby, retries wait for its rows, and
+ * would use up all connections. And the warning that a commit is not confirmed must reach us.
+ */
+const GUARDED = `(SELECT set_config('lock_timeout', '1s', true) || set_config('client_min_messages', 'warning', true)) <> ''`
+
+export async function postgres(): Promise<Dialect> {
+  const { default: pg } = await import('pg').catch(missingDriver('pg'))
+  const table = { name: '' }
+  return {
+    port: 5432,
+    async connect(socket, server, { user, password, database, options, tlsMode, tlsFiles }, isEncrypted) {
+      const ssl = isEncrypted && {
+        ...readTlsFiles(tlsFiles),
+        host: server.host,
+        rejectUnauthorized: tlsMode.startsWith('verify'),
+        ...(tlsMode === 'verify-ca' && { checkServerIdentity: () => undefined })
+      }
+      const login = { user, password, database, options, ssl, enableChannelBinding: true }
+      const client = new pg.Client({
+        ...server,
+        ...login,
+        types: TYPES,
+        application_name: 'fastify-seata',
+        stream: () => socket
+      })
+      await client.on('error', () => {}).connect()
+      return connectionOf(client, table)
+    },
+    kindOf(error) {
+      const { code = '', message } = error as DatabaseError
+      if (message.includes('does not support SSL')) return 'no-tls'
+      if (code === '42501' || code === '3F000') return 'privilege'
+      return /^(28|3D|0A|22|42(?!P0[67]))/.test(code) || /SASL|authentication failed/.test(message) ? 'mistake' : null
+    }
+  }
+}
+
+/** All values arrive as text, whatever parsers the app has given to the driver that it shares with us. */
+const TYPES = { getTypeParser: () => (text: string) => text }
+
+function connectionOf(client: Client, table: { name: string }): Connection {
+  let isUnconfirmed = false
+  // A commit whose wait for the standby is cancelled succeeds with a warning. Its text depends on the language, and the routine does not.
+  client.on('notice', ({ routine }) => (isUnconfirmed ||= routine === 'SyncRepWaitForLSN'))
+  async function query(text: string, values: unknown[] = []) {
+    const { rows } = await client.query(text, values)
+    if (isUnconfirmed) throw new Error('the synchronous standby has not confirmed a commit')
+    return rows
+  }
+  return {
+    async prepare() {
+      if ((await query(FIND)).length === 0) await query(CREATE)
+      const [found, other] = await query(FIND)
+      if (!found) throw new Error(`the new table ${TABLE} cannot be read yet`)
+      if (other)
+        throw new SetupError(`the schemas ${found.schema} and ${other.schema} both have a table ${TABLE}: rename one`)
+      table.name = `${found.schema}.${TABLE}`
+      if (found.logged !== 't')
+        throw new SetupError(`a crash would empty the table: ALTER TABLE ${table.name} SET LOGGED`)
+    },
+    isReadOnly: async () =>
+      (await query(`SELECT current_setting('transaction_read_only') AS is FOR UPDATE`))[0].is === 'on',
+    async insert(writes) {
+      const rows = writes.map(
+        (_, i) => `($${4 * i + 1}::text, $${4 * i + 2}::bytea, $${4 * i + 3}::text, $${4 * i + 4}::bytea)`
+      )
+      const written = await query(
+        `INSERT INTO ${table.name} SELECT k, v FROM (VALUES ${rows.join()}) n (k, v, anchor, prefix)
+         WHERE ${GUARDED} AND (anchor IS NULL OR (SELECT substr(a.v, 1, length(prefix)) FROM ${table.name} a WHERE a.k = anchor) = prefix)
+         ON CONFLICT (k) DO NOTHING RETURNING k`,
+        writes.flatMap(({ key, value, after }) => [key, value, after?.key ?? null, after?.prefix ?? null])
+      )
+      return written.map(({ k }) => k)
+    },
+    async read(keys, locks) {
+      const lock = locks ? ` AND ${GUARDED} FOR UPDATE` : ''
+      const rows = await query(`SELECT k, encode(v, 'base64') AS v FROM ${table.name} WHERE k = ANY($1)${lock}`, [keys])
+      return rows.map(({ k, v }) => ({ k, v: Buffer.from(v, 'base64') }))
+    },
+    set: (key, value) =>
+      query(`INSERT INTO ${table.name} SELECT $1, $2 WHERE ${GUARDED} ON CONFLICT (k) DO UPDATE SET v = excluded.v`, [
+        key,
+        value
+      ]),
+    delete: (keys) => query(`DELETE FROM ${table.name} WHERE ${GUARDED} AND k = ANY($1)`, [keys]),
+    async unsafe() {
+      const [{ fsync, commit, standbys }] = await query(
+        `SELECT current_setting('fsync') AS fsync, current_setting('synchronous_commit') AS commit, current_setting('synchronous_standby_names') AS standbys`
+      )
+      const isEarly = commit === 'off' || (commit === 'local' && standbys !== '')
+      return [
+        ...(fsync === 'off' ? ['fsync is off: set fsync = on'] : []),
+        ...(isEarly ? [`synchronous_commit is ${commit}: set synchronous_commit = on`] : [])
+      ]
+    },
+    end: () => client.end()
+  }
+}

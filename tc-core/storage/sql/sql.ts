@@ -1,0 +1,139 @@
+// A store in one table of MySQL, MariaDB or PostgreSQL. Appends, other writes and reads each have a connection, so that none waits for the others.
+import { formatAddress } from '../../base/address.ts'
+import { SeataError } from '../../base/errors.ts'
+import { withoutLogin } from '../../base/secrets.ts'
+import { type Kind, LaneQueue } from '../common/lane-queue.ts'
+import { checkSize, chunked, type Lane, type Storage, type StoreMember, StoreUnavailable } from '../common/port.ts'
+import { Appends, MAX_BYTES, SCRATCH_KEY } from './appends.ts'
+import { Channel, refuseReadOnly } from './channel.ts'
+import { type Dialect, SetupError } from './dialect.ts'
+import { mysql } from './mysql.ts'
+import { postgres } from './postgres.ts'
+import { parseSqlUrl, type SqlAddress } from './url.ts'
+
+const PREPARE_MS = 30_000
+/** Keys in one statement. */
+const MAX_READS = 64
+const MAX_DELETES = 512
+
+/** Creates the table if there is none. Rejects with SEATA_STORE_OPEN_FAILED. */
+export async function openSql(kind: 'mysql' | 'postgres', url: string, signal?: AbortSignal): Promise<Storage> {
+  const failure = (why: string, cause?: Error) =>
+    new SeataError('SEATA_STORE_OPEN_FAILED', [withoutLogin(url), why], cause)
+  let dialect: Dialect
+  let storage: SqlStorage
+  try {
+    dialect = await { mysql, postgres }[kind]()
+    storage = new SqlStorage(dialect, parseSqlUrl(url, dialect.port))
+  } catch (error) {
+    throw failure((error as Error).message)
+  }
+  const close = () => storage.close()
+  signal?.addEventListener('abort', close)
+  try {
+    await storage.prepare()
+    return storage
+  } catch (error) {
+    await close()
+    const { message, cause } = error as Error & { cause: Error }
+    const fault = dialect.kindOf(cause)
+    if (fault === 'privilege')
+      throw failure(`${message}. "fastify-seata store-sql ${kind}" prints the table and the privileges that are needed`)
+    const isFinal = fault !== null || cause instanceof SetupError || message.includes('certificate')
+    throw failure(message, isFinal ? undefined : new StoreUnavailable(message))
+  } finally {
+    signal?.removeEventListener('abort', close)
+  }
+}
+
+class SqlStorage implements Storage {
+  readonly url: string
+  /** Not by default: a proxy may send reads to a replica, and a primary may not know that it was replaced. */
+  readonly linearizableReads: boolean
+  readonly maxValueBytes = MAX_BYTES
+  readonly #channels: Readonly<Record<'appends' | 'writes' | 'reads', Channel>>
+  readonly #appends: Appends
+  readonly #queues = new Map<string, LaneQueue>()
+  #unsafe: string[] = []
+
+  constructor(dialect: Dialect, address: SqlAddress) {
+    const channel = () => new Channel(dialect, address)
+    this.url = address.shown
+    this.linearizableReads = address.linearizableReads
+    this.#channels = { appends: channel(), writes: channel(), reads: channel() }
+    this.#appends = new Appends(this.#channels.appends)
+  }
+
+  /** Uses each privilege once. Otherwise a missing one for DELETE would show only at the first snapshot. */
+  prepare(): Promise<void> {
+    return this.#channels.writes.run(async (connection) => {
+      await connection.prepare()
+      await connection.set(SCRATCH_KEY, Buffer.of(0))
+      await connection.delete([''])
+    }, PREPARE_MS)
+  }
+
+  lane(name: string): Lane {
+    const queue = this.#queues.get(name) ?? new LaneQueue()
+    this.#queues.set(name, queue)
+    const { writes } = this.#channels
+    const inOrder = async <T>(kind: Kind, work: () => Promise<T>) => {
+      await queue.enter(kind)
+      return work().finally(() => queue.leave(kind))
+    }
+    const write = async <T>(bytes: Uint8Array, work: (value: Buffer) => Promise<T>) => {
+      checkSize(bytes, MAX_BYTES)
+      const value = Buffer.from(bytes)
+      return inOrder('write', () => work(value))
+    }
+    return {
+      setIfAbsent: (key, bytes, after) => write(bytes, (value) => this.#appends.write({ key, value, after })),
+      set: async (key, bytes) => void (await write(bytes, (value) => writes.run((it) => it.set(key, value)))),
+      get: (key) => inOrder('read', async () => (await this.#read([key]))[0]!),
+      getMany: (keys) => inOrder('read', () => this.#read(keys)),
+      delete: (keys) =>
+        inOrder('write', async () => {
+          for (const some of chunked(keys, MAX_DELETES)) await writes.run((it) => it.delete(some))
+        })
+    }
+  }
+
+  async #read(keys: readonly string[]): Promise<(Buffer | null)[]> {
+    const values: (Buffer | null)[] = []
+    for (const some of chunked(keys, MAX_READS)) {
+      const rows = await this.#channels.reads.run((it) => it.read(some))
+      const found = new Map(rows.map(({ k, v }) => [String(k), v]))
+      values.push(...some.map((key) => found.get(key) ?? null))
+    }
+    return values
+  }
+
+  /** This also takes the reads away from a primary that has become a replica. */
+  async members(): Promise<StoreMember[][]> {
+    const { reads } = this.#channels
+    const asked = reads.run(async (connection) => {
+      await refuseReadOnly(connection)
+      this.#unsafe = await connection.unsafe()
+      return null
+    })
+    const trouble = await asked.catch(({ message }: Error) => message)
+    const address = formatAddress({ address: reads.server.host, port: reads.server.port })
+    const unknown = { lag: null, usedBytes: null, quotaBytes: null }
+    return [
+      [
+        {
+          name: address,
+          address,
+          role: trouble === null ? 'leader' : 'unknown',
+          trouble,
+          ...unknown,
+          unsafe: this.#unsafe
+        }
+      ]
+    ]
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(Object.values(this.#channels).map((channel) => channel.close()))
+  }
+}

@@ -1,0 +1,91 @@
+// Reads the URL of a database, in the forms that libpq, MySQL, JDBC, Prisma and hosting providers use.
+import { percentDecoded as decoded } from '../../base/address.ts'
+import { CUT_IN_LOGIN, mayBeCutInLogin } from '../../base/secrets.ts'
+import { type TlsFiles, tlsFilesIn } from '../common/tls-files.ts'
+
+/** As in libpq. `prefer` encrypts if the server can; only the last two check its certificate. */
+export type TlsMode = 'disable' | 'prefer' | 'require' | 'verify-ca' | 'verify-full'
+
+export interface Server {
+  /** A path stands for a Unix socket. */
+  readonly host: string
+  readonly port: number
+}
+
+export interface SqlAddress {
+  /** Without the login and the options. */
+  readonly shown: string
+  /** The first one that accepts writes is used. */
+  readonly servers: readonly Server[]
+  readonly user: string
+  readonly password: string
+  readonly database: string
+  readonly tlsMode: TlsMode
+  readonly tlsFiles: TlsFiles
+  /** PostgreSQL's parameter of that name, by which some providers find the server. */
+  readonly options: string
+  readonly linearizableReads: boolean
+}
+
+const plain = (name: string) => name.toLowerCase().replace(/[-_\s"]/g, '')
+
+/** Parameters that name the mode, the most exact first. */
+const MODE_NAMES = ['sslmode', 'sslaccept', 'ssl', 'tls', 'usessl']
+const MODES: Readonly<Record<TlsMode, readonly string[]>> = {
+  disable: ['disable', 'disabled', 'false', '0'],
+  prefer: ['prefer', 'preferred', 'allow'],
+  require: ['require', 'required', 'noverify', 'skipverify', 'acceptinvalidcerts', '{rejectunauthorized:false}'],
+  'verify-ca': ['verifyca'],
+  'verify-full': ['verifyfull', 'verifyidentity', 'strict', 'true', '1', '{rejectunauthorized:true}']
+}
+const FILES = { ca: ['ca', 'sslca', 'sslrootcert'], cert: ['cert', 'sslcert'], key: ['key', 'sslkey'] }
+
+/** Throws an error without secrets. Unknown parameters are ignored, because an app's URL has those of its own driver, unless they concern TLS. */
+export function parseSqlUrl(url: string, defaultPort: number): SqlAddress {
+  if (mayBeCutInLogin(url)) throw new Error(CUT_IN_LOGIN)
+  // A password may contain anything, and a parameter an `@`.
+  const parts =
+    /^(\w+):\/\/()([^@/?]*)\/([^@/?]*)\?(\w+=.*)$/s.exec(url) ??
+    /^(\w+):\/\/(?:(.*)@)?([^@/?]*)\/([^@/?]*)(?:\?(.*))?$/s.exec(url)
+  const [, scheme, login = '', hosts = '', database = '', query = ''] = parts ?? []
+  if (database === '') throw new Error('the URL must name a database: USER:PASSWORD@HOST:PORT/DATABASE')
+  const given = new Map([...new URLSearchParams(query)].map(([name, value]) => [plain(name), value]))
+  const first = (...names: string[]) => names.map((name) => given.get(name)).find((value) => value !== undefined)
+  const known = [...MODE_NAMES, ...Object.values(FILES).flat()]
+  const unknown = [...given.keys()].find((name) => /ssl|tls|certificate/.test(name) && !known.includes(name))
+  if (unknown) throw new Error(`the parameter ${unknown} is not supported: use sslmode, ca, cert and key`)
+  const reads = first('reads') ?? 'stale'
+  if (reads !== 'stale' && reads !== 'linearizable') throw new Error('reads must be stale or linearizable')
+  const files = new URLSearchParams()
+  for (const [name, spellings] of Object.entries(FILES)) {
+    const path = first(...spellings)
+    if (path && path !== 'system') files.set(name, path)
+  }
+  const [user = '', ...password] = login.split(':')
+  const places = first('socket', 'socketpath', 'host') ?? decoded(hosts)
+  return {
+    shown: `${scheme}://${hosts}/${database}`,
+    servers: places.split(',').map((place) => serverOf(place, first('port') ?? String(defaultPort))),
+    user: first('user') ?? decoded(user),
+    password: first('password') ?? decoded(password.join(':')),
+    database: decoded(database),
+    tlsMode: modeOf(first(...MODE_NAMES), first(...FILES.ca) !== undefined),
+    tlsFiles: tlsFilesIn(files),
+    options: first('options') ?? '',
+    linearizableReads: reads === 'linearizable'
+  }
+}
+
+function modeOf(written: string | undefined, hasCa: boolean): TlsMode {
+  if (written === undefined) return hasCa ? 'verify-full' : 'prefer'
+  const modes = Object.keys(MODES) as TlsMode[]
+  const mode = modes.find((mode) => MODES[mode].includes(plain(written)))
+  if (!mode) throw new Error(`sslmode must be one of ${modes.join(', ')}`)
+  return hasCa && (mode === 'require' || mode === 'prefer') ? 'verify-ca' : mode
+}
+
+function serverOf(place: string, defaultPort: string): Server {
+  const [, host, port = defaultPort] = /^(\/.+|\[.+\]|[^:\s]+)(?::(\d+))?$/.exec(place) ?? []
+  if (!host || !(Number(port) >= 1 && Number(port) <= 65_535)) throw new Error('a server must be HOST or HOST:PORT')
+  return { host: host.replace(/^\[(.*)\]$/, '$1'), port: Number(port) }
+}

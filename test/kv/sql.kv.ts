@@ -1,0 +1,186 @@
+// The SQL store on real servers: conformance, its table, privileges, TLS, and settings that can lose commits.
+import test, { type ExecutionContext } from 'ava'
+import { type Storage, StoreUnavailable } from '../../tc-core/storage/common/port.ts'
+import { KvCheck, openerOf } from '../../tc-core/storage/kv-check.ts'
+import { openStorage } from '../../tc-core/storage/open.ts'
+import { createCertificate } from '../plugin/security/tls/certificates.ts'
+import { runCommand } from '../support/command.ts'
+import { runSql } from '../support/databases.ts'
+import { eventually } from '../support/eventually.ts'
+import { freePort } from '../support/ports.ts'
+import { SqlServer } from './sql-servers.ts'
+
+const VALUE = Buffer.from('value')
+const teardowns: (() => unknown)[] = []
+test.after.always(() => Promise.all(teardowns.map((end) => end())) as Promise<any>)
+
+async function open(t: ExecutionContext, url: string): Promise<Storage> {
+  const storage = await openStorage(url)
+  t.teardown(() => storage.close())
+  return storage
+}
+
+/** A start ends with this message, and does not wait. */
+async function isRefused(t: ExecutionContext, url: string, message: RegExp): Promise<void> {
+  const error = await t.throwsAsync(open(t, url), { code: 'SEATA_STORE_OPEN_FAILED', message })
+  t.false(error.cause instanceof StoreUnavailable, error.message)
+}
+
+async function conforms(t: ExecutionContext, url: string): Promise<void> {
+  for await (const { name, error } of new KvCheck(openerOf(url)).conformance()) t.is(error, null, name)
+}
+
+for (const product of ['PostgreSQL', 'MariaDB', 'MySQL'] as const) {
+  let started: Promise<SqlServer> | undefined
+  const it = (title: string, run: (t: ExecutionContext, server: SqlServer) => Promise<void>) =>
+    (product === 'MySQL' && !process.env.MYSQLD ? test.serial.skip : test.serial)(`${product}: ${title}`, async (t) =>
+      run(t, await (started ??= SqlServer.start({ teardown: (end) => void teardowns.push(end) }, product)))
+    )
+  const isPostgres = product === 'PostgreSQL'
+
+  it('the store conforms', async (t, server) => conforms(t, await server.createDatabase()))
+
+  it('processes that start together create one table, whose keys differ by case', async (t, server) => {
+    const url = await server.createDatabase()
+    const stores = await Promise.all(Array.from({ length: 6 }, () => open(t, url)))
+    const written = await Promise.all(
+      stores.map((store, i) => store.lane('0').setIfAbsent(i < 3 ? 'Prod' : 'prod', VALUE))
+    )
+    t.is(written.filter(Boolean).length, 2)
+  })
+
+  it('each write of a group has its own outcome', async (t, server) => {
+    const store = await open(t, await server.createDatabase())
+    await store.lane('0').set('taken', VALUE)
+    const write = (key: string, after: string) =>
+      store
+        .lane(key)
+        .setIfAbsent(key, VALUE, { key: after, prefix: Buffer.alloc(0) })
+        .catch(({ name }) => name)
+    t.deepEqual(await Promise.all([write('a', 'taken'), write('taken', 'taken'), write('z', 'lost')]), [
+      true,
+      false,
+      'ValueMissing'
+    ])
+  })
+
+  it('a missing privilege is named, and the printed SQL is enough', async (t, server) => {
+    const admin = await server.createDatabase('limited')
+    await server.sql(
+      isPostgres ? 'CREATE USER app' : "CREATE USER app IDENTIFIED BY 'p@s/s?#'; GRANT SELECT ON limited.* TO app"
+    )
+    const url = server.url('limited', 'app:p@s/s?#')
+    await isRefused(t, url, /denied.*store-sql/)
+    await runSql(admin, (await runCommand(['store-sql', server.dialect, 'app'])).join('\n'))
+    await conforms(t, url)
+    await runSql(admin, `REVOKE DELETE ON ${isPostgres ? 'fastify_seata.' : ''}fastify_seata_log FROM app`)
+    await isRefused(t, url, /denied.*store-sql/)
+    await isRefused(t, server.url('absent'), /absent/)
+    await isRefused(t, server.url('limited', 'stranger:wrong'), /stranger/)
+  })
+
+  it('a table that would lose data is refused', async (t, server) => {
+    const url = await server.createDatabase()
+    await open(t, url)
+    await runSql(
+      url,
+      isPostgres
+        ? 'ALTER TABLE fastify_seata.fastify_seata_log SET UNLOGGED'
+        : 'ALTER TABLE fastify_seata_log MODIFY v BLOB'
+    )
+    await isRefused(t, url, isPostgres ? /SET LOGGED/ : /differs/)
+  })
+
+  it('settings that can lose commits are reported while they last', async (t, server) => {
+    const store = await open(t, await server.createDatabase())
+    const unsafe = async () => (await store.members!()!)[0]![0]!.unsafe!.join()
+    t.is(await unsafe(), '')
+    for (const name of isPostgres
+      ? ['fsync', 'synchronous_commit']
+      : ['innodb_flush_log_at_trx_commit', 'sync_binlog']) {
+      await server.set(name, 0)
+      await eventually(async () => (await unsafe()).startsWith(name), name)
+      await server.set(name, 1)
+      await eventually(async () => (await unsafe()) === '')
+    }
+  })
+
+  it('a Unix socket works, and a server that is down is passed over', async (t, server) => {
+    const url = await server.createDatabase()
+    await (
+      await open(
+        t,
+        `${url}?${isPostgres ? `host=${server.folder}&port=${server.port}` : `socket=${server.folder}/socket`}`
+      )
+    )
+      .lane('0')
+      .set('a', VALUE)
+    t.deepEqual(await (await open(t, url.replace('@', `@127.0.0.1:${await freePort()},`))).lane('0').get('a'), VALUE)
+  })
+
+  if (isPostgres) {
+    it('the store conforms behind PgBouncer', async (t, server) =>
+      conforms(t, (await server.createDatabase()).replace(`:${server.port}`, `:${await server.bouncer()}`)))
+
+    it('users who may and may not create schemas use the same table, which vacuum never locks', async (t, server) => {
+      const admin = await server.createDatabase('shared')
+      await runSql(admin, 'CREATE USER plain; GRANT CREATE ON SCHEMA public TO plain')
+      await (await open(t, server.url('shared', 'plain'))).lane('0').set('a', VALUE)
+      t.deepEqual(await (await open(t, admin)).lane('0').get('a'), VALUE)
+      t.regex(
+        String(
+          (await runSql(admin, "SELECT reloptions FROM pg_class WHERE relname = 'fastify_seata_log'"))[0].reloptions
+        ),
+        /vacuum_truncate=off/
+      )
+      await runSql(admin, (await runCommand(['store-sql', 'postgres', 'plain'])).join('\n'))
+      await isRefused(t, admin, /both have a table/)
+    })
+  } else {
+    it('packets of 4 MiB are needed, and enough', async (t, server) => {
+      const url = await server.createDatabase()
+      await server.set('max_allowed_packet', 2 ** 21)
+      await isRefused(t, url, /max_allowed_packet/)
+      await server.set('max_allowed_packet', 2 ** 22)
+      await conforms(t, url)
+    })
+
+    it('a delete does not write the value to the binary log again', async (t, server) => {
+      const lane = (await open(t, await server.createDatabase())).lane('0')
+      const size = async () => (await server.sql('SHOW BINARY LOGS')).at(-1).File_size
+      await lane.setIfAbsent('a', Buffer.alloc(100_000))
+      const before = await size()
+      await lane.delete(['a'])
+      t.true((await size()) - before < 1_000)
+    })
+
+    it('not even an administrator writes to a server that has become read-only', async (t, server) => {
+      const lane = (await open(t, await server.createDatabase())).lane('0')
+      await lane.setIfAbsent('a', VALUE)
+      await server.set('read_only', 1)
+      await t.throwsAsync(lane.setIfAbsent('b', VALUE), { message: /read-only/ })
+      await t.throwsAsync(lane.set('c', VALUE))
+      await server.set('read_only', 0)
+      t.deepEqual(await lane.getMany(['b', 'c']), [null, null])
+    })
+  }
+
+  it('TLS checks what the URL asks for', async (t, server) => {
+    const url = await server.createDatabase()
+    // MySQL makes a certificate for itself.
+    if (product !== 'MySQL') await isRefused(t, `${url}?sslmode=require`, /not support/)
+    const authority = createCertificate({ name: 'authority' })
+    await server.restartWithTls(createCertificate({ by: authority, names: ['127.0.0.1'], type: 'rsa' }))
+    const ca = server.file('ca.pem', authority.cert)
+    const byName = url.replace('127.0.0.1', 'localhost')
+    for (const good of [
+      url,
+      `${url}?ssl-mode=REQUIRED`,
+      `${url}?sslmode=verify-full&sslrootcert=${ca}`,
+      `${byName}?sslmode=verify-ca&ca=${ca}`
+    ])
+      await open(t, good)
+    await isRefused(t, `${url}?sslaccept=strict`, /certificate/)
+    await isRefused(t, `${byName}?ca=${ca}`, /certificate/)
+  })
+}

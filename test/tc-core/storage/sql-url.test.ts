@@ -1,0 +1,57 @@
+// URLs of databases, in the forms that hosting providers and drivers use.
+import test from 'ava'
+import { configure } from '../../../plugin/config/config.ts'
+import { openStorage } from '../../../tc-core/storage/open.ts'
+import { parseSqlUrl } from '../../../tc-core/storage/sql/url.ts'
+
+const read = (kv: string) => parseSqlUrl(configure({ kv }, 'start').kv, 1)
+
+test('logins and servers are read', (t) => {
+  t.like(read('postgresql://a.b:p%40ss@db:6543/app?pgbouncer=true&schema=public'), {
+    user: 'a.b',
+    password: 'p@ss',
+    database: 'app',
+    shown: 'postgresql://db:6543/app'
+  })
+  t.like(read('jdbc:mysql://db/seata?user=me@corp&password=a@b/c&rewriteBatchedStatements=true'), {
+    user: 'me@corp',
+    password: 'a@b/c',
+    shown: 'mysql://db/seata'
+  })
+  t.like(read('mariadb://me:50%:/?@x@[::1]:2,b/c'), {
+    password: '50%:/?@x',
+    servers: [
+      { host: '::1', port: 2 },
+      { host: 'b', port: 1 }
+    ]
+  })
+  t.like(read('postgres://me@/app?host=/cloudsql/a:b:c'), {
+    servers: [{ host: '/cloudsql/a:b:c', port: 1 }],
+    linearizableReads: false
+  })
+})
+
+test('each spelling of TLS has its mode', (t) => {
+  const modes = {
+    '': 'prefer',
+    'sslmode=require&channel_binding=require': 'require',
+    'ssl-mode=REQUIRED': 'require',
+    'sslMode=VERIFY_IDENTITY': 'verify-full',
+    'ssl={"rejectUnauthorized":true}': 'verify-full',
+    'sslrootcert=system': 'verify-full',
+    'useSSL=false': 'disable'
+  }
+  for (const [query, tlsMode] of Object.entries(modes)) t.like(read(`mysql://me@db/app?${query}`), { tlsMode }, query)
+})
+
+test('mistakes are named without the password', async (t) => {
+  const mistakes = {
+    db: /name a database/,
+    'db:99999/a': /HOST:PORT/,
+    'db/a?sslmode=yes': /one of/,
+    'db/a?sslmod=require': /sslmod is not/,
+    'db/a?reads=x': /stale/
+  }
+  for (const [rest, message] of Object.entries(mistakes))
+    t.notRegex((await t.throwsAsync(openStorage(`mysql://me:hunter2@${rest}`), { message })).message, /hunter2/)
+})
