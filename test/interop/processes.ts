@@ -36,6 +36,8 @@ const PACKAGES: Readonly<Record<string, string>> = {
   'mariadb-install-db': 'MariaDB (Debian: mariadb-server)',
   initdb: 'PostgreSQL (Debian: postgresql)',
   postgres: 'PostgreSQL (Debian: postgresql)',
+  pg_basebackup: 'PostgreSQL (Debian: postgresql)',
+  pgbouncer: 'PgBouncer (Debian: pgbouncer)',
   python3: 'Python (Debian: python3)',
   nginx: 'nginx (Debian: nginx-light)',
   go: 'Go, 1.21 or later (Debian: golang-go)',

@@ -7,7 +7,7 @@ const ROOT = join(import.meta.dirname, '../..')
 const ENTRY = 'dist/plugin/client/index'
 const DEPENDENCIES = ['@opentelemetry/api', 'fastify-plugin']
 /** The last is only needed for a Java server that compresses with bzip2. */
-const OPTIONAL = ['fastify', 'seek-bzip']
+const OPTIONAL = ['fastify', 'mysql2', 'pg', 'seek-bzip']
 
 const README = `# fastify-seata-client
 
@@ -52,9 +52,9 @@ function typesFrom(file: string, found = new Set<string>()): Set<string> {
   return found
 }
 
-function manifestOf({ version, license, engines, dependencies, peerDependencies }: any) {
+function manifestOf({ version, license, engines, dependencies }: any) {
   const versionsOf = (names: string[]) => Object.fromEntries(names.map((name) => [name, dependencies[name]]))
-  const peers: Record<string, string> = { ...versionsOf(OPTIONAL), fastify: '^5.0.0', ...peerDependencies }
+  const peers: Record<string, string> = { ...versionsOf(OPTIONAL), fastify: '^5.0.0' }
   return {
     name: 'fastify-seata-client',
     version,

@@ -84,7 +84,11 @@ func failures(c *checks) {
 				return one.result
 			})
 			status := func() string { return fmt.Sprint(statusOf(xid)) }
-			c.eventually("tcc: "+one.what, status, fmt.Sprint(message.GlobalStatusFinished))
+			ended := message.GlobalStatusFinished
+			if one.result == nil {
+				ended = message.GlobalStatusCommitted
+			}
+			c.eventually("tcc: "+one.what, status, fmt.Sprint(ended))
 			c.equal("tcc: it was called again", atomic.LoadInt32(&one.action.calls) > 1, true)
 		}()
 	}
