@@ -16,7 +16,7 @@ checkout() {
 # Installs the outside programs that tests need, unless all are there (Debian).
 install_tools() {
   local tool missing=""
-  for tool in java javac mvn mariadbd etcd redis-server go prometheus prometheus-alertmanager promtool strace chromium stunnel curl openssl psql /usr/sbin/nginx pip3 /usr/share/zookeeper/bin/zkServer.sh; do
+  for tool in java javac mvn mariadbd etcd redis-server go prometheus prometheus-alertmanager promtool strace chromium stunnel curl openssl psql /usr/sbin/pgbouncer /usr/sbin/nginx pip3 /usr/share/zookeeper/bin/zkServer.sh; do
     command -v "$tool" > /dev/null || missing+=" $tool"
   done
   [ -n "$missing" ] || return 0

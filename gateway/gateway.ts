@@ -40,6 +40,7 @@ import { GatewayTracing } from './tracing/request-tracing.ts'
 const UNDO_LOG_DELAY_MS = 180_000
 /** Maximum length of a client's address with its port and separators. */
 const ADDRESS_BYTES = 100
+const SEND_AWAY_MS = 500
 const DRAIN_POLL_MS = 5
 /** How long phase-two calls are still answered after all connections are closed (ms). */
 const LAST_CALLS_MS = 250
@@ -56,6 +57,8 @@ export interface GatewayOptions {
   readonly drain: number
   /** Asked during a stop, once no client waits for an answer. False while other gateways still need the RMs that are connected here. Default: true. */
   readonly mayLeave?: () => boolean
+  /** A reason while this gateway cannot serve, and another one can. Clients are then sent away, so that they try their next address. */
+  readonly whyNoClients?: (() => string | null) | undefined
   readonly upstream: Upstream
   /** Takes over a connection that speaks HTTP, with the bytes that were read from it. Default: such connections are closed. */
   readonly http?: ((stream: ByteStream, first: Buffer) => void) | undefined
@@ -143,6 +146,7 @@ export class Gateway implements Downstream, IntakeTarget {
     this.#xids = new XidSource(this.advertised, this.#runtime)
     const repeat = (ms: number, then: () => void) => this.#timers.push(every(this.#runtime, ms, then))
     repeat(1000, () => this.phaseTwo.sweep())
+    if (this.#options.whyNoClients) repeat(SEND_AWAY_MS, () => this.#sendAway())
     const deleteUndoLogs = () => this.phaseTwo.deleteUndoLogs(undoLogSaveDays)
     this.#timers.push(
       this.#runtime.timer(UNDO_LOG_DELAY_MS, () => {
@@ -151,6 +155,17 @@ export class Gateway implements Downstream, IntakeTarget {
       })
     )
     return address
+  }
+
+  #sendAway(): void {
+    const why = this.#options.whyNoClients?.()
+    if (!why) return
+    for (const session of this.sessions) {
+      // It may be about to speak HTTP.
+      if (session.receivedAtExact === 0) continue
+      session.warn('sent away', `clients are sent away: ${why}`)
+      session.end()
+    }
   }
 
   /** For durations (ms). */
@@ -199,7 +214,7 @@ export class Gateway implements Downstream, IntakeTarget {
   }
 
   refuseRegistration(...registration: Parameters<IntakeTarget['refuseRegistration']>) {
-    return this.#options.admission?.refuseRegistration(...registration) ?? null
+    return this.#options.whyNoClients?.() ?? this.#options.admission?.refuseRegistration(...registration) ?? null
   }
 
   refuseBegin(session: ClientSession): Overload | null {

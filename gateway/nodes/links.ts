@@ -2,6 +2,7 @@
 
 import type { Logger } from '../../tc-core/base/logger.ts'
 import { every, type Runtime, systemRuntime } from '../../tc-core/base/runtime.ts'
+import type { Secret } from '../../tc-core/base/secrets.ts'
 import type {
   CallDone,
   Client,
@@ -36,7 +37,7 @@ export interface LinksOptions {
   readonly name: string
   readonly logger: Logger
   /** The key of the cluster; empty or undefined if there is none. */
-  readonly key?: string
+  readonly key?: Secret
   /** Another key that is accepted too, while the cluster changes its key. */
   readonly acceptedKey?: string
   readonly runtime?: Runtime

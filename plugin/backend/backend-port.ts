@@ -93,6 +93,8 @@ export interface Backend {
   isDegraded?(): boolean
   /** The troubles would be the same at every other gateway, so clients may as well use this one. */
   servesAnyway?(): boolean
+  /** See GatewayOptions. */
+  readonly whyNoClients?: () => string | null
   health(): NodeHealth | ClusterHealth
 }
 

@@ -15,9 +15,11 @@ export interface ClusterOptions extends BackendOptions {
   readonly shown: (gateways: readonly GatewayAddress[]) => readonly GatewayAddress[]
 }
 
+/** In containers, all processes may have the same pid, and on one network the same host name. */
+export const randomName = (stem = '') => `${stem || hostname()}:${randomBytes(3).toString('hex')}`
+
 export function clusterBackend({ config, logger, metadata, transport, shown }: ClusterOptions): NodesBackend {
-  // In containers, all processes may have the same pid, and on one network the same host name.
-  const name = config.name || `${hostname()}:${randomBytes(3).toString('hex')}`
+  const name = config.name || randomName()
   const links = new Links({
     nodes: config.nodes.split(','),
     cluster: config.cluster,

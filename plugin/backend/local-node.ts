@@ -13,6 +13,8 @@ export interface LocalOptions extends BackendOptions {
   readonly audit: Audit
 }
 
+const DEPOSED = 'another process has taken over this store. For both to serve, start them with the option peers'
+
 export function localBackend({ config, logger, metadata, tracing, audit }: LocalOptions): NodesBackend {
   const gateways: GatewayAddress[] = []
   const metrics = new NodeMetrics()
@@ -63,6 +65,7 @@ export function localBackend({ config, logger, metadata, tracing, audit }: Local
     withdraw: () => {},
     stop: (ms) => node.stop(ms),
     troubles: () => node.troubles,
+    whyNoClients: () => (node.isDeposed ? DEPOSED : null),
     health: () => node.health
   }
 }

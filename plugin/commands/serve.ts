@@ -1,4 +1,5 @@
 // The commands `start`, `node` and `gateway`: they run a server until a signal stops it.
+
 import cluster from 'node:cluster'
 import module from 'node:module'
 import { hostname } from 'node:os'
@@ -7,6 +8,7 @@ import { formatAddress } from '../../tc-core/base/address.ts'
 import { NameTaken } from '../../tc-core/cluster/metadata/default-name.ts'
 import { type Config, configure } from '../config/config.ts'
 import { warnOfIgnored } from '../config/ignored-options.ts'
+import { consoleOf } from '../config/node-config.ts'
 import type { Command } from '../config/options/options.ts'
 import { workersOf } from '../config/options/workers.ts'
 import { addressOf, createApp, leadToConsole, listen } from '../server/http.ts'
@@ -59,6 +61,7 @@ async function runCoordinator(config: Config, app: FastifyInstance): Promise<str
   // Loaded here because a node needs no gateway and starts with a third fewer modules without it.
   const { mount } = await import('../server/coordinator.ts')
   const { httpPort, logLevel, workers, ...options } = config
+  if (config.peers) options.consoleUrl = consoleOf(config)
   const coordinator = await mount(app, configure(options, 'plugin'), { isCommand: true })
   saveCompiledCode()
   leadToConsole(app, config)

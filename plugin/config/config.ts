@@ -4,6 +4,7 @@ import { parseRegistryUrl } from '../../gateway/discovery/registry/url.ts'
 import { overlapsOf, parseJavaUrl } from '../../gateway/java/java-url.ts'
 import { MAX_STORES } from '../../tc-core/base/limits.ts'
 import { withoutLogin } from '../../tc-core/base/secrets.ts'
+import { storeKindOf } from '../../tc-core/base/store-kinds.ts'
 import { invalid } from '../system/invalid.ts'
 import { ANY_NAME, PEER_ABOVE_LINK } from './options/managed-etcd.ts'
 import {
@@ -50,6 +51,9 @@ export function configure(given: Readonly<Values>, kind: Kind, nameOf = (key: st
   const store = 'kv' in known ? locateStore(given.kv, String(config.kv)) : null
   if (store && 'mistake' in store) mistakes.push(`${nameOf('kv')} ${store.mistake}`)
   else if (store) config.kv = store.kv
+  if ('peers' in config && !('peers' in known))
+    config.peers = !config.nodes && storeKindOf(String(config.kv))?.isSql === true
+  mistakes.push(...peerMistakes(config, nameOf))
   mistakes.push(...registryMistakes(config.registry).map((why) => `${nameOf('registry')}: ${why}`))
   mistakes.push(...javaMistakes(config.upstream).map((why) => `${nameOf('upstream')} ${why}`))
   mistakes.push(...etcdMistakes(config, kind, nameOf))
@@ -113,6 +117,18 @@ function followJoin(config: Values, given: Values): void {
   if (!config.join) return
   if (!('host' in given)) config.host = ''
   if (!('link' in given)) config.link = String(config.link).replace(/^.*:/, ':')
+}
+
+function peerMistakes({ peers, kv, nodes, workers = '1' }: Values, nameOf: (key: string) => string): string[] {
+  if (peers !== true) return []
+  if (nodes) return [`${nameOf('peers')} and ${nameOf('nodes')} exclude each other: a peer has its own node`]
+  // Each machine would have its own store, and grant the same rows.
+  if (storeKindOf(String(kv))?.place !== 'servers')
+    return [`${nameOf('peers')} needs a store that all of them reach: set ${nameOf('kv')} to a database, etcd or Redis`]
+  if (workers === '1') return []
+  return [
+    `${nameOf('workers')} is ${workers}, but a peer is a single process: start more peers, or set ${nameOf('peers')} to false on a single machine`
+  ]
 }
 
 function etcdMistakes(config: Values, kind: Kind, nameOf: (key: string) => string): string[] {

@@ -26,6 +26,10 @@ export type PluginOptions = {
   advertise?: string
   /** The store that holds the log. Allowed: sqlite:DIR, lmdb:DIR, memory:, etcd:DIR, etcd[s]://[USER:PASSWORD@]HOST:PORT[,HOST:PORT…], redis[s]://[USER:PASSWORD@]HOST:PORT[,HOST:PORT…][?reads=linearizable], mysql://USER:PASSWORD@HOST/DATABASE, postgres://USER:PASSWORD@HOST/DATABASE. Default: `sqlite:./data`. */
   kv?: string
+  /** Serves together with all processes that have this option and the same store. It is on by default with MySQL and PostgreSQL. See peers (docs/peers.md). Default: `false`. */
+  peers?: Switch
+  /** Address at which other peers reach this one. They use the next port too. Default: `host`, with free ports. Allowed: HOST:PORT. */
+  peerLink?: string
   /** The id that the store must have, as `storeId` in /health/detail shows it. An emptied or wrong store is then refused at the start. Allowed: four groups of four hex digits, such as 3f9a-07c2-e415-b86d. */
   storeId?: string
   /** Name of the cluster. It is part of every key in the store. Allowed: up to 64 letters, digits, dots, dashes and underscores. Default: `default`. */

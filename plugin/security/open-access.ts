@@ -25,7 +25,7 @@ export function openAccess(config: Config, file: AccessFile, audit: Audit, logge
     })
     return null
   }
-  const isCluster = Boolean(config.nodes || config.link)
+  const isCluster = Boolean(config.nodes || config.link || config.peers)
   if (isCluster && config.clusterKey === '')
     throw invalid('with logins, a cluster needs the option clusterKey: gateways and nodes prove with it who they are')
   return new HttpAccess({ rules: () => file.content, keys: acceptedKeys(config), cluster: config.cluster, audit })

@@ -15,6 +15,7 @@ export async function backendOf(options: Options): Promise<Backend> {
 
 async function ownNodesOf(options: Options): Promise<NodesBackend | null> {
   const { config, tls, worker } = options
+  if (config.peers) return (await import('./peer.ts')).peerBackend(options)
   if (config.nodes === '')
     return config.kv === '' ? null : (await import('../backend/local-node.ts')).localBackend(options)
   const { clusterBackend } = await import('../backend/cluster-nodes.ts')

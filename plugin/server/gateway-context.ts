@@ -29,7 +29,7 @@ export type GatewayContext = Awaited<ReturnType<typeof openGateway>>
 export async function openGateway(app: FastifyInstance, common: Context, prefix: string) {
   const { config, logger, worker, security, audit, shutdown } = common
   const { tls } = security
-  if (worker.localCluster) connectPeersWith(worker.localCluster.privateTls.connect)
+  if (worker.localCluster?.privateTls) connectPeersWith(worker.localCluster.privateTls.connect)
   // Before the log is read: it may contain more than fits.
   memory.watch(logger)
   const metadata = new Metadata()
@@ -41,8 +41,18 @@ export async function openGateway(app: FastifyInstance, common: Context, prefix:
   const server = hasOwnServer ? (await import('./http.ts')).createServer({ loggerInstance: logger }) : app
   const http = served.size > 0 ? httpOnSeataPort(server) : null
   const runtime = connectingInProcess(tls?.clients ?? systemRuntime)
-  const gateway = gatewayOf(common, { upstream: backend.upstream, tracing, http: http?.accept, runtime })
-  const address = await gateway.listen()
+  const gateway = gatewayOf(common, {
+    upstream: backend.upstream,
+    tracing,
+    http: http?.accept,
+    runtime,
+    whyNoClients: backend.whyNoClients
+  })
+  const address = await gateway.listen().catch(async (error: unknown) => {
+    // The node of a peer has opened its ports.
+    if (config.peers) await backend.stop(0)
+    throw error
+  })
   // For a client in this process. It needs no socket, and so no certificate.
   const connectLocally = () => runtime.connect({ host: address.address, port: address.port })
   const routesAddress = new RoutesAddress(server, prefix, gateway.advertised, config)
@@ -84,9 +94,9 @@ export async function openGateway(app: FastifyInstance, common: Context, prefix:
 
 function gatewayOf(
   { config, logger, security, worker }: Context,
-  more: Pick<GatewayOptions, 'upstream' | 'tracing' | 'http' | 'runtime'>
+  more: Pick<GatewayOptions, 'upstream' | 'tracing' | 'http' | 'runtime' | 'whyNoClients'>
 ): Gateway {
-  const isOnlyGateway = (config.nodes === '' && config.kv !== '') || worker.localCluster !== null
+  const isOnlyGateway = (config.nodes === '' && config.kv !== '' && !config.peers) || worker.localCluster !== null
   return new Gateway({
     ...more,
     host: config.host,

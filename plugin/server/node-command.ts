@@ -59,6 +59,15 @@ export async function startNode(
   worker = new WorkerContext(),
   listening?: (link: string, tls: Tls | null) => Promise<void>
 ): Promise<NodeCommand> {
+  const { node, link, http, tls, storage, openStores, join } = await openNode(given, app, worker)
+  await listening?.(link, tls)
+  await openStores()
+  await join()
+  return { node, app, link, http, store: storage.url }
+}
+
+/** Builds the node and opens its ports. The other steps of its start are in the result. */
+export async function openNode(given: Config, app: FastifyInstance, worker: WorkerContext) {
   const topology = isManagedEtcd(given.kv) ? await findTopology(given) : null
   const config = topology ? withListenAddress(topology, given) : given
   const storage = new DeferredStorage(config.kv)
@@ -156,7 +165,7 @@ export async function startNode(
     databases: metrics.databases
   }
   registerFeatures(app, context, [healthRoutes, metricsRoutes, nodeApi, nodeAlerts, security.loginRoutes ?? []].flat())
-  warnIfOpen(context, config.host)
+  if (!worker.localCluster?.privateTls) warnIfOpen(context, config.host)
   shutdown.addLimited('drain', 'transferring the leaderships', DRAIN_TIMEOUT_MS + CLOSE_TIMEOUT_MS, () =>
     node.stop(DRAIN_TIMEOUT_MS)
   )
@@ -171,14 +180,17 @@ export async function startNode(
   await listen(app, config.host, config.httpPort, worker.localCluster?.privateTls ?? tls, false)
   const http = addressOf(app)
   worker.addUrl(`http://${http}`)
-  await listening?.(formatAddress(links), tls)
-  await storage.open(app.log, await etcd?.start())
-  await openFurther(stores, app.log)
-  await etcd?.startGroups()
-  memory.watch(app.log)
-  await node.start(formatAddress({ ...parseAddress(http)!, host: reachable(config.host) }))
-  etcd?.follow()
-  return { node, app, link: formatAddress(links), http, store: storage.url }
+  const openStores = async () => {
+    await storage.open(app.log, await etcd?.start())
+    await openFurther(stores, app.log)
+    await etcd?.startGroups()
+  }
+  const join = async () => {
+    memory.watch(app.log)
+    await node.start(formatAddress({ ...parseAddress(http)!, host: reachable(config.host) }))
+    etcd?.follow()
+  }
+  return { node, link: formatAddress(links), http, tls, storage, families, openStores, join }
 }
 
 /** Rejects if a store has a wrong URL, or refuses the login. If that shows only later, the health of the node tells it. */

@@ -1,20 +1,28 @@
-// Protects the HTTP ports at which the workers of `start` reach each other. They listen on 127.0.0.1, which every user of the machine can reach, so
-// connections use TLS with a pre-shared key that only the workers know. That needs no certificate.
+// Protects the HTTP ports at which workers or peers reach each other. Others can reach them too, even on 127.0.0.1, so
+// connections use TLS with a pre-shared key that only these processes know. That needs no certificate.
+
 import { createHash } from 'node:crypto'
 import type { Server } from 'node:http'
 import type { Socket } from 'node:net'
 import { connect, createServer } from 'node:tls'
 import type { Connect } from '../../gateway/http/peer-fetch.ts'
+import { type Secret, secretOf } from '../../tc-core/base/secrets.ts'
 
 /** No shorter than the time that any request between workers may take (ms). A handshake needs several turns of both processes, which may be busy. */
 const HANDSHAKE_MS = 4_000
 const PROTOCOL = { ciphers: 'ECDHE-PSK-AES128-CBC-SHA256', maxVersion: 'TLSv1.2' } as const
 
 export class PrivateTls {
-  readonly #key: Buffer
+  readonly #secret: Secret
 
-  constructor(secret: string) {
-    this.#key = createHash('sha256').update(`HTTP between workers ${secret}`).digest()
+  constructor(secret: Secret) {
+    this.#secret = secret
+  }
+
+  get #key(): Buffer {
+    return createHash('sha256')
+      .update(`HTTP between workers ${secretOf(this.#secret)}`)
+      .digest()
   }
 
   /** Call this when all others have added their listeners to the server, and the result when it stops. */

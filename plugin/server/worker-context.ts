@@ -1,5 +1,7 @@
 // What this process knows as one of the workers of a command: its own state, and that of the others. A single process is a worker without others.
+
 import type { Runtime } from '../../tc-core/base/runtime.ts'
+import type { Secret } from '../../tc-core/base/secrets.ts'
 import type { GatewayAddress } from '../../tc-core/link/contract.ts'
 import type { NodeBeside } from '../../tc-core/node/node-beside.ts'
 import type { AuditHealth } from '../security/audit/audit-log.ts'
@@ -9,13 +11,13 @@ import type { ClientsHealth, WorkerState } from './worker-messages.ts'
 
 const NO_CLIENTS: ClientsHealth = { connections: 0, parked: 0, registries: [] }
 
-/** What the workers of `start` share: all nodes and gateways of the cluster are among them. */
+/** What the workers of `start` share: all nodes and gateways of the cluster are among them. The node of a peer has the same. */
 export interface LocalCluster {
-  readonly linkKey: string
+  readonly linkKey: Secret
   /** For the links of the gateway and the node in this process. */
   readonly links: { readonly ownNode: NodeBeside; readonly runtime: Runtime }
   /** For the HTTP ports that only the workers use. */
-  readonly privateTls: PrivateTls
+  readonly privateTls: PrivateTls | null
 }
 
 export class WorkerContext {

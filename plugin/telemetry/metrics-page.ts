@@ -30,6 +30,20 @@ function metricOf({ name, help, type, samples }: Family): Metric {
   }
 }
 
+/** The gateway and the node of a peer have some gauges in common. Of samples with equal labels, the highest counts. */
+function merged(families: readonly Family[]): Family[] {
+  return [...Map.groupBy(families, ({ name }) => name).values()].map((same) => {
+    const samples = () => {
+      const all = Map.groupBy(
+        same.flatMap((family) => family.samples()),
+        ({ suffix, labels }) => JSON.stringify([suffix, labels])
+      )
+      return [...all.values()].map((equal) => equal.reduce((a, b) => (b.value > a.value ? b : a)))
+    }
+    return same.length === 1 ? same[0]! : { ...same[0]!, samples }
+  })
+}
+
 /** Labels may contain names from clients. */
 function safeLabels(labels: Labels): Labels {
   return Object.fromEntries(
@@ -64,7 +78,7 @@ function openMetricOf(metric: Metric): Metric {
  */
 export async function registriesOf(families: readonly Family[], worker?: string) {
   const registry = new Registry()
-  for (const family of [BUILD, ...families]) registry.registerMetric(metricOf(family) as never)
+  for (const family of [BUILD, ...merged(families)]) registry.registerMetric(metricOf(family) as never)
   collectDefaultMetrics({ register: registry })
   const openMetrics = new Registry<OpenMetricsContentType>()
   openMetrics.setContentType(Registry.OPENMETRICS_CONTENT_TYPE)

@@ -1,18 +1,19 @@
 // What each worker is given: the options of the command, with a name and ports of its own.
+
 import { randomBytes } from 'node:crypto'
 import { hostname } from 'node:os'
-import { formatAddress, parseAddress, reachable } from '../../tc-core/base/address.ts'
+import { formatAddress, parseAddress } from '../../tc-core/base/address.ts'
 import type { Logger } from '../../tc-core/base/logger.ts'
 import { nameWithPort } from '../../tc-core/cluster/metadata/default-name.ts'
 import { LOCAL_REPLICAS, workerName } from '../../tc-core/cluster/metadata/local-workers.ts'
 import { type Config, configure } from '../config/config.ts'
-import { type Command, hasOption, optionsFor } from '../config/options/options.ts'
+import { nodeConfig, PLAIN } from '../config/node-config.ts'
+import { type Command, optionsFor } from '../config/options/options.ts'
 import { asksForLogin } from '../security/access/schema.ts'
 import { openAccessFile } from '../security/access-file.ts'
 import type { Assignment } from '../server/worker-messages.ts'
 
 export const LOOPBACK = '127.0.0.1'
-const PLAIN = { tls: 'optional', tlsClients: '', tlsCert: '', tlsKey: '', tlsCa: '' } as const
 
 /** The name of the whole command. Those of the workers follow from it. */
 export function nameOf(command: Command, { name, link }: Pick<Config, 'name' | 'link'>): string {
@@ -38,28 +39,16 @@ export function commonKey({ access, clusterKey }: Config, own: string, logger: L
 
 /** The node in a worker of `start`. Only the other workers reach it. */
 export function localNode({ config, number, kv }: Assignment): Config {
-  const shared = optionsFor('start').filter((option) => hasOption('node', option))
-  const values = shared.map(({ key }) => [key, config[key as keyof Config]])
   return {
-    ...configure({}, 'node'),
-    ...(Object.fromEntries(values) as Config),
+    ...nodeConfig(config),
     ...PLAIN,
     name: workerName(number),
     kv,
     replicas: LOCAL_REPLICAS,
-    advertise: '',
-    consoleUrl: consoleOf(config),
     host: LOOPBACK,
     httpPort: 0,
     link: `${LOOPBACK}:0`
   }
-}
-
-/** Alerts link to it, and a node has none itself. */
-function consoleOf({ consoleUrl, advertise, host, httpPort }: Config): string {
-  if (consoleUrl !== '' || httpPort === 0) return consoleUrl
-  const address = parseAddress(advertise)?.host ?? reachable(host)
-  return `http://${formatAddress({ address, port: httpPort })}/ui/`
 }
 
 /**

@@ -3,6 +3,11 @@ import { storePattern } from './store-kinds.ts'
 
 const FOLDER = new RegExp(`^${storePattern('folder')}$`, 's')
 
+/** A function is for a secret that is known only later. */
+export type Secret = string | (() => string)
+
+export const secretOf = (secret: Secret) => (typeof secret === 'string' ? secret : secret())
+
 /** A secret without what files and variables add by accident: white space, a byte order mark, and quotes that no shell has removed. */
 export function bareSecret(secret: string): string {
   return secret.trim().replace(/^(["'])(.*)\1$/s, '$2')

@@ -1,8 +1,10 @@
 // One attempt to open a link: connects to a node, directly or through a relay, and exchanges hellos. The link is up when both sides have accepted
 // each other's hello.
+
 import type { Address } from '../base/address.ts'
 import type { Runtime } from '../base/runtime.ts'
 import type { MessageOf } from '../base/schema.ts'
+import type { Secret } from '../base/secrets.ts'
 import { LinkConnection, type LinkHandler } from './link-connection.ts'
 import { Hello, type LinkFrame, type LinkRole, Proof, Relay } from './link-frames.ts'
 import { LinkKey, WRONG_KEY } from './link-key.ts'
@@ -16,7 +18,7 @@ export interface LinkIdentity {
   /** A random number, new at every start of the process. */
   readonly writer: bigint
   /** The cluster key. Empty or undefined: the cluster has none. */
-  readonly key?: string
+  readonly key?: Secret
   /** Another key that is accepted too; empty or undefined if there is none. */
   readonly acceptedKey?: string
   readonly protocol: Protocol

@@ -4,7 +4,7 @@
 // and the dialling end answers with the same key.
 
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
-import { spellingsOf } from '../base/secrets.ts'
+import { type Secret, secretOf, spellingsOf } from '../base/secrets.ts'
 
 export type Side = 'dialler' | 'listener'
 
@@ -21,11 +21,11 @@ export class LinkKey {
   #peerChallenge = NONE
 
   /**
-   * @param key empty: the cluster has no key
+   * @param secret empty: the cluster has no key
    * @param acceptedKey another one that the other end may have; empty if there is none
    */
-  constructor(key: string, side: Side, acceptedKey = '') {
-    this.#key = key
+  constructor(secret: Secret, side: Side, acceptedKey = '') {
+    const key = (this.#key = secretOf(secret))
     this.#accepted = (acceptedKey === '' ? [key] : [key, acceptedKey]).flatMap(spellingsOf)
     this.#side = side
     this.challenge = key === '' ? NONE : randomBytes(CHALLENGE_BYTES)

@@ -7,6 +7,7 @@ import { type Audit, NO_AUDIT } from '../base/audit.ts'
 import { type Logger, RateLimited } from '../base/logger.ts'
 import type { ByteServer, ByteStream, Runtime } from '../base/runtime.ts'
 import type { MessageOf } from '../base/schema.ts'
+import type { Secret } from '../base/secrets.ts'
 import type { LinkIdentity } from './link-attempt.ts'
 import { CLOSED_BY_OTHER, LinkConnection, type LinkHandler } from './link-connection.ts'
 import { Hello, type LinkFrame, LinkRole, Proof, Relay } from './link-frames.ts'
@@ -20,7 +21,7 @@ export interface LinkEnd {
 
 export interface LinkServerOptions extends Omit<LinkIdentity, 'role'> {
   /** The cluster key; empty: links need none. */
-  readonly key: string
+  readonly key: Secret
   readonly logger: Logger
   /** Default: refusals are only logged. */
   readonly audit?: Audit | undefined

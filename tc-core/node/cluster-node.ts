@@ -4,6 +4,8 @@ import type { AddressInfo } from 'node:net'
 import { formatAddress, reachable } from '../base/address.ts'
 import { Writer } from '../base/bytes.ts'
 import type { Runtime } from '../base/runtime.ts'
+import type { Secret } from '../base/secrets.ts'
+import { withDeadline } from '../base/timing.ts'
 import { changeSettings, type SettingsAnswer } from '../cluster/admin/change-settings.ts'
 import { type ClusterStatus, statusOf } from '../cluster/admin/cluster-status.ts'
 import { confirmUpgrade, type UpgradeAnswer } from '../cluster/admin/confirm-upgrade.ts'
@@ -18,7 +20,8 @@ import { ClusterFollower } from '../cluster/metadata/cluster-follower.ts'
 import type { ClusterLog } from '../cluster/metadata/cluster-log.ts'
 import { sharedLimits } from '../cluster/metadata/cluster-settings.ts'
 import type { ClusterEvent, ClusterState, Member } from '../cluster/metadata/cluster-state.ts'
-import type { PlacementRules } from '../cluster/metadata/placement.ts'
+import { leave, type PlacementRules } from '../cluster/metadata/placement.ts'
+import { isTransient } from '../cluster/metadata/transient.ts'
 import { viewFrame } from '../cluster/metadata/view-frame.ts'
 import { Announcement } from '../cluster/peers/announcement.ts'
 import type { GatewaysSeen } from '../cluster/peers/departures.ts'
@@ -40,6 +43,7 @@ import { Protocol, STORES_PROTOCOL } from '../link/protocol.ts'
 import { type FragmentHealth, troublesOf } from '../replica/common/fragment-health.ts'
 import type { ReplicaOptions } from '../replica/common/replica-options.ts'
 import { Replica } from '../replica/replica.ts'
+import { Keys } from '../replication/keys.ts'
 import { keeps } from '../replication/rules.ts'
 import type { Storage } from '../storage/common/port.ts'
 import { deferredCalls } from './deferred-calls.ts'
@@ -64,7 +68,7 @@ export interface ClusterNodeOptions extends NodeOptions, Pick<ReplicaOptions, 'h
   /** A learner follows every fragment and never leads. */
   readonly learner?: boolean
   /** The shared secret of the cluster's processes. Without it, links are accepted from anybody. */
-  readonly key?: string
+  readonly key?: Secret
   /** Another key that is accepted too, while the cluster changes its key. */
   readonly acceptedKey?: string
   /** How much of the time since the last call this process was at work (percent). Default: nothing is known about it. */
@@ -99,6 +103,8 @@ export interface ClusterNodeHealth {
 const TICK_MS = 50
 /** How often the cluster log is read, and announcements are repeated (ms). */
 const CLUSTER_LOG_POLL_MS = 1_000
+/** How long a transient node that stops tries to leave the cluster (ms). */
+const LEAVE_MS = 1_000
 /** See SnapshotPolicy. A node reads ten times as much, but for several fragments at once, and then their logs. */
 const READ_RATE = 10_000
 
@@ -439,6 +445,7 @@ export class ClusterNode {
     const members = [...state.members.values()]
     const list = members.map(({ name, role }) => (role === 'member' ? name : `${name} (${role})`))
     this.#options.logger.info({ members: list, version }, 'the cluster has changed')
+    for (const { name } of this.#peers.all) if (isTransient(name) && !state.members.has(name)) void this.#forget(name)
     this.#peers.set(members)
     const view = viewFrame(this.#cluster.log)
     this.#gateways.sendAll(view)
@@ -493,9 +500,35 @@ export class ClusterNode {
   async stop(ms: number): Promise<void> {
     await this.#replicas.stop(ms)
     this.#decide()
+    if (isTransient(this.#options.name) && this.#cluster.isMember)
+      await withDeadline(this.#runtime, LEAVE_MS, this.#leave())
     // Give the others time to read the last frames: closing a connection with unread data may discard them.
     await this.#runtime.sleep(20)
     this.abort()
+  }
+
+  /** If this fails, the others remove the node later. */
+  async #leave(): Promise<void> {
+    const { name, rules } = this.#options
+    // The automation would join again.
+    this.#ticking?.()
+    this.#heartbeats.stop()
+    await this.log.change((state) => leave(state, name, rules)).catch(() => {})
+    await this.#forget(name)
+  }
+
+  /** Deletes the keys that a transient node has left in the store. */
+  async #forget(name: string): Promise<void> {
+    const keys = [this.#heartbeats.forget(name), new Keys(this.#options.cluster, 'meta').probe(name)]
+    await this.#factory.shared.storage
+      .lane('pulse')
+      .delete(keys)
+      .catch(() => {})
+  }
+
+  /** Why this node cannot link to the others that are running; null if it can. */
+  get linkTrouble(): string | null {
+    return this.#reachability.trouble
   }
 
   /** Ends at once without notifying anybody, like a killed process. */

@@ -72,6 +72,10 @@ export class DeferredNode implements Upstream {
     return this.#node?.health ?? { ok: false, store: this.store, storeId: '', stores: [], fsyncs: null, fragments: [] }
   }
 
+  get isDeposed(): boolean {
+    return this.#node?.isDeposed ?? false
+  }
+
   /** What is wrong, in words. */
   get troubles(): string[] {
     return this.#node ? troublesOf(this.#node.health.fragments) : [this.#trouble]

@@ -179,6 +179,11 @@ export class SingleNode implements Upstream {
     return this.#fragments.length > 1 ? this.#tableHomes : null
   }
 
+  /** Another process has taken the lead. */
+  get isDeposed(): boolean {
+    return this.#fragments[0]!.isDeposed
+  }
+
   get store(): string {
     return this.#storage.url
   }

@@ -159,6 +159,21 @@ const TABLE = [
     doc: 'The store that holds the log.',
     of: CORE
   },
+  {
+    key: 'peers',
+    type: 'boolean',
+    default: false,
+    doc: 'Serves together with all processes that have this option and the same store. It is on by default with MySQL and PostgreSQL. See [peers](peers.md).',
+    of: ['start']
+  },
+  text({
+    key: 'peerLink',
+    holds: 'address',
+    pattern: `^(${HOST}:(?!65535)(0|${PORT}))?$`,
+    form: 'HOST:PORT',
+    doc: 'Address at which other peers reach this one. They use the next port too. Default: `host`, with free ports.',
+    of: ['start']
+  }),
   text({
     key: 'stores',
     holds: 'urls',

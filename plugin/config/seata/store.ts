@@ -33,18 +33,31 @@ function warning(settings: Settings, { command, has }: Reader): Warning {
   const inEffect = [settings.find('store.session.mode') ? 'store.session.mode' : 'store.mode', 'store.lock.mode']
   const shared = inEffect.find((key) => /^(db|redis)$/i.test(settings.peek(key) ?? ''))
   if (shared !== undefined) {
-    const text = `is ${settings.peek(shared)!.toLowerCase()}, but transactions are stored where the option kv says, by default in a folder. For several servers that share transactions, run a cluster of nodes and gateways`
+    const text = `is ${settings.peek(shared)!.toLowerCase()}, but transactions are stored where the option kv says, by default in a folder. ${adviceFor(settings)}`
     return [shared, text]
   }
   if (command !== 'start' || settings.find(FOLDER)?.origin !== 'nacos') return undefined
   return [FOLDER, 'is not taken from Nacos, because the store must be the same when Nacos fails: set the option kv']
 }
 
+/** The store is never chosen by itself: an installation that has run on its folder would lose its transactions. */
+function adviceFor(settings: Settings): string {
+  const jdbc = /^jdbc:(mysql|mariadb|postgresql):\/\/(?:.*@)?([^/?@]+\/[^?;]+)/.exec(
+    settings.peek('store.db.url')?.split('?')[0] ?? ''
+  )
+  if (!jdbc || modeOf(settings) !== 'db')
+    return 'For several servers that share transactions, set kv to a shared store, and the option peers'
+  const user = encodeURIComponent(settings.peek('store.db.user') ?? 'USER')
+  const tls = /[?&](sslmode=[\w-]+)/i.exec(settings.peek('store.db.url')!)?.[1]
+  const url = `${jdbc[1]}://${user}:PASSWORD@${jdbc[2]}${tls ? `?${tls}` : ''}`
+  return `To use the same database, start every server with --kv '${url}'. Seata's tables are not touched`
+}
+
 export const STORE_ROWS: readonly Row[] = [
   {
     keys: [...MODES, FOLDER],
     options: ['kv'],
-    doc: 'with the modes file and raft, `store.file.dir` is the folder of the SQLite store. A database or Redis is not used. Transactions that are open at the old server have to end there, see [migration](migration.md)',
+    doc: 'with the modes file and raft, `store.file.dir` is the folder of the SQLite store. With the mode db, a warning gives the value of `kv` for [the same database](sql.md). Transactions that are open at the old server have to end there, see [migration](migration.md)',
     values,
     unused: STORE,
     warning

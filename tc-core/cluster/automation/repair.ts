@@ -1,8 +1,18 @@
 // Repair: moves the replicas of a node that is gone or keeps crashing to others, and takes the node in again when it is back.
+
 import { settingsOf } from '../metadata/cluster-settings.ts'
-import { type ClusterEffect, type ClusterState, NodeRole, Placed, ROLES } from '../metadata/cluster-state.ts'
+import {
+  type ClusterEffect,
+  type ClusterState,
+  type Member,
+  NodeLeft,
+  NodeRole,
+  Placed,
+  ROLES
+} from '../metadata/cluster-state.ts'
 import { CRASH_LOOP, isOnProbation, probationMs } from '../metadata/crashes.ts'
-import { type PlacementRules, placementChanges } from '../metadata/placement.ts'
+import { join, type PlacementRules, placementChanges } from '../metadata/placement.ts'
+import { isTransient } from '../metadata/transient.ts'
 import type { AutomationRule, Proposal, Sample } from './rule.ts'
 
 /**
@@ -10,12 +20,20 @@ import type { AutomationRule, Proposal, Sample } from './rule.ts'
  * a moment later.
  */
 const TOGETHER = 0.8
+/** How long a fragment without a living replica waits for its nodes (ms). Those with lasting names may be restarting. */
+const ORPHAN_MS = { transient: 600, named: 5_000 }
+/** A transient node that is gone for this long is removed (ms). */
+const FORGET_MS = 10_000
 
 export class Repair implements AutomationRule {
   readonly isUrgent = true
   #sample: Sample | null = null
 
-  observe(sample: Sample): void {
+  /** This node, as the cluster log had it last. */
+  #self: Member | undefined
+
+  observe(sample: Sample, state?: ClusterState): void {
+    this.#self = state?.members.get(sample.me) ?? this.#self
     this.#sample = sample
   }
 
@@ -23,11 +41,18 @@ export class Repair implements AutomationRule {
     const sample = this.#sample
     if (!sample || sample.isUnreachable) return null
     const role = state.members.get(sample.me)?.role
+    if (role === undefined && this.#self && isTransient(sample.me))
+      return { effects: join(state, this.#self, rules), event: returnOf(sample.me) }
     // Only the node itself knows that it is back and reaches the store.
     if (role === 'replaced') return mayReturn(sample, state) ? takeIn(sample.me, state, rules) : null
     // Members that do not hear each other let their counters move. For other nodes they need not do that.
     if (role !== 'member' || settingsOf(state.settings).replaceAfter === 0) return null
-    return replaceLost(sample, state, rules) ?? replaceCrashing(sample, state, rules)
+    return (
+      forgetLost(sample, state, rules) ??
+      replaceLost(sample, state, rules) ??
+      replaceHolders(sample, state, rules) ??
+      replaceCrashing(sample, state, rules)
+    )
   }
 }
 
@@ -44,6 +69,23 @@ function replaceLost({ lost }: Sample, state: ClusterState, rules: PlacementRule
   const goneFor = (ms: number) => state.named('member').filter((name) => (lost.get(name) ?? 0) >= ms)
   if (goneFor(limit).length === 0) return null
   return replace(goneFor(limit * TOGETHER), `no sign of life for ${replaceAfter} s`, state, rules)
+}
+
+/** A fragment whose nodes are all gone serves nobody, so it cannot wait for `replaceAfter`. */
+function replaceHolders({ lost }: Sample, state: ClusterState, rules: PlacementRules): Proposal | null {
+  const isGone = (name: string) => (lost.get(name) ?? 0) >= (isTransient(name) ? ORPHAN_MS.transient : ORPHAN_MS.named)
+  if (![...state.placement.values()].some((nodes) => nodes.length > 0 && nodes.every(isGone))) return null
+  return replace(state.named('member').filter(isGone), 'a fragment has no living replica', state, rules)
+}
+
+function forgetLost({ lost }: Sample, state: ClusterState, rules: PlacementRules): Proposal | null {
+  const gone = [...state.members.keys()].filter((name) => isTransient(name) && (lost.get(name) ?? 0) >= FORGET_MS)
+  if (gone.length === 0) return null
+  const left = state.named('member').filter((name) => !gone.includes(name))
+  return {
+    effects: [...gone.map((name) => ({ type: NodeLeft.code, name }) as const), ...placementChanges(state, left, rules)],
+    event: { event: 'leave', subject: gone.join(', '), text: `no sign of life for ${FORGET_MS / 1000} s` }
+  }
 }
 
 function replaceCrashing(
@@ -73,9 +115,11 @@ function replace(gone: readonly string[], why: string, state: ClusterState, rule
 function takeIn(name: string, state: ClusterState, rules: PlacementRules): Proposal {
   return {
     effects: [roleOf(name, 'member'), ...placementChanges(state, [...state.named('member'), name], rules)],
-    event: { event: 'return', subject: name, text: 'it is back, and gets its share again' }
+    event: returnOf(name)
   }
 }
+
+const returnOf = (name: string) => ({ event: 'return', subject: name, text: 'it is back, and gets its share again' })
 
 function roleOf(name: string, role: (typeof ROLES)[number]): ClusterEffect {
   return { type: NodeRole.code, name, role: ROLES.indexOf(role) }

@@ -6,6 +6,7 @@ import { ClusterLog, type ClusterLogOptions } from './cluster-log.ts'
 import type { ClusterEffect, Member } from './cluster-state.ts'
 import { checkDefaultName } from './default-name.ts'
 import { join, type PlacementRules } from './placement.ts'
+import { isTransient } from './transient.ts'
 
 export interface ClusterFollowerOptions extends Omit<ClusterLogOptions, 'onTrouble' | 'changed'> {
   readonly logger: Logger
@@ -115,6 +116,8 @@ export class ClusterFollower {
   #lostPlace(link: string): string | null {
     const { node } = this.#options
     const member = this.log.state.members.get(node)
+    // One that was only paused joins again: see automation/repair.ts.
+    if (!member && isTransient(node)) return null
     if (!member) return `the node ${node} was removed from the cluster`
     return member.link === link ? null : `another node has joined under the name ${node}`
   }

@@ -4,11 +4,14 @@
 
 import type { Clock } from '../../base/runtime.ts'
 import type { Lane } from '../../storage/common/port.ts'
+import { isTransient } from '../metadata/transient.ts'
 
 /** How often the counter is incremented (ms). */
 const BEAT_MS = 100
 /** After this time without a change, the node counts as silent (ms). */
 const STILL_MS = 300
+/** A transient node that has stepped aside must not be removed: it would join again and again (ms). */
+const MUTED_BEAT_MS = 4_000
 const LOOK_MS = 60
 /** How long the counter is incremented after the last reason for it (ms). */
 const KEEP_MS = 5_000
@@ -50,6 +53,7 @@ export class StoreHeartbeat {
   readonly #watched = new Map<string, WatchedCounter>()
   readonly #standing = new Map<string, Standing>()
   #beats = 0
+  #beatAt = 0
   #busy = false
   #until = 0
   #timer: (() => void) | null = null
@@ -74,7 +78,10 @@ export class StoreHeartbeat {
 
   #beat(): void {
     this.#timer = this.#clock.steady() < this.#until ? this.#clock.timer(BEAT_MS, () => this.#beat()) : null
-    if (this.#busy || this.isMuted) return
+    const now = this.#clock.steady()
+    const isDue = !this.isMuted || (isTransient(this.#name) && now - this.#beatAt >= MUTED_BEAT_MS)
+    if (this.#busy || !isDue) return
+    this.#beatAt = now
     this.#busy = true
     const done = () => {
       this.#busy = false
@@ -86,6 +93,13 @@ export class StoreHeartbeat {
 
   stop(): void {
     this.#timer?.()
+  }
+
+  /** The name will not be used again. Returns its key in the store. */
+  forget(name: string): string {
+    this.#watched.delete(name)
+    this.#standing.delete(name)
+    return this.#key(name)
   }
 
   /** Reads the node's counter if it is time to. Call this several times in {@link STILL_MS} for as long as the result matters. */

@@ -67,7 +67,7 @@ test("the variables of Seata's operator make a node and a gateway, and start say
 
 test('a variable without an effect gets one warning, which names it and the way out', (t) => {
   const cases: readonly (readonly [NodeJS.ProcessEnv, RegExp])[] = [
-    [{ STORE_MODE: 'db' }, /^STORE_MODE is db, .* run a cluster of nodes and gateways$/],
+    [{ STORE_MODE: 'db' }, /^STORE_MODE is db, .* and the option peers$/],
     [{ LOCK_STORE_MODE: 'redis' }, /^LOCK_STORE_MODE is redis, /],
     [{ STORE_MODE: 'db', SEATA_KV: 'memory:' }, /^STORE_MODE has no effect: .* option kv says$/],
     [{ STORE_MODE: 'file', SEATA_STORE_DB_URL: 'jdbc:x' }, /^SEATA_STORE_DB_URL has no effect: /],

@@ -1,0 +1,20 @@
+// The options of a node that runs in the same process as its gateway.
+import { formatAddress, parseAddress, reachable } from '../../tc-core/base/address.ts'
+import { type Config, configure } from './config.ts'
+import { hasOption, optionsFor } from './options/options.ts'
+
+export const PLAIN = { tls: 'optional', tlsClients: '', tlsCert: '', tlsKey: '', tlsCa: '' } as const
+
+/** @param config of `start` or the plugin */
+export function nodeConfig(config: Config): Config {
+  const shared = optionsFor('start').filter((option) => hasOption('node', option) && option.key in config)
+  const values = shared.map(({ key }) => [key, config[key as keyof Config]])
+  return { ...configure({}, 'node'), ...(Object.fromEntries(values) as Config), advertise: '', consoleUrl: consoleOf(config) }
+}
+
+/** Alerts link to it, and a node has none itself. */
+export function consoleOf({ consoleUrl, advertise, host, httpPort }: Config): string {
+  if (consoleUrl !== '' || !httpPort) return consoleUrl
+  const address = parseAddress(advertise)?.host ?? reachable(host)
+  return `http://${formatAddress({ address, port: httpPort })}/ui/`
+}

@@ -1,0 +1,14 @@
+// The key for the links of peers that have no cluster key. Whoever can read the store has all that it protects anyway.
+import { randomBytes } from 'node:crypto'
+import { Abandoned, type SlotOptions, writeSlot } from '../../replication/slot.ts'
+
+/** The first process creates it. */
+export async function storedKey(options: SlotOptions, cluster: string): Promise<string> {
+  const own = randomBytes(32).toString('hex')
+  // It is never deleted, so `gone` means that reads are behind.
+  while (!options.abandoned()) {
+    const outcome = await writeSlot(options, `{${cluster}:meta}:link-key`, Buffer.from(own))
+    if (outcome.kind !== 'gone') return outcome.kind === 'written' ? own : String(outcome.bytes)
+  }
+  throw new Abandoned()
+}

@@ -1,0 +1,8 @@
+// The nodes of peers are transient: each has a new name at every start. So it leaves the cluster when it stops, and is removed when it is gone.
+
+/** Names of nodes that people choose have no colon. */
+const PREFIX = 'peer:'
+
+export const transientName = (unique: string) => PREFIX + unique
+
+export const isTransient = (name: string) => name.startsWith(PREFIX)
