@@ -3,6 +3,7 @@
 // A proxy is for services outside the cluster, so its processes never use one to reach each other.
 
 import type { buildConnector } from 'undici'
+import { formatAddress } from '../../tc-core/base/address.ts'
 import { type HttpAnswer, type HttpRequest, httpRequest } from '../../tc-core/base/http-client.ts'
 import { isInNoProxy, proxyVariables } from '../../tc-core/base/proxy.ts'
 import { type Fetch, fetchOver } from './outside-fetch.ts'
@@ -33,6 +34,16 @@ export function connectPeersWith(own: Connect): () => void {
     connects.splice(at, 1)
     ownFetch = null
   }
+}
+
+/** The same for some addresses, given as `host:port`. Others are reached as before. */
+export async function connectSomePeersWith(own: Connect, applies: (address: string) => boolean): Promise<() => void> {
+  const undici = await import('undici')
+  const usual = connects.at(-1) ?? undici.buildConnector({})
+  return connectPeersWith((target, then) => {
+    const address = formatAddress({ host: target.hostname, port: Number(target.port) })
+    return (applies(address) ? own : usual)(target, then)
+  })
 }
 
 export function requestPeer(url: string, request: HttpRequest): Promise<HttpAnswer> {

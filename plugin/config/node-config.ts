@@ -9,7 +9,12 @@ export const PLAIN = { tls: 'optional', tlsClients: '', tlsCert: '', tlsKey: '',
 export function nodeConfig(config: Config): Config {
   const shared = optionsFor('start').filter((option) => hasOption('node', option) && option.key in config)
   const values = shared.map(({ key }) => [key, config[key as keyof Config]])
-  return { ...configure({}, 'node'), ...(Object.fromEntries(values) as Config), advertise: '', consoleUrl: consoleOf(config) }
+  return {
+    ...configure({}, 'node'),
+    ...(Object.fromEntries(values) as Config),
+    advertise: '',
+    consoleUrl: consoleOf(config)
+  }
 }
 
 /** Alerts link to it, and a node has none itself. */

@@ -1,15 +1,13 @@
 // The backend of a peer: a node in the process of the gateway, as in a worker. The node finds the others in the cluster log, and tells its gateway.
 import { randomBytes } from 'node:crypto'
 import type { FastifyBaseLogger } from 'fastify'
-import { buildConnector } from 'undici'
-import { connectPeersWith, peerConnector } from '../../gateway/http/peer-fetch.ts'
+import { connectSomePeersWith } from '../../gateway/http/peer-fetch.ts'
 import { formatAddress, parseAddress, reachable } from '../../tc-core/base/address.ts'
 import { connectingInProcess } from '../../tc-core/base/in-process.ts'
 import { systemRuntime } from '../../tc-core/base/runtime.ts'
 import { bootstrap } from '../../tc-core/cluster/metadata/bootstrap.ts'
 import { storedKey } from '../../tc-core/cluster/metadata/stored-key.ts'
 import { transientName } from '../../tc-core/cluster/metadata/transient.ts'
-import type { ClusterNode } from '../../tc-core/node/cluster-node.ts'
 import { NodeBeside } from '../../tc-core/node/node-beside.ts'
 import { whenStoreAnswers } from '../../tc-core/node/open-store.ts'
 import type { Storage } from '../../tc-core/storage/common/port.ts'
@@ -24,7 +22,6 @@ import { PrivateTls } from './private-tls.ts'
 import type { Tls } from './security.ts'
 import { WorkerContext } from './worker-context.ts'
 
-const CONNECT_MS = 2_000
 /** How long a start waits for leaders (ms). Afterwards the health says what is wrong. */
 const LEADERS_MS = 10_000
 const POLL_MS = 10
@@ -39,18 +36,29 @@ export async function peerBackend(options: BackendOptions & { readonly tls: Tls 
   const linkKey = () => key
   // Without a cluster key, nothing else would protect the node's routes.
   const privateTls = config.clusterKey === '' ? new PrivateTls(linkKey) : null
-  const links = { ownNode: new NodeBeside(transientName(name)), runtime: connectingInProcess(tls?.links ?? systemRuntime) }
+  const links = {
+    ownNode: new NodeBeside(transientName(name)),
+    runtime: connectingInProcess(tls?.links ?? systemRuntime)
+  }
   const app = createServer({ loggerInstance: logger as FastifyBaseLogger })
   const own = { ...nodeConfig(config), ...(privateTls && PLAIN), ...portsOf(config), name: links.ownNode.name }
-  const opened = await openNode(own, app, new WorkerContext(0, { linkKey, links, privateTls })).catch(async (error: unknown) => {
-    await app.close()
-    throw error
-  })
+  const opened = await openNode(own, app, new WorkerContext(0, { linkKey, links, privateTls })).catch(
+    async (error: unknown) => {
+      await app.close()
+      throw error
+    }
+  )
   const { node, storage } = opened
   links.ownNode.node = node
-  const disconnect = privateTls && connectNodesWith(privateTls, node)
+  const isNode = (address: string) => [...node.log.state.members.values()].some(({ http }) => http === address)
+  const disconnect = privateTls && (await connectSomePeersWith(privateTls.connect, isNode))
   const transport = { key: linkKey, ...links }
-  const cluster = clusterBackend({ ...options, config: { ...config, name, nodes: opened.link }, transport, shown: (all) => all })
+  const cluster = clusterBackend({
+    ...options,
+    config: { ...config, name, nodes: opened.link },
+    transport,
+    shown: (all) => all
+  })
   const troubles = () => [...new Set([...node.troubles, ...cluster.troubles()])]
 
   let opening: Promise<void> | undefined
@@ -72,7 +80,8 @@ export async function peerBackend(options: BackendOptions & { readonly tls: Tls 
       warnOfIgnored({ maxTransactions: config.maxTransactions }, node.status, logger)
       if (!stopping.signal.aborted) await cluster.start()
       const until = systemRuntime.steady() + LEADERS_MS
-      while (troubles().length > 0 && !stopping.signal.aborted && systemRuntime.steady() < until) await systemRuntime.sleep(POLL_MS)
+      while (troubles().length > 0 && !stopping.signal.aborted && systemRuntime.steady() < until)
+        await systemRuntime.sleep(POLL_MS)
     },
     async stop(ms) {
       stopping.abort()
@@ -81,6 +90,7 @@ export async function peerBackend(options: BackendOptions & { readonly tls: Tls 
       disconnect?.()
     },
     troubles,
+    servesAnyway: () => node.linkTrouble === null && cluster.servesAnyway!(),
     whyNoClients: () => node.linkTrouble,
     health: () => {
       const { store, stores, trouble, members, fragments: replicas } = node.health
@@ -99,15 +109,4 @@ function portsOf(config: Config): Pick<Config, 'host' | 'link' | 'httpPort'> {
 function keyIn(storage: Storage, cluster: string, signal: AbortSignal): Promise<string> {
   const { sleep } = systemRuntime
   return storedKey({ lane: storage.lane('meta'), sleep, onTrouble: () => {}, abandoned: () => signal.aborted }, cluster)
-}
-
-/** Requests to other gateways go as before. Returns the function that undoes it. */
-function connectNodesWith({ connect }: PrivateTls, node: ClusterNode): () => void {
-  const before = peerConnector(CONNECT_MS)
-  const usual = typeof before === 'function' ? before : buildConnector(before)
-  return connectPeersWith((target, then) => {
-    const address = formatAddress({ host: target.hostname, port: Number(target.port) })
-    const isNode = [...node.log.state.members.values()].some(({ http }) => http === address)
-    return (isNode ? connect : usual)(target, then)
-  })
 }

@@ -15,6 +15,7 @@ export const SIDES = [
   'tls',
   'one-fragment',
   'eight-fragments',
+  'mariadb',
   'peer',
   'peer-info',
   'peer-db',

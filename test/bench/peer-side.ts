@@ -12,7 +12,7 @@ interface Store {
   end(): Promise<void>
 }
 
-const STORES: { readonly [Mode in PeerOptions['mode']]?: (dir: string) => Promise<Store> } = {
+export const STORES: { readonly [Mode in PeerOptions['mode']]?: (dir: string) => Promise<Store> } = {
   async redis() {
     const server = await RedisServer.start()
     return { port: server.port, pid: server.pid!, end: () => server.end() }

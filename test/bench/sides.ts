@@ -1,9 +1,11 @@
 // The sides of a bench by their names on its command line.
+
 import { ourCluster } from './cluster-side.ts'
 import { javaGateway, javaRelay } from './gateway-side.ts'
 import type { Options, SideName } from './options.ts'
 import { peer } from './peer-side.ts'
 import { flushingStub, ours, running, type Side, stub, traced } from './servers.ts'
+import { oursOnMariaDb } from './sql-side.ts'
 import { withStoreAlone } from './store-alone.ts'
 import { encrypted } from './tls-side.ts'
 
@@ -18,6 +20,8 @@ export function sideOf(name: SideName, o: Options): Side {
     case 'etcd':
     case 'redis':
       return withStoreAlone(name, ourCluster(name, 3))
+    case 'mariadb':
+      return oursOnMariaDb(dir)
     case 'calm':
       return ours(dir, { kv, name: 'no snapshots', options: NEVER })
     case 'snapshots':

@@ -38,6 +38,7 @@ export const ELSEWHERE: readonly (readonly [start: RegExp, test: string])[] = [
   [/^npx node examples\/automation\//, 'test/kv/automation-example.kv.ts'],
   [/^npx node examples\/shop\//, 'test/java/shop.java.ts'],
   [/^npx node transfers.ts/, 'test/traces/jaeger.traces.ts'],
+  [/^fastify-seata start --kv mysql:\S+ --host 0.0.0.0$/, 'test/kv/peers.kv.ts'],
   [/^helm install/, 'test/deploy/api-server.kv.ts'],
   // The settings of Seata's clients, which get them as properties there.
   [/^seata:$/, 'test/interop/java-client.ts'],

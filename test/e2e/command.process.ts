@@ -227,7 +227,7 @@ test('invalid options prevent the start, and the error names the option, its val
     [['--prt', '1'], {}, /--prt is not an option, did you mean --port\?/],
     [['--port'], {}, /--port needs a value/],
     [['extra'], {}, /extra is not an option/],
-    [['--kv', 'mysql://x'], {}, /--kv is "mysql:\/\/x", but must be sqlite:DIR, lmdb:DIR, memory:/],
+    [['--kv', 'oracle://x'], {}, /--kv is "oracle:\/\/x", but must be sqlite:DIR, lmdb:DIR, memory:/],
     [['--log-level', 'loud'], {}, /--log-level is "loud", but must be one of fatal, error/],
     [['--fragments', '129'], {}, /--fragments is 129, but must be a whole number, 1 to 128/],
     [['--advertise', `${'a'.repeat(60)}:1`], {}, /--advertise is .* at most 44 characters/],

@@ -13,6 +13,8 @@ export type Mode = PeerOptions['mode']
 const RETRY_ALL = ['db', 'redis'].map((store) => `-Dseata.store.${store}.query-limit=100000`)
 
 export interface JavaServers extends Peer {
+  /** Of their database or Redis. */
+  readonly storePort: number | undefined
   /** For the option `upstream`. */
   readonly url: string
 }
@@ -33,7 +35,11 @@ export async function startJavaServers(t: ExecutionContext, mode: Mode, jvm: str
     jvm: ['-XX:TieredStopAtLevel=1', ...RETRY_ALL, ...jvm]
   } as const
   const peer = await startPeer(options, (child) => t.teardown(() => child.kill('SIGKILL')), store)
-  return { ...peer, url: `java:${mode}://seata:seata@${peer.members.map(({ port }) => `${peer.host}:${port}`)}` }
+  return {
+    storePort: store,
+    ...peer,
+    url: `java:${mode}://seata:seata@${peer.members.map(({ port }) => `${peer.host}:${port}`)}`
+  }
 }
 
 async function startDatabase(t: ExecutionContext, dir: string): Promise<number> {

@@ -18,7 +18,9 @@ const CALLERS = 2
 /** Transactions of each gateway between two commands. */
 const TRANSACTIONS = 40
 const GROUPS = ['order_tx_group', 'payment_tx_group']
-const MOVES = 3
+const PAGE = commandsOf('docs/migration.md')
+const SHORT_WAY = PAGE.filter((command) => command.includes('java:db:'))
+const LONG_WAY = PAGE.slice(SHORT_WAY.length)
 /** Seata's default. On a busy machine, transactions would run into a short one (ms). */
 const TIMEOUT_MS = 60_000
 /** With the default of one second, a busy machine makes a Raft group change its leader, which rolls back all open transactions. */
@@ -79,8 +81,8 @@ class Migration {
     for (const written of page) {
       const command = written
         .replace('sport = :8091', `sport = :${this.#java.port}`)
-        .replace('java:file://seata:seata@10.0.0.5:8091', this.#java.url)
-        .replace('java:file://10.0.0.5:8091', this.#java.url.replace('seata:seata@', ''))
+        .replace(/java:\w+:\/\/seata:seata@10\.\S+/, this.#java.url)
+        .replace(/java:\w+:\/\/10\.\S+/, this.#java.url.replace('seata:seata@', ''))
         // As much time as possible, for a busy machine.
         .replace(' --to ', ' --within 15 --to ')
         .replace(':7091', `:${this.#gateways[0]?.httpPort}`)
@@ -89,7 +91,7 @@ class Migration {
       else await this.#run(command)
     }
     await this.#stopJava()
-    await this.#judgeAll()
+    await this.#judgeAll(page)
   }
 
   async #start(command: string): Promise<void> {
@@ -176,7 +178,7 @@ class Migration {
     }
   }
 
-  async #judgeAll(): Promise<void> {
+  async #judgeAll(page: readonly string[]): Promise<void> {
     const t = this.#t
     for (const load of this.#loads) load.stop()
     await Promise.all(this.#running)
@@ -197,8 +199,10 @@ class Migration {
       [0, 0],
       'requests that failed'
     )
-    t.regex(this.#output, /^payment_tx_group moves too: it locks rows of jdbc:db, as order_tx_group does$/m)
-    t.is(this.#output.match(/^(moved to|all of them are at) /gm)?.length, MOVES)
+    const moves = page.filter((command) => / move (?!.*--dry-run)/.test(command))
+    if (moves.some((command) => command.includes('order_tx_group')))
+      t.regex(this.#output, /^payment_tx_group moves too: it locks rows of jdbc:db, as order_tx_group does$/m)
+    t.is(this.#output.match(/^(moved to|all of them are at) /gm)?.length, moves.length)
     t.log(`${this.#judge.transactions.size} transactions`)
     for (const load of this.#loads) await load.close()
   }
@@ -206,17 +210,18 @@ class Migration {
 
 for (const mode of ['file', 'db', 'redis', 'raft'] satisfies Mode[]) {
   test(`${mode}, migration: to our cluster, back and for good, without a failed request or a missed row`, async (t) => {
-    const [java, page] = await Promise.all([
-      startJavaServers(t, mode, [STEADY_LEADER]),
-      withCluster(t, commandsOf('docs/migration.md'))
-    ])
+    const [java, page] = await Promise.all([startJavaServers(t, mode, [STEADY_LEADER]), withCluster(t, LONG_WAY)])
     await findsRowHolders(t, java)
     await new Migration(t, java).follow(page)
   })
 }
 
 test('file, migration: a single process serves through all steps', async (t) => {
-  await new Migration(t, await startJavaServers(t, 'file')).follow(
-    withSingleProcess(t, commandsOf('docs/migration.md'))
-  )
+  await new Migration(t, await startJavaServers(t, 'file')).follow(withSingleProcess(t, LONG_WAY))
+})
+
+test('db, migration: the short way to two peers on the same database', async (t) => {
+  const java = await startJavaServers(t, 'db')
+  const kv = `mysql://root@127.0.0.1:${java.storePort}/seata`
+  await new Migration(t, java).follow(SHORT_WAY.map((command) => command.replace(/mysql:\S+/, kv)))
 })

@@ -1,14 +1,16 @@
 // Identical processes on real stores, under the judge, while they and their store are killed, replaced and paused.
+
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { BranchType, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
+import { commandsOf } from '../docs/markdown.ts'
 import { Cluster } from '../e2e/cluster.ts'
 import { conclude } from '../e2e/judged.ts'
 import { Peers } from '../e2e/peers.ts'
 import { runCommand } from '../support/command.ts'
 import { runSql } from '../support/databases.ts'
 import { temporaryDirectory } from '../support/directory.ts'
-import { eventually } from '../support/eventually.ts'
+import { eventually, realSleep } from '../support/eventually.ts'
 import { freeze } from '../support/freeze.ts'
 import { longTest } from '../support/long-test.ts'
 import { freePort } from '../support/ports.ts'
@@ -195,4 +197,41 @@ longTest('a backup of running peers is restored in another kind of database', as
   await runCommand(['backup', file, '--kv', from.url])
   await runCommand(['restore', file, '--kv', to.url])
   await isHeldAt(await new Peers(t, to.url).start())
+})
+
+longTest('the command of the manual, given twice, serves the same transactions', async (t) => {
+  const peers = new Peers(t, (await database(t, 'MariaDB')).url)
+  const [, rest] = /^fastify-seata start --kv mysql:\S+ (.*)/.exec(commandsOf('docs/peers.md')[0]!)!
+  const { isHeldAt } = await holdRow(t, await peers.start(...rest!.split(' ')))
+  await isHeldAt(await peers.start(...rest!.split(' ')))
+  await peers.settled()
+})
+
+longTest('two peers need few statements: under load at both, and when they are idle', async (t) => {
+  const { url, server } = await database(t, 'MariaDB')
+  const peers = new Peers(t, url)
+  await peers.growTo(2)
+  await peers.settled()
+  const statementsOf = async (work: () => Promise<unknown>) => {
+    const count = async () => Number((await server.sql("SHOW GLOBAL STATUS LIKE 'Questions'"))[0].Value)
+    const before = await count()
+    await work()
+    return (await count()) - before
+  }
+  // Heartbeats in the store end some seconds after a start.
+  let idle = 0
+  await eventually(async () => (idle = (await statementsOf(() => realSleep(4_000))) / 4) <= 8, 'a quiet time')
+  const clients = await Promise.all(peers.all.map((peer) => clientOf(t, peer)))
+  const total = 10_000
+  let left = total
+  const call = async (_: unknown, caller: number) => {
+    for (const client = clients[caller % 2]!; left-- > 0; ) {
+      const { xid } = await client.begin()
+      await client.register(xid, 'db', BranchType.AT, `t:${caller}`)
+      t.is((await client.commit(xid)).globalStatus, GlobalStatus.Committed)
+    }
+  }
+  const each = (await statementsOf(() => Promise.all(Array.from({ length: 32 }, call)))) / total
+  t.log(`${each} statements for a transaction, ${idle} a second when idle`)
+  t.true(each <= 0.5)
 })

@@ -75,7 +75,7 @@ for (const isPooled of [false, true])
             async () => (await primary.sql(`SELECT ${how}(pid) ${WAITING}`)).length === 0 && outcome !== undefined
           )
           t.is(outcome, 'unknown')
-          t.deepEqual(await lane.get(how), VALUE)
+          t.is((await runSql(url, `SELECT k FROM fastify_seata.fastify_seata_log WHERE k = '${how}'`)).length, 1)
         }
       await standby.start()
       await eventually(async () => (await lane.setIfAbsent('pg_cancel_backend', VALUE).catch(() => null)) === false)
@@ -107,30 +107,27 @@ longTest('peers lose nothing when the standby is away, returns, and takes over',
   await conclude(t, peers, run)
 })
 
-longTest('a commit that only the old primary has seen is not answered, and is open after the failover', async (t) => {
-  const { primary, standby, both } = await withStandby(t)
-  const peers = new Peers(t, both)
-  await peers.growTo(2)
-  const client = await connect(t, peers.all[0]!)
-  await client.registerTM()
-  const { xid } = await client.begin('open', 600_000)
-  await standby.kill()
-  let answer: unknown
-  void client.commit(xid).then((result) => (answer = result))
-  await eventually(() => primary.sql(`SELECT pg_cancel_backend(pid) ${WAITING}`).then(() => answer !== undefined))
-  t.like(answer, { resultCode: 0 })
-  await primary.kill()
-  await standby.start()
-  await standby.sql('SELECT pg_promote()')
-  await peers.settled().catch(async (e) => {
-    t.log(
-      JSON.stringify(await peers.get('/health/detail')),
-      peers.all.map((p) => p.process.stderr.slice(-1500))
-    )
-    throw e
-  })
-  t.like(await client.commit(xid), { resultCode: 1, globalStatus: GlobalStatus.Committed })
-})
+longTest(
+  'a commit that only the old primary has seen is not answered, and can be repeated after the failover',
+  async (t) => {
+    const { primary, standby, both } = await withStandby(t)
+    const peers = new Peers(t, both)
+    await peers.growTo(2)
+    const client = await connect(t, peers.all[0]!)
+    await client.registerTM()
+    const { xid } = await client.begin('open', 600_000)
+    await standby.kill()
+    let answer: unknown
+    void client.commit(xid).then((result) => (answer = result))
+    await eventually(() => primary.sql(`SELECT pg_cancel_backend(pid) ${WAITING}`).then(() => answer !== undefined))
+    t.like(answer, { resultCode: 0 })
+    await primary.kill()
+    await standby.start()
+    await standby.sql('SELECT pg_promote()')
+    await peers.settled()
+    t.like(await client.commit(xid), { resultCode: 1, globalStatus: GlobalStatus.Committed })
+  }
+)
 
 for (const product of ['PostgreSQL', 'MariaDB'] as const)
   longTest(
@@ -175,8 +172,9 @@ longTest(
     await primary.set('rpl_semi_sync_master_timeout', 3_600_000)
     const lane = storage.lane('0')
     await t.throwsAsync(lane.setIfAbsent('a', VALUE))
-    t.deepEqual(await lane.get('a'), VALUE)
+    t.is((await primary.sql("SELECT k FROM test1.fastify_seata_log WHERE k = 'a'")).length, 1)
     await t.throwsAsync(lane.setIfAbsent('a', VALUE))
+    await t.throwsAsync(lane.get('a'))
     await primary.set('rpl_semi_sync_master_wait_point', 'AFTER_SYNC')
     t.is(await unsafe(), '')
     await primary.set('rpl_semi_sync_master_timeout', 1)
@@ -191,7 +189,7 @@ longTest('behind PgBouncer, peers pass the judge, and their table levels off', a
   const peers = new Peers(t, url.replace(`:${server.port}`, `:${await server.bouncer()}`), '--snapshot-records', '100')
   await peers.growTo(2)
   const run = peers.load()
-  await eventually(async () => (await peers.get('/health/detail')).replicas[0].index > 2_000)
+  while ((await peers.get('/health/detail')).replicas[0].index < 2_000) await run.load.more(200)
   await peers.end('SIGKILL', await peers.leader())
   await run.load.more(1_000)
   await conclude(t, peers, run)

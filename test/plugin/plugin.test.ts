@@ -106,7 +106,10 @@ test('every option has one flag, one variable, a valid default and a description
 test('every option is read from its flag and from its variable', (t) => {
   for (const option of OPTIONS.filter(({ of }) => of?.length !== 0)) {
     const command = option.of?.[0] ?? 'start'
-    const needed = { join: ['--kv', 'etcd:/var/lib/seata'], stores: ['--kv', 'etcd://c:2379'] }[option.key] ?? []
+    const needed =
+      { join: ['--kv', 'etcd:/var/lib/seata'], stores: ['--kv', 'etcd://c:2379'], peers: ['--kv', 'etcd://c:2379'] }[
+        option.key
+      ] ?? []
     const others = command === 'gateway' && option.key !== 'nodes' ? ['--nodes', 'n:1'] : needed
     const value =
       option.type === 'boolean'
@@ -128,6 +131,7 @@ test('every option is read from its flag and from its variable', (t) => {
 function sample(key: string): string {
   const file = '/etc/seata/a file'
   return {
+    peerLink: '10.0.0.1:9091',
     tlsCert: file,
     tlsKey: file,
     tlsCa: file,

@@ -50,7 +50,7 @@ const PACKAGES: Readonly<Record<string, readonly string[]>> = {
   'tc-core/wire': ['@napi-rs/lzma', 'protobufjs', 'seek-bzip'],
   'tc-core/telemetry': ['@opentelemetry/api'],
   'tc-core/link': ['hashring'],
-  'tc-core/storage': ['@grpc/grpc-js', 'lmdb', 'protobufjs', 'redis'],
+  'tc-core/storage': ['@grpc/grpc-js', 'lmdb', 'mysql2', 'pg', 'protobufjs', 'redis'],
   'tc-core/replica': ['@opentelemetry/api'],
   gateway: ['@opentelemetry/api', 'undici'],
   'plugin/decorator': ['fastify'],

@@ -13,6 +13,7 @@ import {
   Placed
 } from '../metadata/cluster-state.ts'
 import { type PlacementRules, placementChanges, replicasIn } from '../metadata/placement.ts'
+import { isTransient } from '../metadata/transient.ts'
 import type { AutomationRule, Proposal, Sample } from './rule.ts'
 
 /** So many samples in a row have to be above the limit: a short peak passes. */
@@ -65,7 +66,7 @@ export class Growth implements AutomationRule {
     if (!open.every((load) => load !== undefined)) return
     const { growAbove } = settingsOf(state.settings)
     const share = shareOf(open, open)
-    // Before MOVES_PROTOCOL, a node may lead nothing. Only then does one more fragment help busy leaders.
+    // A peer, or any node before MOVES_PROTOCOL, may lead nothing. Only then does one more fragment help busy leaders.
     const leaders = new Set(open.map(({ leader }) => leader))
     const idle = state.named('member').filter((name) => !leaders.has(name) && !silent.has(name))
     const busy = Math.min(...open.map((load) => load.busy))
@@ -192,7 +193,9 @@ function openIn({ total, closed }: ClusterState): number[] {
 
 /** The number of fragments that stay open. Earlier versions would close those that were added for nodes. */
 function leastOpen(state: ClusterState): number {
-  const nodes = state.protocol >= MOVES_PROTOCOL ? state.named('member').length : 0
+  // Peers get more only when they are busy: each fragment costs their database statements, and one batches best.
+  const lasting = state.named('member').filter((name) => !isTransient(name))
+  const nodes = state.protocol >= MOVES_PROTOCOL ? lasting.length : 0
   const wanted = state.stores.evenCount(Math.max(state.fragments, nodes), nodes)
   return Math.max(state.fragments, Math.min(wanted, settingsOf(state.settings).maxFragments))
 }

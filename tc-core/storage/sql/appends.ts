@@ -1,14 +1,13 @@
 // Set-if-absent on a database. The writes that all lanes make at the same time become one statement; while it is in flight, the next group fills.
-import { randomBytes } from 'node:crypto'
+
 import { isExpected, ValueMissing } from '../common/port.ts'
 import { type Channel, refuseReadOnly } from './channel.ts'
+import { confirmVisible } from './confirmed.ts'
 import type { Connection, Write } from './dialect.ts'
 
 /** Of one value, and of all values of a statement. */
 export const MAX_BYTES = 1536 * 1024
 const MAX_WRITES = 32
-/** A row that is written only for the sake of a commit. */
-export const SCRATCH_KEY = 'scratch'
 
 type Waiting = Write & PromiseWithResolvers<boolean>
 
@@ -74,8 +73,8 @@ async function writeAlone(connection: Connection, { key, value, after }: Write):
   if (!isWritten) {
     await refuseReadOnly(connection)
     if (!found(key)) throw new Error(`${key} was deleted during the write`)
-    // The row may be from an earlier attempt, and visible although no standby has it. A later commit that is confirmed covers it.
-    await connection.set(SCRATCH_KEY, randomBytes(8))
+    // The row may be from an earlier attempt, which the caller then takes for a success.
+    await confirmVisible(connection)
   }
   return !after || isExpected(after, found(after.key)) ? isWritten : new ValueMissing(`${after.key} is missing`)
 }

@@ -16,6 +16,13 @@ export interface Row {
   readonly v: Buffer
 }
 
+export interface Settings {
+  /** Those with which the server can lose commits, each with its remedy. */
+  readonly unsafe: string[]
+  /** Commits wait for another server. */
+  readonly hasStandby: boolean
+}
+
 export interface Connection {
   /** Finds or creates the table, and checks it. To be called once, before all calls that use it. */
   prepare(): Promise<void>
@@ -26,8 +33,7 @@ export interface Connection {
   read(keys: readonly string[], locks?: boolean): Promise<readonly Row[]>
   set(key: string, value: Buffer): Promise<unknown>
   delete(keys: readonly string[]): Promise<unknown>
-  /** The settings with which the server can lose commits, each with its remedy. */
-  unsafe(): Promise<string[]>
+  settings(): Promise<Settings>
   /** Says goodbye, so that the server logs no aborted connection. */
   end(): Promise<void>
 }

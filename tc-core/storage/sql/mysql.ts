@@ -95,7 +95,7 @@ function connectionOf(client: Client): Connection {
         `INSERT INTO ${TABLE} VALUES (${hex(key)}, IF(${WRITABLE}, ${hex(value)}, NULL)) ON DUPLICATE KEY UPDATE v = VALUES(v)`
       ),
     delete: (keys) => query(`DELETE FROM ${TABLE} WHERE k IN (${keys.map(hex).join()})`),
-    async unsafe() {
+    async settings() {
       const semiSync = ['enabled', 'wait_point', 'timeout'].map((name) => `rpl_semi_sync_master_${name}`)
       const settings = await show('VARIABLES', [
         'innodb_flush_log_at_trx_commit',
@@ -106,7 +106,7 @@ function connectionOf(client: Client): Connection {
       ])
       const status =
         settings.rpl_semi_sync_master_enabled === 'ON' && (await show('STATUS', ['Rpl_semi_sync_master_status']))
-      return unsafeIn({ ...settings, ...status })
+      return { unsafe: unsafeIn({ ...settings, ...status }), hasStandby: status !== false }
     },
     end: () => client.end()
   }

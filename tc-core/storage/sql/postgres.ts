@@ -112,15 +112,16 @@ function connectionOf(client: Client, table: { name: string }): Connection {
         value
       ]),
     delete: (keys) => query(`DELETE FROM ${table.name} WHERE ${GUARDED} AND k = ANY($1)`, [keys]),
-    async unsafe() {
+    async settings() {
       const [{ fsync, commit, standbys }] = await query(
         `SELECT current_setting('fsync') AS fsync, current_setting('synchronous_commit') AS commit, current_setting('synchronous_standby_names') AS standbys`
       )
       const isEarly = commit === 'off' || (commit === 'local' && standbys !== '')
-      return [
+      const unsafe = [
         ...(fsync === 'off' ? ['fsync is off: set fsync = on'] : []),
         ...(isEarly ? [`synchronous_commit is ${commit}: set synchronous_commit = on`] : [])
       ]
+      return { unsafe, hasStandby: standbys !== '' }
     },
     end: () => client.end()
   }

@@ -1,12 +1,14 @@
 // A store in one table of MySQL, MariaDB or PostgreSQL. Appends, other writes and reads each have a connection, so that none waits for the others.
+
 import { formatAddress } from '../../base/address.ts'
 import { SeataError } from '../../base/errors.ts'
 import { withoutLogin } from '../../base/secrets.ts'
 import { type Kind, LaneQueue } from '../common/lane-queue.ts'
 import { checkSize, chunked, type Lane, type Storage, type StoreMember, StoreUnavailable } from '../common/port.ts'
-import { Appends, MAX_BYTES, SCRATCH_KEY } from './appends.ts'
+import { Appends, MAX_BYTES } from './appends.ts'
 import { Channel, refuseReadOnly } from './channel.ts'
-import { type Dialect, SetupError } from './dialect.ts'
+import { ConfirmedKeys, confirmVisible } from './confirmed.ts'
+import { type Dialect, type Settings, SetupError, type Write } from './dialect.ts'
 import { mysql } from './mysql.ts'
 import { postgres } from './postgres.ts'
 import { parseSqlUrl, type SqlAddress } from './url.ts'
@@ -54,7 +56,8 @@ class SqlStorage implements Storage {
   readonly #channels: Readonly<Record<'appends' | 'writes' | 'reads', Channel>>
   readonly #appends: Appends
   readonly #queues = new Map<string, LaneQueue>()
-  #unsafe: string[] = []
+  readonly #confirmed = new ConfirmedKeys()
+  #settings: Settings = { unsafe: [], hasStandby: true }
 
   constructor(dialect: Dialect, address: SqlAddress) {
     const channel = () => new Channel(dialect, address)
@@ -68,7 +71,7 @@ class SqlStorage implements Storage {
   prepare(): Promise<void> {
     return this.#channels.writes.run(async (connection) => {
       await connection.prepare()
-      await connection.set(SCRATCH_KEY, Buffer.of(0))
+      await confirmVisible(connection)
       await connection.delete([''])
     }, PREPARE_MS)
   }
@@ -87,7 +90,7 @@ class SqlStorage implements Storage {
       return inOrder('write', () => work(value))
     }
     return {
-      setIfAbsent: (key, bytes, after) => write(bytes, (value) => this.#appends.write({ key, value, after })),
+      setIfAbsent: (key, bytes, after) => write(bytes, (value) => this.#append({ key, value, after })),
       set: async (key, bytes) => void (await write(bytes, (value) => writes.run((it) => it.set(key, value)))),
       get: (key) => inOrder('read', async () => (await this.#read([key]))[0]!),
       getMany: (keys) => inOrder('read', () => this.#read(keys)),
@@ -98,11 +101,20 @@ class SqlStorage implements Storage {
     }
   }
 
+  async #append(write: Write): Promise<boolean> {
+    const isWritten = await this.#appends.write(write)
+    this.#confirmed.add(write.key)
+    return isWritten
+  }
+
   async #read(keys: readonly string[]): Promise<(Buffer | null)[]> {
     const values: (Buffer | null)[] = []
     for (const some of chunked(keys, MAX_READS)) {
-      const rows = await this.#channels.reads.run((it) => it.read(some))
-      const found = new Map(rows.map(({ k, v }) => [String(k), v]))
+      const found = await this.#channels.reads.run(async (connection) => {
+        const rows = new Map((await connection.read(some)).map(({ k, v }) => [String(k), v]))
+        if (this.#settings.hasStandby) await this.#confirmed.confirm(connection, [...rows.keys()])
+        return rows
+      })
       values.push(...some.map((key) => found.get(key) ?? null))
     }
     return values
@@ -113,7 +125,7 @@ class SqlStorage implements Storage {
     const { reads } = this.#channels
     const asked = reads.run(async (connection) => {
       await refuseReadOnly(connection)
-      this.#unsafe = await connection.unsafe()
+      this.#settings = await connection.settings()
       return null
     })
     const trouble = await asked.catch(({ message }: Error) => message)
@@ -127,7 +139,7 @@ class SqlStorage implements Storage {
           role: trouble === null ? 'leader' : 'unknown',
           trouble,
           ...unknown,
-          unsafe: this.#unsafe
+          unsafe: this.#settings.unsafe
         }
       ]
     ]

@@ -193,8 +193,8 @@ const MISTAKES: readonly (readonly [readonly string[], NodeJS.ProcessEnv, RegExp
   [['--kv', 'sqlite3:./x'], {}, /^--kv is "sqlite3:.\/x", but must be sqlite:DIR/],
   [['--kv', 'sqlite/data'], {}, /^--kv is "sqlite\/data", but must be/],
   [['--kv', 'sqlite://'], {}, /^--kv is "sqlite:", but must be/],
-  [['--kv', 'mysql://me:Secret@a/b'], {}, /^--kv is "mysql:\/\/a\/b", but must be/],
-  [['--kv', 'postgres://a/b'], {}, /^--kv is "postgres:\/\/a\/b", but must be sqlite:DIR/],
+  [['--kv', 'oracle://me:Secret@a/b'], {}, /^--kv is "oracle:\/\/a\/b", but must be/],
+  [['--kv', 'mongodb://a/b'], {}, /^--kv is "mongodb:\/\/a\/b", but must be sqlite:DIR/],
   [['--config', '/does/not/exist.yml'], {}, /^the file \/does\/not\/exist.yml cannot be read: ENOENT/]
 ]
 

@@ -129,3 +129,9 @@ test('a variable that version 0.2 ignored does not replace its store by an empty
   createStore(wanted)
   t.is(start().config.kv, `sqlite:${wanted}`)
 })
+
+test('with the mode db, the warning has the option for the same database, and no password', (t) => {
+  const url = 'jdbc:mysql://db:3306/seata?password=x&sslMode=REQUIRED'
+  const { warnings } = withEnv({ STORE_MODE: 'db', SEATA_STORE_DB_URL: url, SEATA_STORE_DB_USER: 'me' })
+  t.true(warnings[0]!.includes("--kv 'mysql://me:PASSWORD@db:3306/seata?sslMode=REQUIRED'"), warnings[0])
+})
