@@ -22,8 +22,8 @@ x-etcd-environment: &etcd-environment
   ETCD_AUTO_COMPACTION_RETENTION: 5m
   ETCD_QUOTA_BACKEND_BYTES: "8589934592"
 
+# Without `image`, each service gets a tag of its own for the same layers. Builds that write one tag at the same time fail.
 x-seata: &seata
-  image: fastify-seata
   build:
     context: ../..
     dockerfile: examples/compose/Dockerfile

@@ -71,6 +71,29 @@ persistence:
   size: 20Gi
   storageClass: ""
 
+backup:
+  # A claim of yours for the files, which are not encrypted. With it, there is the CronJob NAME-backup.
+  existingClaim: ""
+  # Such as "0 3 * * *". Without one, backups are only started by hand.
+  schedule: ""
+  # Older files are deleted after each successful backup.
+  keep: 14
+  # Also for a restore.
+  resources:
+    requests: { cpu: 100m, memory: 256Mi }
+
+# For the steps of a restore: see docs/kubernetes.md. clients: stops the pods that serve clients. all: also the nodes.
+stop: ""
+# The name of a file in backup.existingClaim. While it is set, only the Job that restores it runs.
+restore: ""
+# Allows one change of mode or store that starts without the transactions and locks. Set it to false afterwards.
+discardData: false
+
+# Only nodes and backups may reach the etcd of the nodes. This needs a network plugin that enforces policies.
+networkPolicy: true
+# Listens on IPv6 too. Required where pods have no IPv4 address, or IPv6 comes first.
+ipv6: false
+
 # `nodes` also applies to a single process, except for `replicas` and `antiAffinity`.
 nodes:
   replicas: 3

@@ -46,7 +46,7 @@ export async function findTopology(config: Pick<Config, 'join' | 'link'> & Ports
   const isOneMachine = known.every(({ ips }) => ips.length > 0 && ips.every(isLoopback))
   const asked = own.host === '' || isIP(own.host) ? own.host : ((await addressesOf(own.host))[0] ?? own.host)
   // The hosts file of a machine may give its own name a loopback address.
-  const outside = self?.ips.find((ip) => isLocal(ip) && !isLoopback(ip)) ?? reachable('0.0.0.0')
+  const outside = self?.ips.find((ip) => isLocal(ip) && !isLoopback(ip)) ?? reachable('::')
   const ip = asked || (isOneMachine ? (self?.ips[0] ?? '127.0.0.1') : outside)
   const link = { host: self?.host ?? reachable(ip), port: own.port }
   const others = known.filter((entry) => entry !== self)

@@ -22,11 +22,21 @@ export function formatAddress(at: Address | { readonly address: string; readonly
   return host.includes(':') ? `[${host}]:${at.port}` : `${host}:${at.port}`
 }
 
-/** An address that others can connect to: `listens` itself, or, if that means all interfaces, the first external IPv4 address of this machine. */
-export function reachable(listens: string): string {
+/** They work only within one link. Pods with IPv6 only may have such an IPv4 address for their way out. */
+const LINK_LOCAL = /^(169\.254\.|fe80:)/i
+
+/**
+ * An address that others can connect to: `listens` itself, or, if that means all interfaces, the first external IPv4 address of this machine. Without
+ * one, `::` gives an IPv6 address.
+ */
+export function reachable(listens: string, interfaces = networkInterfaces): string {
   if (listens !== '0.0.0.0' && listens !== '::') return listens
-  const all = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? [])
-  return all.find(({ family, internal }) => family === 'IPv4' && !internal)?.address ?? '127.0.0.1'
+  const all = Object.values(interfaces()).flatMap((addresses) => addresses ?? [])
+  const external = all.flatMap(({ internal, address }) => (internal ? [] : address))
+  const v4 = external.filter((address) => !address.includes(':'))
+  const routable = [...v4, ...(listens === '::' ? external : [])].find((address) => !LINK_LOCAL.test(address))
+  const loopback = listens === '::' && !all.some(({ family }) => family === 'IPv4') ? '::1' : '127.0.0.1'
+  return routable ?? v4[0] ?? loopback
 }
 
 /** Decodes a part of a URL. One with a percent sign that is not encoded is returned unchanged. */

@@ -1,5 +1,5 @@
 // The Helm chart at a real API server of Kubernetes, with its controllers. There are no machines, so pods are created and never run.
-import { spawn } from 'node:child_process'
+import { execFileSync, spawn } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
@@ -46,11 +46,12 @@ async function startKubernetes(t: ExecutionContext) {
     'service-account-signing-key-file': keyFile,
     'service-cluster-ip-range': '10.96.0.0/16'
   })
-  const dispatcher = new Agent({ connect: { ca: cert } })
+  // No connection is kept: while helm runs, this process would not notice its end.
+  const dispatcher = new Agent({ pipelining: 0, connect: { ca: cert } })
   t.teardown(() => dispatcher.destroy())
-  const api = async (path: string, body?: object): Promise<any> => {
+  const api = async (path: string, body?: object, method = 'POST'): Promise<any> => {
     const headers = { authorization: `Bearer ${TOKEN}`, 'content-type': 'application/json' }
-    const post = body && { method: 'POST', body: JSON.stringify(body) }
+    const post = body && { method, body: JSON.stringify(body) }
     const response = await fetch(server + path, { dispatcher, headers, ...post })
     if (!response.ok || response.headers.has('warning'))
       throw new Error(`${response.headers.get('warning') ?? ''} ${await response.text()}`)
@@ -65,15 +66,17 @@ async function startKubernetes(t: ExecutionContext) {
     users: [{ name: 'test', user: { token: TOKEN } }]
   }
   const kubeconfig = file('kubeconfig', JSON.stringify(config))
-  const controllers = 'deployment,replicaset,statefulset,serviceaccount,disruption'
+  const controllers = 'deployment,replicaset,statefulset,serviceaccount,disruption,job'
   run('kube-controller-manager', { kubeconfig, controllers, 'leader-elect': false, 'secure-port': 0 })
   return { api, kubeconfig }
 }
 
+const backup = { existingClaim: 'backups', schedule: '0 3 * * *' }
 const RELEASES: Record<string, [values: object, pods: number, volumes: number]> = {
-  single: [{ access: { file: RULES }, podUser: null }, 1, 1],
-  managed: [{ mode: 'cluster', tls: { existingSecret: 'tls', mode: 'verified' } }, 5, 3],
+  single: [{ access: { file: RULES }, podUser: null, backup }, 1, 1],
+  managed: [{ mode: 'cluster', ipv6: true, backup, tls: { existingSecret: 'tls', mode: 'verified' } }, 5, 3],
   external: [{ mode: 'cluster', store: { url: 'etcd://a:2379', moreUrls: ['etcd://b:2379'] } }, 5, 0],
+  restoring: [{ mode: 'cluster', backup, restore: 'file' }, 1, 1],
   java: [{ mode: 'java', upstream: { existingSecret: 'java' }, gateways: { antiAffinity: 'required' } }, 2, 0]
 }
 
@@ -88,7 +91,10 @@ declare(TITLE, async (t: ExecutionContext) => {
     // Unlike an installation, this fails on unknown fields and on warnings.
     for (const object of render(values)) {
       const group = object.apiVersion === 'v1' ? '/api/v1' : `/apis/${object.apiVersion}`
-      await api(`${group}/namespaces/${name}/${object.kind.toLowerCase()}s?dryRun=All&fieldValidation=Strict`, object)
+      await api(
+        `${group}/namespaces/${name}/${object.kind.toLowerCase().replace(/y$/, 'ie')}s?dryRun=All&fieldValidation=Strict`,
+        object
+      )
     }
     const install = (more: object) =>
       helm(['upgrade', '--install', 'seata', CHART, '-n', name, '--kubeconfig', kubeconfig], { ...values, ...more })
@@ -102,4 +108,48 @@ declare(TITLE, async (t: ExecutionContext) => {
     t.deepEqual((await get('secrets/seata')).data, data)
     t.regex((await get('configmaps/seata')).data['seata.yml'], /historyDays: 7/)
   }
+})
+
+declare('the data moves only by a restore, whose steps cannot be skipped', async (t: ExecutionContext) => {
+  const { api, kubeconfig } = await startKubernetes(t)
+  const core = '/api/v1/namespaces/default'
+  const set = (values: string) =>
+    helm(['upgrade', '--install', 'seata', CHART, '--kubeconfig', kubeconfig, '--reuse-values', '--set', values])
+  const refuses = (values: string, message: RegExp) => t.throws(() => set(values), { message })
+  const claims = async () => (await api(`${core}/persistentvolumeclaims`)).items.length
+  set('mode=single')
+  await eventually(async () => (await claims()) === 1, 'the claim')
+  for (const values of ['mode=cluster', 'store.url=etcd://a', 'mode=java,upstream.existingSecret=java'])
+    refuses(values, /the data is in single-volume.*backup and a restore/)
+  const rendered = render({ mode: 'cluster' }).find(({ metadata }) => metadata.name === 'seata-data')
+  await t.throwsAsync(api(`${core}/configmaps/seata-data`, rendered, 'PUT'), { message: /immutable/ })
+  execFileSync('helm', ['uninstall', 'seata', '--kubeconfig', kubeconfig])
+  refuses('mode=cluster', /the data is in single-volume/)
+
+  set('backup.existingClaim=backups')
+  refuses('mode=cluster,restore=file', /set stop first/)
+  set('stop=clients')
+  refuses('restore=file', /delete the claims data-seata-0/)
+  for (const file of ['typo', 'file', 'file']) set(`mode=cluster,restore=${file}`)
+  refuses('stop=,restore=', /has not succeeded/)
+  // In place of a kubelet.
+  await eventually(async () => {
+    const [{ metadata, status }] = (await api('/apis/batch/v1/namespaces/default/jobs')).items
+    for (const pod of (await api(`${core}/pods?labelSelector=job-name=${metadata.name}`)).items) {
+      const { name } = pod.metadata
+      if (pod.status.phase === 'Pending')
+        await api(`${core}/pods/${name}/status`, { ...pod, status: { ...pod.status, phase: 'Succeeded' } }, 'PUT')
+    }
+    return status.succeeded === 1
+  }, 'the end of the restore')
+  refuses('mode=single,stop=,restore=', /the data is in cluster-volume/)
+  const restored = async () => (await api(`${core}/persistentvolumeclaims/data-seata-node-0`)).metadata
+  const before = await restored()
+  set('stop=,restore=')
+  await eventually(async () => (await claims()) === 4, 'the claims of the nodes')
+  t.like(await restored(), { uid: before.uid, deletionTimestamp: undefined })
+  refuses('mode=single', /the data is in cluster-volume/)
+  set('mode=single,store.url=etcd://a,discardData=true')
+  set('discardData=false')
+  t.notThrows(() => set('mode=cluster'), 'the store stays the same')
 })

@@ -1,15 +1,16 @@
 // The Helm chart, rendered by the real `helm`. Its pods are started as processes.
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import ava, { type ExecutionContext } from 'ava'
 import { parse } from 'yaml'
 import { VERSION } from '../../plugin/system/version.ts'
+import { BranchType, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { EtcdServers } from '../kv/etcd.ts'
 import { RULES } from '../plugin/security/access-files.ts'
 import { createCertificate } from '../plugin/security/tls/certificates.ts'
 import { eventually } from '../support/eventually.ts'
 import { freePort } from '../support/ports.ts'
-import { ServerProcess } from '../support/processes.ts'
+import { connect, ServerProcess } from '../support/processes.ts'
 import { IS_LONG } from '../support/runs.ts'
 import { CHART, helm, isInstalled, render } from './chart.ts'
 import { POD_ADDRESSES, type Pod, Pods } from './pods.ts'
@@ -99,6 +100,62 @@ longTest('three nodes run etcd, with users and encryption, and are replaced one 
   }
 })
 
+longTest('the jobs move an open transaction from one process to a cluster, and keep the newest files', async (t) => {
+  const values = { ports: await freePorts(), backup: { existingClaim: 'backups', keep: 2 }, gateways: { replicas: 1 } }
+  const single = await install(t, values)
+  const upgrade = (more: object) => new Pods(t, render({ ...values, ...more }), single.folder)
+  const lock = async (pod: Pod) => {
+    const client = await connect(t, { host: pod.ip, port: pod.port('seata') })
+    await client.registerTM()
+    await client.registerRM('db')
+    const { xid } = await client.begin('held', 3_600_000)
+    return { client, xid, isGranted: (await client.register(xid, 'db', BranchType.AT, 'held:1')).resultCode === 1 }
+  }
+  const backUp = async (pods: Pods) => {
+    const second = () => Math.floor(Date.now() / 1_000)
+    const before = second()
+    await eventually(() => second() > before, 'another name for the file')
+    return /Wrote (\S+),/.exec(await pods.runJob())![1]!
+  }
+  await backUp(single)
+  const held = await lock(single.named('seata-0'))
+  await single.named('seata-0').process.kill('SIGKILL')
+  const restore = await backUp(upgrade({ stop: 'clients' }))
+  const restoring = upgrade({ mode: 'cluster', restore })
+  t.deepEqual(restoring.all, [])
+  await restoring.runJob()
+  await t.throwsAsync(restoring.runJob(), { message: /is not empty/ })
+  const cluster = upgrade({ mode: 'cluster' })
+  await cluster.startAll()
+  const gateway = cluster.named('seata-gateway-0')
+  await eventually(async () => (await statusOf(gateway, '/health')) === 200, 'all leaders')
+  const rival = await lock(gateway)
+  t.deepEqual([held.isGranted, rival.isGranted], [true, false])
+  t.like(await rival.client.commit(held.xid), { globalStatus: GlobalStatus.Committed })
+  const newest = await backUp(cluster)
+  t.deepEqual(readdirSync(join(single.folder, 'backups')).sort(), [restore, newest])
+})
+
+test('only nodes and backups may reach etcd, also after an upgrade that lacks the new values', (t) => {
+  const objects = render({ mode: 'cluster', networkPolicy: null, stop: null, backup: { existingClaim: 'b' } })
+  const spec = (kind: string) => objects.find((one) => one.kind === kind).spec
+  const { podSelector, ingress } = spec('NetworkPolicy')
+  const selects = ({ matchLabels }: any, { template }: any) =>
+    Object.entries(matchLabels).every(([name, value]) => template.metadata.labels[name] === value)
+  const portsFor = (pods: object) =>
+    [2379, 2380, 2381, 2382, 7091, 9091].filter((port) =>
+      ingress.some(
+        ({ from, ports }: any) =>
+          (from?.some((one: any) => selects(one.podSelector, pods)) ?? true) &&
+          (ports?.some((one: any) => one.port === port) ?? true)
+      )
+    )
+  t.true(selects(podSelector, spec('StatefulSet')))
+  t.deepEqual(portsFor(spec('Deployment')), [7091, 9091])
+  for (const pods of [spec('StatefulSet'), spec('CronJob').jobTemplate.spec]) t.is(portsFor(pods).length, 6)
+  t.false(render({ mode: 'cluster', networkPolicy: false, backup: null }).some(({ kind }) => kind === 'NetworkPolicy'))
+})
+
 test('the chart has the version of the product, and its one file of alert rules', (t) => {
   const monitoring = { serviceMonitor: true, rules: true }
   t.notThrows(() => helm(['lint', '--strict', CHART], { mode: 'cluster', monitoring }))
@@ -123,6 +180,8 @@ test('values that cannot work are refused', (t) => {
   const refused: [object, RegExp][] = [
     [{ image: { repository: '' } }, /set image.repository/],
     [{ mode: 'java' }, /needs upstream.url/],
+    [{ backup: { schedule: '@daily' } }, /need backup.existingClaim/],
+    [{ backup: { keep: 0 } }, /keep/],
     [{ mode: 'clustre' }, /mode/],
     [{ nodes: { replica: 5 } }, /replica/],
     [{ store: { url: 'sqlite:/tmp' } }, /url/],

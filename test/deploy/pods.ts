@@ -1,9 +1,11 @@
 // Starts the pods of rendered objects as processes, as a kubelet would: with their arguments, variables, files and probes.
 // Each pod has a loopback address of its own, which stands in for 0.0.0.0 and for its name in DNS.
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { execFile } from 'node:child_process'
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import http from 'node:http'
 import https from 'node:https'
 import { join } from 'node:path'
+import { promisify } from 'node:util'
 import type { TestContext } from '../support/context.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually, PATIENCE_MS } from '../support/eventually.ts'
@@ -56,10 +58,13 @@ export class Pods {
   readonly #objects: readonly any[]
   readonly #dns = new Map<string, string>()
 
-  constructor(t: TestContext, objects: readonly any[]) {
+  /** Has the files of all pods. Another instance with the same folder finds the same volumes. */
+  readonly folder: string
+
+  constructor(t: TestContext, objects: readonly any[], folder = temporaryDirectory(t)) {
     this.#t = t
     this.#objects = objects
-    const folder = temporaryDirectory(t)
+    this.folder = folder
     // etcd outlives a node that is killed.
     t.teardown(() => this.all.forEach(killEtcd))
     for (const { metadata, spec } of objects.filter(({ spec }) => spec?.template)) {
@@ -83,7 +88,31 @@ export class Pods {
   }
 
   start(pod: Pod): void {
-    const [{ args, env, volumeMounts }] = pod.spec.containers
+    pod.process = new ServerProcess(this.#t, pod.spec.containers[0].args, this.#prepare(pod), pod.root)
+  }
+
+  /** Runs the Job, or one of the CronJob. Resolves with its output. */
+  async runJob(): Promise<string> {
+    const { spec } = this.#objects.find(({ kind }) => kind.endsWith('Job'))
+    const pod = new Pod('job', '127.0.0.1', (spec.jobTemplate?.spec ?? spec).template.spec, temporaryDirectory(this.#t))
+    const [{ command, workingDir, volumeMounts }] = pod.spec.containers
+    for (const { name, persistentVolumeClaim: claim } of pod.spec.volumes) {
+      if (!claim) continue
+      const volume = join(this.folder, claim.claimName.replace(/^data-(.*)/, '$1/data'))
+      mkdirSync(volume, { recursive: true })
+      symlinkSync(volume, join(pod.root, volumeMounts.find((mount: any) => mount.name === name).mountPath))
+    }
+    const cli = join(import.meta.dirname, '../../plugin/cli.ts')
+    writeFileSync(join(pod.root, 'fastify-seata'), `#!/bin/sh\nexec "${process.execPath}" "${cli}" "$@"`, {
+      mode: 0o755
+    })
+    const env = { ...this.#prepare(pod), PATH: `${pod.root}:${process.env.PATH}` }
+    return (await promisify(execFile)(command[0], command.slice(1), { env, cwd: join(pod.root, workingDir) })).stdout
+  }
+
+  /** Writes its files, and returns its variables. */
+  #prepare(pod: Pod): NodeJS.ProcessEnv {
+    const [{ env, volumeMounts }] = pod.spec.containers
     for (const { name, mountPath } of volumeMounts) {
       mkdirSync(join(pod.root, mountPath), { recursive: true })
       const volume = pod.spec.volumes.find((one: any) => one.name === name)
@@ -97,10 +126,11 @@ export class Pods {
         .replace('0.0.0.0', pod.ip)
         .replace(/[\w.-]+\.svc\.cluster\.local/g, (host: string) => this.#dns.get(host) ?? fail(`DNS has no ${host}`))
     ])
-    pod.process = new ServerProcess(this.#t, args, Object.fromEntries(variables), pod.root)
+    return Object.fromEntries(variables)
   }
 
-  #valueOf(pod: Pod, { fieldRef, secretKeyRef }: any): string | undefined {
+  #valueOf(pod: Pod, { fieldRef, secretKeyRef, configMapKeyRef: ref }: any): string | undefined {
+    if (ref) return this.#find('ConfigMap', ref.name).data[ref.key] ?? fail(`${ref.name} has no ${ref.key}`)
     if (fieldRef?.fieldPath === 'metadata.name') return pod.name
     const { name, key, optional } = secretKeyRef
     return this.#secret(name).get(key) ?? (optional ? undefined : fail(`the Secret ${name} has no ${key}`))

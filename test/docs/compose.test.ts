@@ -9,6 +9,8 @@ import type { Config } from '../../plugin/config/config.ts'
 interface Service {
   readonly command?: readonly ['node' | 'gateway']
   readonly environment: Record<string, string>
+  readonly image?: string
+  readonly build?: object
   readonly ports?: readonly string[]
   readonly depends_on?: Record<string, { readonly condition: string }>
   readonly healthcheck?: { readonly test: readonly string[] }
@@ -66,4 +68,9 @@ test('every service is checked, and waits for services that are there', (t) => {
     t.truthy(healthcheck?.test, name)
     for (const other of Object.keys(needs)) t.truthy(services[other], `${name} waits for ${other}`)
   }
+})
+
+test('no two services build the same tag', (t) => {
+  const tags = Object.entries(services).flatMap(([name, { build, image = name }]) => (build ? image : []))
+  t.is(new Set(tags).size, 5)
 })

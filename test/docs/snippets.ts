@@ -39,11 +39,12 @@ export const ELSEWHERE: readonly (readonly [start: RegExp, test: string])[] = [
   [/^npx node examples\/shop\//, 'test/java/shop.java.ts'],
   [/^npx node transfers.ts/, 'test/traces/jaeger.traces.ts'],
   [/^fastify-seata start --kv mysql:\S+ --host 0.0.0.0$/, 'test/kv/peers.kv.ts'],
-  [/^helm install/, 'test/deploy/api-server.kv.ts'],
+  [/^helm (install|upgrade)/, 'test/deploy/api-server.kv.ts'],
   // The settings of Seata's clients, which get them as properties there.
   [/^seata:$/, 'test/interop/java-client.ts'],
   // These need Docker, or change the machine.
   [/^docker (build|push)/, 'test/deploy/image.upgrade.ts'],
+  [/^kubectl/, 'test/deploy/helm.kv.ts'],
   [/^docker compose/, 'test/docs/compose.test.ts'],
   [/^(useradd|cp examples\/systemd|install -D|systemctl)/, 'test/deploy/systemd.kv.ts']
 ]

@@ -5,16 +5,21 @@
 {{- $v := $root.Values -}}
 - { name: XDG_CACHE_HOME, value: /tmp }
 - { name: SEATA_CONFIG, value: /etc/seata/options/seata.yml }
-- { name: SEATA_HOST, value: 0.0.0.0 }
+- { name: SEATA_HOST, value: "{{ if $v.ipv6 }}::{{ else }}0.0.0.0{{ end }}" }
 - { name: SEATA_HTTP_PORT, value: "{{ $v.ports.http }}" }
 {{ include "seata.secretVariable" (list $root "SEATA_CLUSTER_KEY" $v.clusterKey "cluster-key" "cluster-key") }}
+
+{{- if and (ne $component "gateway") (not $v.restore) (not $v.discardData) }}
+- name: DATA_LOCATION
+  valueFrom: { configMapKeyRef: { name: {{ $root.Release.Name }}-data, key: {{ include "seata.location" $root }} } }
+{{- end }}
 
 {{- if ne $component "single" }}
 - { name: SEATA_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
 {{- end }}
 
 {{- if eq $component "node" }}
-- { name: SEATA_LINK, value: "0.0.0.0:{{ $v.ports.link }}" }
+- { name: SEATA_LINK, value: "{{ if $v.ipv6 }}[::]{{ else }}0.0.0.0{{ end }}:{{ $v.ports.link }}" }
 {{- else }}
 - { name: SEATA_PORT, value: "{{ $v.ports.seata }}" }
 {{- if or $v.upstream.url $v.upstream.existingSecret }}

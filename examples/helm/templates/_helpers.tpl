@@ -16,6 +16,31 @@ app.kubernetes.io/managed-by: {{ (first .).Release.Service }}
 {{ if not (or .Values.store.url .Values.store.existingSecret) }}true{{ end }}
 {{- end }}
 
+{{/* Where transactions and locks are kept. */}}
+{{- define "seata.location" -}}
+{{ if eq .Values.mode "java" }}java-servers{{ else if include "seata.hasVolume" . }}{{ .Values.mode }}-volume{{ else }}external-store{{ end }}
+{{- end }}
+
+{{/* The pod whose volume is backed up and restored. */}}
+{{- define "seata.firstPod" -}}
+{{ .Release.Name }}{{ if eq .Values.mode "cluster" }}-node{{ end }}-0
+{{- end }}
+
+{{- define "seata.claim" -}}
+accessModes: [ReadWriteOnce]
+{{- with .Values.persistence.storageClass }}
+storageClassName: {{ quote . }}
+{{- end }}
+resources:
+  requests: { storage: {{ .Values.persistence.size }} }
+{{- end }}
+
+{{/* Empty if the nodes, or the single process, are stopped. */}}
+{{- define "seata.runs" -}}
+{{- $stop := .Values.stop | default "" -}}
+{{ if not (or .Values.restore (eq $stop "all") (and $stop (eq .Values.mode "single"))) }}true{{ end }}
+{{- end }}
+
 {{/* The full names of all nodes. A pod finds its own in its hosts file, also while DNS still has an earlier address. */}}
 {{- define "seata.links" -}}
 {{- range $i := until (int .Values.nodes.replicas) -}}

@@ -7,7 +7,7 @@ metadata:
   labels:
     {{- include "seata.labels" $pods | nindent 4 }}
 spec:
-  replicas: {{ .Values.gateways.replicas }}
+  replicas: {{ if or .Values.stop .Values.restore }}0{{ else }}{{ .Values.gateways.replicas }}{{ end }}
   strategy:
     {{- if eq .Values.gateways.antiAffinity "required" }}
     # An additional pod may find no free machine.

@@ -1,4 +1,4 @@
-{{- if ne .Values.mode "java" }}
+{{- if and (ne .Values.mode "java") (not .Values.restore) }}
 {{- $isCluster := eq .Values.mode "cluster" }}
 {{- $pods := list . ($isCluster | ternary "node" "single") }}
 {{- $name := .Release.Name }}
@@ -11,14 +11,12 @@ metadata:
     {{- include "seata.labels" $pods | nindent 4 }}
 spec:
   serviceName: {{ $isCluster | ternary (print $name "-nodes") $name | quote }}
+  replicas: {{ if include "seata.runs" . }}{{ $isCluster | ternary .Values.nodes.replicas 1 }}{{ else }}0{{ end }}
   {{- if $isCluster }}
-  replicas: {{ .Values.nodes.replicas }}
   # A new cluster begins when all nodes have started. Updates still replace one pod at a time.
   podManagementPolicy: Parallel
   # Lets a restarted node get its fragments back before the next one is replaced.
   minReadySeconds: 10
-  {{- else }}
-  replicas: 1
   {{- end }}
   selector:
     matchLabels:
@@ -30,12 +28,7 @@ spec:
     - metadata:
         name: data
       spec:
-        accessModes: [ReadWriteOnce]
-        {{- with .Values.persistence.storageClass }}
-        storageClassName: {{ quote . }}
-        {{- end }}
-        resources:
-          requests: { storage: {{ .Values.persistence.size }} }
+        {{- include "seata.claim" . | nindent 8 }}
   {{- end }}
 {{- if $isCluster }}
 ---
@@ -56,5 +49,30 @@ spec:
     - { name: http, port: {{ .Values.ports.http }}, targetPort: http }
 ---
 {{ include "seata.budget" $pods }}
+{{- /* An upgrade with --reuse-values may lack the value. */}}
+{{- if and (include "seata.hasVolume" .) (ne (toString .Values.networkPolicy) "false") }}
+---
+# Without TLS, whoever reaches etcd can read and change all transactions.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ $name }}-nodes
+  labels:
+    {{- include "seata.labels" $pods | nindent 4 }}
+spec:
+  podSelector:
+    matchLabels:
+      {{- include "seata.selector" $pods | nindent 6 }}
+  policyTypes: [Ingress]
+  ingress:
+    - from:
+        {{- range list "node" "backup" }}
+        - podSelector:
+            matchLabels:
+              {{- include "seata.selector" (list $ .) | nindent 14 }}
+        {{- end }}
+    # Gateways in apps, and Prometheus, may be anywhere. The cluster key and `access` protect these ports.
+    - ports: [{ port: {{ .Values.ports.link }} }, { port: {{ .Values.ports.http }} }]
+{{- end }}
 {{- end }}
 {{- end }}
