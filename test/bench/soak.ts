@@ -131,4 +131,5 @@ addMeasured(
 console.log([[table.what], table.head, ...rows].map((row) => row.join('  ')).join('\n'))
 for (const { errors, errorTexts } of rounds) if (errors > 0) console.log(errorTexts)
 const isLoaded = total('transactions') >= 0.95 * rate * minutes * 60
+if (!isLoaded) console.log('the rate was not reached: use an idle machine, or a lower --rate')
 process.exit(isLoaded && rows.every((row) => row.at(-1) === 'yes') ? 0 : 1)

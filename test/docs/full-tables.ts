@@ -24,7 +24,8 @@ const MEASURED: Readonly<Record<string, string>> = {
   profile: 'Cost of a transaction',
   memory: 'Memory',
   growth: 'Scaling',
-  overload: 'Overload'
+  overload: 'Overload',
+  soak: 'Soak run'
 }
 
 const TITLES: Readonly<Record<string, string>> = {
