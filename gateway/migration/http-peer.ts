@@ -29,9 +29,14 @@ export class HttpPeer implements GatewayPeer {
   readonly #key: string
   /** Whether it uses the same network interfaces as this process. Then the address where it listens leads to it, or to nobody any more. */
   readonly #isNear: boolean
+  readonly #direct: string | undefined
 
-  /** @param network of this process */
-  constructor(gateway: MovingGateway, key: string, network: string) {
+  /**
+   * @param network of this process
+   * @param direct see GatewayAddress
+   */
+  constructor(gateway: MovingGateway, key: string, network: string, direct?: string) {
+    this.#direct = direct
     this.#gateway = gateway
     this.#key = key
     this.#isNear = network !== '' && gateway.network === network && gateway.localUrl !== ''
@@ -53,10 +58,14 @@ export class HttpPeer implements GatewayPeer {
     const { id, localUrl } = this.#gateway
     const url = this.#isNear ? localUrl : this.#gateway.url
     if (url === '') throw new Error('its HTTP server does not listen')
+    const post = (base: string) => signedPost<Answer>(`${base}${path}`, { id, ...body }, this.#key, REQUEST_TIMEOUT_MS)
     try {
-      return await signedPost<Answer>(`${url}${path}`, { id, ...body }, this.#key, REQUEST_TIMEOUT_MS)
+      return await post(url)
     } catch (error) {
       if (this.#isNear && isElsewhere(error)) throw new GatewayGone()
+      // The advertised address may lead to another gateway, or nowhere.
+      const isMissed = !(error instanceof PostFailed) || error.status === NOT_ME
+      if (isMissed && this.#direct && !this.#isNear) return post(url.replace(/(?<=\/\/)[^/]+/, this.#direct))
       throw error instanceof PostFailed && error.status === CLOSING ? new Error('it is being stopped') : error
     }
   }

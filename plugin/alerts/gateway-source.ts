@@ -1,10 +1,10 @@
-// Reports that a gateway reaches no node: if all nodes are dead, only gateways can send an alert. Nodes report all else but the gateway's load.
+// Reports that a gateway reaches no node: if all nodes are dead, only gateways can send an alert. Nodes report the problems of the cluster.
 
 import { signedGet } from '../../gateway/http/signed-post.ts'
 import type { LinkState } from '../../gateway/nodes/links.ts'
 import type { OtherGateway } from '../../gateway/operations/clients.ts'
 import { type Clock, systemRuntime } from '../../tc-core/base/runtime.ts'
-import { findProblems, type Load } from '../problems/rules.ts'
+import { type Facts, findProblems } from '../problems/rules.ts'
 import type { AlertSource } from './alerts.ts'
 import type { ReportedProblem } from './problems.ts'
 
@@ -18,7 +18,8 @@ export interface GatewaySourceOptions {
   readonly nodes: () => readonly LinkState[]
   /** The other gateways. The nodes report them, so the last list is kept for when no node answers. */
   readonly others: () => readonly OtherGateway[]
-  readonly loads?: () => readonly Load[]
+  /** What else only this gateway knows. */
+  readonly facts?: () => Facts
   readonly clock?: Clock
 }
 
@@ -41,7 +42,7 @@ export class GatewaySource implements AlertSource {
   }
 
   observe() {
-    const { name, nodes, others, loads } = this.#options
+    const { name, nodes, others, facts } = this.#options
     const links = nodes()
     const now = this.#clock.steady()
     const isReached = links.some(({ up }) => up)
@@ -53,7 +54,7 @@ export class GatewaySource implements AlertSource {
     const isFound = links.length > 0 && !isReached && (this.#hasReached || now - this.#since >= START_MS)
     if (isFound && now - this.#askedAt >= 2 * ASK_MS) void this.#ask(now)
     const isReported = isFound && (this.#hasReported || !this.#isCovered)
-    const findings = findProblems({ cutOff: isReported ? { name, reason: '' } : null, loads: loads?.() ?? [] })
+    const findings = findProblems({ cutOff: isReported ? { name, reason: '' } : null, ...facts?.() })
     return { findings, isReporter: true, others: new Map() }
   }
 

@@ -63,15 +63,18 @@ export async function gatewayAlerts(_scope: FastifyInstance, context: GatewayCon
   const { name, backend, others, consoleUrl } = context
   const { local, nodes } = backend
   const resources = watchResources(context, () => local?.health.stores ?? [])
+  const facts = () => ({
+    loads: [{ name, ...resources.load }],
+    upstreams: { gateway: name, troubles: backend.upstreamTroubles?.() ?? [] }
+  })
   if (!local) {
-    const loads = () => [{ name, ...resources.load }]
     const { GatewaySource } = await import('./gateway-source.ts')
-    return startAlerts(context, new GatewaySource({ name, nodes, others, loads }), consoleUrl)
+    return startAlerts(context, new GatewaySource({ name, nodes, others, facts }), consoleUrl)
   }
   const starting = () => (local.health.fragments.length === 0 ? (backend.troubles()[0] ?? null) : null)
   const store = { answers: local.storeAnswers, starting, since: performance.now() }
   const watched = { store, resources, databases: local.databases, transactions: watchTransactions(context, 'local') }
-  await startAlerts(context, processSource(local, watched), consoleUrl)
+  await startAlerts(context, processSource(local, watched, facts), consoleUrl)
 }
 
 function watchResources(

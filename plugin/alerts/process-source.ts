@@ -1,7 +1,7 @@
 // The problems of a coordinator in one process.
 import type { NodeHealth } from '../../tc-core/node/single-node.ts'
 import type { DatabaseUses } from '../../tc-core/replica/common/database-uses.ts'
-import { findProblems, unlessRoom } from '../problems/rules.ts'
+import { type Facts, findProblems, unlessRoom } from '../problems/rules.ts'
 import type { AlertSource } from './alerts.ts'
 import type { Resources } from './resources.ts'
 import { type StoreState, withLastingTrouble } from './store-state.ts'
@@ -15,7 +15,11 @@ export interface Watched {
   readonly databases: DatabaseUses
 }
 
-export function processSource(node: { readonly health: NodeHealth }, watched: Watched): AlertSource {
+export function processSource(
+  node: { readonly health: NodeHealth },
+  watched: Watched,
+  facts: () => Facts
+): AlertSource {
   const { store, transactions, resources, databases } = watched
   const name = 'local'
   return {
@@ -26,7 +30,7 @@ export function processSource(node: { readonly health: NodeHealth }, watched: Wa
         stores: withLastingTrouble(stores, store),
         nodes: [{ name, up: true, replicas, disks: resources.disks }],
         fragments: replicas.map((one) => ({ fragment: one.fragment, leader: isLed(one) ? name : null })),
-        loads: [{ name, ...resources.load }],
+        ...facts(),
         databases: databases.recent(performance.now())
       })
       findings.push(...transactions.findings)

@@ -1,14 +1,12 @@
 // Measures what this process may run out of: processor time, memory, and the disks of stores in folders.
 import { statfs } from 'node:fs/promises'
-import { resolve } from 'node:path'
 import { every, systemRuntime } from '../../tc-core/base/runtime.ts'
 import { measureBusy } from '../../tc-core/telemetry/busy.ts'
 import { memory } from '../../tc-core/telemetry/memory.ts'
+import { folderOf } from '../config/options/values.ts'
 import type { Disk } from '../problems/rules.ts'
 
 const PERIOD_MS = 5_000
-/** `sqlite:DIR` or `etcd:DIR`, but not `etcd://HOST`, or the socket over which workers reach their store. */
-const IN_FOLDER = /^(?!shared:)\w+:(?!\/\/[^/])(.+)$/
 
 export class Resources {
   disks: readonly Disk[] = []
@@ -34,7 +32,7 @@ export class Resources {
 
   async #askDisks(urls: readonly string[]): Promise<void> {
     this.#isAsking = true
-    const folders = new Set(urls.flatMap((url) => IN_FOLDER.exec(url)?.[1] ?? []))
+    const folders = new Set(urls.flatMap((url) => folderOf(url) ?? []))
     const answers = await Promise.allSettled([...folders].map(diskOf))
     // A folder that is missing is reported by its store.
     this.disks = answers.flatMap((answer) => (answer.status === 'fulfilled' ? answer.value : []))
@@ -44,5 +42,5 @@ export class Resources {
 
 async function diskOf(folder: string): Promise<Disk> {
   const { bsize, bavail, blocks } = await statfs(folder)
-  return { folder: resolve(folder), freeBytes: bsize * bavail, sizeBytes: bsize * blocks }
+  return { folder, freeBytes: bsize * bavail, sizeBytes: bsize * blocks }
 }

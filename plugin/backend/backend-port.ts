@@ -89,6 +89,8 @@ export interface Backend {
   stop(ms: number): Promise<void>
   /** What is wrong, in words. */
   troubles(): string[]
+  /** Those of them that concern Java servers. */
+  upstreamTroubles?(): string[]
   /** The troubles concern only some stores of the cluster, and the gateway is ready in spite of them. */
   isDegraded?(): boolean
   /** The troubles would be the same at every other gateway, so clients may as well use this one. */

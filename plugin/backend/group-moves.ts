@@ -12,7 +12,7 @@ import type { Upstreams } from '../../gateway/migration/upstreams.ts'
 import { NO_AUDIT } from '../../tc-core/base/audit.ts'
 import { every, systemRuntime } from '../../tc-core/base/runtime.ts'
 import { withDeadline } from '../../tc-core/base/timing.ts'
-import type { Upstream } from '../../tc-core/link/contract.ts'
+import type { GatewayAddress, Upstream } from '../../tc-core/link/contract.ts'
 import { type GroupRecord, type MovingGateway, NODES } from '../../tc-core/link/group-state.ts'
 import type { HttpAddress } from '../http/http-address.ts'
 import type { NoteChange, RouteRecorders } from './change.ts'
@@ -26,8 +26,8 @@ export interface GroupMovesOptions {
   readonly key: string
   /** The name of this gateway. */
   readonly name: string
-  /** The names of all gateways that our nodes know. */
-  readonly gateways: () => readonly string[]
+  /** All gateways that our nodes know. */
+  readonly gateways: () => readonly GatewayAddress[]
 }
 
 /** How long a stop waits until the record knows that this gateway is gone (ms). */
@@ -77,7 +77,7 @@ export class GroupMoves {
       upstreams: names,
       configured: (group) => upstreams.configured(group),
       peer: (gateway) => (gateway.id === this.#id ? this.#self : this.#peer(gateway)),
-      gateways,
+      gateways: () => gateways().map(({ name }) => name),
       serves: (place) => upstreams.servesAt(place),
       openAt: (place) => this.#openAt.get(place),
       moved: (groups, { to, by = '', from = '', reason = '' }) => {
@@ -91,7 +91,8 @@ export class GroupMoves {
   }
 
   #peer(gateway: MovingGateway): HttpPeer {
-    return new HttpPeer(gateway, this.#options.key, this.#network)
+    const { key, gateways } = this.#options
+    return new HttpPeer(gateway, key, this.#network, gateways().find(({ name }) => name === gateway.name)?.direct)
   }
 
   routes(scope: FastifyInstance, { note, audit }: RouteRecorders): Promise<void> {

@@ -30,7 +30,7 @@ export function withJavaServers(own: NodesBackend | null, { config, logger, meta
     runtime: systemRuntime
   })
   const java = upstreams.java
-  const gateways = () => own?.gateways().map(({ name }) => name) ?? []
+  const gateways = () => own?.gateways() ?? []
   const moves =
     own && new GroupMoves({ upstreams, nodes: own.upstream, record: own.record, key, name: own.name, gateways })
   const health = (): JavaHealth[] =>
@@ -40,15 +40,12 @@ export function withJavaServers(own: NodesBackend | null, { config, logger, meta
       groups: url.groups,
       servers
     }))
-  const troubles = () => [
-    ...(own?.troubles() ?? []),
-    ...upstreams.javaInUse.flatMap((servers) => servers.troubles),
-    ...upstreams.troubles
-  ]
+  const upstreamTroubles = () => [...upstreams.javaInUse.flatMap((servers) => servers.troubles), ...upstreams.troubles]
+  const troubles = () => [...(own?.troubles() ?? []), ...upstreamTroubles()]
   return {
     name: own?.name ?? 'local',
     upstream: upstreams,
-    gateways: () => own?.gateways() ?? [],
+    gateways,
     get store() {
       return [own?.store ?? [], ...java.map(({ name }) => name)].flat().join(', ')
     },
@@ -76,6 +73,7 @@ export function withJavaServers(own: NodesBackend | null, { config, logger, meta
       await own?.stop(ms)
     },
     troubles,
+    upstreamTroubles,
     isDegraded: () => own?.isDegraded?.() === true && troubles().length === own.troubles().length,
     health: () => ({ ...(own?.health() ?? NO_NODES), ok: troubles().length === 0, upstreams: health() })
   }

@@ -80,6 +80,13 @@ const KINDS = {
     detail: ({ reason }) => `${reason}`,
     advice: 'No transaction can begin or end here. Start the nodes, or check the network between them and the gateways.'
   },
+  upstream: {
+    ...CRITICAL,
+    openMs: 10_000,
+    title: (subjects) => `${sentence(list(subjects))} cannot use Java servers`,
+    detail: ({ reason }) => `${reason}`,
+    advice: 'Requests for their groups fail. Start these servers, or check the network and the option upstream.'
+  },
   'node-failing': {
     ...CRITICAL,
     openMs: RESTART_MS,

@@ -46,6 +46,8 @@ export interface Facts {
   readonly databases?: readonly DatabaseUse[]
   /** A gateway that can use none of its nodes. */
   readonly cutOff?: { readonly name: string; readonly reason: string } | null
+  /** Why a gateway cannot use its Java servers. */
+  readonly upstreams?: { readonly gateway: string; readonly troubles: readonly string[] }
   readonly transactions?: {
     /** Unix ms. */
     readonly now: number
@@ -154,7 +156,8 @@ function* ofRoom({ nodes = [], loads = [] }: Facts): Iterable<Finding> {
         yield found('overload', `process ${load.name}`, { resource, percent: load[resource] })
 }
 
-function* ofGateways({ gateways = [], cutOff }: Facts): Iterable<Finding> {
+function* ofGateways({ gateways = [], cutOff, upstreams }: Facts): Iterable<Finding> {
+  for (const reason of upstreams?.troubles ?? []) yield found('upstream', `gateway ${upstreams!.gateway}`, { reason })
   if (cutOff) yield found('no-nodes', `gateway ${cutOff.name}`, { reason: cutOff.reason })
   // A node that was frozen has lost all gateways, and may have missed that one has left.
   const fine = new Set(gateways.flatMap((seen) => seen.fine))

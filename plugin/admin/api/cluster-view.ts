@@ -48,7 +48,8 @@ export const CLUSTER = object(
       'All gateways, this one first'
     )
   },
-  'The cluster'
+  'The cluster',
+  { upstreamTroubles: list(text('A reason'), 'Those of `troubles` that concern Java servers') }
 )
 export type ClusterAnswer = TypeOf<typeof CLUSTER>
 export type MemberView = ClusterAnswer['members'][number]

@@ -9,16 +9,25 @@ import { VERSION } from '../../system/version.ts'
 import type { ClusterAnswer, MemberView } from './cluster-view.ts'
 
 /** What a gateway knows of the cluster behind it. */
-export type ClusterReport = Pick<Backend, 'store' | 'local' | 'nodes' | 'leaders' | 'troubles' | 'gateways'>
+export type ClusterReport = Pick<
+  Backend,
+  'store' | 'local' | 'nodes' | 'leaders' | 'troubles' | 'upstreamTroubles' | 'gateways'
+>
 
 const REQUEST_TIMEOUT_MS = 2_000
 
 export async function reportCluster(backend: ClusterReport, key = '', logRefusal?: RefusalLog): Promise<ClusterAnswer> {
   const troubles = backend.troubles()
-  const common = { ok: troubles.length === 0, troubles, gateways: backend.gateways(), fragments: backend.leaders() }
+  const common = {
+    ok: troubles.length === 0,
+    troubles,
+    gateways: backend.gateways(),
+    fragments: backend.leaders(),
+    ...(backend.upstreamTroubles && { upstreamTroubles: backend.upstreamTroubles() })
+  }
   if (backend.local) {
     const { store, stores, fragments: replicas } = backend.local.health
-    const trouble = troubles[0] ?? null
+    const trouble = troubles.find((one) => !common.upstreamTroubles?.includes(one)) ?? null
     const member = { name: 'local', address: '', up: true, version: VERSION, trouble, replicas }
     return { ...common, store, stores, tables: [], members: [{ ...member, role: 'member' }] }
   }

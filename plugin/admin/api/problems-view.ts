@@ -39,7 +39,8 @@ export function problemsOf(answers: Answers, now: number): Problem[] {
 }
 
 function factsOf({ cluster, status, overview, conflicts }: Answers, now: number): Facts {
-  const { stores, members, fragments, troubles, gateways } = cluster
+  const { stores, members, fragments, troubles, gateways, upstreamTroubles = [] } = cluster
+  const name = gateways[0]?.name ?? status?.items[0]?.name ?? ''
   // A node in the gateway's own process has no address.
   const isCutOff = members.some(({ address }) => address) && (fragments.length === 0 || !members.some(({ up }) => up))
   return {
@@ -47,9 +48,8 @@ function factsOf({ cluster, status, overview, conflicts }: Answers, now: number)
     fragments,
     // A node that was never reached has no name.
     nodes: members.map((member) => ({ ...member, name: member.name || member.address })),
-    cutOff: isCutOff
-      ? { name: gateways[0]?.name ?? '', reason: fragments.length > 0 ? '' : troubles.join('; ') }
-      : null,
+    cutOff: isCutOff ? { name, reason: fragments.length > 0 ? '' : troubles.join('; ') } : null,
+    upstreams: { gateway: name, troubles: upstreamTroubles },
     loads: status?.items ?? [],
     transactions: {
       now,
@@ -76,13 +76,13 @@ function ofLaterVersion({ kind: code, title, text, subjects, count, page }: Open
 function* unknownIn({ cluster, status, overview, errors }: Answers, findings: readonly Finding[]): Iterable<Finding> {
   const unknown = (subject: string, reason = '') => found('unknown', subject, { reason })
   const isStopped = findings.some(({ kind }) =>
-    ['store-outage', 'no-leader', 'no-nodes', 'node-failing'].includes(kind)
+    ['store-outage', 'no-leader', 'no-nodes', 'node-failing', 'upstream'].includes(kind)
   )
   if (!status) yield unknown('alerts', errors.status)
   for (const name of status?.unreachable ?? []) yield unknown(`process ${name}`, 'no answer over HTTP')
   if (isStopped) return
   if (!overview) yield unknown('transactions', errors.overview)
   for (const fragment of overview?.unavailable ?? []) yield unknown(`fragment ${fragment}`, 'no answer from its leader')
-  // Such as Java servers that do not answer.
+  // Such as Java servers that do not show their transactions.
   for (const reason of [...(overview?.reasons ?? []), ...cluster.troubles]) yield unknown('some transactions', reason)
 }

@@ -52,3 +52,11 @@ test('a gateway has ended if nobody, or another process, listens at its place', 
   const error = await t.throwsAsync(peer(other, other, 'there').survey())
   t.false(error instanceof GatewayGone, 'a load balancer may have chosen another gateway')
 })
+
+test('a gateway on another machine is asked where it listens, if its advertised address misses it', async (t) => {
+  const direct = new URL(await serve(t, 200)).host
+  for (const url of [await serve(t, 410), await ended()]) {
+    const far = new HttpPeer({ id: 'g', name: 'g', url, localUrl: '', network: 'there' }, '', 'here', direct)
+    t.deepEqual(await far.survey(), { seen: [] } as never)
+  }
+})

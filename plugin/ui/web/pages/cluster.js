@@ -136,12 +136,13 @@ function memberColumns({ fragments }, act) {
         node.address === '' || !may('admin')
           ? html`<span class="quiet">–</span>`
           : html`<span class="row-actions">
-              ${(
-                node.role === 'member'
-                  ? /** @type {const} */ (['drain', 'leave'])
-                  : /** @type {const} */ (['promote', 'leave'])
-              ).map(
-                (action) => html`<button
+              ${(node.role === 'member'
+                ? /** @type {const} */ (['drain', 'leave'])
+                : /** @type {const} */ (['promote', 'leave'])
+              )
+                .filter((action) => action !== 'promote' || node.role !== 'replaced')
+                .map(
+                  (action) => html`<button
                   key=${action}
                   type="button"
                   class="small"
@@ -150,7 +151,7 @@ function memberColumns({ fragments }, act) {
                 >
                   ${t(`node.${action}`)}
                 </button>`
-              )}
+                )}
             </span>`
     }
   ]

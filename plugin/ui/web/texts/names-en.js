@@ -111,6 +111,7 @@ export const names = {
   'alert.node-failing': 'A node does not work',
   'alert.gateway-lost': 'A gateway is lost',
   'alert.split-locks': 'A database has several resource ids',
+  'alert.upstream': 'Java servers cannot be used',
   'alert.overdue': 'A transaction is long past its timeout',
   'alert.node-lost': 'A node is lost',
   'alert.store-unsafe': 'The store can lose data',

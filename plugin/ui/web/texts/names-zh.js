@@ -112,6 +112,7 @@ export const names = {
   'alert.node-failing': '节点无法工作',
   'alert.gateway-lost': '网关失联',
   'alert.split-locks': '一个数据库有多个资源 ID，锁互不相通',
+  'alert.upstream': '无法使用 Java 服务端',
   'alert.overdue': '事务早已超时却未回滚',
   'alert.node-lost': '节点没有响应',
   'alert.store-unsafe': '存储可能丢失已确认的数据',

@@ -4,6 +4,7 @@ import Fastify from 'fastify'
 import { statusOf } from '../../../../plugin/admin/api/status.ts'
 import { serverOf } from '../../../../plugin/commands/operate/server-address.ts'
 import { BranchType } from '../../../../tc-core/wire/messages/codes.ts'
+import { startApp } from '../../../support/app.ts'
 import { runCommand } from '../../../support/command.ts'
 import { freePort } from '../../../support/ports.ts'
 import { RESOURCE, startApi } from '../../admin/api/app.ts'
@@ -91,4 +92,12 @@ test('the room for more load is that of the tightest process', (t) => {
     'n1 memory 70 tight',
     'n1 memory 90 full'
   ])
+})
+
+test('Java servers that are down are named, and the node beside them is not blamed', async (t) => {
+  const server = `127.0.0.1:${await freePort()}`
+  const { app } = await startApp(t, { upstream: `java:file://${server}?groups=old` })
+  const text = (await runCommand(['status', '--at', await app.listen({ host: '127.0.0.1', port: 0 })])).join('\n')
+  t.regex(text, new RegExp(`! Gateway local cannot use Java servers: .*${server}`))
+  t.notRegex(text, /! Node|Nothing is known/)
 })
