@@ -68,13 +68,15 @@ export class Replicas {
   /** What must still be completed or deleted. If there is nothing, the states of leaders are compared as well. */
   left(kv: Kv): string[] {
     const left: string[] = []
+    const { nodes } = this.#cluster
+    const wanted = Math.min(nodes[0]!.process?.status.settings.replicas ?? 0, nodes.length)
     for (const { name, role } of this.#cluster.nodes[0]!.process?.health.members ?? [])
       if (role === 'replaced') left.push(`${name} is replaced`)
     for (const fragment of this.#fragments) {
       const hosts = this.#holders(fragment).map(({ name, process }) => ({ name, host: process?.fragment(fragment) }))
       const leaders = hosts.filter(({ host }) => host?.role === 'leader')
       if (leaders.length !== 1) left.push(`fragment ${fragment} has ${leaders.length} leaders`)
-      if (hosts.length !== Math.min(3, this.#cluster.nodes.length)) left.push(`${hosts.length} replicas of ${fragment}`)
+      if (hosts.length !== wanted) left.push(`${hosts.length} replicas of ${fragment}`)
       const indexes = new Set(hosts.map(({ host }) => host?.index))
       if (indexes.size > 1) left.push(`fragment ${fragment} is at ${[...indexes]}`)
       for (const { name, host } of hosts) {
