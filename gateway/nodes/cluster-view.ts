@@ -1,9 +1,10 @@
 // What a gateway knows about the cluster: its members and its fixed properties.
 import type { Layout } from '../../tc-core/link/lock-layout.ts'
+import { withGeneration } from '../../tc-core/link/store-id.ts'
 
 /** The cluster as a node reports it, see tc-core/cluster/metadata/cluster-state.ts. The highest version is the newest. */
 export interface ClusterView {
-  /** Identifies the cluster. It changes if the cluster is created again in an emptied store. */
+  /** Identifies the cluster. It changes if the cluster is created again in an emptied store, or restored. */
   readonly born: string
   readonly version: number
   /** The fragments that the cluster was created with. */
@@ -28,6 +29,12 @@ export interface ClusterView {
     readonly http: string
     readonly role?: string
   }[]
+}
+
+/** Nodes send the generation apart, because gateways before version 0.4 know none. */
+export function parseView(json: string): ClusterView {
+  const { generation, ...view } = JSON.parse(json) as ClusterView & { generation?: number }
+  return { ...view, born: withGeneration(view.born, generation) }
 }
 
 export function totalOf({ total, fragments }: ClusterView): number {

@@ -16,7 +16,7 @@ import type { LinkIdentity } from '../../tc-core/link/link-attempt.ts'
 import * as f from '../../tc-core/link/link-frames.ts'
 import { finalHomes, LockLayout } from '../../tc-core/link/lock-layout.ts'
 import { OLDEST_PROTOCOL, Protocol } from '../../tc-core/link/protocol.ts'
-import { storeIdOf } from '../../tc-core/link/store-id.ts'
+import { fullIdOf, isWanted } from '../../tc-core/link/store-id.ts'
 import { type TableHomes, tableHomes } from '../../tc-core/link/table-homes.ts'
 import { type ClusterView, totalOf } from './cluster-view.ts'
 import { Leaders } from './leaders.ts'
@@ -260,7 +260,7 @@ export class Links implements Upstream, NodeLinkOwner {
   /** Recomputes all routes, in case a report was missed or came out of order. */
   #check(): void {
     this.#redialWhenAlone()
-    if (this.#view.born === '' && !this.#options.storeId) this.#chooseStore()
+    if (this.#view.born === '') this.#chooseStore()
     const wrong = this.#leaders.fragmentsOf().filter((fragment) => this.#leaders.update(fragment, this.#view.born))
     if (wrong.length === 0) return
     this.mismatches += wrong.length
@@ -320,10 +320,15 @@ export class Links implements Upstream, NodeLinkOwner {
     const known = this.#view
     const view = link.isUp ? link.view : null
     if (view?.born === known.born) return view.version > known.version ? this.#adopt(view) : undefined
-    if (known.born === '' && !storeId) return this.#chooseStore()
+    if (known.born === '' && (!view || this.#isWanted(view))) return this.#chooseStore()
     if (!view) return
-    if (storeId ? storeIdOf(view.born) === storeId : wasMistake(known, view)) this.#adopt(view)
+    if (!storeId && wasMistake(known, view)) this.#adopt(view)
     else this.#checkStore(link)
+  }
+
+  #isWanted({ born }: ClusterView): boolean {
+    const { storeId } = this.#options
+    return !storeId || isWanted(fullIdOf(born), storeId)
   }
 
   #chooseStore(): void {
@@ -331,7 +336,7 @@ export class Links implements Upstream, NodeLinkOwner {
     const reports = links.map(({ address, view, born, isUp, isRefused }) => ({
       address,
       isRefused,
-      view: isUp && born ? view : null
+      view: isUp && born && this.#isWanted(view!) ? view : null
     }))
     if (reports.some(({ view }) => view)) this.#firstViewAt ??= this.runtime.steady()
     const choice = firstChoice(reports, this.runtime.steady() - (this.#firstViewAt ?? 0) >= CHECK_MS)
@@ -368,8 +373,8 @@ export class Links implements Upstream, NodeLinkOwner {
   #checkStore({ node, address, born }: NodeLink): void {
     // A node that has just started has no cluster yet.
     if (born === '' || born === this.#view.born) return
-    const wanted = this.#options.storeId || storeIdOf(this.#view.born)
-    const reason = `its store has the id ${storeIdOf(born)} instead of ${wanted}; if the cluster was created anew, restart this gateway`
+    const wanted = fullIdOf(this.#view.born) || this.#options.storeId
+    const reason = `its store has the id ${fullIdOf(born)} instead of ${wanted}; if the cluster was created anew or restored, restart this gateway`
     this.#refusals.set(address, `${address}: ${reason}`)
     this.#options.logger.warn({ node, address, reason }, 'a node has another store, and so belongs to another cluster')
     this.#prune()

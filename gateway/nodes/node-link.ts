@@ -14,7 +14,7 @@ import type { LinkIdentity } from '../../tc-core/link/link-attempt.ts'
 import { type DialHandler, DialledLink } from '../../tc-core/link/link-dial.ts'
 import * as f from '../../tc-core/link/link-frames.ts'
 import { fragmentOf } from '../../tc-core/wire/xid.ts'
-import type { ClusterView } from './cluster-view.ts'
+import { type ClusterView, parseView } from './cluster-view.ts'
 
 export interface NodeLinkOwner {
   readonly identity: LinkIdentity
@@ -143,7 +143,7 @@ export class NodeLink {
         this.gateways = JSON.parse(frame.json) as GatewayAddress[]
         return this.#owner.gatewaysChanged()
       case f.View.code:
-        this.view = JSON.parse(frame.json) as ClusterView
+        this.view = parseView(frame.json)
         return this.#owner.reported(this)
       case f.Call.code:
         return this.#call(frame)

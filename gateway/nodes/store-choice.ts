@@ -1,5 +1,6 @@
 // Which cluster a gateway serves if its nodes have different stores. Nodes on an emptied or wrong store would call every open transaction finished, so a
 // gateway chooses with care when it starts, and then stays with its choice.
+import { generationOf, isSameOrigin } from '../../tc-core/link/store-id.ts'
 import type { ClusterView } from './cluster-view.ts'
 
 /** What is known about an address that the gateway was given. */
@@ -16,18 +17,30 @@ export interface Report {
  * @param isLate addresses that have not answered are no longer waited for
  */
 export function firstChoice(reports: readonly Report[], isLate: boolean): ClusterView | 'wait' | 'tie' {
-  const views = reports.flatMap(({ view }) => view ?? [])
+  const views = withoutOtherGenerations(reports.flatMap(({ view }) => view ?? []))
   // Of the views of one cluster, only the newest counts.
   const clusters = new Map(views.sort((a, b) => a.version - b.version).map((view) => [view.born, view]))
   const [best, second] = [...clusters.values()].sort((a, b) => b.members.length - a.members.length)
   if (!best) return 'wait'
-  const isKnown = ({ address, view, isRefused }: Report) => view !== null || isRefused || hasMemberAt(best, address)
+  // A single node may have been left on the store from before a restore, which knows the same members.
+  const isConfirmed = views.filter(({ born }) => born === best.born).length > 1
+  const isKnown = ({ address, view, isRefused }: Report) =>
+    view !== null || isRefused || (isConfirmed && hasMemberAt(best, address))
   if (!isLate && !reports.every(isKnown)) return 'wait'
   return second?.members.length === best.members.length ? 'tie' : best
 }
 
+/** As among nodes, the generation that most of them have counts, and in a tie the later one. */
+function withoutOtherGenerations(views: readonly ClusterView[]): ClusterView[] {
+  const count = (id: string) => views.filter(({ born }) => born === id).length
+  const wins = (a: string, b: string) =>
+    isSameOrigin(a, b) && (count(a) - count(b) || generationOf(a) - generationOf(b)) > 0
+  return views.filter(({ born }) => !views.some((other) => wins(other.born, born)))
+}
+
 /** Whether the first choice was a member of `other` that had been started with a wrong store, while the rest of `other` could not be reached. */
 export function wasMistake(chosen: ClusterView, other: ClusterView): boolean {
+  if (isSameOrigin(chosen.born, other.born)) return false
   return other.members.length > chosen.members.length && chosen.members.every(({ link }) => hasMemberAt(other, link))
 }
 

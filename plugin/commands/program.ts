@@ -16,6 +16,8 @@ const storeSql = async () => (await import('./store-sql.ts')).defineStoreSql
 const fenceSql = async () => (await import('./fence-sql.ts')).defineFenceSql
 const atSql = async () => (await import('./at-sql.ts')).defineAtSql
 const backups = () => import('./backup/commands.ts')
+const rescue = async () => (await import('./backup/rescue.ts')).defineRescue
+const acceptLoss = async () => (await import('./backup/accept-loss.ts')).defineAcceptLoss
 const secrets = () => import('./secret-commands.ts')
 
 /** Each usage begins with the name of the command. */
@@ -41,6 +43,8 @@ const COMMANDS: readonly (readonly [usage: string, summary: string, load: () => 
   ['confirm-upgrade', 'use what only the new version understands, once every process has it', member],
   ['backup FILE', 'copy all data of the stores to a file', async () => (await backups()).defineBackup],
   ['restore FILE', 'write a backup to an empty store of any kind', async () => (await backups()).defineRestore],
+  ['rescue', 'continue with one etcd member when most of its group are lost', rescue],
+  ['accept-loss', 'show what a store has lost, and go on without it', acceptLoss],
   ['test-alert', 'send a test alert, and show what the receiver answers', testAlert],
   ['store-sql DATABASE', 'the table of a store in postgres or mysql, for a user who may not create it', storeSql],
   ['fence-sql DATABASE', 'the table that TCC actions and saga steps need, for postgres or mysql', fenceSql],

@@ -30,7 +30,7 @@ export type PluginOptions = {
   peers?: Switch
   /** Address at which other peers reach this one. They use the next port too. Default: `host`, with free ports. Allowed: HOST:PORT. */
   peerLink?: string
-  /** The id that the store must have, as `storeId` in /health/detail shows it. An emptied or wrong store is then refused at the start. Allowed: four groups of four hex digits, such as 3f9a-07c2-e415-b86d. */
+  /** The id that the store must have, as `storeId` in /health/detail shows it. An emptied or wrong store is then refused at the start. With the generation that `restore` prints, so is every other copy. Allowed: four groups of four hex digits, such as 3f9a-07c2-e415-b86d, perhaps with a dot and a generation. */
   storeId?: string
   /** Name of the cluster. It is part of every key in the store. Allowed: up to 64 letters, digits, dots, dashes and underscores. Default: `default`. */
   cluster?: string

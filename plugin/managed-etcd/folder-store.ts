@@ -24,26 +24,21 @@ const READ_MS = 10_000
 
 /**
  * For a backup. Resolves with the URL of the store, and the certificate for further groups of members.
- * @param prefix begins the path of a new folder, for a copy of the data if no member runs. The original must stay a member of its cluster
+ * @param prefix begins the path of a new folder, for a copy of the data if no member runs. The original must stay a member of its cluster. Null: a copy is of no use
  */
 export async function reachFolder(
   path: string,
-  prefix: string,
+  prefix: string | null,
   defer: Defer,
   warn: (text: string) => void
 ): Promise<{ url: string; tls: TlsFiles | null }> {
   const refuse = (why: string) => new SeataError('SEATA_STORE_OPEN_FAILED', [`etcd:${path}`, why])
   const { notes, hasData } = Folder.look(path)
-  const tls = tlsOf(notes)
-  const own = flagIn(notes, 'advertise-client-urls')
-  const clients = [...new Set([...(own ? [new URL(own).host] : []), ...(notes.clients ?? [])])]
-  // A read needs a majority. MemberClient would first ask over HTTP, for which only servers have their certificate.
-  const reads = clients.map((client) => callEtcd(client, tls, 'KV/Range', { key: Buffer.of(0) }, READ_MS))
-  const isServing = await Promise.any(reads).then(
-    () => true,
-    () => false
-  )
-  if (isServing) return { url: storeUrl(tls, clients, notes.member?.cluster ?? null), tls }
+  const tls = tlsIn(notes)
+  const clients = clientsIn(notes)
+  if (await isServing(clients, tls)) return { url: storeUrl(tls, clients, notes.member?.cluster ?? null), tls }
+  if (prefix === null)
+    throw refuse('its etcd does not answer, and this command has to write there: start the nodes, without gateways')
   if (!hasData) throw refuse('the folder has no data of etcd')
   if (notes.etcd && (await commandOf(notes.etcd.pid))?.includes('--data-dir='))
     throw refuse('its etcd runs, but does not answer or has no majority. Stop this node to back up what its folder has')
@@ -53,6 +48,21 @@ export async function reachFolder(
   defer(() => rmSync(scratch, { recursive: true, force: true }))
   cpSync(join(path, 'member'), join(scratch, 'member'), { recursive: true })
   return { url: (await runAlone(scratch, ['--force-new-cluster'], defer)).url, tls }
+}
+
+/** `host:port` of the members, the own one first. */
+export function clientsIn(notes: Notes): string[] {
+  const own = flagIn(notes, 'advertise-client-urls')
+  return [...new Set([...(own ? [new URL(own).host] : []), ...(notes.clients ?? [])])]
+}
+
+/** A read needs a majority. MemberClient would first ask over HTTP, for which only servers have their certificate. */
+export function isServing(clients: readonly string[], tls: TlsFiles | null): Promise<boolean> {
+  const reads = clients.map((client) => callEtcd(client, tls, 'KV/Range', { key: Buffer.of(0) }, READ_MS))
+  return Promise.any(reads).then(
+    () => true,
+    () => false
+  )
 }
 
 /** For a restore: makes the folder that of the only member of a new cluster, which the other nodes will join. Resolves with the URL of the store. */
@@ -69,13 +79,18 @@ export async function createFolder(path: string, defer: Defer): Promise<string> 
 }
 
 /** Runs etcd on free ports of this machine. Resolves when it serves. */
-async function runAlone(folder: string, more: string[], defer: Defer): Promise<{ url: string; members: EtcdMembers }> {
+export async function runAlone(
+  folder: string,
+  more: string[],
+  defer: Defer,
+  name = 'restored'
+): Promise<{ url: string; members: EtcdMembers }> {
   await checkVersion()
   const [client, peer] = (await freeAddresses(2)) as [string, string]
   const topology = { ip: '127.0.0.1', own: { link: '', client, peer }, others: [], isShared: false, founders: [] }
-  const args = argumentsOf({ tlsCert: '' } as Config, 'restored', topology, folder)
+  const args = argumentsOf({ tlsCert: '' } as Config, name, topology, folder)
   const log = join(folder, 'etcd.log')
-  const etcd = await launch([...args, `--initial-cluster=restored=http://${peer}`, ...more], environmentFor(args), log)
+  const etcd = await launch([...args, `--initial-cluster=${name}=http://${peer}`, ...more], environmentFor(args), log)
   endWithThisProcess(etcd)
   let hasEnded = false
   void etcd.ended.then(() => (hasEnded = true))
@@ -95,12 +110,12 @@ async function freeAddresses(count: number): Promise<string[]> {
   return addresses
 }
 
-function flagIn({ etcd }: Notes, name: string): string | undefined {
+export function flagIn({ etcd }: Notes, name: string): string | undefined {
   return etcd?.args.find((arg) => arg.startsWith(`--${name}=`))?.slice(name.length + 3)
 }
 
 /** The certificate of the node. */
-function tlsOf(notes: Notes): TlsFiles | null {
+export function tlsIn(notes: Notes): TlsFiles | null {
   const [cert, key, ca] = ['cert-file', 'key-file', 'trusted-ca-file'].map((name) => {
     const file = flagIn(notes, name)
     return file && resolve(notes.etcd?.cwd ?? '', file)

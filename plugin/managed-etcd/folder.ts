@@ -20,12 +20,16 @@ export interface Notes {
   readonly etcd?: { readonly pid: number; readonly args: readonly string[]; readonly cwd?: string } | undefined
   /** The ids of etcd's cluster and of this member in it. */
   readonly member?: { readonly cluster: string; readonly id: string } | undefined
+  /** The id of the etcd cluster that this node has used, also as a spare one. */
+  readonly cluster?: string | undefined
   /** `host:port` of all members, for those that are not in `join`. */
   readonly clients?: readonly string[]
   /** The name that etcd required in certificates at its last start. */
   readonly certificateName?: string | undefined
   /** The data is from a backup, and no other member has a copy yet. */
   readonly isRestored?: boolean
+  /** `rescue` has made this the only member, and no node has run it since. */
+  readonly isRescued?: boolean
 }
 
 export class Folder {
@@ -45,9 +49,10 @@ export class Folder {
     try {
       makePrivateDirectory(path, ['node.json', 'etcd.log', 'etcd.log.1'])
       const folder = new Folder(path)
-      const { node } = folder.notes
-      if (node && node.pid !== process.pid && node.identity && (await identityOf(node.pid)) === node.identity)
-        throw new Error(`the node with the process id ${node.pid} uses this folder: give each node its own`)
+      if (await folder.isInUse())
+        throw new Error(
+          `the node with the process id ${folder.notes.node!.pid} uses this folder: give each node its own`
+        )
       folder.note({ node: { pid: process.pid, identity: await identityOf(process.pid) } })
       return folder
     } catch (error) {
@@ -56,8 +61,14 @@ export class Folder {
   }
 
   /** For tools: changes nothing. */
-  static look(directory: string): Pick<Folder, 'notes' | 'hasData'> {
+  static look(directory: string): Pick<Folder, 'notes' | 'hasData' | 'isInUse'> {
     return new Folder(resolve(directory))
+  }
+
+  /** By another process. */
+  async isInUse(): Promise<boolean> {
+    const { node } = this.#notes
+    return !!node?.identity && node.pid !== process.pid && (await identityOf(node.pid)) === node.identity
   }
 
   get notes(): Notes {

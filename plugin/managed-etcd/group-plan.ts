@@ -29,6 +29,18 @@ export function vacancies(cluster: Cluster): EtcdGroup[] {
   return cluster.stores.groups.filter((group) => group.cluster !== '' && isShort(group))
 }
 
+/**
+ * Whether free places go to nodes that have a member in another group, because the cluster has no others. Groups are never removed, so this lets it
+ * shrink. Nodes that are silent count until they leave.
+ * @param first the names of the members of the first group
+ */
+export function lacksSpares({ members, stores }: Cluster, first: readonly string[]): boolean {
+  const seated = [...first, ...stores.groups.flatMap(({ nodes }) => nodes)]
+  return [...members.values()].every(
+    ({ name, role }) => seated.includes(name) || role === 'draining' || role === 'learner'
+  )
+}
+
 /** A group that has lost a node before it had data is given up, and its other nodes are spare again. */
 export function dissolved(cluster: Cluster): EtcdGroup | null {
   const { groups } = cluster.stores
@@ -41,6 +53,8 @@ export function founded(cluster: Cluster, spares: readonly Spare[]): EtcdGroup |
   const { groups, count } = cluster.stores
   const free = spares.filter(({ name }) => unseated(cluster).includes(name)).slice(0, GROUP_SIZE)
   const stores = Math.max(count, groups.filter(({ nodes }) => nodes.length > 0).length + 1)
+  // A node that is drained may be about to leave its place to one of them.
+  if ([...cluster.members.values()].some(({ role }) => role === 'draining')) return null
   if (free.length < GROUP_SIZE || vacancies(cluster).length > 0 || stores >= MAX_STORES) return null
   return {
     group: groups.length + 1,

@@ -34,7 +34,11 @@ export class EtcdGroups {
   /** The member of this node, also while it only tries to join. */
   #own: { readonly group: number; readonly etcd: ManagedEtcd; readonly started: Promise<unknown> } | null = null
 
-  constructor(options: EtcdGroupsOptions) {
+  readonly #lacksSpares: () => boolean
+
+  /** @param lacksSpares see group-plan.ts */
+  constructor(options: EtcdGroupsOptions, lacksSpares: () => boolean) {
+    this.#lacksSpares = lacksSpares
     this.#options = options
     this.#etcd = new MemberClient(tlsOf(options.config))
   }
@@ -42,6 +46,11 @@ export class EtcdGroups {
   /** Null if this node is in no further group. */
   get health(): EtcdHealth | null {
     return this.#own?.etcd.health ?? null
+  }
+
+  /** See ManagedEtcd. A group without data is not needed yet. */
+  get absence(): string | null {
+    return (this.seat?.cluster && this.#own?.etcd.absence) || null
   }
 
   /** To be called when the first store is open. As for the first group, a restarted node is ready only when its member votes again. */
@@ -85,7 +94,11 @@ export class EtcdGroups {
     const isMember = await this.#reportMembers()
     const spares = isMember || this.seat ? [] : await this.#spares()
     // The spare nodes take the free places in turn, so that no two try the same one.
-    const wanted = this.seat ?? vacancies(log.state)[spares.findIndex((spare) => spare.name === name)]
+    const short = this.#lacksSpares() ? vacancies(log.state).filter(({ nodes }) => nodes.length < GROUP_SIZE) : []
+    const wanted =
+      this.seat ??
+      vacancies(log.state)[spares.findIndex((spare) => spare.name === name)] ??
+      short[unseated(log.state).indexOf(name)]
     if (this.#own && this.#own.group !== wanted?.group && !isMember) {
       await this.#own.etcd.stop()
       this.#own = null
@@ -110,6 +123,7 @@ export class EtcdGroups {
       ...this.#options,
       config: { ...config, kv: `etcd:${join(config.kv.slice('etcd:'.length), `group-${group}`)}` },
       topology: groupTopology(topology, clients, cluster === ''),
+      cluster,
       size: () => GROUP_SIZE
     })
     const started = etcd

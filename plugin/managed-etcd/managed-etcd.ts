@@ -2,6 +2,7 @@
 
 import type { Server } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { SeataError } from '../../tc-core/base/errors.ts'
 import type { Logger } from '../../tc-core/base/logger.ts'
 import { backoff } from '../../tc-core/base/timing.ts'
 import type { Member } from '../../tc-core/cluster/metadata/cluster-state.ts'
@@ -12,6 +13,7 @@ import { bootstrapMember, MAX_MEMBERS } from './bootstrap.ts'
 import { logAccess, requiredName } from './certificate-name.ts'
 import { Folder } from './folder.ts'
 import { clientsOf, type EtcdMembers, MemberClient } from './members.ts'
+import { foreignData } from './own-cluster.ts'
 import {
   adopt,
   checkVersion,
@@ -33,6 +35,8 @@ export interface ManagedEtcdOptions {
   readonly logger: Logger
   /** The members that its group should have. Default: MAX_MEMBERS. */
   size?(): number
+  /** The id that its etcd cluster must have, if the cluster log tells it. */
+  readonly cluster?: string
   /** See BootstrapOptions. */
   staysOut?(): boolean
   /** Encrypts the port of a server, if the node has a certificate. */
@@ -55,6 +59,8 @@ const OWN_MEMBER_TIMEOUT_MS = 30_000
 const OWN_MEMBER_POLL_MS = 100
 /** How often the nodes are compared with the members (ms). */
 const FOLLOW_MS = 2_000
+/** After so many of these rounds without an answer, the own member counts as frozen. */
+const SILENT_ROUNDS = 3
 const NO_VOTE = 'the etcd member does not vote yet, so stopping another node may stop the store'
 
 export function tlsOf({ tlsCert: cert, tlsKey, tlsCa: ca }: Config): TlsFiles | null {
@@ -68,6 +74,8 @@ export function storeUrl(tls: TlsFiles | null, clients: readonly string[], clust
 }
 
 export class ManagedEtcd {
+  /** The names of the members of its group, as they were seen last. Null: not yet. */
+  names: readonly string[] | null = null
   readonly #options: ManagedEtcdOptions
   readonly #tls: TlsFiles | null
   readonly #etcd: MemberClient
@@ -80,6 +88,9 @@ export class ManagedEtcd {
   /** Id of the etcd cluster that holds the data. */
   #cluster: string | null = null
   #hasEnded = false
+  #silentRounds = 0
+  /** Why the data in the folder must not be used. */
+  #refusal: SeataError | null = null
   /** The running etcd is known to be a full member. */
   #votes = false
   /** The etcd cluster cannot add this member at present. */
@@ -96,7 +107,15 @@ export class ManagedEtcd {
   }
 
   get health(): EtcdHealth {
-    return { pid: this.#process?.pid ?? null, trouble: this.#trouble }
+    return { pid: this.#process?.pid ?? null, trouble: this.absence ?? this.#trouble }
+  }
+
+  /** Why the group cannot count on the member of this node; null if it can, or if the node need not have one. */
+  get absence(): string | null {
+    if (this.#refusal) return this.#refusal.message
+    if (this.#isLeftOut || !(this.#process || this.#hasEnded)) return null
+    if (!this.#votes) return this.#trouble ?? NO_VOTE
+    return this.#silentRounds >= SILENT_ROUNDS ? 'the etcd member of this node does not answer' : null
   }
 
   /** Resolves with the URL of the store when there is a cluster of etcd. Rejects with SEATA_STORE_OPEN_FAILED. */
@@ -116,7 +135,7 @@ export class ManagedEtcd {
 
   /** Null while the group has no leader. */
   members(): Promise<EtcdMembers | null> {
-    return this.#etcd.readMembers(this.#clients())
+    return this.#etcd.readMembers(this.#clients(), this.#cluster)
   }
 
   /** Stops etcd. Call this when the store is closed. */
@@ -137,13 +156,12 @@ export class ManagedEtcd {
       this.#replaced = nodes().flatMap(({ name, role }) => (role === 'replaced' ? [name] : []))
       for (const node of present) known.add(node)
       const gone = [...known].filter((node) => !present.includes(node))
-      if (gone.length === 0) continue
-      const members = await this.#etcd.readMembers(this.#clients())
+      const members = await this.#watchGroup()
       if (!members) continue
       for (const node of gone) {
         const left = members.list.filter((member) => member.name === node)
         try {
-          for (const { ID } of left) await this.#etcd.removeMember(this.#clients(), ID)
+          for (const { ID } of left) await this.#etcd.removeMember(clientsOf(members.list), ID)
           known.delete(node)
           this.#clearTrouble()
           if (left.length > 0) logger.info({ node }, 'the etcd member of a removed node has left')
@@ -154,12 +172,26 @@ export class ManagedEtcd {
     }
   }
 
+  /** Keeps the addresses of the members, because all nodes in `join` may be replaced in time. */
+  async #watchGroup(): Promise<EtcdMembers | null> {
+    const { client } = this.#options.topology.own
+    const own = this.#votes ? await this.#etcd.readMembers([client]) : null
+    const isSilent = this.#votes && !own && !(await this.#etcd.isRunning(client))
+    this.#silentRounds = isSilent ? this.#silentRounds + 1 : 0
+    const members = own ?? (await this.members())
+    if (!members || members.cluster !== this.#cluster) return null
+    this.names = members.list.map(({ name = '' }) => name)
+    const clients = clientsOf(members.list)
+    if (clients.join() !== this.#folder!.notes.clients?.join()) this.#folder!.note({ clients })
+    return members
+  }
+
   /** Whether etcd can continue from its data. If the member was removed meanwhile, the data is set aside. */
   async #hasUsableData(folder: Folder): Promise<boolean> {
     if (!folder.hasData) return false
     const { member } = folder.notes
-    const members = member && (await this.#etcd.readMembers(this.#others()))
-    if (!members || members.cluster !== member.cluster) return true
+    const members = member && (await this.#etcd.readMembers(this.#others(), member.cluster))
+    if (!members) return true
     if (members.list.some(({ ID }) => ID === member.id)) return true
     this.#options.logger.warn({ folder: folder.path }, 'this etcd member was removed while it was away: it joins again')
     folder.setAside()
@@ -202,7 +234,7 @@ export class ManagedEtcd {
           })
       if (initialCluster) {
         // It will be another member than before.
-        folder.note({ member: initialCluster.member })
+        folder.note({ member: initialCluster.member, cluster: initialCluster.member?.cluster })
         // The other nodes may have been started only now.
         certificateName = await findName()
         args = argumentsOf(config, name, topology, folder.path, certificateName)
@@ -250,7 +282,13 @@ export class ManagedEtcd {
     const peerUrl = peerUrlOf(this.#options.config, this.#options.topology)
     for (; this.#process === started && !this.#closing.signal.aborted; await this.#pause(POLL_MS)) {
       const others = this.#others()
-      const members = await this.#etcd.readMembers([...others, own.client])
+      const answer = await this.#etcd.probe(own.client)
+      const local = answer && 'list' in answer ? answer : null
+      if (local && !(await this.#isOwnCluster(folder, local))) return
+      const members = await this.#etcd.readMembers(
+        [...others, own.client],
+        local?.cluster ?? folder.notes.member?.cluster
+      )
       if (!members) continue
       const id = folder.notes.member?.id ?? (await ownId(this.#etcd, members, own.client, peerUrl))
       const self = members.list.find(({ ID }) => ID === id)
@@ -258,8 +296,11 @@ export class ManagedEtcd {
       try {
         if (!self.peerURLs.includes(peerUrl)) await this.#etcd.moveMember([...others, own.client], self.ID, peerUrl)
         else if (self.isLearner) await this.#etcd.promoteLearner(others, self.ID)
-        else if (self.clientURLs?.length) {
-          folder.note({ member: { cluster: members.cluster, id: self.ID }, clients: clientsOf(members.list) })
+        // The others also list a member whose process is about to fail.
+        else if (self.clientURLs?.length && local && this.#process === started) {
+          const { cluster, list } = members
+          folder.note({ member: { cluster, id: self.ID }, cluster, clients: clientsOf(list), isRescued: false })
+          this.#cluster ??= cluster
           this.#votes = true
           this.#clearTrouble()
           return
@@ -268,6 +309,19 @@ export class ManagedEtcd {
         // It has to catch up first, or there is no leader at the moment.
       }
     }
+  }
+
+  /** If not, etcd is stopped for good, and a start is refused. */
+  async #isOwnCluster({ notes, path }: Folder, own: EtcdMembers): Promise<boolean> {
+    // It waits for the others to join, and says what they need.
+    if (notes.isRestored) return true
+    const answers = await Promise.all(this.#others().map((client) => this.#etcd.probe(client)))
+    const why = foreignData(own, this.#options.cluster || notes.cluster, answers)
+    if (why === null) return true
+    const advice = `Check --kv and --join, or move ${path}/member away. If a group has lost its majority, use fastify-seata rescue`
+    this.#refusal = new SeataError('SEATA_STORE_REFUSED', [`etcd:${path}`, `${why}. ${advice}`])
+    if (this.#process) await stop(this.#process)
+    return false
   }
 
   async #supervise(folder: Folder): Promise<void> {
@@ -280,6 +334,8 @@ export class ManagedEtcd {
       const reason = await ended.ended
       this.#process = null
       this.#hasEnded = true
+      this.#votes = false
+      if (this.#refusal) throw this.#refusal
       if (this.#closing.signal.aborted) return
       if (this.#isRemoved()) {
         this.#trouble = 'the node was removed from the cluster, and its etcd member with it'
@@ -306,7 +362,7 @@ export class ManagedEtcd {
       const copies = members?.list.filter(({ isLearner }) => !isLearner).length ?? 0
       if (members && copies >= needed) {
         // From now on it may hold transactions, so this node never begins another one.
-        this.#folder!.note({ clients: clientsOf(members.list), isRestored: false })
+        this.#folder!.note({ cluster: members.cluster, clients: clientsOf(members.list), isRestored: false })
         this.#cluster = members.cluster
         return
       }
@@ -327,14 +383,13 @@ export class ManagedEtcd {
    * it. If etcd cannot add the member, the node does not wait: only a running node learns that it may replace a lost member.
    */
   async #waitForOwn(): Promise<void> {
-    const { topology, logger } = this.#options
-    this.#cluster ??= this.#folder!.notes.member?.cluster ?? null
-    for (const until = performance.now() + OWN_MEMBER_TIMEOUT_MS; !this.#hasEnded && !this.#isLeftOut; ) {
-      const answer = await this.#etcd.probe(topology.own.client)
-      if (answer && 'cluster' in answer) {
-        this.#cluster = answer.cluster
-        if (this.#votes) return
-      }
+    const { logger } = this.#options
+    const { cluster, member } = this.#folder!.notes
+    this.#cluster ??= cluster ?? member?.cluster ?? null
+    for (
+      const until = performance.now() + OWN_MEMBER_TIMEOUT_MS;
+      !this.#hasEnded && !this.#isLeftOut && !this.#votes;
+    ) {
       if (performance.now() >= until)
         return logger.warn(
           { waitedMs: OWN_MEMBER_TIMEOUT_MS },

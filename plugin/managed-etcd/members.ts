@@ -90,12 +90,17 @@ export class MemberClient {
     )
   }
 
-  /** Resolves with the first complete list, or null. A read through the leader comes first: after it, a member knows of all earlier changes. */
-  readMembers(addresses: readonly string[]): Promise<EtcdMembers | null> {
+  /**
+   * Resolves with the first complete list, or null. A read through the leader comes first: after it, a member knows of all earlier changes.
+   * @param cluster members of other clusters do not count
+   */
+  readMembers(addresses: readonly string[], cluster?: string | null): Promise<EtcdMembers | null> {
     const lists = addresses.map(async (address) => {
       if ((await waitingAt(address)) !== 'other') throw new Error('not a member')
       await this.#call(address, 'KV/Range', { key: Buffer.of(0) })
-      return this.#list(address)
+      const members = await this.#list(address)
+      if (cluster && members.cluster !== cluster) throw new Error('another cluster')
+      return members
     })
     return Promise.any(lists).catch(() => null)
   }

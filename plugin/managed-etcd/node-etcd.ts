@@ -1,11 +1,15 @@
 // All that a node does for `--kv etcd:DIR`: its member of the first group, or its wait for a place there, and its part in the further groups.
 
+import type { Departure } from '../../tc-core/cluster/admin/membership.ts'
 import { GROUP_SIZE } from '../../tc-core/cluster/metadata/store-layout.ts'
 import { memberTrouble, type StoreHealth } from '../../tc-core/cluster/stores/store-health.ts'
 import { STORES_PROTOCOL } from '../../tc-core/link/protocol.ts'
 import { MAX_MEMBERS } from './bootstrap.ts'
+import { departureOf } from './departure.ts'
+import { lacksSpares } from './group-plan.ts'
 import { EtcdGroups, type EtcdGroupsOptions } from './groups.ts'
-import { type EtcdHealth, ManagedEtcd } from './managed-etcd.ts'
+import { type EtcdHealth, ManagedEtcd, tlsOf } from './managed-etcd.ts'
+import { MemberClient } from './members.ts'
 
 export class NodeEtcd {
   readonly #options: EtcdGroupsOptions
@@ -17,9 +21,30 @@ export class NodeEtcd {
     this.#first = new ManagedEtcd({
       ...options,
       size: () => this.#firstSize,
-      staysOut: () => this.#groups.seat !== undefined
+      staysOut: () => this.#groups.seat !== undefined && !this.#standsIn
     })
-    this.#groups = new EtcdGroups(options)
+    this.#groups = new EtcdGroups(options, () => this.#lacksSpares)
+  }
+
+  get #lacksSpares(): boolean {
+    const { names } = this.#first
+    return names !== null && lacksSpares(this.#options.log.state, names)
+  }
+
+  /** The first group needs a member, and only nodes of further groups are left. */
+  get #standsIn(): boolean {
+    const { log, name } = this.#options
+    return this.#lacksSpares && this.#first.names!.length < GROUP_SIZE && log.state.named('member').includes(name)
+  }
+
+  /** Why the node is not ready. A rolling update must not go on to the next node while a member of this one is missing. */
+  get troubles(): string[] {
+    return [this.#first.absence ?? [], this.#groups.absence ?? []].flat()
+  }
+
+  departureOf(name: string): Promise<Departure> {
+    const { log, config } = this.#options
+    return departureOf(name, log.state, new MemberClient(tlsOf(config)), () => this.#first.members())
   }
 
   /** Nodes that begin a cluster and are too few for two groups all join the first one. So do all nodes until an upgrade is confirmed. */

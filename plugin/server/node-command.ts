@@ -128,7 +128,8 @@ export async function openNode(given: Config, app: FastifyInstance, worker: Work
         store.open(app.log).catch(NOTHING)
       }
     })
-  worker.setNodeHealth(() => node.troubles)
+  if (etcd) node.membership.departureOf = (leaving) => etcd.departureOf(leaving)
+  worker.setNodeHealth(() => [...node.troubles, ...(etcd?.troubles ?? [])])
   const health = {
     troubles: () => worker.troubles,
     detail: () => {

@@ -4,12 +4,14 @@
 import { SeataError } from '../base/errors.ts'
 import type { Clock } from '../base/runtime.ts'
 import type { ClusterLog } from '../cluster/metadata/cluster-log.ts'
+import { addReport } from '../cluster/metadata/halt.ts'
 import type { StoreLayout } from '../cluster/metadata/store-layout.ts'
 import { findStores } from '../cluster/stores/identity.ts'
+import { isWanted } from '../link/store-id.ts'
 import type { LogAccess } from '../replication/context.ts'
 import { findLast } from '../replication/last-key.ts'
 import { decodeRecord } from '../replication/record.ts'
-import { readAll } from '../replication/slot.ts'
+import { readAll, retry } from '../replication/slot.ts'
 import { chunked, type Storage } from '../storage/common/port.ts'
 import { consistentCut } from './cut.ts'
 import { type BackupWriter, keysInFile, type Summary } from './file.ts'
@@ -21,6 +23,8 @@ export interface BackupOptions extends HistoryCopyOptions {
   readonly cluster: string
   /** If not empty, a store with another id is refused. */
   readonly storeId?: string
+  /** Halts the store first, so that no process goes on with the data that is left behind. */
+  readonly isFinal?: boolean
   readonly first: Storage
   /** Opens the further stores, in any order. */
   further(layout: StoreLayout): Promise<readonly Storage[]>
@@ -34,6 +38,8 @@ const MAX_ROUNDS = 10
 export const MAX_CUTS = 50
 /** How often fragments that are copied are read on, so that no trim overtakes them (ms). */
 const FOLLOW_MS = 50
+/** Time for a process that was not stopped to find the halt note, which it reads every second (ms). */
+const HALT_MS = 3_000
 /** Records of the cluster log in one read. */
 const BATCH = 31
 
@@ -65,6 +71,8 @@ class Backup {
     const { state } = this.#log
     await this.#readLayout()
     this.#checkStore()
+    await this.#checkHalt(await this.#addFragments())
+    if (this.#options.isFinal) await this.#halt()
     for (let attempt = 0; attempt < MAX_CUTS; attempt++) {
       await this.#addFragments()
       await this.#copyFragments()
@@ -90,8 +98,35 @@ class Backup {
       const why = `${first.url} has no data of the cluster ${cluster}: check the options kv and cluster`
       throw new SeataError('SEATA_BACKUP_FAILED', [why])
     }
-    if (storeId && storeId !== this.#log.storeId)
-      throw new SeataError('SEATA_STORE_WRONG', [storeId, cluster, `it has the id ${this.#log.storeId}`])
+    if (storeId && !isWanted(this.#log.fullId, storeId))
+      throw new SeataError('SEATA_STORE_WRONG', [storeId, cluster, `it has the id ${this.#log.fullId}`])
+  }
+
+  /** A restore would hide the loss, and a scheduled backup would push out the good ones. */
+  async #checkHalt(stores: readonly Storage[]): Promise<void> {
+    for (const storage of stores) {
+      const reports = (await this.#calls.identityOf(storage)).reports.filter(({ id }) => id === this.#log.fullId)
+      const loss = reports.find(({ kind }) => kind === 'lost')
+      if (loss) throw new SeataError('SEATA_STORE_LOST_DATA', [loss.evidence])
+      if (reports[0] && !this.#options.isFinal) throw new SeataError('SEATA_STORE_MOVED', [reports[0].evidence])
+    }
+  }
+
+  async #halt(): Promise<void> {
+    const { cluster, first, clock } = this.#options
+    const [access, at] = [this.#calls.access(first, 'meta'), clock.now()]
+    const evidence = `a final backup was begun at ${new Date(at).toISOString()}`
+    await retry(access, () =>
+      addReport(access.lane, cluster, {
+        kind: 'moved',
+        id: this.#log.fullId,
+        node: 'backup',
+        at,
+        evidence,
+        fragments: []
+      })
+    )
+    await clock.sleep(HALT_MS)
   }
 
   /** Reads the cluster log and the moves of groups. Resolves with a number that grows with each record of theirs. */
@@ -103,7 +138,7 @@ class Backup {
   }
 
   /** Removed fragments are copied too: their logs continue if they are added again. */
-  async #addFragments(): Promise<void> {
+  async #addFragments(): Promise<Storage[]> {
     const { first, further } = this.#options
     const layout = this.#log.state.stores
     const stores = await findStores(this.#log, first, await further(layout), this.#calls.identityOf)
@@ -111,6 +146,7 @@ class Backup {
       const access = this.#calls.access(stores[layout.of(fragment)]!, fragment)
       this.#copies.push(new FragmentCopy(fragment, access, this.#file, this.#options))
     }
+    return stores
   }
 
   async #copyFragments(): Promise<void> {

@@ -12,7 +12,7 @@ import {
   SettingChanged
 } from '../cluster/metadata/cluster-state.ts'
 import { hasWorkers } from '../cluster/metadata/local-workers.ts'
-import { FIRST_STORE, StoresMerged } from '../cluster/metadata/store-layout.ts'
+import { FIRST_STORE, Restored, StoresMerged } from '../cluster/metadata/store-layout.ts'
 import { readAll, retry, writeSlot } from '../replication/slot.ts'
 import type { Storage } from '../storage/common/port.ts'
 import { MemoryData, openMemory } from '../storage/memory.ts'
@@ -24,7 +24,7 @@ export interface RestoreOptions {
   readonly first: Storage
   /** None, or as many as the backup had. */
   readonly further: readonly Storage[]
-  readonly clock: Pick<Clock, 'steady' | 'sleep'>
+  readonly clock: Pick<Clock, 'now' | 'steady' | 'sleep'>
   /** Called for each value, with the bytes of the file that were read. */
   progress(bytes: number): void
 }
@@ -50,8 +50,8 @@ export async function checkBackup(path: string, progress: (bytes: number) => voi
   return { ...trailer, path, clusterLog }
 }
 
-/** Rejects with SEATA_RESTORE_FAILED. */
-export function restore(backup: CheckedBackup, options: RestoreOptions): Promise<void> {
+/** Resolves with the full id of the new generation. Rejects with SEATA_RESTORE_FAILED. */
+export function restore(backup: CheckedBackup, options: RestoreOptions): Promise<string> {
   const { cluster, first, further, progress } = options
   const calls = new StoreCalls(cluster, options.clock)
   return calls.run('SEATA_RESTORE_FAILED', async () => {
@@ -90,8 +90,11 @@ export function restore(backup: CheckedBackup, options: RestoreOptions): Promise
     if (checksum !== backup.checksum) throw failed(`${backup.path} has changed meanwhile`)
     for (const [key, value] of records) if (key !== head) await batch.set(meta, key, value)
     await batch.write()
+    // Nodes may have noted that the store was emptied.
+    for (const access of metas) await retry(access, () => access.lane.delete([meta.keys.halt, meta.keys.seen]))
     await retry(meta, () => meta.lane.set(head, records.get(head)!))
     for (const { access, key } of markers.slice(1)) await retry(access, () => access.lane.delete([key]))
+    return log.fullId
   })
 }
 
@@ -104,14 +107,23 @@ function checkCount({ stores }: Summary, given: number): void {
 }
 
 /** The cluster log of the backup, with one more record. It is made in memory, so a log of a later version is refused before anything is written. */
-async function newClusterLog({ clusterLog }: CheckedBackup, { cluster, further }: RestoreOptions, calls: StoreCalls) {
+async function newClusterLog(
+  { clusterLog }: CheckedBackup,
+  { cluster, further, clock }: RestoreOptions,
+  calls: StoreCalls
+) {
   const data = new MemoryData()
   for (const [key, value] of clusterLog) data.values.set(keyInStore(key, cluster), value)
   const log = calls.clusterLog(openMemory(data), 'restore')
   await log.change((state) => {
     // A group of a managed etcd may have been about to become a store.
     const isMerged = further.length === 0 && (state.stores.count > 1 || state.stores.groups.length > 0)
-    return [...withoutMembers(state), ...(isMerged ? [{ type: StoresMerged.code } as const] : [])]
+    const generation = Math.max(Math.floor(clock.now()), state.stores.generation + 1)
+    return [
+      { type: Restored.code, generation },
+      ...withoutMembers(state),
+      ...(isMerged ? [{ type: StoresMerged.code } as const] : [])
+    ]
   })
   return { log, records: data.values }
 }
@@ -145,7 +157,7 @@ async function writeIdentities(metas: readonly Access[], log: ClusterLog): Promi
     const { keys, storage } = access
     const outcome = await writeSlot(access, keys.storeId, Buffer.from(ids[i]!))
     if (outcome.kind !== 'written') throw failed(`${storage.url} is given twice, or is not empty`)
-    if (i > 0) await retry(access, () => access.lane.set(keys.storeOwner, Buffer.from(log.storeId)))
+    if (i > 0) await retry(access, () => access.lane.set(keys.storeOwner, Buffer.from(log.fullId)))
   }
 }
 

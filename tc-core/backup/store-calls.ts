@@ -44,7 +44,14 @@ export class StoreCalls {
 
   clusterLog(storage: Storage, node: string, writer = 0n): ClusterLog {
     const now = () => this.#clock.steady()
-    return new ClusterLog({ ...this.access(storage, 'meta'), cluster: this.#cluster, node, writer, now })
+    return new ClusterLog({
+      ...this.access(storage, 'meta'),
+      cluster: this.#cluster,
+      node,
+      writer,
+      now,
+      ignoresHalt: true
+    })
   }
 
   readonly identityOf = (storage: Storage): Promise<Identity> => {
@@ -53,7 +60,10 @@ export class StoreCalls {
   }
 
   /** Rejects with `code` if the store has failed. Calls that are still under way then are not retried. */
-  async run<T>(code: 'SEATA_BACKUP_FAILED' | 'SEATA_RESTORE_FAILED', work: () => Promise<T>): Promise<T> {
+  async run<T>(
+    code: 'SEATA_BACKUP_FAILED' | 'SEATA_RESTORE_FAILED' | 'SEATA_ACCEPT_FAILED',
+    work: () => Promise<T>
+  ): Promise<T> {
     try {
       return await work()
     } catch (error) {

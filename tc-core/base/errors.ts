@@ -207,8 +207,14 @@ export const ERRORS = {
   SEATA_RESTORE_FAILED: { effect: 'command fails', text: 'the backup was not restored: %s' },
   SEATA_STORE_LOST_DATA: {
     effect: 'process stops serving',
-    text: 'the store has lost data that it had confirmed: %s. It was emptied or replaced, or has an older state. Bring back its newest data, or accept the loss, and then restart every node'
+    text: 'the store has lost data that it had confirmed: %s. It was emptied or replaced, or has an older state. Bring back its newest data, or run fastify-seata accept-loss and then restart every node'
   },
+  SEATA_STORE_MOVED: {
+    effect: 'process stops serving',
+    text: 'the data of this store has moved: %s. Name the restored store in the option kv, or go back to this one with fastify-seata accept-loss'
+  },
+  SEATA_ACCEPT_FAILED: { effect: 'command fails', text: 'the loss was not accepted: %s' },
+  SEATA_RESCUE_REFUSED: { effect: 'command fails', text: 'nothing was rescued: %s' },
   SEATA_RECORD_CORRUPT: { effect: 'fragment stopped', text: 'the record at %s is damaged: %s' },
   SEATA_VALUE_TOO_LARGE: {
     effect: 'fragment stopped',

@@ -22,12 +22,13 @@ import { sharedLimits } from '../cluster/metadata/cluster-settings.ts'
 import type { ClusterEvent, ClusterState, Member } from '../cluster/metadata/cluster-state.ts'
 import { leave, type PlacementRules } from '../cluster/metadata/placement.ts'
 import { isTransient } from '../cluster/metadata/transient.ts'
-import { viewFrame } from '../cluster/metadata/view-frame.ts'
+import { readView, viewFrame } from '../cluster/metadata/view-frame.ts'
 import { Announcement } from '../cluster/peers/announcement.ts'
 import type { GatewaysSeen } from '../cluster/peers/departures.ts'
 import { Gateways } from '../cluster/peers/gateways.ts'
 import type { NodeParts } from '../cluster/peers/node-parts.ts'
 import { Notices } from '../cluster/peers/notices.ts'
+import { OtherData } from '../cluster/peers/other-data.ts'
 import { Peers } from '../cluster/peers/peers.ts'
 import { Reachability } from '../cluster/peers/reachability.ts'
 import { RmDirectory } from '../cluster/peers/rm-directory.ts'
@@ -118,6 +119,7 @@ export class ClusterNode {
   readonly #runtime: Runtime
   readonly #factory: ReplicaFactory
   readonly #reachability: Reachability
+  readonly #otherData: OtherData
   readonly #protocol: Protocol
   readonly #directory: RmDirectory
   readonly #server: LinkServer
@@ -145,7 +147,11 @@ export class ClusterNode {
   constructor(options: ClusterNodeOptions) {
     const { cluster, name, storeId, rules, key = '', acceptedKey = '', logger } = options
     this.#options = options
-    this.#factory = new ReplicaFactory(options, options.storage)
+    this.#factory = new ReplicaFactory(options, options.storage, {
+      fullId: () => this.log.fullId,
+      replicasIn: (store) => this.#replicas.all().filter(([fragment]) => this.log.state.stores.of(fragment) === store),
+      closed: () => this.#closed
+    })
     const { shared } = this.#factory
     const { storage, writer, clock: runtime } = shared
     this.#runtime = runtime
@@ -165,11 +171,13 @@ export class ClusterNode {
     })
     this.#heartbeats = new StoreHeartbeat({ lane: storage.lane('pulse'), clock: runtime, cluster, name, writer })
     const identity = { cluster, name, writer, key, acceptedKey, protocol }
+    this.#otherData = new OtherData(this.log, storeId)
     this.#peers = new Peers({
       identity: { role: f.LinkRole.Node, ...identity },
       logger,
       runtime,
       changed: () => this.#decideSoon(),
+      answered: (peer, view) => this.#otherData.set(peer, peer.name, view === null ? '' : readView(view).id),
       up: (peer) => {
         this.#announcements.stores.expire()
         this.#introduce(peer)
@@ -183,6 +191,8 @@ export class ClusterNode {
       peers: this.#peers,
       heartbeats: this.#heartbeats,
       accessTo: (further, store) => this.#factory.accessTo(further, store),
+      replicas: () => this.#replicas.all(),
+      hasLoss: () => this.#factory.losses.errors.size > 0,
       closed: () => this.#closed
     })
     for (const further of options.stores ?? []) this.stores.give(further)
@@ -193,7 +203,8 @@ export class ClusterNode {
       heartbeats: this.#heartbeats,
       clock: runtime,
       logger,
-      gateways: () => this.#gateways.all.size
+      gateways: () => this.#gateways.all.size,
+      objection: () => this.stores.mixedGenerations?.message ?? this.#otherData.objection
     })
     this.#replicas = new Replicas({
       name,
@@ -298,28 +309,30 @@ export class ClusterNode {
   #addNode(connection: LinkConnection, name: string, writer: bigint): LinkEnd {
     const { log } = this.#cluster
     if (!log.state.members.has(name)) this.#clusterReadAt = 0
-    let born = ''
+    const closed = this.#peers.onLink(name, writer)
     return {
       frame: (frame) => {
-        if (frame.type === f.View.code) born = this.#onView(name, frame.json)
-        if (born !== '' && log.clusterId !== '' && born !== log.clusterId) return
-        // After a loss this node reads no new names or addresses. It would never dial a node that has one, and tell it which records there were.
-        if (frame.type === f.View.code) connection.send(this.#replicas.followsFrame())
-        else this.#onFrame(name, frame)
+        if (frame.type === f.View.code) this.#onView(connection, name, frame.json)
+        else if (!this.#otherData.isOther(connection)) this.#onFrame(name, frame)
       },
-      closed: this.#peers.onLink(name, writer)
+      closed: () => {
+        this.#otherData.set(connection, name, '')
+        closed()
+      }
     }
   }
 
-  /** Returns the id of the other node's store. */
-  #onView(name: string, json: string): string {
-    const { born, version } = JSON.parse(json) as { born: string; version: number }
+  #onView(connection: LinkConnection, name: string, json: string): void {
+    const { id, version } = readView(json)
     const { log } = this.#cluster
-    if (version <= log.version) return born
+    this.#otherData.set(connection, name, id)
+    // This node may never dial the other one: its log has other members, or it reads no new names and addresses after a loss.
+    if (this.#otherData.isOther(connection)) return void connection.send(viewFrame(log))
+    connection.send(this.#replicas.followsFrame())
+    if (version <= log.version) return
     // A node that has just joined steps aside if nobody dials it, so this cannot wait for stale reads to catch up.
     if (log.state.members.has(name)) this.#clusterReadAt = 0
     else void this.#cluster.look(true)
-    return born
   }
 
   /** Sends a new peer or gateway everything that it has to know. */
@@ -450,6 +463,7 @@ export class ClusterNode {
     const view = viewFrame(this.#cluster.log)
     this.#gateways.sendAll(view)
     this.#peers.sendAll(view)
+    for (const link of this.#otherData.links) link.send(view)
     this.#options.historySettings?.share(state.total)
     if (this.#factory.layout.adopt(state.layout))
       for (const [, replica] of this.#replicas.all()) replica.layoutChanged()
@@ -502,6 +516,7 @@ export class ClusterNode {
     this.#decide()
     if (isTransient(this.#options.name) && this.#cluster.isMember)
       await withDeadline(this.#runtime, LEAVE_MS, this.#leave())
+    await this.stores.flush(ms)
     // Give the others time to read the last frames: closing a connection with unread data may discard them.
     await this.#runtime.sleep(20)
     this.abort()
@@ -552,7 +567,8 @@ export class ClusterNode {
     const { trouble, fragments, stores } = this.health
     if (stores.length === 1 || stores.every((store) => store.trouble !== null))
       return [trouble ?? [], troublesOf(fragments)].flat()
-    const own = this.#reachability.trouble ?? this.#cluster.ownTrouble
+    const [loss] = this.#factory.losses.errors.values()
+    const own = loss?.message ?? this.#reachability.trouble ?? this.#cluster.ownTrouble
     return [own ?? [], this.stores.mistakes, troublesOf(fragments.filter(({ role }) => role === 'stopped'))].flat()
   }
 
@@ -571,7 +587,9 @@ export class ClusterNode {
       store: storage.url,
       storeId: this.#cluster.log.storeId,
       stores: this.stores.health,
-      trouble: this.#reachability.trouble ?? this.#cluster.trouble,
+      trouble: this.#factory.losses.errors.has(0)
+        ? this.#cluster.trouble
+        : (this.#reachability.trouble ?? this.#cluster.trouble),
       protocol: { inUse: this.#protocol.inUse, newest: this.#protocol.newest },
       members,
       gateways: [...this.#gateways.all].map((gateway) => gateway.name),

@@ -11,9 +11,10 @@ import { type LockHomes, onlyHome } from '../link/lock-homes.ts'
 import { LockLayout } from '../link/lock-layout.ts'
 import type { NodeMetrics } from '../replica/common/metrics.ts'
 import type { ReplicaOptions, SnapshotPolicy } from '../replica/common/replica-options.ts'
-import type { Storage } from '../storage/common/port.ts'
+import type { Storage, StorageError } from '../storage/common/port.ts'
 import { FencedStorage } from '../storage/fenced.ts'
 import type { Tracing } from '../telemetry/tracing.ts'
+import { type Holdings, LossRecorder } from './loss-recorder.ts'
 
 /** Appends that any leader may have in flight. No record contains this number, so it must stay the same in every version. */
 const WINDOW = 2
@@ -60,16 +61,19 @@ export class ReplicaFactory {
   readonly shared
   /** The limits of this process. */
   readonly limits: Limits
+  readonly losses: LossRecorder
   readonly #fenced: FencedStorage
   /** The newest layout of homes that the node has read. */
   readonly layout = new LockLayout()
 
-  constructor(options: NodeOptions, storage: Storage) {
+  constructor(options: NodeOptions, storage: Storage, holdings: Holdings) {
     const { cluster, name: node, logger, metrics, runtime: clock = systemRuntime } = options
     const fenced = (this.#fenced = new FencedStorage(storage, logger))
     const measured: Storage = metrics?.measured(fenced) ?? fenced
     this.#options = options
-    this.shared = { cluster, node, writer: clock.id(), storage: measured, onLoss: fenced.fence, clock, logger }
+    this.losses = new LossRecorder(cluster, node, clock, holdings)
+    const onLoss = this.#onLoss(fenced, storage, 0)
+    this.shared = { cluster, node, writer: clock.id(), storage: measured, onLoss, clock, logger }
     this.limits = options.settings?.limits ?? DEFAULT_LIMITS
   }
 
@@ -77,7 +81,14 @@ export class ReplicaFactory {
   accessTo(storage: Storage, store: number): StoreAccess {
     const { logger, metrics } = this.#options
     const fenced = new FencedStorage(storage, logger, this.#fenced)
-    return { storage: metrics?.measured(fenced, store) ?? fenced, onLoss: fenced.fence }
+    return { storage: metrics?.measured(fenced, store) ?? fenced, onLoss: this.#onLoss(fenced, storage, store) }
+  }
+
+  #onLoss(fenced: FencedStorage, storage: Storage, store: number) {
+    return (error: StorageError) => {
+      fenced.fence(error)
+      void this.losses.record(storage, store, error)
+    }
   }
 
   optionsFor({

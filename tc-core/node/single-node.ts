@@ -93,7 +93,11 @@ export class SingleNode implements Upstream {
   constructor(options: SingleNodeOptions & { readonly storage: Storage }, ownsStorage = false) {
     this.#ownsStorage = ownsStorage
     this.#storeId = options.storeId ?? ''
-    const factory = new ReplicaFactory(options, options.storage)
+    const factory = new ReplicaFactory(options, options.storage, {
+      fullId: () => this.#layout.fullId,
+      replicasIn: () => this.#fragments.map(({ replica }, fragment) => [fragment, replica]),
+      closed: () => this.#isClosed
+    })
     const { shared } = factory
     this.#storage = shared.storage
     this.#members = new MemberWatch(shared.storage, shared.clock)

@@ -104,6 +104,11 @@ export class Replica {
     return this.serving ? { state, term: position.term } : null
   }
 
+  /** For reports: it may lag behind the log, or be incomplete. */
+  get roughState(): Pick<State, 'sessions' | 'fence'> {
+    return this.#phase.view.state
+  }
+
   get history(): Pick<FragmentHistory, 'recorded' | 'recordedElsewhere'> | null {
     return this.#history
   }
@@ -155,8 +160,10 @@ export class Replica {
     const { view } = phase
     try {
       await catchUp(view.log)
-      const isShort = lacks(view.position, this.#reached) && this.#options.storage.linearizableReads
-      if (isShort || isForked(view.position, this.#reached)) throw this.#reportLoss(this.#reached, 'this node')
+      const isShort = () => lacks(view.position, this.#reached) && this.#options.storage.linearizableReads
+      // One stale read must not stop the whole cluster.
+      if (isShort()) await catchUp(view.log)
+      if (isShort() || isForked(view.position, this.#reached)) throw this.#reportLoss(this.#reached, 'this node')
       if (this.#phase === phase) this.#enter({ name: 'follower', view, reading: null })
     } catch (error) {
       this.#fail(view, error)

@@ -121,9 +121,18 @@ export async function explainMissing(
   return explained
 }
 
+export class DataLost extends StorageError {
+  readonly evidence: string
+
+  constructor(evidence: string) {
+    super(errorText('SEATA_STORE_LOST_DATA', evidence))
+    this.evidence = evidence
+  }
+}
+
 /** Tells the process that the store has lost data, and returns the error. */
 export function reportLoss(log: Pick<LogAccess, 'onLoss'>, evidence: string): StorageError {
-  const error = new StorageError(errorText('SEATA_STORE_LOST_DATA', evidence))
+  const error = new DataLost(evidence)
   log.onLoss?.(error)
   return error
 }

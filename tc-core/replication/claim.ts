@@ -43,14 +43,17 @@ export function checkClaim(log: LogContext, received: readonly Buffer[]): void {
 function manifestAfter(log: LogContext, index: number, claim: Buffer): Promise<Manifest | null> {
   const { keys, lane, position } = log
   let newest: Manifest | null = null
+  let misses = 0
   return retry(log, async () => {
     while (!newest || newest.index < index) {
       const k = (newest?.k ?? position.manifest) + 1
       const [own, next] = await lane.getMany([keys.entry(index), keys.manifest(k)])
       if (next) newest = await newestManifest(log, keys, k, manifestAt(keys, k, next))
       else if (own?.equals(claim)) break
-      else if (log.storage?.linearizableReads) throw reportLoss(log, `${keys.entry(index)} is missing`)
-      else throw new StorageError(`${keys.entry(index)} was confirmed, and cannot be read: the store is behind`)
+      else if (!log.storage?.linearizableReads)
+        throw new StorageError(`${keys.entry(index)} was confirmed, and cannot be read: the store is behind`)
+      // Read twice: a loss stops the whole cluster, and some versions of etcd give a stale answer after a pause.
+      else if (++misses > 1) throw reportLoss(log, `${keys.entry(index)} is missing`)
     }
     return newest
   })

@@ -46,6 +46,20 @@ export class Keys {
     return `${this.#prefix}:store-owner`
   }
 
+  /** Why no process may use this store: see cluster/metadata/halt.ts. */
+  get halt(): string {
+    return `${this.#prefix}:halt`
+  }
+
+  /** How far the logs in other stores have got, and a copy of a record of the cluster log: see cluster/stores/witness.ts. */
+  get seen(): string {
+    return `${this.#prefix}:seen`
+  }
+
+  copy(index: number): string {
+    return `${this.#prefix}:copy:${pad(index)}`
+  }
+
   /** Only in further stores, while a backup is written to them: see backup/restore.ts. */
   get restoring(): string {
     return `${this.#prefix}:restoring`

@@ -52,7 +52,7 @@ longTest('six nodes form two stores, which outlive a lost disk, a lost node and 
     await load.more(50, `without ${name}`)
   }
   const [wiped, lost, kept] = second as [string, string, string]
-  t.regex((await run('leave', kept)).stderr, /runs a member of etcd group 1, and the groups need 6 nodes/)
+  t.regex((await run('leave', kept)).stderr, /drain it first/)
 
   await crash(wiped)
   nodes.loseDisk(wiped)
@@ -66,6 +66,7 @@ longTest('six nodes form two stores, which outlive a lost disk, a lost node and 
 
   await crash(lost)
   nodes.start('n7', first)
+  await nodes.ready('n7')
   t.is((await run('leave', lost)).code, 0)
   t.deepEqual(
     (await whole('n7')).map((names) => names.sort()),

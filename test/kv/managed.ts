@@ -34,6 +34,11 @@ export class ManagedNodes {
     return nodes
   }
 
+  /** From its next start on, the node has other ports. */
+  async move(name: string): Promise<void> {
+    this.#ports.set(name, await freePort())
+  }
+
   link(name: string): string {
     return `127.0.0.1:${this.#ports.get(name)}`
   }

@@ -11,16 +11,17 @@ import { createFolder, type Defer, reachFolder } from '../../managed-etcd/folder
 import { storeUrl } from '../../managed-etcd/managed-etcd.ts'
 import { invalid } from '../../system/invalid.ts'
 
+/** @param file beside which a stopped etcd is copied. Null: the command writes to the store */
 export async function openSources(
   config: Config,
-  file: string,
+  file: string | null,
   defer: Defer,
   warn: (text: string) => void
 ): Promise<Pick<BackupOptions, 'first' | 'further'>> {
   const open = opener(defer)
   const folder = folderOf(config.kv)
   if (isManagedEtcd(config.kv)) {
-    const { url, tls } = await reachFolder(folder!, `${file}.etcd.`, defer, warn)
+    const { url, tls } = await reachFolder(folder!, file && `${file}.etcd.`, defer, warn)
     // Not the URLs with which the stores were added: members may have been replaced since.
     const urlsIn = ({ groups }: StoreLayout) =>
       groups.flatMap(({ cluster, clients }) => (cluster === '' ? [] : storeUrl(tls, clients, cluster)))
@@ -29,7 +30,7 @@ export async function openSources(
   }
   // Opening it would create an empty one.
   if (folder !== null && !holdsStore(folder, config.kv))
-    throw new SeataError('SEATA_BACKUP_FAILED', [`${folder} has no store of this kind`])
+    throw new SeataError('SEATA_STORE_OPEN_FAILED', [config.kv, `${folder} has no store of this kind`])
   return { first: await open(config.kv), further: () => Promise.all(urlsOf(config.stores).map(open)) }
 }
 

@@ -3,6 +3,7 @@
 import { createInterface } from 'node:readline/promises'
 import { isatty } from 'node:tty'
 import { safeText } from '../../../tc-core/base/one-line.ts'
+import { invalid } from '../../system/invalid.ts'
 
 export interface Terminal {
   /** Escapes control characters, because answers of a coordinator may contain names from clients. */
@@ -78,4 +79,11 @@ const UNITS = [
 export function duration(ms: number): string {
   const [unit, size] = UNITS.find(([, size]) => ms >= size) ?? UNITS[3]
   return `${Math.max(0, Math.floor(ms / size))}${unit}`
+}
+
+/** Rejects unless the person agrees, or has done so with --yes. */
+export async function agree({ ask }: Terminal, yes: unknown): Promise<void> {
+  if (yes) return
+  if (!ask) throw invalid('add --yes to do this without a question')
+  if (!/^y(es)?$/i.test(await ask('Do this? [y/N] '))) throw new Error('nothing was done')
 }

@@ -2,7 +2,7 @@
 import type { Action, ActionName, ActionPlan, RowName } from '../../../tc-core/link/operator.ts'
 import type { DryRun, ManyLine } from '../../admin/api/bulk-action.ts'
 import { invalid } from '../../system/invalid.ts'
-import { plain, type Terminal } from '../common/terminal.ts'
+import { agree, plain, type Terminal } from '../common/terminal.ts'
 import type { ApiClient } from './api-client.ts'
 import { filterOf } from './filters.ts'
 import { planText } from './plan-text.ts'
@@ -84,10 +84,8 @@ function countText(action: ActionName, { matches, refused, dangerous, unavailabl
 /** @param phrase has to be typed if data can become wrong */
 async function confirmation({ terminal, values }: Call, phrase: string | null): Promise<{ confirm?: string }> {
   if (phrase === null) {
-    if (values.yes) return {}
-    if (!terminal.ask) throw invalid('add --yes to do this without a question')
-    if (/^y(es)?$/i.test(await terminal.ask('Do this? [y/N] '))) return {}
-    throw new Error('nothing was done')
+    await agree(terminal, values.yes)
+    return {}
   }
   const given = values.confirm ?? (await terminal.ask?.(`Type ${plain(phrase)} to do this: `))
   if (given === phrase) return { confirm: phrase }

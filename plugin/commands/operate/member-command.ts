@@ -43,7 +43,8 @@ async function changeMember(client: NodeClient, action: string, name: string, ac
     const { replicas } = await client.post<{ replicas: number }>(path, actor, `${action} a node`, name)
     if (action === 'leave') return `${name} has left the cluster`
     if (action === 'promote') return `${name} may lead from now on`
-    if (replicas === 0) return `${name} is drained: stop it, and remove it with leave, or take it in again with promote`
+    if (replicas === 0)
+      return `${name} is drained: remove it with leave and then stop it, or take it in again with promote`
     await sleep(DRAIN_POLL_MS)
   }
 }

@@ -184,9 +184,9 @@ const TABLE = [
   }),
   text({
     key: 'storeId',
-    pattern: '^([0-9a-f]{4}(-[0-9a-f]{4}){3})?$',
-    form: 'four groups of four hex digits, such as 3f9a-07c2-e415-b86d',
-    doc: 'The id that the store must have, as `storeId` in /health/detail shows it. An emptied or wrong store is then refused at the start.'
+    pattern: '^([0-9a-f]{4}(-[0-9a-f]{4}){3}(\\.[1-9][0-9]{0,14})?)?$',
+    form: 'four groups of four hex digits, such as 3f9a-07c2-e415-b86d, perhaps with a dot and a generation',
+    doc: 'The id that the store must have, as `storeId` in /health/detail shows it. An emptied or wrong store is then refused at the start. With the generation that `restore` prints, so is every other copy.'
   }),
   text({
     key: 'join',

@@ -2,7 +2,6 @@
 
 import type { ClusterEffect, ClusterState, Role } from '../metadata/cluster-state.ts'
 import { become, leave } from '../metadata/placement.ts'
-import { GROUP_SIZE } from '../metadata/store-layout.ts'
 import { type HumanEvent, withEvent } from '../metadata/with-event.ts'
 import type { NodeParts } from '../peers/node-parts.ts'
 import { NOT_A_MEMBER, notNow, type Refused } from './refused.ts'
@@ -15,6 +14,14 @@ export interface MembershipOptions extends NodeParts {
 /** The member's new state, or why the command was refused. */
 export type MemberAnswer = { readonly node: string; readonly role: Role | 'gone'; readonly replicas: number } | Refused
 
+/** What stores that run on the nodes themselves need when one leaves. */
+export interface Departure {
+  /** Why the node must stay; null if it may leave. */
+  refusal(state: ClusterState, lives: boolean): string | null
+  /** After it has left. Resolves with why it must not be stopped yet, or with null. */
+  complete(): Promise<string | null>
+}
+
 interface MemberEvent {
   readonly event: HumanEvent
   readonly by: string
@@ -25,6 +32,8 @@ const HEARTBEAT_WATCH_MS = 1_500
 const HEARTBEAT_POLL_MS = 50
 
 export class Membership {
+  /** Set if the nodes run their stores. */
+  departureOf: ((name: string) => Promise<Departure>) | null = null
   readonly #options: MembershipOptions
 
   constructor(options: MembershipOptions) {
@@ -56,7 +65,7 @@ export class Membership {
     await cluster.log.readOn()
     const { members } = cluster.log.state
     const link = members.get(name)?.link
-    const lived = members.has(name) && (await this.#lives(name))
+    const [lived, departure] = await Promise.all([members.has(name) && this.#lives(name), this.departureOf?.(name)])
     const refused = await this.#change(
       name,
       { event: 'leave', by },
@@ -66,8 +75,8 @@ export class Membership {
         if (member.role === 'member' && others.length === 0) return onlyOne(name)
         // It may have come back while it was being watched.
         const lives = lived || member.link !== link || peers.get(name)?.alive === true
-        const needed = neededByEtcd(state, name, lives)
-        if (needed) return needed
+        const needed = departure?.refusal(state, lives)
+        if (needed) return notNow(needed)
         if (!lives || member.role === 'learner') return null
         const replicas = this.#replicasOf(name)
         const placed = [...state.placement.values()].some((nodes) => nodes.includes(name))
@@ -76,7 +85,9 @@ export class Membership {
       },
       (state) => leave(state, name, rules)
     )
-    return refused ?? { node: name, role: 'gone', replicas: 0 }
+    if (refused) return refused
+    const unfinished = await departure?.complete()
+    return unfinished ? notNow(unfinished) : { node: name, role: 'gone', replicas: 0 }
   }
 
   async #become(
@@ -140,21 +151,6 @@ export class Membership {
     const heartbeat = heartbeats.state(name)
     return heartbeat === 'moving' || (heartbeat === 'unknown' && peers.get(name)?.dead !== true)
   }
-}
-
-/** Logs never leave their store, so a further group of managed etcd must keep its nodes, or get others. */
-function neededByEtcd(state: ClusterState, name: string, lives: boolean): Refused | null {
-  const groups = state.stores.groups.filter(({ cluster }) => cluster !== '')
-  const own = groups.find(({ nodes }) => nodes.includes(name))
-  if (!own) return null
-  if (own.nodes.length === 1)
-    return notNow(`${name} has the only copy of etcd group ${own.group}: start it, and add nodes`)
-  const needs = GROUP_SIZE * (groups.length + 1)
-  const others = state.named('member').filter((other) => other !== name)
-  if (!lives || others.length >= needs) return null
-  return notNow(
-    `${name} runs a member of etcd group ${own.group}, and the groups need ${needs} nodes: add another one first`
-  )
 }
 
 function unknown(name: string): Refused {

@@ -5,7 +5,7 @@
 import { Writer } from '../../base/bytes.ts'
 import { SeataError } from '../../base/errors.ts'
 import { Protocol, UnsupportedProtocol } from '../../link/protocol.ts'
-import { storeIdOf } from '../../link/store-id.ts'
+import { isWanted, storeIdOf, withGeneration } from '../../link/store-id.ts'
 import { type Anchor, explainMissing, recordAnchor, writeAnchored } from '../../replication/anchor.ts'
 import type { LogAccess } from '../../replication/context.ts'
 import { Keys } from '../../replication/keys.ts'
@@ -20,14 +20,15 @@ import {
   readClusterEffects,
   writeClusterEffects
 } from './cluster-state.ts'
+import { bindingReport, codeOf, Halted, reportsIn } from './halt.ts'
 import { FIRST_STORE } from './store-layout.ts'
 import { withStores } from './with-stores.ts'
 
 /** Reads and changes reject with this once the node is closing. */
 export { Abandoned } from '../../replication/slot.ts'
 
-/** Records in one read. With the anchor, this is the number of keys that etcd reads at once. */
-const BATCH = 31
+/** Records in one read. With the halt note and the anchor, this is the number of keys that etcd reads at once. */
+const BATCH = 30
 /** How long reads may lag behind before a write finds the end of the log, and the pause between them (ms). */
 const LAG_MS = 200
 const LAG_PAUSE_MS = 20
@@ -47,6 +48,8 @@ export interface ClusterLogOptions extends Omit<LogAccess, 'keys' | 'position'> 
   readonly writer: bigint
   /** If not empty, a store with another id is not changed. */
   readonly storeId?: string | undefined
+  /** For tools, which also work on a halted store. */
+  readonly ignoresHalt?: boolean
   /** Is told which protocol the cluster uses. */
   readonly protocol?: Protocol
   /** Called whenever records were read, whatever the reason for the reading and even if it fails later. Must not throw. */
@@ -62,6 +65,7 @@ export class ClusterLog {
   /** The newest record that was read. */
   #anchor: Anchor | undefined
   #clusterId = ''
+  #fullId = ''
   #probes = 0
   #endWrittenAt = Number.NEGATIVE_INFINITY
   #reading: Promise<void> | null = null
@@ -88,6 +92,11 @@ export class ClusterLog {
   /** The same id in the form that operators see. */
   get storeId(): string {
     return storeIdOf(this.#clusterId)
+  }
+
+  /** The same with the generation. */
+  get fullId(): string {
+    return this.#fullId
   }
 
   /** Reads every record that was written before this call, unless reads are stale. The current reading may have missed some of them, so another one follows it. */
@@ -118,20 +127,33 @@ export class ClusterLog {
       const first = this.#index + 1
       const anchor = this.#anchor
       const names = Array.from({ length: BATCH }, (_, i) => this.#keys.entry(first + i))
-      const values = await retry(options, () => options.lane.getMany([...names, anchor?.key ?? this.#keys.storeId]))
+      const values = await retry(options, () =>
+        options.lane.getMany([...names, this.#keys.halt, anchor?.key ?? this.#keys.storeId])
+      )
       const last = values.pop()
+      const note = values.pop()
       // The cluster log is missing in a further store, too.
       if (!anchor && last && !values[0] && String(last) !== FIRST_STORE)
         throw new SeataError('SEATA_STORE_REFUSED', ['in the option kv', NOT_FIRST])
       if (anchor && !isExpected(anchor, last)) {
-        if (!options.storage?.linearizableReads) return
+        if (!options.storage?.linearizableReads) return this.#obey(note)
         await explainMissing(options, anchor)
         continue
       }
       const end = values.indexOf(null)
       this.#takeAll(first, (end < 0 ? values : values.slice(0, end)) as Buffer[])
       more = end < 0
+      if (!more) this.#obey(note)
     }
+  }
+
+  /** A process that can report a loss stays up to do so, and keeps its etcd running. Others do not start. */
+  #obey(note: Buffer | null | undefined): void {
+    const { node, onLoss, ignoresHalt } = this.#options
+    const report = !ignoresHalt && bindingReport(reportsIn(note), this.fullId, node)
+    if (!report) return
+    if (!onLoss) throw new SeataError(codeOf(report), [report.evidence])
+    onLoss(new Halted(report))
   }
 
   /** Like `readOn`, but it also proves on a store with stale reads that no record is missing. */
@@ -183,6 +205,7 @@ export class ClusterLog {
     for (const effect of effects) this.state.apply(effect)
     this.#protocol.inUse = this.state.protocol
     if (index === 1) this.#clusterId = record.writer.toString(16)
+    this.#fullId = withGeneration(this.storeId, this.state.stores.generation)
     this.#anchor = recordAnchor(this.#keys, record)
     this.#index = index
   }
@@ -203,8 +226,8 @@ export class ClusterLog {
 
   #checkStoreId(): void {
     const { storeId: wanted } = this.#options
-    if (!wanted || wanted === this.storeId) return
-    const found = this.storeId === '' ? 'it is empty' : `it has the id ${this.storeId}`
+    if (!wanted || isWanted(this.fullId, wanted)) return
+    const found = this.storeId === '' ? 'it is empty' : `it has the id ${this.fullId}`
     throw new SeataError('SEATA_STORE_WRONG', [wanted, this.#options.cluster, found])
   }
 

@@ -54,7 +54,14 @@ export class LayoutWatch {
     })
   }
 
+  /** Of the data that the process has. */
+  get fullId(): string {
+    const { storeId } = this.#options
+    return storeId === '' || storeId === this.#log.storeId ? this.#log.fullId : storeId
+  }
+
   start(): void {
+    void this.#poll(this.#log.readOn())
     this.#cancel = every(this.#options.clock, POLL_INTERVAL_MS, () => void this.#poll(this.#log.readOn()))
   }
 

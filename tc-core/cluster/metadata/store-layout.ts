@@ -1,6 +1,6 @@
 // The stores of a cluster, and the store of each fragment's log, as part of the cluster log. Store 0 is the first one, which holds the cluster log.
 
-import { str16, u8, u16 } from '../../base/fields.ts'
+import { str16, u8, u16, u53 } from '../../base/fields.ts'
 import { type MessageOf, schema } from '../../base/schema.ts'
 
 // These effects are written only if the cluster uses STORES_PROTOCOL.
@@ -19,7 +19,10 @@ export const EtcdGroupChanged = schema(23, 'etcdGroupChanged', {
   clients: str16
 })
 
-export const STORE_EFFECTS = [StoreAdded, FragmentStored, StoresMerged, EtcdGroupChanged] as const
+/** See link/store-id.ts. Only a restore writes it, whatever the protocol: earlier versions cannot tell generations apart, and so must refuse the store. */
+export const Restored = schema(24, 'restored', { generation: u53 })
+
+export const STORE_EFFECTS = [Restored, StoreAdded, FragmentStored, StoresMerged, EtcdGroupChanged] as const
 export type StoreEffect = MessageOf<(typeof STORE_EFFECTS)[number]>
 
 /** The id in a first store, if it has one. */
@@ -53,6 +56,8 @@ export function groupChanged({ nodes, clients, ...group }: EtcdGroup): StoreEffe
 }
 
 export class StoreLayout {
+  /** 0 until the first restore. */
+  generation = 0
   groups: EtcdGroup[] = []
   /** The stores from number 1 on. */
   readonly added: AddedStore[] = []
@@ -64,6 +69,9 @@ export class StoreLayout {
 
   apply(effect: StoreEffect): void {
     switch (effect.type) {
+      case Restored.code:
+        this.generation = effect.generation
+        return
       case StoreAdded.code:
         this.added.push({ id: effect.id, url: effect.url })
         this.#knownBefore = this.known

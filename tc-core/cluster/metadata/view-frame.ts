@@ -1,5 +1,6 @@
 // What a node tells gateways and other nodes of the cluster log.
 import * as f from '../../link/link-frames.ts'
+import { storeIdOf, withGeneration } from '../../link/store-id.ts'
 import type { ClusterLog } from './cluster-log.ts'
 import { settingsOf } from './cluster-settings.ts'
 
@@ -11,5 +12,14 @@ export function viewFrame(log: ClusterLog): f.LinkFrame {
   const layout = { version: state.layout.version, tables: state.layout.tables }
   const closed = [...state.closed]
   const view = { born, version, fragments, total, closed, growAbove, lockParts, layout, protocol, members }
-  return { type: f.View.code, json: JSON.stringify({ ...view, stores: state.stores.count }) }
+  return {
+    type: f.View.code,
+    json: JSON.stringify({ ...view, stores: state.stores.count, generation: state.stores.generation })
+  }
+}
+
+/** The full id of the sender's data, and how far it has read the cluster log. */
+export function readView(json: string): { readonly id: string; readonly version: number } {
+  const { born, generation, version } = JSON.parse(json) as { born: string; generation?: number; version: number }
+  return { id: withGeneration(storeIdOf(born), generation), version }
 }

@@ -26,13 +26,15 @@ export interface PeersOptions {
   changed(): void
   /** The link to a peer is up, and the peer knows nothing yet. */
   up(peer: Peer): void
+  /** A peer answers with its view if it has other data. Null: the link is down. */
+  answered(peer: Peer, view: string | null): void
 }
 
 /** The last record of each fragment that one process of a peer has ever announced. */
 class AnnouncedEnds extends Map<number, LogEnd> {
   #writer = 0n
 
-  /** A restart forgets them: that is how an operator accepts a loss. */
+  /** A restart forgets them, so that the nodes can go on after an operator has accepted a loss. */
   setProcess(writer: bigint): void {
     if (writer !== this.#writer) this.clear()
     this.#writer = writer
@@ -87,8 +89,10 @@ export class Peer {
       },
       frame: (frame) => {
         if (frame.type === f.Follows.code) state.reached.add(frame)
+        if (frame.type === f.View.code) options.answered(this, frame.json)
       },
       down: (reason) => {
+        options.answered(this, null)
         state.introduced = false
         logger.warn({ peer: name, address, reason }, 'the link to a node is down')
         options.changed()
@@ -221,15 +225,20 @@ export class Peers {
       if (role === 'replaced') this.#stateOf(name).lives.forget()
       const peer = this.#peers.get(name)
       if (peer?.address === link) continue
-      peer?.close()
+      if (peer) this.#drop(peer)
       this.#peers.set(name, new Peer(name, link, this.#stateOf(name), this.#options))
     }
     for (const [name, peer] of this.#peers) {
       if (names.has(name)) continue
-      peer.close()
+      this.#drop(peer)
       this.#peers.delete(name)
       this.#states.delete(name)
     }
+  }
+
+  #drop(peer: Peer): void {
+    peer.close()
+    this.#options.answered(peer, null)
   }
 
   sendAll(frame: f.LinkFrame): void {

@@ -32,6 +32,8 @@ export interface ReachabilityOptions {
   readonly logger: Logger
   /** The number of gateways that have a link to this node. */
   gateways(): number
+  /** Another reason for this node to step aside; null if there is none. */
+  objection(): string | null
 }
 
 export class Reachability {
@@ -48,6 +50,8 @@ export class Reachability {
   /** The nodes that outrank this one, and when that was seen first and last (ms). */
   readonly #superiors = new Map<string, { readonly first: number; readonly last: number }>()
   #refusal: string | null = null
+  /** Why it has stepped aside. */
+  #reason: string | null = null
 
   constructor(options: ReachabilityOptions) {
     this.#options = options
@@ -55,7 +59,7 @@ export class Reachability {
   }
 
   get trouble(): string | null {
-    return this.#refusal ?? (this.isUnreachable ? UNREACHABLE : null)
+    return this.#refusal ?? this.#reason
   }
 
   /** For a new node, before it joins: false if the running nodes refuse its key. Several nodes with the same wrong key would link to each other. */
@@ -89,9 +93,11 @@ export class Reachability {
       if (!rivals.some((peer) => peer.name === name)) this.#superiors.delete(name)
     for (const { name } of rivals) this.#compare(name, rank, now)
     const times = [...this.#superiors.values()]
-    this.#set(times.some(({ first, last }) => last - first >= DIAL_MS))
+    this.#set(
+      this.#options.objection() ?? (times.some(({ first, last }) => last - first >= DIAL_MS) ? UNREACHABLE : null)
+    )
     const isUndecided = isIsolated && rivals.some(({ name }) => heartbeats.state(name) === 'unknown')
-    this.mayLead = times.length === 0 && !isUndecided
+    this.mayLead = times.length === 0 && !isUndecided && !this.isUnreachable
   }
 
   /** Processes that were linked before are set up correctly. While the network is split they all go on, unless nobody at all reaches them. */
@@ -120,11 +126,13 @@ export class Reachability {
     if (isOver) this.#superiors.delete(name)
   }
 
-  #set(isUnreachable: boolean): void {
-    if (isUnreachable === this.isUnreachable) return
+  #set(reason: string | null): void {
+    if (reason === this.#reason) return
     const { heartbeats, logger } = this.#options
-    this.isUnreachable = heartbeats.isMuted = isUnreachable
-    if (isUnreachable) logger.error({ reason: UNREACHABLE }, 'this node cannot link to the others, and steps aside')
+    this.#reason = reason
+    this.isUnreachable = heartbeats.isMuted = reason !== null
+    if (reason === UNREACHABLE) logger.error({ reason }, 'this node cannot link to the others, and steps aside')
+    else if (reason !== null) logger.error({ reason }, 'this node has other data than its cluster, and steps aside')
     else logger.info({}, 'this node can be reached again')
   }
 }

@@ -82,14 +82,14 @@ export async function admit(store: GivenStore, isComplete: () => boolean, option
     if (state.stores.added.some(({ id }) => id === store.identity!.id)) return 'it is in use under another URL'
     if (state.protocol < STORES_PROTOCOL) return 'the upgrade has to be confirmed first: fastify-seata confirm-upgrade'
     if (state.stores.count >= MAX_STORES) return `the cluster has ${MAX_STORES} stores, which is the limit`
-    return refusalOf(store.identity, log.storeId) ?? (isComplete() ? null : 'a store of the cluster is missing')
+    return refusalOf(store.identity, log.fullId) ?? (isComplete() ? null : 'a store of the cluster is missing')
   }
   const before = obstacle(log.state)
   if (before !== null) return before
   if (store.identity!.id === '') await store.label('storeId', newStoreId(clock.id()))
-  if (store.identity!.owner === '' && store.identity!.id !== '') await store.label('storeOwner', log.storeId)
+  if (store.identity!.owner === '' && store.identity!.id !== '') await store.label('storeOwner', log.fullId)
   const { id, owner } = store.identity!
-  if (id === '' || owner !== log.storeId) return obstacle(log.state) ?? 'its id is being written'
+  if (id === '' || owner !== log.fullId) return obstacle(log.state) ?? 'its id is being written'
   const waitsFor = (state: ClusterState) => obstacle(state) ?? laggards(state, id, options)
   const reason = waitsFor(log.state)
   if (reason !== null) return reason

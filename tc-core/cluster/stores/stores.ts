@@ -1,9 +1,16 @@
 // The stores of a cluster as one node has them: finds each store of the cluster log among those that the node was given, and knows which of them answer.
 
+import { SeataError } from '../../base/errors.ts'
+import { withDeadline } from '../../base/timing.ts'
 import type { StoresSeen } from '../../link/link-frames.ts'
+import { isSameOrigin } from '../../link/store-id.ts'
 import type { ReplicaOptions } from '../../replica/common/replica-options.ts'
+import type { Replica } from '../../replica/replica.ts'
+import { reportLoss } from '../../replication/anchor.ts'
 import type { Storage, StorageError } from '../../storage/common/port.ts'
 import type { ClusterEffect } from '../metadata/cluster-state.ts'
+import { Halted } from '../metadata/halt.ts'
+import { FIRST_STORE } from '../metadata/store-layout.ts'
 import { StoreHeartbeat } from '../peers/store-heartbeat.ts'
 import { type AdmissionOptions, admit, foundingStores } from './admission.ts'
 import { FurtherStore } from './further-store.ts'
@@ -11,6 +18,7 @@ import { GivenStore } from './given-store.ts'
 import { notFound, refusalOf } from './identity.ts'
 import { MemberWatch } from './member-watch.ts'
 import type { StoreHealth } from './store-health.ts'
+import { Witness } from './witness.ts'
 
 /** How often stores are read (ms): those in use, and the others. */
 const LOOK_MS = 1_000
@@ -29,6 +37,9 @@ export interface StoresOptions extends AdmissionOptions, StoreAccess {
   readonly heartbeats: StoreHeartbeat
   /** Wraps a further store as the first one is wrapped. */
   accessTo(storage: Storage, store: number): StoreAccess
+  replicas(): (readonly [fragment: number, replica: Replica])[]
+  /** Whether this process knows that any store has lost data. */
+  hasLoss(): boolean
 }
 
 /** A store of the cluster log, from number 1 on. */
@@ -53,6 +64,8 @@ export class Stores {
   readonly #unused = new Map<GivenStore, string>()
   readonly #busy = new Set<GivenStore>()
   readonly #lookedAt = new Map<GivenStore, number>()
+  readonly #witnesses = new Map<Storage, Witness>()
+  #isComparingFences = false
 
   constructor(options: StoresOptions) {
     this.#options = options
@@ -70,7 +83,81 @@ export class Stores {
     if (this.#given.length === 0) return []
     if (this.#options.follower.log.version === 0) return foundingStores(this.#given, this.#options)
     await Promise.all(this.#given.map((store) => store.look()))
+    if (this.mixedGenerations) throw this.mixedGenerations
+    for (const given of this.#given) this.#addWitness(given)
+    // Before the node writes anything: new records would take the places of lost ones.
+    await withDeadline(
+      this.#options.clock,
+      OUTAGE_MS,
+      Promise.all([...this.#witnesses.values()].map(({ checked }) => checked))
+    )
     return []
+  }
+
+  /** Set if the node has a store from before a restore, and one from after it. */
+  get mixedGenerations(): SeataError | null {
+    if (this.#given.length === 0) return null
+    const { fullId } = this.#options.follower.log
+    const other = this.#given.find(({ identity }) => {
+      if (!identity?.owner || identity.owner === fullId || !isSameOrigin(identity.owner, fullId)) return false
+      // After a restore into one store, a former one that is still listed does no harm.
+      return this.#layout.added.some(({ id }) => id === identity.id)
+    })
+    return other ? new SeataError('SEATA_STORE_REFUSED', [other.storage.url, refusalOf(other.identity!, fullId)]) : null
+  }
+
+  /** Also for a store that the cluster log does not name, because that may be what the log has lost. */
+  #addWitness(given: GivenStore): void {
+    const {
+      cluster,
+      node,
+      clock,
+      storage: first,
+      follower: { log },
+      replicas,
+      closed,
+      hasLoss
+    } = this.#options
+    if (given.identity?.owner !== log.fullId) return
+    for (const storage of [first, given.storage].filter((one) => !this.#witnesses.has(one))) {
+      const isFirst = storage === first
+      const witness = new Witness({
+        cluster,
+        node,
+        clock,
+        log,
+        storage,
+        id: isFirst ? FIRST_STORE : given.identity.id,
+        access: (store) => this.access(store),
+        ends: () => replicas().map(([fragment, { reached }]) => [fragment, reached.index]),
+        abandoned: () => closed() || hasLoss() || (!isFirst && given.identity?.owner !== log.fullId)
+      })
+      this.#witnesses.set(storage, witness)
+    }
+  }
+
+  /** For a node that stops: notes the last records, waiting at most `ms`. */
+  async flush(ms: number): Promise<void> {
+    if (this.#witnesses.size === 0) return
+    await withDeadline(
+      this.#options.clock,
+      Math.min(ms, LOOK_MS),
+      Promise.all([...this.#witnesses.values()].map((witness) => witness.flush()))
+    )
+  }
+
+  /** A fragment that knows of a move which the cluster log lacks would refuse every lock. */
+  async #compareFences(): Promise<void> {
+    const {
+      follower: { log },
+      replicas
+    } = this.#options
+    const fence = Math.max(0, ...replicas().map(([, replica]) => replica.roughState.fence))
+    if (fence <= log.state.layout.version || this.#isComparingFences) return
+    this.#isComparingFences = true
+    await log.readToEnd().finally(() => (this.#isComparingFences = false))
+    if (fence > log.state.layout.version)
+      reportLoss(this.#options, 'a fragment knows of a move of a table that the cluster log lacks')
   }
 
   get count(): number {
@@ -149,6 +236,9 @@ export class Stores {
       further.down.resolve()
       further.down = Promise.withResolvers()
     }
+    for (const witness of this.#witnesses.values()) witness.tick()
+    // The follower of the log reports why it cannot be read.
+    this.#compareFences().catch(() => {})
     for (const given of this.#given) {
       const isCalm = this.#isInUse(given) && given.failure === null
       const since = clock.steady() - (this.#lookedAt.get(given) ?? Number.NEGATIVE_INFINITY)
@@ -168,11 +258,13 @@ export class Stores {
       const same = this.#given.find((given) => given.identity?.id === store.id)
       const silent = this.#given.filter(({ identity }) => identity === null)
       const failures = silent.map(({ storage, failure }) => `${storage.url}: ${failure ?? 'no answer yet'}`)
-      if (same?.identity?.owner === follower.log.storeId) store.given = same
-      else if (same) store.absence = refusalOf(same.identity!, follower.log.storeId) ?? 'its owner is being written'
+      if (same?.identity?.owner === follower.log.fullId) store.given = same
+      else if (same) store.absence = refusalOf(same.identity!, follower.log.fullId) ?? 'its owner is being written'
       else store.absence = silent.length > 0 ? failures.join('; ') : notFound(store.id)
       if (store.given) further.members.start()
     }
+    const report = store.given?.identity?.reports.find(({ id }) => id === follower.log.fullId)
+    if (report && !further.loss) further.access.onLoss?.(new Halted(report))
     further.refusedSince = store.refusal === null ? null : (further.refusedSince ?? clock.steady())
   }
 
@@ -184,8 +276,9 @@ export class Stores {
     if (this.#options.closed()) return
     // The stores of a new cluster get their owner when it has an id.
     const isNamed = this.#layout.added.some(({ id }) => id === given.identity?.id)
-    if (isNamed && given.identity!.owner === '') await given.label('storeOwner', follower.log.storeId)
+    if (isNamed && given.identity!.owner === '') await given.label('storeOwner', follower.log.fullId)
     for (const further of this.#further) this.#find(further)
+    this.#addWitness(given)
     if (this.#isInUse(given)) this.#unused.delete(given)
     else {
       const reason = await admit(given, () => this.#isComplete, this.#options)

@@ -4,7 +4,7 @@ import { createSecureContext, type SecureContext } from 'node:tls'
 import { Channel, type ChannelOptions, credentials, type Metadata, status } from '@grpc/grpc-js'
 import { readTlsFiles, type TlsFiles } from '../common/tls-files.ts'
 import type { EtcdAddress } from './address.ts'
-import { type Method, RPC, statusIn, statusRequest } from './messages.ts'
+import { headerIn, type Method, RPC, rangeRequest, statusIn, statusRequest } from './messages.ts'
 
 /** A failed call with its gRPC status. */
 export class EtcdFailure extends Error {
@@ -90,10 +90,12 @@ export class EtcdMember {
   #refusedConnection = false
   readonly #tls: TlsFiles | null
   readonly #cluster: string
+  readonly #hasLogin: boolean
   #channel: Channel | null = null
   #closed = false
 
-  constructor(address: string, { tls, cluster }: EtcdAddress) {
+  constructor(address: string, { tls, cluster, login }: EtcdAddress) {
+    this.#hasLogin = Boolean(login)
     this.address = address
     this.#tls = tls
     this.#cluster = cluster
@@ -120,6 +122,17 @@ export class EtcdMember {
       throw this.#failure(status.UNAVAILABLE, 'it belongs to another etcd cluster', 0)
   }
 
+  /** For versions that tell their status only to root. Resolves with the id of the member, if it can read and is of the right cluster. */
+  async identify(metadata: Metadata, ms: number): Promise<string> {
+    const answer = await this.call(RPC.range, rangeRequest('{'), metadata, ms).catch((error: EtcdFailure) =>
+      // The user may be limited to the keys of one cluster.
+      error.isMemberFault ? Promise.reject(error) : this.call(RPC.memberList, statusRequest, metadata, ms)
+    )
+    const { cluster, member } = headerIn(answer)
+    this.checkCluster(cluster)
+    return member
+  }
+
   /** Connects, and resolves when the member answers and knows a leader. */
   async ready(metadata: Metadata, ms: number): Promise<this> {
     const end = performance.now() + ms
@@ -127,7 +140,12 @@ export class EtcdMember {
     const left = Math.max(1, end - performance.now())
     const answer = await this.call(RPC.status, statusRequest, metadata, left).catch((error: EtcdFailure) => error)
     if (answer instanceof EtcdFailure && answer.isMemberFault) throw answer
-    if (answer instanceof EtcdFailure) return this
+    if (answer instanceof EtcdFailure) {
+      // Before the login it tells nothing, and is asked again afterwards.
+      const needsLogin = this.#hasLogin && (answer.isTokenRefused || metadata.get('token').length === 0)
+      if (this.#cluster !== '' && !needsLogin) await this.identify(metadata, left)
+      return this
+    }
     const { cluster, member, leader, isLearner } = statusIn(answer)
     this.checkCluster(cluster)
     this.id = member

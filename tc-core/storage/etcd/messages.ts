@@ -182,17 +182,17 @@ export interface MemberStatus {
   readonly errors: readonly string[]
 }
 
+/** Who has answered. Every answer begins with that. */
+export function headerIn(answer: Buffer): Pick<MemberStatus, 'cluster' | 'member'> {
+  const [header = Buffer.alloc(0)] = fieldsOf(answer, StatusAnswer.header, (r) => r.bytes())
+  const idAt = (field: number) => fieldsOf(header, field, (r) => String(r.uint64()))[0] ?? ''
+  return { cluster: idAt(Header.clusterId), member: idAt(Header.memberId) }
+}
+
 /** Reads the answer to a status request. */
 export function statusIn(answer: Buffer): MemberStatus {
-  let cluster = ''
   let leader = ''
-  let member = ''
   let isLearner = false
-  eachField(answer, StatusAnswer.header, (r) => {
-    const header = r.bytes()
-    eachField(header, Header.clusterId, (ids) => (cluster = String(ids.uint64())))
-    eachField(header, Header.memberId, (ids) => (member = String(ids.uint64())))
-  })
   // Omitted if there is no leader.
   eachField(answer, StatusAnswer.leader, (r) => (leader = String(r.uint64())))
   eachField(answer, StatusAnswer.isLearner, (r) => (isLearner = r.bool()))
@@ -200,7 +200,7 @@ export function statusIn(answer: Buffer): MemberStatus {
     (name) => fieldsOf(answer, StatusAnswer[name], (r) => Number(r.int64())).find((value) => value > 0)
   )
   const errors = fieldsOf(answer, StatusAnswer.errors, (r) => r.string())
-  return { cluster, member, leader, isLearner, index, applied, size, quota, errors }
+  return { ...headerIn(answer), leader, isLearner, index, applied, size, quota, errors }
 }
 
 export interface ListedMember {

@@ -5,7 +5,7 @@ import type { StoreMember } from '../common/port.ts'
 import type { EtcdAddress } from './address.ts'
 import { type EtcdFailure, EtcdMember } from './member.ts'
 import { type ListedMember, type MemberStatus, membersIn, RPC, statusIn, statusRequest } from './messages.ts'
-import { readQuota } from './quota.ts'
+import { QUOTA, readMetric, SIZE } from './metric.ts'
 
 const ANSWER_MS = 1_000
 /** A member that is further behind does not help to commit (entries). Members answer at different moments, so a busy one is always a little behind. */
@@ -17,7 +17,14 @@ interface Connected {
   quota?: Promise<number | null>
 }
 
-type Answer = MemberStatus & { readonly address: string }
+interface Answer {
+  readonly address: string
+  readonly member: string
+  /** Null if only root may ask for it. */
+  readonly status: MemberStatus | null
+  readonly usedBytes: number | null
+  readonly quotaBytes: number | null
+}
 
 export class EtcdSurvey {
   readonly #address: EtcdAddress
@@ -58,7 +65,7 @@ export class EtcdSurvey {
     if (missing().length > 0) await ask(this.#address.members)
     this.#reached = answers().map(({ address }) => address)
     for (const address of this.#connections.keys()) if (!results.has(address)) this.#drop(address)
-    const newest = Math.max(...answers().map(({ index }) => index))
+    const newest = Math.max(...answers().map(({ status }) => status?.index ?? 0))
     return this.#listed.map((listed) => {
       const answer = answerOf(listed)
       return answer ? living(listed, answer, newest) : silent(listed, results.get(listed.addresses[0] ?? ''))
@@ -68,10 +75,15 @@ export class EtcdSurvey {
   async #ask(address: string): Promise<Answer | Error> {
     try {
       const connection = this.#connections.get(address) ?? (await this.#connect(address))
-      const status = statusIn(await connection.member.call(RPC.status, statusRequest, this.#login(), ANSWER_MS))
-      connection.member.checkCluster(status.cluster)
-      const quota = status.quota ?? (await (connection.quota ??= readQuota(address, this.#address.tls, ANSWER_MS)))
-      return { ...status, quota, address }
+      const answer = await connection.member
+        .call(RPC.status, statusRequest, this.#login(), ANSWER_MS)
+        .catch((error: EtcdFailure) => (error.isMemberFault ? Promise.reject(error) : null))
+      const status = answer && statusIn(answer)
+      if (status) connection.member.checkCluster(status.cluster)
+      const member = status?.member ?? (await connection.member.identify(this.#login(), ANSWER_MS))
+      const metric = (name: string) => readMetric(name, address, this.#address.tls, ANSWER_MS)
+      const quotaBytes = status?.quota ?? (await (connection.quota ??= metric(QUOTA)))
+      return { address, member, status, usedBytes: status?.size ?? (await metric(SIZE)), quotaBytes }
     } catch (error) {
       this.#drop(address)
       return error as Error
@@ -93,7 +105,9 @@ export class EtcdSurvey {
 
   /** The member that has applied the most knows the newest list. A learner does not tell it. */
   async #list(answers: readonly Answer[]): Promise<void> {
-    const [best] = answers.filter(({ isLearner }) => !isLearner).sort((a, b) => b.applied - a.applied)
+    const [best] = answers
+      .filter(({ status }) => !status?.isLearner)
+      .sort((a, b) => (b.status?.applied ?? 0) - (a.status?.applied ?? 0))
     const member = best && this.#connections.get(best.address)?.member
     try {
       if (member) this.#listed = membersIn(await member.call(RPC.memberList, statusRequest, this.#login(), ANSWER_MS))
@@ -108,8 +122,14 @@ export class EtcdSurvey {
   }
 }
 
-function living({ name, id, isLearner }: ListedMember, status: Answer, newest: number): StoreMember {
-  const { address, leader, errors, size, quota } = status
+function living(
+  { name, id, isLearner }: ListedMember,
+  { address, status, usedBytes, quotaBytes }: Answer,
+  newest: number
+): StoreMember {
+  if (!status)
+    return { name: name || address, address, role: 'unknown', trouble: null, lag: null, usedBytes, quotaBytes }
+  const { leader, errors } = status
   const lag = Math.max(0, newest - status.applied)
   const behind = lag > MAX_LAG ? `it is ${lag} entries behind` : null
   // An alarm holds for the whole cluster, and is no fault of a member. The size tells of it.
@@ -120,8 +140,8 @@ function living({ name, id, isLearner }: ListedMember, status: Answer, newest: n
     role: isLearner ? 'learner' : leader === id ? 'leader' : 'follower',
     trouble: leader === '' ? 'it has no leader' : (faults[0] ?? behind),
     lag,
-    usedBytes: size,
-    quotaBytes: quota
+    usedBytes,
+    quotaBytes
   }
 }
 

@@ -62,12 +62,13 @@ async function starting(t: ExecutionContext, client: string, { founders = 3, res
   process.env.PATH = `${folder}${delimiter}${PATH}`
   const warnings: string[] = []
   const nothing = () => {}
+  const own = restartedAt || (await unusedAddress())
   const etcd = new ManagedEtcd({
     config: configure({ kv: `etcd:${folder}` }, 'node'),
     name: 'own',
     topology: {
       ip: '127.0.0.1',
-      own: { link: 'own:1', client: restartedAt || (await unusedAddress()), peer: 'own:2' },
+      own: { link: 'own:1', client: own, peer: 'own:2' },
       others: [{ link: 'n0:1', client, peer: 'n0:2' }],
       isShared: false,
       founders: ['own:1', ...Array.from({ length: founders - 1 }, (_, i) => `n${i}:1`)]
@@ -82,7 +83,7 @@ async function starting(t: ExecutionContext, client: string, { founders = 3, res
     await etcd.stop()
     clearInterval(alive)
   })
-  const node = { etcd, warnings, isReady: false, ready: () => eventually(() => node.isReady, 'the start') }
+  const node = { etcd, own, warnings, isReady: false, ready: () => eventually(() => node.isReady, 'the start') }
   etcd.start().then(
     () => (node.isReady = true),
     (error: Error) => error.name === 'AbortError' || t.log(error)
@@ -101,6 +102,8 @@ test.serial('a node that has waited in vain for its vote warns, and has trouble 
   await node.ready()
   t.regex(node.warnings.join(), /the node begins without its etcd member/)
   t.regex(node.etcd.health.trouble ?? '', /does not vote yet/)
+  t.regex(node.etcd.absence!, /does not vote yet/)
+  await standInMember(t, cluster.answer, Number(node.own.split(':')[1]))
   cluster.refused = ''
   await eventually(() => node.etcd.health.trouble === null, 'the end of the trouble')
   t.false(cluster.members.at(-1)!.isLearner)

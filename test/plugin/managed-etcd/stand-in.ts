@@ -9,7 +9,7 @@ import type { TestContext } from '../../support/context.ts'
 export type Answering = (call: Call) => object | string
 
 /** Resolves with its address. */
-export async function standInMember(t: TestContext, answering: Answering): Promise<string> {
+export async function standInMember(t: TestContext, answering: Answering, port = 0): Promise<string> {
   const grpc = createHttp2Server((request, response) => {
     const call = request.resume().url.replace('/etcdserverpb.', '') as Call
     const answer = answering(call)
@@ -28,6 +28,6 @@ export async function standInMember(t: TestContext, answering: Answering): Promi
     })
   })
   t.teardown(() => server.close())
-  await once(server.listen(0, '127.0.0.1'), 'listening')
+  await once(server.listen(port, '127.0.0.1'), 'listening')
   return `127.0.0.1:${(server.address() as AddressInfo).port}`
 }

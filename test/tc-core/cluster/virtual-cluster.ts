@@ -26,8 +26,8 @@ export class VirtualCluster extends World {
     this.#rules = { fragments, lockParts: 1, replicas: 2, ...rules, settings: { maxFragments: fragments, ...settings } }
   }
 
-  /** Starts the node `n<number>` at 10.0.0.<number>. */
-  async node(number: number, more: Partial<ClusterNodeOptions> = {}) {
+  /** Starts the node `n<number>` at 10.0.0.<number>. With `waitMs`, it waits for so long instead of for the end of the start. */
+  async node(number: number, more: Partial<ClusterNodeOptions> = {}, waitMs = 0) {
     const host = `10.0.0.${number}`
     const machine = this.machine(host)
     const node = new ClusterNode({
@@ -43,7 +43,9 @@ export class VirtualCluster extends World {
       runtime: machine,
       ...more
     })
-    await this.settle(node.listen().then(() => node.start(`${host}:7191`)))
+    const started = node.listen().then(() => node.start(`${host}:7191`))
+    started.catch(() => {})
+    await (waitMs > 0 ? this.advance(waitMs) : this.settle(started))
     const kill = () => {
       machine.kill()
       node.abort()

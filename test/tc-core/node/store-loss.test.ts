@@ -1,4 +1,4 @@
-// A store that goes back in time under running processes: they acknowledge nothing more, say why, and leave the store as they found it.
+// A store that goes back in time under running processes: they acknowledge nothing more, say why, and write nothing but a note of the loss.
 import test from 'ava'
 import { ClusterLog } from '../../../tc-core/cluster/metadata/cluster-log.ts'
 import { FragmentAdded } from '../../../tc-core/cluster/metadata/cluster-state.ts'
@@ -7,6 +7,7 @@ import { encodeRecord, RecordKind } from '../../../tc-core/replication/record.ts
 import { StorageError } from '../../../tc-core/storage/common/port.ts'
 import { MemoryData, openMemory } from '../../../tc-core/storage/memory.ts'
 import { controlled, gate } from '../../support/storage.ts'
+import { accept } from '../backup/accept.ts'
 import { VirtualCluster } from '../cluster/virtual-cluster.ts'
 
 const LOST = /the store has lost data that it had confirmed/
@@ -26,6 +27,7 @@ for (const linearizableReads of [true, false]) {
       t.is((await client.ask(BEGIN)).resultCode, 0)
       t.false(node.health.ok)
       t.regex(node.health.fragments[0]!.trouble!, LOST)
+      t.true(cluster.data.values.delete('{test:meta}:halt'))
       t.deepEqual(cluster.data.values, found)
       t.is(
         cluster.log.lines.filter(({ level, text }) => level === 'error' && text.startsWith('the store has lost data'))
@@ -92,6 +94,7 @@ for (const [moment, kind, part] of [
     const xids = [await client.begin(), await client.begin()]
     await cluster.until(() => !node.health.ok, 'the loss')
     t.deepEqual(keysWith(':s:'), [])
+    await accept(cluster)
     const next = await cluster.single()
     for (const xid of xids) t.is((await next.client.commit(xid)).globalStatus, 9)
   })
@@ -332,10 +335,12 @@ async function threeNodes() {
   return { cluster, nodes, restore, ...gateway }
 }
 
-test('idle nodes notice an older copy, and serve again only when all have been restarted', async (t) => {
+test('idle nodes notice an older copy, and serve again only when the loss is accepted and all have been restarted', async (t) => {
   const { cluster, nodes, restore, committed } = await threeNodes()
   restore()
   await cluster.until(() => nodes.every(({ health }) => LOST.test(health.trouble ?? '')), 'the loss', 3_000)
+  await cluster.advance(500)
+  await accept(cluster)
   for (const [i, old] of nodes.entries()) {
     t.is(await committed(), 0)
     old.kill()

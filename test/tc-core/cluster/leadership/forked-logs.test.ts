@@ -152,6 +152,8 @@ test('a node does not lead a log in which a late write has replaced the claim of
     cluster.data.values.set(keys.entry(at), encodeRecord({ ...header, payload: Buffer.alloc(0) }))
   }
   await cluster.until(() => LOST.test(second.health.trouble ?? ''), 'the loss')
+  // As if its note had not reached the store yet.
+  cluster.data.values.delete('{test:meta}:halt')
   const fresh = await cluster.node(1, { snapshots })
   await cluster.advance(4_000)
   t.is(fresh.leads(), 0)

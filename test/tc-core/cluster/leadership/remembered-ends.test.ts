@@ -60,6 +60,8 @@ test('a node that has read a shorter log with a higher term still keeps a new no
   await cluster.until(() => LOST.test(old.health.trouble ?? ''), 'the loss')
   t.true(old.health.trouble!.includes(`ends at record ${late.index} of term ${late.term}, and this node had record `))
 
+  // As if its note had not reached the store yet.
+  cluster.data.values.delete('{test:meta}:halt')
   const fresh = await cluster.node(1, { snapshots })
   await cluster.advance(4_000)
   t.is(fresh.leads(), 0)
@@ -99,6 +101,8 @@ async function afterLoss() {
   preferred.kill()
   restore()
   await cluster.until(() => LOST.test(old.health.trouble ?? ''), 'the loss')
+  // As if its note had not reached the store yet.
+  cluster.data.values.delete('{test:meta}:halt')
   return { cluster, old }
 }
 

@@ -6,7 +6,7 @@ import {
   FragmentRemoved,
   FragmentsCreated
 } from '../../../../tc-core/cluster/metadata/cluster-state.ts'
-import { groupChanged, StoreAdded, StoresMerged } from '../../../../tc-core/cluster/metadata/store-layout.ts'
+import { StoreAdded, StoresMerged } from '../../../../tc-core/cluster/metadata/store-layout.ts'
 import { withStores } from '../../../../tc-core/cluster/metadata/with-stores.ts'
 import { STORES_PROTOCOL } from '../../../../tc-core/link/protocol.ts'
 import { StoredCluster } from './stored-cluster.ts'
@@ -73,21 +73,4 @@ test('a new fragment goes to the store with the fewest, and keeps it when it is 
   t.is(stores(), '00012121201')
   change({ type: StoresMerged.code })
   t.deepEqual([stores(), state.stores.count], ['00000000000', 1])
-})
-
-test('a node of a further etcd group is not removed while the group needs it', async (t) => {
-  const cluster = new StoredCluster({ fragments: 1 })
-  const { nodes } = await cluster.running(['A', 'A', 'A'])
-  const { log, membership } = nodes[0]!
-  const seat = (...nodes: string[]) =>
-    cluster.settle(log.change(() => [groupChanged({ group: 1, cluster: '7', nodes, clients: [] })]))
-  const leave = async () => JSON.stringify(await cluster.settle(membership.leave('n3')))
-  await seat('n2', 'n3')
-  t.regex(await leave(), /the groups need 6 nodes/)
-  nodes[2]!.kill()
-  await cluster.advance(1_000)
-  await seat('n3')
-  t.regex(await leave(), /n3 has the only copy of etcd group 1/)
-  await seat('n2', 'n3')
-  t.regex(await leave(), /"role":"gone"/)
 })

@@ -10,6 +10,7 @@ export class StoredCluster extends VirtualCluster {
   readonly stores = new Map<string, MemoryData>()
   /** The letters of stores that refuse all calls. With a node's number before it, only the calls of that node. */
   readonly down = new Set<string>()
+  linearizableReads = true
 
   constructor(rules: Partial<PlacementRules> = {}) {
     super({ fragments: 4, replicas: 3, ...rules })
@@ -28,7 +29,12 @@ export class StoredCluster extends VirtualCluster {
     const before = () => {
       if (this.down.has(letter) || this.down.has(`${number}${letter}`)) throw new StorageError('connection refused')
     }
-    return { ...controlled(this.#data(letter), { before }), url: `test://${letter}`, embedded: false }
+    return {
+      ...controlled(this.#data(letter), { before }),
+      url: `test://${letter}`,
+      embedded: false,
+      linearizableReads: this.linearizableReads
+    }
   }
 
   /** Starts a node. The first letter is its first store. */

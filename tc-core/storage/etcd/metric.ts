@@ -1,13 +1,14 @@
-// Reads the size at which a member of etcd refuses writes. Before version 3.6, only its metrics tell it.
+// Reads a metric of a member of etcd. Before version 3.6 its status lacks the quota, and some versions tell their status only to root.
 import { get } from 'node:http'
 import { get as getSecurely } from 'node:https'
 import { createInterface } from 'node:readline'
 import { readTlsFiles, type TlsFiles } from '../common/tls-files.ts'
 
-const QUOTA = /^etcd_server_quota_backend_bytes (\S+)$/
+export const QUOTA = 'etcd_server_quota_backend_bytes'
+export const SIZE = 'etcd_mvcc_db_total_size_in_bytes'
 
-/** Resolves with null if the member has no quota, or does not tell it within `ms`. */
-export function readQuota(address: string, tls: TlsFiles | null, ms: number): Promise<number | null> {
+/** Resolves with null if the value is not positive, or the member does not tell it within `ms`. */
+export function readMetric(name: string, address: string, tls: TlsFiles | null, ms: number): Promise<number | null> {
   return new Promise<number | null>((resolve, reject) => {
     const options = { agent: false, signal: AbortSignal.timeout(ms) }
     const request = tls
@@ -17,7 +18,7 @@ export function readQuota(address: string, tls: TlsFiles | null, ms: number): Pr
       const lines = createInterface(response).on('error', reject)
       lines.on('close', () => resolve(null))
       lines.on('line', (line) => {
-        const bytes = Number(QUOTA.exec(line)?.[1])
+        const bytes = line.startsWith(`${name} `) ? Number(line.slice(name.length)) : 0
         if (bytes > 0) resolve(Math.round(bytes))
       })
     })

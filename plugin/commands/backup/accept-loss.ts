@@ -1,0 +1,53 @@
+// The command `accept-loss`.
+import { acceptLoss, type Loss } from '../../../tc-core/backup/accept-loss.ts'
+import { systemRuntime as clock } from '../../../tc-core/base/runtime.ts'
+import type { Command, Context } from '../common/command.ts'
+import { agree } from '../common/terminal.ts'
+import { type Flags, optionsOf, withCleanup, withStoreOptions } from './store-command.ts'
+import { openSources } from './stores.ts'
+
+const LOST = `More may be missing. Lost transactions get no phase two, lost locks guard no rows, and a transaction whose commit is lost is rolled back.
+If newer data exists, bring that back instead.`
+const MOVED = 'If the backup was restored, stop that coordinator for good: this store lacks whatever it has done.'
+
+export function defineAcceptLoss(command: Command, { env, terminal }: Context): void {
+  const about =
+    'fastify-seata accept-loss --kv URL: shows what a store is known to have lost, and lets processes use it again'
+  withStoreOptions(command, about, 'default')
+    .option('--yes', 'do not ask')
+    .action(({ yes, ...flags }: Flags) =>
+      withCleanup(async (defer) => {
+        const { config } = optionsOf(flags, env)
+        const isAccepted = await acceptLoss({
+          ...(await openSources(config, null, defer, terminal.print)),
+          cluster: config.cluster,
+          clock,
+          by: env.USER ?? '',
+          agree: (loss) => {
+            terminal.print(describe(loss).join('\n'))
+            return agree(terminal, yes)
+          }
+        })
+        terminal.print(
+          isAccepted
+            ? 'The loss is accepted. Restart the coordinator, or all nodes and then the gateways.'
+            : `No loss is recorded for the cluster ${config.cluster} in this store. A process that still reports one needs a restart.`
+        )
+      })
+    )
+}
+
+function describe({ reports, gaps, recovered, isEmpty }: Loss): string[] {
+  return [
+    ...reports.map(({ at, node, url, evidence }) => `${new Date(at).toISOString()}, ${node} about ${url}: ${evidence}`),
+    ...gaps.flatMap(({ fragment, has, had, xids }) => [
+      had > has
+        ? `Fragment ${fragment} lacks the records ${has + 1} to ${had}.`
+        : `Fragment ${fragment} has other records than before.`,
+      ...xids.map((xid) => `  The open transaction ${xid} is missing.`)
+    ]),
+    ...(recovered > 0 ? [`${recovered} changes of the cluster will be recovered from a further store.`] : []),
+    ...(isEmpty ? ['The store is empty: a new cluster will begin, with another storeId.'] : []),
+    reports.some(({ kind }) => kind === 'lost') ? LOST : MOVED
+  ]
+}

@@ -1,0 +1,140 @@
+// Finds out what halted stores are known to lack, and lets processes use them again. If the first store is older than the others, its cluster log is
+// completed from their copies, so that their fragments and the homes of their locks are found again.
+
+import { SeataError } from '../base/errors.ts'
+import type { ClusterLog } from '../cluster/metadata/cluster-log.ts'
+import { EventNoted } from '../cluster/metadata/cluster-state.ts'
+import type { HaltReport } from '../cluster/metadata/halt.ts'
+import { MoveEnded } from '../cluster/metadata/table-placement.ts'
+import { findStores } from '../cluster/stores/identity.ts'
+import { readSeen } from '../cluster/stores/witness.ts'
+import { AUTOMATION_PROTOCOL } from '../link/protocol.ts'
+import { readAll, retry, writeSlot } from '../replication/slot.ts'
+import { chunked, type Storage } from '../storage/common/port.ts'
+import { MemoryData, openMemory } from '../storage/memory.ts'
+import type { BackupOptions } from './backup.ts'
+import { type Access, StoreCalls } from './store-calls.ts'
+import { readState } from './stored-state.ts'
+
+const BATCH = 30
+
+export interface Gap {
+  readonly fragment: number
+  /** The last record in the store, and the last one that is known to have been there. */
+  readonly has: number
+  readonly had: number
+  /** Transactions that were open, and that the store does not know. */
+  readonly xids: readonly string[]
+}
+
+export interface Loss {
+  readonly reports: readonly (HaltReport & { readonly url: string })[]
+  readonly gaps: readonly Gap[]
+  /** Records of the cluster log that a further store still has. */
+  readonly recovered: number
+  /** Nothing is left, so a new cluster will begin. */
+  readonly isEmpty: boolean
+}
+
+export interface AcceptOptions extends Pick<BackupOptions, 'cluster' | 'first' | 'further' | 'clock'> {
+  readonly by: string
+  /** Nothing is written before this resolves. */
+  agree(loss: Loss): Promise<void>
+}
+
+/** Resolves with false if no loss is recorded. Rejects with SEATA_ACCEPT_FAILED, or because a store is missing or damaged. */
+export function acceptLoss(options: AcceptOptions): Promise<boolean> {
+  const { cluster, first, further, clock, agree } = options
+  const calls = new StoreCalls(cluster, clock)
+  return calls.run('SEATA_ACCEPT_FAILED', async () => {
+    const log = calls.clusterLog(first, 'accept-loss')
+    await log.readToEnd()
+    const { whole, missing } = await completeLog(log, options, calls)
+    const stores = await findStores(whole, first, await further(whole.state.stores), calls.identityOf)
+    const reportsOf = async (storage: Storage) =>
+      (await calls.identityOf(storage)).reports.map((report) => ({ ...report, url: storage.url }))
+    const reports = (await Promise.all(stores.map(reportsOf))).flat()
+    if (reports.length === 0) return false
+    const { gaps, fence } = await findGaps(whole, stores, reports, calls)
+    await agree({ reports, gaps, recovered: missing.length, isEmpty: whole.version === 0 })
+
+    const metas = stores.map((storage) => calls.access(storage, 'meta'))
+    for (const [key, bytes] of missing)
+      if ((await writeSlot(metas[0]!, key, bytes)).kind !== 'written')
+        throw new SeataError('SEATA_ACCEPT_FAILED', ['the cluster log has changed meanwhile: repeat the command'])
+    await log.change(({ layout, protocol }) => {
+      // The end of a move that does not exist only raises the version of the layout, past the fences of lost moves.
+      const ends = Array.from({ length: fence - layout.version }, () => ({ type: MoveEnded.code, version: 0 }) as const)
+      const event = {
+        at: clock.now(),
+        by: options.by,
+        event: 'store',
+        subject: reports[0]!.url,
+        text: `a loss was accepted: ${reports[0]!.evidence}`
+      }
+      return protocol < AUTOMATION_PROTOCOL ? [] : [...ends, { type: EventNoted.code, ...event }]
+    })
+    // The halt notes go last, so that an interrupted command can be repeated.
+    for (const note of ['seen', 'halt'] as const)
+      for (const meta of metas) await retry(meta, () => meta.lane.delete([meta.keys[note]]))
+    return true
+  })
+}
+
+/** The cluster log with the records that only a further store has, and these by their keys. */
+async function completeLog(log: ClusterLog, { first, further }: AcceptOptions, calls: StoreCalls) {
+  const meta = calls.access(first, 'meta')
+  const id = log.fullId || (await calls.identityOf(first)).reports[0]?.id
+  const [last] = await readAll(meta, [meta.keys.entry(log.version)])
+  let longest: Buffer[] = []
+  for (const storage of await further(log.state.stores)) {
+    if ((await calls.identityOf(storage)).owner !== id) continue
+    const copy = await readCopy(calls.access(storage, 'meta'))
+    // The log may have gone another way since.
+    if (copy.length > longest.length && (!last || copy[log.version - 1]?.equals(last))) longest = copy
+  }
+  if (longest.length <= log.version) return { whole: log, missing: [] }
+  const data = new MemoryData()
+  for (const [i, bytes] of longest.entries()) data.values.set(meta.keys.entry(i + 1), bytes)
+  const whole = calls.clusterLog(openMemory(data), 'accept-loss')
+  await whole.readOn()
+  return { whole, missing: [...data.values].slice(log.version) }
+}
+
+const seenIn = (access: Access) => retry(access, () => readSeen(access.lane, access.keys))
+
+async function readCopy(access: Access): Promise<Buffer[]> {
+  const keys = Array.from({ length: (await seenIn(access)).copied }, (_, i) => access.keys.copy(i + 1))
+  const records: (Buffer | null)[] = []
+  for (const some of chunked(keys, BATCH)) records.push(...(await readAll(access, some)))
+  return records.every((bytes) => bytes !== null) ? records : []
+}
+
+/** Also finds the newest layout that a fragment knows of. */
+async function findGaps(
+  log: ClusterLog,
+  stores: readonly Storage[],
+  reports: readonly HaltReport[],
+  calls: StoreCalls
+) {
+  const layout = log.state.stores
+  const seen = await Promise.all(stores.map((storage) => seenIn(calls.access(storage, 'meta'))))
+  const known = Map.groupBy(
+    reports.flatMap(({ fragments }) => fragments),
+    ({ fragment }) => fragment
+  )
+  const last = Math.max(layout.known - 1, ...known.keys())
+  const gaps: Gap[] = []
+  let fence = 0
+  for (let fragment = 0; fragment <= last; fragment++) {
+    const { state, index: has } = await readState(calls.access(stores[layout.of(fragment)]!, fragment), fragment)
+    const told = known.get(fragment) ?? []
+    const had = Math.max(...told.map(({ index }) => index), ...seen.map(({ ends }) => ends[fragment] ?? 0))
+    const xids = [...new Set(told.flatMap(({ xids }) => xids))].filter(
+      (xid) => !state.sessions.get(xid) && !state.outcomes.get(xid)
+    )
+    if (had > has || xids.length > 0) gaps.push({ fragment, has, had, xids })
+    fence = Math.max(fence, state.fence)
+  }
+  return { gaps, fence }
+}

@@ -1,0 +1,63 @@
+// The note in a store that keeps every process from using it, also after a restart, until an operator accepts the loss. It is in the store that it is
+// about, so it goes away by itself when the newest data is brought back.
+import { errorText } from '../../base/errors.ts'
+import { Keys } from '../../replication/keys.ts'
+import { type Lane, StorageError } from '../../storage/common/port.ts'
+
+export const MAX_REPORTS = 8
+
+/** What a process had of a fragment. */
+export interface KnownFragment {
+  readonly fragment: number
+  readonly index: number
+  /** Some of its open transactions. */
+  readonly xids: readonly string[]
+}
+
+export interface HaltReport {
+  /** `moved`: a final backup has taken the data elsewhere. */
+  readonly kind: 'lost' | 'moved'
+  /** The full id of the data that the reporter had. */
+  readonly id: string
+  readonly node: string
+  /** Unix ms. */
+  readonly at: number
+  readonly evidence: string
+  readonly fragments: readonly KnownFragment[]
+}
+
+/** A process has found the report of another one. */
+export class Halted extends StorageError {
+  readonly report: HaltReport
+
+  constructor(report: HaltReport) {
+    super(errorText(codeOf(report), report.evidence))
+    this.report = report
+  }
+}
+
+export const codeOf = ({ kind }: HaltReport) => (kind === 'moved' ? 'SEATA_STORE_MOVED' : 'SEATA_STORE_LOST_DATA')
+
+export function reportsIn(note: Buffer | null | undefined): HaltReport[] {
+  return note ? JSON.parse(String(note)) : []
+}
+
+/**
+ * The report that stops a process. One about other data binds only its author, so a stray process cannot stop the cluster that has the store now.
+ * @param id the full id of the data in the store; empty if there is none
+ */
+export function bindingReport(reports: readonly HaltReport[], id: string, node: string): HaltReport | undefined {
+  return reports.find((report) => id === '' || report.id === id || report.node === node)
+}
+
+/**
+ * Of reports that are added at the same moment, one remains. Rejects with StorageError.
+ * @param isRepeated it was added before, so a missing note means that the loss is accepted
+ */
+export async function addReport(lane: Lane, cluster: string, report: HaltReport, isRepeated = false): Promise<void> {
+  const key = new Keys(cluster, 'meta').halt
+  const reports = reportsIn(await lane.get(key))
+  if (reports.some(({ node, at }) => node === report.node && at === report.at)) return
+  if (isRepeated && reports.length === 0) return
+  await lane.set(key, Buffer.from(JSON.stringify([...reports.slice(0, MAX_REPORTS - 1), report])))
+}

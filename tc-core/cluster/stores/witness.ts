@@ -1,0 +1,139 @@
+// Notices that one of several stores has gone back in time while no node was running. Each store keeps how far the logs in the others have got, and
+// further stores also keep a copy of the cluster log. Only confirmed records are named, so a note stays true however late it is written.
+import type { Clock } from '../../base/runtime.ts'
+import { ANY_VALUE, type Anchor, explainMissing, recordAnchor } from '../../replication/anchor.ts'
+import type { LogAccess } from '../../replication/context.ts'
+import { Keys } from '../../replication/keys.ts'
+import { decodeRecord } from '../../replication/record.ts'
+import { retry } from '../../replication/slot.ts'
+import type { Lane, Storage } from '../../storage/common/port.ts'
+import type { ClusterLog } from '../metadata/cluster-log.ts'
+import { FIRST_STORE } from '../metadata/store-layout.ts'
+
+/** Time between two notes (ms). A store that has lost less may go unnoticed. */
+const NOTE_MS = 1_000
+/** Records of the cluster log that are copied in one round. */
+const BATCH = 30
+
+export interface Seen {
+  /** The last record of the cluster log that this store has a copy of. */
+  copied: number
+  /** The last known record of each fragment. */
+  readonly ends: Record<number, number>
+}
+
+/** Rejects with StorageError. */
+export async function readSeen(lane: Lane, keys: Keys): Promise<Seen> {
+  const note = await lane.get(keys.seen)
+  return note ? JSON.parse(String(note)) : { copied: 0, ends: {} }
+}
+
+export interface WitnessOptions {
+  readonly cluster: string
+  readonly node: string
+  readonly clock: Clock
+  readonly log: ClusterLog
+  /** The store that keeps the notes. */
+  readonly storage: Storage
+  /** Its id, or FIRST_STORE. */
+  readonly id: string
+  access(store: number): Pick<LogAccess, 'onLoss'> & { readonly storage: Storage }
+  /** The last record of each fragment that this node has. */
+  ends(): (readonly [fragment: number, index: number])[]
+  /** The node has closed, or knows of a loss: what it remembers must not outlast the acceptance of that. */
+  abandoned(): boolean
+}
+
+export class Witness {
+  /** Resolves when the stores have everything that this one knows of, or have been reported. */
+  readonly checked: Promise<unknown>
+  readonly #options: WitnessOptions
+  readonly #own: LogAccess
+  readonly #first: LogAccess
+  #mayWrite = false
+  #writing: Promise<void> | null = null
+  #noted = { at: Number.NEGATIVE_INFINITY, version: 0, ends: '' }
+
+  constructor(options: WitnessOptions) {
+    this.#options = options
+    this.#own = this.#accessTo('meta', options)
+    this.#first = this.#accessTo('meta', options.access(0))
+    this.checked = this.#check().catch(() => {})
+  }
+
+  #accessTo(name: number | string, { storage, onLoss }: ReturnType<WitnessOptions['access']>): LogAccess {
+    const { cluster, clock, abandoned } = this.#options
+    const [lane, keys] = [storage.lane('witness'), new Keys(cluster, name)]
+    return { storage, onLoss, lane, keys, abandoned, sleep: (ms) => clock.sleep(ms), onTrouble: () => {} }
+  }
+
+  async #check(): Promise<void> {
+    const { log, access } = this.#options
+    const { lane, keys } = this.#own
+    const { copied, ends } = await retry(this.#own, () => readSeen(lane, keys))
+    const copy = copied > 0 && (await retry(this.#own, () => lane.get(keys.copy(copied))))
+    if (copy) await this.#expect(this.#first, recordAnchor(keys, decodeRecord(copy, copied, keys.copy(copied))))
+    this.#mayWrite = true
+    const { stores } = log.state
+    const known = Object.entries(ends).filter(([fragment]) => Number(fragment) < stores.known)
+    await Promise.all(
+      known.map(([fragment, index]) => {
+        const other = this.#accessTo(fragment, access(stores.of(Number(fragment))))
+        return this.#expect(other, { key: other.keys.entry(index), prefix: ANY_VALUE, trimmedAt: index })
+      })
+    )
+  }
+
+  async #expect(log: LogAccess, anchor: Anchor): Promise<unknown> {
+    if (log.storage?.linearizableReads) return explainMissing(log, anchor)
+    // A read that shows a value written just now is not stale.
+    const { node, id, clock } = this.#options
+    const probe = { key: log.keys.probe(`${node}:${id}`), bytes: Buffer.from(`${clock.now()} ${anchor.key}`) }
+    await retry(log, () => log.lane.set(probe.key, probe.bytes))
+    await explainMissing(log, anchor, probe)
+    return log.lane.delete([probe.key])
+  }
+
+  /** To be called often. A change of the cluster is copied at once. */
+  tick(): void {
+    const { clock, log } = this.#options
+    if (log.version > this.#noted.version || clock.steady() - this.#noted.at >= NOTE_MS) void this.#note()
+  }
+
+  /** Notes the present state. Never rejects. */
+  async flush(): Promise<void> {
+    await this.#writing
+    await this.#note()
+  }
+
+  #note(): Promise<void> {
+    // After a failure, the next round tries again.
+    return (this.#writing ??= this.#write()
+      .catch(() => void (this.#noted.ends = ''))
+      .finally(() => (this.#writing = null)))
+  }
+
+  async #write(): Promise<void> {
+    const { clock, log, id, abandoned } = this.#options
+    if (!this.#mayWrite || abandoned()) return
+    const { lane, keys } = this.#own
+    const [before, ends] = [this.#noted, this.#options.ends().filter(([, index]) => index > 0)]
+    const noted = (this.#noted = { at: clock.steady(), version: log.version, ends: JSON.stringify(ends) })
+    if (noted.version === before.version && noted.ends === before.ends) return
+    const seen = await readSeen(lane, keys)
+    for (const [fragment, index] of ends) seen.ends[fragment] = Math.max(index, seen.ends[fragment] ?? 0)
+    if (id !== FIRST_STORE && seen.copied < noted.version)
+      noted.version = seen.copied = await this.#copy(seen.copied, noted.version)
+    if (!abandoned()) await lane.set(keys.seen, Buffer.from(JSON.stringify(seen)))
+  }
+
+  /** Copies the next records of the cluster log. Resolves with the index of the last one. */
+  async #copy(copied: number, version: number): Promise<number> {
+    const { lane, keys } = this.#own
+    const names = Array.from({ length: Math.min(BATCH, version - copied) }, (_, i) => keys.entry(copied + 1 + i))
+    const values = await this.#first.lane.getMany(names)
+    const records = values.includes(null) ? values.slice(0, values.indexOf(null)) : values
+    await Promise.all(records.map((bytes, i) => lane.set(keys.copy(copied + 1 + i), bytes!)))
+    return copied + records.length
+  }
+}

@@ -1,0 +1,59 @@
+// Writes down a loss that this process has noticed, with what it still remembers, so that a restart does not accept it silently.
+import type { Clock } from '../base/runtime.ts'
+import { addReport, Halted, type KnownFragment } from '../cluster/metadata/halt.ts'
+import type { Replica } from '../replica/replica.ts'
+import { DataLost } from '../replication/anchor.ts'
+import type { Storage, StorageError } from '../storage/common/port.ts'
+
+/** Transactions in one report. All reports together have to fit into one value of any store. */
+export const MAX_XIDS = 400
+const RETRY_MS = 100
+/** Nodes notice a loss at the same moment, and overwrite each other's reports. */
+const ROUNDS = 4
+
+/** What a node knows of its data. */
+export interface Holdings {
+  fullId(): string
+  replicasIn(store: number): (readonly [fragment: number, replica: Replica])[]
+  closed(): boolean
+}
+
+export class LossRecorder {
+  /** The first loss of each store. */
+  readonly errors = new Map<number, StorageError>()
+  readonly #process: { readonly cluster: string; readonly node: string; readonly clock: Clock }
+  readonly #holdings: Holdings
+
+  constructor(cluster: string, node: string, clock: Clock, holdings: Holdings) {
+    this.#process = { cluster, node, clock }
+    this.#holdings = holdings
+  }
+
+  /** Never rejects. */
+  async record(storage: Storage, store: number, error: StorageError): Promise<void> {
+    if (this.errors.has(store)) return
+    this.errors.set(store, error)
+    const { cluster, node, clock } = this.#process
+    const fragments = this.#fragmentsIn(store)
+    const earlier = error instanceof Halted ? error.report : null
+    if (earlier && (earlier.kind === 'moved' || fragments.length === 0)) return
+    const evidence = earlier?.evidence ?? (error instanceof DataLost ? error.evidence : error.message)
+    const report = { kind: 'lost', id: this.#holdings.fullId(), node, at: clock.now(), evidence, fragments } as const
+    const lane = storage.lane('meta')
+    for (let added = 0; added < ROUNDS && !this.#holdings.closed(); await clock.sleep(RETRY_MS))
+      added += await addReport(lane, cluster, report, added > 0 || earlier !== null).then(
+        () => 1,
+        () => 0
+      )
+  }
+
+  #fragmentsIn(store: number): KnownFragment[] {
+    const replicas = this.#holdings.replicasIn(store).filter(([, { reached }]) => reached.index > 0)
+    const share = Math.floor(MAX_XIDS / replicas.length)
+    return replicas.map(([fragment, { reached, roughState }]) => {
+      // The newest ones are those that a store loses.
+      const xids = Array.from(roughState.sessions.values(), ({ xid }) => xid)
+      return { fragment, index: reached.index, xids: xids.slice(Math.max(0, xids.length - share)) }
+    })
+  }
+}

@@ -1,0 +1,13 @@
+// Accepts a loss on virtual time.
+import { type AcceptOptions, acceptLoss, type Loss } from '../../../tc-core/backup/accept-loss.ts'
+import { openMemory } from '../../../tc-core/storage/memory.ts'
+import type { VirtualCluster } from '../cluster/virtual-cluster.ts'
+
+/** Resolves with what the operator was shown, if anything. */
+export async function accept(cluster: VirtualCluster, more: Partial<AcceptOptions> = {}): Promise<Loss | undefined> {
+  let shown: Loss | undefined
+  const options = { cluster: 'test', first: openMemory(cluster.data), further: async () => [], by: 'test' }
+  const agree = async (loss: Loss) => void (shown = loss)
+  await cluster.settle(acceptLoss({ ...options, clock: cluster.machine('10.0.9.1'), agree, ...more }))
+  return shown
+}

@@ -1,0 +1,167 @@
+// Stores of different generations and ages, and losses that outlast a restart.
+import test, { type ExecutionContext } from 'ava'
+import { bootstrap } from '../../../../tc-core/cluster/metadata/bootstrap.ts'
+import { addReport, MAX_REPORTS, reportsIn } from '../../../../tc-core/cluster/metadata/halt.ts'
+import { MoveBegun } from '../../../../tc-core/cluster/metadata/table-placement.ts'
+import { MAX_XIDS } from '../../../../tc-core/node/loss-recorder.ts'
+import type { Client } from '../../../gateway/java/world.ts'
+import { accept } from '../../backup/accept.ts'
+import { backupOf, restoreTo } from '../../backup/virtual-backup.ts'
+import { StoredCluster } from './stored-cluster.ts'
+
+const LOST = /the store has lost data/
+const HALT = '{test:meta}:halt'
+
+function storesOf(cluster: StoredCluster, letters: string) {
+  const [first, ...further] = [...letters].map((letter) => cluster.storage(letter))
+  return { first: first!, further: async () => further }
+}
+
+/** Returns a function that takes a store back to its present state. */
+function keep(cluster: StoredCluster, letter: string): () => void {
+  const values = cluster.values(letter)
+  const copy = new Map(values)
+  return () => {
+    values.clear()
+    for (const entry of copy) values.set(...entry)
+  }
+}
+
+/** Resolves with the troubles of a node that is started, and then killed. A halted one never finishes its start. */
+async function troublesAtStart(cluster: StoredCluster, letters: string): Promise<string> {
+  const [storage, ...stores] = [...letters].map((letter) => cluster.storage(letter))
+  const node = await cluster.node(1, { storage: storage!, stores }, 4_000)
+  const { troubles } = node
+  node.kill()
+  return troubles.join()
+}
+
+async function locks(client: Client, lockKey: string): Promise<boolean> {
+  const { xid } = await client.ask({ type: 1, timeout: 600_000, transactionName: 'tx' })
+  return (
+    (await client.ask({ type: 11, xid, branchType: 0, resourceId: 'db', lockKey, applicationData: '' })).resultCode ===
+    1
+  )
+}
+
+async function moved(t: ExecutionContext, from: string, to: string, isFinal = false) {
+  const cluster = new StoredCluster({ fragments: 2 })
+  const { nodes, machine } = await cluster.running([from, from, from])
+  for (const process of [...nodes, machine]) process.kill()
+  const { first, further } = storesOf(cluster, to)
+  await restoreTo(cluster, await backupOf(t, cluster, { ...storesOf(cluster, from), isFinal }), {
+    first,
+    further: await further()
+  })
+  return { cluster, storeId: nodes[0]!.log.storeId }
+}
+
+test('stores from before and after a restore are not used together, and storeId can name the generation', async (t) => {
+  const { cluster, storeId } = await moved(t, 'AB', 'CD')
+  await t.throwsAsync(cluster.start(7, 'CB'), { message: /earlier generation .* option stores/ })
+  await t.throwsAsync(cluster.start(8, 'AD'), { message: /later generation .* option kv/ })
+  const { nodes, committed } = await cluster.running(['CD'], { storeId })
+  await t.throwsAsync(cluster.start(9, 'AB', { storeId: nodes[0]!.log.fullId }), { code: 'SEATA_STORE_WRONG' })
+  cluster.down.add('B')
+  const late = await cluster.start(2, 'CB')
+  cluster.down.clear()
+  await cluster.advance(2_000)
+  t.regex(late.troubles.join(), /earlier generation/)
+  t.is(await committed(), 12)
+})
+
+for (const [what, lists, wrong] of [
+  ['is left on the old store', 'ACC', 0],
+  ['is left on the old store, with one other', 'CA', 1],
+  ['is left on a restored copy that was given up', 'CAA', 0],
+  ['has an empty store', 'AAX', 2]
+] as const) {
+  test(`a node that ${what} steps aside, and the others serve`, async (t) => {
+    const { cluster } = await moved(t, 'A', 'C')
+    const { nodes, committed } = await cluster.running([...lists])
+    t.is(await committed(), 12)
+    const [stray] = nodes.splice(wrong, 1)
+    t.regex(stray!.troubles[0]!, /leads nothing. Correct the option kv/)
+    t.deepEqual([stray!.leads(), nodes.flatMap(({ troubles }) => troubles)], [0, []])
+  })
+}
+
+test('after a final backup nothing serves from the old store, until the operator goes back to it', async (t) => {
+  const { cluster } = await moved(t, 'A', 'C', true)
+  t.regex(await troublesAtStart(cluster, 'A'), /has moved/)
+  await t.throwsAsync(backupOf(t, cluster, storesOf(cluster, 'A')), { code: 'SEATA_STORE_MOVED' })
+  t.is(await troublesAtStart(cluster, 'C'), '')
+  await accept(cluster, storesOf(cluster, 'A'))
+  t.is(await (await cluster.running(['A'])).committed(), 12)
+})
+
+for (const isEmpty of [false, true]) {
+  test(`a loss outlasts restarts until it is accepted, and names the newest transactions; emptied: ${isEmpty}`, async (t) => {
+    const cluster = new StoredCluster({ fragments: 1 })
+    const empty = keep(cluster, 'A')
+    const { nodes, client } = await cluster.running(['A'], { snapshots: { records: 10_000 } })
+    const goBack = isEmpty ? empty : keep(cluster, 'A')
+    const xids: string[] = []
+    while (xids.length <= (isEmpty ? MAX_XIDS : 2)) xids.push(await client.begin())
+    goBack()
+    await cluster.advance(3_000)
+    nodes[0]!.kill()
+    t.regex(await troublesAtStart(cluster, 'A'), LOST)
+    const stores = storesOf(cluster, 'A')
+    await t.throwsAsync(bootstrap(stores.first, 'test', 'local', { fragments: 1, lockParts: 1 }), { message: LOST })
+    await t.throwsAsync(backupOf(t, cluster, stores), { message: isEmpty ? /has no data/ : LOST })
+    t.like(await accept(cluster, stores), { isEmpty, gaps: [{ xids: xids.slice(-MAX_XIDS) }] })
+    t.is(await accept(cluster, stores), undefined)
+    t.is(await (await cluster.running(['A'])).committed(), 12)
+  })
+}
+
+test('reports about other data stop nobody else, and only some are kept', async (t) => {
+  const cluster = new StoredCluster({ fragments: 1 })
+  const { committed } = await cluster.running(['A'])
+  const report = { kind: 'lost', id: 'other', node: 'stray', evidence: '', fragments: [] } as const
+  for (let at = 0; at <= MAX_REPORTS; at++)
+    await cluster.settle(addReport(cluster.storage('A').lane('meta'), 'test', { ...report, at }))
+  await cluster.advance(2_000)
+  t.is(await committed(), 12)
+  t.is(reportsIn(cluster.values('A').get(HALT)).length, MAX_REPORTS)
+})
+
+for (const linearizableReads of [true, false])
+  for (const letter of 'AB')
+    test(`store ${letter} goes back while no node runs; linearizable reads: ${linearizableReads}`, async (t) => {
+      const cluster = Object.assign(new StoredCluster({ fragments: 2 }), { linearizableReads })
+      const { nodes, committed } = await cluster.running(['AB'])
+      const goBack = keep(cluster, letter)
+      await committed()
+      await cluster.settle(nodes[0]!.stop(1_000))
+      goBack()
+      for (const start of ['first', 'second']) t.regex(await troublesAtStart(cluster, 'AB'), LOST, start)
+      await t.throwsAsync(accept(cluster, storesOf(cluster, 'A')), { code: 'SEATA_STORE_REFUSED' })
+      t.like(await accept(cluster, storesOf(cluster, 'AB')), { gaps: [{ fragment: 'AB'.indexOf(letter) }, undefined] })
+      t.is(await (await cluster.running(['AB'])).committed(), 12)
+    })
+
+for (const hasCopy of [true, false]) {
+  test(`the first store loses the move of a table; the second has a copy of that: ${hasCopy}`, async (t) => {
+    const cluster = new StoredCluster({ fragments: 2, settings: { sampleInterval: 200 } })
+    const { nodes, client } = await cluster.running(['AB'])
+    const { log, kill } = nodes[0]!
+    const goBack = keep(cluster, 'A')
+    await cluster.settle(
+      log.change(() => [{ type: MoveBegun.code, resourceId: 'db', table: 'busy', to: [1], rate: 0 }])
+    )
+    await cluster.until(() => log.state.layout.version === 2, 'the end of the move')
+    t.true(await locks(client, 'busy:1'))
+    await cluster.advance(200)
+    kill()
+    goBack()
+    // As with stores of version 0.3.
+    if (!hasCopy) cluster.values('B').delete('{test:meta}:seen')
+    t.regex(await troublesAtStart(cluster, 'AB'), LOST)
+    t.like(await accept(cluster, storesOf(cluster, 'AB')), { recovered: hasCopy ? 2 : 0 })
+    const next = await cluster.running(['AB'])
+    t.is(next.nodes[0]!.log.state.layout.tables.length, hasCopy ? 1 : 0)
+    t.is(await next.committed(), 12)
+  })
+}
