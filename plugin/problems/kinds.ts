@@ -219,7 +219,8 @@ const KINDS = {
     title: (xids) => `${transactions(xids, 'blocks', 'block')} others`,
     detail: ({ name, application, refusals, row }) =>
       `${application && `${name} of ${application}; `}${refusals} requests were refused, the last at row ${row}`,
-    advice: 'Let its application end it, or use `tx rollback`. Split long jobs into short transactions.'
+    advice:
+      'If it is still open, let its application end it, or use `tx rollback`. Otherwise `tx show` says why it is stuck.'
   },
   // Only whoever asks can find this, so it is never an alert.
   unknown: {

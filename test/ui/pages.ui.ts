@@ -100,3 +100,12 @@ test.serial('a trace is linked if its address is configured, and copied otherwis
   const link = page.getByRole('link', { name: 'Open the trace' })
   t.is(await link.getAttribute('href'), `https://traces.example/${trace}?x=1`)
 })
+
+test.serial('problems are translated by their codes and values', async (t) => {
+  const { page } = await open(t, (await startFake(t)).url)
+  await page.getByLabel('Language').selectOption('zh')
+  t.regex(
+    await page.locator('.problems li', { hasText: '分片没有主节点' }).first().innerText(),
+    /分片 \d.*请检查节点 n3.*请启动/s
+  )
+})

@@ -26,9 +26,14 @@ export function Problems({ of }) {
         return html`<li key=${`${code} ${i}`} class=${severity === 'critical' ? 'bad' : 'warn'}>
           ${since && html`<span class="since small-text">${t('problem.alert')} <${Age} at=${since} /></span>`}
           <a href=${href}>${visible(title)}</a> <bdi>${visible(detail)}</bdi>
-          <div class="small-text">${visible(advice)}</div>
+          <div class="small-text">${withCode(visible(advice))}</div>
         </li>`
       })}
     </ul>
   </section>`
+}
+
+/** @param {string} text has commands between backticks */
+function withCode(text) {
+  return text.split('`').map((part, i) => (i % 2 === 0 ? part : html`<code>${part}</code>`))
 }
