@@ -1,7 +1,7 @@
 // The shop's order service: takes stock with automatic rollback, records the order with a TCC action, and calls the payment and shipping services.
 import Fastify from 'fastify'
 import pg from 'pg'
-import seataClient, { atSql, fenceSql } from '../../plugin/client/index.ts'
+import seataClient, { atSql, tablesSql } from '../../plugin/client/index.ts'
 import { startTracing } from './tracing.ts'
 
 export interface Order {
@@ -29,11 +29,15 @@ await app.register(seataClient, {
 const pool = new pg.Pool({ connectionString: DATABASE_URL })
 pool.on('error', (error) => app.log.warn(error, 'a connection to PostgreSQL broke'))
 await pool.query(`
-  CREATE TABLE IF NOT EXISTS stock (item int PRIMARY KEY, available int NOT NULL);
+  CREATE TABLE IF NOT EXISTS stock (item int PRIMARY KEY, available int NOT NULL, updated_at timestamptz);
+  CREATE OR REPLACE FUNCTION touch() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.updated_at = now(); RETURN NEW; END';
+  DO $$ BEGIN CREATE TRIGGER touch BEFORE UPDATE ON stock FOR EACH ROW EXECUTE FUNCTION touch(); EXCEPTION WHEN duplicate_object THEN END $$;
+  CREATE TABLE IF NOT EXISTS mails (key text PRIMARY KEY, "order" text NOT NULL);
   CREATE TABLE IF NOT EXISTS orders (id text PRIMARY KEY, quantity int NOT NULL, confirmed boolean NOT NULL);
   INSERT INTO stock SELECT item, 10000 FROM generate_series(1, 20) item ON CONFLICT DO NOTHING`)
 // In production, these statements belong in a migration.
-for (const statement of [fenceSql('postgres'), ...(await atSql(pool))]) await pool.query(statement)
+for (const statement of [...tablesSql('postgres'), ...(await atSql(pool, undefined, { adaptTriggers: true }))])
+  await pool.query(statement)
 
 const refusal = (statusCode: number, message: string) => Object.assign(new Error(message), { statusCode })
 
@@ -42,7 +46,7 @@ const db = app.seata.at(pool)
 
 async function takeStock({ item, quantity }: Order): Promise<void> {
   const sql = 'UPDATE stock SET available = available - $2 WHERE item = $1 AND available >= $2'
-  if ((await db.query(sql, [item, quantity])).rowCount === 0) throw refusal(409, 'sold out')
+  if ((await db.query(sql, [item, quantity])).rowCount === 0) throw refusal(422, 'sold out')
 }
 
 /** A TCC action, because an order must not look confirmed before the decision. */
@@ -51,7 +55,7 @@ const record = app.seata.tcc('order', {
   nested: 'outside',
   async prepare({ order, quantity }: Order, { client }) {
     const sql = 'INSERT INTO orders VALUES ($1, $2, false) ON CONFLICT DO NOTHING'
-    if ((await client.query(sql, [order, quantity])).rowCount === 0) throw refusal(409, 'this order exists already')
+    if ((await client.query(sql, [order, quantity])).rowCount === 0) throw refusal(400, 'this order exists already')
   },
   async commit({ order }, { client }) {
     await client.query('UPDATE orders SET confirmed = true WHERE id = $1', [order])
@@ -59,6 +63,12 @@ const record = app.seata.tcc('order', {
   async rollback({ order }, { client }) {
     await client.query('DELETE FROM orders WHERE id = $1', [order])
   }
+})
+
+/** A table stands in for the mail server. The key makes a second delivery harmless. */
+const confirm = app.seata.afterCommit('confirmation', {
+  outbox: pool,
+  run: (order: string, { key }) => pool.query('INSERT INTO mails VALUES ($1, $2) ON CONFLICT DO NOTHING', [key, order])
 })
 
 /** The client adds the XID, because the origin is in `propagateTo`. */
@@ -84,6 +94,7 @@ app.post<{ Body: Order }>(
     await takeStock(request.body)
     await post(`${SHIPPING_URL}/shipments`, { order, address }, signal)
     await post(`${PAYMENT_URL}/payments`, { order, customer, amount: quantity * PRICE }, signal)
+    await confirm(order)
     // The check comes last so that the example has an order that all three services must undo.
     if (quantity > RISKY_QUANTITY) return reply.code(422).send({ xid, message: 'refused by the risk check' })
     return reply.code(201).send({ xid, message: 'thank you' })
@@ -92,6 +103,7 @@ app.post<{ Body: Order }>(
 
 app.get('/books', async () => ({
   stock: (await pool.query('SELECT * FROM stock ORDER BY item')).rows,
+  mails: (await pool.query('SELECT * FROM mails')).rows,
   orders: (await pool.query('SELECT id AS order, quantity, confirmed FROM orders')).rows
 }))
 

@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { Collector } from './collector.ts'
 import { mariadb, postgres } from './databases.ts'
 import type { Order } from './orders.ts'
@@ -10,6 +11,7 @@ import { type Command, choosePorts, Program } from './program.ts'
 
 const HERE = import.meta.dirname
 const BUILD = join(HERE, '../../node_modules/.cache/shop')
+const RETRY_MS = 500
 const SERVICES = ['postgres', 'mariadb', 'coordinator', 'payment', 'shipping', 'orders', 'gateway'] as const
 export type Service = (typeof SERVICES)[number]
 type Ports = Record<Service | 'console', number>
@@ -17,9 +19,17 @@ type Ports = Record<Service | 'console', number>
 export interface Books {
   readonly stock: { item: number; available: number }[]
   readonly orders: { order: string; quantity: number; confirmed: boolean }[]
+  readonly mails: { order: string }[]
   readonly accounts: { id: number; balance: number }[]
   readonly payments: { order: string; amount: number }[]
   readonly shipments: { order: string; state: 'prepared' | 'shipped' }[]
+}
+
+interface Answer {
+  readonly status: number
+  readonly xid?: string
+  readonly code?: string
+  readonly message: string
 }
 
 export class Shop {
@@ -62,8 +72,17 @@ export class Shop {
     rmSync(this.folder, { recursive: true, force: true })
   }
 
-  async order(order: Order): Promise<{ status: number; xid?: string; code?: string; message: string }> {
-    const headers = { 'content-type': 'application/json' }
+  /** Repeats the request until it is accepted or refused. */
+  async order(order: Order): Promise<Answer> {
+    for (; !this.#isStopped; await sleep(RETRY_MS)) {
+      const answer = await this.#post(order).catch(() => undefined)
+      if (answer && answer.status < 500 && answer.code !== 'SEATA_KEY_IN_USE') return answer
+    }
+    throw new Error('the shop has stopped')
+  }
+
+  async #post(order: Order): Promise<Answer> {
+    const headers = { 'content-type': 'application/json', 'idempotency-key': order.order }
     const response = await fetch(`${this.url('gateway')}/orders`, {
       method: 'POST',
       headers,
@@ -80,7 +99,7 @@ export class Shop {
 
   async books(): Promise<Books> {
     return {
-      ...(await this.get<Pick<Books, 'stock' | 'orders'>>('orders', '/books')),
+      ...(await this.get<Pick<Books, 'stock' | 'orders' | 'mails'>>('orders', '/books')),
       ...(await this.get<Pick<Books, 'accounts' | 'payments'>>('payment', '/books')),
       shipments: await this.get('shipping', '/shipments')
     }
@@ -103,6 +122,7 @@ export class Shop {
     })
 
     const COORDINATOR = `127.0.0.1:${ports.coordinator}`
+    const DATABASE_URL = `postgres://shop@127.0.0.1:${ports.postgres}/postgres`
     const tracing = { OTEL_EXPORTER_OTLP_ENDPOINT: collector, OTEL_EXPORTER_OTLP_PROTOCOL: 'http/json' }
     const service = (name: Service, file: string, args: string[], env: Record<string, string>): Command => ({
       file,
@@ -152,11 +172,11 @@ export class Shop {
         WEBHOOK_SECRET: secret
       }),
       orders: node('orders', {
-        DATABASE_URL: `postgres://shop@127.0.0.1:${ports.postgres}/postgres`,
+        DATABASE_URL,
         PAYMENT_URL: this.url('payment'),
         SHIPPING_URL: this.url('shipping')
       }),
-      gateway: node('gateway', { ORDERS_URL: this.url('orders') })
+      gateway: node('gateway', { DATABASE_URL, ORDERS_URL: this.url('orders') })
     } satisfies Record<string, Command>
   }
 }

@@ -5,19 +5,25 @@ export type { AtOptions, RowKey } from './at/definitions.ts'
 export { atRemovalSql, atSql } from './at/migration.ts'
 export type {
   Action,
+  AfterCommit,
+  AfterCommitDefinition,
   BranchContext,
   ClientOf,
+  MessageContext,
+  PendingMessage,
   PrepareContext,
   StepDefinition,
   TccDefinition
 } from './branches/definitions.ts'
 export { fenceSql } from './branches/fence/table.ts'
 export type { AfterJson } from './branches/input.ts'
+export { tablesSql } from './branches/tables.ts'
 export { NeedsOperator, type Outcome, SeataError, type SeataErrorCode } from './common/errors.ts'
 export type { ClientOptions, RegistryOptions } from './common/options.ts'
 export type { DatabasePool } from './databases/database.ts'
 export { type Client, createClient } from './instance/client.ts'
 export type { UpstreamAnswer } from './routes/commit-if.ts'
+export type { IdempotencyOptions } from './routes/idempotency.ts'
 export type { Trust } from './routes/incoming.ts'
 export { type SeataClientOptions, seataClient as default, seataClient } from './routes/plugin.ts'
 export type { RouteTransaction } from './routes/routes.ts'

@@ -1,6 +1,7 @@
 // `fastify-seata fence-sql`: prints the SQL for the table of the fence.
 
 import { fenceSql } from '../client/branches/fence/table.ts'
+import { tablesSql } from '../client/branches/tables.ts'
 import type { Dialect } from '../client/databases/database.ts'
 import type { Command, Context } from './common/command.ts'
 
@@ -12,5 +13,8 @@ export function defineFenceSql(command: Command, { terminal }: Context): void {
   command
     .description(HELP)
     .argument('<database>', 'postgres or mysql')
-    .action((database: Dialect) => terminal.print(fenceSql(database)))
+    .option('--all', 'also the tables for afterCommit, keepResult and idempotency keys')
+    .action((database: Dialect, { all }: { all?: boolean }) =>
+      terminal.print(all ? tablesSql(database).join('\n\n') : fenceSql(database))
+    )
 }

@@ -94,7 +94,7 @@ test('every option, variable, error and field that a page names is known to the 
   for (const page of ORIGINALS.filter((page) => !/seata-settings|testing/.test(page))) {
     const names = spansOf(page).flatMap((span) => /^(?:[a-z]+[A-Z]\w*|SEATA_\w+)(?=$|[:=(])/.exec(span) ?? [])
     t.deepEqual(
-      names.filter((name) => !known.has(name)),
+      names.filter((name) => !known.has(name) && !new RegExp(`^(function|const) ${name}\\b`, 'm').test(read(page))),
       [],
       page
     )

@@ -16,6 +16,8 @@ export const TESTS_OF: Readonly<Record<string, readonly string[]>> = {
   'docs/migration.md': ['test/java/migration.java.ts'],
   'docs/node-at.md': ['test/plugin/client/at/orms/orms.kv.ts'],
   'docs/node-branches.md': ['test/plugin/client/branches/page-cases.ts'],
+  'docs/node-checkout.md': ['test/plugin/client/branches/checkout-cases.ts'],
+  'docs/node-testing.md': ['test/plugin/client/libraries/frameworks.kv.ts'],
   'docs/node-client.md': ['test/docs/node-client.process.ts'],
   'docs/node-frameworks.md': ['test/plugin/client/libraries/frameworks.kv.ts'],
   'docs/node-routes.md': ['test/docs/node-routes.process.ts'],

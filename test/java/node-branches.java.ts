@@ -1,8 +1,10 @@
 // TCC actions, saga steps and HTTP participants on real Java servers.
 import test, { type ExecutionContext } from 'ava'
 import pg from 'pg'
-import { FenceStatus, fenceSql } from '../../plugin/client/branches/fence/table.ts'
-import { NeedsOperator } from '../../plugin/client/index.ts'
+import { FenceStatus } from '../../plugin/client/branches/fence/table.ts'
+import { NeedsOperator, tablesSql } from '../../plugin/client/index.ts'
+import { losingFirstCommit } from '../plugin/client/lossy-proxy.ts'
+import { createService } from '../plugin/client/routes/service.ts'
 import { participantsFile, serviceAt, startCallbackServer } from '../plugin/participants/services.ts'
 import { runSql, startPostgres } from '../support/databases.ts'
 import { eventually } from '../support/eventually.ts'
@@ -18,17 +20,34 @@ longTest('db: actions, steps and HTTP participants', (t) => checkAll(t, 'db'))
 
 async function checkAll(t: ExecutionContext, mode: Mode): Promise<void> {
   const java = await startJavaServers(t, mode)
-  await checkActions(t, java, mode)
-  await checkParticipants(t, java)
-}
-
-async function checkActions(t: ExecutionContext, java: JavaServers, mode: Mode): Promise<void> {
   const postgres = await startPostgres()
   t.teardown(postgres.stop)
   const connectionString = await postgres.createDatabase()
-  await runSql(connectionString, `${fenceSql('postgres')} CREATE TABLE notes (id SERIAL, note TEXT)`)
+  await runSql(connectionString, `${tablesSql('postgres').join('')} CREATE TABLE notes (id SERIAL, note TEXT)`)
   const pool = new pg.Pool({ connectionString })
   t.teardown(() => pool.end())
+  await checkActions(t, java, mode, pool)
+  await checkRetry(t, java, pool)
+  await checkParticipants(t, java)
+}
+
+/** The answer to the first commit is lost, and Java's server may have forgotten the transaction when it is asked again. */
+async function checkRetry(t: ExecutionContext, java: JavaServers, pool: pg.Pool): Promise<void> {
+  const { app } = await createService(t, `127.0.0.1:${await losingFirstCommit(t, java.host, java.port)}`)
+  const sent: number[] = []
+  let orders = 0
+  const confirm = app.seata.afterCommit('confirm', { outbox: pool, run: (order: number) => sent.push(order) })
+  app.post('/', { config: { transaction: { idempotency: { pool, scope: () => 'all' } } } }, () =>
+    confirm(++orders).then(() => orders)
+  )
+  const post = () => app.inject({ method: 'POST', url: '/', headers: { 'idempotency-key': 'one' } })
+  await post()
+  t.like(await post(), { body: '1', headers: { 'idempotent-replayed': 'true' } })
+  await eventually(() => sent.length > 0, 'the message')
+  t.deepEqual(sent, [1])
+}
+
+async function checkActions(t: ExecutionContext, java: JavaServers, mode: Mode, pool: pg.Pool): Promise<void> {
   const { api: seata } = await startClient(t, undefined, { servers: [`${java.host}:${java.port}`] })
 
   const noting =

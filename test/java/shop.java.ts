@@ -5,7 +5,7 @@ import test, { type ExecutionContext } from 'ava'
 import type { Order } from '../../examples/shop/orders.ts'
 import { type Books, type Service, Shop } from '../../examples/shop/shop.ts'
 import { startCallee } from '../plugin/client/routes/service.ts'
-import { eventually, realSleep } from '../support/eventually.ts'
+import { eventually } from '../support/eventually.ts'
 import { freeze } from '../support/freeze.ts'
 import { longTest } from '../support/long-test.ts'
 import { NodeProgram } from '../support/processes.ts'
@@ -40,7 +40,6 @@ const RECOVERY_MS = 240_000
 class Customers {
   readonly thanked = new Set<string>()
   readonly refused = new Set<string>()
-  unknown = 0
   readonly #shop: Shop
   #orders = 0
 
@@ -48,12 +47,10 @@ class Customers {
     this.#shop = shop
   }
 
-  async place(details: Omit<Order, 'order'>, prefix = 'order'): Promise<number | undefined> {
+  async place(details: Omit<Order, 'order'>, prefix = 'order'): Promise<void> {
     const order = `${prefix}-${this.#orders++}`
-    const answer = await this.#shop.order({ ...details, order }).catch(() => undefined)
-    if (!answer || answer.code === 'SEATA_OUTCOME_UNKNOWN') this.unknown++
-    else (answer.status === 201 ? this.thanked : this.refused).add(order)
-    return answer?.status
+    const { status } = await this.#shop.order({ ...details, order })
+    ;(status === 201 ? this.thanked : this.refused).add(order)
   }
 
   /** Returns a function that ends the load. */
@@ -63,14 +60,12 @@ class Customers {
       while (isOn) {
         const n = this.#orders
         const quantity = n % 3 === 0 ? RISKY_QUANTITY : 1 + (n % 4)
-        const status = await this.place({
+        await this.place({
           customer: 1 + (n % 19),
           item: 1 + (n % 17),
           quantity,
           address: n % 7 === 0 ? 'nowhere' : 'here'
         })
-        // Leaves the processor to the process that is starting.
-        if (status === undefined || status >= 500) await realSleep(200)
       }
     })
     return () => {
@@ -99,22 +94,15 @@ async function startGate(t: ExecutionContext, shop: Shop) {
   await shop.programs.get('gateway')!.kill()
   await shop.programs.get('gateway')!.start({ ORDERS_URL: origin })
 
-  /** Until the shop has recovered from the last kill, probes fail before they are prepared. */
+  /** Further attempts of the probe pass. */
   async function hold(place: () => Promise<unknown>) {
-    let held: { xid: string; pass(): void } | undefined
-    let answered: Promise<unknown> | undefined
-    await eventually(
-      async () => {
-        await new Promise((resolve) => {
-          onProbe = (xid, pass) => resolve((held = { xid, pass }))
-          answered = place().then(resolve)
-        })
-        return held !== undefined
-      },
-      'a prepared order',
-      RECOVERY_MS
-    )
-    return { ...held!, answered }
+    const held = Promise.withResolvers<{ xid: string; pass(): void }>()
+    onProbe = (xid, pass) => {
+      onProbe = (_, pass) => pass()
+      held.resolve({ xid, pass })
+    }
+    const answered = place()
+    return { ...(await held.promise), answered }
   }
   return { origin, hold }
 }
@@ -134,14 +122,8 @@ function checkBooks(t: ExecutionContext, before: Books, after: Books, customers:
   const ordered = idsOf(after.orders)
   t.deepEqual(idsOf(after.payments), ordered)
   t.deepEqual(idsOf(after.shipments), ordered)
-  t.deepEqual(
-    [...customers.thanked].filter((order) => !ordered.includes(order)),
-    []
-  )
-  t.deepEqual(
-    ordered.filter((order) => customers.refused.has(order)),
-    []
-  )
+  t.deepEqual(idsOf(after.mails), ordered)
+  t.deepEqual([...customers.thanked].sort(), ordered)
 }
 
 longTest('shop: each process is killed in each phase under load; money and stock add up', async (t) => {
@@ -186,8 +168,11 @@ longTest('shop: each process is killed in each phase under load; money and stock
   await eventually(() => customers.thanked.size > size + CALLERS, 'new orders', RECOVERY_MS)
   await endLoad()
   await eventually(() => shop.isSettled(), 'the end of all transactions', RECOVERY_MS)
-  checkBooks(t, before, await shop.books(), customers)
-  t.log(
-    `${customers.thanked.size} orders committed, ${customers.refused.size} rolled back, ${customers.unknown} without a known outcome`
+  await eventually(
+    () => shop.books().then(({ mails, orders }) => mails.length >= orders.length),
+    'the mails',
+    RECOVERY_MS
   )
+  checkBooks(t, before, await shop.books(), customers)
+  t.log(`${customers.thanked.size} orders committed, ${customers.refused.size} rolled back`)
 })

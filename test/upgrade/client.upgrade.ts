@@ -1,5 +1,6 @@
 // The client for Node of 0.3.0 and this one share databases, and finish each other's branches.
 import { join } from 'node:path'
+import Fastify from 'fastify'
 import * as ours from '../../plugin/client/index.ts'
 import { atTest } from '../plugin/client/at/harness.ts'
 import { openBank } from '../plugin/client/programs/bank.ts'
@@ -69,6 +70,24 @@ for (const [title, installer, migrator] of [
     t.is(await database.undoLogs(), 0)
   })
 }
+
+atTest('0.3.0 still starts and writes when the new SQL covers join tables and cascades', async (t, database) => {
+  await database.migrate(`CREATE TABLE tag (id INT PRIMARY KEY);
+    CREATE TABLE link (tag INT NOT NULL UNIQUE, FOREIGN KEY (tag) REFERENCES tag (id) ON DELETE CASCADE)`)
+  const plain = database.pool()
+  const app = Fastify({ pluginTimeout: 0 })
+  t.teardown(() => app.close())
+  await app.register(theirs.default, {
+    applicationId: 'shop',
+    servers: [`127.0.0.1:${database.port}`],
+    connectTimeout: PATIENCE_MS
+  })
+  const pool = app.seata.at(plain)
+  app.get('/', { config: { transaction: true } }, (_, reply) =>
+    pool.query('INSERT INTO tag VALUES (1)').then(() => reply.code(402).send())
+  )
+  t.deepEqual([(await app.inject('/')).statusCode, await database.sql('SELECT id FROM tag')], [402, []])
+})
 
 longTest('the generated programs find the faults of 0.3.0', async (t) => {
   const run = await openBank(t, released)

@@ -9,6 +9,10 @@ export interface AtOptions {
   readonly resourceId?: string | undefined
   /** Java services write to the same tables. Keys that they would lock under another text are then refused. Default: false. */
   readonly sharedWithJava?: boolean | undefined
+  /** Columns that every writer sets. A rollback keeps a later value in them. Default: usual names such as `updated_at`. */
+  readonly sharedColumns?: readonly string[] | undefined
+  /** Also lock the unique values and parent rows on which a rollback depends. Default: true. */
+  readonly lockConstraints?: boolean | undefined
   /** How often a conflict about a row is retried. Default: 30. */
   readonly lockRetries?: number | undefined
   /** The pause before each retry, in ms. Default: 10. */
@@ -39,12 +43,27 @@ export interface AtApi {
    * @param pool a result of `at`
    */
   waitForRows(pool: DatabasePool, table: string, keys: readonly RowKey[]): Promise<void>
+  /**
+   * Outside global transactions: writes of the work on wrapped pools wait for global locks, like Java's `@GlobalLock`, and fail with
+   * SEATA_LOCK_CONFLICT after the retries. They are never undone.
+   */
+  respectLocks<T>(work: () => T | PromiseLike<T>): Promise<T>
   /** For `prisma.$extends`, after all other extensions. It keeps each query in the global transaction of its caller. */
   prismaExtension(): PrismaExtension
 }
 
 const MIB = 1024 * 1024
 const DAY_MS = 86_400_000
+
+const SHARED_COLUMNS = [
+  'updated_at',
+  'updatedAt',
+  'modified_at',
+  'modifiedAt',
+  'last_update',
+  'update_time',
+  'gmt_modified'
+]
 
 const NUMBERS = {
   lockRetries: { initial: 30, min: 0, max: 10_000 },
@@ -56,17 +75,30 @@ const NUMBERS = {
 }
 
 export type AtSettings = Record<keyof typeof NUMBERS, number> &
-  Pick<AtOptions, 'resourceId'> & { sharedWithJava: boolean }
+  Pick<AtOptions, 'resourceId'> & {
+    sharedWithJava: boolean
+    lockConstraints: boolean
+    sharedColumns: readonly string[]
+  }
 
 export function readAtOptions(options: AtOptions = {}): AtSettings {
-  checkKeys('the options of at', options, ['resourceId', 'sharedWithJava', ...Object.keys(NUMBERS)])
-  const { resourceId, sharedWithJava = false } = options
-  if (typeof sharedWithJava !== 'boolean') throw invalidOption('sharedWithJava', 'true or false')
+  checkKeys('the options of at', options, [
+    'resourceId',
+    'sharedWithJava',
+    'sharedColumns',
+    'lockConstraints',
+    ...Object.keys(NUMBERS)
+  ])
+  const { resourceId, sharedWithJava = false, lockConstraints = true, sharedColumns = SHARED_COLUMNS } = options
+  for (const [name, value] of Object.entries({ sharedWithJava, lockConstraints }))
+    if (typeof value !== 'boolean') throw invalidOption(name, 'true or false')
+  if (!Array.isArray(sharedColumns) || sharedColumns.some((name) => typeof name !== 'string'))
+    throw invalidOption('sharedColumns', 'an array of names')
   const numbers = Object.entries(NUMBERS).map(([name, { initial, min, max }]) => {
     const value = options[name as keyof typeof NUMBERS] ?? initial
     if (!Number.isInteger(value) || value < min || value > max)
       throw invalidOption(name, `a whole number from ${min} to ${max}`)
     return [name, value]
   })
-  return { ...Object.fromEntries(numbers), resourceId, sharedWithJava }
+  return { ...Object.fromEntries(numbers), resourceId, sharedWithJava, lockConstraints, sharedColumns }
 }

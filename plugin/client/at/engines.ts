@@ -4,17 +4,20 @@ import { invalidOption } from '../common/errors.ts'
 import { mysqlPoolOf } from '../databases/mysql.ts'
 import { plainPoolOf } from '../databases/plain-pool.ts'
 import { isPgPool } from '../databases/postgres.ts'
+import type { MigrationOptions } from './common/engine.ts'
 import type { Pool } from './mysql/driver.ts'
 import { MysqlEngine } from './mysql/engine.ts'
 import { mysqlMigration, mysqlRemoval } from './mysql/migration.ts'
-import { PostgresEngine, postgresMigration, postgresRemoval } from './postgres/engine.ts'
+import { PostgresEngine } from './postgres/engine.ts'
+import { postgresMigration, postgresRemoval } from './postgres/migration.ts'
 
 export function driverOf(given: unknown) {
   const pool = plainPoolOf(given)
   if (typeof pool === 'object' && pool !== null && isPgPool(pool)) {
     return {
       engine: () => new PostgresEngine(pool),
-      migration: (tables?: readonly string[]) => postgresMigration(pool, tables),
+      migration: (tables?: readonly string[], options: MigrationOptions = {}) =>
+        postgresMigration(pool, tables, options),
       removal: postgresRemoval
     }
   }
@@ -22,7 +25,7 @@ export function driverOf(given: unknown) {
   if (inner) {
     return {
       engine: () => new MysqlEngine(pool, inner),
-      migration: (tables?: readonly string[]) => mysqlMigration(inner, tables),
+      migration: (tables?: readonly string[], options: MigrationOptions = {}) => mysqlMigration(inner, tables, options),
       removal: () => mysqlRemoval(inner)
     }
   }

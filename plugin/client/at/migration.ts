@@ -1,20 +1,41 @@
 // The SQL that prepares a database for automatic rollback, for the migration tool of the user.
 
 import { invalidOption } from '../common/errors.ts'
+import { checkKeys } from '../common/options.ts'
 import type { DatabasePool } from '../databases/database.ts'
+import type { MigrationOptions, Table } from './common/engine.ts'
+import { UndoLog } from './common/undo-log.ts'
 import { driverOf } from './engines.ts'
 
 /**
  * The statements that create `undo_log` and the triggers. They may be applied again, also under load. This only reads the database.
  * @param tables default: all that can be undone
  */
-export async function atSql(pool: DatabasePool, tables?: readonly string[]): Promise<string[]> {
+export async function atSql(
+  pool: DatabasePool,
+  tables?: readonly string[],
+  options: MigrationOptions = {}
+): Promise<string[]> {
+  checkKeys('the options of atSql', options, ['adaptTriggers', 'changedOnly'])
   if (tables !== undefined && !(Array.isArray(tables) && tables.every((table) => typeof table === 'string')))
     throw invalidOption('tables', 'an array of names')
-  return driverOf(pool).migration(tables)
+  return driverOf(pool).migration(tables, options)
 }
 
 /** The statements that remove all of that, except `undo_log`. Apply them only when no global transaction is open. */
 export async function atRemovalSql(pool: DatabasePool): Promise<string[]> {
   return driverOf(pool).removal()
+}
+
+/** Each table, and why the user of the pool cannot write it in global transactions. Rejects with SEATA_AT_UNAVAILABLE if that holds for all. */
+export async function checkTables(pool: DatabasePool): Promise<Pick<Table, 'name' | 'problem'>[]> {
+  const engine = driverOf(pool).engine()
+  const { database } = engine
+  try {
+    const { tables, otherTables, undoLog } = await engine.inspect()
+    await database.transaction((session) => new UndoLog(undoLog, database.dialect).checkPrivileges(session))
+    return [...tables, ...otherTables].sort((a, b) => (a.name < b.name ? -1 : 1))
+  } finally {
+    await database.close()
+  }
 }

@@ -1,16 +1,21 @@
 // Phase one of a database with automatic rollback: turns the changes of a local transaction into a branch that locks their rows.
+import { randomInt } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { BranchType } from '../../../tc-core/wire/messages/codes.ts'
 import { hasCode, invalidOption, SeataError } from '../common/errors.ts'
-import type { Resources } from '../connection/resource.ts'
+import type { NewBranch, Resources } from '../connection/resource.ts'
 import type { ManagedTransaction, Transactions } from '../transactions/transaction.ts'
-import { encodeChanges, type Row } from './common/changes.ts'
+import { encodeChanges, netOf, type Row } from './common/changes.ts'
 import type { Branches } from './common/connection.ts'
+import { type ConstraintLocks, constraintLocksOf, STRIPES } from './common/constraint-locks.ts'
 import { type Captured, cannotUndo, type Table, type UndoRecord } from './common/engine.ts'
 import { lockKeysOf } from './common/lock-keys.ts'
 import type { AtSettings, RowKey } from './definitions.ts'
 import type { Prisma } from './prisma.ts'
 import type { Schema } from './schema.ts'
+
+/** Our coordinator accepts 512 KiB of lock keys for a branch. */
+const MAX_LOCK_BYTES = 500_000
 
 export interface AtParts {
   readonly resourceId: string
@@ -23,13 +28,16 @@ export interface AtParts {
 
 export class PhaseOne implements Branches {
   readonly #parts: AtParts
+  /** The transactions for which a check of locks has failed. */
+  readonly #blocked = new WeakSet<ManagedTransaction>()
 
   constructor(parts: AtParts) {
     this.#parts = parts
   }
 
   current(): ManagedTransaction | undefined {
-    return this.#parts.transactions.current()
+    const { transactions } = this.#parts
+    return transactions.current() ?? transactions.lockCheck()
   }
 
   async ready(): Promise<void> {
@@ -42,11 +50,15 @@ export class PhaseOne implements Branches {
     captured: Captured,
     holdsRows: boolean
   ): Promise<UndoRecord | undefined> {
-    const { resources, resourceId, schema, transactions } = this.#parts
+    const { resourceId, schema, transactions } = this.#parts
     const { xid } = transaction
     try {
       for (const { name, problem } of captured.tables) if (problem) throw cannotUndo(name, problem)
       if (captured.changes.length === 0) return undefined
+      const lockKeys = this.#lockKeysOf(captured)
+      const locks = await this.#constraintLocksOf(captured)
+      if (xid === '')
+        return void (await this.#check(xid, joinKeys(lockKeys, locks.checked), 'a row that this change needs'))
       const changes = this.#encode(captured)
       // With `autoCommit: false` the coordinator fails fast if the holder of a row is rolling back, for which it needs our database locks.
       // The console chooses the SQL of its repair guide by `undoLog`.
@@ -57,14 +69,8 @@ export class PhaseOne implements Branches {
         database,
         log: await schema.logId()
       })
-      const lockKeys = this.#lockKeysOf(captured)
-      const branchId = await resources.register({
-        xid,
-        branchType: BranchType.AT,
-        resourceId,
-        lockKeys,
-        applicationData
-      })
+      const branch = { xid, branchType: BranchType.AT, resourceId, lockKeys, applicationData }
+      const branchId = await this.#checkAndRegister(transaction, branch, locks)
       transactions.extending(xid)
       transaction.noteBranch()
       return { xid, branchId, changes }
@@ -72,6 +78,44 @@ export class PhaseOne implements Branches {
       if (hasCode(error, 'SEATA_NO_ANSWER')) transaction.setRollbackOnly(error)
       throw error
     }
+  }
+
+  /** Both requests share a round trip. If the check fails, the branch stays without an undo log, so the retries check first. */
+  async #checkAndRegister(transaction: ManagedTransaction, branch: NewBranch, locks: ConstraintLocks): Promise<bigint> {
+    const checking = this.#check(branch.xid, locks.checked, 'a unique value or a parent row that this change needs')
+    if (this.#blocked.has(transaction)) await checking
+    const registering = this.#registerWith(branch, locks)
+    const [checked] = await Promise.allSettled([checking, registering])
+    if (checked.status === 'rejected') this.#blocked.add(transaction)
+    return registering.then((branchId) => checking.then(() => branchId))
+  }
+
+  /** Others that need the same parent must not block this branch. If they hold two stripes, it relies on theirs. */
+  async #registerWith(branch: NewBranch, { held, needed }: ConstraintLocks): Promise<bigint> {
+    const first = randomInt(STRIPES)
+    for (let stripe = first; ; stripe++) {
+      const shared = stripe < first + 2 ? needed(stripe) : ''
+      try {
+        return await this.#parts.resources.register({ ...branch, lockKeys: joinKeys(branch.lockKeys!, held, shared) })
+      } catch (error) {
+        if (shared === '' || !hasCode(error, 'SEATA_LOCK_CONFLICT')) throw error
+      }
+    }
+  }
+
+  async #check(xid: string, lockKeys: string, what: string): Promise<void> {
+    const { resources, resourceId } = this.#parts
+    if (lockKeys === '' || (await resources.isLockable({ xid, branchType: BranchType.AT, resourceId, lockKeys })))
+      return
+    throw new SeataError('SEATA_LOCK_CONFLICT', `another global transaction holds ${what}`, { xid: xid || undefined })
+  }
+
+  async #constraintLocksOf({ changes, tables }: Captured): Promise<ConstraintLocks> {
+    const { schema, settings } = this.#parts
+    const byName = new Map(tables.map((table) => [table.name, table]))
+    const net = netOf(settings.lockConstraints ? changes : [], (name) => byName.get(name)!.key)
+    const named = Array.from(net.values(), (change) => ({ ...change, table: byName.get(change.table)!.lockName }))
+    return constraintLocksOf(named, (await schema.installation()).constraints)
   }
 
   async reportStayed(transaction: ManagedTransaction, error: SeataError): Promise<void> {
@@ -120,7 +164,7 @@ export class PhaseOne implements Branches {
   }
 
   async waitForRows(name: string, keys: readonly RowKey[]): Promise<void> {
-    const { resources, resourceId, settings, schema } = this.#parts
+    const { settings, schema } = this.#parts
     await this.current()?.committing
     const transaction = this.current()
     transaction?.assertOpen()
@@ -130,12 +174,16 @@ export class PhaseOne implements Branches {
     if (!table) throw invalidOption(String(name), 'the name of a table with the triggers for automatic rollback')
     if (keys.length === 0) return
     const lockKeys = lockKeysOf([[table, keys.map((key) => rowOf(table, key))]], settings.sharedWithJava)
-    const xid = transaction?.xid
-    await this.retry(transaction, async () => {
-      if (await resources.isLockable({ xid: xid ?? '', branchType: BranchType.AT, resourceId, lockKeys })) return
-      throw new SeataError('SEATA_LOCK_CONFLICT', `another global transaction holds a row of ${name}`, { xid })
-    })
+    await this.retry(transaction, () => this.#check(transaction?.xid ?? '', lockKeys, `a row of ${name}`))
   }
+}
+
+/** Leaves out further keys that would make a bulk change too large. */
+function joinKeys(rows: string, ...further: string[]): string {
+  return further.reduce(
+    (all, keys) => (keys && Buffer.byteLength(all + keys) < MAX_LOCK_BYTES ? `${all};${keys}` : all),
+    rows
+  )
 }
 
 function rowOf({ lockName, key: columns }: Table, key: RowKey): Row {

@@ -67,7 +67,7 @@ export class PhaseTwo implements Resource {
       }
       // A Java service or a later release has written it, and gets the call when it is back.
       if (row?.context !== UNDO_CONTEXT) return 'again'
-      await undo(restorer, decodeChanges(row.changes))
+      await undo(restorer, decodeChanges(row.changes), this.#parts.settings.sharedColumns)
       await undoLog.delete(session, [branch])
       return 'done'
     })
@@ -78,8 +78,9 @@ export class PhaseTwo implements Resource {
     const { schema } = this.#parts
     const { id } = await schema.installation()
     // The branches of Java name neither, and those of 0.3.0 name no log.
-    const { database = id, log = logId } = fieldsOf(branch.applicationData)
-    if (log !== logId && (database === id || schema.hadLog(log)))
+    const { database = id, log } = fieldsOf(branch.applicationData)
+    if (log === logId) return
+    if (log !== undefined && (database === id || schema.hadLog(log)))
       throw new SeataError(
         'SEATA_CANNOT_UNDO',
         'undo_log was emptied or replaced, so the record of the branch may be lost'

@@ -74,6 +74,8 @@ export class AtPools {
       return wrapped.phaseOne.waitForRows(table, keys)
     },
 
+    respectLocks: (work) => this.#transactions.checkingLocks(work),
+
     prismaExtension: () => this.#prisma.extension()
   }
 

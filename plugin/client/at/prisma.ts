@@ -42,7 +42,7 @@ export class Prisma {
   }
 
   #ownTick(): Promise<unknown> {
-    const transaction = this.#transactions.current()
+    const transaction = this.#transactions.current() ?? this.#transactions.lockCheck()
     const tick = this.#ticks.get(transaction) ?? setImmediate().then(() => this.#ticks.delete(transaction))
     this.#ticks.set(transaction, tick)
     return tick

@@ -2,7 +2,7 @@
 import type { Logger } from '../../../tc-core/base/logger.ts'
 import { SeataError } from '../common/errors.ts'
 import type { Dialect, Session } from '../databases/database.ts'
-import { cannotUndo, type Engine, type Installation } from './common/engine.ts'
+import type { Engine, Installation } from './common/engine.ts'
 import { UndoLog } from './common/undo-log.ts'
 
 /** How many ids of replaced undo logs are remembered. */
@@ -35,16 +35,14 @@ export class Schema {
     }))
   }
 
-  /** Rejects if a table with our triggers cannot be undone. Writes to other tables are refused when they happen. */
+  /** Rejects if the migration is missing. Writes to tables that cannot be undone are refused when they happen. */
   async check(): Promise<void> {
-    const { tables, isLogExposed, undoLog } = await this.installation()
+    const { isLogExposed, undoLog } = await this.installation()
     if (isLogExposed)
       this.#log.warn(
         { table: undoLog },
         'other roles can read rows in undo_log that row-level security hides: drop it while no transaction is open, and apply the SQL from at-sql again'
       )
-    const { name, problem } = tables.find(({ problem }) => problem) ?? {}
-    if (problem) throw cannotUndo(name!, problem)
   }
 
   /** Notices migrations that ran since the start. */
@@ -85,10 +83,9 @@ export class Schema {
         cause
       })
     })
-    const refused = [
-      ...installation.tables.flatMap(({ name, problem }) => (problem ? `${name}: ${problem}` : [])),
-      ...installation.otherTables.map((name) => `${name}: it has no triggers for automatic rollback`)
-    ]
+    const refused = [...installation.tables, ...installation.otherTables].flatMap(({ name, problem }) =>
+      problem ? `${name}: ${problem}` : []
+    )
     if (refused.length > 0 && String(refused) !== this.#reported)
       this.#log.warn(
         { tables: refused.slice(0, MAX_NAMED), count: refused.length },

@@ -1,35 +1,82 @@
-// Undoes the changes of one branch, unless somebody else has written its rows.
-import { type Change, idOf, isSameRow, type KeyOf, type NetChange, netOf, type Row } from './common/changes.ts'
+// Undoes the changes of one branch, unless somebody else has written the same values.
+import { type Change, idOf, type NetChange, netOf, type Row } from './common/changes.ts'
 import { cannotUndo, type Restorer, type Table } from './common/engine.ts'
 
 /** Rejects with SEATA_CANNOT_UNDO if only a person can help. The caller must then roll its local transaction back. */
-export async function undo(restorer: Restorer, changes: readonly Change[]): Promise<void> {
+export async function undo(
+  restorer: Restorer,
+  changes: readonly Change[],
+  sharedColumns: readonly string[]
+): Promise<void> {
+  const byTable = Map.groupBy(changes, ({ table }) => table)
   const tables = new Map<string, Table>()
-  for (const change of changes) if (!tables.has(change.table)) tables.set(change.table, await tableOf(restorer, change))
-  const keyOf: KeyOf = (table) => tables.get(table)!.key
-
-  for (const [table, net] of Map.groupBy(netOf(changes, keyOf), ([, { table }]) => table)) {
-    const rows = await restorer.lock(
-      table,
-      net.map(([, { before, after }]) => (after ?? before)!)
-    )
-    const current = new Map(rows.map((row) => [idOf(table, row, keyOf), row]))
-    const [changed] = net.find(([id, change]) => !isAsLeft(tables.get(table)!, change, current.get(id) ?? null)) ?? []
-    // Its key is equal for the database, but has another text: the type of the key may have changed. It must not pass for deleted.
-    const ids = new Set(net.map(([id]) => id))
-    const dirty = [...current.keys()].find((id) => !ids.has(id)) ?? changed
-    if (dirty) throw cannotUndo(table, `the row ${dirty} was written outside of global transactions`)
-  }
-  await restorer.restore(changes)
+  for (const [name, own] of byTable) tables.set(name, await tableOf(restorer, own[0]!))
+  const merges = new Map<string, Merge>()
+  for (const [name, own] of byTable) merges.set(name, await lockRows(restorer, tables.get(name)!, own, sharedColumns))
+  await restorer.restore(
+    changes.map((change) => {
+      const merge = merges.get(change.table)!
+      return { ...change, before: change.before && merge(change.before), after: change.after && merge(change.after) }
+    })
+  )
 }
 
-/** A row that has its old value again is dirty too: somebody may have spent what the branch had added. */
-function isAsLeft({ columns }: Table, { before, after }: NetChange, row: Row | null): boolean {
-  if (isSameRow(after, row)) return true
-  // MariaDB shows a trigger new values of generated columns, but does not store them if nothing else has changed.
-  return (
-    isSameRow(before, row) && columns.every(({ name, isGenerated }) => isGenerated || before?.[name] === after?.[name])
+/** Puts the values that others have written since into an image, so that the undo keeps them. */
+type Merge = (image: Row) => Row
+
+async function lockRows(
+  restorer: Restorer,
+  table: Table,
+  changes: readonly Change[],
+  sharedColumns: readonly string[]
+): Promise<Merge> {
+  const name = changes[0]!.table
+  const keyOf = () => table.key
+  const net = netOf(changes, keyOf)
+  const rows = await restorer.lock(
+    name,
+    Array.from(net.values(), ({ before, after }) => (after ?? before)!)
   )
+  const current = new Map(rows.map((row) => [idOf(name, row, keyOf), row]))
+  const isComputed = new Set(
+    table.columns.flatMap((column) => (column.isGenerated && !table.key.includes(column.name) ? column.name : []))
+  )
+  const mayDiffer = new Set([
+    ...sharedColumns,
+    ...isComputed,
+    ...table.columns.flatMap((column) => (column.isUpdatedAutomatically ? column.name : []))
+  ])
+  // If keys have changed, the images with one key may be those of different rows.
+  const hasNewKeys = changes.some(
+    ({ before, after }) => before && after && idOf(name, before, keyOf) !== idOf(name, after, keyOf)
+  )
+
+  const kept = new Map<string, Row>()
+  // A row that only `current` has is equal for the database, but has another text: the type of the key may have changed.
+  for (const id of new Set([...current.keys(), ...net.keys()])) {
+    const later = net.has(id) ? laterValues(net.get(id)!, current.get(id), mayDiffer) : undefined
+    if (later && Object.keys(later).length === 0) continue
+    if (!later || hasNewKeys) throw cannotUndo(name, `the row ${id} was written outside of global transactions`)
+    kept.set(id, later)
+  }
+  if (kept.size === 0) return (image) => image
+  // What the database computes from restored and later values is in no image.
+  return (image) =>
+    Object.fromEntries(
+      Object.entries({ ...image, ...kept.get(idOf(name, image, keyOf)) }).filter(([column]) => !isComputed.has(column))
+    )
+}
+
+/** Undefined if the row is dirty. That includes an old value that is back: somebody may have spent what the branch had added. */
+function laterValues(
+  { before, after }: NetChange,
+  row: Row | undefined,
+  mayDiffer: ReadonlySet<string>
+): Row | undefined {
+  if (!after || !row) return !after && !row ? {} : undefined
+  const columns = Object.keys(after).filter((column) => row[column] !== after[column])
+  if (columns.some((column) => before?.[column] !== after[column] && !mayDiffer.has(column))) return undefined
+  return Object.fromEntries(columns.map((column) => [column, row[column] ?? null]))
 }
 
 /** The schema may have changed since phase one. */

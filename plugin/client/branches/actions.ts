@@ -1,15 +1,24 @@
-// `tcc` and `step` of a client: checks what users declare, and makes resources of it.
+// `tcc`, `step` and `afterCommit` of a client: checks what users declare, and makes resources of it.
 import { invalidOption } from '../common/errors.ts'
-import { checkKeys, checkNested, type Settings } from '../common/options.ts'
+import { checkKeys, checkNested, checkPositive, type Settings } from '../common/options.ts'
 import type { Resources } from '../connection/resource.ts'
+import { plainPoolOf } from '../databases/plain-pool.ts'
 import type { Transactions } from '../transactions/transaction.ts'
-import type { Action, ActionOptions, Declarations } from './definitions.ts'
+import type { Action, ActionOptions, AfterCommit, AfterCommitDefinition, Declarations } from './definitions.ts'
 import { Fences } from './fence/fences.ts'
+import { Outbox } from './outbox.ts'
+import { Relay } from './relay.ts'
+import { RequestKeys } from './request-keys.ts'
+import { keepingResult } from './results.ts'
+import { checkTable, deleteExpired } from './tables.ts'
 import { type Handlers, TccAction } from './tcc-action.ts'
 
 /** The length is that of the column `action_name`. */
 const NAME = /^[^\s,\p{C}]{1,64}$/u
-const OPTIONS = ['fence', 'effects', 'nested', 'retention']
+const OPTIONS = ['fence', 'effects', 'nested', 'keepResult', 'retention']
+/** Phase two finds the keys of open transactions under this name, so it must not change. */
+const KEYS_ACTION = 'seata:idempotency'
+const MESSAGE_TIMEOUT_MS = 30_000
 const HOUR_MS = 3_600_000
 const DEFAULT_RETENTION_MS = 7 * 24 * HOUR_MS
 const MAX_RETENTION_MS = 3_650 * 24 * HOUR_MS
@@ -20,6 +29,9 @@ export class Actions {
   readonly #settings: Settings
   readonly #fences: Fences
   readonly #actions: TccAction[] = []
+  readonly #relays: Relay[] = []
+  #keys: { readonly pool: unknown; readonly table: RequestKeys } | undefined
+  #isRelaying = false
 
   constructor(transactions: Transactions, resources: Resources, settings: Settings) {
     this.#transactions = transactions
@@ -31,18 +43,76 @@ export class Actions {
   readonly api: Declarations = {
     tcc: (name, definition) => {
       check(name, definition, ['prepare', 'commit', 'rollback'])
-      return this.#declare(name, definition, definition as Handlers)
+      return this.#declare(name, definition, {
+        prepare: bound(definition, 'prepare'),
+        commit: bound(definition, 'commit'),
+        rollback: bound(definition, 'rollback')
+      })
     },
     // A step is registered as a TCC branch. For a saga branch Java's server sends no commit, and its row in the fence would never end.
     step: (name, definition) => {
       check(name, definition, ['run', 'compensate'])
-      const handlers = {
-        prepare: definition.run.bind(definition),
+      return this.#declare(name, definition, {
+        prepare: bound(definition, 'run'),
         commit() {},
-        rollback: definition.compensate.bind(definition)
+        rollback: bound(definition, 'compensate')
+      })
+    },
+    afterCommit: (name, definition) => this.#afterCommit(name, definition)
+  }
+
+  /** The coordinator keeps the input until the commit, which only stores it: a broker that is down would hold up all later branches. */
+  #afterCommit<Input>(name: string, definition: AfterCommitDefinition<Input>): AfterCommit<Input> {
+    check(name, definition, ['run'], ['outbox', 'timeout', 'retention'])
+    const { log, applicationId } = this.#settings
+    const { timeout = MESSAGE_TIMEOUT_MS, retention = DEFAULT_RETENTION_MS } = definition
+    checkPositive(`timeout of ${name}`, timeout)
+    const { database } = this.#fences.of(definition.outbox, `outbox of ${name}`)
+    const outbox = new Outbox(database, applicationId, name)
+    const relay = this.#transactions.outside(
+      () => new Relay(outbox, { name, timeout, retention, log, run: bound(definition, 'run') })
+    )
+    const action = this.#declare<Input, void>(
+      name,
+      { fence: false },
+      {
+        check: () => checkTable(database, 'outbox'),
+        prepare() {},
+        commit: (input, { key }) => outbox.add(key, input).then(() => relay.wake()),
+        rollback() {}
       }
-      return this.#declare(name, definition, handlers as Handlers)
+    )
+    this.#fences.keepClean(name, () => deleteExpired(database, 'outbox'))
+    this.#relays.push(relay)
+    if (this.#isRelaying) relay.start()
+    return Object.assign(action, {
+      pending: () => outbox.pending(),
+      retry: (key?: string) => outbox.retry(key).then(() => relay.wake())
+    })
+  }
+
+  requestKeys(given: unknown): RequestKeys {
+    const pool = plainPoolOf(given)
+    if (!this.#keys) {
+      const { database } = this.#fences.of(pool, 'idempotency.pool')
+      this.#keys = {
+        pool,
+        table: new RequestKeys(database, (handlers) => this.#declare(KEYS_ACTION, { fence: pool }, handlers))
+      }
+      this.#fences.keepClean(KEYS_ACTION, () => deleteExpired(database, 'idempotency'))
     }
+    if (this.#keys.pool !== pool) throw invalidOption('idempotency.pool', 'the same for all routes')
+    return this.#keys.table
+  }
+
+  startRelays(): void {
+    this.#isRelaying = true
+    for (const relay of this.#relays) relay.start()
+  }
+
+  async stopRelays(): Promise<void> {
+    this.#isRelaying = false
+    await Promise.all(this.#relays.map((relay) => relay.stop()))
   }
 
   /** Checks the fences of all actions so far. */
@@ -52,15 +122,17 @@ export class Actions {
 
   /** Call it when no more phase two can come. */
   close(): Promise<void> {
+    void this.stopRelays()
     return this.#fences.close()
   }
 
   #declare<Input, Result>(name: string, options: ActionOptions<unknown>, handlers: Handlers): Action<Input, Result> {
     const nested = checkNested(`nested of ${name}`, options.nested) ?? this.#settings.nested
     const fence = options.fence === false ? undefined : this.#fences.of(options.fence)
+    if (options.keepResult && !fence) throw invalidOption(`fence of ${name}`, 'a pool, because of keepResult')
     const isExternal = options.effects === 'external'
     const action = new TccAction(name, {
-      handlers,
+      handlers: options.keepResult ? keepingResult(name, handlers, fence!.database) : handlers,
       fence,
       isExternal,
       nested,
@@ -70,7 +142,8 @@ export class Actions {
     })
     this.#resources.declare(action)
     this.#actions.push(action)
-    if (fence) this.#fences.keepClean(fence, name, options.retention ?? DEFAULT_RETENTION_MS)
+    // Rows of other actions may belong to other services.
+    if (fence) this.#fences.keepClean(name, () => fence.clean(name, options.retention ?? DEFAULT_RETENTION_MS))
     const call = async (input: Input) => {
       const transaction = this.#transactions.required()
       return transaction.track(() => action.call(transaction, input)) as Promise<Result>
@@ -79,17 +152,32 @@ export class Actions {
   }
 }
 
-function check(name: string, definition: ActionOptions<unknown>, handlers: readonly string[]): void {
+/** A handler of the user, which gets only its input and context. */
+function bound(definition: object, handler: string): (input: unknown, context: object) => unknown {
+  return (input, context) => Reflect.get(definition, handler).call(definition, input, context)
+}
+
+function check(
+  name: string,
+  definition: Partial<ActionOptions<unknown>>,
+  handlers: readonly string[],
+  options = OPTIONS
+): void {
   if (typeof name !== 'string' || !NAME.test(name))
     throw invalidOption('the name of an action', '1 to 64 characters, without commas, spaces and control characters')
   // A misspelled `effects` would silently leave external effects without a rollback.
-  checkKeys(`the definition of ${name}`, definition, [...OPTIONS, ...handlers])
+  checkKeys(`the definition of ${name}`, definition, [...options, ...handlers])
   for (const handler of handlers) {
     if (typeof Reflect.get(definition, handler) !== 'function')
       throw invalidOption(`${handler} of ${name}`, 'a function')
   }
-  const { effects = 'local', retention = DEFAULT_RETENTION_MS } = definition
+  const { effects = 'local', keepResult = false, retention = DEFAULT_RETENTION_MS } = definition
   if (effects !== 'local' && effects !== 'external') throw invalidOption(`effects of ${name}`, 'local or external')
+  if (typeof keepResult !== 'boolean') throw invalidOption(`keepResult of ${name}`, 'true or false')
+  checkRetention(name, retention)
+}
+
+export function checkRetention(name: string, retention: number): void {
   if (!Number.isInteger(retention) || retention < HOUR_MS || retention > MAX_RETENTION_MS)
     throw invalidOption(`retention of ${name}`, 'a number of milliseconds, from one hour to ten years')
 }

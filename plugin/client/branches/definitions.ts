@@ -1,4 +1,4 @@
-// What users write to declare a TCC action or a saga step.
+// What users write to declare a TCC action, a saga step, or work after the commit.
 import type { Nested } from '../common/options.ts'
 import type { DatabasePool } from '../databases/database.ts'
 import type { AfterJson } from './input.ts'
@@ -36,6 +36,8 @@ export interface ActionOptions<Pool> {
    * which undo themselves. Default: the client's option, or `join` with a warning.
    */
   readonly nested?: Nested | undefined
+  /** Gives phase two the result of phase one, as `result`. It needs a fence, and the tables of `tablesSql`. */
+  readonly keepResult?: boolean | undefined
   /** How long the fence keeps the row of a branch that has ended, in ms. Default: 7 days. */
   readonly retention?: number | undefined
 }
@@ -45,17 +47,23 @@ type PhaseOne<Input, Result, Pool> = (
   context: PrepareContext<ClientOf<Pool>>
 ) => Result | PromiseLike<Result>
 /** One that throws is called again, unless it throws NeedsOperator. */
-type PhaseTwo<Input, Pool> = (input: AfterJson<NoInfer<Input>>, context: BranchContext<ClientOf<Pool>>) => unknown
+type PhaseTwo<Input, Result, Pool> = (
+  input: AfterJson<NoInfer<Input>>,
+  context: BranchContext<ClientOf<Pool>> & {
+    /** With `keepResult`, unless phase one has failed or ran without that option. */
+    readonly result?: AfterJson<NoInfer<Result>>
+  }
+) => unknown
 
 export interface TccDefinition<Input, Result, Pool> extends ActionOptions<Pool> {
   readonly prepare: PhaseOne<Input, Result, Pool>
-  readonly commit: PhaseTwo<Input, Pool>
-  readonly rollback: PhaseTwo<Input, Pool>
+  readonly commit: PhaseTwo<Input, Result, Pool>
+  readonly rollback: PhaseTwo<Input, Result, Pool>
 }
 
 export interface StepDefinition<Input, Result, Pool> extends ActionOptions<Pool> {
   readonly run: PhaseOne<Input, Result, Pool>
-  readonly compensate: PhaseTwo<Input, Pool>
+  readonly compensate: PhaseTwo<Input, Result, Pool>
 }
 
 /** Adds a branch to the current transaction, runs its phase one, and resolves with the result of that. */
@@ -65,7 +73,48 @@ export interface Action<Input, Result> {
   ready(): Promise<void>
 }
 
+export interface MessageContext {
+  /** The same in each attempt. Receivers can use it to drop duplicates. */
+  readonly key: string
+  readonly xid: string
+  /** From 1 on. */
+  readonly attempt: number
+  /** Aborted at the timeout. */
+  readonly signal: AbortSignal
+}
+
+export interface AfterCommitDefinition<Input> {
+  /** A database with the tables of `tablesSql`. */
+  readonly outbox: DatabasePool
+  /** Gets the input after JSON. If it throws, it is called again later, unless it throws NeedsOperator. */
+  readonly run: (input: Input, context: MessageContext) => unknown
+  /** For each attempt, in ms. Default: 30,000. */
+  readonly timeout?: number | undefined
+  /** How long sent messages are kept, in ms. Default: 7 days. */
+  readonly retention?: number | undefined
+}
+
+export interface PendingMessage<Input> {
+  readonly key: string
+  readonly input: Input
+  readonly committedAt: Date
+  readonly attempts: number
+  /** Of the last attempt that failed. */
+  readonly error: string | undefined
+  /** Undefined if it waits for `retry`. */
+  readonly nextAttemptAt: Date | undefined
+}
+
+export interface AfterCommit<Input> extends Action<Input, void> {
+  /** The oldest 100 messages that are committed, and not sent yet. */
+  pending(): Promise<PendingMessage<Input>[]>
+  /** Tries a failed message again now; without a key, all of them. */
+  retry(key?: string): Promise<void>
+}
+
 export interface Declarations {
+  /** Declares work that runs at least once if the transaction of its caller commits, and never otherwise. */
+  afterCommit<Input = void>(name: string, definition: AfterCommitDefinition<Input>): AfterCommit<Input>
   /** Declares a TCC action. Every instance of the application must declare it at its start, under the same name. */
   tcc<Input = void, Result = void, Pool extends DatabasePool | false = false>(
     name: string,

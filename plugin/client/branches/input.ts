@@ -33,11 +33,16 @@ export type AfterJson<T> = unknown extends T
 
 /** The envelope is that of Java's client. Throws SEATA_INPUT_INVALID. */
 export function encodeInput(action: string, input: unknown, xid: string): string {
+  return encode(`the input of ${action}`, { actionContext: { actionName: action, input } }, xid)
+}
+
+/** Throws SEATA_INPUT_INVALID unless the value is JSON of limited size. */
+export function encode(what: string, value: object, xid: string): string {
   const invalid = (reason: string, cause?: unknown) =>
-    new SeataError('SEATA_INPUT_INVALID', `the input of ${action} ${reason}`, { xid, cause })
+    new SeataError('SEATA_INPUT_INVALID', `${what} ${reason}`, { xid, cause })
   let text: string
   try {
-    text = JSON.stringify({ actionContext: { actionName: action, input } }, refuseLosses)
+    text = JSON.stringify(value, refuseLosses)
   } catch (cause) {
     throw invalid(`cannot be written as JSON: ${(cause as Error)?.message}`, cause)
   }

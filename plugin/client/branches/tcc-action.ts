@@ -5,15 +5,19 @@ import { hasCode, NeedsOperator } from '../common/errors.ts'
 import type { Nested } from '../common/options.ts'
 import { Running } from '../common/running.ts'
 import type { Branch, PhaseTwoResult, Resource, Resources } from '../connection/resource.ts'
+import type { Session } from '../databases/database.ts'
 import type { ManagedTransaction, Transactions } from '../transactions/transaction.ts'
 import type { BranchContext, PrepareContext } from './definitions.ts'
 import type { Fence } from './fence/fence.ts'
 import { decodeInput, encodeInput, type Progress, progressOf, withProgress } from './input.ts'
 
+/** With a fence, they also get its local transaction, for the client's own tables. */
 export interface Handlers {
-  prepare(input: unknown, context: PrepareContext<unknown>): unknown
-  commit(input: unknown, context: BranchContext<unknown>): unknown
-  rollback(input: unknown, context: BranchContext<unknown>): unknown
+  prepare(input: unknown, context: PrepareContext<unknown>, session?: Session): unknown
+  commit(input: unknown, context: BranchContext<unknown>, session?: Session): unknown
+  rollback(input: unknown, context: BranchContext<unknown>, session?: Session): unknown
+  /** Rejects if a table of the handlers is missing. */
+  check?(): Promise<void>
 }
 
 export interface TccParts {
@@ -42,7 +46,7 @@ export class TccAction implements Resource {
   readonly #waitLog = new RateLimited()
   readonly #attempts = new Running<string, Attempt>()
   #hasWarned = false
-  #checked: Promise<void> | undefined
+  #checked: Promise<unknown> | undefined
 
   constructor(name: string, parts: TccParts) {
     this.id = name
@@ -51,7 +55,8 @@ export class TccAction implements Resource {
 
   /** A check that failed is repeated by the next call. */
   async ready(): Promise<void> {
-    this.#checked ??= this.#parts.fence?.check().catch((error: unknown) => {
+    const { fence, handlers } = this.#parts
+    this.#checked ??= Promise.all([handlers.check?.(), fence?.check()]).catch((error: unknown) => {
       this.#checked = undefined
       throw error
     })
@@ -104,7 +109,7 @@ export class TccAction implements Resource {
   /** The coordinator learns that the fence has a row, so that phase two can tell a lost row from a prepare that never ran. */
   async #prepare(attempt: Attempt, input: unknown): Promise<unknown> {
     const { fence, isExternal } = this.#parts
-    const run = (client?: unknown) => this.#runPrepare(attempt, input, client)
+    const run = (client?: unknown, session?: Session) => this.#runPrepare(attempt, input, client, session)
     const reportRow = () => this.#report(attempt, { fenced: true })
     if (!fence) return run()
     if (isExternal) return fence.prepareExternal(attempt.branch, run, reportRow)
@@ -113,11 +118,11 @@ export class TccAction implements Resource {
     return result
   }
 
-  #runPrepare(attempt: Attempt, input: unknown, client: unknown): Promise<unknown> {
+  #runPrepare(attempt: Attempt, input: unknown, client: unknown, session?: Session): Promise<unknown> {
     const { handlers, nested, transactions, log } = this.#parts
     const { xid, signal } = attempt.transaction
     // The queries of ORMs start only when they are awaited.
-    const run = async () => await handlers.prepare(input, { ...contextOf(attempt.branch, client), signal })
+    const run = async () => await handlers.prepare(input, { ...contextOf(attempt.branch, client), signal }, session)
     if (nested === 'outside') return transactions.outside(run)
     const onNested = () => {
       attempt.hasNested = true
@@ -210,8 +215,8 @@ export class TccAction implements Resource {
       : rollback().then(() => 'done')
   }
 
-  #handler(name: 'commit' | 'rollback', branch: Branch): (client?: unknown) => Promise<unknown> {
-    return async (client) => this.#parts.handlers[name](inputOf(branch), contextOf(branch, client))
+  #handler(name: 'commit' | 'rollback', branch: Branch): (client?: unknown, session?: Session) => Promise<unknown> {
+    return async (client, session) => this.#parts.handlers[name](inputOf(branch), contextOf(branch, client), session)
   }
 }
 

@@ -40,6 +40,10 @@ export type SeataErrorCode =
   | 'SEATA_AT_UNAVAILABLE'
   /** A statement would control a local transaction in a way that automatic rollback cannot follow. */
   | 'SEATA_STATEMENT_UNSUPPORTED'
+  /** An Idempotency-Key is missing or malformed, belongs to a request that is not finished, or to another request. */
+  | 'SEATA_KEY_INVALID'
+  | 'SEATA_KEY_IN_USE'
+  | 'SEATA_KEY_REUSED'
   | 'SEATA_CLIENT_CLOSED'
   | 'SEATA_XID_INVALID'
   | 'SEATA_OPTION_INVALID'

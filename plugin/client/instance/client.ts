@@ -48,6 +48,8 @@ export interface ClientParts {
   readonly resources: Resources
   readonly outgoing: Outgoing
   readonly pools: AtPools
+  readonly actions: Actions
+  readonly applicationId: string
   readonly log: Logger
   /** Connects. If that fails, the client is closed. */
   start(): Promise<void>
@@ -107,6 +109,7 @@ export function openClient(options: ClientOptions, environment: Environment = {}
     try {
       if (registry) discovery = new Discovery(registry, settings, runtime, { found, failed })
       else found(isLocal ? LOCAL : { addresses: settings.servers })
+      actions.startRelays()
       if (!settings.failFast) return
       await Promise.all([
         servers.connected(),
@@ -121,7 +124,10 @@ export function openClient(options: ClientOptions, environment: Environment = {}
   }
 
   async function stop(): Promise<void> {
-    const drained = transactions.drain().then(() => resources.phaseTwo.idle())
+    const drained = transactions
+      .drain()
+      .then(() => resources.phaseTwo.idle())
+      .then(() => actions.stopRelays())
     await withDeadline(runtime, settings.closeTimeout, drained, () => {
       log.warn({ ms: settings.closeTimeout }, 'the client closes although work is still running')
       transactions.abandonAll()
@@ -159,5 +165,16 @@ export function openClient(options: ClientOptions, environment: Environment = {}
     },
     close
   }
-  return { api, transactions, resources, outgoing, pools, log, start, close }
+  return {
+    api,
+    transactions,
+    resources,
+    outgoing,
+    pools,
+    actions,
+    applicationId: settings.applicationId,
+    log,
+    start,
+    close
+  }
 }

@@ -19,7 +19,7 @@ export interface AnswerOptions {
   readonly bufferLimit?: number | undefined
 }
 
-const DEFAULT_BUFFER_LIMIT = 1024 * 1024
+export const DEFAULT_BUFFER_LIMIT = 1024 * 1024
 
 export function checkAnswerOptions({ commitIf, bufferLimit }: AnswerOptions): void {
   if (commitIf !== undefined && typeof commitIf !== 'function') throw invalidOption('commitIf', 'a function')
@@ -30,7 +30,7 @@ export function checkAnswerOptions({ commitIf, bufferLimit }: AnswerOptions): vo
 /** Reads any payload that Fastify can send. Gives up when the transaction is rolled back. */
 export async function readBody(
   payload: unknown,
-  transaction: ManagedTransaction,
+  transaction: ManagedTransaction | undefined,
   limit = DEFAULT_BUFFER_LIMIT
 ): Promise<Buffer> {
   if (Buffer.isBuffer(payload)) return payload
@@ -38,7 +38,7 @@ export async function readBody(
   const stream = isWebStream(payload) ? Readable.fromWeb(payload as never) : (payload as Readable)
   const chunks: Buffer[] = []
   let length = 0
-  const stopListening = transaction.onAbort(() => discard(stream))
+  const stopListening = transaction?.onAbort(() => discard(stream))
   try {
     for await (const chunk of stream) {
       length += Buffer.byteLength(chunk)
@@ -47,6 +47,6 @@ export async function readBody(
     }
     return Buffer.concat(chunks)
   } finally {
-    stopListening()
+    stopListening?.()
   }
 }

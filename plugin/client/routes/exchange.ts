@@ -229,7 +229,9 @@ export class Exchange {
       return await Promise.race([ask(), new Promise<object>((resolve) => transaction.onAbort(() => resolve({})))])
     } catch (cause) {
       this.fail(cause)
-      return { error: withStatus(new Error(`commitIf could not decide: ${(cause as Error)?.message}`, { cause }), 500) }
+      return {
+        error: withStatus(new Error(`the answer cannot be committed: ${(cause as Error)?.message}`, { cause }), 500)
+      }
     }
   }
 

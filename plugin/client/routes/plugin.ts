@@ -34,14 +34,14 @@ export type SeataClientOptions = AttachOptions & {
 export function addClient(app: FastifyInstance, options: SeataClientOptions, environment?: Environment): void {
   const { trust, ...clientOptions } = options
   if (trust !== undefined && typeof trust !== 'function') throw invalidOption('trust', 'a function')
-  const { transactions, outgoing } = attachClient(app, clientOptions, environment)
+  const client = attachClient(app, clientOptions, environment)
   extendSeata(app, {
     proxied: (proxy: { config?: object }, transaction: RouteTransaction = {}) => ({
       ...proxy,
       config: { ...proxy.config, transaction: optionsOf(transaction) }
     })
   })
-  addTransactionalRoutes(app, { transactions, outgoing, trust })
+  addTransactionalRoutes(app, { ...client, trust })
 }
 
 export const seataClient = fp(async (app, options: SeataClientOptions) => addClient(app, options), {

@@ -1,23 +1,23 @@
 // Gives hooks to the routes that ask for a transaction, and to no others.
 import { context, propagation, trace } from '@opentelemetry/api'
 import type { FastifyInstance, FastifyReply, FastifyRequest, HookHandlerDoneFunction, RouteOptions } from 'fastify'
-import { invalidOption, SeataError } from '../common/errors.ts'
+import { hasCode, invalidOption, SeataError, type SeataErrorCode } from '../common/errors.ts'
 import { checkKeys } from '../common/options.ts'
-import type { Outgoing } from '../outgoing/outgoing.ts'
-import type { ManagedTransaction, TransactionOptions, Transactions } from '../transactions/transaction.ts'
+import type { ClientParts } from '../instance/client.ts'
+import type { ManagedTransaction, TransactionOptions } from '../transactions/transaction.ts'
 import { checkTransactionOptions } from '../transactions/transaction-manager.ts'
 import { type AnswerOptions, checkAnswerOptions } from './commit-if.ts'
 import { Exchange, isCallerGone } from './exchange.ts'
+import { Idempotency, type IdempotencyOptions } from './idempotency.ts'
 import { hideXid, type Trust, trustedXid } from './incoming.ts'
 import { forwardInTransaction } from './proxy.ts'
 import { withStatus } from './response.ts'
 
 /** The name defaults to the route's method and URL. */
-export type RouteTransaction = Omit<TransactionOptions, 'signal'> & AnswerOptions
+export type RouteTransaction = Omit<TransactionOptions, 'signal'> &
+  AnswerOptions & { readonly idempotency?: IdempotencyOptions | undefined }
 
-export interface RouteServices {
-  readonly transactions: Transactions
-  readonly outgoing: Outgoing
+export interface RouteServices extends ClientParts {
   readonly trust: Trust | undefined
 }
 
@@ -27,9 +27,16 @@ interface RouteConfig {
 }
 
 const HAS_HOOKS = Symbol('has the hooks of a transaction')
-const OPTIONS = ['name', 'timeout', 'propagation', 'commitIf', 'bufferLimit']
+const OPTIONS = ['name', 'timeout', 'propagation', 'commitIf', 'bufferLimit', 'idempotency']
 /** Errors before the handler that are the caller's fault. After all others the request may be repeated. */
-const BAD_REQUEST = ['SEATA_XID_INVALID', 'SEATA_NO_TRANSACTION', 'SEATA_IN_TRANSACTION']
+const STATUSES: Partial<Record<SeataErrorCode, number>> = {
+  SEATA_XID_INVALID: 400,
+  SEATA_NO_TRANSACTION: 400,
+  SEATA_IN_TRANSACTION: 400,
+  SEATA_KEY_INVALID: 400,
+  SEATA_KEY_IN_USE: 409,
+  SEATA_KEY_REUSED: 422
+}
 const MAX_NAME_LENGTH = 128
 
 /** The routes that have our hooks. HAS_HOOKS cannot tell here, because a plugin that copies a route also copies its config. */
@@ -80,7 +87,9 @@ function rootOf(app: FastifyInstance): FastifyInstance {
 export function optionsOf(given: RouteTransaction | true): RouteTransaction {
   if (given === true) return {}
   checkKeys('config.transaction', given, OPTIONS)
-  const { commitIf, bufferLimit, ...options } = given
+  const { commitIf, bufferLimit, idempotency, ...options } = given
+  if (idempotency && ['supports', 'notSupported', 'never'].includes(options.propagation!))
+    throw invalidOption('propagation', 'required, requiresNew or mandatory for a route with idempotency')
   checkTransactionOptions(options)
   checkAnswerOptions({ commitIf, bufferLimit })
   return given
@@ -93,6 +102,8 @@ function addHooks(
   services: RouteServices
 ): void {
   const { handler, url } = route
+  const { transactions, outgoing, trust, actions, applicationId } = services
+  const idempotency = options.idempotency && new Idempotency(options.idempotency, actions, applicationId)
   let isProxy = false
   route.config = Object.assign({}, route.config, { [HAS_HOOKS]: true })
   route.handler = function (request, reply) {
@@ -107,14 +118,22 @@ function addHooks(
       request.raw.socket.on('error', () => {})
     const name = options.name ?? `${request.method} ${url}`.slice(0, MAX_NAME_LENGTH)
     let transaction: ManagedTransaction | undefined
+    // A proxy asks commitIf about the answer of its upstream.
+    let answerOptions: AnswerOptions = isProxy ? { bufferLimit: options.bufferLimit } : options
     try {
-      transaction = await open(request, { name, timeout: options.timeout, propagation: options.propagation }, services)
+      outgoing.install()
+      const xid = await trustedXid(request, trust)
+      const claim = idempotency && (await idempotency.claimOf(request))
+      if (claim && (await idempotency.replay(reply, claim, xid))) return
+      transaction = await transactions.open({ name, timeout: options.timeout, propagation: options.propagation }, xid)
+      if (claim) answerOptions = await idempotency.claim(transaction!, claim, answerOptions)
     } catch (error) {
-      return done(error as Error)
+      if (hasCode(error, 'SEATA_KEY_IN_USE')) reply.header('retry-after', '1')
+      return done(error instanceof SeataError ? withStatus(error, STATUSES[error.code] ?? 503) : (error as Error))
     }
-    if (!transaction) return services.transactions.outside(done)
+    if (!transaction) return transactions.outside(done)
     if (reply.sent || isCallerGone(reply)) return void transaction.rollback(new Error('the request ended early'))
-    const exchange = new Exchange(reply, transaction, services.transactions, isProxy ? {} : options)
+    const exchange = new Exchange(reply, transaction, transactions, answerOptions)
     exchanges.set(request, exchange)
     if (isProxy) forwardInTransaction(reply, exchange, options)
     transaction.enter(done)
@@ -130,31 +149,17 @@ function addHooks(
       exchanges.get(request)?.fail(cause)
       next()
     })
-    route.onSend = [route.onSend ?? []].flat().concat((request, _reply, payload, next) => {
+    route.onSend = [route.onSend ?? []].flat().concat((request, reply, payload, next) => {
       const exchange = exchanges.get(request)
       if (exchange) exchange.send(payload, next)
-      else next()
+      else next(null, idempotency ? idempotency.finishReplay(reply, payload) : payload)
     })
     if (isProxy) return
     if (scope.pluginName.startsWith('@fastify/http-proxy'))
       throw invalidOption('@fastify/http-proxy', 'of version 11.2 or later to pass the XID to its upstream')
-    if (options.bufferLimit !== undefined && !options.commitIf)
-      throw invalidOption('a route with bufferLimit', 'one of @fastify/http-proxy, or have commitIf')
+    if (options.bufferLimit !== undefined && !options.commitIf && !idempotency)
+      throw invalidOption('a route with bufferLimit', 'one of @fastify/http-proxy, or have commitIf or idempotency')
   })
-}
-
-async function open(
-  request: FastifyRequest,
-  options: TransactionOptions,
-  { transactions, outgoing, trust }: RouteServices
-): Promise<ManagedTransaction | undefined> {
-  try {
-    outgoing.install()
-    return await transactions.open(options, await trustedXid(request, trust))
-  } catch (error) {
-    if (error instanceof SeataError) withStatus(error, BAD_REQUEST.includes(error.code) ? 400 : 503)
-    throw error
-  }
 }
 
 /** Continues the caller's trace, unless an instrumentation of the server has done so. */

@@ -85,3 +85,12 @@ export class NestedParticipant extends Participant {
     this.#releaseOuter()
   }
 }
+
+/** Work of `respectLocks`. It has no XID, and only wrapped pools see it: each of its local transactions is final. */
+export class LockCheck extends Participant {
+  constructor(shared: Shared) {
+    super('', shared, undefined)
+  }
+
+  override setRollbackOnly(): void {}
+}

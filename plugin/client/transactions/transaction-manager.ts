@@ -7,7 +7,7 @@ import { activeSpan, endSpan, startSpan, traceparentOf } from '../common/tracing
 import { checkXid } from '../common/xid.ts'
 import type { Servers } from '../connection/servers.ts'
 import { Launcher } from './launcher.ts'
-import { NestedParticipant, Participant } from './participant.ts'
+import { LockCheck, NestedParticipant, Participant } from './participant.ts'
 import { Requests } from './requests.ts'
 import type { Scope, Shared } from './scope.ts'
 import { PROPAGATIONS, type Transaction, type TransactionOptions, type Transactions, type Work } from './transaction.ts'
@@ -23,6 +23,7 @@ export class TransactionManager implements Transactions {
   readonly #shared: Shared
   readonly #beginning = new Running<object>()
   readonly #phaseOne = new AsyncLocalStorage<{ readonly xid: string; onNested(): void }>()
+  readonly #lockChecks = new AsyncLocalStorage<Scope>()
   #isClosing = false
   #isAbandoned = false
 
@@ -52,6 +53,20 @@ export class TransactionManager implements Transactions {
 
   outside<T>(callback: () => T): T {
     return this.#shared.storage.run(undefined, callback)
+  }
+
+  async checkingLocks<T>(work: () => T | PromiseLike<T>): Promise<T> {
+    checkWork(work)
+    const committing = this.current()?.committing
+    if (committing) await committing
+    if (this.current() ?? this.lockCheck()) return await work()
+    const scope = new LockCheck(this.#shared)
+    return this.#lockChecks.run(scope, async () => await work()).finally(() => scope.complete())
+  }
+
+  lockCheck(): Scope | undefined {
+    const scope = this.#lockChecks.getStore()
+    return scope?.isEnded ? undefined : scope
   }
 
   inPhaseOne<T>(xid: string, onNested: () => void, callback: () => T): T {

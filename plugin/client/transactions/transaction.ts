@@ -107,6 +107,10 @@ export interface Transactions {
   open(options: TransactionOptions, incomingXid?: string): Promise<ManagedTransaction | undefined>
   /** Calls a function outside any transaction. */
   outside<T>(callback: () => T): T
+  /** Runs work whose writes check global locks, unless it is in a transaction. */
+  checkingLocks<T>(work: () => T | PromiseLike<T>): Promise<T>
+  /** Stands in for a transaction in such work. Its XID is empty. */
+  lockCheck(): ManagedTransaction | undefined
   /** Calls phase one of an action. The listener is told whenever that adds a further branch to the transaction, or passes its XID on. */
   inPhaseOne<T>(xid: string, onNested: () => void, callback: () => T): T
   readonly isInPhaseOne: boolean

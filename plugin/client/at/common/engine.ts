@@ -9,13 +9,41 @@ export interface Table {
   readonly name: string
   /** As Java's client writes it in lock keys. */
   readonly lockName: string
-  readonly columns: readonly { readonly name: string; readonly isGenerated?: boolean }[]
+  readonly columns: readonly {
+    readonly name: string
+    readonly isGenerated?: boolean
+    readonly isUpdatedAutomatically?: boolean
+  }[]
   readonly key: readonly string[]
   /** The text of each key column is the one that Java's client uses. */
   readonly hasJavaKey: boolean
   /** Why changes of this table cannot be undone. It completes the sentence "… because". */
   readonly problem: string | null
 }
+
+/** Some columns of the table with this `lockName`. */
+export interface Columns {
+  readonly table: string
+  readonly columns: readonly string[]
+  /** Texts that differ in case, accents or spaces may count as equal. */
+  readonly isLoose?: boolean
+}
+
+export interface Constraints {
+  /** `condition` has the columns on which it depends whether a row is in a partial index. */
+  readonly uniques: readonly (Columns & { readonly condition: readonly string[] })[]
+  readonly foreignKeys: readonly { readonly child: Columns; readonly parent: Columns }[]
+}
+
+export interface MigrationOptions {
+  /** Also change the application's own triggers, so that they do not fire in a rollback. */
+  readonly adaptTriggers?: boolean | undefined
+  /** Only the triggers that are missing or outdated, for a database that has the rest. */
+  readonly changedOnly?: boolean | undefined
+}
+
+export const NO_KEY = 'it has no primary key, and no unique index on NOT NULL columns: add one'
+export const ADAPT_TRIGGERS = 'apply the SQL from at-sql --adapt-triggers'
 
 export interface Captured {
   /** In the order in which they were made, as far as the database tells it. */
@@ -59,8 +87,9 @@ export interface Installation {
   readonly isLogExposed?: boolean
   /** The tables that have our triggers. */
   readonly tables: readonly Table[]
-  /** The names of the others. */
-  readonly otherTables: readonly string[]
+  /** The others, each with its problem. */
+  readonly otherTables: readonly Pick<Table, 'name' | 'problem'>[]
+  readonly constraints: Constraints
 }
 
 /** The steps of a rollback, in the local transaction of `session`. They reject with SEATA_CANNOT_UNDO if only a person can help. */

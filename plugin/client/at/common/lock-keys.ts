@@ -24,7 +24,7 @@ export function lockKeysOf(rowsOf: Iterable<readonly [KeyedTable, readonly Row[]
     const spell = (text: string, ambiguous: RegExp) =>
       text.replace(ambiguous, (found) => {
         if (isShared) throw cannotUndo(lockName, `Java cannot lock ${JSON.stringify(text.slice(0, 100))}`)
-        return `%${Buffer.from(found).toString('hex')}`
+        return escaped(found)
       })
     const columns = inJavaOrder(key)
     const partOf = (text: Row[string] | undefined) => (isShared ? spell(text ?? '', ENCODED) : text)
@@ -32,6 +32,14 @@ export function lockKeysOf(rowsOf: Iterable<readonly [KeyedTable, readonly Row[]
     const keys = new Set(rows.map(keyOf))
     return `${spell(lockName, AMBIGUOUS_TABLE)}:${[...keys].join(',')}`
   }).join(';')
+}
+
+export function tableInLockKeys(lockName: string): string {
+  return lockName.replace(AMBIGUOUS_TABLE, escaped)
+}
+
+function escaped(text: string): string {
+  return `%${Buffer.from(text).toString('hex')}`
 }
 
 /** Java's client joins the parts of a key in the order of a HashMap of the column names. Within a bucket, that is the order of the primary key. */

@@ -45,6 +45,25 @@ export class UndoLog {
     this.#id = `CAST(? AS ${this.#isMysql ? 'SIGNED' : 'BIGINT'})`
   }
 
+  /** Changes nothing. */
+  async checkPrivileges(session: Session): Promise<void> {
+    const table = this.#table
+    try {
+      for (const sql of [
+        `INSERT INTO ${table} SELECT * FROM ${table}`,
+        `UPDATE ${table} SET xid = xid`,
+        `DELETE FROM ${table}`
+      ])
+        await session.query(`${sql} WHERE 1 = 0`)
+    } catch (cause) {
+      throw new SeataError(
+        'SEATA_AT_UNAVAILABLE',
+        `${(cause as Error).message}: grant SELECT, INSERT, UPDATE and DELETE on ${table}`,
+        { cause }
+      )
+    }
+  }
+
   /** A table that was emptied or created again gets another id. */
   async id(session: Session): Promise<string> {
     const select = `SELECT context FROM ${this.#table} WHERE xid = ? AND branch_id = ${this.#id}`

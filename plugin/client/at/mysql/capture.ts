@@ -45,6 +45,7 @@ const NO_SUCH_PROCEDURE = 1305
 const NO_SUCH_XA = 1397
 const WRONG_XA_STATE = 1399
 const OTHER_TRANSACTION_OPEN = 1400
+const TABLE_IN_USE = 1442
 /** XA_RBROLLBACK, XA_RBTIMEOUT and XA_RBDEADLOCK. */
 const XA_ROLLED_BACK = [1402, 1613, 1614]
 /** Room in a packet for the SQL around the images. */
@@ -210,7 +211,9 @@ export class MysqlCapture implements Capture {
     try {
       checkNames(catalog, names)
     } catch {
-      // The migration may have been applied meanwhile.
+      // The migration may have been applied meanwhile. If it is running, it may hold a lock on the table.
+      const table = firstTable(catalog, names.targets)
+      if (table) await this.#run(`SELECT 1 FROM ${table} LIMIT 0`).catch(() => {})
       checkNames(await this.#watch.refresh(), names)
     }
   }
@@ -226,13 +229,23 @@ export class MysqlCapture implements Capture {
     if (sqlState === REFUSED) {
       const [, signature, word] = /^(\w+) (max\w+|failed)$/.exec(message) ?? []
       const { database, signed } = word ? await this.#watch.current() : this.#watch.last
-      return cannotUndo(signed.get(signature!)?.name ?? quoted(database), word ? this.#causeOf(word) : message, error)
+      return cannotUndo(
+        signed.get(signature!)?.name ?? firstTable(this.#watch.last, names.targets) ?? quoted(database),
+        word ? this.#causeOf(word) : message,
+        error
+      )
     }
     const errno = errnoOf(error)
     if (XA_ROLLED_BACK.includes(errno) || (errno === WRONG_XA_STATE && message.includes('ROLLBACK ONLY')))
       return lost(error)
     if (errno === NO_SUCH_PROCEDURE && message.includes(TAKE))
       return notInstalled('the current database of the connection is not prepared for automatic rollback')
+    if (errno === TABLE_IN_USE)
+      return cannotUndo(
+        firstTable(this.#watch.last, names.targets) ?? 'this statement',
+        'it cascades to a table that it uses itself: change those rows first',
+        error
+      )
     // An outdated trigger may name a column or table that is gone.
     if (errno === NO_SUCH_COLUMN || errno === NO_SUCH_TABLE) checkNames(await this.#watch.current(), names)
     const isTooLarge = errno === PACKET_OVERFLOW && /hex|concat/.test(message)

@@ -1,15 +1,21 @@
 // The schema of a database at one moment, and which of its tables can be undone.
-import type { Table } from '../common/engine.ts'
+import { ADAPT_TRIGGERS, type Constraints, NO_KEY, type Table } from '../common/engine.ts'
 import { quoted, type Rows } from './driver.ts'
 import { type Names, namesIn, noNames, type Quoting } from './names.ts'
-import { OWN_TABLES, OWN_TRIGGER, signatureOf, triggerNamesOf, UNDOING } from './objects.ts'
+import { OWN_TABLES, OWN_TRIGGER, signatureOf, triggerNamesOf, UNDOING, WHILE_CASCADING } from './objects.ts'
 import { type Column, codecOf } from './values.ts'
 
 export interface MysqlTable extends Table {
   /** Sorted by name, and without virtual ones. */
   readonly columns: readonly Column[]
   readonly signature: string
-  /** Our triggers on it, also outdated ones. */
+  /** The name of the key's index. */
+  readonly index: string
+  readonly uniques: Constraints['uniques']
+  /** Our triggers that carry out its cascades, also outdated ones. */
+  readonly cascadeTriggers: readonly string[]
+  readonly hasUserTriggers: boolean
+  /** Our triggers that record its changes, also outdated ones. */
   readonly triggers: readonly string[]
   /** The `problem`, if it is one that new triggers would not solve. */
   readonly defect: string | null
@@ -68,15 +74,17 @@ export function pathOf(schema: string, name: string): string {
 
 /**
  * @param results those of CATALOG_QUERIES
+ * @param indexes that of UNIQUE_INDEXES
  * @param reachable that of REACHABLE
  */
-export function catalogOf(results: readonly Rows[], reachable: Rows = []): Catalog {
+export function catalogOf(results: readonly Rows[], indexes: Rows, reachable: Rows = []): Catalog {
   const [server, own, listed, columns, keys, rules, triggers, routines, views] = results as Texts[]
   const [database, version, maxPacket] = server![0] as [string, string, string]
   const all = [...listed!, ...(reachable as Texts).filter(([, , kind]) => kind !== 'routine')]
   const byTable = (rows: Texts, place = 0) => Map.groupBy(rows, (row) => row[place]!)
   const primary = keys!.filter(([schema, , name]) => schema === database && name === 'PRIMARY')
   const [columnsOf, keyOf, triggersOf] = [byTable(columns!), byTable(primary, 1), byTable(triggers!)]
+  const indexesOf = byTable(indexes as Texts)
   const foreignKeys = foreignKeysOf(database, keys!, rules!)
   const sides = foreignKeys.flatMap(({ child, parent }) => [child, parent])
   const sidesOf = Map.groupBy(sides, ({ table }) => table)
@@ -86,6 +94,7 @@ export function catalogOf(results: readonly Rows[], reachable: Rows = []): Catal
       tableOf(row, {
         columnRows: columnsOf.get(row[0]!) ?? [],
         keyRows: keyOf.get(row[0]!) ?? [],
+        indexRows: indexesOf.get(row[0]!) ?? [],
         triggerRows: triggersOf.get(row[0]!) ?? [],
         linked: (sidesOf.get(quoted(row[0]!)) ?? []).flatMap(({ columns }) => columns)
       })
@@ -128,12 +137,16 @@ export function catalogOf(results: readonly Rows[], reachable: Rows = []): Catal
 interface TableParts {
   readonly columnRows: Texts
   readonly keyRows: Texts
+  readonly indexRows: Texts
   readonly triggerRows: Texts
   /** The columns that are on either side of a foreign key. */
   readonly linked: readonly string[]
 }
 
-function tableOf([name, type, engine]: string[], { columnRows, keyRows, triggerRows, linked }: TableParts): MysqlTable {
+function tableOf(
+  [name, type, engine]: string[],
+  { columnRows, keyRows, indexRows, triggerRows, linked }: TableParts
+): MysqlTable {
   const stored = columnRows.filter(([, , , , , extra]) => !/VIRTUAL/i.test(extra!))
   stored.sort(([, a], [, b]) => (a! < b! ? -1 : 1))
   const columns = stored.map(([, name, type, , charset, extra]) => ({
@@ -142,25 +155,48 @@ function tableOf([name, type, engine]: string[], { columnRows, keyRows, triggerR
     isGenerated: /STORED/i.test(extra!),
     isUpdatedAutomatically: /on update/i.test(extra!)
   }))
-  const key = keyRows.map(([, , , column]) => column!)
-  const signature = signatureOf({ name: quoted(name!), columns, key })
-  const triggers = triggerRows.map(([, name]) => name!).filter((name) => OWN_TRIGGER.test(name))
+  const indexes = Array.from(
+    Map.groupBy(indexRows, ([, index]) => index!),
+    ([index, rows]) => {
+      const found = rows.map(([, , column]) => stored.find(([, name]) => name === column))
+      const isKey = found.every((column, i) => column && rows[i]![3] === '0')
+      return {
+        index,
+        isKey,
+        columns: rows.map(([, , column]) => column!),
+        isLoose: found.some((column) => column?.[4])
+      }
+    }
+  )
+  const substitute = keyRows.length === 0 ? indexes.find(({ isKey }) => isKey) : undefined
+  const { index = 'PRIMARY', columns: key = keyRows.map(([, , , column]) => column!) } = substitute ?? {}
+  const signature = signatureOf({ name: quoted(name!), columns, key, index })
+  const {
+    recording = [],
+    cascading = [],
+    ofUser = []
+  } = Object.groupBy(triggerRows, ([, name, text]) =>
+    !OWN_TRIGGER.test(name!) ? 'ofUser' : text?.includes(WHILE_CASCADING) ? 'cascading' : 'recording'
+  )
+  const triggers = recording.map(([, name]) => name!)
 
   function defectOf(): string | null {
     const unknown = stored.find((_, i) => !columns[i]!.codec)
-    const firing = triggerRows.find(([, name, text]) => !triggers.includes(name!) && !text?.includes(UNDOING))
+    const firing = ofUser.find(([, , text]) => !text?.includes(UNDOING))
     const virtual = linked.find((one) => !columns.some(({ name }) => name.toLowerCase() === one.toLowerCase()))
     if (engine !== 'InnoDB') return `its engine is ${engine}, and not InnoDB`
     if (OWN_TABLES.includes(name!)) return 'it belongs to Seata'
     if (type !== 'BASE TABLE') return 'it is system-versioned, so its history would stay'
-    if (key.length === 0) return 'it has no primary key'
+    if (key.length === 0) return NO_KEY
     if (unknown) return `its column ${unknown[1]} has the unsupported type ${unknown[2]}`
     if (virtual) return `a foreign key uses its virtual column ${virtual}`
-    return firing ? `its trigger ${firing[1]} would fire again: put its body inside IF ${UNDOING} IS NULL` : null
+    return firing
+      ? `its trigger ${firing[1]} would fire again: ${ADAPT_TRIGGERS}, or put its body inside IF ${UNDOING} IS NULL`
+      : null
   }
 
   const defect = defectOf()
-  const isCurrent = triggerNamesOf(signature).every((name) => triggers.includes(name))
+  const isCurrent = triggerNamesOf({ signature, index }).every((name) => triggers.includes(name))
   const outdated = triggers.length > 0 ? 'its triggers are outdated: apply the SQL from at-sql again' : NO_TRIGGERS
   return {
     name: quoted(name!),
@@ -171,6 +207,13 @@ function tableOf([name, type, engine]: string[], { columnRows, keyRows, triggerR
       ([, name, , type], i) => !key.includes(name!) || (JAVA_KEY_TYPE.test(type!) && !columns[i]!.codec?.isBinary)
     ),
     signature,
+    index,
+    // The lock of a row covers its key, unless that has several spellings.
+    uniques: indexes
+      .filter((one) => one.index !== index || one.isLoose)
+      .map(({ columns, isLoose }) => ({ table: name!, columns, isLoose, condition: [] })),
+    cascadeTriggers: cascading.map(([, name]) => name!),
+    hasUserTriggers: ofUser.length > 0,
     triggers,
     defect,
     problem: defect ?? (isCurrent ? null : outdated)
@@ -211,4 +254,18 @@ function programOf(
 /** Column names are not case-sensitive, and a foreign key may spell them in its own way. */
 export function columnsNamed({ columns }: MysqlTable, names: readonly string[]): Column[] {
   return names.map((wanted) => columns.find(({ name }) => name.toLowerCase() === wanted.toLowerCase())!)
+}
+
+export function constraintsOf({ tables, foreignKeys }: Catalog): Constraints {
+  const isUndone = (side: KeySide) => tables.get(side.table)?.defect === null
+  const columnsOf = (side: KeySide) => {
+    const table = tables.get(side.table)!
+    return { table: table.lockName, columns: columnsNamed(table, side.columns).map(({ name }) => name), isLoose: true }
+  }
+  return {
+    uniques: [...tables.values()].flatMap(({ uniques }) => uniques),
+    foreignKeys: foreignKeys
+      .filter(({ child, parent }) => isUndone(child) && isUndone(parent))
+      .map(({ child, parent }) => ({ child: columnsOf(child), parent: columnsOf(parent) }))
+  }
 }

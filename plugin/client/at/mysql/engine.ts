@@ -5,6 +5,8 @@ import { duplicatePool, MysqlDatabase } from '../../databases/mysql.ts'
 import type { Branches } from '../common/connection.ts'
 import { type Engine, type Installation, type Limits, notInstalled, type Restorer } from '../common/engine.ts'
 import { MysqlCapture } from './capture.ts'
+import { problemOfDeletes } from './cascades.ts'
+import { constraintsOf } from './catalog.ts'
 import type { Pool, Queryable } from './driver.ts'
 import { OWN_TABLES } from './objects.ts'
 import { poolMembers } from './pool.ts'
@@ -43,15 +45,22 @@ export class MysqlEngine implements Engine {
   }
 
   async inspect(): Promise<Installation> {
-    const { id, tables } = await this.#watch.inspect()
+    const catalog = await this.#watch.inspect()
+    const { id, tables } = catalog
     const { defect } = tables.get('`undo_log`')!
     if (defect!.includes('InnoDB')) throw notInstalled(`undo_log must be dropped, because ${defect}`)
-    const own = [...tables.values()].filter(({ lockName }) => !OWN_TABLES.includes(lockName))
+    const own = [...tables.values()]
+      .filter(({ lockName }) => !OWN_TABLES.includes(lockName))
+      .map((table) => ({
+        ...table,
+        problem: table.problem ?? this.#watch.denied.get(table.name) ?? problemOfDeletes(catalog, table)
+      }))
     return {
       id,
       undoLog: 'undo_log',
       tables: own.filter(({ triggers }) => triggers.length > 0),
-      otherTables: own.filter(({ triggers }) => triggers.length === 0).map(({ name }) => name)
+      otherTables: own.filter(({ triggers }) => triggers.length === 0),
+      constraints: constraintsOf(catalog)
     }
   }
 

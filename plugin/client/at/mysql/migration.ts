@@ -1,16 +1,36 @@
 // The SQL that prepares a MySQL or MariaDB database for automatic rollback, and the SQL that removes that again.
 import { invalidOption } from '../../common/errors.ts'
-import { cannotUndo } from '../common/engine.ts'
-import { type Catalog, catalogOf } from './catalog.ts'
+import { cannotUndo, type MigrationOptions } from '../common/engine.ts'
+import { adaptTrigger } from './adapt-triggers.ts'
+import { cascadeTriggerOf } from './cascades.ts'
+import { type Catalog, catalogOf, type MysqlTable } from './catalog.ts'
 import { type Pool, query, quoted } from './driver.ts'
-import { CATALOG_QUERIES, dropTrigger, OBJECTS, REMOVAL, triggerNamesOf, triggersOn } from './objects.ts'
+import {
+  CATALOG_QUERIES,
+  dropTrigger,
+  OBJECTS,
+  OWN_TRIGGER,
+  REMOVAL,
+  triggerNamesOf,
+  triggersOn,
+  UNDOING,
+  UNIQUE_INDEXES
+} from './objects.ts'
 
 /**
  * Current triggers are never dropped, so applying this again leaves no gap. While a table has outdated or missing ones, its writes are refused.
  * @param names default: all tables that can be undone
  */
-export async function mysqlMigration(pool: Pool, names?: readonly string[]): Promise<string[]> {
-  const { tables } = await readCatalog(pool)
+export async function mysqlMigration(
+  pool: Pool,
+  names: readonly string[] | undefined,
+  options: MigrationOptions
+): Promise<string[]> {
+  const { catalog, adapted } = await readCatalog(
+    pool,
+    (table) => Boolean(options.adaptTriggers) && (names?.includes(table) ?? true)
+  )
+  const { tables } = catalog
   const named = names?.map((name) => {
     const table = tables.get(quoted(name))
     if (!table) throw invalidOption(name, 'a table in the database of the pool')
@@ -18,25 +38,48 @@ export async function mysqlMigration(pool: Pool, names?: readonly string[]): Pro
     return table
   })
   const chosen = named ?? [...tables.values()].filter(({ defect }) => !defect)
-  const wanted = new Set(chosen.flatMap(({ signature }) => triggerNamesOf(signature)))
+  const wanted = new Set(chosen.flatMap((table) => [...wantedOn(catalog, table).keys()]))
   // A table that was renamed has taken its triggers along, and a new one may need their names.
   const outdated = [...tables.values()].flatMap((table) => {
-    const old = table.triggers.filter((name) => !triggerNamesOf(table.signature).includes(name))
+    const current = [...triggerNamesOf(table), cascadeTriggerOf(catalog, table)?.name]
+    const old = presentOn(table).filter((name) => !current.includes(name))
     return !named || chosen.includes(table) ? old : old.filter((name) => wanted.has(name))
   })
-  const triggers = chosen.flatMap(triggersOn)
-  return [...OBJECTS, ...outdated.map(dropTrigger), ...triggers]
+  const triggers = chosen.flatMap((table) =>
+    [...wantedOn(catalog, table)].flatMap(([name, sql]) =>
+      options.changedOnly && presentOn(table).includes(name) ? [] : sql
+    )
+  )
+  const statements = [...(options.changedOnly ? [] : OBJECTS), ...outdated.map(dropTrigger), ...triggers]
+  for (const [table, name] of adapted)
+    if (chosen.some(({ lockName }) => lockName === table)) statements.push(...(await adaptTrigger(pool, name!)))
+  return statements
 }
 
 export async function mysqlRemoval(pool: Pool): Promise<string[]> {
-  const { tables } = await readCatalog(pool)
-  return [...[...tables.values()].flatMap(({ triggers }) => triggers.map(dropTrigger)), ...REMOVAL]
+  const { catalog } = await readCatalog(pool, () => false)
+  return [...[...catalog.tables.values()].flatMap(presentOn).map(dropTrigger), ...REMOVAL]
 }
 
-async function readCatalog(pool: Pool): Promise<Catalog> {
+const presentOn = ({ triggers, cascadeTriggers }: MysqlTable) => [...triggers, ...cascadeTriggers]
+
+/** The SQL of our triggers, by their names. */
+function wantedOn(catalog: Catalog, table: MysqlTable): Map<string, string> {
+  const wanted = new Map(triggersOn(table).map((sql, i) => [triggerNamesOf(table)[i]!, sql]))
+  const cascade = cascadeTriggerOf(catalog, table)
+  return cascade ? wanted.set(cascade.name, cascade.sql) : wanted
+}
+
+/** The catalog as it will be when the triggers in `adapted` no longer fire in a rollback. */
+async function readCatalog(pool: Pool, adapts: (table: string) => boolean) {
   const results = []
   for (const sql of CATALOG_QUERIES) results.push(await query(pool, sql))
   if (results[0]![0]![0] === null) throw invalidOption('the pool', 'connected to a database')
-  const catalog = catalogOf(results)
-  return { ...catalog, tables: new Map([...catalog.tables].sort(([a], [b]) => (a < b ? -1 : 1))) }
+  const triggers = results[CATALOG_QUERIES.findIndex((sql) => sql.includes('information_schema.triggers'))]!
+  const adapted = triggers.filter(
+    ([table, name, text]) => adapts(table!) && !OWN_TRIGGER.test(name!) && !text?.includes(UNDOING)
+  )
+  for (const trigger of adapted) trigger[2] = UNDOING
+  const catalog = catalogOf(results, await query(pool, UNIQUE_INDEXES))
+  return { catalog: { ...catalog, tables: new Map([...catalog.tables].sort(([a], [b]) => (a < b ? -1 : 1))) }, adapted }
 }

@@ -10,7 +10,7 @@ export interface Names {
   readonly forms: Set<Form>
 }
 
-export type Form = 'EXECUTE' | 'UPDATE IGNORE' | 'FOR PORTION OF'
+export type Form = 'EXECUTE' | 'UPDATE IGNORE' | 'DELETE IGNORE' | 'FOR PORTION OF'
 
 /** How texts are quoted: a backslash escapes a quote, or it does not, or their ends are not known and they are read as SQL. */
 export type Quoting = 'backslash' | 'standard' | 'unknown'
@@ -64,6 +64,7 @@ export function namesIn(sql: string, quoting: Quoting = 'backslash', names = noN
     if (token === 'portion' && previous === 'for') names.forms.add('FOR PORTION OF')
     if (token === 'ignore' && tokens[previous === 'low_priority' ? i - 2 : i - 1] === 'update')
       names.forms.add('UPDATE IGNORE')
+    if (token === 'ignore' && tokens.slice(Math.max(0, i - 3), i).includes('delete')) names.forms.add('DELETE IGNORE')
     if (token === '(') depth++
     else if (token === ')') depth--
     else if (token !== ';' && !token.endsWith('.')) {

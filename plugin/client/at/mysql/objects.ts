@@ -15,9 +15,20 @@ export const REFUSED = 'SE001'
 /** Not null during a rollback, when our triggers count the row changes in it. Triggers of the application have to test it. */
 export const UNDOING = '@seata_undoing'
 
-export const OWN_TABLES = ['undo_log', 'tcc_fence_log', 'seata_images', 'seata_installation']
-/** The group is the signature. */
-export const OWN_TRIGGER = /^seata_([0-9a-f]{16})_(?:insert|update|delete)$/
+export const OWN_TABLES = [
+  'undo_log',
+  'tcc_fence_log',
+  'seata_images',
+  'seata_installation',
+  'seata_outbox',
+  'seata_results',
+  'seata_idempotency'
+]
+/** The group is the signature. A `u` hides the triggers of a table without a primary key from 0.3.0, which would not start. */
+export const OWN_TRIGGER = /^seata_u?([0-9a-f]{16})_(?:insert|update|delete)$/
+
+/** Only the triggers of cascades.ts have this in their text. */
+export const WHILE_CASCADING = '@seata_capture IS NOT NULL AND @@foreign_key_checks'
 
 const EVENTS = ['insert', 'update', 'delete'] as const
 const SYSTEM = "('information_schema', 'performance_schema', 'mysql', 'sys')"
@@ -46,6 +57,13 @@ export const REACHABLE = `SELECT table_schema, table_name, IF(table_type = 'VIEW
     WHERE table_schema NOT IN ${SYSTEM} AND table_schema <> DATABASE()
   UNION ALL SELECT routine_schema, routine_name, 'routine' FROM information_schema.routines
     WHERE routine_schema NOT IN ${SYSTEM} AND routine_schema <> DATABASE()`
+
+/** Not among CATALOG_QUERIES, because the procedure of 0.3.0 does not have it. */
+export const UNIQUE_INDEXES = `SELECT table_name, index_name, column_name, nullable = 'YES' OR sub_part IS NOT NULL OR index_type <> 'BTREE'
+  FROM information_schema.statistics WHERE table_schema = DATABASE() AND non_unique = 0 ORDER BY index_name <> 'PRIMARY', index_name, seq_in_index`
+
+/** A dump of the schema alone, or a seed that empties all tables, leaves this table without its row. */
+export const NEW_ID = 'INSERT IGNORE INTO seata_installation VALUES (1, UUID())'
 
 /** The table of Java's client. Its unique key is the primary one here, which some hosted databases require. */
 const UNDO_LOG = `CREATE TABLE IF NOT EXISTS undo_log (
@@ -108,7 +126,7 @@ export const OBJECTS: readonly string[] = [
   UNDO_LOG,
   IMAGES,
   'CREATE TABLE IF NOT EXISTS seata_installation (one INT PRIMARY KEY, id CHAR(36) NOT NULL) ENGINE = InnoDB',
-  'INSERT IGNORE INTO seata_installation VALUES (1, UUID())',
+  NEW_ID,
   TAKE_IMAGES,
   WRITE_LOG,
   DESCRIBE_SCHEMA
@@ -125,12 +143,17 @@ export interface Recorded {
   readonly name: string
   readonly columns: readonly Column[]
   readonly key: readonly string[]
+  /** The name of the key's index. */
+  readonly index: string
 }
 
 /** It is in the names of a table's triggers and in their images, and changes whenever the triggers would have to. */
 export function signatureOf(table: Recorded): string {
   const known = { ...table, columns: table.columns.filter(({ codec }) => codec) }
-  const text = JSON.stringify([VERSION, table.name, imageStatement(known, 'update', 'new')])
+  return digestOf(JSON.stringify([VERSION, table.name, imageStatement(known, 'update', 'new')]))
+}
+
+export function digestOf(text: string): string {
   return createHash('sha256').update(text).digest('hex').slice(0, 16)
 }
 
@@ -143,8 +166,8 @@ function imageStatement({ name, columns, key }: Recorded, event: string, image: 
     FROM ${name} AS target WHERE ${isRow.join(' AND ')} LOCK IN SHARE MODE`
 }
 
-export function triggerNamesOf(signature: string): string[] {
-  return EVENTS.map((event) => `seata_${signature}_${event}`)
+export function triggerNamesOf({ signature, index }: { signature: string; index: string }): string[] {
+  return EVENTS.map((event) => `seata_${index === 'PRIMARY' ? '' : 'u'}${signature}_${event}`)
 }
 
 /** A failure is remembered until the commit: if a stored function or trigger handles the error, the row stays changed without an image. */
@@ -153,7 +176,7 @@ export function triggersOn(table: Recorded): string[] {
   return EVENTS.map((event, i) => {
     const images = [...(event === 'insert' ? [] : ['old']), ...(event === 'delete' ? [] : ['new'])]
     const size = images.map((image) => `LENGTH(${image}_image)`).join(' + ')
-    return `CREATE TRIGGER IF NOT EXISTS ${triggerNamesOf(signature)[i]} AFTER ${event.toUpperCase()} ON ${table.name} FOR EACH ROW
+    return `CREATE TRIGGER IF NOT EXISTS ${triggerNamesOf({ ...table, signature })[i]} AFTER ${event.toUpperCase()} ON ${table.name} FOR EACH ROW
 IF @seata_capture IS NOT NULL THEN BEGIN
   DECLARE old_image, new_image LONGBLOB;
   DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN SET @seata_failed = '${signature} failed'; RESIGNAL; END;

@@ -1,6 +1,7 @@
 // Finds what our triggers do not record: writes to tables that lack them, and cascades. Each check throws SEATA_CANNOT_UNDO.
 import type { Change } from '../common/changes.ts'
 import { cannotUndo } from '../common/engine.ts'
+import { problemOfDeletes } from './cascades.ts'
 import { type Catalog, columnsNamed, type Program, pathOf } from './catalog.ts'
 import type { Form, Names } from './names.ts'
 import { isRestorable } from './values.ts'
@@ -19,6 +20,12 @@ export function checkNames(catalog: Catalog, statements: Names): void {
     if (forms.has('EXECUTE')) throw cannotUndo(source, 'EXECUTE hides which tables it writes')
     for (const [form, how] of isMariaDb ? MISREPORTED_BY_MARIADB : [])
       if (forms.has(form)) throw cannotUndo(firstTable(catalog, targets) ?? source, `${form} fires triggers ${how}`)
+    const parent =
+      forms.has('DELETE IGNORE') &&
+      [...catalog.tables.values()].find(
+        ({ lockName, cascadeTriggers }) => cascadeTriggers.length > 0 && isNamed(catalog, targets, lockName)
+      )
+    if (parent) throw cannotUndo(parent.name, 'DELETE IGNORE could keep a row whose children are deleted')
     for (const name of all) {
       const isTarget = targets.has(name)
       // A name with a dot is that of an object in another database, or of a column.
@@ -44,24 +51,29 @@ export function checkNames(catalog: Catalog, statements: Names): void {
 }
 
 /** For a message: the name in SQL of a table that is among these names. */
-export function firstTable({ database, tables }: Catalog, names: ReadonlySet<string>): string | undefined {
-  const isNamed = (name: string) => names.has(name.toLowerCase()) || names.has(pathOf(database, name))
-  return [...tables.values()].find(({ lockName }) => isNamed(lockName))?.name
+export function firstTable(catalog: Catalog, names: ReadonlySet<string>): string | undefined {
+  return [...catalog.tables.values()].find(({ lockName }) => isNamed(catalog, names, lockName))?.name
 }
 
-export function checkChanges({ tables, foreignKeys }: Catalog, changes: readonly Change[]): void {
+function isNamed({ database }: Catalog, names: ReadonlySet<string>, name: string): boolean {
+  return names.has(name.toLowerCase()) || names.has(pathOf(database, name))
+}
+
+export function checkChanges(catalog: Catalog, changes: readonly Change[]): void {
   for (const [name, own] of Map.groupBy(changes, ({ table }) => table)) {
-    const table = tables.get(name)!
-    const keys = foreignKeys.filter(({ parent, onUpdate, onDelete }) => parent.table === name && (onUpdate || onDelete))
+    const table = catalog.tables.get(name)!
+    const problem = own.some(({ after }) => !after) && problemOfDeletes(catalog, table)
+    if (problem) throw cannotUndo(name, problem)
+    const keys = catalog.foreignKeys.filter(({ parent, onUpdate }) => parent.table === name && onUpdate)
     for (const { before, after } of own) {
       if (!before) continue
       const isLost = ({ name }: { name: string }) => before[name] !== after?.[name]
-      for (const key of keys) {
-        const action = after ? key.onUpdate : key.onDelete
-        if (!action || !columnsNamed(table, key.parent.columns).some(isLost)) continue
-        const cause = `ON ${after ? 'UPDATE' : 'DELETE'} ${action} of the foreign key ${key.name}`
-        throw cannotUndo(name, `${cause} changes rows of ${key.child.table} without firing triggers`)
-      }
+      const key = after && keys.find(({ parent }) => columnsNamed(table, parent.columns).some(isLost))
+      if (key)
+        throw cannotUndo(
+          name,
+          `ON UPDATE ${key.onUpdate} of the foreign key ${key.name} changes rows of ${key.child.table} without firing triggers`
+        )
       const inexact = table.columns.find((column) => isLost(column) && !isRestorable(column, before))
       if (inexact) throw cannotUndo(name, `its column ${inexact.name} held a decimal, date or blob inside JSON`)
     }

@@ -68,7 +68,7 @@ export class MysqlRestorer implements Restorer {
     const key = columnsNamed(table, table.key)
     const found: Row[] = []
     for (const batch of batchesOf(rows.map((row) => matching(key, row)))) {
-      const sql = `SELECT ${imageSql(table.columns, 'target')} FROM ${name} AS target FORCE INDEX (PRIMARY)
+      const sql = `SELECT ${imageSql(table.columns, 'target')} FROM ${name} AS target FORCE INDEX (${quoted(table.index)})
         WHERE ${batch.join(' OR ')} FOR UPDATE`
       for (const [image] of await query(this.#connection, sql)) {
         if (!image) throw cannotUndo(name, 'a row has grown beyond max_allowed_packet')

@@ -36,7 +36,7 @@ export function* undoStatements(table: MysqlTable, changes: readonly Change[]): 
   const key = columnsNamed(table, table.key)
   const image = (changes[0]!.before ?? changes[0]!.after)!
   const written = table.columns.filter(({ name, isGenerated }) => !isGenerated && Object.hasOwn(image, name))
-  const target = `${table.name} AS target FORCE INDEX (PRIMARY)`
+  const target = `${table.name} AS target FORCE INDEX (${quoted(table.index)})`
 
   function update({ before, after }: Change): string {
     const assigned = table.columns.flatMap((column) => {

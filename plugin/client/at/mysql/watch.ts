@@ -2,7 +2,7 @@
 import { notInstalled } from '../common/engine.ts'
 import { type Catalog, catalogOf } from './catalog.ts'
 import { errnoOf, type Queryable, query, type Rows } from './driver.ts'
-import { DESCRIBE, REACHABLE, VERSION } from './objects.ts'
+import { DESCRIBE, NEW_ID, REACHABLE, UNIQUE_INDEXES, VERSION } from './objects.ts'
 import { deniedTables } from './privileges.ts'
 
 export interface InstalledCatalog extends Catalog {
@@ -73,10 +73,19 @@ export class CatalogWatch {
       if (!MISSING.includes(errnoOf(error))) throw error
       throw notInstalled(`the database is not prepared for version ${VERSION} of automatic rollback`)
     })
-    const catalog = catalogOf(results, await query(this.#pool, REACHABLE))
-    if (!installation?.[0] || !catalog.tables.has('`undo_log`'))
+    const catalog = catalogOf(results, await query(this.#pool, UNIQUE_INDEXES), await query(this.#pool, REACHABLE))
+    const id = installation?.[0]?.[0] ?? (await this.#newId())
+    if (!id || !catalog.tables.has('`undo_log`'))
       throw notInstalled('the database is not prepared for automatic rollback')
     this.#counters = counters
-    return (this.#catalog = { ...catalog, id: installation[0][0]! })
+    return (this.#catalog = { ...catalog, id })
+  }
+
+  async #newId(): Promise<string | null | undefined> {
+    const rows = await query(this.#pool, NEW_ID).then(
+      () => query(this.#pool, 'SELECT id FROM seata_installation'),
+      () => []
+    )
+    return rows[0]?.[0]
   }
 }

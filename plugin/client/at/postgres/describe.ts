@@ -1,6 +1,19 @@
 // The function that describes a table for the client. Its result is a `PgTable`.
+import { NO_KEY } from '../common/engine.ts'
 
 export const TRIGGER = 'seata_capture'
+/** This setting is on during a rollback. Triggers of the application test it in their condition. */
+export const UNDOING = 'seata.undoing'
+/** For a row of `pg_trigger`. */
+export const FIRES_IN_UNDO = `tgname <> '${TRIGGER}' AND tgenabled = 'O' AND (NOT tgisinternal OR tgconstraint = 0) AND tgtype & 28 <> 0
+  AND (tgqual IS NULL OR strpos(pg_get_triggerdef(pg_trigger.oid), '''${UNDOING}''') = 0)`
+
+/** The numbers of the columns that identify a row: the primary key, or else the oldest index that is as good. */
+export const keyOf = (table: string) => `(
+  SELECT (indkey::int2[])[0:indnkeyatts - 1] FROM pg_index WHERE indrelid = ${table} AND (indisprimary
+    OR indisunique AND indimmediate AND indisvalid AND indpred IS NULL AND indexprs IS NULL AND NOT EXISTS (
+      SELECT FROM pg_attribute WHERE attrelid = indrelid AND attnum = ANY ((indkey::int2[])[0:indnkeyatts - 1]) AND NOT attnotnull))
+  ORDER BY NOT indisprimary, indexrelid LIMIT 1)`
 
 /** In a transaction with an older snapshot, `pg_attribute` shows the old columns, while triggers and these two functions see the current ones. */
 const HAS_OTHER_COLUMNS = `current_setting('transaction_isolation') <> 'read committed' AND (
@@ -23,6 +36,7 @@ AS $$
 DECLARE
   root oid := coalesce(pg_partition_root(relation), relation);
   family oid[] := ARRAY[relation, root];
+  key_numbers int2[] := ${keyOf('root')};
 BEGIN
   IF pg_partition_root(relation) = relation THEN
     WITH RECURSIVE tree (id) AS (SELECT root UNION ALL SELECT inhrelid FROM pg_inherits, tree WHERE inhparent = id)
@@ -36,19 +50,21 @@ BEGIN
       'isPartitioned', c.relkind = 'p',
       'columns', a.columns,
       'key', ARRAY(
-        SELECT attname FROM pg_constraint, unnest(conkey) WITH ORDINALITY AS k (number, place), pg_attribute
-        WHERE conrelid = root AND contype = 'p' AND attrelid = root AND attnum = k.number ORDER BY k.place),
+        SELECT attname FROM unnest(key_numbers) WITH ORDINALITY AS k (number, place), pg_attribute
+        WHERE attrelid = root AND attnum = k.number ORDER BY k.place),
       'hasTriggers', t.has_own OR r.has_own,
+      'firesInUndo', (t.fires OR r.has_own) IS TRUE,
       'hasDeferrableKey', k.has_deferrable,
       'hasUnprovenConstraint', k.has_unproven OR a.has_unproven,
       'hasChildTriggers', f.has_child_triggers,
       'hasHiddenRelative', f.has_hidden,
       'problem', CASE
-        WHEN k.has_primary IS NOT TRUE THEN 'it has no primary key'
-        WHEN t.is_captured IS NOT TRUE THEN 'its trigger ${TRIGGER} is missing or not ENABLE ALWAYS: apply the SQL from at-sql again'
-        WHEN t.has_forced OR r.has_forced THEN 'it has a trigger or rule that is ENABLE ALWAYS or ENABLE REPLICA'
+        WHEN key_numbers IS NULL THEN '${NO_KEY}'
+        WHEN t.is_captured IS NOT TRUE 
+          THEN format('its trigger ${TRIGGER} is missing or not ENABLE ALWAYS: apply the SQL from at-sql URL %I.%I', n.nspname, c.relname)
+        WHEN t.has_forced OR r.has_forced THEN 'it has a trigger or rule that is ENABLE ALWAYS or ENABLE REPLICA: use a plain ENABLE'
         WHEN ${hidesRows('c')}
-          THEN 'row-level security may hide its rows from the rollback'
+          THEN 'row-level security may hide its rows from the rollback: log in as its owner or with BYPASSRLS, and use SET ROLE'
         WHEN NOT (has_table_privilege(u.oid, root, 'SELECT') AND has_table_privilege(u.oid, root, 'INSERT')
           AND has_table_privilege(u.oid, root, 'UPDATE') AND has_table_privilege(u.oid, root, 'DELETE')
           AND has_schema_privilege(u.oid, n.oid, 'USAGE'))
@@ -59,18 +75,18 @@ BEGIN
       END)
     FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace JOIN pg_roles u ON u.rolname = session_user,
       (SELECT bool_or(tgname = '${TRIGGER}' AND tgenabled = 'A' AND tgrelid = relation) AS is_captured,
+         bool_or(${FIRES_IN_UNDO}) AS fires,
          bool_or(tgname <> '${TRIGGER}' AND tgenabled = 'O') AS has_own,
          bool_or(tgname <> '${TRIGGER}' AND tgenabled IN ('A', 'R')) AS has_forced
        FROM pg_trigger WHERE tgrelid = ANY (family) AND (NOT tgisinternal OR tgconstraint = 0)) t,
       (SELECT bool_or(ev_enabled = 'O') AS has_own, bool_or(ev_enabled IN ('A', 'R')) AS has_forced
        FROM pg_rewrite WHERE ev_class = root) r,
-      (SELECT bool_or(contype = 'p' AND conrelid = root) AS has_primary,
-         bool_or(condeferrable AND contype IN ('p', 'u', 'x')) AS has_deferrable,
+      (SELECT bool_or(condeferrable AND contype IN ('p', 'u', 'x')) AS has_deferrable,
          bool_or(NOT convalidated OR contype = 'c' AND pg_get_constraintdef(oid) ~* 'now\\(|_timestamp\\(|current_|localtime') AS has_unproven
        FROM pg_constraint WHERE conrelid IN (relation, root)) k,
       LATERAL (SELECT array_agg(number) FILTER (WHERE o.confrelid = relation) AS referenced,
          bool_or(o.confrelid = relation AND NOT ARRAY[o.confdeltype, o.confupdtype] <@ '{a,r}' AND (other.relhasrules
-           OR EXISTS (SELECT FROM pg_trigger WHERE tgrelid = other.oid AND tgtype & 1 = 0))) AS has_child_triggers,
+           OR EXISTS (SELECT FROM pg_trigger WHERE tgrelid = other.oid AND tgtype & 1 = 0 AND (tgenabled <> 'O' OR ${FIRES_IN_UNDO})))) AS has_child_triggers,
          bool_or(NOT (has_table_privilege(u.oid, other.oid, 'SELECT') AND has_schema_privilege(u.oid, other.relnamespace, 'USAGE'))
            OR ${hidesRows('other')}) AS has_hidden
        FROM pg_trigger JOIN pg_constraint o ON o.oid = tgconstraint JOIN pg_class other ON other.oid = tgconstrrelid, unnest(o.confkey) number

@@ -1,29 +1,26 @@
 // Automatic rollback for PostgreSQL and the driver `pg`.
 
 import { formatAddress } from '../../../../tc-core/base/address.ts'
-import { invalidOption } from '../../common/errors.ts'
 import type { Database, Session } from '../../databases/database.ts'
 import { type FoundTable, findOwnTable } from '../../databases/own-tables.ts'
 import { type PgPool, PostgresDatabase } from '../../databases/postgres.ts'
 import type { Branches } from '../common/connection.ts'
-import { type Engine, type Installation, type Limits, notInstalled, type Restorer } from '../common/engine.ts'
+import {
+  ADAPT_TRIGGERS,
+  type Constraints,
+  type Engine,
+  type Installation,
+  type Limits,
+  notInstalled,
+  type Restorer
+} from '../common/engine.ts'
+import { CONSTRAINTS } from './constraints.ts'
 import { TRIGGER } from './describe.ts'
 import { type PgClient, type PgTable, select, selectJson, tableOf } from './images.ts'
-import { OBJECTS, REMOVAL, VERSION } from './objects.ts'
+import { TABLES } from './migration.ts'
+import { NEW_ID, VERSION } from './objects.ts'
 import { type Pool, poolMembers } from './pool.ts'
 import { PgRestorer } from './restorer.ts'
-
-/** The tables of the application, without partitions, those of extensions, and Seata's own. */
-const TABLES = `SELECT c.oid, format('%I.%I', nspname, relname) AS name,
-    EXISTS (SELECT FROM pg_constraint WHERE conrelid = c.oid AND contype = 'p') AS has_key,
-    EXISTS (SELECT FROM pg_trigger WHERE tgrelid = c.oid AND tgname = '${TRIGGER}') AS has_trigger,
-    nspname = ANY (current_schemas(false)) AS is_in_path,
-    format('CALL seata.watch(%L)', format('%I.%I', nspname, relname)) AS migration
-  FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
-  WHERE relkind IN ('r', 'p') AND NOT relispartition AND relpersistence <> 't' AND relname NOT IN ('undo_log', 'tcc_fence_log')
-    AND nspname NOT IN ('seata', 'pg_catalog', 'information_schema')
-    AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = c.oid AND deptype = 'e')
-  ORDER BY name`
 
 /** Whether row-level security limits a role that may read the table $1 directly. */
 const EXPOSED = `SELECT FROM pg_class log, aclexplode(log.relacl) LEFT JOIN pg_roles ON pg_roles.oid = grantee
@@ -32,8 +29,7 @@ const EXPOSED = `SELECT FROM pg_class log, aclexplode(log.relacl) LEFT JOIN pg_r
 
 const INSPECT = `SELECT json_build_object(
     'tables', coalesce(json_agg(seata.describe(oid)) FILTER (WHERE has_trigger), '[]'),
-    'readOnly', coalesce(json_agg(name) FILTER (WHERE NOT has_table_privilege(oid, 'INSERT, UPDATE, DELETE')), '[]'),
-    'otherTables', coalesce(json_agg(name) FILTER (WHERE is_in_path AND NOT has_trigger), '[]'))
+    'otherTables', coalesce(json_agg(seata.describe(oid)) FILTER (WHERE is_in_path AND NOT has_trigger), '[]'))
   FROM (${TABLES}) AS tables`
 
 /** After this time the connection is free for other rollbacks, and the coordinator repeats this one. */
@@ -67,7 +63,7 @@ export class PostgresEngine implements Engine {
       const undoLog = await findOwnTable(session, 'undo_log', 'session_user')
       const [[installation] = []] = await select(client, "SELECT to_regclass('seata.installation')")
       if (!undoLog || !installation) throw notInstalled('the database is not prepared for automatic rollback')
-      const [[id, version] = []] = await select(client, 'SELECT id, version FROM seata.installation')
+      const [[id, version] = []] = await readId(client)
       if (Number(version) !== VERSION) throw notInstalled(`the triggers have version ${version}, and not ${VERSION}`)
       // Hosted databases have their own rules for this privilege, so it is tried.
       await client.query('SAVEPOINT trial')
@@ -75,15 +71,21 @@ export class PostgresEngine implements Engine {
       this.#mayTurnOffTriggers = await trial.then(Boolean, () => false)
       await client.query('ROLLBACK TO SAVEPOINT trial')
       this.#undoLog = undoLog
-      type Inspected = { tables: PgTable[]; readOnly: string[]; otherTables: string[] }
-      const { tables, readOnly, otherTables } = await selectJson<Inspected>(client, INSPECT)
-      // A table that this user only reads must not fail the start.
-      const judged = tables
-        .flatMap((table) => this.#judge([tableOf(table)]))
-        .map((table) => (readOnly.includes(table.name) ? { ...table, problem: null } : table))
+      // Compiling these queries would take longer than running them.
+      await client.query('SET LOCAL jit = off')
+      const { tables, otherTables } = await selectJson<Record<'tables' | 'otherTables', PgTable[]>>(client, INSPECT)
+      const constraints = await selectJson<Constraints>(client, CONSTRAINTS)
+      const judged = tables.flatMap((table) => this.#judge([tableOf(table)]))
       const isLogExposed = (await select(client, EXPOSED, [undoLog.stored])).length > 0
       // Services with other search paths may each have an `undo_log`, and cannot stand in for each other.
-      return { id: `${id} ${undoLog.stored}`, undoLog: undoLog.usable, isLogExposed, tables: judged, otherTables }
+      return {
+        id: `${id} ${undoLog.stored}`,
+        undoLog: undoLog.usable,
+        isLogExposed,
+        tables: judged,
+        otherTables,
+        constraints
+      }
     })
   }
 
@@ -93,9 +95,9 @@ export class PostgresEngine implements Engine {
     const problemOf = ({ problem, hasTriggers, hasDeferrableKey }: PgTable) => {
       if (problem || !triggered) return problem
       if (hasTriggers && !this.#mayTurnOffTriggers)
-        return 'its triggers or rules would fire again: GRANT SET ON PARAMETER session_replication_role to the user'
+        return `its triggers or rules would fire again: ${ADAPT_TRIGGERS}, or GRANT SET ON PARAMETER session_replication_role to the user`
       return hasDeferrableKey
-        ? `its deferrable key cannot be checked while the triggers of ${triggered.name} are off`
+        ? `its deferrable key cannot be checked while the triggers of ${triggered.name} are off: ${ADAPT_TRIGGERS}`
         : null
     }
     return tables.map((table) => ({ ...table, problem: problemOf(table) }))
@@ -112,22 +114,9 @@ export class PostgresEngine implements Engine {
   }
 }
 
-/** @param names default: all tables in the search path that have a primary key */
-export async function postgresMigration(pool: PgPool, names?: readonly string[]): Promise<string[]> {
-  const client = pool as unknown as PgClient
-  const tables = await select(client, TABLES)
-  const chosen = names ? [] : tables.filter(([, , hasKey, , isInPath]) => hasKey === 't' && isInPath === 't')
-  for (const name of names ?? []) {
-    const [[oid] = []] = await select(client, 'SELECT coalesce(to_regclass(quote_ident($1)), to_regclass($1))::oid', [
-      name
-    ])
-    const table = tables.find(([id, , hasKey]) => id === oid && hasKey === 't')
-    if (!table) throw invalidOption(name, 'a table with a primary key, and no partition')
-    chosen.push(table)
-  }
-  return [...OBJECTS, ...chosen.map((table) => table.at(-1)!)]
-}
-
-export async function postgresRemoval(): Promise<string[]> {
-  return [...REMOVAL]
+async function readId(client: PgClient): Promise<(string | null)[][]> {
+  const sql = 'SELECT id, version FROM seata.installation ORDER BY id'
+  const rows = await select(client, sql)
+  if (rows.length > 0) return rows
+  return select(client, `${NEW_ID}; ${sql}`).catch(() => Promise.reject(notInstalled('seata.installation is empty')))
 }

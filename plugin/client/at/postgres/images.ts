@@ -30,7 +30,7 @@ export interface PgTable extends Table {
   readonly relation: string
   readonly columns: readonly PgColumn[]
   readonly isPartitioned: boolean
-  /** Triggers or rules of the user. */
+  /** Triggers or rules of the user that would fire in a rollback. */
   readonly hasTriggers: boolean | null
   readonly hasDeferrableKey: boolean | null
   /** Existing rows may violate it, because it is NOT VALID or reads the clock. */
@@ -58,10 +58,13 @@ export async function selectJson<T>(client: PgClient, text: string, values?: rea
   return JSON.parse((await select(client, text, values))[0]![0] ?? 'null')
 }
 
-export function tableOf(described: Omit<PgTable, 'hasJavaKey'>): PgTable {
+/** For 0.3.0, the database's `hasTriggers` counts adapted triggers too. Its own function has no `firesInUndo`. */
+export function tableOf(described: Omit<PgTable, 'hasJavaKey'> & { firesInUndo?: boolean }): PgTable {
   const { key, columns } = described
   return {
     ...described,
+    hasTriggers: described.firesInUndo ?? described.hasTriggers,
+    columns: columns.map((column) => ({ ...column, isGenerated: column.generated !== '' })),
     hasJavaKey: columns.every(({ name, type }) => !key.includes(name) || JAVA_KEY_TYPE.test(type))
   }
 }

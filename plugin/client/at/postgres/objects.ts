@@ -39,8 +39,15 @@ const UNDO_LOG = ownTableSql({
       WHERE row_security_active(root) OR NOT has_table_privilege(root, 'SELECT'))`
 })
 
-/** Only Java's client uses it, and names it in its statements. */
-const JAVA_SEQUENCE = 'CREATE SEQUENCE IF NOT EXISTS undo_log_id_seq'
+/** Java's client names it in its statements, and the table of 0.3.0 takes its ids from it. */
+const LOG_SEQUENCE = `DO $$ BEGIN
+  CREATE SEQUENCE IF NOT EXISTS undo_log_id_seq;
+  GRANT USAGE ON SEQUENCE undo_log_id_seq TO PUBLIC;
+EXCEPTION WHEN insufficient_privilege THEN NULL;
+END $$`
+
+/** A dump of the schema alone, or a seed that empties all tables, leaves this table without its row. */
+export const NEW_ID = `INSERT INTO seata.installation SELECT gen_random_uuid(), ${VERSION} WHERE NOT EXISTS (SELECT FROM seata.installation)`
 
 /**
  * No row of it is ever committed. The rows of a transaction form a linked list, which begins at the setting `seata.last_image`. Reading them through
@@ -156,11 +163,10 @@ END $$`
 /** Each statement may be repeated. */
 export const OBJECTS: readonly string[] = [
   UNDO_LOG,
-  JAVA_SEQUENCE,
+  LOG_SEQUENCE,
   'CREATE SCHEMA IF NOT EXISTS seata',
   'CREATE TABLE IF NOT EXISTS seata.installation AS SELECT gen_random_uuid() AS id, 0 AS version',
-  // A dump of the schema alone has the table without its row.
-  'INSERT INTO seata.installation SELECT gen_random_uuid(), 0 WHERE NOT EXISTS (SELECT FROM seata.installation)',
+  NEW_ID,
   IMAGES,
   CAPTURE,
   TEXT_OF,

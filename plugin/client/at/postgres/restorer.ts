@@ -3,7 +3,7 @@
 import { SeataError } from '../../common/errors.ts'
 import { type Change, type KeyOf, netOf, type Row, valuesOf } from '../common/changes.ts'
 import { cannotUndo, type Restorer } from '../common/engine.ts'
-import { TRIGGER } from './describe.ts'
+import { TRIGGER, UNDOING } from './describe.ts'
 import { checkForeignKeys } from './foreign-keys.ts'
 import { changesOf, type Image, type PgClient, type PgTable, rowReader, select, selectJson, tableOf } from './images.ts'
 import { TEXT_SETTINGS } from './objects.ts'
@@ -20,7 +20,8 @@ const SETTINGS = [
   // A nested loop restores the rows in the order in which they are given.
   'enable_hashjoin = off',
   'enable_mergejoin = off',
-  'seata.committing = on'
+  'seata.committing = on',
+  `${UNDOING} = on`
 ]
 
 /** A cascade to a table without our trigger leaves no images, but it shows in the statistics of this connection. */

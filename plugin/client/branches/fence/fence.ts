@@ -3,7 +3,7 @@
 import { NeedsOperator, SeataError } from '../../common/errors.ts'
 import type { Branch, PhaseTwoResult } from '../../connection/resource.ts'
 import type { Database, Dialect, Session } from '../../databases/database.ts'
-import { findOwnTable, isMissingTable } from '../../databases/own-tables.ts'
+import { findOwnTable, isDuplicateKey, isMissingTable } from '../../databases/own-tables.ts'
 import { runHandler } from './handler-client.ts'
 import { FENCE_TABLE, FenceStatus } from './table.ts'
 
@@ -11,7 +11,7 @@ const { Tried, Committed, RolledBack, Suspended, Started, Cancelled } = FenceSta
 
 export type FencedBranch = Pick<Branch, 'xid' | 'branchId' | 'resourceId'>
 /** Gets the connection of the local transaction. */
-export type Handler<T> = (client: unknown) => T | PromiseLike<T>
+export type Handler<T> = (client: unknown, session: Session) => T | PromiseLike<T>
 
 /** How many old rows one local transaction deletes. */
 export const CLEAN_BATCH = 200
@@ -37,8 +37,6 @@ function statementsOf(dialect: Dialect, table: string) {
   }
 }
 
-const DUPLICATE_KEY = ['23505', 'ER_DUP_ENTRY']
-
 export class Fence {
   readonly #phaseOne: Database
   readonly #phaseTwo: Database
@@ -49,6 +47,11 @@ export class Fence {
     this.#phaseOne = phaseOne
     this.#phaseTwo = phaseTwo
     this.#sql = statementsOf(phaseOne.dialect, FENCE_TABLE)
+  }
+
+  /** The connections that requests cannot use up. */
+  get database(): Database {
+    return this.#phaseTwo
   }
 
   /** Finds the table. Rejects with SEATA_FENCE_UNAVAILABLE if it cannot be read. */
@@ -147,7 +150,7 @@ export class Fence {
   }
 
   #run<T>(session: Session, handler: Handler<T>): Promise<T> {
-    return runHandler(handler, session.client, this.#phaseOne.dialect)
+    return runHandler((client) => handler(client, session), session.client, this.#phaseOne.dialect)
   }
 
   async #lockToUndo(session: Session, branch: FencedBranch, hadRow: boolean): Promise<number | undefined> {
@@ -160,7 +163,7 @@ export class Fence {
     try {
       await session.query(this.#sql.insert, [...keyOf(branch), branch.resourceId, status])
     } catch (error) {
-      throw DUPLICATE_KEY.includes((error as NodeJS.ErrnoException).code ?? '') ? tooLate(branch) : error
+      throw isDuplicateKey(error) ? tooLate(branch) : error
     }
   }
 

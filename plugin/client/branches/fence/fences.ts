@@ -10,20 +10,20 @@ import { Fence } from './fence.ts'
 
 export const CLEAN_INTERVAL_MS = 60_000
 
-export function databaseOf(pool: unknown): Database {
+export function databaseOf(pool: unknown, option = 'fence'): Database {
   if (typeof pool === 'object' && pool !== null) {
     if (isPgPool(pool)) return new PostgresDatabase(pool)
     const mysqlPool = mysqlPoolOf(pool)
     if (mysqlPool) return new MysqlDatabase(mysqlPool)
   }
-  throw invalidOption('fence', 'a pool of pg or mysql2, or false')
+  throw invalidOption(option, `a pool of pg or mysql2${option === 'fence' ? ', or false' : ''}`)
 }
 
 export class Fences {
   readonly #log: Logger
   readonly #byPool = new Map<unknown, Fence>()
   readonly #ownPools: Database[] = []
-  readonly #cleaned: { fence: Fence; action: string; retention: number }[] = []
+  readonly #cleaned: { action: string; clean(): Promise<boolean> }[] = []
   #timer: NodeJS.Timeout | undefined
   #cleaning: Promise<void> | undefined
   #isClosed = false
@@ -33,10 +33,10 @@ export class Fences {
   }
 
   /** Connects to nothing yet. */
-  of(pool: unknown): Fence {
+  of(pool: unknown, option?: string): Fence {
     let fence = this.#byPool.get(pool)
     if (!fence) {
-      const database = databaseOf(plainPoolOf(pool))
+      const database = databaseOf(plainPoolOf(pool), option)
       const own = database.duplicate()
       this.#ownPools.push(own)
       fence = new Fence(database, own)
@@ -45,9 +45,9 @@ export class Fences {
     return fence
   }
 
-  /** Deletes the rows of an action from now on, `retention` ms after their branches have ended. Rows of other actions may belong to other services. */
-  keepClean(fence: Fence, action: string, retention: number): void {
-    this.#cleaned.push({ fence, action, retention })
+  /** @param clean deletes some old rows, and resolves with whether there may be more */
+  keepClean(action: string, clean: () => Promise<boolean>): void {
+    this.#cleaned.push({ action, clean })
     this.#timer ??= setInterval(() => {
       this.#cleaning ??= this.#clean().finally(() => (this.#cleaning = undefined))
     }, CLEAN_INTERVAL_MS).unref()
@@ -62,11 +62,11 @@ export class Fences {
   }
 
   async #clean(): Promise<void> {
-    for (const { fence, action, retention } of this.#cleaned) {
+    for (const { action, clean } of this.#cleaned) {
       try {
-        while (!this.#isClosed && (await fence.clean(action, retention)));
+        while (!this.#isClosed && (await clean()));
       } catch (error) {
-        this.#log.warn({ err: error, action }, 'old rows of tcc_fence_log could not be deleted')
+        this.#log.warn({ err: error, action }, 'old rows of an action could not be deleted')
       }
     }
   }

@@ -60,13 +60,13 @@ async function start(t: ExecutionContext, database: AtDatabase, schema: string, 
   return { ...service, ...checksOf(t, database, service) }
 }
 
-mysqlTest('a change that could cascade is refused, also for a foreign key that is new', async (t, database) => {
+mysqlTest('a change that could cascade is refused for a foreign key that is new', async (t, database) => {
   const { isRestored, isRefused, needsOperator } = await start(t, database, STOCK)
   await isRestored('DELETE FROM stock WHERE id = 1')
   await database.sql(`CREATE TABLE line (id INT PRIMARY KEY, item INT,
     CONSTRAINT of_item FOREIGN KEY (item) REFERENCES stock (ID) ON DELETE CASCADE ON UPDATE SET NULL); INSERT INTO line VALUES (1, 1)`)
-  await isRefused('DELETE FROM stock WHERE id = 1', /`stock`.*ON DELETE CASCADE.*of_item.*`line`/)
-  await isRefused('REPLACE INTO stock VALUES (1, 5)', /ON DELETE CASCADE/)
+  await isRefused('DELETE FROM stock WHERE id = 1', /`stock`.*ON DELETE.*at-sql/)
+  await isRefused('REPLACE INTO stock VALUES (1, 5)', /ON DELETE/)
   await isRefused('UPDATE stock SET id = 9 WHERE id = 1', /`stock`.*ON UPDATE SET NULL/)
   await database.migrate()
   await isRestored(TAKE, 'INSERT INTO stock VALUES (4, 1)', 'INSERT INTO line VALUES (2, 4)', 'DELETE FROM line')
@@ -81,6 +81,7 @@ mysqlTest('another database is not written, neither directly nor by a cascade', 
   await database.sql(`CREATE DATABASE ${own}_b; CREATE TABLE ${own}_b.line (id INT PRIMARY KEY, item INT,
     FOREIGN KEY (item) REFERENCES ${own}.stock (id) ON DELETE CASCADE); INSERT INTO ${own}_b.line VALUES (7, 1)`)
   await isRefused(`DELETE FROM ${own}_b.line`, /`line`.*not in the database of the pool/)
+  await database.migrate()
   await isRefused('DELETE FROM stock', /ON DELETE CASCADE.*_b`.`line`/)
   await isRestored(`INSERT INTO ${own}.stock SELECT * FROM ${own}_b.line`)
   await t.throwsAsync(
@@ -154,7 +155,7 @@ mysqlTest(
     const [{ Trigger: name }] = await database.sql("SHOW TRIGGERS WHERE Event = 'DELETE' AND `Table` = 'stock'")
     await database.sql(`DROP TRIGGER ${name}`)
     await isRefused('DELETE FROM stock', /`stock`.*outdated/)
-    await t.throwsAsync(database.service({ resourceId: 'later' }), { message: /`stock`.*outdated/ })
+    t.regex(JSON.stringify((await database.service()).lines), /`stock`.*outdated/)
   }
 )
 
@@ -255,7 +256,7 @@ mysqlTest(
 mysqlTest('tables that cannot be undone are left out of the migration, and refused', async (t, database) => {
   const tables: [string, string, RegExp][] = [
     ['isam', '(id INT PRIMARY KEY) ENGINE = MyISAM', /`isam`.*engine is MyISAM/],
-    ['keyless', '(id INT NOT NULL UNIQUE)', /`keyless`.*no primary key/]
+    ['keyless', '(id INT UNIQUE)', /`keyless`.*no primary key/]
   ]
   if (await isMariaDb(database))
     tables.push(['dated', '(id INT PRIMARY KEY) WITH SYSTEM VERSIONING', /`dated`.*history/])
@@ -361,7 +362,7 @@ mysqlTest(
     const name = new URL(database.url).pathname.slice(1)
     await database.migrate(
       `${STOCK}; CREATE TABLE secret (item INT, FOREIGN KEY (item) REFERENCES stock (id) ON DELETE CASCADE);
-    CREATE TABLE ledger (id INT PRIMARY KEY)`
+    INSERT INTO secret VALUES (1); CREATE TABLE ledger (id INT PRIMARY KEY)`
     )
     const grants = ['stock', 'undo_log'].map(
       (table) => `GRANT SELECT, INSERT, UPDATE, DELETE ON ${table} TO ${name}@'127.0.0.1'`

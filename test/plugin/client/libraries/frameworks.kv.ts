@@ -1,11 +1,11 @@
 // The client under real frameworks and plugins, and the recipes of docs/node-frameworks.md. The first run installs them from the npm registry.
 import { execFile } from 'node:child_process'
-import { writeFileSync } from 'node:fs'
+import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import test from 'ava'
-import { blocksOf, ROOT } from '../../../docs/markdown.ts'
+import { blocksOf, ROOT, read } from '../../../docs/markdown.ts'
 import { temporaryDirectory } from '../../../support/directory.ts'
 import { longTest } from '../../../support/long-test.ts'
 import { packageOf } from '../../../upgrade/packages.ts'
@@ -173,4 +173,29 @@ longTest('fetch carries the XID under Jest', async (t) => {
   )
   await promisify(execFile)(process.execPath, ['--experimental-vm-modules', jest, '-i', '--no-cache'], { cwd })
   t.is(`/${requests[0]!.headers.tx_xid}`, requests[0]!.url)
+})
+
+longTest('the test of node-testing.md passes with each runner', async (t) => {
+  const cwd = temporaryDirectory(t)
+  const packages = {
+    'fastify-seata': packageOf(ROOT),
+    fastify: join(ROOT, 'node_modules/fastify'),
+    jest: join(await install('jest'), 'node_modules/jest'),
+    vitest: join(await install('vitest', 'vite'), 'node_modules/vitest')
+  }
+  mkdirSync(join(cwd, 'node_modules'))
+  for (const [name, folder] of Object.entries(packages)) symlinkSync(folder, join(cwd, 'node_modules', name))
+  writeFileSync(join(cwd, 'package.json'), '{"type":"module","jest":{"testTimeout":600000}}')
+  // Vitest would take a linked package for source code.
+  writeFileSync(
+    join(cwd, 'vitest.config.js'),
+    'export default { test: { testTimeout: 0, server: { deps: { external: [/seata-package/] } } } }'
+  )
+  const runners = [...read('docs/node-testing.md').matchAll(/\| `(.+)` \| `node (.+)` \|/g)]
+  t.is(runners.length, 3)
+  for (const [, module, args] of runners) {
+    writeFileSync(join(cwd, 'a.test.js'), blocksOf('docs/node-testing.md', 'js')[0]!.replace('node:test', module!))
+    const { stdout, stderr } = await promisify(execFile)(process.execPath, args!.split(' '), { cwd })
+    t.regex(stdout + stderr, /pass 1|1 passed/)
+  }
 })

@@ -1,5 +1,6 @@
 // Runs generated programs on two services, a coordinator and PostgreSQL, and judges them by the accounts and by the coordinator's own record.
 import { join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 import pg from 'pg'
 import { Agent, getGlobalDispatcher, interceptors, setGlobalDispatcher } from 'undici'
 import { type Runtime, systemRuntime } from '../../../../tc-core/base/runtime.ts'
@@ -32,15 +33,19 @@ type End = 'committed' | 'rolledBack' | 'stuck' | 'open'
 export async function openBank(t: TestContext, released?: string) {
   const load = (path: string) =>
     import(join(released ?? join(import.meta.dirname, '../../../..'), 'plugin/client', path))
-  const [{ addClient }, { atSql, fenceSql }] = await Promise.all([load('routes/plugin.ts'), load('index.ts')])
+  const [{ addClient }, { atSql, fenceSql, tablesSql }] = await Promise.all([
+    load('routes/plugin.ts'),
+    load('index.ts')
+  ])
   const server = await startPostgres()
   t.teardown(() => server.stop())
   const plain = new pg.Pool({ connectionString: await server.createDatabase(), max: 40 }).on('error', () => {})
   t.teardown(() => plain.end())
   await plain.query(
-    'CREATE TABLE account (seed int, id int, balance int DEFAULT 0, held int DEFAULT 0, PRIMARY KEY (seed, id))'
+    'CREATE TABLE account (seed int, id int, balance int DEFAULT 0, held int DEFAULT 0, views int DEFAULT 0, PRIMARY KEY (seed, id))'
   )
-  for (const sql of [fenceSql('postgres'), ...(await atSql(plain))]) await plain.query(sql)
+  for (const sql of [...(tablesSql?.('postgres') ?? [fenceSql('postgres')]), ...(await atSql(plain))])
+    await plain.query(sql)
 
   let run: Run
   let answers = 0
@@ -79,7 +84,7 @@ export async function openBank(t: TestContext, released?: string) {
       run: () => run,
       plain,
       callee,
-      actionOptions: released ? {} : { nested: 'outside' },
+      isCurrent: !released,
       addClient: (app) => addClient(app, options, { runtime: { ...systemRuntime, timer } })
     })
     t.teardown(() => service.app.close())
@@ -104,12 +109,30 @@ export async function openBank(t: TestContext, released?: string) {
     return needsOperator ? 'stuck' : (outcome as End)
   }
 
+  async function checkKeyAndMessages(end: End): Promise<void> {
+    if (run.program.isRoute && end !== 'rolledBack') {
+      const { code } = await launch()
+      if (run.launches > 1 || code !== (end === 'committed' ? end : 'SEATA_KEY_IN_USE'))
+        run.faults.push(`a repeated request got ${code}, after ${run.launches} runs`)
+    } else if ((await plain.query('SELECT FROM seata.idempotency WHERE xid = $1', [run.xid])).rowCount)
+      run.faults.push('the key stays taken')
+    await eventually(
+      async () => (await plain.query('SELECT FROM seata.outbox WHERE expires IS NULL')).rowCount === 0,
+      'the messages'
+    )
+    if (!isDeepStrictEqual(run.sent, end === 'committed' ? run.announced : new Set()))
+      run.faults.push(`${run.sent.size} of ${run.announced.size} messages were sent when it is ${end}`)
+  }
+
   return async (program: Program): Promise<{ end: End; faults: string[] }> => {
     run = new Run(program)
     answers = logger.lines.length = 0
     const count = program.writes.flatMap(({ entries }) => entries).length
     await plain.query('INSERT INTO account SELECT $1, generate_series(0, $2 - 1)', [program.seed, count])
-    const { code, message = '' } = await launch()
+    let answer = await launch()
+    // If the answer about its key is lost, the request ends before its handler, and the caller repeats it.
+    if (run.launches === 0) answer = await launch()
+    const { code, message = '' } = answer
     const isPending =
       message.includes('is being rolled back') || logger.lines.some(({ text }) => text.includes('not rolled back yet'))
     run.answered.resolve()
@@ -118,19 +141,23 @@ export async function openBank(t: TestContext, released?: string) {
     const told =
       { committed: 'committed', SEATA_NEEDS_OPERATOR: 'stuck', SEATA_OUTCOME_UNKNOWN: 'unknown' }[code!] ?? 'rolledBack'
     if (told !== end && !(isPending && end === 'stuck')) run.faults.push(`told ${told}, but it is ${end}`)
-    const { rows } = await plain.query('SELECT balance, held FROM account WHERE seed = $1 ORDER BY id', [program.seed])
+    if (!released) await checkKeyAndMessages(end)
+    const { rows } = await plain.query('SELECT balance, held, views FROM account WHERE seed = $1 ORDER BY id', [
+      program.seed
+    ])
     return { end, faults: [...new Set([...run.faults, ...faultsOf(run, end, rows)])] }
   }
 }
 
 function* faultsOf(
-  { program, payments, spent, succeeded, later }: Run,
+  { program, payments, spent, succeeded, later, views }: Run,
   end: End,
-  rows: { balance: number; held: number }[]
+  rows: { balance: number; held: number; views: number }[]
 ) {
   const moved = rows.map(({ balance }) => balance)
   for (const { account, amount } of [...payments.values()].flat()) moved[account]! += amount
   for (const account of spent) moved[account]! += 10
+  if (rows.reduce((sum, row) => sum + row.views, 0) !== views) yield 'a plain write to another column was lost'
   if (later !== undefined && later !== (end === 'committed'))
     yield `later work ${later ? 'runs' : 'fails'} when it is ${end}`
   if (end === 'stuck' && spent.length === 0) yield 'stuck without a plain writer'

@@ -24,7 +24,8 @@ export interface Write {
 
 export type Node =
   | Write
-  | { readonly type: 'throw' | 'timeout' | 'pause' }
+  | { readonly type: 'throw' | 'timeout' }
+  | { readonly type: 'pause'; readonly announces?: number | undefined }
   | { readonly type: 'inTurn' | 'all'; readonly parts: readonly Node[] }
   | { readonly type: 'nested' | 'caught' | 'unawaited' | 'mayFail' | 'later'; readonly body: Node }
   /** After the work, the answer is `lost`, or is a 503 that the dispatcher `retries`. */
@@ -60,7 +61,11 @@ export function generate(seed: number): Program {
   const perhapsRemote = (body: Node): Node => (next() < 0.2 ? { type: 'call', body } : body)
   const transfer = (failures: number): Node => ({
     type: pick(['inTurn', 'inTurn', 'all']),
-    parts: [perhapsRemote(write([-10], failures / 2)), { type: 'pause' }, perhapsRemote(write([10], failures))]
+    parts: [
+      perhapsRemote(write([-10], failures / 2)),
+      { type: 'pause', announces: seed % 2 ? accounts : undefined },
+      perhapsRemote(write([10], failures))
+    ]
   })
 
   /** Only what is all or nothing may be caught, tolerated or left alone. */

@@ -7,16 +7,23 @@ import { generate, show } from './program.ts'
 const FIRST = Number(process.env.SEED ?? 1)
 const COUNT = Number(process.env.PROGRAMS ?? runs(150, 2_000))
 
-test(`${COUNT} programs from seed ${FIRST}`, async (t) => {
-  const run = await openBank(t)
-  const ends: Record<string, number> = {}
-  const failures: string[] = []
-  for (let seed = FIRST; seed < FIRST + COUNT && failures.length < 10; seed++) {
-    const program = generate(seed)
-    const { end, faults } = await run(program)
-    ends[end] = (ends[end] ?? 0) + 1
-    if (faults.length > 0) failures.push(`seed ${seed}: ${faults.join('; ')}: ${show(program.body)}`)
-  }
-  t.log(ends)
-  t.deepEqual(failures, [])
+const BATCH = 50
+
+const teardowns: (() => unknown)[] = []
+const run = await openBank({ teardown: (then) => teardowns.unshift(then) })
+test.after.always(async () => {
+  for (const then of teardowns) await then()
 })
+
+for (let first = FIRST; first < FIRST + COUNT; first += BATCH) {
+  test.serial(`programs from seed ${first}`, async (t) => {
+    const ends: string[] = []
+    for (let seed = first; seed < Math.min(first + BATCH, FIRST + COUNT); seed++) {
+      const program = generate(seed)
+      const { end, faults } = await run(program)
+      t.deepEqual(faults, [], `seed ${seed}: ${show(program.body)}`)
+      ends.push(end)
+    }
+    t.log(Array.from(Map.groupBy(ends, String), ([end, { length }]) => `${length} ${end}`).join(', '))
+  })
+}

@@ -10,6 +10,12 @@ export class Run {
   readonly spent: number[] = []
   /** The provider's payments by idempotency key. A refund leaves no entries, and keeps a late payment out. */
   readonly payments = new Map<string, readonly Entry[]>()
+  /** By account: the messages whose calls have succeeded, and those that were sent. */
+  readonly announced = new Set<number>()
+  readonly sent = new Set<number>()
+  /** Counted by plain writers, in a column of their own. */
+  views = 0
+  launches = 0
   readonly retried = new Set<string>()
   readonly faults: string[] = []
   /** Resolves when the caller has its answer. */

@@ -2,7 +2,7 @@
 import Fastify, { type FastifyInstance } from 'fastify'
 import type { Pool } from 'pg'
 import { turns } from '../../../support/eventually.ts'
-import { HOUR_MS, TRANSACTIONAL } from '../routes/service.ts'
+import { HOUR_MS } from '../routes/service.ts'
 import type { Entry, Node, Write } from './program.ts'
 import type { Run } from './run.ts'
 
@@ -10,20 +10,23 @@ export interface Surroundings {
   run(): Run
   readonly plain: Pool
   readonly callee: string
-  /** Options of actions that not every release has. */
-  readonly actionOptions: object
+  /** The client has the features of 0.4.0. */
+  readonly isCurrent: boolean
   addClient(app: FastifyInstance): void
 }
 
 type Queryable = Pick<Pool, 'query'>
 
 /** Resolves with the app, and with a function that runs the current program and gives the code of its error, or `committed`. */
-export async function createService({ run, plain, callee, actionOptions, addClient }: Surroundings) {
+export async function createService({ run, plain, callee, isCurrent, addClient }: Surroundings) {
   const app = Fastify({ forceCloseConnections: true, pluginTimeout: 0 })
   addClient(app)
   await app.after()
   const { seata } = app
   const pool = seata.at(plain)
+  const actionOptions = isCurrent ? ({ nested: 'outside' } as const) : {}
+  const announce =
+    isCurrent && seata.afterCommit('announce', { outbox: pool, run: (account: number) => run().sent.add(account) })
 
   const add = (on: Queryable, { account, amount }: Entry, balance: number, held = 0) =>
     on.query('UPDATE account SET balance = balance + $3, held = held + $4 WHERE seed = $1 AND id = $2', [
@@ -74,8 +77,9 @@ export async function createService({ run, plain, callee, actionOptions, addClie
     }),
     step: seata.step('step', {
       ...fenced,
-      run: (write: Write, { client }) => prepareOn(client, write, 1, 0),
-      compensate: ({ entries }, { client }) => addAll(client, entries, -1)
+      ...(isCurrent && { keepResult: true }),
+      run: (write: Write, { client }) => prepareOn(client, write, 1, 0).then(() => write.entries),
+      compensate: ({ entries }, { client, result }) => addAll(client, isCurrent ? result! : entries, -1)
     }),
     pooled: seata.step('pooled', {
       ...fenced,
@@ -94,6 +98,13 @@ export async function createService({ run, plain, callee, actionOptions, addClie
       await pool.query(
         `UPDATE account SET balance = balance + amount FROM (VALUES ${rows}) AS entry (number, amount) WHERE seed = ${run().program.seed} AND id = number`
       )
+      if (isCurrent) {
+        await plain.query('UPDATE account SET views = views + 1 WHERE seed = $1 AND id = $2', [
+          run().program.seed,
+          write.entries[0]!.account
+        ])
+        run().views++
+      }
       if (write.trouble !== 'spent') return
       const sql = 'UPDATE account SET balance = balance - 10 WHERE seed = $1 AND id = $2 AND balance = 10 RETURNING id'
       for (const { id } of (await plain.query(sql, [run().program.seed, write.entries.at(-1)!.account])).rows)
@@ -115,6 +126,8 @@ export async function createService({ run, plain, callee, actionOptions, addClie
       case 'timeout':
         return run().expire()
       case 'pause':
+        if (announce && node.announces !== undefined)
+          await announce(node.announces).then(() => run().announced.add(node.announces!))
         return turns(3)
       case 'inTurn':
         for (const part of node.parts) await execute(part)
@@ -156,14 +169,26 @@ export async function createService({ run, plain, callee, actionOptions, addClie
   })
 
   async function work() {
+    run().launches++
     run().xid = seata.current()!.xid
     await execute(run().program.body)
     return { code: 'committed' }
   }
-  app.post('/', TRANSACTIONAL, work)
+  app.post(
+    '/',
+    {
+      config: {
+        transaction: { timeout: HOUR_MS, ...(isCurrent && { idempotency: { pool, scope: () => 'customer' } }) }
+      }
+    },
+    work
+  )
 
   async function launch(): Promise<{ code?: string; message?: string }> {
-    if (run().program.isRoute) return (await app.inject({ method: 'POST', url: '/' })).json()
+    if (run().program.isRoute)
+      return (
+        await app.inject({ method: 'POST', url: '/', headers: { 'idempotency-key': `${run().program.seed}` } })
+      ).json()
     return seata.transaction({ timeout: HOUR_MS }, work).catch((error) => error)
   }
   return { app, launch }

@@ -82,7 +82,7 @@ for (const [title, payload, status, body, expected] of [
   ['an accepted stream', () => Readable.from(['tr', 'ue']), 200, /^true$/, 'committed'],
   ['a refused Response', () => new Response('1', { status: 207 }), 207, /^1$/, 'rolled back'],
   ['a stream beyond the limit', () => Readable.from(['true'.padEnd(11)]), 500, /bufferLimit/, 'rolled back'],
-  ['an answer for which it throws', () => '<html>', 500, /could not decide/, 'rolled back']
+  ['an answer for which it throws', () => '<html>', 500, /cannot be committed/, 'rolled back']
 ] as const) {
   test(`commitIf: ${title}`, async (t) => {
     const { app, work, fate } = await createService(t, server())

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import type { ExecutionContext } from 'ava'
 import Fastify from 'fastify'
+import pg from 'pg'
 import client from '../../../../../plugin/client/index.ts'
 import { commandsOf } from '../../../../docs/markdown.ts'
 import { temporaryDirectory } from '../../../../support/directory.ts'
@@ -13,7 +14,7 @@ import { NodeProgram } from '../../../../support/processes.ts'
 import { IS_LONG } from '../../../../support/runs.ts'
 import { install } from '../../libraries/install.ts'
 import { type AtDatabase, atTest, longAtTest } from '../harness.ts'
-import { ORMS, type Orm, PAGE } from './orms.ts'
+import { asDocumented, ORMS, type Orm, PAGE, requireIn } from './orms.ts'
 
 const ROOT = join(import.meta.dirname, '../../../../..')
 const REQUESTS = 200
@@ -151,3 +152,23 @@ async function walkThrough(t: ExecutionContext, database: AtDatabase): Promise<v
 }
 
 longAtTest('the walk-through of the manual works as it is printed', walkThrough, 'postgres')
+
+atTest("Fastify's own plugin for the database takes part", async (t, database) => {
+  const { dialect, url } = database
+  await database.migrate('CREATE TABLE entry (id INT PRIMARY KEY)')
+  const plugin = requireIn(await install(`@fastify/${dialect}`))(`@fastify/${dialect}`)
+  const app: any = Fastify({ pluginTimeout: 0 })
+  t.teardown(() => app.close())
+  await app.register(client, { applicationId: 'shop', servers: [`127.0.0.1:${database.port}`] })
+  if (dialect === 'mysql') await app.register(plugin, { promise: true, connectionString: url })
+  const pool = dialect === 'postgres' && app.seata.at(new pg.Pool({ connectionString: url }))
+  await asDocumented("Fastify's", dialect, { app, pool, fastifyPostgres: plugin })
+  app.get('/:status', { config: { transaction: true } }, async ({ params: { status } }: any, reply: any) => {
+    await (app.pg ?? app.mysql).query(`INSERT INTO entry VALUES (${status})`)
+    const second = `INSERT INTO entry VALUES (-${status})`
+    await (app.pg?.transact((one: any) => one.query(second)) ?? app.mysql.execute(second))
+    return reply.code(status).send()
+  })
+  for (const status of [200, 402]) t.is((await app.inject(`/${status}`)).statusCode, status)
+  t.deepEqual(await database.sql('SELECT id FROM entry ORDER BY id'), [{ id: -200 }, { id: 200 }])
+})

@@ -2,9 +2,11 @@
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
+import { promisify } from 'node:util'
 import mysql from 'mysql2'
 import pg from 'pg'
 import type { Dialect } from '../../../../../plugin/client/databases/database.ts'
+import { blocksOf } from '../../../../docs/markdown.ts'
 import { install, installPrisma } from '../../libraries/install.ts'
 
 export const PAGE = readFileSync(new URL('../../../../../docs/node-at.md', import.meta.url), 'utf8')
@@ -19,13 +21,18 @@ export interface Orm {
 }
 
 /** Evaluates the cell of the page's table with these variables. */
-function asDocumented(name: string, dialect: Dialect, variables: object): any {
+export function asDocumented(name: string, dialect: Dialect, variables: object): any {
   const row = PAGE.split('\n').find((line) => line.startsWith(`| ${name} `))!
   const code = /`(.*)`/.exec(row.split('|')[dialect === 'postgres' ? 2 : 3]!)![1]
-  return new Function('variables', `with (variables) return ${code}`)({ pg, mysql, ...variables })
+  return new Function('variables', `${blocksOf('docs/node-at.md', 'ts')[0]}\nwith (variables) return ${code}`)({
+    pg,
+    mysql,
+    promisify,
+    ...variables
+  })
 }
 
-const requireIn = (folder: string) => createRequire(join(folder, 'package.json'))
+export const requireIn = (folder: string) => createRequire(join(folder, 'package.json'))
 
 /** @param pool one of `pg`, or one of `mysql2` with callbacks */
 export const ORMS: Record<string, (pool: unknown, dialect: Dialect, seata?: unknown) => Promise<Orm>> = {
@@ -66,6 +73,60 @@ export const ORMS: Record<string, (pool: unknown, dialect: Dialect, seata?: unkn
       // `save` reads first, and has a transaction of its own.
       insert: (db, id) => db[id % 2 ? 'save' : 'insert']('entry', { id }),
       transaction: (work) => source.transaction('READ COMMITTED', work)
+    }
+  },
+
+  async NestJS(pool, dialect) {
+    const require = requireIn(
+      await install('@nestjs/common', '@nestjs/core', '@nestjs/typeorm', 'typeorm', 'reflect-metadata', 'rxjs')
+    )
+    const { DataSource, EntitySchema } = require('typeorm')
+    const entities = [new EntitySchema({ name: 'entry', columns: { id: { type: 'int', primary: true } } })]
+    const module = asDocumented('NestJS', dialect, { ...require('@nestjs/typeorm'), entities, database: 'any', pool })
+    const source = (
+      await require('@nestjs/core').NestFactory.createApplicationContext(module, { logger: false, abortOnError: false })
+    ).get(DataSource)
+    return {
+      db: source.manager,
+      insert: (db, id) => db.insert('entry', { id }),
+      transaction: (work) => source.transaction(work)
+    }
+  },
+
+  async MikroORM(pool, dialect) {
+    const require = requireIn(await install('@mikro-orm/core', '@mikro-orm/postgresql', '@mikro-orm/mysql'))
+    const { MikroORM, EntitySchema } = require(`@mikro-orm/${dialect === 'mysql' ? 'mysql' : 'postgresql'}`)
+    const entry = new EntitySchema({
+      name: 'entry',
+      properties: { id: { type: 'integer', primary: true, autoincrement: false } }
+    })
+    const { em } = await asDocumented('MikroORM', dialect, {
+      ...require('kysely'),
+      MikroORM,
+      entities: [entry],
+      dbName: 'any',
+      pool
+    })
+    return {
+      db: em.fork(),
+      insert: (db, id) => db.insert(entry, { id }),
+      transaction: (work) => em.fork().transactional(work)
+    }
+  },
+
+  async Sequelize(pool, dialect) {
+    const { Sequelize, DataTypes } = requireIn(await install('sequelize'))('sequelize')
+    const sequelize = asDocumented('Sequelize', dialect, { Sequelize, pool })
+    sequelize.options.logging = false
+    const entry = sequelize.define(
+      'entry',
+      { id: { type: DataTypes.INTEGER, primaryKey: true } },
+      { timestamps: false, freezeTableName: true }
+    )
+    return {
+      db: undefined,
+      insert: (transaction, id) => entry.create({ id }, { transaction }),
+      transaction: (work) => sequelize.transaction(work)
     }
   },
 

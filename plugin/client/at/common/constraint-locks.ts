@@ -1,0 +1,91 @@
+// Lock keys for what a rollback needs beside its rows. A branch holds them, and a change that would break that rollback checks them first.
+//
+//   a branch that has          holds     checked by a change that
+//   freed a unique value       `value`   takes that value
+//   added a possible parent    `parent`  refers to it
+//   removed a reference        `needed`  removes that parent
+import { hash } from 'node:crypto'
+import type { NetChange, Row } from './changes.ts'
+import type { Columns, Constraints } from './engine.ts'
+import { tableInLockKeys } from './lock-keys.ts'
+
+/** Many branches may need one parent, but locks are exclusive. So each holds one of these keys, and whoever removes the parent checks all. */
+export const STRIPES = 32
+/** For each list of keys. Further values of a bulk change are not protected. */
+const MAX_KEYS = 10_000
+
+type Key = readonly [table: string, key: string]
+
+export interface ConstraintLocks {
+  readonly held: string
+  readonly checked: string
+  needed(stripe: number): string
+}
+
+/** @param net with the `lockName` of each table */
+export function constraintLocksOf(net: readonly NetChange[], { uniques, foreignKeys }: Constraints): ConstraintLocks {
+  const byTable = Map.groupBy(net, ({ table }) => table)
+  const held: Key[] = []
+  const checked: Key[] = []
+  const needed: Key[] = []
+  const removed: Key[] = []
+
+  /** Adds a key for each value that rows of `side` have lost or got. @param owner the columns that name the key */
+  function add(
+    to: Key[],
+    kind: string,
+    image: 'before' | 'after',
+    side: Columns & { condition?: readonly string[] },
+    owner: Columns = side
+  ) {
+    for (const change of byTable.get(side.table) ?? []) {
+      const { before, after, [image]: row } = change
+      const hasChanged = [...side.columns, ...(side.condition ?? [])].some((name) => before?.[name] !== after?.[name])
+      const values = row && hasChanged && valuesIn(row, side.columns, owner.isLoose)
+      if (values && to.length < MAX_KEYS) to.push([owner.table, digestOf([kind, owner.columns, values])])
+    }
+  }
+
+  for (const unique of uniques) {
+    add(held, 'value', 'before', unique)
+    add(checked, 'value', 'after', unique)
+  }
+  const parents = new Map<string, Columns>()
+  for (const { child, parent } of foreignKeys) {
+    add(checked, 'parent', 'after', child, parent)
+    add(needed, 'needed', 'before', child, parent)
+    if (byTable.has(parent.table)) parents.set(JSON.stringify(parent), parent)
+  }
+  for (const parent of parents.values()) {
+    add(held, 'parent', 'after', parent)
+    add(removed, 'needed', 'before', parent)
+  }
+  const inStripe = (stripe: number, [table, key]: Key): Key => [table, key + (stripe % STRIPES).toString(36)]
+  for (const key of removed.slice(0, MAX_KEYS / STRIPES))
+    for (let i = 0; i < STRIPES; i++) checked.push(inStripe(i, key))
+  return {
+    held: spell(held),
+    checked: spell(checked),
+    needed: (stripe) => spell(needed.map((key) => inStripe(stripe, key)))
+  }
+}
+
+/** Null is never a duplicate, and refers to nothing. */
+function valuesIn(row: Row, columns: readonly string[], isLoose = false): string[] | undefined {
+  const values = columns.map((name) => row[name])
+  if (!values.every((value) => typeof value === 'string')) return undefined
+  return isLoose ? values.map((text) => text.normalize('NFKD').replace(/\p{M}/gu, '').toUpperCase().trim()) : values
+}
+
+/** It looks like an escaped key, which the console does not take for a row. Java's db mode ignores the case of keys. */
+function digestOf(parts: unknown): string {
+  return `%00${hash('sha1', JSON.stringify(parts)).slice(0, 12)}`
+}
+
+function spell(keys: readonly Key[]): string {
+  const byTable = Map.groupBy(keys, ([table]) => table)
+  return Array.from(
+    byTable,
+    ([table, own]) => `${tableInLockKeys(table)}:${[...new Set(own.map(([, key]) => key))]}`
+  ).join(';')
+}

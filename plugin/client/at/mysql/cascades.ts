@@ -1,0 +1,58 @@
+// ON DELETE CASCADE and SET NULL fire no triggers. So in a global transaction, a trigger of ours changes the children before the server would.
+// The parent is locked by then, so nobody can add another child.
+import type { Catalog, ForeignKey, MysqlTable } from './catalog.ts'
+import { quoted, textLiteral } from './driver.ts'
+import { digestOf, REFUSED, WHILE_CASCADING } from './objects.ts'
+
+/** The longest text of SIGNAL. */
+const MAX_MESSAGE = 128
+
+export function cascadesOf({ foreignKeys }: Catalog, table: MysqlTable): ForeignKey[] {
+  const keys = foreignKeys.filter(({ parent, onDelete }) => parent.table === table.name && onDelete)
+  return keys.sort((a, b) => (a.name + a.child.table < b.name + b.child.table ? -1 : 1))
+}
+
+/** Undefined if a delete with children is refused: a trigger cannot write its own table, and would fire those of the application. */
+function childOf({ tables }: Catalog, { child, parent, onDelete }: ForeignKey): MysqlTable | undefined {
+  const table = tables.get(child.table)
+  return table && !table.defect && !table.hasUserTriggers && child.table !== parent.table && onDelete !== 'SET DEFAULT'
+    ? table
+    : undefined
+}
+
+/** Its name changes with its text. To 0.3.0, it looks like an outdated trigger that records changes. */
+export function cascadeTriggerOf(catalog: Catalog, table: MysqlTable): { name: string; sql: string } | undefined {
+  const steps = cascadesOf(catalog, table).map((key) => {
+    const { child, parent } = key
+    const where = child.columns.map((name, i) => `${quoted(name)} = OLD.${quoted(parent.columns[i]!)}`).join(' AND ')
+    return `  IF EXISTS (SELECT 1 FROM ${child.table} WHERE ${where} LOCK IN SHARE MODE) THEN\n    ${actionOf(catalog, key, where)};\n  END IF;\n`
+  })
+  if (steps.length === 0) return undefined
+  const rest = `BEFORE DELETE ON ${table.name} FOR EACH ROW\nIF ${WHILE_CASCADING} THEN\n${steps.join('')}END IF`
+  const name = `seata_${table.index === 'PRIMARY' ? '' : 'u'}${digestOf(rest)}_delete`
+  return { name, sql: `CREATE TRIGGER IF NOT EXISTS ${name} ${rest}` }
+}
+
+function actionOf(catalog: Catalog, key: ForeignKey, where: string): string {
+  const table = childOf(catalog, key)
+  if (!table) {
+    const message = `ON DELETE ${key.onDelete} would change ${key.child.table} without firing triggers: change those rows first`
+    return `SIGNAL SQLSTATE '${REFUSED}' SET MESSAGE_TEXT = ${textLiteral(message.slice(0, MAX_MESSAGE))}`
+  }
+  if (key.onDelete === 'CASCADE') return `DELETE FROM ${table.name} WHERE ${where}`
+  // As in the server's own cascade, ON UPDATE CURRENT_TIMESTAMP does not apply.
+  const kept = table.columns.flatMap(({ name, isUpdatedAutomatically }) =>
+    isUpdatedAutomatically ? `${quoted(name)} = ${quoted(name)}` : []
+  )
+  return `UPDATE ${table.name} SET ${[...key.child.columns.map((name) => `${quoted(name)} = NULL`), ...kept].join(', ')} WHERE ${where}`
+}
+
+/** Why deletes from this table cannot be undone, whether or not the rows have children. */
+export function problemOfDeletes(catalog: Catalog, table: MysqlTable): string | null {
+  if (String(table.cascadeTriggers) !== (cascadeTriggerOf(catalog, table)?.name ?? ''))
+    return 'the trigger for its ON DELETE actions is missing or outdated: apply the SQL from at-sql again'
+  const child = cascadesOf(catalog, table)
+    .map((key) => childOf(catalog, key))
+    .find((child) => child?.problem)
+  return child ? `its deletes cascade to ${child.name}, and ${child.problem}` : null
+}

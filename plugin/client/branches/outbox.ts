@@ -1,0 +1,104 @@
+// The stored messages of one `afterCommit`. A process leases a message by moving its due time, so another takes it over after a crash.
+import type { Database } from '../databases/database.ts'
+import type { PendingMessage } from './definitions.ts'
+import { asciiJson, sqlFor } from './tables.ts'
+
+const MAX_LISTED = 100
+const MAX_ERROR_LENGTH = 1_000
+const IS_OWN = 'application = ? AND name = ?'
+
+export interface Message {
+  readonly key: string
+  readonly input: unknown
+  /** Including the running one. */
+  readonly attempts: number
+}
+
+export class Outbox {
+  readonly #database: Database
+  readonly #sql: ReturnType<typeof sqlFor>
+  readonly #owner: readonly string[]
+
+  constructor(database: Database, application: string, name: string) {
+    this.#database = database
+    this.#sql = sqlFor(database.dialect, 'outbox')
+    this.#owner = [application, name]
+  }
+
+  /** A repeated commit adds nothing, because sent messages are kept for a while. */
+  async add(key: string, input: unknown): Promise<void> {
+    const { table, now, ifAbsent } = this.#sql
+    await this.#query(
+      `INSERT INTO ${table} (application, name, id, input, created, due) VALUES (?, ?, ?, ?, ${now}, ${now}) ${ifAbsent}`,
+      [...this.#owner, key, asciiJson(JSON.stringify({ input }))]
+    )
+  }
+
+  /** Rows are locked by their ids: MySQL would lock the gaps of a range, and delay commits. */
+  lease(count: number, ms: number): Promise<Message[]> {
+    const { table, now } = this.#sql
+    return this.#database.transaction(async (session) => {
+      const messages: Message[] = []
+      for (const [id] of await session.query(
+        `SELECT id FROM ${table} WHERE ${IS_OWN} AND due <= ${now} ORDER BY due LIMIT ${count}`,
+        this.#owner
+      )) {
+        const key = String(id)
+        const [row] = await session.query(
+          `SELECT input, attempts FROM ${table} WHERE id = ? AND due <= ${now} FOR UPDATE SKIP LOCKED`,
+          [key]
+        )
+        if (!row) continue
+        await session.query(`UPDATE ${table} SET attempts = attempts + 1, due = ${now} + ? WHERE id = ?`, [ms, key])
+        messages.push({ key, input: JSON.parse(String(row[0])).input, attempts: Number(row[1]) + 1 })
+      }
+      return messages
+    })
+  }
+
+  async markSent({ key }: Message, retention: number): Promise<void> {
+    const { table, now } = this.#sql
+    await this.#query(`UPDATE ${table} SET due = NULL, error = NULL, expires = ${now} + ? WHERE id = ?`, [
+      retention,
+      key
+    ])
+  }
+
+  /** Does nothing if another process has taken over. @param pause before the next attempt, in ms. Without it, the message waits for `retry` */
+  async markFailed({ key, attempts }: Message, error: string, pause: number | undefined): Promise<void> {
+    const { table, now } = this.#sql
+    const text = asciiJson(JSON.stringify(error.slice(0, MAX_ERROR_LENGTH)))
+    const due = pause === undefined ? 'NULL' : `${now} + ${pause}`
+    await this.#query(`UPDATE ${table} SET due = ${due}, error = ? WHERE id = ? AND attempts = ? AND expires IS NULL`, [
+      text,
+      key,
+      attempts
+    ])
+  }
+
+  async pending(): Promise<PendingMessage<never>[]> {
+    const { table } = this.#sql
+    const rows = await this.#query(
+      `SELECT id, input, created, attempts, error, due FROM ${table} WHERE ${IS_OWN} AND expires IS NULL ORDER BY created LIMIT ${MAX_LISTED}`,
+      this.#owner
+    )
+    return rows.map(([key, input, created, attempts, error, due]) => ({
+      key: String(key),
+      input: JSON.parse(String(input)).input as never,
+      committedAt: new Date(Number(created)),
+      attempts: Number(attempts),
+      error: error === null ? undefined : JSON.parse(String(error)),
+      nextAttemptAt: due === null ? undefined : new Date(Number(due))
+    }))
+  }
+
+  async retry(key?: string): Promise<void> {
+    const { table, now } = this.#sql
+    const sql = `UPDATE ${table} SET due = ${now} WHERE ${IS_OWN} AND expires IS NULL AND error IS NOT NULL`
+    await (key === undefined ? this.#query(sql, this.#owner) : this.#query(`${sql} AND id = ?`, [...this.#owner, key]))
+  }
+
+  #query(sql: string, values: readonly (string | number)[]): Promise<unknown[][]> {
+    return this.#database.transaction((session) => session.query(sql, values))
+  }
+}

@@ -1,0 +1,75 @@
+// The table of idempotency keys. A key is the first branch of its transaction: it is kept if that commits, and freed last if that rolls back.
+import { SeataError } from '../common/errors.ts'
+import type { Database } from '../databases/database.ts'
+import { isDuplicateKey } from '../databases/own-tables.ts'
+import { asciiJson, checkTable, sqlFor } from './tables.ts'
+import type { Handlers } from './tcc-action.ts'
+
+export interface Claim {
+  /** A hash of the key and its scope. */
+  readonly id: string
+  /** A hash of the request. */
+  readonly fingerprint: string
+  readonly retention: number
+}
+
+export interface KeyRow {
+  readonly xid: string
+  readonly fingerprint: string
+  /** JSON. */
+  readonly response: string | undefined
+  readonly isCommitted: boolean
+}
+
+export function keyInUse(): SeataError {
+  return new SeataError('SEATA_KEY_IN_USE', 'an earlier request with this Idempotency-Key is not finished: retry later')
+}
+
+export class RequestKeys {
+  readonly #database: Database
+  readonly #sql: ReturnType<typeof sqlFor>
+  /** Adds the branch to the current transaction. Rejects with SEATA_KEY_IN_USE. */
+  readonly claim: (claim: Claim) => Promise<unknown>
+
+  constructor(database: Database, declare: (handlers: Handlers) => RequestKeys['claim']) {
+    this.#database = database
+    this.#sql = sqlFor(database.dialect, 'idempotency')
+    const { table, now } = this.#sql
+    this.claim = declare({
+      check: () => checkTable(database, 'idempotency'),
+      prepare: ({ id, fingerprint }: Claim, { xid }, session) =>
+        session!
+          .query(`INSERT INTO ${table} (id, xid, fingerprint) VALUES (?, ?, ?)`, [id, xid, fingerprint])
+          .catch((error) => {
+            throw isDuplicateKey(error) ? keyInUse() : error
+          }),
+      commit: ({ id, retention }: Claim, { xid }, session) =>
+        session!.query(`UPDATE ${table} SET expires = ${now} + ? WHERE id = ? AND xid = ?`, [retention, id, xid]),
+      rollback: ({ id }: Claim, { xid }, session) =>
+        session!.query(`DELETE FROM ${table} WHERE id = ? AND xid = ?`, [id, xid])
+    })
+  }
+
+  async find(id: string): Promise<KeyRow | undefined> {
+    const sql = `SELECT xid, fingerprint, response, expires FROM ${this.#sql.table} WHERE id = ?`
+    const [row] = await this.#database.transaction((session) => session.query(sql, [id]))
+    return (
+      row && {
+        xid: String(row[0]),
+        fingerprint: String(row[1]),
+        response: row[2]?.toString(),
+        isCommitted: row[3] !== null
+      }
+    )
+  }
+
+  /** To be called before the commit. Rejects if the transaction no longer has the key. */
+  save(id: string, xid: string, response: string): Promise<void> {
+    const { table } = this.#sql
+    return this.#database.transaction(async (session) => {
+      await session.query(`UPDATE ${table} SET response = ? WHERE id = ? AND xid = ?`, [asciiJson(response), id, xid])
+      const rows = await session.query(`SELECT 1 FROM ${table} WHERE id = ? AND xid = ?`, [id, xid])
+      if (rows.length === 0) throw new Error('its Idempotency-Key has been freed')
+    })
+  }
+}

@@ -1,0 +1,27 @@
+// `keepResult`: the result of phase one commits together with its work, and phase two takes it out again.
+import type { Database } from '../databases/database.ts'
+import { encode } from './input.ts'
+import { asciiJson, checkTable, sqlFor } from './tables.ts'
+import type { Handlers } from './tcc-action.ts'
+
+export function keepingResult(action: string, handlers: Handlers, database: Database): Handlers {
+  const { table } = sqlFor(database.dialect, 'results')
+  const withResult =
+    (handler: Handlers['commit']): Handlers['commit'] =>
+    async (input, context, session) => {
+      const [row] = await session!.query(`SELECT result FROM ${table} WHERE id = ?`, [context.key])
+      if (row) await session!.query(`DELETE FROM ${table} WHERE id = ?`, [context.key])
+      return handler(input, { ...context, ...(row && JSON.parse(String(row[0]))) })
+    }
+  return {
+    check: () => checkTable(database, 'results'),
+    async prepare(input, context, session) {
+      const result = await handlers.prepare(input, context)
+      const json = asciiJson(encode(`the result of ${action}`, { result }, context.xid))
+      await session!.query(`INSERT INTO ${table} (id, result) VALUES (?, ?)`, [context.key, json])
+      return result
+    },
+    commit: withResult(handlers.commit),
+    rollback: withResult(handlers.rollback)
+  }
+}

@@ -1,0 +1,103 @@
+// The tables for messages, results and idempotency keys. On PostgreSQL they are in the schema `seata`, which migration tools leave alone.
+import { SeataError } from '../common/errors.ts'
+import type { Database, Dialect } from '../databases/database.ts'
+import { isMissingTable } from '../databases/own-tables.ts'
+import { CLEAN_BATCH } from './fence/fence.ts'
+import { fenceSql } from './fence/table.ts'
+
+/** Each also has the primary key `id`. Times are milliseconds since 1970, by the clock of the database. */
+const TABLES = {
+  /** `due` is null for a message that is sent or waits for a person. */
+  outbox: {
+    columns: [
+      'application VARCHAR(128) NOT NULL',
+      'name VARCHAR(64) NOT NULL',
+      'input TEXT NOT NULL',
+      'created BIGINT NOT NULL',
+      'attempts INT NOT NULL DEFAULT 0',
+      'error TEXT',
+      'due BIGINT',
+      'expires BIGINT'
+    ],
+    indexes: { due: 'application, name, due', expires: 'expires' }
+  },
+  results: { columns: ['result TEXT NOT NULL'], indexes: {} },
+  /** `expires` is null until the transaction has committed. */
+  idempotency: {
+    columns: ['xid VARCHAR(128) NOT NULL', 'fingerprint CHAR(64) NOT NULL', 'response TEXT', 'expires BIGINT'],
+    indexes: { expires: 'expires' }
+  }
+}
+
+export type TableName = keyof typeof TABLES
+
+/** The statements that create the fence, and the tables for `afterCommit`, `keepResult` and idempotency keys. They may be applied again. */
+export function tablesSql(database: Dialect): string[] {
+  const fence = fenceSql(database)
+  const tables = Object.entries(TABLES).flatMap(([name, { columns, indexes }]) => {
+    const { table } = sqlFor(database, name as TableName)
+    const create = (parts: string[]) =>
+      `CREATE TABLE IF NOT EXISTS ${table} (\n  ${['id VARCHAR(150) PRIMARY KEY', ...parts].join(',\n  ')}\n)`
+    if (database === 'postgres')
+      return [
+        `${create(columns)};`,
+        ...Object.entries(indexes).map(
+          ([index, on]) => `CREATE INDEX IF NOT EXISTS ${name}_${index} ON ${table} (${on});`
+        )
+      ]
+    const parts = [
+      ...columns.map((column) => column.replace('TEXT', 'LONGTEXT')),
+      ...Object.values(indexes).map((on) => `KEY (${on})`)
+    ]
+    return `${create(parts)} ENGINE = InnoDB DEFAULT CHARSET = utf8mb4 COLLATE = utf8mb4_bin;`
+  })
+  const schema = ['CREATE SCHEMA IF NOT EXISTS seata;', 'GRANT USAGE ON SCHEMA seata TO PUBLIC;']
+  return [fence, ...(database === 'postgres' ? schema : []), ...tables]
+}
+
+/** The parts of statements that differ between the databases. */
+export function sqlFor(dialect: Dialect, name: TableName) {
+  return dialect === 'mysql'
+    ? {
+        table: `seata_${name}`,
+        now: "(TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(3)) DIV 1000)",
+        ifAbsent: 'ON DUPLICATE KEY UPDATE id = id'
+      }
+    : {
+        table: `seata.${name}`,
+        now: 'floor(extract(epoch FROM statement_timestamp()) * 1000)::bigint',
+        ifAbsent: 'ON CONFLICT DO NOTHING'
+      }
+}
+
+/** JSON in ASCII, which passes a connection with any character set. */
+export function asciiJson(json: string): string {
+  return json.replace(/[^ -~]/g, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`)
+}
+
+/** Rejects with SEATA_FENCE_UNAVAILABLE if the table cannot be read. */
+export async function checkTable(database: Database, name: TableName): Promise<void> {
+  const { dialect } = database
+  const { table } = sqlFor(dialect, name)
+  await database
+    .transaction((session) => session.query(`SELECT id FROM ${table} WHERE 1 = 0`))
+    .catch((cause) => {
+      const remedy = `create it with the SQL from "fastify-seata fence-sql ${dialect} --all" or tablesSql('${dialect}')`
+      const text = isMissingTable(cause)
+        ? `the database has no table ${table}: ${remedy}`
+        : `the table ${table} cannot be read: ${cause.message || cause.code}`
+      throw new SeataError('SEATA_FENCE_UNAVAILABLE', text, { cause })
+    })
+}
+
+/** Deletes some expired rows, one by one so that MySQL locks no gaps. Resolves with whether there may be more. */
+export function deleteExpired(database: Database, name: 'outbox' | 'idempotency'): Promise<boolean> {
+  const { table, now } = sqlFor(database.dialect, name)
+  return database.transaction(async (session) => {
+    const rows = await session.query(
+      `SELECT id FROM ${table} WHERE expires < ${now} ORDER BY expires, id LIMIT ${CLEAN_BATCH}`
+    )
+    for (const [id] of rows) await session.query(`DELETE FROM ${table} WHERE id = ? AND expires < ${now}`, [String(id)])
+    return rows.length === CLEAN_BATCH
+  })
+}

@@ -1,0 +1,220 @@
+// Kept results, messages after the commit, and idempotency keys on real databases. branches.kv.ts runs these tests.
+import { text } from 'node:stream/consumers'
+import proxy from '@fastify/http-proxy'
+import type { ExecutionContext } from 'ava'
+import { databaseOf } from '../../../../plugin/client/branches/fence/fences.ts'
+import { Outbox } from '../../../../plugin/client/branches/outbox.ts'
+import { deleteExpired, sqlFor } from '../../../../plugin/client/branches/tables.ts'
+import { NeedsOperator, tablesSql } from '../../../../plugin/client/index.ts'
+import { blocksOf } from '../../../docs/markdown.ts'
+import { startApp } from '../../../support/app.ts'
+import { eventually } from '../../../support/eventually.ts'
+import { losingFirstCommit } from '../lossy-proxy.ts'
+import { createService, startCallee } from '../routes/service.ts'
+import { databaseTest, note, type TestDatabase } from './drivers.ts'
+
+const declined = () => Promise.reject(new Error('declined'))
+const TEXT = "it's ☕ 😀 \\ \0"
+
+async function start(t: ExecutionContext, database: TestDatabase, losesCommit = false) {
+  await database.sql(tablesSql(database.dialect).join('\n').repeat(2))
+  const pool = database.pool()
+  let { port } = await startApp(t, { routes: 'none', retryPeriod: 10 })
+  const reopened = Promise.withResolvers<void>()
+  if (losesCommit) port = await losingFirstCommit(t, '127.0.0.1', port, () => reopened.promise)
+  const service = await createService(t, `127.0.0.1:${port}`, {
+    trust: () => true,
+    ...(losesCommit && { commitTimeout: 1 })
+  })
+  const idempotency = { pool, scope: ({ headers }: any) => headers.user }
+  const post = (key: string | undefined, payload: object = {}, headers: object = { user: 'a' }, url = '/') =>
+    service.app.inject({
+      method: 'POST',
+      url,
+      payload,
+      headers: { ...headers, ...(key !== undefined && { 'idempotency-key': key }) }
+    })
+  return { ...service, seata: service.app.seata, pool, idempotency, post, reopen: reopened.resolve }
+}
+
+databaseTest(
+  'keepResult gives phase two the result, and one that is no JSON fails the prepare',
+  async (t, database) => {
+    const { app, seata, pool } = await start(t, database)
+    const results: unknown[] = []
+    const action = seata.tcc('keeps', {
+      fence: pool,
+      keepResult: true,
+      prepare: (isValid: boolean, { client }) => note(client, `${isValid}`).then(() => (isValid ? TEXT : Number.NaN)),
+      commit: (_, { result }) => results.push(result),
+      rollback: (_, { result }) => results.push(result)
+    })
+    await app.ready()
+    await seata.transaction({}, () => action(true))
+    await t.throwsAsync(
+      seata.transaction({}, () => action(true).then(() => action(false))),
+      { code: 'SEATA_INPUT_INVALID' }
+    )
+    t.deepEqual(
+      [results, await database.notes()],
+      [
+        [TEXT, TEXT],
+        ['true', 'true']
+      ]
+    )
+    t.deepEqual(await database.sql(`SELECT * FROM ${sqlFor(database.dialect, 'results').table}`), [])
+  }
+)
+
+databaseTest(
+  'a message is sent only after a commit; its failures delay nothing, are listed, and can be retried',
+  async (t, database) => {
+    const { app, seata, pool, work, fate } = await start(t, database)
+    const attempts: unknown[] = []
+    const announce = seata.afterCommit('announce', {
+      outbox: pool,
+      timeout: 1,
+      run(input: string, { attempt }) {
+        attempts.push([input, seata.current()])
+        if (attempt === 2) throw new NeedsOperator(TEXT)
+        return attempt === 1 && new Promise(() => {})
+      }
+    })
+    await app.ready()
+    await t.throwsAsync(seata.transaction({}, () => announce('never').then(declined)))
+    await seata.transaction({}, () => announce(TEXT).then(work))
+    t.is(await fate(), 'committed')
+    await eventually(async () => (await announce.pending())[0]?.error === TEXT, 'the second failure')
+    t.like(await announce.pending(), [{ input: TEXT, attempts: 2, nextAttemptAt: undefined }])
+    await announce.retry()
+    await eventually(async () => (await announce.pending()).length === 0, 'the message')
+    t.deepEqual(attempts, Array(3).fill([TEXT, undefined]))
+  }
+)
+
+databaseTest(
+  'a message has one sender until its lease ends, and is not added again until it expires',
+  async (t, database) => {
+    const own = databaseOf((await start(t, database)).pool)
+    const outbox = new Outbox(own, 'shop', 'mail')
+    await outbox.add('key', 1)
+    t.deepEqual(await new Outbox(own, 'other', 'mail').lease(5, 0), [])
+    const [crashed] = await outbox.lease(5, 0)
+    const leased = (await Promise.all([1, 2, 3].map(() => outbox.lease(5, 3_600_000)))).flat()
+    t.deepEqual(leased, [{ key: 'key', input: 1, attempts: 2 }])
+    await outbox.markFailed(crashed!, 'late', 0)
+    t.deepEqual(await outbox.lease(5, 0), [])
+    for (const [retention, count] of [
+      [30 * 86_400_000, 0],
+      [-1000, 1]
+    ]) {
+      await outbox.markSent(leased[0]!, retention!)
+      await deleteExpired(own, 'outbox')
+      await outbox.add('key', 1)
+      t.is((await outbox.pending()).length, count!)
+    }
+  }
+)
+
+databaseTest('a missing outbox stops the start, and names its SQL', async (t, database) => {
+  const { app, seata, pool } = await start(t, database)
+  await database.sql(`DROP TABLE ${sqlFor(database.dialect, 'outbox').table}`)
+  seata.afterCommit('announce', { outbox: pool, run() {} })
+  await t.throwsAsync(async () => void (await app.ready()), { message: /fence-sql \w+ --all/ })
+})
+
+databaseTest(
+  'a repeated request gets the first response, and a key serves one request of one caller',
+  async (t, database) => {
+    const { app, idempotency, post } = await start(t, database)
+    let orders = 0
+    app.addHook('onSend', async (_, reply, payload) => (reply.statusCode < 400 ? `[${payload}]` : payload))
+    app.post('/', { config: { transaction: { idempotency } } }, async (_, reply) =>
+      reply
+        .code(201)
+        .headers({ location: `/${++orders}`, 'set-cookie': 'a=1' })
+        .send({ TEXT })
+    )
+    const [first, again] = [await post('one', { a: 1, b: 2 }), await post('"one"', { b: 2, a: 1 })]
+    t.like(again, {
+      statusCode: 201,
+      body: first.body,
+      headers: {
+        location: '/1',
+        'content-type': first.headers['content-type'],
+        'idempotent-replayed': 'true',
+        'set-cookie': undefined
+      }
+    })
+    const others = [await post('one', { a: 2 }), await post(''), await post('x'.repeat(256)), await post('two', {}, {})]
+    t.deepEqual([others.map(({ statusCode }) => statusCode), orders], [[422, 400, 400, 500], 1])
+    t.is((await post('one', {}, { user: 'b' })).headers.location, '/2')
+    t.is((await post(undefined)).headers.location, '/3')
+  }
+)
+
+databaseTest('a key is taken while its request runs or is stuck, and free after a rollback', async (t, database) => {
+  const { app, seata, idempotency, post } = await start(t, database)
+  const stuck = seata.step('stuck', {
+    fence: false,
+    run: declined,
+    compensate: () => Promise.reject(new NeedsOperator())
+  })
+  let handle: () => Promise<unknown>
+  app.post('/', { config: { transaction: { idempotency: { ...idempotency, required: true }, bufferLimit: 10 } } }, () =>
+    handle()
+  )
+  t.is((await post(undefined)).statusCode, 400)
+  for (handle of [declined, async () => 'x'.repeat(11), () => seata.current()!.commit(), stuck])
+    t.is((await post('one')).statusCode, 500)
+  t.like(await post('one'), { statusCode: 409, headers: { 'retry-after': '1' } })
+
+  const gate = Promise.withResolvers<string>()
+  handle = () => gate.promise
+  const statuses: number[] = []
+  await Promise.all(
+    [1, 2, 3, 4].map(() =>
+      post('two').then(({ statusCode }) => statuses.push(statusCode) === 3 && gate.resolve('done'))
+    )
+  )
+  t.deepEqual(statuses, [409, 409, 409, 200])
+})
+
+databaseTest('through the proxy, a retry after an unknown outcome reaches the upstream once', async (t, database) => {
+  const { app, seata, idempotency, post, reopen } = await start(t, database, true)
+  const { origin, requests } = await startCallee(t, async (request, response) =>
+    response.writeHead(201).end(await text(request))
+  )
+  await app.register(proxy, seata.proxied({ upstream: origin }, { idempotency }))
+  t.is((await post('one', { a: 1 })).json().code, 'SEATA_OUTCOME_UNKNOWN')
+  reopen()
+  await eventually(async () => (await post('one', { a: 1 })).statusCode !== 409, 'phase two')
+  t.like(await post('one', { a: 1 }), { statusCode: 201, body: '{"a":1}' })
+  t.deepEqual(
+    [
+      (await post('one', { a: 2 })).statusCode,
+      (await post('two', { a: 'x'.repeat(2 ** 20) })).statusCode,
+      requests.length
+    ],
+    [422, 413, 1]
+  )
+})
+
+databaseTest('the examples of node-checkout.md, in a participant that is called twice', async (t, database) => {
+  const { app, seata, pool, post } = await start(t, database)
+  const sent: unknown[] = []
+  let orders = 0
+  app.addHook('preHandler', async (request) => void Object.assign(request, { user: { id: 7 } }))
+  const given = {
+    app,
+    pool,
+    mailer: { send: (order: unknown) => sent.push(order) },
+    placeOrder: () => ({ id: ++orders })
+  }
+  new Function(...Object.keys(given), blocksOf('docs/node-checkout.md', 'js').join('\n'))(...Object.values(given))
+  await app.ready()
+  const call = async () => (await post('one', {}, seata.headers(), '/orders')).json()
+  t.deepEqual(await seata.transaction({}, async () => [await call(), await call()]), [{ id: 1 }, { id: 1 }])
+  await eventually(() => sent.length > 0, 'the message')
+  t.deepEqual(sent, [{ id: 1 }])
+})
