@@ -128,7 +128,7 @@ export class Alerts {
     return {
       problem: `${cluster}/${kind}`,
       state,
-      title: isOpen ? title(subjects) : `Solved: ${title(subjects)}`,
+      title: `${isOpen ? '' : 'Solved: '}${title(subjects, findings[0]?.detail ?? '')}`,
       text: isOpen ? [advice, ...lines].join('\n') : `It lasted ${lasted(age)}.`,
       cluster,
       since: new Date(now - age).toISOString(),

@@ -14,7 +14,8 @@ interface Description {
   readonly needsStore?: boolean
   /** It is logged as an error, because data may be wrong already, and no request fails for it. */
   readonly isError?: boolean
-  title(subjects: readonly string[]): string
+  /** @param detail of the first subject */
+  title(subjects: readonly string[], detail: string): string
   detail(values: Values): string
   /** What it means, and what to do. */
   readonly advice: string
@@ -58,6 +59,9 @@ function transactions(xids: readonly string[], one: string, many: string): strin
   return xids.length === 1 ? `Transaction ${xids[0]} ${one}` : `${xids.length} transactions ${many}`
 }
 
+/** A store that answers, and is refused. Processes of all versions tell that only in words. */
+const WRONG_DATA = /has lost data|has moved|must not be used|should have the id/
+
 const CRITICAL = { severity: 'critical', resolveMs: RESOLVE_MS, page: 'cluster' } as const
 const WARNING = { ...CRITICAL, severity: 'warning' } as const
 /** After a failover, the next leader needs a moment to report them. */
@@ -68,10 +72,13 @@ const KINDS = {
   'store-outage': {
     ...CRITICAL,
     openMs: 500,
-    title: (subjects) => `${they(subjects, 'does', 'do')} not answer`,
+    title: (subjects, detail) =>
+      WRONG_DATA.test(detail)
+        ? `${they(subjects, 'has', 'have')} the wrong data`
+        : `${they(subjects, 'does', 'do')} not answer`,
     detail: ({ where, reason }) => (where ? `${where}: ${reason}` : `${reason}`),
     advice:
-      'Transactions cannot begin or end while the store cannot be used. Check the servers of the store, and the network between them and the nodes.'
+      'Transactions cannot begin or end while the store cannot be used. Unless the reason says otherwise, check the servers of the store, and the network between them and the nodes.'
   },
   'no-nodes': {
     ...CRITICAL,

@@ -54,7 +54,7 @@ function itemOf(code: Kind, group: readonly Finding[]): Problem {
     severity,
     subjects,
     count: all.length,
-    title: title(all),
+    title: title(all, detail),
     detail,
     advice,
     page,

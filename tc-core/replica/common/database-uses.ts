@@ -16,7 +16,8 @@ export const MAX_USES = 256
 const MAX_NAME = 300
 /** Longer application data and resource ids are not those of that client. */
 const MAX_TEXT = 1_000
-const DATABASE = /"undoLog":"node-\w+","database":"([\w-]{1,64})"/
+/** In PostgreSQL, the name of the undo log follows the id, because Java has a resource for each schema. */
+const DATABASE = /^(?=.*"undoLog":"node-).*?"database":"((?:[^"\\]|\\.){1,300})"/
 
 export class DatabaseUses {
   /** By resource id. */

@@ -7,6 +7,7 @@ import { found } from '../../../plugin/problems/finding.ts'
 import { KIND_NAMES } from '../../../plugin/problems/kinds.ts'
 import { listOf } from '../../../plugin/problems/list.ts'
 import { type Facts, findProblems } from '../../../plugin/problems/rules.ts'
+import { errorText } from '../../../tc-core/base/errors.ts'
 import { DatabaseUses, MAX_USES, REMEMBERED_MS } from '../../../tc-core/replica/common/database-uses.ts'
 import { summary } from '../../gateway/operations/fake-fragments.ts'
 
@@ -20,6 +21,13 @@ test('fragments without a leader name the nodes at fault, in one line', (t) => {
     'Fragments 0 and 1 have no leader: check node n2',
     'Nodes n2 and n3 do not answer: '
   ])
+})
+
+test('a store that is refused is not said to be silent', (t) => {
+  const title = (reason: string) => listOf([found('store-outage', 'store', { reason })])[0]!.title
+  t.is(title('no answer'), 'The store does not answer')
+  for (const code of ['LOST_DATA', 'MOVED', 'REFUSED', 'WRONG'] as const)
+    t.is(title(errorText(`SEATA_STORE_${code}`)), 'The store has the wrong data')
 })
 
 test('a disk is nearly full below a tenth, unless gigabytes are left', (t) => {

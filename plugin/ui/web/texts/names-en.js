@@ -99,7 +99,7 @@ export const names = {
   'happened.rm.connected': 'RM connected',
   'happened.rm.disconnected': 'RM left',
 
-  'alert.store-outage': 'The store does not answer',
+  'alert.store-outage': 'The store cannot be used',
   'alert.no-leader': 'Fragments have no leader',
   'alert.missing-replicas': 'Replicas are missing',
   'alert.saturation': 'Hardly room for more transactions',

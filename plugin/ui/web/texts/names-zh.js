@@ -100,7 +100,7 @@ export const names = {
   'happened.rm.connected': 'RM 已连接',
   'happened.rm.disconnected': 'RM 已断开',
 
-  'alert.store-outage': '存储没有响应',
+  'alert.store-outage': '存储无法使用',
   'alert.no-leader': '分片没有主节点',
   'alert.missing-replicas': '缺少副本',
   'alert.saturation': '事务数接近上限',
