@@ -13,7 +13,7 @@ RUN npm ci --omit=dev --ignore-scripts --cache .npm && rm -r .npm \
   && chmod +x dist/plugin/cli.js && mkdir bin && ln -s ../dist/plugin/cli.js bin/fastify-seata \
   && mkdir -m 1777 data
 # For `--kv etcd:DIR`.
-COPY --from=gcr.io/etcd-development/etcd:v3.5.21 /usr/local/bin/etcd bin/
+COPY --from=gcr.io/etcd-development/etcd:v3.5.37 /usr/local/bin/etcd bin/
 ENV PATH=/app/bin:$PATH SEATA_HOST=0.0.0.0
 # A number, because Kubernetes cannot tell from a name that it is not root.
 USER 1000:1000

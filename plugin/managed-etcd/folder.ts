@@ -105,6 +105,6 @@ export class Folder {
     rmSync(old, { recursive: true, force: true })
     renameSync(join(this.path, 'member'), old)
     // The notes about the node and the other members stay valid.
-    this.note({ member: undefined, etcd: undefined })
+    this.note({ member: undefined, etcd: undefined, isRescued: false })
   }
 }

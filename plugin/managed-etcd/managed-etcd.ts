@@ -192,7 +192,8 @@ export class ManagedEtcd {
     const { member } = folder.notes
     const members = member && (await this.#etcd.readMembers(this.#others(), member.cluster))
     if (!members) return true
-    if (members.list.some(({ ID }) => ID === member.id)) return true
+    // If the majority has come back after a rescue, this member would be a second store beside it.
+    if (!folder.notes.isRescued && members.list.some(({ ID }) => ID === member.id)) return true
     this.#options.logger.warn({ folder: folder.path }, 'this etcd member was removed while it was away: it joins again')
     folder.setAside()
     return false
@@ -284,7 +285,7 @@ export class ManagedEtcd {
       const others = this.#others()
       const answer = await this.#etcd.probe(own.client)
       const local = answer && 'list' in answer ? answer : null
-      if (local && !(await this.#isOwnCluster(folder, local))) return
+      if (!(await this.#isOwnCluster(folder, local))) return
       const members = await this.#etcd.readMembers(
         [...others, own.client],
         local?.cluster ?? folder.notes.member?.cluster
@@ -312,9 +313,14 @@ export class ManagedEtcd {
   }
 
   /** If not, etcd is stopped for good, and a start is refused. */
-  async #isOwnCluster({ notes, path }: Folder, own: EtcdMembers): Promise<boolean> {
+  async #isOwnCluster({ notes, path }: Folder, local: EtcdMembers | null): Promise<boolean> {
     // It waits for the others to join, and says what they need.
     if (notes.isRestored) return true
+    // Without a majority, etcd tells nothing.
+    const own = local
+      ? { cluster: local.cluster, id: local.asked, isAlone: local.list.length === 1 }
+      : notes.member && { ...notes.member, isAlone: false }
+    if (!own) return true
     const answers = await Promise.all(this.#others().map((client) => this.#etcd.probe(client)))
     const why = foreignData(own, this.#options.cluster || notes.cluster, answers)
     if (why === null) return true

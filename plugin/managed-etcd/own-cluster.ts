@@ -1,22 +1,27 @@
 // Whether the data in a node's folder is that of the cluster which it joins. Otherwise it would serve as a second one, and grant the same rows again.
-import type { Answer, EtcdMembers } from './members.ts'
+import type { Answer } from './members.ts'
+
+export interface OwnMember {
+  readonly cluster: string
+  readonly id: string
+  /** It needs no other member to serve. */
+  readonly isAlone: boolean
+}
 
 /**
  * Why the node must not use its etcd; null if it may.
- * @param own what its etcd says
  * @param expected the id of the cluster that the node has used before
  * @param answers of the other nodes. One of them with wrong data does not keep this one from starting
  */
-export function foreignData(own: EtcdMembers, expected: string | undefined, answers: readonly Answer[]): string | null {
+export function foreignData(own: OwnMember, expected: string | undefined, answers: readonly Answer[]): string | null {
   if (expected && own.cluster !== expected)
     return `it has data of the etcd cluster ${own.cluster}, and this node belongs to ${expected}`
   const others = answers.filter((answer) => answer !== null && 'list' in answer)
   // A rescue keeps the id of the cluster.
   const foreign = others.filter(
-    ({ cluster, list }) =>
-      cluster !== own.cluster || (own.list.length === 1 && list.every(({ ID }) => ID !== own.asked))
+    ({ cluster, list }) => cluster !== own.cluster || (own.isAlone && list.every(({ ID }) => ID !== own.id))
   )
-  const agreeing = own.list.length === 1 ? 0 : others.length - foreign.length + 1
+  const agreeing = own.isAlone ? 0 : others.length - foreign.length + 1
   if (foreign.length <= agreeing) return null
   return `it has data of another etcd cluster than that of ${foreign[0]!.list.map(({ name }) => name).join(', ')}`
 }

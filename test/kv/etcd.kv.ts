@@ -1,9 +1,11 @@
 // The etcd engine with three real members: the conformance suite, and a leader that is killed or paused during writes.
 import test, { type ExecutionContext } from 'ava'
 import { writeSlot } from '../../tc-core/replication/slot.ts'
-import type { Lane, Storage, StorageError } from '../../tc-core/storage/common/port.ts'
+import type { Lane, Storage, StorageError, StoreMember } from '../../tc-core/storage/common/port.ts'
 import { CHECKS, type Check } from '../../tc-core/storage/conformance.ts'
 import { openStorage } from '../../tc-core/storage/open.ts'
+import { eventually } from '../support/eventually.ts'
+import { longTest } from '../support/long-test.ts'
 import { IS_MEASURING } from '../support/measuring.ts'
 import { EtcdServers } from './etcd.ts'
 
@@ -200,3 +202,22 @@ test.serial(
     })
   }
 )
+
+longTest('a user who is not root sees the members and their space, and refuses another cluster', async (t) => {
+  const etcd = await EtcdServers.start(1, ['--bcrypt-cost=4'])
+  t.teardown(() => etcd.stop())
+  const tell = (path: string, body: object) => etcd.ask(0, `/v3/auth/${path}`, body, 30_000)
+  for (const name of ['root', 'seata']) {
+    await tell('user/add', { name, password: 'secret' })
+    await tell('role/add', { name })
+    await tell('user/grant', { user: name, role: name })
+  }
+  await tell('role/grant', { name: 'seata', perm: { permType: 'READWRITE', key: btoa('{'), range_end: btoa('|') } })
+  const { header } = (await tell('enable', {})) as { header: { cluster_id: string } }
+  const url = `etcd://seata:secret@${etcd.hosts}?cluster=`
+  const storage = await open(t, url + header.cluster_id)
+  let member: StoreMember | undefined
+  await eventually(async () => Boolean((member = (await storage.members!())![0]?.[0])?.usedBytes), 'its size')
+  t.like(member, { name: 'm0', trouble: null })
+  await t.throwsAsync(openStorage(`${url}1`), { message: /another etcd cluster/ })
+})

@@ -167,6 +167,17 @@ longTest('the first group is rescued from a member that is behind, and the loss 
   await work.end(links(['n1', 'n2', 'n4']))
 })
 
+longTest('a member that was rescued in vain joins the others, which have come back', async (t) => {
+  const { start, stop, groups, links, kv, work } = await running(t)
+  await stop(OLD)
+  await runCommand(['rescue', ...kv('n1'), '--yes'])
+  await start(['n2', 'n3'])
+  const later = await new OpenWork(t, '2').begin(links(OLD))
+  await start(['n1'])
+  await groups(OLD)
+  for (const one of [work, later]) await one.end(links(OLD))
+})
+
 longTest('six nodes move to a restored folder, although a node is started with its old one', async (t) => {
   const { nodes, launch, start, stop, links, kv, work } = await running(t, NEW)
   const file = `${nodes.folder}/backup`

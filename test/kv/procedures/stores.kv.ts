@@ -52,10 +52,10 @@ async function machine(t: ExecutionContext, name: string) {
       '2',
       ...args
     ]))
-  const restart = async (args: string[], health = /^"ok"$/) => {
+  const restart = async (args: string[], trouble?: RegExp) => {
     await stop()
-    launch(args)
-    await says(http, health)
+    const started = launch(args)
+    await (trouble ? says(http, trouble) : started.line(/node, links on/).then(() => healthy(http)))
   }
   const status = async () => (await (await fetch(`http://127.0.0.1:${http}/cluster`)).json()) as ClusterStatus
   const run = (...words: string[]) => runCommand([...words, '--at', `127.0.0.1:${http}`])

@@ -66,8 +66,13 @@ test('a member with the data of another cluster is refused, and does not keep th
     list: [...ids].map((ID) => ({ ID, name: ID, peerURLs: [] }))
   })
   const [right, stray] = [member('1', 'abc'), member('2', 'x')]
-  t.regex(foreignData(stray, '1', [])!, /this node belongs to 1/)
-  t.regex(foreignData(stray, undefined, [right, null])!, /than that of a, b, c/)
-  t.regex(foreignData(member('1', 'a'), '1', [member('1', 'b')])!, /than that of b/, 'two members were rescued')
-  t.is(foreignData(right, '1', [stray, null]), null)
+  const alone = { cluster: '2', id: 'x', isAlone: true }
+  t.regex(foreignData(alone, '1', [])!, /this node belongs to 1/)
+  t.regex(foreignData(alone, undefined, [right, null])!, /than that of a, b, c/)
+  t.regex(
+    foreignData({ ...alone, cluster: '1' }, '1', [member('1', 'b')])!,
+    /than that of b/,
+    'two members were rescued'
+  )
+  t.is(foreignData({ cluster: '1', id: 'a', isAlone: false }, '1', [stray, null]), null)
 })

@@ -46,6 +46,20 @@ test.serial('members of another cluster are not used, even if they are the only 
   t.true(data.calls.every(({ server }) => server === own))
 })
 
+test.serial('another cluster is also recognized if it tells its status only to root', async (t) => {
+  use(t, TestClock.automatic(5))
+  const { data, members, url } = await cluster(t, 2)
+  const [own, other] = members
+  other!.cluster = 2
+  data.fate = ({ method }) => (method === 'Status' ? { code: 7, text: 'etcdserver: permission denied' } : null)
+  const lane = (await open(t, `${url.replace('//', '//user:secret@')}?cluster=1`)).lane('a')
+  t.true(await lane.setIfAbsent('k', Buffer.from('v')))
+  own!.stop()
+  await t.throwsAsync(lane.setIfAbsent('l', Buffer.from('v')))
+  await t.throwsAsync(lane.setIfAbsent('m', Buffer.from('v')), { message: /it belongs to another etcd cluster/ })
+  t.deepEqual([...data.values.keys()], ['k'])
+})
+
 test.serial('a slow leader is not waited for', async (t) => {
   use(t, TestClock.automatic(5))
   const { data, members, url } = await cluster(t, 2)

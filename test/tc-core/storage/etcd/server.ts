@@ -140,17 +140,20 @@ export class StandIn {
     answer(null, Buffer.from(result))
   }
 
+  #header(): Uint8Array {
+    return wrapped(1, Writer.create().uint32(8).uint32(this.cluster).uint32(16).uint32(this.port).finish())
+  }
+
   /** The member's id and its leader's id. The ids are the ports. */
   #status(): Uint8Array {
-    const header = Writer.create().uint32(8).uint32(this.cluster).uint32(16).uint32(this.port).finish()
     const leader = (this.believes ?? this.#data.leader)?.port ?? 7
-    return Buffer.concat([wrapped(1, header), Writer.create().uint32(32).uint32(leader).finish()])
+    return Buffer.concat([this.#header(), Writer.create().uint32(32).uint32(leader).finish()])
   }
 
   #perform(method: Call['method'], fields: Fields, operations: readonly Fields[]): Uint8Array {
     if (method === 'Status') return this.#status()
     if (method === 'Authenticate') return wrapped(2, Buffer.from(`${textIn(fields, 1)}/${textIn(fields, 2)}`))
-    if (method === 'Range') return this.#range(fields)
+    if (method === 'Range') return Buffer.concat([this.#header(), this.#range(fields)])
     if (method === 'Put') return this.#put(fields)
     return this.#transaction(fields, operations)
   }
