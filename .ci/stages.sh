@@ -7,6 +7,7 @@ lanes=() # The process groups that `background` has started.
 trap 'kill -- "${lanes[@]/#/-}" 2> /dev/null; rm -rf "$work"' EXIT
 touch "$work/times" "$work/counts" "$work/failures" "$work/all.log"
 export FORCE_COLOR=0 PATH=$PATH:$work/consul/bin:$work/kubernetes/bin
+STAGE_SECONDS=2400
 
 checkout() {
   git clone --quiet "$root" "$work/checkout" && cd "$work/checkout" || exit 1
@@ -21,6 +22,7 @@ install_tools() {
   done
   [ -n "$missing" ] || return 0
   echo "missing:$missing"
+  [ -n "${CI-}${INSTALL_TOOLS-}" ] || { echo "Install them, or set INSTALL_TOOLS=1 to let this script run apt-get."; return 1; }
   local sudo=""
   [ "$(id -u)" = 0 ] || sudo=sudo
   $sudo apt-get update -qq
@@ -40,6 +42,10 @@ install_kubernetes() {
   ! command -v micromamba > /dev/null || micromamba create -qy -p "$work/kubernetes" -c conda-forge kubernetes-helm kubernetes-server
 }
 
+# Stages run in a shell of their own.
+export work
+export -f install_tools install_consul install_kubernetes
+
 # The number of tests with this result, from ava's closing lines ("3 tests passed") or from a line "3 passed, 0 failed".
 counted() { # result log
   grep -E '^  [0-9]+ tests? (passed|failed|skipped)$|^[0-9]+ passed, [0-9]+ failed' "$2" \
@@ -52,8 +58,11 @@ stage() { # command
   local log code bad TIMEFORMAT='%R %U %S'
   log=$(mktemp -p "$work")
   # In a subshell, because `time` would also count the lanes that end meanwhile.
-  (time "$@" 2>&1 | tee "$log") 2> "$log.time"
+  # Into a file, because a process that is left behind would keep a pipe open.
+  (time timeout --foreground -k 10 "$STAGE_SECONDS" bash -c '"$@"' stage "$@" > "$log" 2>&1) 2> "$log.time"
   code=$?
+  [ "$code" != 124 ] || echo "The stage did not end within $STAGE_SECONDS s." >> "$log"
+  cat "$log"
   bad=$(counted failed "$log")
   [ "$code" = 0 ] || [ "$bad" -gt 0 ] || bad=1
   echo "$(counted passed "$log") $bad $(counted skipped "$log")" >> "$work/counts"

@@ -3,14 +3,14 @@ import { execFileSync, spawn } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import test from 'ava'
 import { temporaryDirectory } from '../support/directory.ts'
+import { longTest } from '../support/long-test.ts'
 import { build, pathIn } from './dockerfile.ts'
 import { assertCommits } from './transaction.ts'
 
 const root = join(import.meta.dirname, '../..')
 
-test('the image commits a transaction, serves the console, and has etcd', async (t) => {
+longTest('the image commits a transaction, serves the console, and has etcd', async (t) => {
   const image = build(join(root, 'examples/compose/Dockerfile'), root, temporaryDirectory(t))
   const cwd = pathIn(image, '.')
   const env = { ...image.env, HOME: cwd, SEATA_HOST: '127.0.0.1', SEATA_PORT: '0', SEATA_HTTP_PORT: '0' }

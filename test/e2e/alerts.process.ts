@@ -1,10 +1,9 @@
-// Alerts of a cluster of real processes.
-import test from 'ava'
 import { Receiver } from '../plugin/alerts/receiver.ts'
 import { eventually } from '../support/eventually.ts'
+import { longTest } from '../support/long-test.ts'
 import { Cluster } from './cluster.ts'
 
-test('people are told which fragments have lost their leader, and when they have one again', async (t) => {
+longTest('people are told which fragments have lost their leader, and when they have one again', async (t) => {
   const receiver = await Receiver.start(t)
   const cluster = new Cluster(t, undefined, ['--replicas', '1', '--fragments', '4'], { SEATA_ALERT_URL: receiver.url })
   const { link, process } = await cluster.node('n1')

@@ -1,10 +1,11 @@
 // The command `cluster` and Seata's `changeCluster`, with real processes: what they show and change, through nodes and gateways, and who may do it.
 
-import test, { type ExecutionContext } from 'ava'
+import type { ExecutionContext } from 'ava'
 import type { ClusterStatus } from '../../tc-core/cluster/admin/cluster-status.ts'
 import { accessFile, PASSWORD, TOKENS } from '../plugin/security/access-files.ts'
 import { runCommand } from '../support/command.ts'
 import { eventually } from '../support/eventually.ts'
+import { longTest } from '../support/long-test.ts'
 import { Cluster } from './cluster.ts'
 
 const at = (port: number) => ['--at', `127.0.0.1:${port}`]
@@ -12,7 +13,7 @@ const run = async (port: number, words: readonly string[], env: NodeJS.ProcessEn
   (await runCommand(['cluster', ...words, ...at(port)], env)).join('\n')
 const statusAt = async (port: number) => JSON.parse(await run(port, ['--json'])) as ClusterStatus
 
-test('one command shows the cluster, changes its settings, and says who did it', async (t) => {
+longTest('one command shows the cluster, changes its settings, and says who did it', async (t) => {
   const cluster = new Cluster(t)
   for (const name of ['n1', 'n2', 'n3']) await cluster.node(name)
   const gateway = (await cluster.gateway()).httpPort
@@ -68,7 +69,7 @@ async function changeCluster(port: number, list: string, headers: Record<string,
   return { status: response.status, ...((await response.json()) as Answer) }
 }
 
-test("Seata's changeCluster adapts the nodes to its list, also when every gateway gets it at once", async (t) => {
+longTest("Seata's changeCluster adapts the nodes to its list, also when every gateway gets it at once", async (t) => {
   const cluster = new Cluster(t)
   for (const name of ['n1', 'n2', 'n3', 'n4']) await cluster.node(name)
   const gateways = [(await cluster.gateway()).httpPort, (await cluster.gateway()).httpPort]
@@ -87,7 +88,7 @@ test("Seata's changeCluster adapts the nodes to its list, also when every gatewa
   t.deepEqual(await roles(), ['n1 member', 'n2 member', 'n3 member'], 'a wrong list changes nothing')
 })
 
-test('a viewer sees the cluster, and only an admin changes it', async (t) => {
+longTest('a viewer sees the cluster, and only an admin changes it', async (t) => {
   const env = { SEATA_CLUSTER_KEY: 'only we know', SEATA_ACCESS: accessFile(t) }
   const cluster = new Cluster(t, undefined, ['--fragments', '2'], env)
   const { httpPort: node, link } = await cluster.node('n1')
@@ -117,16 +118,19 @@ test('a viewer sees the cluster, and only an admin changes it', async (t) => {
   })
 })
 
-test('without logins, a cluster with a key lets only those change it who know the key', async (t: ExecutionContext) => {
-  const SEATA_CLUSTER_KEY = 'only we know'
-  const cluster = new Cluster(t, undefined, ['--fragments', '2'], { SEATA_CLUSTER_KEY })
-  const { httpPort: node, link } = await cluster.node('n1')
-  const gateway = (await cluster.gateway()).httpPort
-  for (const port of [node, gateway]) {
-    t.regex(await run(port, []), /^n1 +member/m)
-    await t.throwsAsync(run(port, ['set', 'growAbove=70']), { message: /sign the request with it/ })
-    const { success = false } = await changeCluster(port, link)
-    t.false(success)
+longTest(
+  'without logins, a cluster with a key lets only those change it who know the key',
+  async (t: ExecutionContext) => {
+    const SEATA_CLUSTER_KEY = 'only we know'
+    const cluster = new Cluster(t, undefined, ['--fragments', '2'], { SEATA_CLUSTER_KEY })
+    const { httpPort: node, link } = await cluster.node('n1')
+    const gateway = (await cluster.gateway()).httpPort
+    for (const port of [node, gateway]) {
+      t.regex(await run(port, []), /^n1 +member/m)
+      await t.throwsAsync(run(port, ['set', 'growAbove=70']), { message: /sign the request with it/ })
+      const { success = false } = await changeCluster(port, link)
+      t.false(success)
+    }
+    t.regex(await run(gateway, ['set', 'growAbove=70'], { SEATA_CLUSTER_KEY }), /growAbove is 70/)
   }
-  t.regex(await run(gateway, ['set', 'growAbove=70'], { SEATA_CLUSTER_KEY }), /growAbove is 70/)
-})
+)

@@ -1,11 +1,11 @@
 // Commands for a cluster of processes: drain and remove nodes. Also the cluster key, which protects it.
 
-import test from 'ava'
 import { NEWEST_PROTOCOL } from '../../tc-core/link/protocol.ts'
 import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import type { TestContext } from '../support/context.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually } from '../support/eventually.ts'
+import { longTest } from '../support/long-test.ts'
 import { freePort } from '../support/ports.ts'
 import { connect, ServerProcess } from '../support/processes.ts'
 import { Cluster } from './cluster.ts'
@@ -18,50 +18,53 @@ async function command(t: TestContext, args: readonly string[], env: NodeJS.Proc
   return { code, text: `${server.stdout}${server.stderr}` }
 }
 
-test('nodes are drained and removed under load, by commands to a node and to a gateway, and nothing is lost', async (t) => {
-  const cluster = new Cluster(t)
-  for (const name of ['n1', 'n2', 'n3', 'n4']) await cluster.node(name)
-  const gateway = await cluster.gateway()
-  await cluster.settled()
-  const judge = new Judge()
-  const load = new Load(gateway.port, judge, 11)
-  t.teardown(() => load.kill())
-  const running = load.run(16)
-  const more = () => load.more(100)
-  await more()
-  const at = (port: number) => ['--at', `127.0.0.1:${port}`]
-  const n1 = cluster.nodes.get('n1')!
-  // The number of replicas varies, because n4 only reports it from time to time.
-  const tooEarly = await command(t, ['leave', 'n4', ...at(n1.httpPort)])
-  t.is(tooEarly.code, 1)
-  t.regex(tooEarly.text, /^fastify-seata: n4 is running and holds \d replicas: drain it first, or stop it\n$/)
-  t.regex((await command(t, ['drain', 'n4', ...at(gateway.httpPort)])).text, /^n4 is drained: /)
-  await more()
-  t.is((await command(t, ['leave', 'n4', ...at(gateway.httpPort)])).text, 'n4 has left the cluster\n')
-  await cluster.nodes.get('n4')!.process.kill('SIGTERM')
-  cluster.nodes.delete('n4')
-  await more()
-  // A dead node need not be drained.
-  await cluster.nodes.get('n3')!.process.kill('SIGKILL')
-  cluster.nodes.delete('n3')
-  t.is((await command(t, ['leave', 'n3', ...at(n1.httpPort)])).text, 'n3 has left the cluster\n')
-  await cluster.settled()
-  await more()
-  load.stop()
-  await running
-  t.is(load.lost, 0, `requests without an answer: ${load.lastError}`)
-  const all = async () => (await Promise.all([...cluster.nodes.values()].map((node) => node.fragments()))).flat()
-  await eventually(
-    async () => (await all()).every((f) => f.transactions === 0 && f.locks === 0),
-    'the end of every transaction and the last lock'
-  )
-  t.deepEqual(judge.verdict(), [])
-  t.is((await all()).length, 16, 'each remaining node has all fragments')
-  t.regex((await command(t, ['leave', 'n9', ...at(n1.httpPort)])).text, /there is no node n9 in the cluster/)
-  await load.close()
-})
+longTest(
+  'nodes are drained and removed under load, by commands to a node and to a gateway, and nothing is lost',
+  async (t) => {
+    const cluster = new Cluster(t)
+    for (const name of ['n1', 'n2', 'n3', 'n4']) await cluster.node(name)
+    const gateway = await cluster.gateway()
+    await cluster.settled()
+    const judge = new Judge()
+    const load = new Load(gateway.port, judge, 11)
+    t.teardown(() => load.kill())
+    const running = load.run(16)
+    const more = () => load.more(100)
+    await more()
+    const at = (port: number) => ['--at', `127.0.0.1:${port}`]
+    const n1 = cluster.nodes.get('n1')!
+    // The number of replicas varies, because n4 only reports it from time to time.
+    const tooEarly = await command(t, ['leave', 'n4', ...at(n1.httpPort)])
+    t.is(tooEarly.code, 1)
+    t.regex(tooEarly.text, /^fastify-seata: n4 is running and holds \d replicas: drain it first, or stop it\n$/)
+    t.regex((await command(t, ['drain', 'n4', ...at(gateway.httpPort)])).text, /^n4 is drained: /)
+    await more()
+    t.is((await command(t, ['leave', 'n4', ...at(gateway.httpPort)])).text, 'n4 has left the cluster\n')
+    await cluster.nodes.get('n4')!.process.kill('SIGTERM')
+    cluster.nodes.delete('n4')
+    await more()
+    // A dead node need not be drained.
+    await cluster.nodes.get('n3')!.process.kill('SIGKILL')
+    cluster.nodes.delete('n3')
+    t.is((await command(t, ['leave', 'n3', ...at(n1.httpPort)])).text, 'n3 has left the cluster\n')
+    await cluster.settled()
+    await more()
+    load.stop()
+    await running
+    t.is(load.lost, 0, `requests without an answer: ${load.lastError}`)
+    const all = async () => (await Promise.all([...cluster.nodes.values()].map((node) => node.fragments()))).flat()
+    await eventually(
+      async () => (await all()).every((f) => f.transactions === 0 && f.locks === 0),
+      'the end of every transaction and the last lock'
+    )
+    t.deepEqual(judge.verdict(), [])
+    t.is((await all()).length, 16, 'each remaining node has all fragments')
+    t.regex((await command(t, ['leave', 'n9', ...at(n1.httpPort)])).text, /there is no node n9 in the cluster/)
+    await load.close()
+  }
+)
 
-test('a cluster with a key refuses links and commands without it, also while the key is changed', async (t) => {
+longTest('a cluster with a key refuses links and commands without it, also while the key is changed', async (t) => {
   const [SEATA_CLUSTER_KEY, next] = ['only we know', 'nobody else knows']
   const before = { SEATA_CLUSTER_KEY, SEATA_ACCEPTED_CLUSTER_KEY: next }
   const after = { SEATA_CLUSTER_KEY: next, SEATA_ACCEPTED_CLUSTER_KEY: SEATA_CLUSTER_KEY }

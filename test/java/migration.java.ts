@@ -8,6 +8,7 @@ import { Load } from '../e2e/load.ts'
 import { EtcdServers } from '../kv/etcd.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually } from '../support/eventually.ts'
+import { longTest } from '../support/long-test.ts'
 import { freePort } from '../support/ports.ts'
 import { connect, ServerProcess } from '../support/processes.ts'
 import { type JavaServers, type Mode, startJavaServers } from './java-servers.ts'
@@ -209,18 +210,21 @@ class Migration {
 }
 
 for (const mode of ['file', 'db', 'redis', 'raft'] satisfies Mode[]) {
-  test(`${mode}, migration: to our cluster, back and for good, without a failed request or a missed row`, async (t) => {
-    const [java, page] = await Promise.all([startJavaServers(t, mode, [STEADY_LEADER]), withCluster(t, LONG_WAY)])
-    await findsRowHolders(t, java)
-    await new Migration(t, java).follow(page)
-  })
+  longTest(
+    `${mode}, migration: to our cluster, back and for good, without a failed request or a missed row`,
+    async (t) => {
+      const [java, page] = await Promise.all([startJavaServers(t, mode, [STEADY_LEADER]), withCluster(t, LONG_WAY)])
+      await findsRowHolders(t, java)
+      await new Migration(t, java).follow(page)
+    }
+  )
 }
 
 test('file, migration: a single process serves through all steps', async (t) => {
   await new Migration(t, await startJavaServers(t, 'file')).follow(withSingleProcess(t, LONG_WAY))
 })
 
-test('db, migration: the short way to two peers on the same database', async (t) => {
+longTest('db, migration: the short way to two peers on the same database', async (t) => {
   const java = await startJavaServers(t, 'db')
   const kv = `mysql://root@127.0.0.1:${java.storePort}/seata`
   await new Migration(t, java).follow(SHORT_WAY.map((command) => command.replace(/mysql:\S+/, kv)))

@@ -7,10 +7,11 @@ import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import { connect as connectSecurely } from 'node:tls'
-import test, { type ExecutionContext } from 'ava'
+import type { ExecutionContext } from 'ava'
 import { blocksOf, commandsOf } from '../docs/markdown.ts'
 import { EtcdServers } from '../kv/etcd.ts'
 import { temporaryDirectory } from '../support/directory.ts'
+import { longTest } from '../support/long-test.ts'
 import { ServerProcess } from '../support/processes.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
@@ -146,7 +147,7 @@ async function rolesDoWhatTheyShould(t: ExecutionContext, guide: Guide, token: s
   }
 }
 
-test('a cluster that was locked down as the guide says', async (t) => {
+longTest('a cluster that was locked down as the guide says', async (t) => {
   const { guide, token } = await follow(t)
   const tried: Output[] = []
   for (const command of commandsWith('curl')) tried.push(await guide.sh(command, '', variablesWith({ TOKEN: token })))

@@ -1,5 +1,6 @@
 // A gateway in front of real Java servers in each mode. Servers are killed under load.
 import test, { type ExecutionContext } from 'ava'
+import { longTest } from '../support/long-test.ts'
 import { IS_MEASURING } from '../support/measuring.ts'
 import { type JavaServers, startGateway, startJavaServers } from './java-servers.ts'
 import { compare, JudgedLoad } from './judged-load.ts'
@@ -13,7 +14,7 @@ test('file: the judge finds nothing through the gateway that it does not find at
   await compare(t, java.port, await startGateway(t, java.url), TRANSACTIONS)
 })
 
-test('db: when a server is killed, the other one takes over at once', async (t) => {
+longTest('db: when a server is killed, the other one takes over at once', async (t) => {
   const java = await startJavaServers(t, 'db')
   const gateway = await startGateway(t, java.url)
   await compare(t, java.port, gateway, TRANSACTIONS)
@@ -21,7 +22,7 @@ test('db: when a server is killed, the other one takes over at once', async (t) 
   if (IS_MEASURING) t.true(longest < 3_000)
 })
 
-test('raft: when the leader is killed, clients wait for the next one and lose no connection', async (t) => {
+longTest('raft: when the leader is killed, clients wait for the next one and lose no connection', async (t) => {
   const java = await startJavaServers(t, 'raft')
   const gateway = await startGateway(t, java.url)
   await compare(t, java.port, gateway, TRANSACTIONS)

@@ -1,7 +1,7 @@
 // examples/shop with its real databases and services: as its README shows it, and with processes that are killed under load.
 import { readFileSync } from 'node:fs'
 import { text } from 'node:stream/consumers'
-import test, { type ExecutionContext } from 'ava'
+import type { ExecutionContext } from 'ava'
 import type { Order } from '../../examples/shop/orders.ts'
 import { type Books, type Service, Shop } from '../../examples/shop/shop.ts'
 import { startCallee } from '../plugin/client/routes/service.ts'
@@ -10,7 +10,7 @@ import { freeze } from '../support/freeze.ts'
 import { longTest } from '../support/long-test.ts'
 import { NodeProgram } from '../support/processes.ts'
 
-test.serial('shop: one order commits, one is rolled back everywhere, and each is one trace', async (t) => {
+longTest('shop: one order commits, one is rolled back everywhere, and each is one trace', async (t) => {
   const program = new NodeProgram(t, ['examples/shop/run.ts'])
   // Teardowns run in reverse order. The one of NodeProgram would leave the services running.
   t.teardown(() => program.kill('SIGTERM'))

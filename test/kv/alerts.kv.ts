@@ -1,11 +1,12 @@
 // A cluster on a real etcd that is frozen and killed: health, latency and alerts, also while nothing happens.
-import test, { type ExecutionContext } from 'ava'
+import type { ExecutionContext } from 'ava'
 import { PARK_MS } from '../../gateway/routing/park.ts'
 import type { SeataClient } from '../client/client.ts'
 import { Cluster } from '../e2e/cluster.ts'
 import { Receiver } from '../plugin/alerts/receiver.ts'
 import { connect } from '../support/app.ts'
 import { eventually, realSleep } from '../support/eventually.ts'
+import { longTest } from '../support/long-test.ts'
 import { IS_MEASURING } from '../support/measuring.ts'
 import { ServerProcess } from '../support/processes.ts'
 import { EtcdServers } from './etcd.ts'
@@ -68,7 +69,7 @@ async function begins(client: SeataClient, count: number): Promise<{ ms: number;
 
 const median = (all: { ms: number }[]) => all.map(({ ms }) => ms).sort((a, b) => a - b)[all.length >> 1]!
 
-test.serial(
+longTest(
   'an idle cluster reports that the store is frozen or dead, requests fail at once after the first seconds, and all recovers',
   async (t) => {
     const { etcd, gateways, health, receiver, told } = await started(t)
@@ -110,7 +111,7 @@ test.serial(
   }
 )
 
-test.serial('the death of a node, and of all nodes, is told once, by whoever is left', async (t) => {
+longTest('the death of a node, and of all nodes, is told once, by whoever is left', async (t) => {
   const { cluster, receiver, told } = await started(t)
   const { link, process } = cluster.nodes.get('n1')!
   const killed = Date.now()
@@ -131,7 +132,7 @@ test.serial('the death of a node, and of all nodes, is told once, by whoever is 
   await eventually(() => receiver.words.includes('solved no-nodes'), 'the end')
 })
 
-test.serial('a single process stays up without its store, answers fast, and recovers by itself', async (t) => {
+longTest('a single process stays up without its store, answers fast, and recovers by itself', async (t) => {
   const etcd = await EtcdServers.start(1)
   t.teardown(() => etcd.stop())
   const receiver = await Receiver.start(t)

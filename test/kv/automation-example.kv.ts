@@ -2,7 +2,8 @@
 import { readdirSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import test, { type ExecutionContext } from 'ava'
+import type { ExecutionContext } from 'ava'
+import { longTest } from '../support/long-test.ts'
 import { NodeProgram } from '../support/processes.ts'
 
 const SCRIPT = join(import.meta.dirname, '../../examples/automation/run.ts')
@@ -20,7 +21,7 @@ function start(t: ExecutionContext): NodeProgram {
   return program
 }
 
-test.serial(
+longTest(
   'the demonstration shows repair, a new node, growth and a drained node, and no transaction fails',
   async (t) => {
     const before = folders()
@@ -40,7 +41,7 @@ test.serial(
   }
 )
 
-test.serial('Ctrl-C stops the demonstration and everything that it has started', async (t) => {
+longTest('Ctrl-C stops the demonstration and everything that it has started', async (t) => {
   const before = folders()
   const program = start(t)
   await program.line(/loses power/)

@@ -8,6 +8,7 @@ import { judged } from '../e2e/judged.ts'
 import { Load } from '../e2e/load.ts'
 import { connect } from '../support/app.ts'
 import { eventually } from '../support/eventually.ts'
+import { longTest } from '../support/long-test.ts'
 import { stopwatch } from '../support/measuring.ts'
 import { EtcdServers } from './etcd.ts'
 
@@ -30,7 +31,7 @@ test.serial('nodes are killed, paused and stopped under load, and nothing is los
   await judged(t, new Cluster(t, etcd.url), ['SIGKILL', 'SIGSTOP', 'SIGTERM', 'SIGSTOP'])
 })
 
-test.serial('the leader of etcd is killed under load, and no request fails', async (t) => {
+longTest('the leader of etcd is killed under load, and no request fails', async (t) => {
   const { etcd, cluster, gatewayPort } = await started(t)
   const load = new Load(gatewayPort, new Judge(), 11)
   t.teardown(() => load.kill())
@@ -50,7 +51,7 @@ test.serial('the leader of etcd is killed under load, and no request fails', asy
   t.is(cluster.nodes.size, 3)
 })
 
-test.serial(
+longTest(
   'without a quorum every request gets a clear error in time and /health fails, until there is a quorum again',
   async (t) => {
     const { etcd, gatewayPort, httpPort } = await started(t)

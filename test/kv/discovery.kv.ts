@@ -12,13 +12,14 @@ import { ENTRY, open } from '../gateway/discovery/registry/http-registry.ts'
 import { Processes } from '../interop/processes.ts'
 import type { TestContext } from '../support/context.ts'
 import { eventually } from '../support/eventually.ts'
+import { longTest } from '../support/long-test.ts'
 import { silentServer } from '../support/ports.ts'
 import { ServerProcess } from '../support/processes.ts'
 import { ConsulServer } from './consul-server.ts'
 import { EUREKA_LOGIN, EurekaServer } from './eureka-server.ts'
 import { RedisServer } from './redis-server.ts'
 
-const ifInstalled = (program: string) => (spawnSync(program, ['--version']).error ? test.serial.skip : test.serial)
+const ifInstalled = (program: string) => (spawnSync(program, ['--version']).error ? test.serial.skip : longTest)
 const [withConsul, withEureka, withRedis] = [ifInstalled('consul'), ifInstalled('mvn'), ifInstalled('redis-server')]
 
 const folder = mkdtempSync(join(tmpdir(), 'seata-discovery-'))

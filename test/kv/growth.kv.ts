@@ -1,16 +1,17 @@
 // Growth with real processes: a cluster on a real etcd adds fragments under load, loses the leader of one, and removes them when the load is gone.
-import test from 'ava'
+
 import { Cluster } from '../e2e/cluster.ts'
 import { Judge } from '../e2e/judge.ts'
 import { Load } from '../e2e/load.ts'
 import { eventually } from '../support/eventually.ts'
+import { longTest } from '../support/long-test.ts'
 import { EtcdServers } from './etcd.ts'
 
 /** The callers have up to 16 live transactions: more than a quarter of what three fragments take. */
 const SETTINGS = { maxTransactions: 20, growAbove: 20, maxFragments: 5, sampleInterval: 200, closeAfter: 1 }
 const CALLERS = 16
 
-test('a cluster grows under load, a leader is killed, and it shrinks again, while no request fails', async (t) => {
+longTest('a cluster grows under load, a leader is killed, and it shrinks again, while no request fails', async (t) => {
   const etcd = await EtcdServers.start()
   t.teardown(() => etcd.stop())
   const cluster = new Cluster(t, etcd.url, ['--fragments', '3', '--history-days', '0'])

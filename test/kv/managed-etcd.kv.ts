@@ -2,11 +2,12 @@
 // A cluster needs time to begin, so each one serves several cases, and the long tests run side by side.
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import test, { type ExecutionContext } from 'ava'
+import type { ExecutionContext } from 'ava'
 import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { createCertificate } from '../plugin/security/tls/certificates.ts'
 import { connect } from '../support/app.ts'
 import { eventually } from '../support/eventually.ts'
+import { longTest } from '../support/long-test.ts'
 import { ServerProcess } from '../support/processes.ts'
 import { ManagedNodes } from './managed.ts'
 
@@ -54,79 +55,85 @@ async function beginInAnyOrder(t: ExecutionContext, nodes: ManagedNodes): Promis
   t.deepEqual(await nodes.members(first), [...ALL], 'all nodes are ready, but the loss of one would stop etcd')
 }
 
-test('a cluster begins when all nodes have been started, in any order, and outlives kills, restarts and a lost node', async (t) => {
-  const nodes = await ManagedNodes.prepare(t, [...ALL, 'n4'])
-  await beginInAnyOrder(t, nodes)
-  const commit = await commits(t, nodes)
-  await commit()
+longTest(
+  'a cluster begins when all nodes have been started, in any order, and outlives kills, restarts and a lost node',
+  async (t) => {
+    const nodes = await ManagedNodes.prepare(t, [...ALL, 'n4'])
+    await beginInAnyOrder(t, nodes)
+    const commit = await commits(t, nodes)
+    await commit()
 
-  // etcd goes on when its node is killed.
-  const pid = nodes.etcdPid('n1')
-  await nodes.processes.get('n1')!.kill('SIGKILL')
-  nodes.start('n1', ALL)
-  await nodes.ready('n1')
-  t.is(nodes.etcdPid('n1'), pid, 'the next start did not take over etcd')
+    // etcd goes on when its node is killed.
+    const pid = nodes.etcdPid('n1')
+    await nodes.processes.get('n1')!.kill('SIGKILL')
+    nodes.start('n1', ALL)
+    await nodes.ready('n1')
+    t.is(nodes.etcdPid('n1'), pid, 'the next start did not take over etcd')
 
-  // It is started again when it is killed.
-  nodes.killEtcd('n1')
-  await commit()
-  await eventually(() => nodes.etcdPid('n1') !== pid, 'another etcd process', LONG_MS)
-  await members(nodes, 'n1', ALL)
+    // It is started again when it is killed.
+    nodes.killEtcd('n1')
+    await commit()
+    await eventually(() => nodes.etcdPid('n1') !== pid, 'another etcd process', LONG_MS)
+    await members(nodes, 'n1', ALL)
 
-  const ended = await Promise.all([...nodes.processes.values()].map((process) => process.kill('SIGTERM')))
-  for (const { code } of ended) t.is(code, 0)
-  for (const name of ALL) t.throws(() => process.kill(nodes.etcdPid(name), 0), { code: 'ESRCH' }, `etcd of ${name}`)
-  for (const name of ALL) nodes.start(name, ALL)
-  await Promise.all(ALL.map((name) => nodes.ready(name)))
-  await commit()
+    const ended = await Promise.all([...nodes.processes.values()].map((process) => process.kill('SIGTERM')))
+    for (const { code } of ended) t.is(code, 0)
+    for (const name of ALL) t.throws(() => process.kill(nodes.etcdPid(name), 0), { code: 'ESRCH' }, `etcd of ${name}`)
+    for (const name of ALL) nodes.start(name, ALL)
+    await Promise.all(ALL.map((name) => nodes.ready(name)))
+    await commit()
 
-  // A new node gets the place of one that is lost for good, and this one returns as a spare node.
-  const at = ['--at', `127.0.0.1:${await nodes.ready('n1')}`]
-  t.is((await new ServerProcess(t, ['cluster', 'set', 'replaceAfter=3', ...at]).exited).code, 0)
-  await nodes.processes.get('n2')!.kill('SIGKILL')
-  nodes.killEtcd('n2')
-  // It serves before it has a member of its own.
-  nodes.start('n4', ['n1', 'n3'])
-  await nodes.ready('n4')
-  await members(nodes, 'n1', ['n1', 'n3', 'n4'])
-  nodes.start('n2', ALL)
-  await nodes.ready('n2')
-  t.deepEqual(await nodes.members('n1'), ['n1', 'n3', 'n4'])
-  await commit()
-})
-
-test('members come and go with their nodes, and a node that has lost its disk gets a new one in the same cluster', async (t) => {
-  const nodes = await started(t, ['n4'])
-  for (const name of ALL) {
-    await nodes.processes.get(name)!.kill('SIGKILL')
-    nodes.killEtcd(name)
-    nodes.loseDisk(name)
-    nodes.start(name, ALL)
-    await nodes.ready(name)
-    for (const at of ALL) await members(nodes, at, ALL)
+    // A new node gets the place of one that is lost for good, and this one returns as a spare node.
+    const at = ['--at', `127.0.0.1:${await nodes.ready('n1')}`]
+    t.is((await new ServerProcess(t, ['cluster', 'set', 'replaceAfter=3', ...at]).exited).code, 0)
+    await nodes.processes.get('n2')!.kill('SIGKILL')
+    nodes.killEtcd('n2')
+    // It serves before it has a member of its own.
+    nodes.start('n4', ['n1', 'n3'])
+    await nodes.ready('n4')
+    await members(nodes, 'n1', ['n1', 'n3', 'n4'])
+    nodes.start('n2', ALL)
+    await nodes.ready('n2')
+    t.deepEqual(await nodes.members('n1'), ['n1', 'n3', 'n4'])
+    await commit()
   }
-  await (await commits(t, nodes))()
+)
 
-  const remove = async (name: string) => {
-    for (const command of ['drain', 'leave']) {
-      const process = new ServerProcess(t, [command, name, '--at', `127.0.0.1:${await nodes.ready('n1')}`])
-      t.is((await process.exited).code, 0, `${command} ${name} fails: ${process.stderr}`)
+longTest(
+  'members come and go with their nodes, and a node that has lost its disk gets a new one in the same cluster',
+  async (t) => {
+    const nodes = await started(t, ['n4'])
+    for (const name of ALL) {
+      await nodes.processes.get(name)!.kill('SIGKILL')
+      nodes.killEtcd(name)
+      nodes.loseDisk(name)
+      nodes.start(name, ALL)
+      await nodes.ready(name)
+      for (const at of ALL) await members(nodes, at, ALL)
     }
-  }
-  nodes.start('n4', ['n2'])
-  await nodes.ready('n4')
-  t.deepEqual(await nodes.members('n1'), [...ALL], 'a fourth node is spare')
-  await remove('n3')
-  await members(nodes, 'n1', ['n1', 'n2', 'n4'])
-  await nodes.processes.get('n3')!.kill('SIGTERM')
-  await remove('n4')
-  await members(nodes, 'n1', ['n1', 'n2'])
-  nodes.start('n3', ['n2'])
-  await nodes.ready('n3')
-  await members(nodes, 'n1', ALL)
-})
+    await (await commits(t, nodes))()
 
-test.serial('with a certificate, etcd is encrypted and lets in only those who have one', async (t) => {
+    const remove = async (name: string) => {
+      for (const command of ['drain', 'leave']) {
+        const process = new ServerProcess(t, [command, name, '--at', `127.0.0.1:${await nodes.ready('n1')}`])
+        t.is((await process.exited).code, 0, `${command} ${name} fails: ${process.stderr}`)
+      }
+    }
+    nodes.start('n4', ['n2'])
+    await nodes.ready('n4')
+    t.deepEqual(await nodes.members('n1'), [...ALL], 'a fourth node is spare')
+    await remove('n3')
+    await members(nodes, 'n1', ['n1', 'n2', 'n4'])
+    await nodes.processes.get('n3')!.kill('SIGTERM')
+    await remove('n4')
+    await members(nodes, 'n1', ['n1', 'n2'])
+    nodes.start('n3', ['n2'])
+    await nodes.ready('n3')
+    await members(nodes, 'n1', ALL)
+  }
+)
+
+longTest('with a certificate, etcd is encrypted and lets in only those who have one', async (t) => {
   const nodes = await ManagedNodes.prepare(t, ALL)
   const authority = createCertificate({ name: 'authority', names: [] })
   const { cert, key } = createCertificate({ by: authority })
@@ -150,7 +157,7 @@ test.serial('with a certificate, etcd is encrypted and lets in only those who ha
   }
 })
 
-test.serial(
+longTest(
   'without etcd, or in the folder of another node, a node says what to do, and touches no etcd but its own',
   async (t) => {
     const nodes = await ManagedNodes.prepare(t, ['n1', 'n2'])

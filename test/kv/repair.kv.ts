@@ -1,10 +1,11 @@
 // Repair with real processes: nodes on a real etcd are killed and frozen under load, others get their replicas, and they return.
-import test, { type ExecutionContext } from 'ava'
+import type { ExecutionContext } from 'ava'
 import { Cluster, type NodeProcess } from '../e2e/cluster.ts'
 import { Judge } from '../e2e/judge.ts'
 import { Load } from '../e2e/load.ts'
 import { eventually } from '../support/eventually.ts'
 import { freeze } from '../support/freeze.ts'
+import { longTest } from '../support/long-test.ts'
 import { EtcdServers } from './etcd.ts'
 
 const FRAGMENTS = 8
@@ -40,44 +41,47 @@ async function whole(t: ExecutionContext, asked: NodeProcess, name: string, role
   t.log(`${name}: ${role}, and all replicas are there, after ${(performance.now() - since).toFixed(0)} ms`)
 }
 
-test('killed and frozen nodes are replaced by a fourth one, return by themselves, and no request fails', async (t) => {
-  const etcd = await EtcdServers.start()
-  t.teardown(() => etcd.stop())
-  const cluster = new Cluster(t, etcd.url)
-  const [n1, n2, n3] = [await cluster.node('n1'), await cluster.node('n2'), await cluster.node('n3')]
-  await set(n1, { replaceAfter: REPLACE_AFTER })
-  const gateway = await cluster.gateway()
-  await cluster.settled()
-  const load = new Load(gateway.port, new Judge(), 7)
-  t.teardown(() => load.kill())
-  const running = load.run(16)
+longTest(
+  'killed and frozen nodes are replaced by a fourth one, return by themselves, and no request fails',
+  async (t) => {
+    const etcd = await EtcdServers.start()
+    t.teardown(() => etcd.stop())
+    const cluster = new Cluster(t, etcd.url)
+    const [n1, n2, n3] = [await cluster.node('n1'), await cluster.node('n2'), await cluster.node('n3')]
+    await set(n1, { replaceAfter: REPLACE_AFTER })
+    const gateway = await cluster.gateway()
+    await cluster.settled()
+    const load = new Load(gateway.port, new Judge(), 7)
+    t.teardown(() => load.kill())
+    const running = load.run(16)
 
-  await n3.process.kill('SIGKILL')
-  await eventually(async () => (await detail(n1)).missingReplicas.length === FRAGMENTS, 'the report of lost replicas')
-  const reported = async () => (await detail(gateway)).missingReplicas
-  await eventually(async () => (await reported()).length === FRAGMENTS, 'that of the gateway').catch(async (error) =>
-    t.fail(`${error}: ${JSON.stringify(await reported())}`)
-  )
-  const n4 = await cluster.node('n4')
-  await whole(t, n1, 'n3', 'replaced')
-  t.is((await detail(n4)).fragments.length, FRAGMENTS)
-  await cluster.node('n3', n3.link)
-  await whole(t, n1, 'n3', 'member')
-  await cluster.settled()
+    await n3.process.kill('SIGKILL')
+    await eventually(async () => (await detail(n1)).missingReplicas.length === FRAGMENTS, 'the report of lost replicas')
+    const reported = async () => (await detail(gateway)).missingReplicas
+    await eventually(async () => (await reported()).length === FRAGMENTS, 'that of the gateway').catch(async (error) =>
+      t.fail(`${error}: ${JSON.stringify(await reported())}`)
+    )
+    const n4 = await cluster.node('n4')
+    await whole(t, n1, 'n3', 'replaced')
+    t.is((await detail(n4)).fragments.length, FRAGMENTS)
+    await cluster.node('n3', n3.link)
+    await whole(t, n1, 'n3', 'member')
+    await cluster.settled()
 
-  await freeze(n2.process.child.pid!)
-  await whole(t, n1, 'n2', 'replaced')
-  n2.process.child.kill('SIGCONT')
-  await whole(t, n1, 'n2', 'member')
-  await cluster.settled()
+    await freeze(n2.process.child.pid!)
+    await whole(t, n1, 'n2', 'replaced')
+    n2.process.child.kill('SIGCONT')
+    await whole(t, n1, 'n2', 'member')
+    await cluster.settled()
 
-  load.stop()
-  await running
-  t.log(`${load.done} transactions`)
-  t.is(load.lost, 0)
-  const { items } = await get<{ items: readonly { event: string; subject: string }[] }>(n1, '/cluster/events')
-  t.deepEqual(
-    items.filter(({ event }) => event === 'replace').map(({ subject }) => subject),
-    ['n2', 'n3']
-  )
-})
+    load.stop()
+    await running
+    t.log(`${load.done} transactions`)
+    t.is(load.lost, 0)
+    const { items } = await get<{ items: readonly { event: string; subject: string }[] }>(n1, '/cluster/events')
+    t.deepEqual(
+      items.filter(({ event }) => event === 'replace').map(({ subject }) => subject),
+      ['n2', 'n3']
+    )
+  }
+)

@@ -1,8 +1,9 @@
 // A coordinator with a small heap admits transactions until it is full. Then all of them time out while their RM is away.
-import test from 'ava'
+
 import { BranchType } from '../../tc-core/wire/messages/codes.ts'
 import { Cluster } from '../e2e/cluster.ts'
 import { temporaryDirectory } from '../support/directory.ts'
+import { longTest } from '../support/long-test.ts'
 import { firstOrAll } from '../support/runs.ts'
 import { application, fillUp, PATIENCE_MS, rollBackAll, startCapped, untilFailedCalls } from './capped.ts'
 
@@ -12,7 +13,7 @@ const heapOf = (mib: number) => ({ NODE_OPTIONS: `--max-old-space-size=${mib}` }
 const KINDS = ['a table per row', 'one row', 'a resource per row', 'data with one Chinese character'] as const
 
 for (const kind of firstOrAll(KINDS)) {
-  test.serial(`${kind}: the process survives the timeouts and a restart, and rolls everything back`, async (t) => {
+  longTest(`${kind}: the process survives the timeouts and a restart, and rolls everything back`, async (t) => {
     const kv = `sqlite:${temporaryDirectory(t)}`
     const first = await startCapped(t, kv, HEAP_MIB)
     const client = await application(t, first.port)
@@ -27,7 +28,7 @@ for (const kind of firstOrAll(KINDS)) {
   })
 }
 
-test.serial('transactions that were admitted without branches cannot exhaust the heap with them', async (t) => {
+longTest('transactions that were admitted without branches cannot exhaust the heap with them', async (t) => {
   const { port } = await startCapped(t, `sqlite:${temporaryDirectory(t)}`, HEAP_MIB)
   const client = await application(t, port)
   const begun = await Promise.all(Array.from({ length: 2000 }, () => client.begin('pay', PATIENCE_MS)))
@@ -38,7 +39,7 @@ test.serial('transactions that were admitted without branches cannot exhaust the
   t.is((await client.commit(begun.at(-1)!.xid)).resultCode, 1)
 })
 
-test.serial('a leader admits no more than fits into a follower with less memory', async (t) => {
+longTest('a leader admits no more than fits into a follower with less memory', async (t) => {
   const env = heapOf(2048)
   const cluster = new Cluster(t, undefined, ['--fragments', '1'], env)
   await cluster.node('large')

@@ -1,5 +1,5 @@
 // Mutation testing: the judges find injected bugs. These are the bugs that need few runs; `npm run sim -- --mutations` checks all.
-import test from 'ava'
+import { longTest } from '../support/long-test.ts'
 import { find } from './find.ts'
 import { MUTATIONS, type Mutation } from './mutations.ts'
 
@@ -14,10 +14,7 @@ const QUICK: readonly Mutation[] = [
 ]
 
 for (const mutation of QUICK) {
-  test.serial(
-    `the mutation ${mutation} is found within ${WITHIN} runs; the rule: ${MUTATIONS[mutation]}`,
-    async (t) => {
-      t.truthy(await find(mutation, 1, WITHIN))
-    }
-  )
+  longTest(`the mutation ${mutation} is found within ${WITHIN} runs; the rule: ${MUTATIONS[mutation]}`, async (t) => {
+    t.truthy(await find(mutation, 1, WITHIN))
+  })
 }

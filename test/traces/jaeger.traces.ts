@@ -8,6 +8,7 @@ import { DASHBOARDS } from '../../examples/tracing/grafana/dashboards.ts'
 import { Cluster } from '../e2e/cluster.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually } from '../support/eventually.ts'
+import { longTest } from '../support/long-test.ts'
 import { runQueries, troubleMaker } from './dashboards.ts'
 import { hasJaeger, Jaeger } from './jaeger.ts'
 import { Prometheus } from './prometheus.ts'
@@ -15,7 +16,7 @@ import { Prometheus } from './prometheus.ts'
 const TRANSFERS = join(import.meta.dirname, '../../examples/tracing/transfers.ts')
 
 /** Skips the test if there is neither Jaeger nor a recent Go to build it. */
-const withJaeger = hasJaeger() ? test : test.skip
+const withJaeger = hasJaeger() ? longTest : test.skip
 
 withJaeger('Jaeger finds the transfers of the example by their XIDs, each as one trace', async (t) => {
   t.timeout(2_000_000)

@@ -2,7 +2,6 @@
 // that lead to traces.
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import test from 'ava'
 import { parse } from 'yaml'
 import { DASHBOARDS } from '../../examples/tracing/grafana/dashboards.ts'
 import { readArguments } from '../../plugin/commands/common/arguments.ts'
@@ -11,6 +10,7 @@ import { Judge } from '../e2e/judge.ts'
 import { Load } from '../e2e/load.ts'
 import { EtcdServers } from '../kv/etcd.ts'
 import { eventually } from '../support/eventually.ts'
+import { longTest } from '../support/long-test.ts'
 import { Receiver } from '../tracing/receiver.ts'
 import { runQueries, troubleMaker } from './dashboards.ts'
 import { Prometheus, promtool } from './prometheus.ts'
@@ -25,7 +25,7 @@ interface Settings {
 
 const settings = () => parse(readFileSync(join(EXAMPLE, 'prometheus.yml'), 'utf8')) as Settings
 
-test('promtool accepts the metrics, and every query of the dashboards of metrics returns data', async (t) => {
+longTest('promtool accepts the metrics, and every query of the dashboards of metrics returns data', async (t) => {
   const receiver = await Receiver.start(t)
   const etcd = await EtcdServers.start(1)
   t.teardown(() => etcd.stop())
@@ -78,14 +78,14 @@ test('promtool accepts the metrics, and every query of the dashboards of metrics
   await load.close()
 })
 
-test('the files of the dashboards are up to date', (t) => {
+longTest('the files of the dashboards are up to date', (t) => {
   for (const [name, content] of Object.entries(DASHBOARDS)) {
     const stored = readFileSync(join(EXAMPLE, `grafana/dashboards/${name}.json`), 'utf8')
     t.true(stored === `${JSON.stringify(content, null, 2)}\n`, 'run examples/tracing/grafana/dashboards.ts')
   }
 })
 
-test('all services, ports and options in the overlay of the example exist', (t) => {
+longTest('all services, ports and options in the overlay of the example exist', (t) => {
   const base = parse(readFileSync(join(EXAMPLE, '../compose/compose.yaml'), 'utf8'), { merge: true })
   const overlay = parse(readFileSync(join(EXAMPLE, 'compose.yaml'), 'utf8'), { merge: true })
   for (const name of readFileSync(join(EXAMPLE, '.env'), 'utf8').trim().split('=')[1]!.split(':'))

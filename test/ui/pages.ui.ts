@@ -1,5 +1,6 @@
 // Every page in a real browser: light, dark, on a phone and in Chinese. No errors, and nothing that overflows.
 import test from 'ava'
+import { longTest } from '../support/long-test.ts'
 import { closeBrowser, open, type View } from './browser.ts'
 import * as data from './fake-data.ts'
 import { startFake } from './fake-server.ts'
@@ -15,7 +16,7 @@ const VIEWS: Readonly<Record<string, View>> = {
 }
 
 for (const [view, options] of Object.entries(VIEWS)) {
-  test.serial(`all pages: ${view}`, async (t) => {
+  longTest(`all pages: ${view}`, async (t) => {
     const fake = await startFake(t)
     const { page, problems } = await open(t, fake.url, options)
     for (const [name, hash] of Object.entries(PAGES)) {
@@ -43,7 +44,7 @@ test.serial('texts of clients stay texts', async (t) => {
   t.deepEqual(problems, [])
 })
 
-test.serial('the keyboard reaches everything, and the new page is read out', async (t) => {
+longTest('the keyboard reaches everything, and the new page is read out', async (t) => {
   const fake = await startFake(t)
   const { page } = await open(t, fake.url)
   await page.keyboard.press('Tab')
@@ -56,7 +57,7 @@ test.serial('the keyboard reaches everything, and the new page is read out', asy
   t.is(await page.title(), 'Locks · Seata')
 })
 
-test.serial('language and colours are kept', async (t) => {
+longTest('language and colours are kept', async (t) => {
   const fake = await startFake(t)
   const { page } = await open(t, fake.url)
   await page.getByLabel('Language').selectOption('zh')
@@ -70,7 +71,7 @@ test.serial('language and colours are kept', async (t) => {
   ])
 })
 
-test.serial('an outage is said, and the old data stay', async (t) => {
+longTest('an outage is said, and the old data stay', async (t) => {
   const fake = await startFake(t)
   const { page } = await open(t, `${fake.url}#/cluster`)
   await page.getByRole('heading', { name: 'Nodes' }).waitFor()
@@ -82,7 +83,7 @@ test.serial('an outage is said, and the old data stay', async (t) => {
   await page.getByText('The server answered 503').waitFor({ state: 'detached' })
 })
 
-test.serial('without problems the overview says so', async (t) => {
+longTest('without problems the overview says so', async (t) => {
   const fake = await startFake(t)
   fake.isFine = true
   const { page } = await open(t, fake.url)
@@ -90,7 +91,7 @@ test.serial('without problems the overview says so', async (t) => {
   t.is(await page.locator('[role=table]').count(), 0)
 })
 
-test.serial('a trace is linked if its address is configured, and copied otherwise', async (t) => {
+longTest('a trace is linked if its address is configured, and copied otherwise', async (t) => {
   const trace = data.details().at(-1)!.trace
   const [plain, linked] = [await startFake(t), await startFake(t, '', 'https://traces.example/{trace}?x=1')]
   const { page } = await open(t, `${plain.url}${at(data.DIRTY)}`)
@@ -101,7 +102,7 @@ test.serial('a trace is linked if its address is configured, and copied otherwis
   t.is(await link.getAttribute('href'), `https://traces.example/${trace}?x=1`)
 })
 
-test.serial('problems are translated by their codes and values', async (t) => {
+longTest('problems are translated by their codes and values', async (t) => {
   const { page } = await open(t, (await startFake(t)).url)
   await page.getByLabel('Language').selectOption('zh')
   t.regex(

@@ -1,6 +1,7 @@
 // Whether people with disabilities can use every page in every state, as far as axe can tell: with dialogs, menus, empty lists and failures.
 import test from 'ava'
 import type { Page } from 'playwright-core'
+import { longTest } from '../support/long-test.ts'
 import { closeBrowser, open, type View, violations } from './browser.ts'
 import * as data from './fake-data.ts'
 import { type Fake, startFake } from './fake-server.ts'
@@ -189,7 +190,7 @@ const VIEWS: readonly View[] = [
 
 for (const view of VIEWS) {
   const name = [view.width ? 'phone' : 'desktop', view.dark ? 'dark' : 'light', view.locale ?? 'English'].join(', ')
-  test.serial(`all states: ${name}`, async (t) => {
+  longTest(`all states: ${name}`, async (t) => {
     const fake = await startFake(t)
     const usual = { ...fake }
     const { page } = await open(t, fake.url, view)

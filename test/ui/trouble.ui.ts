@@ -1,6 +1,7 @@
 // The pages when the server is slow, the network is lost or answers do not arrive: nothing old or unsure may look new or done.
 import { setTimeout as sleep } from 'node:timers/promises'
 import test from 'ava'
+import { longTest } from '../support/long-test.ts'
 import { freePort } from '../support/ports.ts'
 import { closeBrowser, open } from './browser.ts'
 import * as data from './fake-data.ts'
@@ -10,7 +11,7 @@ test.after.always(closeBrowser)
 
 const at = (xid: string) => `#/transactions/${encodeURIComponent(xid)}`
 
-test.serial('a slow answer is waited for', async (t) => {
+longTest('a slow answer is waited for', async (t) => {
   const fake = await startFake(t)
   const { page } = await open(t, fake.url)
   await page.route('**/api/v1/clients', async (route) => {
@@ -23,7 +24,7 @@ test.serial('a slow answer is waited for', async (t) => {
   t.pass()
 })
 
-test.serial('rows of another filter are no answer to this one', async (t) => {
+longTest('rows of another filter are no answer to this one', async (t) => {
   const fake = await startFake(t)
   const { page } = await open(t, `${fake.url}#/locks`)
   await page.getByRole('cell', { name: 'storage_tbl:4711', exact: true }).waitFor()
@@ -35,7 +36,7 @@ test.serial('rows of another filter are no answer to this one', async (t) => {
   t.is(await page.getByText('No locked row fits the filter.').count(), 0)
 })
 
-test.serial('a lost network is noticed, although it says nothing', async (t) => {
+longTest('a lost network is noticed, although it says nothing', async (t) => {
   const fake = await startFake(t)
   const { page } = await open(t, 'about:blank')
   // Browsers do not tell that a stream is dead.
@@ -57,7 +58,7 @@ test.serial('a lost network is noticed, although it says nothing', async (t) => 
   t.pass()
 })
 
-test.serial('without an answer, nobody says that the action failed or was done', async (t) => {
+longTest('without an answer, nobody says that the action failed or was done', async (t) => {
   const fake = await startFake(t)
   const { page } = await open(t, `${fake.url}${at(data.DIRTY)}`)
   await page.getByRole('button', { name: 'Retry now' }).first().click()
@@ -70,7 +71,7 @@ test.serial('without an answer, nobody says that the action failed or was done',
   t.is(await page.getByText('Done:').count(), 0)
 })
 
-test.serial('while parts do not answer, nobody says that all is well', async (t) => {
+longTest('while parts do not answer, nobody says that all is well', async (t) => {
   const fake = await startFake(t)
   fake.isFine = true
   const { page } = await open(t, fake.url)
@@ -80,7 +81,7 @@ test.serial('while parts do not answer, nobody says that all is well', async (t)
   t.is(await page.getByText('No problems').count(), 0)
 })
 
-test.serial('times are those of the server, also if the own clock is wrong', async (t) => {
+longTest('times are those of the server, also if the own clock is wrong', async (t) => {
   const fake = await startFake(t)
   const { page } = await open(t, 'about:blank')
   await page.clock.install({ time: Date.now() + 3_600_000 })
@@ -89,7 +90,7 @@ test.serial('times are those of the server, also if the own clock is wrong', asy
   t.pass()
 })
 
-test.serial('nothing in a table is drawn over the next column', async (t) => {
+longTest('nothing in a table is drawn over the next column', async (t) => {
   const fake = await startFake(t)
   const { page } = await open(t, `${fake.url}${at(data.DIRTY)}`, { width: 880 })
   const table = page.getByRole('table', { name: 'Branches' })
@@ -107,7 +108,7 @@ test.serial('nothing in a table is drawn over the next column', async (t) => {
   for (const [i, [left]] of labels.entries()) t.true(i === 0 || left > labels[i - 1]![1], `label ${i}`)
 })
 
-test.serial('a page goes on after its server was restarted', async (t) => {
+longTest('a page goes on after its server was restarted', async (t) => {
   const port = await freePort()
   const fake = await startFake(t, '', '', port)
   const { page } = await open(t, fake.url)
@@ -121,7 +122,7 @@ test.serial('a page goes on after its server was restarted', async (t) => {
   t.pass()
 })
 
-test.serial('of a transaction that is gone, nothing is said that was only true before', async (t) => {
+longTest('of a transaction that is gone, nothing is said that was only true before', async (t) => {
   const fake = await startFake(t)
   const { page } = await open(t, 'about:blank')
   await page.route('**/stream*', (route) => route.abort())
@@ -133,7 +134,7 @@ test.serial('of a transaction that is gone, nothing is said that was only true b
   t.is(await page.getByRole('button', { name: 'Roll back' }).count(), 0)
 })
 
-test.serial('an export says what is missing in it', async (t) => {
+longTest('an export says what is missing in it', async (t) => {
   const fake = await startFake(t)
   const { page } = await open(t, `${fake.url}#/transactions`)
   await page.route('**/api/v1/transactions?*limit=1000*', async (route) => {
@@ -148,7 +149,7 @@ test.serial('an export says what is missing in it', async (t) => {
   t.regex(file.suggestedFilename(), /csv$/)
 })
 
-test.serial('whoever comes back to a tab sees new data at once', async (t) => {
+longTest('whoever comes back to a tab sees new data at once', async (t) => {
   const fake = await startFake(t)
   const { page } = await open(t, `${fake.url}#/transactions?ended=true`)
   await page.locator('tbody tr').first().waitFor()
@@ -160,7 +161,7 @@ test.serial('whoever comes back to a tab sees new data at once', async (t) => {
   t.pass()
 })
 
-test.serial('of a fragment that is missing, the reason is given', async (t) => {
+longTest('of a fragment that is missing, the reason is given', async (t) => {
   const fake = await startFake(t)
   const { page } = await open(t, 'about:blank')
   const reasons = ['the node that leads fragment 2 has an earlier version: upgrade it']
@@ -173,7 +174,7 @@ test.serial('of a fragment that is missing, the reason is given', async (t) => {
   t.pass()
 })
 
-test.serial('a page that does not understand the server says so, and the others work', async (t) => {
+longTest('a page that does not understand the server says so, and the others work', async (t) => {
   const fake = await startFake(t)
   // Not the overview: it reads the cluster too, and could be the page that says so.
   const { page } = await open(t, 'about:blank')

@@ -1,9 +1,10 @@
 // The etcd of 0.2.0 accepts the certificate of every service. One rolling restart with this version ends that, while transactions go on.
-import test from 'ava'
+
 import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { canRead, flagsOf, issue, openPorts } from '../kv/etcd-access.ts'
 import { ManagedNodes } from '../kv/managed.ts'
 import { eventually } from '../support/eventually.ts'
+import { longTest } from '../support/long-test.ts'
 import { connect, ServerProcess } from '../support/processes.ts'
 import { checkout } from './released.ts'
 
@@ -11,7 +12,7 @@ const ALL = ['n1', 'n2', 'n3'] as const
 const KEY = { SEATA_CLUSTER_KEY: 'only we know' }
 const LONG_MS = 600_000
 
-test('a cluster of 0.2.0 closes its etcd to services in a rolling restart, and a node can go back', async (t) => {
+longTest('a cluster of 0.2.0 closes its etcd to services in a rolling restart, and a node can go back', async (t) => {
   const nodes = await ManagedNodes.prepare(t, ALL)
   const own = issue(nodes, 'seata', ['127.0.0.1'])
   const service = issue(nodes, 'payments', ['payments'])

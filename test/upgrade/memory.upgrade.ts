@@ -1,14 +1,15 @@
 // Version 0.2.0 admitted more than fits when everything times out. With the same small heap, this version opens what it left, and finishes it.
-import test from 'ava'
+
 import { application, fillUp, rollBackAll, startCapped, untilFailedCalls } from '../memory/capped.ts'
 import { temporaryDirectory } from '../support/directory.ts'
+import { longTest } from '../support/long-test.ts'
 import { checkout } from './released.ts'
 
 const HEAP_MIB = 144
 const released = checkout('73d68de')
 
 for (const kind of ['one row', 'a table per row', 'data with one Chinese character'] as const) {
-  test(`${kind}: what 0.2.0 admitted until it was full is rolled back`, async (t) => {
+  longTest(`${kind}: what 0.2.0 admitted until it was full is rolled back`, async (t) => {
     const kv = `sqlite:${temporaryDirectory(t)}`
     const old = await startCapped(t, kv, HEAP_MIB, 0, released)
     const client = await application(t, old.port)

@@ -12,6 +12,7 @@ import { captures } from '../../golden/golden.ts'
 import type { TestContext } from '../../support/context.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { eventually } from '../../support/eventually.ts'
+import { linuxTest } from '../../support/linux-test.ts'
 import { stopwatch } from '../../support/measuring.ts'
 
 const LOCAL = { host: '127.0.0.1', port: 0 }
@@ -169,7 +170,7 @@ test('a close waits for an answer, but not for silent connections or endless req
   for (const socket of others) await closed(socket)
 })
 
-test('an app whose HTTP server does not listen, or not there, serves no HTTP on the Seata port', async (t) => {
+linuxTest('an app whose HTTP server does not listen, or not there, serves no HTTP on the Seata port', async (t) => {
   for (const listen of [
     async () => {},
     (app: FastifyInstance) => app.listen({ path: join(temporaryDirectory(t), 'socket') }),

@@ -2,6 +2,7 @@
 import test from 'ava'
 import { systemRuntime } from '../../../tc-core/base/runtime.ts'
 import { eventually } from '../../support/eventually.ts'
+import { linuxTest } from '../../support/linux-test.ts'
 import { rm, signed, startWith, tm } from './clients/clients.ts'
 
 const rulesWith = (secret: string) => ({ allow: [{ keys: ['shop'] }], keys: { shop: { secret } } })
@@ -14,7 +15,7 @@ async function workerWithTm(t: Parameters<typeof startWith>[0]) {
   return { admission: worker.admission, client }
 }
 
-test('an RM has the key of its TM at another worker, as long as that is connected', async (t) => {
+linuxTest('an RM has the key of its TM at another worker, as long as that is connected', async (t) => {
   const [first, second] = [await workerWithTm(t), await startWith(t, rulesWith(SECRET))]
   const registers = async (applicationId = 'orders', address?: string) =>
     (await (await second.from(address)).request(rm('db', { applicationId }), { id: 1 })).identified

@@ -1,9 +1,10 @@
 // A store belongs to no number of workers: any start goes on with it, and a mistake at the start disturbs nobody.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import test, { type ExecutionContext } from 'ava'
+import type { ExecutionContext } from 'ava'
 import type { SeataClient } from '../../client/client.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
+import { longTest } from '../../support/long-test.ts'
 import { connect, ServerProcess } from '../../support/processes.ts'
 import { expectAll } from '../../upgrade/contents.ts'
 import { DATA_SETS, load, putFiles } from '../../upgrade/stored.ts'
@@ -28,7 +29,7 @@ async function begin(server: SeataClient, round: number): Promise<string[]> {
   return xids
 }
 
-test.serial('the number of workers may change with every start, also to a single process', async (t) => {
+longTest('the number of workers may change with every start, also to a single process', async (t) => {
   const kv = `sqlite:${temporaryDirectory(t)}`
   const plain = () => new ServerProcess(t, ['start', '--port', '0', '--http-port', '0', '--kv', kv])
   const live: string[] = []
@@ -56,7 +57,7 @@ test.serial('the number of workers may change with every start, also to a single
 })
 
 for (const name of DATA_SETS.filter((name) => /-(sqlite|lmdb)$/.test(name)))
-  test.serial(`workers open ${name}, which a released version wrote`, async (t) => {
+  longTest(`workers open ${name}, which a released version wrote`, async (t) => {
     const { contents, values } = load(name)
     const folder = temporaryDirectory(t)
     putFiles(folder, values)
@@ -70,7 +71,7 @@ for (const name of DATA_SETS.filter((name) => /-(sqlite|lmdb)$/.test(name)))
     await expectAll(t, port, contents, () => server.counts())
   })
 
-test.serial('a start with workers leaves a process alone that has its port, or its folder', async (t) => {
+longTest('a start with workers leaves a process alone that has its port, or its folder', async (t) => {
   const folder = temporaryDirectory(t)
   const kv = `sqlite:${folder}`
   const server = new WorkersProcess(t, 2, kv)
@@ -95,7 +96,7 @@ test.serial('a start with workers leaves a process alone that has its port, or i
   t.false(/"level":50/.test(server.stderr), server.stderr)
 })
 
-test.serial('a store that cannot be opened ends the start, and the message says why', async (t) => {
+longTest('a store that cannot be opened ends the start, and the message says why', async (t) => {
   const file = join(temporaryDirectory(t), 'file')
   writeFileSync(file, '')
   const server = new WorkersProcess(t, 2, `sqlite:${file}/data`)
@@ -103,7 +104,7 @@ test.serial('a store that cannot be opened ends the start, and the message says 
   t.regex(server.stderr, /^fastify-seata: cannot open the store sqlite:\S+: .*ENOTDIR/m)
 })
 
-test.serial('a wrong option that only a worker finds ends the start with code 2', async (t) => {
+longTest('a wrong option that only a worker finds ends the start with code 2', async (t) => {
   const server = new WorkersProcess(t, 2, 'memory:', ['--tls', 'required'])
   t.deepEqual(await server.exited, { code: 2, signal: null })
   t.regex(server.stderr, /^fastify-seata: .*tls is required, which needs tlsCert/m)

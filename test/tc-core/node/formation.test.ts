@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs'
 import test from 'ava'
 import { eventually } from '../../support/eventually.ts'
+import { linuxTest } from '../../support/linux-test.ts'
 import { stopwatch } from '../../support/measuring.ts'
 import { Load, TestCluster } from '../cluster/cluster.ts'
 
@@ -50,7 +51,7 @@ for (const order of [
 }
 
 for (const fragments of [3, 16, 64]) {
-  test.serial(
+  linuxTest(
     `${fragments} fragments on three nodes: each has a leader, leads are even, and two nodes share one link a direction`,
     async (t) => {
       const cluster = new TestCluster(t, { fragments, lockParts: 1, replicas: 3 })

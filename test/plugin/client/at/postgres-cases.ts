@@ -5,28 +5,9 @@ import { atSql } from '../../../../plugin/client/at/migration.ts'
 import type { SeataError } from '../../../../plugin/client/common/errors.ts'
 import { runCommand } from '../../../support/command.ts'
 import { runSql } from '../../../support/databases.ts'
-import { type AtDatabase, atTest, longAtTest } from './harness.ts'
+import { type AtDatabase, atTest } from './harness.ts'
 
-/** Parts of titles, one for each mechanism. The other cases run only with LONG_TESTS=1. */
-const IN_EVERY_RUN = [
-  'restores shifted unique values',
-  'restores moves between partitions',
-  'restores triggers of the user',
-  'refuses TRUNCATE',
-  'refuses a cascade to a table without a key',
-  'refuses a constraint that old rows violate',
-  'a new child of an inserted row',
-  'a role of the pool',
-  'a COMMIT after a caught error',
-  'a write takes 4 round trips',
-  'at-sql prints',
-  'format 1'
-]
-
-const pgTest: typeof atTest = (title, run) => {
-  const declare = IN_EVERY_RUN.some((part) => title.includes(part)) ? atTest : longAtTest
-  declare(title, run, 'postgres')
-}
+const pgTest: typeof atTest = (title, run) => atTest(title, run, 'postgres')
 
 const FAMILY = `CREATE TABLE parent (id int PRIMARY KEY, code text UNIQUE, total int DEFAULT 0);
   CREATE TABLE child (id int PRIMARY KEY, parent int REFERENCES parent ON DELETE CASCADE ON UPDATE CASCADE);

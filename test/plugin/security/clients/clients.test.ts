@@ -10,13 +10,14 @@ import { writeProtobuf } from '../../../../tc-core/wire/serializers/protobuf-mes
 import { frameOf } from '../../../client/raw.ts'
 import { begin } from '../../../gateway/fake-upstream.ts'
 import { eventually } from '../../../support/eventually.ts'
+import { linuxTest } from '../../../support/linux-test.ts'
 import { GROUP, rm, signed, startWith, tm } from './clients.ts'
 
 const PROTOBUF = { package: PACKAGES[0] }
 const XID = '10.1.1.1:8091:1'
 const branch = { xid: XID, branchType: 0, resourceId: 'db', lockKey: 't:1', applicationData: '' }
 
-test('only clients that a rule allows may register, and the others are told why', async (t) => {
+linuxTest('only clients that a rule allows may register, and the others are told why', async (t) => {
   const allow = [{ applications: ['orders', 'stock-*'], groups: [GROUP], networks: ['127.0.0.1'] }]
   const { from, records, log } = await startWith(t, { allow })
   const client = await from()
@@ -45,7 +46,7 @@ test('without rules everybody may register, and with an empty list nobody', asyn
   t.like(await (await closed.from()).request(tm(), { id: 1 }), { identified: false })
 })
 
-test('a client that is not registered can do nothing, whatever the form of its messages', async (t) => {
+linuxTest('a client that is not registered can do nothing, whatever the form of its messages', async (t) => {
   const { from, upstream, gateway } = await startWith(t, { allow: [{ networks: ['127.0.0.1'] }] })
   const allowed = await from()
   await allowed.request(rm('db'), { id: 1 })
@@ -108,28 +109,31 @@ test('an RM answers only for its own application', async (t) => {
   t.deepEqual(outcomes, [5])
 })
 
-test('a TM with an access key has to sign with its secret, and an RM counts as having the key of the TM beside it', async (t) => {
-  const keys = { shop: { secret: 'right' } }
-  const { from, records } = await startWith(t, { keys, allow: [{ applications: ['orders'], keys: ['shop'] }] })
-  const early = await from()
-  t.like(await early.request(rm('db'), { id: 1 }), { identified: false })
-  const client = await from()
-  for (const extraData of ['', 'ak=null\n', signed('shop', 'wrong'), signed('other', 'right')])
-    t.like(await client.request(tm({ extraData }), { id: 1 }), { identified: false }, extraData)
-  t.regex(records.at(-2)!.reason, /\(the signature is wrong\)$/)
-  // Nobody can find out which keys exist.
-  t.is(records.at(-1)!.reason, records.at(-2)!.reason)
-  const extraData = signed('shop', 'right')
-  t.like(await client.request(tm({ extraData }), { id: 1 }), { identified: true })
-  t.like(await client.request(tm({ extraData, applicationId: 'pay' }), { id: 1 }), { identified: false })
-  t.like(await (await from('127.0.0.9')).request(rm('db'), { id: 1 }), { identified: false })
-  t.like(await early.request(rm('db'), { id: 1 }), { identified: true })
-  t.like(await early.request(rm('db2'), { id: 1 }), { identified: true })
-  client.destroy()
-  await eventually(async () => (await (await from()).request(rm('db'), { id: 1 })).identified === false)
-  // It was admitted, and stays so.
-  t.like(await early.request(rm('db3'), { id: 1 }), { identified: true })
-})
+linuxTest(
+  'a TM with an access key has to sign with its secret, and an RM counts as having the key of the TM beside it',
+  async (t) => {
+    const keys = { shop: { secret: 'right' } }
+    const { from, records } = await startWith(t, { keys, allow: [{ applications: ['orders'], keys: ['shop'] }] })
+    const early = await from()
+    t.like(await early.request(rm('db'), { id: 1 }), { identified: false })
+    const client = await from()
+    for (const extraData of ['', 'ak=null\n', signed('shop', 'wrong'), signed('other', 'right')])
+      t.like(await client.request(tm({ extraData }), { id: 1 }), { identified: false }, extraData)
+    t.regex(records.at(-2)!.reason, /\(the signature is wrong\)$/)
+    // Nobody can find out which keys exist.
+    t.is(records.at(-1)!.reason, records.at(-2)!.reason)
+    const extraData = signed('shop', 'right')
+    t.like(await client.request(tm({ extraData }), { id: 1 }), { identified: true })
+    t.like(await client.request(tm({ extraData, applicationId: 'pay' }), { id: 1 }), { identified: false })
+    t.like(await (await from('127.0.0.9')).request(rm('db'), { id: 1 }), { identified: false })
+    t.like(await early.request(rm('db'), { id: 1 }), { identified: true })
+    t.like(await early.request(rm('db2'), { id: 1 }), { identified: true })
+    client.destroy()
+    await eventually(async () => (await (await from()).request(rm('db'), { id: 1 })).identified === false)
+    // It was admitted, and stays so.
+    t.like(await early.request(rm('db3'), { id: 1 }), { identified: true })
+  }
+)
 
 test('an RM has the keys of all TMs beside it, whichever came first or last', async (t) => {
   const keys = { a: { secret: 'a' }, b: { secret: 'b' } }
@@ -195,7 +199,7 @@ test('limit: RMs that wait for their TM', async (t) => {
   t.false(wait())
 })
 
-test('a signature that was recorded is of no use from another address', async (t) => {
+linuxTest('a signature that was recorded is of no use from another address', async (t) => {
   const keys = { shop: { secret: 's' }, proxied: { secret: 's', anyAddress: true } }
   const { from } = await startWith(t, { keys, allow: [{ keys: ['shop', 'proxied'] }] })
   const register = async (extraData: string, address: string) =>

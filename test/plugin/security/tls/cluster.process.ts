@@ -1,13 +1,13 @@
 // Encryption between the processes of a cluster: it is turned on while the cluster runs, and strangers are refused.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import test from 'ava'
 import type { ClusterAnswer } from '../../../../plugin/admin/api/cluster-view.ts'
 import { Cluster } from '../../../e2e/cluster.ts'
 import { Judge } from '../../../e2e/judge.ts'
 import { Load } from '../../../e2e/load.ts'
 import { temporaryDirectory } from '../../../support/directory.ts'
 import { eventually } from '../../../support/eventually.ts'
+import { longTest } from '../../../support/long-test.ts'
 import { createCertificate } from './certificates.ts'
 
 const NODES = ['n1', 'n2']
@@ -24,7 +24,7 @@ function optionsIn(folder: string, name: string, by = authority): string[] {
   return ['--tls-cert', file('cert', cert + key), '--tls-ca', file('ca', authority.cert)]
 }
 
-test('a running cluster is encrypted process by process, and no request fails', async (t) => {
+longTest('a running cluster is encrypted process by process, and no request fails', async (t) => {
   const folder = temporaryDirectory(t)
   const cluster = new Cluster(t)
   for (const name of NODES) await cluster.node(name)
@@ -69,7 +69,7 @@ test('a running cluster is encrypted process by process, and no request fails', 
   await restartNodes('required')
 })
 
-test('a node with a certificate of another authority gets no links, and both sides say why', async (t) => {
+longTest('a node with a certificate of another authority gets no links, and both sides say why', async (t) => {
   const folder = temporaryDirectory(t)
   const cluster = new Cluster(t)
   const first = await cluster.node('n1', undefined, { args: optionsIn(folder, 'n1') })
