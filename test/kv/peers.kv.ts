@@ -176,7 +176,7 @@ longTest('operators see all peers at each one, and processes without the key get
   await peers.growTo(2)
   await peers.settled()
   const peer = peers.all[1]!
-  const command = async (...words: string[]) => (await runCommand([...words, '--server', peer.url])).join('\n')
+  const command = async (...words: string[]) => (await runCommand([...words, '--at', peer.url])).join('\n')
   t.regex(await command('status'), /No problems/)
   t.regex(await command('cluster', 'set', 'replicas=2'), /replicas/)
   t.regex(await (await fetch(`${peer.url}/metrics`)).text(), /^seata_.*node="peer:/m)

@@ -195,3 +195,38 @@ longTest('behind PgBouncer, peers pass the judge, and their table levels off', a
   await conclude(t, peers, run)
   await eventually(async () => (await runSql(url, 'SELECT k FROM fastify_seata.fastify_seata_log')).length < 1_000)
 })
+
+/** Stands in for ProxySQL with its usual rule: a SELECT without FOR UPDATE goes to the replica. Without a password, one login serves both servers. */
+async function splitReads(t: ExecutionContext, ...servers: [primary: SqlServer, replica: SqlServer]) {
+  const proxy = createServer({ noDelay: true }, async (near) => {
+    const [primary, replica] = servers.map(({ port }) => dial({ host: '127.0.0.1', port, noDelay: true })) as [Socket, Socket]
+    const all = [near, primary, replica]
+    for (const socket of all) socket.on('error', () => {}).on('close', () => all.map((one) => one.destroy()))
+    const next = (socket: Socket) => new Promise<Buffer>((resolve) => socket.once('data', resolve))
+    const answer = async () => near.write((await Promise.all([next(primary), next(replica)]))[0])
+    await answer()
+    const login = await next(near)
+    for (const server of [primary, replica]) server.write(login)
+    await answer()
+    for (const server of [primary, replica]) server.pipe(near)
+    near.on('data', (bytes: Buffer) => (/^SELECT (?!.*FOR UPDATE)/.test(bytes.toString('latin1', 5)) ? replica : primary).write(bytes))
+  })
+  await once(proxy.listen(0, '127.0.0.1'), 'listening')
+  t.teardown(() => proxy.close())
+  return (proxy.address() as AddressInfo).port
+}
+
+longTest('peers pass the judge behind a proxy that sends reads to a delayed replica', async (t) => {
+  const primary = await SqlServer.start(t, 'MariaDB')
+  const url = await primary.createDatabase('seata')
+  const replica = await primary.replica(t)
+  await eventually(async () => (await replica.sql("SHOW DATABASES LIKE 'seata'")).length > 0)
+  await replica.sql('STOP SLAVE; CHANGE MASTER TO MASTER_DELAY = 1; START SLAVE')
+  const peers = new Peers(t, url.replace(`:${primary.port}`, `:${await splitReads(t, primary, replica)}`))
+  await peers.growTo(2)
+  const run = peers.load()
+  await run.load.more(200)
+  await peers.end('SIGKILL', await peers.leader())
+  await run.load.more(200)
+  await conclude(t, peers, run)
+})
