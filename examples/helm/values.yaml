@@ -1,4 +1,5 @@
-# single: one process with a volume. cluster: nodes and gateways. java: gateways in front of Seata's own servers.
+# single: one process with a volume. peers: identical processes on your store. cluster: nodes and gateways.
+# java: gateways in front of Seata's own servers.
 mode: single
 
 image:
@@ -20,7 +21,7 @@ clusterKey:
 store:
   # Keys: url, and optionally more-urls.
   existingSecret: ""
-  # etcd://… or redis://…
+  # mysql://…, postgres://…, etcd://… or redis://…
   url: ""
   # Further stores of a cluster.
   moreUrls: []
@@ -107,6 +108,7 @@ nodes:
   tolerations: []
   podAnnotations: {}
 
+# These also apply to peers.
 gateways:
   replicas: 2
   antiAffinity: preferred

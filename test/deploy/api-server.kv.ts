@@ -76,6 +76,7 @@ const RELEASES: Record<string, [values: object, pods: number, volumes: number]> 
   single: [{ access: { file: RULES }, podUser: null, backup }, 1, 1],
   managed: [{ mode: 'cluster', ipv6: true, backup, tls: { existingSecret: 'tls', mode: 'verified' } }, 5, 3],
   external: [{ mode: 'cluster', store: { url: 'etcd://a:2379', moreUrls: ['etcd://b:2379'] } }, 5, 0],
+  peers: [{ mode: 'peers', backup, store: { url: 'mysql://seata@db/seata' } }, 2, 0],
   restoring: [{ mode: 'cluster', backup, restore: 'file' }, 1, 1],
   java: [{ mode: 'java', upstream: { existingSecret: 'java' }, gateways: { antiAffinity: 'required' } }, 2, 0]
 }

@@ -1,4 +1,5 @@
 // The Helm chart, rendered by the real `helm`. Its pods are started as processes.
+
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import ava, { type ExecutionContext } from 'ava'
@@ -6,6 +7,7 @@ import { parse } from 'yaml'
 import { VERSION } from '../../plugin/system/version.ts'
 import { BranchType, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { EtcdServers } from '../kv/etcd.ts'
+import { SqlServer } from '../kv/sql-servers.ts'
 import { RULES } from '../plugin/security/access-files.ts'
 import { createCertificate } from '../plugin/security/tls/certificates.ts'
 import { eventually } from '../support/eventually.ts'
@@ -71,6 +73,19 @@ test('nodes use an external etcd, and a gateway stays in its Service while they 
   pods.start(gateway)
   await eventually(() => gateway.passes('livenessProbe'), 'the start of the gateway')
   t.false(await gateway.passes('readinessProbe'), 'it has never reached its cluster')
+})
+
+test('two peers share a database, with users and encryption, and one serves alone', async (t) => {
+  t.throws(() => render({ mode: 'peers' }), { message: /needs store.url/ })
+  const url = await (await SqlServer.start(t, 'PostgreSQL')).createDatabase()
+  const authority = createCertificate({ name: 'authority' })
+  const { cert, key } = createCertificate({ by: authority, names: ['seata.shop.svc'] })
+  const values = { mode: 'peers', store: { url }, access: { file: RULES }, tls: { existingSecret: 'tls' } }
+  const pods = await install(t, values, { tls: { 'tls.crt': cert, 'tls.key': key, 'ca.crt': authority.cert } })
+  t.is(pods.all.length, 2)
+  for (const pod of pods.all) await commits(t, pod)
+  await pods.named('seata-peer-0').process.kill('SIGKILL')
+  await commits(t, pods.named('seata-peer-1'))
 })
 
 test('a gateway stands in front of a server that speaks the protocol of Seata', async (t) => {

@@ -1,5 +1,6 @@
 // Identical processes on real stores, under the judge, while they and their store are killed, replaced and paused.
 
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { BranchType, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
@@ -7,6 +8,7 @@ import { commandsOf } from '../docs/markdown.ts'
 import { Cluster } from '../e2e/cluster.ts'
 import { conclude } from '../e2e/judged.ts'
 import { Peers } from '../e2e/peers.ts'
+import { createCertificate } from '../plugin/security/tls/certificates.ts'
 import { runCommand } from '../support/command.ts'
 import { runSql } from '../support/databases.ts'
 import { temporaryDirectory } from '../support/directory.ts'
@@ -15,6 +17,7 @@ import { freeze } from '../support/freeze.ts'
 import { longTest } from '../support/long-test.ts'
 import { freePort } from '../support/ports.ts'
 import { connect, ServerProcess } from '../support/processes.ts'
+import { EtcdServers } from './etcd.ts'
 import { buildRaftkv, RaftkvServers } from './raftkv-servers.ts'
 import { type Product, SqlServer } from './sql-servers.ts'
 
@@ -177,7 +180,7 @@ longTest('operators see all peers at each one, and processes without the key get
   await peers.settled()
   const peer = peers.all[1]!
   const command = async (...words: string[]) => (await runCommand([...words, '--at', peer.url])).join('\n')
-  t.regex(await command('status'), /No problems/)
+  t.regex(await command('status'), /2 of 2 answer/)
   t.regex(await command('cluster', 'set', 'replicas=2'), /replicas/)
   t.regex(await (await fetch(`${peer.url}/metrics`)).text(), /^seata_.*node="peer:/m)
   await server.set('fsync', 'off')
@@ -234,4 +237,22 @@ longTest('two peers need few statements: under load at both, and when they are i
   const each = (await statementsOf(() => Promise.all(Array.from({ length: 32 }, call)))) / total
   t.log(`${each} statements for a transaction, ${idle} a second when idle`)
   t.true(each <= 0.5)
+})
+
+longTest('on etcd, a peer that cannot link sends its clients away, and the other goes on', async (t) => {
+  const etcd = await EtcdServers.start(1)
+  t.teardown(() => etcd.stop())
+  const peers = new Peers(t, etcd.url, '--peers')
+  const first = await peers.start()
+  const { isHeldAt } = await holdRow(t, first)
+  const { cert, key } = createCertificate()
+  const file = join(temporaryDirectory(t), 'pem')
+  writeFileSync(file, `${cert}\n${key}`)
+  const apart = await peers.start('--tls', 'required', '--tls-clients', 'optional', '--tls-cert', file)
+  await eventually(() => /steps aside/.test(apart.process.stderr))
+  const refusal = await (await connect(t, apart)).registerTM()
+  t.regex(JSON.stringify(refusal), /cannot link/)
+  await eventually(async () => (await peers.get('/health/detail', first)).ok)
+  await isHeldAt(first)
+  await isHeldAt(await peers.start())
 })

@@ -7,6 +7,7 @@ import { openStorage } from '../../tc-core/storage/open.ts'
 import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { conclude } from '../e2e/judged.ts'
 import { Peers } from '../e2e/peers.ts'
+import { runCommand } from '../support/command.ts'
 import { runSql } from '../support/databases.ts'
 import { eventually } from '../support/eventually.ts'
 import { longTest } from '../support/long-test.ts'
@@ -158,6 +159,13 @@ for (const product of ['PostgreSQL', 'MariaDB'] as const)
       await client.registerTM()
       t.like(await client.begin(), { resultCode: 0 })
       await says(/lost data/)
+      const promoted = replica.url('seata')
+      const halts = async () => (await runSql(promoted, `${rows} WHERE k LIKE '%:halt'`)).length > 0
+      await eventually(halts, 'the record of the loss')
+      await peers.end('SIGTERM', ...peers.all)
+      await runCommand(['accept-loss', '--kv', promoted, '--yes'])
+      await peers.start()
+      await peers.settled()
     }
   )
 
@@ -199,7 +207,10 @@ longTest('behind PgBouncer, peers pass the judge, and their table levels off', a
 /** Stands in for ProxySQL with its usual rule: a SELECT without FOR UPDATE goes to the replica. Without a password, one login serves both servers. */
 async function splitReads(t: ExecutionContext, ...servers: [primary: SqlServer, replica: SqlServer]) {
   const proxy = createServer({ noDelay: true }, async (near) => {
-    const [primary, replica] = servers.map(({ port }) => dial({ host: '127.0.0.1', port, noDelay: true })) as [Socket, Socket]
+    const [primary, replica] = servers.map(({ port }) => dial({ host: '127.0.0.1', port, noDelay: true })) as [
+      Socket,
+      Socket
+    ]
     const all = [near, primary, replica]
     for (const socket of all) socket.on('error', () => {}).on('close', () => all.map((one) => one.destroy()))
     const next = (socket: Socket) => new Promise<Buffer>((resolve) => socket.once('data', resolve))
@@ -209,7 +220,9 @@ async function splitReads(t: ExecutionContext, ...servers: [primary: SqlServer, 
     for (const server of [primary, replica]) server.write(login)
     await answer()
     for (const server of [primary, replica]) server.pipe(near)
-    near.on('data', (bytes: Buffer) => (/^SELECT (?!.*FOR UPDATE)/.test(bytes.toString('latin1', 5)) ? replica : primary).write(bytes))
+    near.on('data', (bytes: Buffer) =>
+      (/^SELECT (?!.*FOR UPDATE)/.test(bytes.toString('latin1', 5)) ? replica : primary).write(bytes)
+    )
   })
   await once(proxy.listen(0, '127.0.0.1'), 'listening')
   t.teardown(() => proxy.close())

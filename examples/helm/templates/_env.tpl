@@ -14,7 +14,13 @@
   valueFrom: { configMapKeyRef: { name: {{ $root.Release.Name }}-data, key: {{ include "seata.location" $root }} } }
 {{- end }}
 
-{{- if ne $component "single" }}
+{{- if eq $component "peer" }}
+{{- if include "seata.hasVolume" $root }}
+{{- fail "the mode peers needs store.url or store.existingSecret" }}
+{{- end }}
+- { name: SEATA_PEERS, value: "true" }
+- { name: SEATA_PEER_LINK, value: "{{ if $v.ipv6 }}[::]{{ else }}0.0.0.0{{ end }}:{{ $v.ports.link }}" }
+{{- else if ne $component "single" }}
 - { name: SEATA_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
 {{- end }}
 

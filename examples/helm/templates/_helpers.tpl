@@ -16,6 +16,11 @@ app.kubernetes.io/managed-by: {{ (first .).Release.Service }}
 {{ if not (or .Values.store.url .Values.store.existingSecret) }}true{{ end }}
 {{- end }}
 
+{{/* The component that serves clients. */}}
+{{- define "seata.front" -}}
+{{ get (dict "single" "single" "peers" "peer") .Values.mode | default "gateway" }}
+{{- end }}
+
 {{/* Where transactions and locks are kept. */}}
 {{- define "seata.location" -}}
 {{ if eq .Values.mode "java" }}java-servers{{ else if include "seata.hasVolume" . }}{{ .Values.mode }}-volume{{ else }}external-store{{ end }}

@@ -1,9 +1,10 @@
-{{/* The pod template of all processes. Takes the root and the component: single, node or gateway. */}}
+{{/* The pod template of all processes. Takes the root and the component: single, peer, node or gateway. */}}
 {{- define "seata.pod" -}}
 {{- $root := first . -}}
 {{- $component := last . -}}
 {{- $v := $root.Values -}}
-{{- $own := eq $component "gateway" | ternary $v.gateways $v.nodes -}}
+{{- $isDeployment := has $component (list "gateway" "peer") -}}
+{{- $own := $isDeployment | ternary $v.gateways $v.nodes -}}
 {{- $hasAccess := or $v.access.existingSecret $v.access.file -}}
 {{- $hasVolume := and (ne $component "gateway") (include "seata.hasVolume" $root) -}}
 metadata:
@@ -46,7 +47,7 @@ spec:
     - name: seata
       image: {{ printf "%s:%s" (required "set image.repository: see docs/kubernetes.md" $v.image.repository) ($v.image.tag | default $root.Chart.AppVersion) | quote }}
       imagePullPolicy: {{ $v.image.pullPolicy }}
-      args: [{{ eq $component "single" | ternary "start" $component }}]
+      args: [{{ has $component (list "single" "peer") | ternary "start" $component }}]
       env:
         {{- include "seata.env" . | trim | nindent 8 }}
       ports:
@@ -72,7 +73,7 @@ spec:
         {{ include "seata.probe" (list $root "ready") }}
         periodSeconds: 2
         timeoutSeconds: 2
-      {{- if eq $component "gateway" }}
+      {{- if $isDeployment }}
       # Lets the Service forget the pod before the process refuses connections.
       lifecycle:
         preStop:

@@ -21,6 +21,10 @@
     {{- if eq $mode "single" }}{{ $serves = .spec.replicas }}{{ end }}
   {{- end }}
 {{- end }}
+{{- with lookup "apps/v1" "Deployment" $namespace (print $name "-peer") }}
+  {{- $serves = .spec.replicas }}
+  {{- $now = "external-store" }}
+{{- end }}
 {{- $job := dict }}
 {{- if not $now }}
   {{- range (lookup "batch/v1" "Job" $namespace "").items }}

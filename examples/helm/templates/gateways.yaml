@@ -1,9 +1,10 @@
-{{- if ne .Values.mode "single" }}
-{{- $pods := list . "gateway" }}
+{{- /* During a restore, its Job alone says where the data is. */}}
+{{- if and (ne .Values.mode "single") (not (and .Values.restore (eq .Values.mode "peers"))) }}
+{{- $pods := list . (include "seata.front" .) }}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
-  name: {{ .Release.Name }}-gateway
+  name: {{ .Release.Name }}-{{ last $pods }}
   labels:
     {{- include "seata.labels" $pods | nindent 4 }}
 spec:

@@ -1,4 +1,4 @@
-{{- if and (ne .Values.mode "java") (not .Values.restore) }}
+{{- if and (has .Values.mode (list "single" "cluster")) (not .Values.restore) }}
 {{- $isCluster := eq .Values.mode "cluster" }}
 {{- $pods := list . ($isCluster | ternary "node" "single") }}
 {{- $name := .Release.Name }}

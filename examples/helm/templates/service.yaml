@@ -1,4 +1,4 @@
-{{- $component := eq .Values.mode "single" | ternary "single" "gateway" }}
+{{- $component := include "seata.front" . }}
 apiVersion: v1
 kind: Service
 metadata:
