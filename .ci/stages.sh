@@ -17,7 +17,7 @@ checkout() {
 # Installs the outside programs that tests need, unless all are there (Debian).
 install_tools() {
   local tool missing=""
-  for tool in java javac mvn mariadbd etcd redis-server go prometheus prometheus-alertmanager promtool strace chromium stunnel curl openssl ip psql /usr/sbin/pgbouncer /usr/sbin/nginx pip3 /usr/share/zookeeper/bin/zkServer.sh; do
+  for tool in java javac mvn mariadbd etcd etcdctl redis-server go prometheus prometheus-alertmanager promtool strace chromium stunnel curl openssl ip psql /usr/sbin/pgbouncer /usr/sbin/nginx pip3 /usr/share/zookeeper/bin/zkServer.sh; do
     command -v "$tool" > /dev/null || missing+=" $tool"
   done
   [ -n "$missing" ] || return 0
@@ -27,7 +27,7 @@ install_tools() {
   [ "$(id -u)" = 0 ] || sudo=sudo
   $sudo apt-get update -qq
   $sudo env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends \
-    openjdk-17-jdk-headless maven mariadb-server etcd-server redis-server zookeeper golang-go prometheus prometheus-alertmanager strace chromium stunnel4 curl openssl \
+    openjdk-17-jdk-headless maven mariadb-server etcd-server etcd-client redis-server zookeeper golang-go prometheus prometheus-alertmanager strace chromium stunnel4 curl openssl \
     postgresql pgbouncer nginx-light python3-pip iproute2 \
     > "$work/apt.log" 2>&1 || { tail -20 "$work/apt.log"; return 1; }
 }
@@ -42,9 +42,16 @@ install_kubernetes() {
   ! command -v micromamba > /dev/null || micromamba create -qy -p "$work/kubernetes" -c conda-forge kubernetes-helm kubernetes-server
 }
 
+# Debian's etcd is old, so others are built from their Go module.
+build_etcd() ( # version
+  mkdir -p "$work/etcd-$1" && cd "$work/etcd-$1" || exit 1
+  echo 'package main; import ("os"; "go.etcd.io/etcd/server/v3/etcdmain"); func main() { etcdmain.Main(os.Args) }' > main.go
+  go mod init etcd && go get "go.etcd.io/etcd/server/v3@v$1" && go build -mod=mod -o etcd .
+)
+
 # Stages run in a shell of their own.
 export work
-export -f install_tools install_consul install_kubernetes
+export -f install_tools install_consul install_kubernetes build_etcd
 
 # The number of tests with this result, from ava's closing lines ("3 tests passed") or from a line "3 passed, 0 failed".
 counted() { # result log
