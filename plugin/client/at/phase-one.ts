@@ -1,13 +1,14 @@
 // Phase one of a database with automatic rollback: turns the changes of a local transaction into a branch that locks their rows.
-import { randomInt } from 'node:crypto'
+
 import { setTimeout as sleep } from 'node:timers/promises'
+import { crc32 } from 'node:zlib'
 import { BranchType } from '../../../tc-core/wire/messages/codes.ts'
 import { hasCode, invalidOption, SeataError } from '../common/errors.ts'
 import type { NewBranch, Resources } from '../connection/resource.ts'
 import type { ManagedTransaction, Transactions } from '../transactions/transaction.ts'
 import { encodeChanges, netOf, type Row } from './common/changes.ts'
 import type { Branches } from './common/connection.ts'
-import { type ConstraintLocks, constraintLocksOf, STRIPES } from './common/constraint-locks.ts'
+import { type ConstraintLocks, constraintLocksOf } from './common/constraint-locks.ts'
 import { type Captured, cannotUndo, type Table, type UndoRecord } from './common/engine.ts'
 import { lockKeysOf } from './common/lock-keys.ts'
 import type { AtSettings, RowKey } from './definitions.ts'
@@ -30,6 +31,7 @@ export class PhaseOne implements Branches {
   readonly #parts: AtParts
   /** The transactions for which a check of locks has failed. */
   readonly #blocked = new WeakSet<ManagedTransaction>()
+  readonly #stripeChanges = new WeakMap<ManagedTransaction, number>()
 
   constructor(parts: AtParts) {
     this.#parts = parts
@@ -84,21 +86,27 @@ export class PhaseOne implements Branches {
   async #checkAndRegister(transaction: ManagedTransaction, branch: NewBranch, locks: ConstraintLocks): Promise<bigint> {
     const checking = this.#check(branch.xid, locks.checked, 'a unique value or a parent row that this change needs')
     if (this.#blocked.has(transaction)) await checking
-    const registering = this.#registerWith(branch, locks)
+    const registering = this.#registerWith(transaction, branch, locks)
     const [checked] = await Promise.allSettled([checking, registering])
     if (checked.status === 'rejected') this.#blocked.add(transaction)
     return registering.then((branchId) => checking.then(() => branchId))
   }
 
-  /** Others that need the same parent must not block this branch. If they hold two stripes, it relies on theirs. */
-  async #registerWith(branch: NewBranch, { held, needed }: ConstraintLocks): Promise<bigint> {
-    const first = randomInt(STRIPES)
-    for (let stripe = first; ; stripe++) {
-      const shared = stripe < first + 2 ? needed(stripe) : ''
+  /** A transaction keeps to one stripe, so that it leaves the rest to others. After a conflict, it tries another at once. */
+  async #registerWith(
+    transaction: ManagedTransaction,
+    branch: NewBranch,
+    { held, needed }: ConstraintLocks
+  ): Promise<bigint> {
+    const { resources } = this.#parts
+    for (let isFirst = true; ; isFirst = false) {
+      const shared = needed(crc32(branch.xid) + (this.#stripeChanges.get(transaction) ?? 0))
       try {
-        return await this.#parts.resources.register({ ...branch, lockKeys: joinKeys(branch.lockKeys!, held, shared) })
+        return await resources.register({ ...branch, lockKeys: joinKeys(branch.lockKeys!, held, shared) })
       } catch (error) {
         if (shared === '' || !hasCode(error, 'SEATA_LOCK_CONFLICT')) throw error
+        this.#stripeChanges.set(transaction, (this.#stripeChanges.get(transaction) ?? 0) + 1)
+        if (!isFirst) throw error
       }
     }
   }

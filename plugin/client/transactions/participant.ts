@@ -81,6 +81,8 @@ export class NestedParticipant extends Participant {
   }
 
   protected override beforeDecision(): void {
+    // The outer work ends first only by a rollback, whose listeners may not have run yet.
+    if (this.#outer.isEnded) super.setRollbackOnly()
     this.#stopFollowing()
     this.#releaseOuter()
   }

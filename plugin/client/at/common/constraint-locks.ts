@@ -10,7 +10,7 @@ import type { Columns, Constraints } from './engine.ts'
 import { tableInLockKeys } from './lock-keys.ts'
 
 /** Many branches may need one parent, but locks are exclusive. So each holds one of these keys, and whoever removes the parent checks all. */
-export const STRIPES = 32
+const STRIPES = 32
 /** For each list of keys. Further values of a bulk change are not protected. */
 const MAX_KEYS = 10_000
 

@@ -90,7 +90,7 @@ atTest('concurrent transactions on cascades, triggers and a join table all roll 
     INSERT INTO link VALUES (1, 1, 2), (2, 1, 1); ${trigger}`)
   const owner = database.pool(1)
   for (const sql of await atSql(owner, undefined, { adaptTriggers: true })) await owner.query(sql)
-  const { rollBack, pool } = await database.service({ lockRetries: 2 })
+  const { rollBack, pool, lines } = await database.service({ lockRetries: 2 })
   const before = await database.dump()
   let written = 0
   const workers = [1, 2, 3, 4].map(async (seed) => {
@@ -113,7 +113,7 @@ atTest('concurrent transactions on cascades, triggers and a join table all roll 
             ({ code }: any) => t.regex(code, /^23|40P01|ER_(DUP|NO_REF|LOCK_DEAD)|LOCK_CONFLICT/)
           )
       })
-      t.is(result, 'rolledBack')
+      t.is(result, 'rolledBack', lines.findLast(({ fields }) => fields?.err)?.fields?.err.message)
     }
   })
   await Promise.all(workers)

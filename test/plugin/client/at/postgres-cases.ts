@@ -289,7 +289,7 @@ pgTest('a column or a constraint that was added meanwhile does not stop the roll
 })
 
 pgTest(
-  'the start fails for a table that cannot be undone, and later changes of the schema are logged',
+  'tables that cannot be undone are logged, at the start and after later changes of the schema',
   async (t, database) => {
     await database.migrate(FAMILY)
     const service = await database.service()
@@ -297,8 +297,11 @@ pgTest(
     await service.pools.maintain()
     await service.pools.maintain()
     const warnings = service.lines.filter(({ level }) => level === 'warn').map(({ fields }) => String(fields?.tables))
-    t.regex(warnings.join('|'), /^public.child: .*primary key.*public.fresh: it has no triggers[^|]*$/)
-    await t.throwsAsync(database.service(), { code: 'SEATA_CANNOT_UNDO', message: /child/ })
+    t.regex(
+      warnings.join('|'),
+      /^public.child: .*primary key.*public.fresh: its trigger seata_capture is missing[^|]*$/
+    )
+    t.regex(JSON.stringify((await database.service()).lines), /public.child: .*primary key/)
   }
 )
 

@@ -99,3 +99,15 @@ for (const [ofClient, nested, joins, warnings] of [
     t.throws(() => seata.step('bad', { ...definition, nested: 'inside' as never }), { message: /outside or join/ })
   })
 }
+
+test('a nested transaction rejects if the outer one is aborted just as it begins', async (t) => {
+  const { seata } = await start(t)
+  const controller = new AbortController()
+  let nested!: Promise<unknown>
+  const outer = seata.transaction({ signal: controller.signal }, () => {
+    nested = seata.transaction({}, () => t.fail()).catch(({ code }) => code)
+    controller.abort()
+  })
+  await t.throwsAsync(outer, { code: 'SEATA_ROLLED_BACK' })
+  t.is(await nested, 'SEATA_ROLLBACK_ONLY')
+})
