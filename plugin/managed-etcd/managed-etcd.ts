@@ -175,11 +175,13 @@ export class ManagedEtcd {
   /** Keeps the addresses of the members, because all nodes in `join` may be replaced in time. */
   async #watchGroup(): Promise<EtcdMembers | null> {
     const { client } = this.#options.topology.own
-    const own = this.#votes ? await this.#etcd.readMembers([client]) : null
-    const isSilent = this.#votes && !own && !(await this.#etcd.isRunning(client))
+    // Each question takes several connections, so all members are asked only if one does not answer.
+    const nearest = this.#votes ? [client] : this.#others().slice(-1)
+    const answer = await this.#etcd.readMembers(nearest, this.#cluster)
+    const isSilent = this.#votes && !answer && !(await this.#etcd.isRunning(client))
     this.#silentRounds = isSilent ? this.#silentRounds + 1 : 0
-    const members = own ?? (await this.members())
-    if (!members || members.cluster !== this.#cluster) return null
+    const members = answer ?? (await this.members())
+    if (!members || this.#cluster === null) return null
     this.names = members.list.map(({ name = '' }) => name)
     const clients = clientsOf(members.list)
     if (clients.join() !== this.#folder!.notes.clients?.join()) this.#folder!.note({ clients })
