@@ -1,7 +1,7 @@
 // The header Idempotency-Key, with the statuses of its IETF draft: a repeated request is never committed twice, and gets the first response.
 import { createHash, hash } from 'node:crypto'
 import { Readable } from 'node:stream'
-import type { FastifyReply, FastifyRequest } from 'fastify'
+import type { FastifyReply, FastifyRequest, preValidationHookHandler } from 'fastify'
 import { type Actions, checkRetention } from '../branches/actions.ts'
 import { type Claim, keyInUse, type RequestKeys } from '../branches/request-keys.ts'
 import { invalidOption, SeataError } from '../common/errors.ts'
@@ -28,6 +28,7 @@ const DEFAULT_RETENTION_MS = 24 * 3_600_000
 const KEY = /^[ -~]{1,255}$/
 const SAFE_METHODS = ['GET', 'HEAD', 'OPTIONS']
 const NOT_STORED = ['set-cookie', 'date', 'connection', 'keep-alive', 'transfer-encoding', 'content-length', 'trailer']
+const ABOUT_BODY = ['content-type', 'content-length', 'content-encoding', 'etag']
 
 /** Of one route. */
 export class Idempotency {
@@ -35,6 +36,7 @@ export class Idempotency {
   readonly #keys: RequestKeys
   readonly #applicationId: string
   readonly #replays = new WeakMap<FastifyReply, Stored>()
+  readonly #fingerprints = new WeakMap<FastifyRequest, string>()
 
   constructor(options: IdempotencyOptions, actions: Actions, applicationId: string) {
     checkKeys('idempotency', options, ['pool', 'scope', 'required', 'retention'])
@@ -44,6 +46,15 @@ export class Idempotency {
     this.#options = options
     this.#keys = actions.requestKeys(options.pool)
     this.#applicationId = applicationId
+  }
+
+  /** Validators and hooks may add what differs in each attempt, such as an id or the time. A stream is read only after authentication. */
+  readonly noteBody: preValidationHookHandler = (request, _reply, done) => {
+    if (request.headers['idempotency-key'] === undefined || request.body instanceof Readable) return done()
+    fingerprintOf(request).then((fingerprint) => {
+      this.#fingerprints.set(request, fingerprint)
+      done()
+    }, done)
   }
 
   /** Undefined for a request without a key. */
@@ -64,7 +75,7 @@ export class Idempotency {
       'sha256',
       JSON.stringify([this.#applicationId, request.method, request.routeOptions.url, String(caller), key])
     )
-    return { id, fingerprint: await fingerprintOf(request), retention }
+    return { id, fingerprint: this.#fingerprints.get(request) ?? (await fingerprintOf(request)), retention }
   }
 
   /** Answers with the first response, or resolves with false if the key is new. @param xid of the caller, which may repeat a call in its transaction */
@@ -81,8 +92,7 @@ export class Idempotency {
     if (!row.response || !(row.isCommitted || row.xid === xid)) throw keyInUse()
     const stored: Stored = JSON.parse(row.response)
     this.#replays.set(reply, stored)
-    const type = stored.headers['content-type']
-    if (type) reply.header('content-type', type)
+    reply.headers(stored.headers)
     // Hooks expect a text where the handler gave them one. What they make of it is replaced.
     reply.code(stored.statusCode).send(Buffer.from(stored.body, 'base64').toString() || undefined)
     return true
@@ -93,7 +103,7 @@ export class Idempotency {
     const stored = this.#replays.get(reply)
     if (!stored) return payload
     discard(payload)
-    for (const name of ['content-type', 'content-length', 'content-encoding', 'etag']) reply.removeHeader(name)
+    for (const name of ABOUT_BODY) reply.removeHeader(name)
     for (const [name, value] of Object.entries(stored.headers)) if (!reply.hasHeader(name)) reply.header(name, value)
     reply.code(stored.statusCode).header('idempotent-replayed', 'true')
     return Buffer.from(stored.body, 'base64')
@@ -101,6 +111,7 @@ export class Idempotency {
 
   /** Makes the key the first branch, or rolls back. Resolves with options that also store the response before the commit. */
   async claim(
+    reply: FastifyReply,
     transaction: ManagedTransaction,
     claim: Claim,
     { commitIf, bufferLimit = DEFAULT_BUFFER_LIMIT }: AnswerOptions
@@ -119,16 +130,20 @@ export class Idempotency {
       Promise.reject(
         invalidOption('a request with an Idempotency-Key', 'committed by its response, and not by commit()')
       )
+    // Earlier hooks set their headers again for each request.
+    const earlier = reply.getHeaders()
+    const isStored = ([name, value]: [string, unknown]) =>
+      !NOT_STORED.includes(name) && (value !== earlier[name] || ABOUT_BODY.includes(name))
     return {
       bufferLimit,
       commitIf: async (answer, request) => {
         if (commitIf && (await commitIf(answer, request)) !== true) return false
         if (answer.body.length > bufferLimit)
           throw new RangeError(`the body is longer than bufferLimit, ${bufferLimit} bytes`)
-        const headers = Object.fromEntries(
-          Object.entries(answer.headers).filter(([name]) => !NOT_STORED.includes(name))
-        )
+        const headers = Object.fromEntries(Object.entries(answer.headers).filter(isStored))
         const stored: Stored = { statusCode: answer.statusCode, headers, body: answer.body.toString('base64') }
+        // A participant's response is replayed before the decision, so work that can still fail must end first.
+        if (!transaction.isLauncher) await transaction.complete().catch(() => {})
         if (!transaction.isRollbackOnly) await this.#keys.save(claim.id, transaction.xid, JSON.stringify(stored))
         return true
       }
@@ -159,5 +174,6 @@ async function fingerprintOf(request: FastifyRequest): Promise<string> {
 function inOneOrder(_key: string, value: unknown): unknown {
   if (typeof value === 'bigint') return String(value)
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return value
+  if (value instanceof URLSearchParams || value instanceof Map || value instanceof Set) return [...value]
   return Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)))
 }

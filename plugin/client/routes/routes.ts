@@ -126,7 +126,7 @@ function addHooks(
       const claim = idempotency && (await idempotency.claimOf(request))
       if (claim && (await idempotency.replay(reply, claim, xid))) return
       transaction = await transactions.open({ name, timeout: options.timeout, propagation: options.propagation }, xid)
-      if (claim) answerOptions = await idempotency.claim(transaction!, claim, answerOptions)
+      if (claim) answerOptions = await idempotency.claim(reply, transaction!, claim, answerOptions)
     } catch (error) {
       if (hasCode(error, 'SEATA_KEY_IN_USE')) reply.header('retry-after', '1')
       return done(error instanceof SeataError ? withStatus(error, STATUSES[error.code] ?? 503) : (error as Error))
@@ -142,6 +142,7 @@ function addHooks(
   // These hooks must be the route's last. Fastify reads them when the app gets ready, and later onRoute hooks may add theirs until then.
   scope.after(async () => {
     isProxy = scope.hasReplyDecorator('fromParameters')
+    if (idempotency) route.preValidation = [idempotency.noteBody, route.preValidation ?? []].flat()
     route.preHandler = [route.preHandler ?? []].flat().concat((request, reply, next) => {
       inTraceOf(request, () => begin(request, reply, next)).catch(next)
     })

@@ -218,3 +218,48 @@ databaseTest('the examples of node-checkout.md, in a participant that is called 
   await eventually(() => sent.length > 0, 'the message')
   t.deepEqual(sent, [{ id: 1 }])
 })
+
+databaseTest('a key compares the body as it was sent, and not what hooks make of it', async (t, database) => {
+  const { app, idempotency, post } = await start(t, database)
+  let ids = 0
+  const preHandler = async ({ body }: any) => void (body.id = ++ids)
+  app.addContentTypeParser('text/form', { parseAs: 'string' }, (_, body, done) =>
+    done(null, new URLSearchParams(String(body)))
+  )
+  app.post('/', { preHandler, config: { transaction: { idempotency } } }, async ({ body }: any) => `order ${body.id}`)
+  t.deepEqual([(await post('one')).body, (await post('one')).body], ['order 1', 'order 1'])
+  const form = async (body: string) =>
+    (await post('two', Buffer.from(body), { user: 'a', 'content-type': 'text/form' })).statusCode
+  t.deepEqual([await form('cents=1'), await form('cents=1'), await form('cents=2')], [200, 200, 422])
+})
+
+databaseTest('a replay has the headers of the handler, and those of its own hooks', async (t, database) => {
+  const { app, idempotency, post } = await start(t, database)
+  app.addHook('onRequest', async ({ headers }, reply) => {
+    reply.header('cache-control', 'public').type('text/csv')
+    if (headers.origin) reply.header('access-control-allow-origin', headers.origin)
+  })
+  app.post('/', { config: { transaction: { idempotency } } }, (_, reply) =>
+    reply.header('cache-control', 'no-store').send('a,b')
+  )
+  await post('one', {}, { user: 'a', origin: 'first' })
+  t.like((await post('one')).headers, {
+    'cache-control': 'no-store',
+    'content-type': 'text/csv',
+    'access-control-allow-origin': undefined
+  })
+})
+
+databaseTest(
+  'a participant does not replay a success that its unawaited work has turned into an error',
+  async (t, database) => {
+    const { app, seata, idempotency, post, work } = await start(t, database)
+    app.post('/', { config: { transaction: { idempotency } } }, async () => {
+      seata.transaction({}, () => work().then(declined)).catch(() => {})
+      return 'done'
+    })
+    await app.ready()
+    const call = async () => (await post('one', {}, { user: 'a', ...seata.headers() })).statusCode
+    t.deepEqual(await seata.transaction({}, async () => [await call(), await call()]), [500, 409])
+  }
+)
