@@ -32,8 +32,6 @@ export class Attempts {
   /** The last request was sent, and neither redirected nor refused. */
   #mayHaveWorked = false
   #isRedirected = false
-  #isRepeated = false
-  #hasSucceeded = false
 
   constructor(call: Call, origins: ReadonlySet<string>) {
     this.#call = call
@@ -49,9 +47,9 @@ export class Attempts {
   }
 
   sent(): void {
-    this.#isRepeated ||= this.#mayHaveWorked
+    if (this.#mayHaveWorked)
+      this.#call.forbidCommit('got a request again from a dispatcher that retries, and may have done its work twice')
     this.#mayHaveWorked = true
-    this.#checkRepetition()
   }
 
   answered({ statusCode, headers }: Message['response']): void {
@@ -63,18 +61,11 @@ export class Attempts {
 
   /** Reports what the caller gets. A dispatcher may still repeat the request if the body breaks off. */
   end(result: number | Error): void {
-    this.#hasSucceeded ||= typeof result === 'number' && result < 500
-    this.#checkRepetition()
     this.#call.end(result)
   }
 
   close(): void {
     running.delete(this.id)
-  }
-
-  #checkRepetition(): void {
-    if (this.#isRepeated && this.#hasSucceeded)
-      this.#call.forbidCommit('got a request again from a dispatcher that retries, and may have done its work twice')
   }
 }
 

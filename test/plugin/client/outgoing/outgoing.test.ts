@@ -303,3 +303,14 @@ test.serial('a dispatcher without the interceptor gets one warning', async (t) =
   for (const dispatcher of [new Agent(), new Agent()]) await api.transaction({}, () => request(origin, { dispatcher }))
   t.is(warnings(), 1)
 })
+
+test.serial('mayFail does not tolerate a repeated request, even if all its attempts fail', async (t) => {
+  const { origin } = await startEcho(t)
+  const seata = await start(t, origin)
+  useDispatcher(t, new RetryAgent(new Agent(), { minTimeout: 1, maxRetries: 1 }))
+  for (const path of ['/hang-up', '/504'])
+    await t.throwsAsync(
+      seata.transaction({}, () => seata.mayFail(() => fetch(origin + path)).catch(() => {})),
+      { ...ROLLED_BACK, message: /twice/ }
+    )
+})
