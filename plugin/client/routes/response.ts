@@ -26,7 +26,7 @@ export type HttpError = Error & { readonly statusCode: number }
 
 /** NestJS passes a status on only if the error has all fields of the package http-errors. */
 export function withStatus(error: Error, status: number): HttpError {
-  return Object.assign(error, { statusCode: status, status, expose: true })
+  return Object.assign(error, { statusCode: status, status, expose: status < 500 })
 }
 
 /** Fastify applies the status and headers of a `Response` only after the last hook. Returns its body, or any other payload as it is. */

@@ -103,3 +103,12 @@ test('commitIf: a stream that never ends is given up at the timeout', async (t) 
   t.like((await app.inject('/')).json(), { statusCode: 503, code: 'SEATA_ROLLED_BACK' })
   t.true(stream.destroyed)
 })
+
+test('an error handler that follows http-errors keeps the cause of a rollback from the caller', async (t) => {
+  const { app } = await createService(t, server())
+  app.setErrorHandler(({ expose, message, status }: any, _, reply) =>
+    reply.code(status).send(expose ? message : 'hidden')
+  )
+  app.get('/', TRANSACTIONAL, async ({ transaction }) => transaction.setRollbackOnly(new Error('a secret')))
+  t.like(await app.inject('/'), { statusCode: 503, body: 'hidden' })
+})
