@@ -1,7 +1,7 @@
 // The tables for messages, results and idempotency keys. On PostgreSQL they are in the schema `seata`, which migration tools leave alone.
 import { SeataError } from '../common/errors.ts'
 import type { Database, Dialect } from '../databases/database.ts'
-import { isMissingTable } from '../databases/own-tables.ts'
+import { isMissingTable, SCHEMA_WOULD_HIDE_TABLES } from '../databases/own-tables.ts'
 import { CLEAN_BATCH } from './fence/fence.ts'
 import { fenceSql } from './fence/table.ts'
 
@@ -29,6 +29,16 @@ const TABLES = {
   }
 }
 
+const SCHEMA = [
+  `DO $$ BEGIN
+  IF ${SCHEMA_WOULD_HIDE_TABLES} THEN
+    RAISE 'the schema seata would get all new tables of the user seata: run ALTER ROLE seata SET search_path = public, and connect again';
+  END IF;
+  CREATE SCHEMA IF NOT EXISTS seata;
+END $$;`,
+  'GRANT USAGE ON SCHEMA seata TO PUBLIC;'
+]
+
 export type TableName = keyof typeof TABLES
 
 /** The statements that create the fence, and the tables for `afterCommit`, `keepResult` and idempotency keys. They may be applied again. */
@@ -51,8 +61,7 @@ export function tablesSql(database: Dialect): string[] {
     ]
     return `${create(parts)} ENGINE = InnoDB DEFAULT CHARSET = utf8mb4 COLLATE = utf8mb4_bin;`
   })
-  const schema = ['CREATE SCHEMA IF NOT EXISTS seata;', 'GRANT USAGE ON SCHEMA seata TO PUBLIC;']
-  return [fence, ...(database === 'postgres' ? schema : []), ...tables]
+  return [fence, ...(database === 'postgres' ? SCHEMA : []), ...tables]
 }
 
 /** The parts of statements that differ between the databases. */

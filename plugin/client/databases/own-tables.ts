@@ -19,16 +19,20 @@ export interface FoundTable {
   readonly view: string | undefined
 }
 
-/** One statement, which may be repeated. A user who may not use the schema `seata` gets a plain table. */
+/** A schema with the user's name comes first in the default search path. New tables of the application would go there, and hide the old ones. */
+export const SCHEMA_WOULD_HIDE_TABLES = `to_regnamespace('seata') IS NULL AND current_user = 'seata' AND current_setting('search_path') ~ '[$]user'`
+
+/** One statement, which may be repeated. A user who cannot use the schema `seata` gets a plain table. */
 export function ownTableSql({ name, columns, indexed, shown }: OwnTable): string {
   const index = (table: string) => (indexed ? ` CREATE INDEX ${name}_${indexed} ON ${table} (${indexed});` : '')
   return `DO $$
 DECLARE
-  home text := format('%I.${name}', current_schema());
+  home text := format('%I.${name}', coalesce((array_remove(current_schemas(false), 'seata'))[1], current_schema()));
   columns text := '${columns}';
   other text;
 BEGIN
   IF to_regclass(home) IS NOT NULL THEN RETURN; END IF;
+  IF ${SCHEMA_WOULD_HIDE_TABLES} THEN RAISE insufficient_privilege; END IF;
   IF to_regnamespace('seata') IS NULL THEN CREATE SCHEMA seata; GRANT USAGE ON SCHEMA seata TO PUBLIC; END IF;
   IF to_regclass('seata.${name}') IS NULL THEN
     EXECUTE format('CREATE TABLE seata.${name} (%s)', columns);${index(`seata.${name}`)}
@@ -38,7 +42,7 @@ BEGIN
     LOOP EXECUTE format('REVOKE ALL ON seata.${name} FROM %s', other); END LOOP;
   END IF;
   DELETE FROM seata.${name} WHERE false; -- Fails if it belongs to another user.
-  IF to_regclass(home) IS NULL THEN
+  IF current_schema() <> 'seata' THEN
     EXECUTE format($view$CREATE VIEW %s WITH (security_barrier) AS SELECT * FROM seata.${name}${shown ? ` WHERE ${shown}` : ''}$view$, home);
   END IF;
 EXCEPTION WHEN insufficient_privilege THEN

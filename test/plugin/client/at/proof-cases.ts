@@ -1,5 +1,5 @@
 // "Rolled back" is said only with proof, and the undo log is out of the application's way.
-import { fenceSql } from '../../../../plugin/client/index.ts'
+import { atSql, fenceSql, tablesSql } from '../../../../plugin/client/index.ts'
 import { runSql } from '../../../support/databases.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { atTest } from './harness.ts'
@@ -122,6 +122,22 @@ atTest(
     t.deepEqual(await sql("SELECT schemaname FROM pg_tables WHERE tablename = 'tcc_fence_log'"), [
       { schemaname: 'public' }
     ])
+  },
+  'postgres'
+)
+
+atTest(
+  'for a user with the name of our schema, that schema hides no tables',
+  async (t, { sql, url, pool }) => {
+    await sql('CREATE ROLE seata LOGIN SUPERUSER')
+    const own = pool(1, url.replace('postgres@', 'seata@'))
+    const schemasOf = async (table: string) =>
+      (await sql(`SELECT schemaname FROM pg_tables WHERE tablename = '${table}'`)).map(({ schemaname }) => schemaname)
+    await own.query(`CREATE TABLE IF NOT EXISTS stock (id INT PRIMARY KEY); ${fenceSql('postgres')}`.repeat(2))
+    t.deepEqual(await schemasOf('stock'), ['public'])
+    await t.throwsAsync(own.query(tablesSql('postgres').join('\n')), { message: /SET search_path/ })
+    await own.query(`${(await atSql(own)).join(';')}; ${fenceSql('postgres')}`.repeat(2))
+    t.deepEqual([await schemasOf('undo_log'), await schemasOf('tcc_fence_log')], [['public'], ['public']])
   },
   'postgres'
 )
