@@ -40,7 +40,12 @@ export async function createService(
 ): Promise<Service> {
   const logged: Service['logged'] = []
   const stream = { write: (line: string) => void logged.push(JSON.parse(line)) }
-  const app: FastifyInstance = Fastify({ forceCloseConnections: true, logger: { level: 'warn', stream }, ...fastify })
+  const app: FastifyInstance = Fastify({
+    forceCloseConnections: true,
+    pluginTimeout: PATIENCE_MS,
+    logger: { level: 'warn', stream },
+    ...fastify
+  })
   t.teardown(() => app.close())
   const deadlines: (() => void)[] = []
   const timer: Runtime['timer'] = (ms, then) => {
