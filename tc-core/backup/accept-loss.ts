@@ -13,6 +13,7 @@ import { readAll, retry, writeSlot } from '../replication/slot.ts'
 import { chunked, type Storage } from '../storage/common/port.ts'
 import { MemoryData, openMemory } from '../storage/memory.ts'
 import type { BackupOptions } from './backup.ts'
+import { removeLateRecords } from './late-records.ts'
 import { type Access, StoreCalls } from './store-calls.ts'
 import { readState } from './stored-state.ts'
 
@@ -32,6 +33,8 @@ export interface Loss {
   readonly gaps: readonly Gap[]
   /** Records of the cluster log that a further store still has. */
   readonly recovered: number
+  /** Further stores that the nodes had, and that the cluster log does not name. Their fragments are given up. */
+  readonly forgottenStores: number
   /** Nothing is left, so a new cluster will begin. */
   readonly isEmpty: boolean
 }
@@ -53,11 +56,20 @@ export function acceptLoss(options: AcceptOptions): Promise<boolean> {
     const stores = await findStores(whole, first, await further(whole.state.stores), calls.identityOf)
     const reportsOf = async (storage: Storage) =>
       (await calls.identityOf(storage)).reports.map((report) => ({ ...report, url: storage.url }))
-    const reports = (await Promise.all(stores.map(reportsOf))).flat()
+    const readReports = async () => (await Promise.all(stores.map(reportsOf))).flat()
+    const reports = await readReports()
     if (reports.length === 0) return false
     const { gaps, fence } = await findGaps(whole, stores, reports, calls)
-    await agree({ reports, gaps, recovered: missing.length, isEmpty: whole.version === 0 })
+    const own = reports.filter(({ id }) => whole.version === 0 || id === whole.fullId)
+    const forgottenStores = Math.max(0, ...own.map((report) => (report.stores ?? 0) - stores.length))
+    await agree({ reports, gaps, forgottenStores, recovered: missing.length, isEmpty: whole.version === 0 })
+    // The question may have been open for long. Further nodes may have reported the same loss meanwhile.
+    const present = new Set((await readReports()).map(nameOf))
+    if (!reports.some((report) => present.has(nameOf(report))))
+      throw new SeataError('SEATA_ACCEPT_FAILED', ['this loss is no longer the recorded one: repeat the command'])
 
+    for (const { fragment, has, had } of own.length > 0 ? gaps : [])
+      await removeLateRecords(calls.access(stores[whole.state.stores.of(fragment)]!, fragment), fragment, has, had)
     const metas = stores.map((storage) => calls.access(storage, 'meta'))
     for (const [key, bytes] of missing)
       if ((await writeSlot(metas[0]!, key, bytes)).kind !== 'written')
@@ -80,6 +92,8 @@ export function acceptLoss(options: AcceptOptions): Promise<boolean> {
     return true
   })
 }
+
+const nameOf = ({ node, at }: HaltReport) => `${node} ${at}`
 
 /** The cluster log with the records that only a further store has, and these by their keys. */
 async function completeLog(log: ClusterLog, { first, further }: AcceptOptions, calls: StoreCalls) {

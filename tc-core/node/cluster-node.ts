@@ -149,6 +149,7 @@ export class ClusterNode {
     this.#options = options
     this.#factory = new ReplicaFactory(options, options.storage, {
       fullId: () => this.log.fullId,
+      stores: () => this.stores.owned,
       replicasIn: (store) => this.#replicas.all().filter(([fragment]) => this.log.state.stores.of(fragment) === store),
       closed: () => this.#closed
     })

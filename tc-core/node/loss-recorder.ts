@@ -14,6 +14,7 @@ const ROUNDS = 4
 /** What a node knows of its data. */
 export interface Holdings {
   fullId(): string
+  stores(): number
   replicasIn(store: number): (readonly [fragment: number, replica: Replica])[]
   closed(): boolean
 }
@@ -36,9 +37,11 @@ export class LossRecorder {
     const { cluster, node, clock } = this.#process
     const fragments = this.#fragmentsIn(store)
     const earlier = error instanceof Halted ? error.report : null
-    if (earlier && (earlier.kind === 'moved' || fragments.length === 0)) return
+    const [id, stores] = [this.#holdings.fullId(), this.#holdings.stores()]
+    // A report about other data stops only the node with its author's name. Repeated with this id, it would stop all.
+    if (earlier && (earlier.kind === 'moved' || earlier.id !== id || fragments.length === 0)) return
     const evidence = earlier?.evidence ?? (error instanceof DataLost ? error.evidence : error.message)
-    const report = { kind: 'lost', id: this.#holdings.fullId(), node, at: clock.now(), evidence, fragments } as const
+    const report = { kind: 'lost', id, node, at: clock.now(), evidence, stores, fragments } as const
     const lane = storage.lane('meta')
     for (let added = 0; added < ROUNDS && !this.#holdings.closed(); await clock.sleep(RETRY_MS))
       added += await addReport(lane, cluster, report, added > 0 || earlier !== null).then(

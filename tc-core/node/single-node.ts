@@ -95,6 +95,7 @@ export class SingleNode implements Upstream {
     this.#storeId = options.storeId ?? ''
     const factory = new ReplicaFactory(options, options.storage, {
       fullId: () => this.#layout.fullId,
+      stores: () => 1,
       replicasIn: () => this.#fragments.map(({ replica }, fragment) => [fragment, replica]),
       closed: () => this.#isClosed
     })

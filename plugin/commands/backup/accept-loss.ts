@@ -1,6 +1,8 @@
 // The command `accept-loss`.
 import { acceptLoss, type Loss } from '../../../tc-core/backup/accept-loss.ts'
 import { systemRuntime as clock } from '../../../tc-core/base/runtime.ts'
+import { isManagedEtcd, urlsOf } from '../../config/options/values.ts'
+import { invalid } from '../../system/invalid.ts'
 import type { Command, Context } from '../common/command.ts'
 import { agree } from '../common/terminal.ts'
 import { type Flags, optionsOf, withCleanup, withStoreOptions } from './store-command.ts'
@@ -24,20 +26,23 @@ export function defineAcceptLoss(command: Command, { env, terminal }: Context): 
           clock,
           by: env.USER ?? '',
           agree: (loss) => {
+            // Once the loss is accepted, the cluster log can no longer be recovered from them.
+            if (loss.forgottenStores > 0 && !isManagedEtcd(config.kv) && urlsOf(config.stores).length === 0)
+              throw invalid('the nodes had further stores: name them with --stores, even if they are empty now')
             terminal.print(describe(loss).join('\n'))
             return agree(terminal, yes)
           }
         })
         terminal.print(
           isAccepted
-            ? 'The loss is accepted. Restart the coordinator, or all nodes and then the gateways.'
+            ? 'The loss is accepted. Restart the coordinator. In a cluster, stop all nodes before you start any, and then restart the gateways.'
             : `No loss is recorded for the cluster ${config.cluster} in this store. A process that still reports one needs a restart.`
         )
       })
     )
 }
 
-function describe({ reports, gaps, recovered, isEmpty }: Loss): string[] {
+function describe({ reports, gaps, forgottenStores, recovered, isEmpty }: Loss): string[] {
   return [
     ...reports.map(({ at, node, url, evidence }) => `${new Date(at).toISOString()}, ${node} about ${url}: ${evidence}`),
     ...gaps.flatMap(({ fragment, has, had, xids }) => [
@@ -47,6 +52,9 @@ function describe({ reports, gaps, recovered, isEmpty }: Loss): string[] {
       ...xids.map((xid) => `  The open transaction ${xid} is missing.`)
     ]),
     ...(recovered > 0 ? [`${recovered} changes of the cluster will be recovered from a further store.`] : []),
+    ...(forgottenStores > 0
+      ? [`Further stores that are given up with all their transactions: ${forgottenStores}.`]
+      : []),
     ...(isEmpty ? ['The store is empty: a new cluster will begin, with another storeId.'] : []),
     reports.some(({ kind }) => kind === 'lost') ? LOST : MOVED
   ]

@@ -23,6 +23,8 @@ export interface HaltReport {
   /** Unix ms. */
   readonly at: number
   readonly evidence: string
+  /** How many stores had its data. */
+  readonly stores?: number
   readonly fragments: readonly KnownFragment[]
 }
 

@@ -164,6 +164,11 @@ export class Stores {
     return this.#layout.count
   }
 
+  /** Like `count`, with the stores that the cluster log has forgotten. */
+  get owned(): number {
+    return Math.max(this.count, new Set([...this.#witnesses.values()].map(({ id }) => id)).size)
+  }
+
   get #layout() {
     return this.#options.follower.log.state.stores
   }

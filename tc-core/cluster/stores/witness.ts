@@ -61,6 +61,10 @@ export class Witness {
     this.checked = this.#check().catch(() => {})
   }
 
+  get id(): string {
+    return this.#options.id
+  }
+
   #accessTo(name: number | string, { storage, onLoss }: ReturnType<WitnessOptions['access']>): LogAccess {
     const { cluster, clock, abandoned } = this.#options
     const [lane, keys] = [storage.lane('witness'), new Keys(cluster, name)]

@@ -1,5 +1,6 @@
 // Stores of different generations and ages, and losses that outlast a restart.
 import test, { type ExecutionContext } from 'ava'
+import { acceptLoss } from '../../../../tc-core/backup/accept-loss.ts'
 import { bootstrap } from '../../../../tc-core/cluster/metadata/bootstrap.ts'
 import { addReport, MAX_REPORTS, reportsIn } from '../../../../tc-core/cluster/metadata/halt.ts'
 import { MoveBegun } from '../../../../tc-core/cluster/metadata/table-placement.ts'
@@ -165,3 +166,80 @@ for (const hasCopy of [true, false]) {
     t.is(await next.committed(), 12)
   })
 }
+
+/** A cluster whose node has reported that its store lost some transactions, and was killed. */
+async function halted() {
+  const cluster = new StoredCluster({ fragments: 1 })
+  const { nodes, client } = await cluster.running(['A'], { snapshots: { records: 10_000 } })
+  const goBack = keep(cluster, 'A')
+  for (let i = 0; i < 9; i++) await client.begin()
+  const values = cluster.values('A')
+  const records = [...values].filter(([key]) => key.startsWith('{test:0}:e:'))
+  goBack()
+  await cluster.advance(3_000)
+  nodes[0]!.kill()
+  return { cluster, values, records }
+}
+
+test('accept-loss removes a record that has arrived after the loss', async (t) => {
+  const { cluster, values, records } = await halted()
+  const kept = () => records.filter(([key]) => values.has(key)).length
+  const before = kept()
+  values.set(...records.at(-1)!)
+  await accept(cluster, storesOf(cluster, 'A'))
+  t.is(kept(), before)
+  t.is(await (await cluster.running(['A'])).committed(), 12)
+})
+
+test('accept-loss removes nothing from a log that grows while it asks', async (t) => {
+  const { cluster, values, records } = await halted()
+  const agree = async () => {
+    for (const record of records) values.set(...record)
+  }
+  await accept(cluster, { ...storesOf(cluster, 'A'), agree })
+  t.true(records.every(([key]) => values.has(key)))
+})
+
+test('accept-loss that is answered late does not lift a later halt', async (t) => {
+  const { cluster } = await halted()
+  const stores = storesOf(cluster, 'A')
+  const answer = Promise.withResolvers<void>()
+  const clock = cluster.machine('10.0.9.2')
+  const waiting = acceptLoss({ ...stores, cluster: 'test', clock, by: '', agree: () => answer.promise })
+  await cluster.advance(100)
+  await accept(cluster, stores)
+  await backupOf(t, cluster, { ...stores, isFinal: true })
+  answer.resolve()
+  await t.throwsAsync(cluster.settle(waiting), { message: /no longer the recorded one/ })
+  t.regex(await troublesAtStart(cluster, 'A'), /has moved/)
+})
+
+test('accept-loss notices a store that neither the first store nor the operator names', async (t) => {
+  const cluster = new StoredCluster({ fragments: 1 })
+  const old = await cluster.start(1, 'A')
+  await cluster.settle(old.stop(1_000))
+  const goBack = keep(cluster, 'A')
+  const { nodes } = await cluster.running(['AB'])
+  await cluster.settle(nodes[0]!.stop(1_000))
+  goBack()
+  t.regex(await troublesAtStart(cluster, 'AB'), LOST)
+  const declined = accept(cluster, {
+    ...storesOf(cluster, 'A'),
+    agree: ({ forgottenStores }) => Promise.reject(new Error(`forgotten: ${forgottenStores}`))
+  })
+  await t.throwsAsync(declined, { message: 'forgotten: 1' })
+  t.like(await accept(cluster, storesOf(cluster, 'AB')), { forgottenStores: 0 })
+})
+
+test("a report about other data with a running node's name does not halt the others", async (t) => {
+  const cluster = new StoredCluster({ fragments: 1 })
+  const { nodes } = await cluster.running(['A', 'A'])
+  const [node] = nodes[0]!.log.state.members.keys()
+  const report = { kind: 'lost', id: 'other', node: node!, at: 0, evidence: '', fragments: [] } as const
+  await cluster.settle(addReport(cluster.storage('A').lane('meta'), 'test', report))
+  await cluster.advance(5_000)
+  t.deepEqual(
+    nodes.map(({ troubles }) => LOST.test(troubles.join())),
+    [true, false]
+  )
+})
