@@ -1,3 +1,4 @@
+// Alerts of a cluster of real processes.
 import { Receiver } from '../plugin/alerts/receiver.ts'
 import { eventually } from '../support/eventually.ts'
 import { longTest } from '../support/long-test.ts'

@@ -5,6 +5,7 @@ import { crc32 } from 'node:zlib'
 import { BranchType } from '../../../tc-core/wire/messages/codes.ts'
 import { hasCode, invalidOption, SeataError } from '../common/errors.ts'
 import type { NewBranch, Resources } from '../connection/resource.ts'
+import { isWriting } from '../databases/statements.ts'
 import type { ManagedTransaction, Transactions } from '../transactions/transaction.ts'
 import { encodeChanges, netOf, type Row } from './common/changes.ts'
 import type { Branches } from './common/connection.ts'
@@ -40,6 +41,11 @@ export class PhaseOne implements Branches {
   current(): ManagedTransaction | undefined {
     const { transactions } = this.#parts
     return transactions.current() ?? transactions.lockCheck()
+  }
+
+  noteOutside(sql: unknown): void {
+    const { transactions, schema } = this.#parts
+    if (transactions.onWrite && isWriting(String(sql), schema.dialect)) transactions.onWrite()
   }
 
   async ready(): Promise<void> {

@@ -36,6 +36,8 @@ interface Attempt {
   readonly branch: Branch
   progress: Progress
   hasNested: boolean
+  /** Set when a handler without external effects has written beside its client. */
+  strayWrite?: Promise<unknown>
 }
 
 export class TccAction implements Resource {
@@ -119,27 +121,44 @@ export class TccAction implements Resource {
   }
 
   #runPrepare(attempt: Attempt, input: unknown, client: unknown, session?: Session): Promise<unknown> {
-    const { handlers, nested, transactions, log } = this.#parts
+    const { handlers, nested, transactions } = this.#parts
     const { xid, signal } = attempt.transaction
     // The queries of ORMs start only when they are awaited.
     const run = async () => await handlers.prepare(input, { ...contextOf(attempt.branch, client), signal }, session)
-    if (nested === 'outside') return transactions.outside(run)
+    if (nested === 'outside') return transactions.outsideWatched(() => this.#noteStrayWrite(attempt), run)
     const onNested = () => {
       attempt.hasNested = true
-      if (nested || this.#hasWarned) return
-      this.#hasWarned = true
-      log.warn(
-        { xid, action: this.id },
-        `phase one of ${this.id} adds further branches, so a rollback may undo its work twice: set nested: 'outside' if the action undoes that work itself, or else nested: 'join'`
-      )
+      if (!nested)
+        this.#warnOnce(
+          xid,
+          "adds further branches, so a rollback may undo its work twice: set nested: 'outside' if the action undoes that work itself, or else nested: 'join'"
+        )
     }
     return transactions.inPhaseOne(xid, onNested, run)
+  }
+
+  /** The write stays if the handler fails. So the branch reports a row at once, and phase two asks for a person if it finds none. */
+  #noteStrayWrite(attempt: Attempt): void {
+    const { fence, isExternal } = this.#parts
+    if (!fence || isExternal || !this.#attempts.get(keyOf(attempt.branch))) return
+    this.#warnOnce(
+      attempt.branch.xid,
+      "writes beside its client, so its failure would need an operator: set effects: 'external'"
+    )
+    attempt.strayWrite ??= this.#report(attempt, { fenced: true })
+  }
+
+  #warnOnce(xid: string, text: string): void {
+    if (!this.#hasWarned) this.#parts.log.warn({ xid, action: this.id }, `phase one of ${this.id} ${text}`)
+    this.#hasWarned = true
   }
 
   /** The caller may catch the error and go on, and a launcher in another process may never hear of it. */
   async #preventCommit(attempt: Attempt, error: unknown): Promise<void> {
     const { transaction, branch } = attempt
-    const isWithdrawn = await this.#withdraw(branch)
+    await attempt.strayWrite
+    if (attempt.strayWrite) transaction.noteBranch()
+    const isWithdrawn = !attempt.strayWrite && (await this.#withdraw(branch))
     if (!isWithdrawn || attempt.hasNested) transaction.setRollbackOnly(error)
     if (isWithdrawn || transaction.isLauncher) return
     if (!(await this.#report(attempt, { failed: true }))) transaction.noteBranch()

@@ -1,4 +1,4 @@
-// Finds the statements that begin or end a local transaction. No other SQL is ever parsed.
+// Finds the statements that begin or end a local transaction, or plainly write. No other SQL is ever parsed.
 import type { Dialect } from './database.ts'
 
 /** `unsupported` controls transactions in a way that would get past the wrapper. A `setting` is for the next transaction, so it needs none of its own. */
@@ -46,6 +46,10 @@ export function kindsOf(sql: string, dialect: Dialect): Kind[] {
   return statementsOf(sql, dialect).map(
     (statement) => kinds.find(([, pattern]) => pattern.test(statement))?.[0] ?? 'other'
   )
+}
+
+export function isWriting(sql: string, dialect: Dialect): boolean {
+  return /(^|[;()])\s*(insert|update|delete|replace|merge|truncate)\s+[^\s(]/i.test(bare(sql, SYNTAX[dialect].skipped))
 }
 
 /** The statements in the text, far enough to tell their kinds. */

@@ -77,7 +77,7 @@ export class Exchange {
   #watchReply(): void {
     const { transaction } = this
     const reply = this.#reply
-    const { send, header, callNotFound, hijack } = reply
+    const { send, header, callNotFound, hijack, then } = reply
     reply.header = (name: string, value: unknown) => (this.#isLate ? reply : header.call(reply, name, value))
     reply.send = (...args) => {
       if (this.#isAbandoned && this.#phase === 'deciding') {
@@ -88,7 +88,6 @@ export class Exchange {
       this.#wasSent = true
       // Our onError hook is not enough: Fastify skips it if an earlier one fails.
       if (args[0] instanceof Error) this.fail(args[0])
-      transaction.endNestedCallers()
       try {
         this.#checkpoint.beforeHooks()
         if (this.#error) return this.#transactions.outside(() => send.apply(reply, args))
@@ -100,6 +99,11 @@ export class Exchange {
         this.#wasSent = wasSent
         throw error
       }
+    }
+    // biome-ignore lint/suspicious/noThenProperty: a reply can be awaited, and ends only after the decision
+    reply.then = (...args) => {
+      transaction.endNestedCallers()
+      then.apply(reply, args)
     }
     reply.callNotFound = () => {
       this.fail(new Error('the route called the not-found handler'))

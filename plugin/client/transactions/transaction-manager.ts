@@ -24,6 +24,7 @@ export class TransactionManager implements Transactions {
   readonly #beginning = new Running<object>()
   readonly #phaseOne = new AsyncLocalStorage<{ readonly xid: string; onNested(): void }>()
   readonly #lockChecks = new AsyncLocalStorage<Scope>()
+  readonly #onWrite = new AsyncLocalStorage<() => void>()
   #isClosing = false
   #isAbandoned = false
 
@@ -71,6 +72,14 @@ export class TransactionManager implements Transactions {
 
   inPhaseOne<T>(xid: string, onNested: () => void, callback: () => T): T {
     return this.#phaseOne.run({ xid, onNested }, callback)
+  }
+
+  outsideWatched<T>(onWrite: () => void, callback: () => T): T {
+    return this.#onWrite.run(onWrite, () => this.outside(callback))
+  }
+
+  get onWrite(): (() => void) | undefined {
+    return this.#onWrite.getStore()
   }
 
   get isInPhaseOne(): boolean {

@@ -50,7 +50,7 @@ export interface ManagedTransaction extends Transaction {
   onWait(listener: () => void): () => void
   /** The work may have added a branch that a commit would make final, here or in a callee. */
   noteBranch(): void
-  /** The calling code asks for the decision, and may wait for it. So the nested transactions in which it runs end now. */
+  /** The calling code waits for the decision. So the nested transactions in which it runs end now. */
   endNestedCallers(): void
   /** Makes the commit wait until the returned function is called. Throws like `assertOpen`. */
   hold(): () => void
@@ -114,6 +114,10 @@ export interface Transactions {
   /** Calls phase one of an action. The listener is told whenever that adds a further branch to the transaction, or passes its XID on. */
   inPhaseOne<T>(xid: string, onNested: () => void, callback: () => T): T
   readonly isInPhaseOne: boolean
+  /** Like `outside`. The listener is told when the callback writes through a wrapped pool. */
+  outsideWatched<T>(onWrite: () => void, callback: () => T): T
+  /** That listener, for the calling code. */
+  readonly onWrite: (() => void) | undefined
   /** The calling code adds a branch to this transaction, or passes its XID on. */
   extending(xid: string): void
 }

@@ -9,6 +9,8 @@ import type { Capture, Captured, Send, UndoRecord } from './engine.ts'
 /** What a connection needs from its resource. */
 export interface Branches {
   current(): ManagedTransaction | undefined
+  /** The calling code sends this outside of any global transaction. */
+  noteOutside(sql: unknown): void
   /** Resolves when the migration is known to be there. */
   ready(): Promise<void>
   /** Locks the rows at the coordinator. Undefined if nothing has changed. @param holdsRows the caller keeps its database locks while it retries */
@@ -45,6 +47,7 @@ export class AtConnection {
   /** True if the statement has nothing to do with a global transaction. The caller must then send it as it is, and at once. */
   passes(sql: string): boolean {
     if (this.#queued > 0 || this.owner || this.#branches.current()) return false
+    this.#branches.noteOutside(sql)
     this.#notePlain(kindsOf(sql, this.#dialect))
     return true
   }

@@ -59,7 +59,10 @@ export function poolMembers(given: object, pool: Pool, branches: Branches, captu
 
   function send(method: Method, args: Arguments): Command {
     const transaction = branches.current()
-    if (!transaction) return callPlainly((...args) => (pool as unknown as Sender)[method](...args), args)
+    if (!transaction) {
+      branches.noteOutside((args[0] as Command)?.sql ?? args[0])
+      return callPlainly((...args) => (pool as unknown as Sender)[method](...args), args)
+    }
     const statement = new Statement(commandOf(pool, args), callbackOf(args), transaction)
     const outcome = trackStatement(branches, async (transaction) => {
       const wrapped = await new Promise<WrappedConnection>((resolve, reject) =>

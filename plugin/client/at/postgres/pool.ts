@@ -56,7 +56,10 @@ export function poolMembers(pool: Pool, branches: Branches, options: CaptureOpti
     },
 
     query(...args: Arguments) {
-      if (!branches.current()) return pool.query(...withBoundCallback(args))
+      if (!branches.current()) {
+        branches.noteOutside((args[0] as Config)?.text ?? args[0])
+        return pool.query(...withBoundCallback(args))
+      }
       const { sql, callback, send, isStream } = queryOf(args)
       const result = trackStatement(branches, async (transaction) => {
         if (isStream) throw unsupported('a cursor or a stream needs a client of its own', transaction)

@@ -156,7 +156,9 @@ export class Fence {
   async #lockToUndo(session: Session, branch: FencedBranch, hadRow: boolean): Promise<number | undefined> {
     const status = await this.#lockOrSuspend(session, branch).catch(explainMissingTable)
     if (status !== Suspended || !hadRow) return status
-    throw new NeedsOperator('phase one has run, but its row in tcc_fence_log was deleted, or the table was replaced')
+    throw new NeedsOperator(
+      'phase one has run, but has no row in tcc_fence_log: that was deleted, or the handler failed after a write beside its client'
+    )
   }
 
   async #insert(session: Session, branch: FencedBranch, status: number): Promise<void> {

@@ -27,12 +27,16 @@ export async function runHandler<T>(
   let hasEnded = false
 
   function send(target: object, method: string, args: unknown[]): unknown {
+    // pg also takes a callback in its options, and a cursor, whose caller expects no promise.
+    const { callback: own, submit } = Object(args[0])
+    if (own && !submit) return send(target, method, [{ ...(args[0] as object), callback: undefined }, args[1], own])
     const callback = args.find((one) => typeof one === 'function') as Method | undefined
     if (hasEnded) {
       const error = new SeataError(
         'SEATA_LOCAL_TRANSACTION_LOST',
         'the client of a handler was used after the handler had ended'
       )
+      if (submit) throw error
       return deliver(Promise.reject(error), callback)
     }
     const call = (given: unknown[]) => Reflect.apply(Reflect.get(target, method), target, given) as Promise<unknown>

@@ -71,3 +71,16 @@ atTest(
   },
   'mysql'
 )
+
+atTest(
+  'a step that fails after an undeclared write beside its client is not called rolled back',
+  async (t, { migrate, service, dialect }) => {
+    await migrate(`${AUDIT}; ${fenceSql(dialect)}`)
+    const { api, pool, rollBack } = await service()
+    const run = (sql: string) => pool.query(sql).then(() => Promise.reject(new Error('declined')))
+    const step = api.step('step', { fence: pool, nested: 'outside', run, compensate: () => t.fail() })
+    const attempt = (sql: string) => rollBack(() => t.throwsAsync(step(sql), { message: 'declined' }))
+    t.is(await attempt("SELECT '; delete it' FROM audit FOR UPDATE"), 'rolledBack')
+    t.is(await attempt('INSERT INTO audit VALUES (1)'), 'needsOperator')
+  }
+)

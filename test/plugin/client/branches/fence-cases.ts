@@ -289,3 +289,15 @@ databaseTest(
     t.deepEqual(await database.notes(), ['debit', 'credit'])
   }
 )
+
+databaseTest(
+  'the commit also waits for a statement with a callback in its options',
+  async (t, database) => {
+    await fenceOf(t, database).prepare(
+      BRANCH,
+      (client: any) => void client.query({ text: 'SELECT 1', callback: () => note(client, 'next') })
+    )
+    t.deepEqual(await database.notes(), ['next'])
+  },
+  'postgres'
+)

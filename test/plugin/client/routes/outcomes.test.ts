@@ -112,3 +112,15 @@ test('an error handler that follows http-errors keeps the cause of a rollback fr
   app.get('/', TRANSACTIONAL, async ({ transaction }) => transaction.setRollbackOnly(new Error('a secret')))
   t.like(await app.inject('/'), { statusCode: 503, body: 'hidden' })
 })
+
+test('an answer in the middle of a nested transaction waits for its rest', async (t) => {
+  const { app, work, fate } = await createService(t, server())
+  app.get('/', TRANSACTIONAL, (_, reply) =>
+    app.seata.transaction({}, async () => {
+      await work()
+      reply.send('done')
+      await turns(50).then(failed)
+    })
+  )
+  t.deepEqual([(await app.inject('/')).statusCode, await fate()], [503, 'rolled back'])
+})
