@@ -28,8 +28,8 @@ export interface Notes {
   readonly certificateName?: string | undefined
   /** The data is from a backup, and no other member has a copy yet. */
   readonly isRestored?: boolean
-  /** `rescue` has made this the only member, and no node has run it since. */
-  readonly isRescued?: boolean
+  /** `rescue` has made this the only member, and no node has run it since. `perhaps`: it was interrupted. */
+  readonly isRescued?: boolean | 'perhaps'
 }
 
 export class Folder {

@@ -1,10 +1,11 @@
 // Makes the member in a node's folder the only one of its group, when most of the others are lost for good.
 import { existsSync, readdirSync, statSync } from 'node:fs'
+import { connect } from 'node:net'
 import { join } from 'node:path'
+import { parseAddress } from '../../tc-core/base/address.ts'
 import { SeataError } from '../../tc-core/base/errors.ts'
-import { Folder } from './folder.ts'
+import { Folder, type Notes } from './folder.ts'
 import { clientsIn, type Defer, flagIn, isServing, runAlone, tlsIn } from './folder-store.ts'
-import { MemberClient } from './members.ts'
 import { adopt, commandOf, stop } from './process.ts'
 
 export interface Survivor {
@@ -15,6 +16,8 @@ export interface Survivor {
   readonly others: readonly string[]
   readonly writtenAt: Date
 }
+
+const CONNECT_MS = 2_000
 
 const refuse = (why: string) => new SeataError('SEATA_RESCUE_REFUSED', [why])
 
@@ -41,14 +44,25 @@ export async function findSurvivors(path: string, defer: Defer): Promise<Survivo
 /** A rescue beside a majority would make two stores of one. */
 async function obstacleOf({ notes }: Folder): Promise<string | null> {
   const [clients, tls] = [clientsIn(notes), tlsIn(notes)]
-  if (notes.isRescued) return 'has been rescued already: start the node'
-  const etcd = new MemberClient(tls)
-  const answers = await Promise.all(clients.slice(1).map((client) => etcd.isRunning(client)))
+  if (notes.isRescued === true) return 'has been rescued already: start the node'
+  const answers = await Promise.all(clients.slice(1).map((client) => isRunning(client, notes)))
   const running = clients.slice(1).filter((_, i) => answers[i])
-  if (running.length + 1 > clients.length / 2) return 'has a majority with this member: start the node'
+  if (running.length + 1 > clients.length / 2)
+    return `has a majority with this member (${[clients[0], ...running].join(', ')}): start the node`
   if (running.length === 0) return null
   if (await isServing(running, tls)) return 'works without this member: start the node'
   return `still has members at ${running.join(', ')}: stop their nodes too, and rescue only one`
+}
+
+/** An etcd that was started without a majority answers no client, and a node without data listens in its place. Only the peer port tells them apart. */
+function isRunning(client: string, notes: Notes): Promise<boolean> {
+  const portIn = (flag: string) => Number(flagIn(notes, flag)?.split(':').at(-1) ?? 0)
+  const { host, port } = parseAddress(client)!
+  const socket = connect({ host, port: port + portIn('initial-advertise-peer-urls') - portIn('advertise-client-urls') })
+  return new Promise<boolean>((resolve) => {
+    socket.on('connect', () => resolve(true)).on('error', () => resolve(false))
+    socket.setTimeout(CONNECT_MS, () => resolve(false))
+  }).finally(() => socket.destroy())
 }
 
 function lastWrite(path: string): Date {
@@ -62,6 +76,7 @@ export async function rescue({ folder }: Survivor, defer: Defer): Promise<void> 
   // etcd outlives a node that was killed.
   if (notes.etcd && `${await commandOf(notes.etcd.pid)} `.includes(`--data-dir=${path} `))
     await stop(adopt(notes.etcd.pid, log))
+  folder.note({ isRescued: 'perhaps' })
   await runAlone(path, ['--force-new-cluster'], defer, flagIn(notes, 'name'))
   folder.note({ isRescued: true })
 }

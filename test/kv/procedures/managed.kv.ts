@@ -1,9 +1,10 @@
 // The procedures of cluster.md and kv.md for nodes that run etcd themselves, each with its likely slips.
 import { execFile } from 'node:child_process'
-import { renameSync } from 'node:fs'
+import { readFileSync, renameSync, rmSync } from 'node:fs'
 import { promisify } from 'node:util'
 import type { ExecutionContext } from 'ava'
 import { type Defer, runAlone } from '../../../plugin/managed-etcd/folder-store.ts'
+import { findSurvivors, rescue as rescueOne } from '../../../plugin/managed-etcd/rescue.ts'
 import type { ClusterStatus } from '../../../tc-core/cluster/admin/cluster-status.ts'
 import { openStorage } from '../../../tc-core/storage/open.ts'
 import { runCommand } from '../../support/command.ts'
@@ -167,9 +168,28 @@ longTest('the first group is rescued from a member that is behind, and the loss 
   await work.end(links(['n1', 'n2', 'n4']))
 })
 
-longTest('a member that was rescued in vain joins the others, which have come back', async (t) => {
-  const { start, stop, groups, links, kv, work } = await running(t)
+longTest('a rescue is refused while a restarted member waits for this one', async (t) => {
+  const { nodes, launch, start, stop, links, kv, work } = await running(t)
   await stop(OLD)
+  const log = `${nodes.folder}/n2/etcd.log`
+  rmSync(log)
+  launch('n2')
+  await until('an etcd without a majority', () => /failed to publish|prober detected/.test(readFileSync(log, 'utf8')))
+  await t.throwsAsync(runCommand(['rescue', ...kv('n1'), '--yes']), { message: /has a majority with this member/ })
+  await start(['n1'])
+  await work.end(links(['n1', 'n2']))
+})
+
+longTest('a member that was rescued in vain joins the others, which have come back', async (t) => {
+  const { nodes, start, stop, groups, links, kv, work } = await running(t)
+  await stop(OLD)
+  // As with Ctrl-C, after which nobody knows how far etcd has got.
+  const [survivor] = await findSurvivors(`${nodes.folder}/n1`, () => {})
+  await t.throwsAsync(
+    rescueOne(survivor!, (undo) => void undo()),
+    { message: /etcd has ended/ }
+  )
+  t.is(survivor!.folder.notes.isRescued, 'perhaps')
   await runCommand(['rescue', ...kv('n1'), '--yes'])
   await start(['n2', 'n3'])
   const later = await new OpenWork(t, '2').begin(links(OLD))
