@@ -10,6 +10,8 @@ import { Abandoned, RETRY_MIN_MS, retry, type SlotOutcome, writeSlot } from './s
 import { chunksOf, manifestAt, manifestPrefix, newestManifest } from './snapshots.ts'
 
 const CHUNK_PREFIX_BYTES = 16
+/** After so many reads that may have been stale, a write finds out whether they are. */
+const READS_BEFORE_PROBE = 10
 /** The prefix of an anchor that only has to exist. */
 export const ANY_VALUE = Buffer.alloc(0)
 
@@ -94,11 +96,16 @@ export async function explainMissing(
   const { keys, lane } = log
   let cover: Cover = { k: log.position?.manifest ?? 0, index: log.position?.snapshot ?? 0 }
   let chunks = 0
+  let misses = 0
+  let probe: typeof own
   const explained = await retry(log, async () => {
+    if (misses >= READS_BEFORE_PROBE) probe ??= await writeProbe(log, anchor)
     while (cover.index < anchor.trimmedAt) {
       const k = cover.k + 1
       // The manifest is read last, because it is written before anything is trimmed.
-      const [written, found, manifest] = await lane.getMany([own?.key ?? anchor.key, anchor.key, keys.manifest(k)])
+      const names = [own?.key ?? anchor.key, anchor.key, keys.manifest(k)]
+      const values = await lane.getMany(probe ? [probe.key, ...names] : names)
+      const [written, found, manifest] = values.slice(-names.length)
       if (isExpected(anchor, found)) return null
       if (manifest) {
         const newest = (await newestManifest(log, keys, k, manifestAt(keys, k, manifest)))!
@@ -108,17 +115,29 @@ export async function explainMissing(
       }
       // A stale read may miss the anchor, but then it cannot show what was written after it. Of two writes in flight, either may have been first.
       const isOrphan = own !== undefined && written?.equals(own.bytes) === true
-      if ((!isOrphan || anchor.confirmed) && !log.storage?.linearizableReads)
+      const isCurrent = (isOrphan && !anchor.confirmed) || (probe && values[0]?.equals(probe.bytes))
+      if (!isCurrent && !log.storage?.linearizableReads) {
+        misses++
         throw new StorageError(`${anchor.key} was confirmed, and cannot be read: the store is behind, or has lost it`)
+      }
       // If the operator accepts the loss, a new log grows toward this index, and would take the value for its own.
       if (isOrphan) await lane.delete([own.key])
       throw reportLoss(log, `${anchor.key} is ${found ? 'another value' : 'missing'}`)
     }
     return cover
   })
+  if (probe) await retry(log, () => lane.delete([probe!.key]))
   // The manifest may have been written just after the loss, and its writer is about to notice that.
   if (explained && chunks > 0) await explainMissing(log, lastChunkAnchor(keys, explained.index, chunks))
   return explained
+}
+
+/** A read that shows this value also shows the anchor, unless that is trimmed or lost. Only a process that can report a loss writes it. */
+async function writeProbe({ keys, lane, writer, onLoss }: LogAccess & { readonly writer?: bigint }, anchor: Anchor) {
+  if (!onLoss || writer === undefined) return undefined
+  const probe = { key: keys.probe(`${writer}:${anchor.trimmedAt}`), bytes: Buffer.from(anchor.key) }
+  await lane.set(probe.key, probe.bytes)
+  return probe
 }
 
 export class DataLost extends StorageError {

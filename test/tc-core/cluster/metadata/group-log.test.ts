@@ -88,12 +88,17 @@ test('if reads may be stale, no state is reported while the last known record ca
   data.values.clear()
   const other = open(data, 2n)
   for (const id of ['b', 'c']) await other.log.change(started(id), never)
+  calls = 0
   await t.throwsAsync(
-    log.change(NO_CHANGE, () => calls > 50),
+    log.change(NO_CHANGE, () => calls > 10),
     { instanceOf: Abandoned }
   )
   t.deepEqual(losses, [])
   data.values.clear()
   for (const entry of kept) data.values.set(...entry)
   t.deepEqual(await log.change(NO_CHANGE, never), known)
+  // If it lasts, a probe shows that the reads are not stale.
+  data.values.clear()
+  await t.throwsAsync(log.change(NO_CHANGE, never), { instanceOf: Abandoned })
+  t.is(losses.length, 1)
 })
