@@ -39,13 +39,15 @@ const MODES: Readonly<Record<TlsMode, readonly string[]>> = {
   'verify-full': ['verifyfull', 'verifyidentity', 'strict', 'true', '1', '{rejectunauthorized:true}']
 }
 const FILES = { ca: ['ca', 'sslca', 'sslrootcert'], cert: ['cert', 'sslcert'], key: ['key', 'sslkey'] }
+/** Parameters whose defaults libpq takes from variables, such as PGSSLMODE. */
+const PG_VARIABLES = ['sslmode', 'sslrootcert', 'sslcert', 'sslkey']
 
 /** Throws an error without secrets. Unknown parameters are ignored, because an app's URL has those of its own driver, unless they concern TLS. */
-export function parseSqlUrl(url: string, defaultPort: number): SqlAddress {
+export function parseSqlUrl(url: string, defaultPort: number, env = process.env): SqlAddress {
   if (mayBeCutInLogin(url)) throw new Error(CUT_IN_LOGIN)
   // A password may contain anything, and a parameter an `@`.
   const parts =
-    /^(\w+):\/\/()([^@/?]*)\/([^@/?]*)\?(\w+=.*)$/s.exec(url) ??
+    /^(\w+):\/\/(?:([^/?]*)@)?([^@/?]*)\/([^@/?]*)\?(\w+=.*)$/s.exec(url) ??
     /^(\w+):\/\/(?:(.*)@)?([^@/?]*)\/([^@/?]*)(?:\?(.*))?$/s.exec(url)
   const [, scheme, login = '', hosts = '', database = '', query = ''] = parts ?? []
   if (database === '') throw new Error('the URL must name a database: USER:PASSWORD@HOST:PORT/DATABASE')
@@ -54,6 +56,12 @@ export function parseSqlUrl(url: string, defaultPort: number): SqlAddress {
   const known = [...MODE_NAMES, ...Object.values(FILES).flat()]
   const unknown = [...given.keys()].find((name) => /ssl|tls|certificate/.test(name) && !known.includes(name))
   if (unknown) throw new Error(`the parameter ${unknown} is not supported: use sslmode, ca, cert and key`)
+  if (scheme!.startsWith('postgres'))
+    for (const names of [MODE_NAMES, ...Object.values(FILES)]) {
+      const value = names.map((name) => PG_VARIABLES.includes(name) && env[`PG${name.toUpperCase()}`]).find(Boolean)
+      if (value && first(...names) === undefined) given.set(names[0]!, value)
+    }
+  const mode = modeOf(first(...MODE_NAMES), first(...FILES.ca) !== undefined)
   const reads = first('reads') ?? 'stale'
   if (reads !== 'stale' && reads !== 'linearizable') throw new Error('reads must be stale or linearizable')
   const files = new URLSearchParams()
@@ -69,7 +77,8 @@ export function parseSqlUrl(url: string, defaultPort: number): SqlAddress {
     user: first('user') ?? decoded(user),
     password: first('password') ?? decoded(password.join(':')),
     database: decoded(database),
-    tlsMode: modeOf(first(...MODE_NAMES), first(...FILES.ca) !== undefined),
+    // Prisma asks for the check of the certificate with a parameter of its own.
+    tlsMode: mode !== 'disable' && first('sslaccept') === 'strict' ? 'verify-full' : mode,
     tlsFiles: tlsFilesIn(files),
     options: first('options') ?? '',
     linearizableReads: reads === 'linearizable'

@@ -18,6 +18,7 @@ test('logins and servers are read', (t) => {
     password: 'a@b/c',
     shown: 'mysql://db/seata'
   })
+  t.like(read('postgres://me@db/app?password=a@b/c'), { user: 'me', password: 'a@b/c', shown: 'postgres://db/app' })
   t.like(read('mariadb://me:50%:/?@x@[::1]:2,b/c'), {
     password: '50%:/?@x',
     servers: [
@@ -35,6 +36,8 @@ test('each spelling of TLS has its mode', (t) => {
   const modes = {
     '': 'prefer',
     'sslmode=require&channel_binding=require': 'require',
+    'sslmode=require&sslaccept=strict': 'verify-full',
+    'sslmode=disable&sslaccept=strict': 'disable',
     'ssl-mode=REQUIRED': 'require',
     'sslMode=VERIFY_IDENTITY': 'verify-full',
     'ssl={"rejectUnauthorized":true}': 'verify-full',
@@ -42,6 +45,17 @@ test('each spelling of TLS has its mode', (t) => {
     'useSSL=false': 'disable'
   }
   for (const [query, tlsMode] of Object.entries(modes)) t.like(read(`mysql://me@db/app?${query}`), { tlsMode }, query)
+})
+
+test("PostgreSQL's variables for TLS apply where the URL says nothing", (t) => {
+  const modeOf = (url: string) => parseSqlUrl(url, 1, { PGSSLMODE: 'verify-full' }).tlsMode
+  t.deepEqual(['postgres://db/a', 'postgres://db/a?ssl=false', 'mysql://db/a'].map(modeOf), [
+    'verify-full',
+    'disable',
+    'prefer'
+  ])
+  const ca = import.meta.filename
+  t.like(parseSqlUrl('postgresql://db/a', 1, { PGSSLROOTCERT: ca }), { tlsMode: 'verify-full', tlsFiles: { ca } })
 })
 
 test('mistakes are named without the password', async (t) => {
