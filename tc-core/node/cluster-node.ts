@@ -21,7 +21,7 @@ import type { ClusterLog } from '../cluster/metadata/cluster-log.ts'
 import { sharedLimits } from '../cluster/metadata/cluster-settings.ts'
 import type { ClusterEvent, ClusterState, Member } from '../cluster/metadata/cluster-state.ts'
 import { leave, type PlacementRules } from '../cluster/metadata/placement.ts'
-import { isTransient } from '../cluster/metadata/transient.ts'
+import { gatewayOf, isTransient } from '../cluster/metadata/transient.ts'
 import { readView, viewFrame } from '../cluster/metadata/view-frame.ts'
 import { Announcement } from '../cluster/peers/announcement.ts'
 import type { GatewaysSeen } from '../cluster/peers/departures.ts'
@@ -533,8 +533,9 @@ export class ClusterNode {
     await this.#forget(name)
   }
 
-  /** Deletes the keys that a transient node has left in the store. */
+  /** Forgets the gateway of a transient node, and deletes the keys that it has left in the store. */
   async #forget(name: string): Promise<void> {
+    this.#gateways.forget(gatewayOf(name))
     const keys = [this.#heartbeats.forget(name), new Keys(this.#options.cluster, 'meta').probe(name)]
     await this.#factory.shared.storage
       .lane('pulse')

@@ -46,7 +46,12 @@ export class Repair implements AutomationRule {
     // Only the node itself knows that it is back and reaches the store.
     if (role === 'replaced') return mayReturn(sample, state) ? takeIn(sample.me, state, rules) : null
     // Members that do not hear each other let their counters move. For other nodes they need not do that.
-    if (role !== 'member' || settingsOf(state.settings).replaceAfter === 0) return null
+    if (role !== 'member') return null
+    if (settingsOf(state.settings).replaceAfter === 0) {
+      // Only nodes with lasting names can be waited for.
+      const lost = new Map([...sample.lost].filter(([name]) => isTransient(name)))
+      return forgetLost(sample, state, rules) ?? replaceHolders({ ...sample, lost }, state, rules)
+    }
     return (
       forgetLost(sample, state, rules) ??
       replaceLost(sample, state, rules) ??

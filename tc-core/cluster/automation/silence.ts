@@ -1,4 +1,5 @@
 // How long members have given no sign of life. A dead node is told from one that only this node cannot reach: that one lets its counter in the store move.
+import { isTransient } from '../metadata/transient.ts'
 import type { NodeParts } from '../peers/node-parts.ts'
 
 export class Silence {
@@ -10,11 +11,11 @@ export class Silence {
     this.#sources = sources
   }
 
-  /** To be called several times in a second. `isWatched`: the counters matter. */
+  /** To be called several times in a second. `isWatched`: the counters of nodes with lasting names matter. */
   look(now: number, isWatched: boolean): void {
     const { name: me, cluster, peers, heartbeats } = this.#sources
     const { members } = cluster.log.state
-    const watches = isWatched && members.get(me)?.role === 'member'
+    const isMember = members.get(me)?.role === 'member'
     for (const [name, { role }] of members) {
       const isHeard = name === me || peers.get(name)?.alive === true
       if (isHeard) heartbeats.heard(name)
@@ -23,7 +24,9 @@ export class Silence {
         continue
       }
       if (!this.#since.has(name)) this.#since.set(name, now)
-      if (!watches || role !== 'member') continue
+      // A transient node has to be removed, also after it was replaced.
+      const matters = isTransient(name) || (isWatched && role === 'member')
+      if (!isMember || !matters) continue
       // Even if its port refuses connections: a firewall may do that. Then the other node does not hear this one either, and watches its counter.
       heartbeats.beat()
       heartbeats.watch(name)

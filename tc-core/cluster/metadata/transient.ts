@@ -6,3 +6,6 @@ const PREFIX = 'peer:'
 export const transientName = (unique: string) => PREFIX + unique
 
 export const isTransient = (name: string) => name.startsWith(PREFIX)
+
+/** The name of the gateway in the process of a transient node. */
+export const gatewayOf = (name: string) => name.slice(PREFIX.length)

@@ -46,6 +46,12 @@ export class Departures {
     if (replaced) replaced.isLost = false
   }
 
+  /** Nobody expects it back. */
+  forget(name: string): void {
+    const departure = this.#gone.get(name)
+    if (departure) departure.isLost = false
+  }
+
   seen(linked: readonly string[]): GatewaysSeen {
     const now = this.#clock.steady()
     // A node that has missed an orderly stop may notice it much later, and must be contradicted until it forgets it.

@@ -29,6 +29,10 @@ export class Gateways {
     return this.#departures.seen([...this.all].map(({ name }) => name))
   }
 
+  forget(name: string): void {
+    this.#departures.forget(name)
+  }
+
   add(connection: LinkConnection, hello: Pick<LinkIdentity, 'name' | 'writer'>): LinkEnd {
     const { logger, up, ...owner } = this.#options
     let servedAt: GatewayLink['place'] = null

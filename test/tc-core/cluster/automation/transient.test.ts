@@ -3,6 +3,7 @@ import test from 'ava'
 import { Repair } from '../../../../tc-core/cluster/automation/repair.ts'
 import { ClusterState } from '../../../../tc-core/cluster/metadata/cluster-state.ts'
 import { join } from '../../../../tc-core/cluster/metadata/placement.ts'
+import { VirtualCluster } from '../virtual-cluster.ts'
 
 const rules = { fragments: 1, lockParts: 1, replicas: 2 }
 
@@ -45,4 +46,35 @@ test('a peer that is gone is removed, and joins again if it was only paused', (t
   t.deepEqual([...state.members.keys()], ['b'])
   t.is(firstSees(), 'return')
   t.deepEqual(state.candidatesOf(0), ['b', 'peer:a'])
+})
+
+const peerIn = (cluster: VirtualCluster, number: number) => cluster.node(number, { name: `peer:${number}` })
+
+for (const replaceAfter of [60, 0])
+  test(`with replaceAfter=${replaceAfter}, a peer continues after killed ones, and removes those that another has replaced`, async (t) => {
+    const cluster = new VirtualCluster({ fragments: 1, replicas: 1, settings: { replaceAfter } })
+    for (const number of [1, 2]) {
+      const peer = await peerIn(cluster, number)
+      await cluster.advance(4_000)
+      t.is(peer.leads(), 1)
+      peer.kill()
+    }
+    const last = await peerIn(cluster, 3)
+    const other = await peerIn(cluster, 4)
+    await cluster.advance(15_000)
+    t.deepEqual([[...last.log.state.members.keys()], last.leads() + other.leads()], [['peer:3', 'peer:4'], 1])
+  })
+
+test('the gateway of a killed peer is forgotten with its node', async (t) => {
+  const cluster = new VirtualCluster({ fragments: 1 })
+  const [first, second] = [await peerIn(cluster, 1), await peerIn(cluster, 2)]
+  for (const name of ['2', 'separate']) {
+    const { links, machine } = await cluster.gatewayTo([1], { name })
+    links.announce(`${name}:1`, `${name}:2`, `${name}:2`)
+    await cluster.advance(100)
+    first.machine.timer(1_000, () => machine.kill())
+  }
+  second.kill()
+  const lostAfter = (ms: number) => cluster.advance(ms).then(() => first.gatewaysSeen.lost.map(({ name }) => name))
+  t.deepEqual([await lostAfter(5_000), await lostAfter(10_000)], [['2', 'separate'], ['separate']])
 })
