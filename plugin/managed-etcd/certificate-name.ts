@@ -37,9 +37,18 @@ export async function requiredName(node: Node, tls: TlsFiles | null, others: rea
   const own = new X509Certificate(readTlsFiles(tls).cert!)
   if (wanted !== '' && !hasName(own, wanted))
     throw invalid(`etcdCertName is ${wanted}, but the certificate of this node is only for ${own.subjectAltName}`)
-  if (wanted !== '') return wanted
+  // Only a change is checked, so that one wrong certificate does not keep the other nodes from restarting.
+  if (wanted === former) return wanted
   const nodes = await Promise.all(others.map((client) => otherNodeAt(client, tls)))
-  return commonName(own, parseAddress(node.topology.own.client)!.host, nodes, former) ?? undefined
+  if (wanted === '') return commonName(own, parseAddress(node.topology.own.client)!.host, nodes, former) ?? undefined
+  const lacking = nodes.flatMap(({ certificate }, i) =>
+    certificate && !hasName(certificate, wanted) ? others[i]! : []
+  )
+  if (lacking.length > 0)
+    throw invalid(
+      `etcdCertName is ${wanted}, but the certificate at ${lacking.join(', ')} lacks that name: add it first`
+    )
+  return wanted
 }
 
 /** Logs who can use etcd, as a warning if that is probably more than the nodes. */

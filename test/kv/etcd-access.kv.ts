@@ -1,7 +1,9 @@
 // A managed etcd serves nodes, but neither services with a certificate of the same authority nor web pages.
 import test from 'ava'
+import { longTest } from '../support/long-test.ts'
 import { canRead, flagsOf, issue, openPorts } from './etcd-access.ts'
 import { ManagedNodes } from './managed.ts'
+import { healthy, OpenWork } from './procedures/open-work.ts'
 
 const ALL = ['n1', 'n2'] as const
 
@@ -45,3 +47,27 @@ test.serial(
     t.regex(node.stderr, /the cluster key does not protect etcd/)
   }
 )
+
+longTest('the name is changed by a rolling restart, which stops at a certificate that was forgotten', async (t) => {
+  const names = ['n1', 'n2', 'n3']
+  const nodes = await ManagedNodes.prepare(t, names)
+  const certify = (name: string, ...more: string[]) => issue(nodes, name, ['127.0.0.1', 'old', ...more])
+  const files = new Map(names.map((name) => [name, certify(name)]))
+  const restart = async (name: string, wanted: string) => {
+    await nodes.processes.get(name)?.kill('SIGTERM')
+    const flags = [...flagsOf(files.get(name)!), '--tls', 'optional', '--fragments', '2', '--etcd-cert-name', wanted]
+    nodes.start(name, names, flags)
+    await healthy(await nodes.ready(name))
+  }
+  await Promise.all(names.map((name) => restart(name, 'old')))
+  const links = names.map((name) => nodes.link(name))
+  const work = await new OpenWork(t).begin(links)
+  const service = certify('payments')
+  t.true(await canRead(nodes, 'n1', service))
+  for (const name of ['n1', 'n3']) certify(name, 'new')
+  await t.throwsAsync(restart('n1', 'new'), { message: new RegExp(`certificate at ${nodes.client('n2')} lacks`) })
+  certify('n2', 'new')
+  for (const name of names) await restart(name, 'new')
+  for (const name of names) t.deepEqual(await openPorts(nodes, name, service), [])
+  await work.end(links)
+})
