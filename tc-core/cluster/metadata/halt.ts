@@ -1,8 +1,10 @@
 // The note in a store that keeps every process from using it, also after a restart, until an operator accepts the loss. It is in the store that it is
 // about, so it goes away by itself when the newest data is brought back.
 import { errorText } from '../../base/errors.ts'
+import { isSameOrigin } from '../../link/store-id.ts'
 import { Keys } from '../../replication/keys.ts'
 import { type Lane, StorageError } from '../../storage/common/port.ts'
+import { isTransient } from './transient.ts'
 
 export const MAX_REPORTS = 8
 
@@ -46,10 +48,13 @@ export function reportsIn(note: Buffer | null | undefined): HaltReport[] {
 
 /**
  * The report that stops a process. One about other data binds only its author, so a stray process cannot stop the cluster that has the store now.
+ * Peers return under new names, and may have founded that cluster in their emptied store. So the report of a peer binds them all, until a restore.
  * @param id the full id of the data in the store; empty if there is none
  */
 export function bindingReport(reports: readonly HaltReport[], id: string, node: string): HaltReport | undefined {
-  return reports.find((report) => id === '' || report.id === id || report.node === node)
+  const isSuccessor = (report: HaltReport) =>
+    isTransient(node) && isTransient(report.node) && !isSameOrigin(report.id, id)
+  return reports.find((report) => id === '' || report.id === id || report.node === node || isSuccessor(report))
 }
 
 /**

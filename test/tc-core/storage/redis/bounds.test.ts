@@ -163,7 +163,7 @@ test.serial('closing waits for calls in flight, refuses later ones, and closes a
 
 test('an error about an invalid URL says what is wrong, without secrets', async (t) => {
   for (const [url, why] of [
-    ['redis:', /the form is/],
+    ['redis:', /a store is one of.*redis\[s\]:\/\//],
     ['redis://', /the form is/],
     ['redis://h:1/x', /the form is/],
     ['redis://h:1/2', /database 0/],
