@@ -178,7 +178,7 @@ export class ClusterNode {
       logger,
       runtime,
       changed: () => this.#decideSoon(),
-      answered: (peer, view) => this.#otherData.set(peer, peer.name, view === null ? '' : readView(view).id),
+      answered: (peer, view) => this.#otherData.set(peer, peer.name, view === null ? null : readView(view)),
       up: (peer) => {
         this.#announcements.stores.expire()
         this.#introduce(peer)
@@ -317,16 +317,16 @@ export class ClusterNode {
         else if (!this.#otherData.isOther(connection)) this.#onFrame(name, frame)
       },
       closed: () => {
-        this.#otherData.set(connection, name, '')
+        this.#otherData.set(connection, name, null)
         closed()
       }
     }
   }
 
   #onView(connection: LinkConnection, name: string, json: string): void {
-    const { id, version } = readView(json)
+    const { version, ...data } = readView(json)
     const { log } = this.#cluster
-    this.#otherData.set(connection, name, id)
+    this.#otherData.set(connection, name, data)
     // This node may never dial the other one: its log has other members, or it reads no new names and addresses after a loss.
     if (this.#otherData.isOther(connection)) return void connection.send(viewFrame(log))
     connection.send(this.#replicas.followsFrame())

@@ -136,6 +136,7 @@ longTest('the jobs move an open transaction from one process to a cluster, and k
   const held = await lock(single.named('seata-0'))
   await single.named('seata-0').process.kill('SIGKILL')
   const restore = await backUp(upgrade({ stop: 'clients' }))
+  await t.throwsAsync(backUp(single), { message: /has moved/ })
   const restoring = upgrade({ mode: 'cluster', restore })
   t.deepEqual(restoring.all, [])
   await restoring.runJob()

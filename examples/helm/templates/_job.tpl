@@ -41,8 +41,8 @@ spec:
     {{- toYaml $pod.volumes | nindent 4 }}
 {{- end }}
 
-{{/* Other releases may have files in the same folder. */}}
+{{/* Other releases may have files in the same folder. While the release is stopped, the backup is that of a move. */}}
 {{- define "seata.backupScript" -}}
-fastify-seata backup "{{ .Release.Name }}_$(date -u +%Y%m%d-%H%M%S).backup"
+fastify-seata backup "{{ .Release.Name }}_$(date -u +%Y%m%d-%H%M%S).backup"{{ if .Values.stop }} --final{{ end }}
 ls -r {{ .Release.Name }}_[0-9]*.backup | tail -n +{{ add1 (.Values.backup.keep | default 14) }} | xargs rm -f
 {{- end }}

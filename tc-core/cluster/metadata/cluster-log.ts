@@ -5,7 +5,7 @@
 import { Writer } from '../../base/bytes.ts'
 import { SeataError } from '../../base/errors.ts'
 import { Protocol, UnsupportedProtocol } from '../../link/protocol.ts'
-import { isWanted, storeIdOf, withGeneration } from '../../link/store-id.ts'
+import { generationOf, isWanted, storeIdOf, withGeneration } from '../../link/store-id.ts'
 import { type Anchor, explainMissing, recordAnchor, writeAnchored } from '../../replication/anchor.ts'
 import type { LogAccess } from '../../replication/context.ts'
 import { Keys } from '../../replication/keys.ts'
@@ -92,6 +92,11 @@ export class ClusterLog {
   /** The same id in the form that operators see. */
   get storeId(): string {
     return storeIdOf(this.#clusterId)
+  }
+
+  /** The option storeId names the generation too. */
+  get isPinned(): boolean {
+    return generationOf(this.#options.storeId ?? '') > 0
   }
 
   /** The same with the generation. */

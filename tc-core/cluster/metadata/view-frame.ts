@@ -14,12 +14,22 @@ export function viewFrame(log: ClusterLog): f.LinkFrame {
   const view = { born, version, fragments, total, closed, growAbove, lockParts, layout, protocol, members }
   return {
     type: f.View.code,
-    json: JSON.stringify({ ...view, stores: state.stores.count, generation: state.stores.generation })
+    json: JSON.stringify({
+      ...view,
+      stores: state.stores.count,
+      generation: state.stores.generation,
+      isPinned: log.isPinned || undefined
+    })
   }
 }
 
 /** The full id of the sender's data, and how far it has read the cluster log. */
-export function readView(json: string): { readonly id: string; readonly version: number } {
-  const { born, generation, version } = JSON.parse(json) as { born: string; generation?: number; version: number }
-  return { id: withGeneration(storeIdOf(born), generation), version }
+export function readView(json: string): { readonly id: string; readonly version: number; readonly isPinned: boolean } {
+  const {
+    born,
+    generation,
+    version,
+    isPinned = false
+  } = JSON.parse(json) as { isPinned?: boolean; born: string; generation?: number; version: number }
+  return { id: withGeneration(storeIdOf(born), generation), version, isPinned }
 }

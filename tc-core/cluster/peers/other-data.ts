@@ -8,11 +8,17 @@ interface Link {
   send(frame: LinkFrame): unknown
 }
 
+interface Data {
+  /** The full id; empty if the node has no data yet. */
+  readonly id: string
+  readonly isPinned: boolean
+}
+
 export class OtherData {
   readonly #log: ClusterLog
   readonly #wanted: string
-  /** By the link on which it was told: the full id of a node's data. */
-  readonly #nodes = new Map<Link, { readonly name: string; readonly id: string }>()
+  /** By the link on which it was told. */
+  readonly #nodes = new Map<Link, Data & { readonly name: string }>()
 
   /** @param wanted the option storeId */
   constructor(log: ClusterLog, wanted = '') {
@@ -20,10 +26,10 @@ export class OtherData {
     this.#wanted = wanted
   }
 
-  /** @param id empty: the link is down, or the node has no data yet */
-  set(link: Link, name: string, id: string): void {
-    if (id === '') this.#nodes.delete(link)
-    else this.#nodes.set(link, { name, id })
+  /** @param data null: the link is down */
+  set(link: Link, name: string, data: Data | null): void {
+    if (data?.id) this.#nodes.set(link, { ...data, name })
+    else this.#nodes.delete(link)
   }
 
   /** Those to nodes with other data. */
@@ -39,14 +45,18 @@ export class OtherData {
   /** Why this node must lead nothing; null if it may. The smaller side yields, so one node with a wrong URL never stops the others. */
   get objection(): string | null {
     const { fullId: own, state, version } = this.#log
-    if (version === 0 || generationOf(this.#wanted) > 0) return null
+    if (version === 0) return null
     const sides = Map.groupBy(this.#nodes.values(), ({ id }) => id)
     const namesOf = (id: string) => [...new Set(sides.get(id)?.map(({ name }) => name))]
+    const isPinned = (id: string) => (id === own && this.#log.isPinned) || sides.get(id)?.some((node) => node.isPinned)
+    // An operator has chosen this generation, so the size of its side does not matter.
+    const replaces = (id: string, older: string) =>
+      generationOf(id) > generationOf(older) && isPinned(id) && !isPinned(older)
     for (const id of sides.keys()) {
       if (id === own) continue
       const lead = namesOf(id).length - namesOf(own).length - 1
       const yields = isSameOrigin(id, own)
-        ? (lead || generationOf(id) - generationOf(own)) > 0
+        ? replaces(id, own) || (!replaces(own, id) && (lead || generationOf(id) - generationOf(own)) > 0)
         : // They count this node as a member, and its store has never heard of them.
           lead >= 0 && this.#wanted === '' && !namesOf(id).some((name) => state.members.has(name))
       if (yields)

@@ -87,6 +87,22 @@ for (const [what, lists, wrong] of [
   })
 }
 
+test('a majority on the old store steps aside for a node whose storeId names the new generation', async (t) => {
+  const { cluster } = await moved(t, 'A', 'C')
+  const first = await cluster.start(1, 'C')
+  first.kill()
+  const nodes = [
+    await cluster.start(1, 'C', { storeId: first.log.fullId }),
+    await cluster.start(2, 'A'),
+    await cluster.start(3, 'A')
+  ]
+  await cluster.advance(10_000)
+  t.deepEqual(
+    nodes.map((node) => node.leads() > 0),
+    [true, false, false]
+  )
+})
+
 test('after a final backup nothing serves from the old store, until the operator goes back to it', async (t) => {
   const { cluster } = await moved(t, 'A', 'C', true)
   t.regex(await troublesAtStart(cluster, 'A'), /has moved/)
