@@ -87,6 +87,14 @@ async function use(t: TestContext, port: number): Promise<void> {
   await client.commit(holder)
 }
 
+/** The failed rollback of `use` raises an alert some seconds later, and only then do answers have its fields. Versions before 0.3 show no alerts. */
+async function alertRaised(httpPort: number): Promise<void> {
+  const read = async (path: string) => (await fetch(`http://127.0.0.1:${httpPort}/api/v1/${path}`)).text()
+  if (!(await read('status')).includes('"alerts":[')) return
+  for (const path of ['status', 'events'])
+    await eventually(async () => /"(kind|subject)":"transactions"/.test(await read(path)), `the alert in ${path}`)
+}
+
 export interface Ran {
   readonly code: number | null
   readonly stdout: string
@@ -140,6 +148,7 @@ export class Version {
     const process = new ServerProcess(this.#t, args, this.#env, undefined, this.#folder)
     const { port, httpPort } = await process.ready()
     await use(this.#t, port)
+    await alertRaised(httpPort)
     await this.#ask('start', process, httpPort)
     const taken = ['start', '--port', `${port}`, '--http-port', '0', '--kv', 'memory:']
     await this.tell(taken, 'start, its port taken')
@@ -156,6 +165,7 @@ export class Version {
     const health = `http://127.0.0.1:${gateway.httpPort}/health`
     await eventually(async () => (await fetch(health)).status === 200, 'the gateway serving')
     await use(this.#t, gateway.port)
+    await alertRaised(gateway.httpPort)
     const at = ['--at', `127.0.0.1:${gateway.httpPort}`]
     for (const words of ['promote n1', 'drain n1', 'leave n1', 'leave nobody'])
       await this.tell([...words.split(' '), ...at], words)
