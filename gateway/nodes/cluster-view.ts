@@ -6,6 +6,8 @@ import { withGeneration } from '../../tc-core/link/store-id.ts'
 export interface ClusterView {
   /** Identifies the cluster. It changes if the cluster is created again in an emptied store, or restored. */
   readonly born: string
+  /** The node's store says that another copy of its data is in use. */
+  readonly hasMoved?: boolean
   readonly version: number
   /** The fragments that the cluster was created with. */
   readonly fragments: number

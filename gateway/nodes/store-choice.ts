@@ -23,7 +23,7 @@ export function firstChoice(reports: readonly Report[], isLate: boolean): Cluste
   const [best, second] = [...clusters.values()].sort((a, b) => b.members.length - a.members.length)
   if (!best) return 'wait'
   // A single node may have been left on the store from before a restore, which knows the same members.
-  const isConfirmed = views.filter(({ born }) => born === best.born).length > 1
+  const isConfirmed = !best.hasMoved && views.filter(({ born }) => born === best.born).length > 1
   const isKnown = ({ address, view, isRefused }: Report) =>
     view !== null || isRefused || (isConfirmed && hasMemberAt(best, address))
   if (!isLate && !reports.every(isKnown)) return 'wait'
@@ -32,7 +32,7 @@ export function firstChoice(reports: readonly Report[], isLate: boolean): Cluste
 
 /** As among nodes, the generation that most of them have counts, and in a tie the later one. */
 function withoutOtherGenerations(views: readonly ClusterView[]): ClusterView[] {
-  const count = (id: string) => views.filter(({ born }) => born === id).length
+  const count = (id: string) => views.filter(({ born, hasMoved }) => born === id && !hasMoved).length
   const wins = (a: string, b: string) =>
     isSameOrigin(a, b) && (count(a) - count(b) || generationOf(a) - generationOf(b)) > 0
   return views.filter(({ born }) => !views.some((other) => wins(other.born, born)))

@@ -13,7 +13,7 @@ import { readAll, retry, writeSlot } from '../replication/slot.ts'
 import { chunked, type Storage } from '../storage/common/port.ts'
 import { MemoryData, openMemory } from '../storage/memory.ts'
 import type { BackupOptions } from './backup.ts'
-import { removeLateRecords } from './late-records.ts'
+import { removeLateClusterRecords, removeLateRecords } from './late-records.ts'
 import { type Access, StoreCalls } from './store-calls.ts'
 import { readState } from './stored-state.ts'
 
@@ -71,7 +71,9 @@ export function acceptLoss(options: AcceptOptions): Promise<boolean> {
     for (const { fragment, has, had } of own.length > 0 ? gaps : [])
       await removeLateRecords(calls.access(stores[whole.state.stores.of(fragment)]!, fragment), fragment, has, had)
     const metas = stores.map((storage) => calls.access(storage, 'meta'))
-    for (const [key, bytes] of missing)
+    if (own.length > 0) await removeLateClusterRecords(metas[0]!, log)
+    // The first one goes last. A part of the log might lack the generation, by which a repeated command recognizes the further stores.
+    for (const [key, bytes] of missing.toReversed())
       if ((await writeSlot(metas[0]!, key, bytes)).kind !== 'written')
         throw new SeataError('SEATA_ACCEPT_FAILED', ['the cluster log has changed meanwhile: repeat the command'])
     await log.change(({ layout, protocol }) => {

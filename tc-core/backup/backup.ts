@@ -67,12 +67,12 @@ class Backup {
   }
 
   async run(): Promise<Summary> {
-    const { cluster, first, clock } = this.#options
+    const { cluster, first, clock, isFinal } = this.#options
     const { state } = this.#log
     await this.#readLayout()
     this.#checkStore()
     await this.#checkHalt(await this.#addFragments())
-    if (this.#options.isFinal) await this.#halt()
+    if (isFinal) await this.#halt()
     for (let attempt = 0; attempt < MAX_CUTS; attempt++) {
       await this.#addFragments()
       await this.#copyFragments()
@@ -85,7 +85,14 @@ class Backup {
       if (!isValid) continue
       await this.#copyRecords('meta', this.#calls.access(first, 'meta'), this.#log.version)
       await this.#copyRecords('groups', this.#groups, this.#groupRecords)
-      const summary = { cluster, storeId: this.#log.storeId, at, fragments: state.total, stores: state.stores.count }
+      const summary = {
+        cluster,
+        storeId: this.#log.storeId,
+        at,
+        fragments: state.total,
+        stores: state.stores.count,
+        ...(isFinal && { isFinal })
+      }
       this.#file.finish(summary)
       return summary
     }

@@ -32,6 +32,8 @@ export interface Summary {
   readonly at: number
   readonly fragments: number
   readonly stores: number
+  /** No process can use the store that it was taken from. */
+  readonly isFinal?: true
 }
 
 export interface Entry {

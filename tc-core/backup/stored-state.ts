@@ -7,8 +7,11 @@ import { State } from '../core/state/state.ts'
 import { type LogAccess, type Machine, startPosition } from '../replication/context.ts'
 import { catchUp } from '../replication/follow.ts'
 
-/** Resolves with the state, and the index of the last record. */
-export async function readState(access: LogAccess, fragment: number): Promise<{ state: State; index: number }> {
+/** Resolves with the state, and the numbers of the last record and the last manifest. */
+export async function readState(
+  access: LogAccess,
+  fragment: number
+): Promise<{ state: State; index: number; manifest: number }> {
   let state = new State(fragment, DEFAULT_LIMITS)
   const machine: Machine = {
     load: () => new Restoration((state = new State(fragment, DEFAULT_LIMITS))),
@@ -18,5 +21,5 @@ export async function readState(access: LogAccess, fragment: number): Promise<{ 
   }
   const position = startPosition()
   await catchUp({ ...access, node: '', writer: 0n, window: 1, inflight: 1, machine, position })
-  return { state, index: position.index }
+  return { state, index: position.index, manifest: position.manifest }
 }

@@ -324,13 +324,13 @@ export class ClusterNode {
   }
 
   #onView(connection: LinkConnection, name: string, json: string): void {
-    const { version, ...data } = readView(json)
+    const data = readView(json)
     const { log } = this.#cluster
     this.#otherData.set(connection, name, data)
     // This node may never dial the other one: its log has other members, or it reads no new names and addresses after a loss.
     if (this.#otherData.isOther(connection)) return void connection.send(viewFrame(log))
     connection.send(this.#replicas.followsFrame())
-    if (version <= log.version) return
+    if (data.version <= log.version) return
     // A node that has just joined steps aside if nobody dials it, so this cannot wait for stale reads to catch up.
     if (log.state.members.has(name)) this.#clusterReadAt = 0
     else void this.#cluster.look(true)
@@ -484,8 +484,16 @@ export class ClusterNode {
       this.#clusterReadAt = now
       for (const announcement of Object.values(this.#announcements)) announcement.expire()
       void this.#cluster.look()
+      this.#checkGeneration(now)
     }
     this.#decide()
+  }
+
+  /** Closes a store that the cluster has left, and tells the other side, which then no longer counts this node. */
+  #checkGeneration(now: number): void {
+    const evidence = this.#otherData.checkOutdated(now)
+    if (evidence !== null) void this.#factory.losses.recordMove(this.#factory.shared.storage, evidence)
+    if (this.log.hasMoved) for (const link of this.#otherData.links) link.send(viewFrame(this.log))
   }
 
   /** Decides at the end of this turn of the event loop, because several things may change in one turn. */

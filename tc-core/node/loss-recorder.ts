@@ -50,6 +50,15 @@ export class LossRecorder {
       )
   }
 
+  /** Notes in the first store that another copy of the data is in use. Never rejects: the caller repeats this until the node has read the note. */
+  async recordMove(storage: Storage, evidence: string): Promise<void> {
+    if (this.errors.has(0)) return
+    const { cluster, node, clock } = this.#process
+    const id = this.#holdings.fullId()
+    const report = { kind: 'moved', id, node, at: clock.now(), evidence, fragments: [] } as const
+    await addReport(storage.lane('meta'), cluster, report).catch(() => {})
+  }
+
   #fragmentsIn(store: number): KnownFragment[] {
     const replicas = this.#holdings.replicasIn(store).filter(([, { reached }]) => reached.index > 0)
     const share = Math.floor(MAX_XIDS / replicas.length)

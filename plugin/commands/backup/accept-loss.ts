@@ -10,7 +10,8 @@ import { openSources } from './stores.ts'
 
 const LOST = `More may be missing. Lost transactions get no phase two, lost locks guard no rows, and a transaction whose commit is lost is rolled back.
 If newer data exists, bring that back instead.`
-const MOVED = 'If the backup was restored, stop that coordinator for good: this store lacks whatever it has done.'
+const MOVED =
+  'If a coordinator has used another copy of this data, stop it for good: this store lacks whatever it has done.'
 
 export function defineAcceptLoss(command: Command, { env, terminal }: Context): void {
   const about =

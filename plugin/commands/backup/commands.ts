@@ -13,6 +13,9 @@ import { STANDARD_STREAM, saveInput, sendToOutput, temporaryFile } from './stand
 import { type Flags, optionsOf, withCleanup, withStoreOptions } from './store-command.ts'
 import { openSources, openTargets } from './stores.ts'
 
+const NOT_FINAL =
+  'This backup was not made with --final, so a process with the former URL still works on the former store, and this one will lack that work.'
+
 export function defineBackup(command: Command, context: Context): void {
   const about =
     'fastify-seata backup FILE --kv URL: copies all data to a new file, also while the coordinator runs. - is standard output'
@@ -77,6 +80,7 @@ async function runRestore(name: string, { dryRun, ...flags }: Flags, context: Co
   const next = isManagedEtcd(config.kv)
     ? 'Start one node with this folder, and the others with empty ones'
     : 'Start the coordinator, or the nodes and gateways'
+  if (!backup.summary.isFinal) print(NOT_FINAL)
   print(`With --store-id ${id}, a process refuses every other copy of this data.`)
   print(`Restored to ${given.kv}. ${next}${cluster === 'default' ? '' : `, with --cluster ${cluster}`}.`)
 }

@@ -58,6 +58,8 @@ export interface ClusterLogOptions extends Omit<LogAccess, 'keys' | 'position'> 
 
 export class ClusterLog {
   readonly state = new ClusterState()
+  /** The store says that another copy of its data is in use. */
+  hasMoved = false
   readonly #options: ClusterLogOptions & LogAccess
   readonly #keys: Keys
   readonly #protocol: Protocol
@@ -99,7 +101,7 @@ export class ClusterLog {
     return generationOf(this.#options.storeId ?? '') > 0
   }
 
-  /** The same with the generation. */
+  /** The store id with the generation. */
   get fullId(): string {
     return this.#fullId
   }
@@ -158,6 +160,7 @@ export class ClusterLog {
     const report = !ignoresHalt && bindingReport(reportsIn(note), this.fullId, node)
     if (!report) return
     if (!onLoss) throw new SeataError(codeOf(report), [report.evidence])
+    this.hasMoved = report.kind === 'moved'
     onLoss(new Halted(report))
   }
 

@@ -17,7 +17,7 @@ export interface KnownFragment {
 }
 
 export interface HaltReport {
-  /** `moved`: a final backup has taken the data elsewhere. */
+  /** `moved`: a final backup has taken the data elsewhere, or the cluster has gone on with another copy. */
   readonly kind: 'lost' | 'moved'
   /** The full id of the data that the reporter had. */
   readonly id: string

@@ -18,18 +18,25 @@ export function viewFrame(log: ClusterLog): f.LinkFrame {
       ...view,
       stores: state.stores.count,
       generation: state.stores.generation,
-      isPinned: log.isPinned || undefined
+      isPinned: log.isPinned || undefined,
+      hasMoved: log.hasMoved || undefined
     })
   }
 }
 
-/** The full id of the sender's data, and how far it has read the cluster log. */
-export function readView(json: string): { readonly id: string; readonly version: number; readonly isPinned: boolean } {
-  const {
-    born,
-    generation,
-    version,
-    isPinned = false
-  } = JSON.parse(json) as { isPinned?: boolean; born: string; generation?: number; version: number }
-  return { id: withGeneration(storeIdOf(born), generation), version, isPinned }
+/** What a node says about its data: see ClusterLog. */
+export interface DataView {
+  /** The full id; empty if the node has no data yet. */
+  readonly id: string
+  readonly version: number
+  readonly isPinned?: boolean | undefined
+  readonly hasMoved?: boolean | undefined
+}
+
+export function readView(json: string): DataView {
+  const { born, generation, version, isPinned, hasMoved } = JSON.parse(json) as Omit<DataView, 'id'> & {
+    born: string
+    generation?: number
+  }
+  return { id: withGeneration(storeIdOf(born), generation), version, isPinned, hasMoved }
 }

@@ -1,24 +1,23 @@
 // Nodes that link to this one and have other data: another cluster, or another generation of this one. Both sides would grant the same rows, so one
-// steps aside for as long as they meet.
+// steps aside for as long as they meet. If the cluster has gone on with another generation, this store is outdated, which is recorded in it.
 import type { LinkFrame } from '../../link/link-frames.ts'
 import { generationOf, isSameOrigin } from '../../link/store-id.ts'
 import type { ClusterLog } from '../metadata/cluster-log.ts'
+import type { DataView } from '../metadata/view-frame.ts'
+
+/** Time for a node that has just started to hear from its own side too (ms). */
+const OUTVOTED_MS = 5_000
 
 interface Link {
   send(frame: LinkFrame): unknown
-}
-
-interface Data {
-  /** The full id; empty if the node has no data yet. */
-  readonly id: string
-  readonly isPinned: boolean
 }
 
 export class OtherData {
   readonly #log: ClusterLog
   readonly #wanted: string
   /** By the link on which it was told. */
-  readonly #nodes = new Map<Link, Data & { readonly name: string }>()
+  readonly #nodes = new Map<Link, DataView & { readonly name: string }>()
+  #outvotedSince: number | null = null
 
   /** @param wanted the option storeId */
   constructor(log: ClusterLog, wanted = '') {
@@ -27,7 +26,7 @@ export class OtherData {
   }
 
   /** @param data null: the link is down */
-  set(link: Link, name: string, data: Data | null): void {
+  set(link: Link, name: string, data: DataView | null): void {
     if (data?.id) this.#nodes.set(link, { ...data, name })
     else this.#nodes.delete(link)
   }
@@ -42,11 +41,35 @@ export class OtherData {
     return id !== undefined && this.#log.version > 0 && id !== this.#log.fullId
   }
 
-  /** Why this node must lead nothing; null if it may. The smaller side yields, so one node with a wrong URL never stops the others. */
+  /** Why this node must lead nothing; null if it may. */
   get objection(): string | null {
+    const other = this.#winner
+    return (
+      other &&
+      `its store has the id ${this.#log.fullId}, and that of ${other.names.join(', ')} has ${other.id}: this node leads nothing. Correct the option kv where it names a wrong store, or one from before a restore`
+    )
+  }
+
+  /**
+   * The evidence that the cluster works on another copy of this data; null if there is none. Pointing all nodes at this store would then lose that work.
+   * The others must outnumber all members that may still use this store, so a few stray nodes cannot stop it. Call this regularly.
+   */
+  checkOutdated(now: number): string | null {
+    const { fullId, state } = this.#log
+    const other = this.#winner
+    const remaining = [...state.members.keys()].filter((name) => !other?.names.includes(name))
+    const isOutvoted = other !== null && isSameOrigin(other.id, fullId) && other.names.length > remaining.length
+    this.#outvotedSince = isOutvoted ? (this.#outvotedSince ?? now) : null
+    if (!isOutvoted || now - this.#outvotedSince! < OUTVOTED_MS) return null
+    return `${other.names.join(', ')} went on with the copy ${other.id}, and this one (${fullId}) lacks what they did`
+  }
+
+  /** The side to which this node yields. That is the larger one, so one node with a wrong URL never stops the others. */
+  get #winner(): { readonly id: string; readonly names: readonly string[] } | null {
     const { fullId: own, state, version } = this.#log
     if (version === 0) return null
-    const sides = Map.groupBy(this.#nodes.values(), ({ id }) => id)
+    const rivals = [...this.#nodes.values()].filter(({ hasMoved }) => !hasMoved)
+    const sides = Map.groupBy(rivals, ({ id }) => id)
     const namesOf = (id: string) => [...new Set(sides.get(id)?.map(({ name }) => name))]
     const isPinned = (id: string) => (id === own && this.#log.isPinned) || sides.get(id)?.some((node) => node.isPinned)
     // An operator has chosen this generation, so the size of its side does not matter.
@@ -59,8 +82,7 @@ export class OtherData {
         ? replaces(id, own) || (!replaces(own, id) && (lead || generationOf(id) - generationOf(own)) > 0)
         : // They count this node as a member, and its store has never heard of them.
           lead >= 0 && this.#wanted === '' && !namesOf(id).some((name) => state.members.has(name))
-      if (yields)
-        return `its store has the id ${own}, and that of ${namesOf(id).join(', ')} has ${id}: this node leads nothing. Correct the option kv where it names a wrong store, or one from before a restore`
+      if (yields) return { id, names: namesOf(id) }
     }
     return null
   }

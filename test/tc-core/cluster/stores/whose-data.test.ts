@@ -6,6 +6,7 @@ import { addReport, MAX_REPORTS, reportsIn } from '../../../../tc-core/cluster/m
 import { MoveBegun } from '../../../../tc-core/cluster/metadata/table-placement.ts'
 import { MAX_XIDS } from '../../../../tc-core/node/loss-recorder.ts'
 import type { Client } from '../../../gateway/java/world.ts'
+import { controlled } from '../../../support/storage.ts'
 import { accept } from '../../backup/accept.ts'
 import { backupOf, restoreTo } from '../../backup/virtual-backup.ts'
 import { StoredCluster } from './stored-cluster.ts'
@@ -82,10 +83,44 @@ for (const [what, lists, wrong] of [
     const { nodes, committed } = await cluster.running([...lists])
     t.is(await committed(), 12)
     const [stray] = nodes.splice(wrong, 1)
-    t.regex(stray!.troubles[0]!, /leads nothing. Correct the option kv/)
+    t.regex(stray!.troubles.join(), /leads nothing. Correct the option kv/)
     t.deepEqual([stray!.leads(), nodes.flatMap(({ troubles }) => troubles)], [0, []])
   })
 }
+
+test('a copy that the majority has ignored is refused when their URLs are corrected', async (t) => {
+  const { cluster } = await moved(t, 'A', 'C')
+  const { nodes, committed } = await cluster.running(['C', 'A', 'A'])
+  await cluster.advance(8_000)
+  t.is(await committed(), 12)
+  for (const node of nodes) node.kill()
+  t.regex(await troublesAtStart(cluster, 'C'), /went on with the copy/)
+  t.is(await troublesAtStart(cluster, 'A'), '')
+})
+
+test('a rolling restart with the URL from before a move does not go back to the old data', async (t) => {
+  const { cluster } = await moved(t, 'A', 'C')
+  const { nodes, client } = await cluster.running(['C', 'C', 'C'])
+  t.true(await locks(client, 'held:1'))
+  for (const number of [3, 2]) {
+    nodes[number - 1]!.kill()
+    await cluster.node(number, { storage: cluster.storage('A') }, 4_000)
+    await cluster.advance(10_000)
+  }
+  t.deepEqual([await locks(client, 'held:1'), await locks(client, 'held:2')], [false, true])
+  t.deepEqual([cluster.values('A').has(HALT), cluster.values('C').has(HALT)], [true, false])
+  const restarted = await cluster.gatewayTo([3, 2, 1])
+  await cluster.advance(3_000)
+  t.true(await locks(restarted.client, 'held:3'))
+})
+
+test('a node on a restored copy does not close the store while its other members are down', async (t) => {
+  const { cluster } = await moved(t, 'A', 'C')
+  const nodes = [await cluster.start(1, 'A'), await cluster.start(2, 'C')]
+  await cluster.advance(10_000)
+  t.is(nodes[0]!.leads(), 0)
+  t.false(cluster.values('A').has(HALT))
+})
 
 test('a majority on the old store steps aside for a node whose storeId names the new generation', async (t) => {
   const { cluster } = await moved(t, 'A', 'C')
@@ -197,13 +232,16 @@ async function halted() {
   return { cluster, values, records }
 }
 
-test('accept-loss removes a record that has arrived after the loss', async (t) => {
+test('accept-loss removes records and manifests that have arrived after the loss', async (t) => {
   const { cluster, values, records } = await halted()
   const kept = () => records.filter(([key]) => values.has(key)).length
   const before = kept()
   values.set(...records.at(-1)!)
+  const late = ['{test:0}:s:00000000000007', '{test:meta}:e:00000000000040']
+  for (const key of late) values.set(key, Buffer.from('late'))
   await accept(cluster, storesOf(cluster, 'A'))
   t.is(kept(), before)
+  t.false(late.some((key) => values.has(key)))
   t.is(await (await cluster.running(['A'])).committed(), 12)
 })
 
@@ -214,6 +252,23 @@ test('accept-loss removes nothing from a log that grows while it asks', async (t
   }
   await accept(cluster, { ...storesOf(cluster, 'A'), agree })
   t.true(records.every(([key]) => values.has(key)))
+})
+
+test('accept-loss that is interrupted while it refills the first store can be repeated', async (t) => {
+  const { cluster } = await moved(t, 'AB', 'CD')
+  const { nodes, committed } = await cluster.running(['CD'])
+  await committed()
+  cluster.values('C').clear()
+  await cluster.advance(3_000)
+  nodes[0]!.kill()
+  const stores = storesOf(cluster, 'CD')
+  const before = () => {
+    if ([...cluster.values('C').keys()].some((key) => key.startsWith('{test:meta}:e:'))) throw new Error('killed')
+  }
+  const first = controlled(cluster.stores.get('C')!, { before })
+  await t.throwsAsync(accept(cluster, { ...stores, first }), { message: 'killed' })
+  t.like(await accept(cluster, stores), { recovered: nodes[0]!.log.version })
+  t.is(await (await cluster.running(['CD'])).committed(), 12)
 })
 
 test('accept-loss that is answered late does not lift a later halt', async (t) => {
