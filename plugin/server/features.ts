@@ -10,6 +10,7 @@ import { useOwnFormats } from '../http/own-formats.ts'
 import { yieldToApp } from '../http/yielding-routes.ts'
 import { Shutdown } from '../system/shutdown.ts'
 import type { OtherWorkers } from '../telemetry/metrics.ts'
+import { watchSdk } from '../telemetry/watch-sdk.ts'
 import { openSecurity, type Security } from './security.ts'
 import type { WorkerContext } from './worker-context.ts'
 
@@ -41,6 +42,7 @@ export async function openContext(
 ): Promise<Context> {
   const shutdown = new Shutdown(logger)
   const security = await openSecurity(config, logger, worker, shutdown)
+  shutdown.add('background', watchSdk(logger))
   const otherWorkers =
     worker.number > 0 ? (await import('./worker-metrics.ts')).otherWorkersOf(worker, config, logger) : undefined
   return {

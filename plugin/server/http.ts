@@ -2,9 +2,10 @@
 
 import { lookup } from 'node:dns/promises'
 import type { Server } from 'node:http'
+import { createRequire } from 'node:module'
 import type { Socket } from 'node:net'
 import { hostname } from 'node:os'
-import Fastify, { type FastifyInstance, type FastifyServerOptions, LogController } from 'fastify'
+import Fastify, { type FastifyInstance, type FastifyServerOptions } from 'fastify'
 import { formatAddress } from '../../tc-core/base/address.ts'
 import { routeGroupsOf } from '../config/options/routes.ts'
 import { limitHttp } from '../system/open-files.ts'
@@ -33,15 +34,25 @@ export function createApp(logLevel: string, stream: { write(line: string): void 
   return createServer({ logger: { level: logLevel, stream, ...(base && { base }) } })
 }
 
+/** Older versions of Fastify ignore the new form of these options, and newer ones warn about the old form. */
+function renamedOptions(): FastifyServerOptions {
+  const [, minor] = createRequire(import.meta.url)('fastify/package.json').version.split('.')
+  const logging = { disableRequestLogging: true }
+  // Fastify's default of 100 is too short for an XID with a long host name.
+  const routerOptions = { maxParamLength: 256 }
+  return {
+    ...(Fastify.LogController ? { logController: new Fastify.LogController(logging) } : logging),
+    ...(Number(minor) >= 5 ? { routerOptions } : routerOptions)
+  }
+}
+
 export function createServer(logging: Pick<FastifyServerOptions, 'logger' | 'loggerInstance'>): FastifyInstance {
   const app = Fastify({
     ...logging,
-    logController: new LogController({ disableRequestLogging: true }),
+    ...renamedOptions(),
     // The time of a start depends on the store and the log.
     pluginTimeout: 0,
     requestTimeout: REQUEST_MS,
-    // Fastify's default of 100 is too short for an XID with a long host name.
-    routerOptions: { maxParamLength: 256 },
     http: HTTP_TIMEOUTS
   })
   // Otherwise Fastify reads and parses the body of a request to an unknown path.

@@ -1,13 +1,7 @@
 // Sets up tracing: starts an SDK if OpenTelemetry's variables ask for it, or joins the SDK that the process already has.
+import { hasTracerProvider } from '../../tc-core/base/app-sdk.ts'
 import { type Logger, RateLimited } from '../../tc-core/base/logger.ts'
-import {
-  hasTracerProvider,
-  KEEPS,
-  type Keep,
-  NO_TRACING,
-  openTelemetry,
-  Tracing
-} from '../../tc-core/telemetry/tracing.ts'
+import { KEEPS, type Keep, NO_TRACING, openTelemetry, Tracing } from '../../tc-core/telemetry/tracing.ts'
 import type { Config } from '../config/config.ts'
 import type { Command } from '../config/options/options.ts'
 import { withTimeout } from '../system/shutdown.ts'
@@ -52,9 +46,9 @@ export async function startSdk(
     )
   const ignore = () => {}
   diag.setLogger({ error: warn, warn: warn, info: ignore, debug: ignore, verbose: ignore }, DiagLogLevel.WARN)
-  const { AlwaysOnSampler, BatchSpanProcessor, TracerProvider } = await import('@opentelemetry/sdk-trace')
-  const { defaultResource, detectResources, envDetector, hostDetector, processDetector, resourceFromAttributes } =
-    await import('@opentelemetry/resources')
+  const sdk = await import('./sdk.ts')
+  const { AlwaysOnSampler, BatchSpanProcessor, TracerProvider } = sdk
+  const { defaultResource, detectResources, envDetector, hostDetector, processDetector, resourceFromAttributes } = sdk
   const exporter = await exporterOf(protocol, env, warn)
   const detected = detectResources({ detectors: [hostDetector, processDetector, envDetector] })
   const service = command === 'start' ? 'fastify-seata' : `fastify-seata-${command}`

@@ -1,21 +1,20 @@
 // Creates the exporter of traces. It reads most variables itself: endpoint, headers, timeout, compression, certificates.
 import { readFileSync } from 'node:fs'
-import type { SpanExporter } from '@opentelemetry/sdk-trace'
 import { isInNoProxy, proxyFor, throughProxy } from '../../tc-core/base/proxy.ts'
 import type { Env, Protocol } from './otel-env.ts'
+import type { SpanExporter } from './sdk.ts'
 
 /** Loads only the package of this protocol. The exporters do not notice by themselves that Node.js was told to use a proxy. */
 export async function exporterOf(protocol: Protocol, env: Env, warn: (text: string) => void): Promise<SpanExporter> {
+  const { EXPORTERS } = await import('./sdk.ts')
   const endpoint = variable(env, 'ENDPOINT') || `http://localhost:${protocol === 'grpc' ? 4317 : 4318}`
   const url = URL.parse(endpoint.includes('://') ? endpoint : `https://${endpoint}`)
   if (protocol === 'grpc') {
     if (url) tellGrpc(url)
-    const { OTLPTraceExporter } = await import('@opentelemetry/exporter-trace-otlp-grpc')
+    const { OTLPTraceExporter } = await EXPORTERS.grpc()
     return new OTLPTraceExporter()
   }
-  const { OTLPTraceExporter } = await (protocol === 'http/json'
-    ? import('@opentelemetry/exporter-trace-otlp-http')
-    : import('@opentelemetry/exporter-trace-otlp-proto'))
+  const { OTLPTraceExporter } = await EXPORTERS[protocol]()
   const proxy = url && proxyFor(url)
   return new OTLPTraceExporter(
     proxy ? { httpAgentOptions: { keepAlive: true, ...throughProxy(proxy), ...certificates(env, warn) } } : {}

@@ -1,12 +1,12 @@
-// The files of the web pages: our own from the folder web/, and the libraries from node_modules. They need no build, but browsers do not know where a
+// The files of the web pages: our own from the folder web/, and the libraries. They need no build, but browsers do not know where a
 // library is, so imports get its path instead of its name.
 import { createHash } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { readdir, readFile } from 'node:fs/promises'
 import { extname, join, posix } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { gzip } from 'node:zlib'
+import { LIBRARIES, locate } from './libraries.ts'
 
 const pack = promisify(gzip)
 
@@ -15,31 +15,6 @@ const TYPES: Readonly<Record<string, string | undefined>> = {
   '.html': 'text/html; charset=utf-8',
   '.js': 'text/javascript; charset=utf-8',
   '.svg': 'image/svg+xml'
-}
-
-/** Where each library is served, below `lib/`. */
-const LIBRARIES: Readonly<Record<string, string | undefined>> = {
-  preact: 'preact.js',
-  'preact/hooks': 'hooks.js',
-  htm: 'htm.js',
-  'htm/preact': 'html.js',
-  '@preact/signals': 'signals.js',
-  '@preact/signals-core': 'signals-core.js',
-  uplot: 'uplot.js',
-  'uplot/dist/uPlot.min.css': 'uplot.css',
-  '@noble/hashes/hmac.js': 'noble/hmac.js',
-  '@noble/hashes/sha2.js': 'noble/sha2.js',
-  '@noble/hashes/utils.js': 'noble/utils.js',
-  '@noble/hashes/_md.js': 'noble/_md.js',
-  '@noble/hashes/_u64.js': 'noble/_u64.js'
-}
-
-/** Files of libraries that Node.js would not choose: for it, uPlot has another one, and the package of the last one does not export it. */
-function locate(library: string): string {
-  const resolve = (name: string) => fileURLToPath(import.meta.resolve(name))
-  if (library === 'uplot') return resolve('uplot/dist/uPlot.esm.js')
-  if (library === '@noble/hashes/_u64.js') return join(resolve('@noble/hashes/sha2.js'), '../_u64.js')
-  return resolve(library)
 }
 
 export interface Asset {

@@ -12,11 +12,6 @@ import { rankOf, rootSpanIdOf, traceIdOf } from './trace-context.ts'
 /** The API has 50 modules, so it is loaded only if there is an SDK. This is its CommonJS build, which prom-client loads as well. */
 export const openTelemetry = lazy<typeof import('@opentelemetry/api')>(import.meta, '@opentelemetry/api')
 
-/** Whether the process has a tracer provider. All copies of the API 1.x share it under this global key. */
-export function hasTracerProvider(): boolean {
-  return Reflect.get(globalThis, Symbol.for('opentelemetry.js.api.1'))?.trace !== undefined
-}
-
 /** The values of the API's enum, available without loading it. */
 export const SpanKind = { INTERNAL: 0, SERVER: 1, CLIENT: 2 } as const
 export type SpanKind = (typeof SpanKind)[keyof typeof SpanKind]

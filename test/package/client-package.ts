@@ -30,10 +30,7 @@ export function buildClientPackage(folder: string): void {
   const manifest = manifestOf(JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')))
   const types = typesFrom(join(folder, `${ENTRY}.d.ts`))
   // The types must also compile in a project without the optional packages.
-  const optional = new RegExp(
-    `^.*(from |import\\()['"](${Object.keys(manifest.peerDependencies).join('|')})[/'"]`,
-    'gm'
-  )
+  const optional = new RegExp(`^.*(from |import\\()['"](${OPTIONAL.join('|')})[/'"]`, 'gm')
   for (const file of globSync(join(folder, 'dist/**/*.d.ts'))) {
     if (types.has(file)) writeFileSync(file, readFileSync(file, 'utf8').replace(optional, '// @ts-ignore\n$&'))
     else rmSync(file)
@@ -54,7 +51,6 @@ function typesFrom(file: string, found = new Set<string>()): Set<string> {
 
 function manifestOf({ version, license, engines, dependencies }: any) {
   const versionsOf = (names: string[]) => Object.fromEntries(names.map((name) => [name, dependencies[name]]))
-  const peers: Record<string, string> = { ...versionsOf(OPTIONAL), fastify: '^5.0.0' }
   return {
     name: 'fastify-seata-client',
     version,
@@ -66,7 +62,7 @@ function manifestOf({ version, license, engines, dependencies }: any) {
     types: `${ENTRY}.d.ts`,
     exports: { '.': { types: `./${ENTRY}.d.ts`, default: `./${ENTRY}.js` }, './package.json': './package.json' },
     dependencies: versionsOf(DEPENDENCIES),
-    peerDependencies: peers,
-    peerDependenciesMeta: Object.fromEntries(Object.keys(peers).map((name) => [name, { optional: true }]))
+    peerDependencies: versionsOf([...OPTIONAL, '@opentelemetry/api']),
+    peerDependenciesMeta: Object.fromEntries(OPTIONAL.map((name) => [name, { optional: true }]))
   }
 }

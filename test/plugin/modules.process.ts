@@ -14,7 +14,7 @@ const UNUSED = [
 
 test('with default options, at most 400 modules are loaded, and nothing of a cluster', async (t) => {
   // Fastify loads its own compilers now.
-  const app = Fastify()
+  const app = Fastify({ pluginTimeout: 0 })
   t.teardown(() => app.close())
   const loaded: string[] = []
   registerHooks({

@@ -1,6 +1,7 @@
 // The structure of the code: which folder may import which and what every file has to say in its first line.
 import { readdirSync } from 'node:fs'
 import test from 'ava'
+import manifest from '../../package.json' with { type: 'json' }
 import { importedFiles, importedPackages, root, shipped, sources, textOf } from './sources.ts'
 
 const CORE = ['tc-core/base', 'tc-core/wire', 'tc-core/link']
@@ -139,6 +140,17 @@ test('packages are imported only by the folders that need them', (t) => {
       if (!name.startsWith('node:')) t.true(PACKAGES[folderOf(file)]?.includes(name), `${file} imports ${name}`)
     }
   }
+})
+
+test('the package declares what it imports, as ranges that an app can share', (t) => {
+  const { dependencies, peerDependencies } = manifest
+  // The build bundles the imports of this file.
+  for (const file of shipped.filter((file) => file !== 'plugin/telemetry/sdk.ts'))
+    for (const name of importedPackages(file))
+      t.true(name.startsWith('node:') || name in dependencies, `${file}: ${name}`)
+  for (const [name, range] of Object.entries(dependencies)) t.regex(range, /^\^/, name)
+  // Not every package manager installs a missing peer.
+  t.like(dependencies, peerDependencies)
 })
 
 test('the core is pure: no clock, chance, socket, timer or waiting in it', (t) => {

@@ -1,11 +1,12 @@
 // The package as npm distributes it: packed, installed into an empty project, imported with its types, and run as a command.
 
 import { type SpawnSyncReturns, spawn, spawnSync } from 'node:child_process'
-import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import test from 'ava'
 import { blocksOf } from '../docs/markdown.ts'
+import { packageFile } from '../package/project.ts'
 import type { TestContext } from '../support/context.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 
@@ -14,16 +15,6 @@ const node = process.execPath
 
 function run(command: string, args: string[], cwd: string): SpawnSyncReturns<string> {
   return spawnSync(command, args, { cwd, encoding: 'utf8', env: { ...process.env, npm_config_loglevel: 'error' } })
-}
-
-/** Packing writes dist/, which other tests may be reading in the project itself. */
-function copyOfProject(t: TestContext): string {
-  const copy = temporaryDirectory(t)
-  const { stdout } = run('git', ['ls-files', '-z', '--cached', '--others', '--exclude-standard'], root)
-  for (const file of stdout.split('\0').filter(Boolean))
-    if (existsSync(join(root, file))) cpSync(join(root, file), join(copy, file))
-  symlinkSync(join(root, 'node_modules'), join(copy, 'node_modules'))
-  return copy
 }
 
 /** Resolves with the first line that a program prints, or the first one that matches. The program ends with the test. */
@@ -57,16 +48,11 @@ void wrong
 `
 
 test('npm pack gives a package that works in an empty project: import, types and command', async (t) => {
-  const directory = temporaryDirectory(t)
-  const packed = run('npm', ['pack', '--pack-destination', directory], copyOfProject(t))
-  t.is(packed.status, 0, packed.stderr)
-  const [tarball] = readdirSync(directory)
-  const project = join(directory, 'project')
-  mkdirSync(project)
+  const project = temporaryDirectory(t)
   writeFileSync(join(project, 'package.json'), JSON.stringify({ name: 'user', type: 'module', private: true }))
   const installed = run(
     'npm',
-    ['install', '--no-audit', '--no-fund', join(directory, tarball!), 'fastify@5', '@types/node@24'],
+    ['install', '--no-audit', '--no-fund', await packageFile(), 'fastify@5', '@types/node@24'],
     project
   )
   t.is(installed.status, 0, installed.stderr)

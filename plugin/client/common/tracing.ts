@@ -10,12 +10,18 @@ import {
   SpanStatusCode,
   trace
 } from '@opentelemetry/api'
+import { warnIfSdkIsIgnored } from '../../../tc-core/base/app-sdk.ts'
+import type { Logger } from '../../../tc-core/base/logger.ts'
 import { formatTraceparent, parseTraceparent } from '../../../tc-core/base/traceparent.ts'
 
 /** Looked up each time, because the app may set up its SDK later. */
 const tracer = () => trace.getTracer('fastify-seata/client')
 
 const ifValid = (span: Span | undefined) => (span && isSpanContextValid(span.spanContext()) ? span : undefined)
+
+export function checkSdk(log: Logger): void {
+  warnIfSdkIsIgnored(() => ({ trace }), log)
+}
 
 export function activeSpan(): Span | undefined {
   return ifValid(trace.getActiveSpan())

@@ -3,7 +3,7 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import { clientClosed, hasCode, invalidOption, SeataError } from '../common/errors.ts'
 import { checkKeys, checkPositive } from '../common/options.ts'
 import { Running } from '../common/running.ts'
-import { activeSpan, endSpan, startSpan, traceparentOf } from '../common/tracing.ts'
+import { activeSpan, checkSdk, endSpan, startSpan, traceparentOf } from '../common/tracing.ts'
 import { checkXid } from '../common/xid.ts'
 import type { Servers } from '../connection/servers.ts'
 import { Launcher } from './launcher.ts'
@@ -136,6 +136,7 @@ export class TransactionManager implements Transactions {
     if (typeof outer !== 'string') outer.assertOpen()
     else if (this.#isClosing) throw clientClosed(outer)
     const shared = this.#shared
+    checkSdk(shared.log)
     const scope =
       typeof outer === 'string' ? new Participant(outer, shared, undefined) : new NestedParticipant(outer, shared)
     if (signal) scope.follow(signal)
@@ -148,6 +149,7 @@ export class TransactionManager implements Transactions {
       const details = { outcome: 'rolledBack', cause: signal.reason } as const
       throw new SeataError('SEATA_ROLLED_BACK', 'the transaction was aborted before it began', details)
     }
+    checkSdk(this.#shared.log)
     const span = startSpan('seata.client.transaction')?.setAttribute('seata.transaction.name', name)
     const startedAt = this.#shared.clock.steady()
     const begin = this.requests.begin(name, timeout, traceparentOf(span))
