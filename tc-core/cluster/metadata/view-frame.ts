@@ -25,7 +25,7 @@ export function viewFrame(log: ClusterLog): f.LinkFrame {
 }
 
 /** What a node says about its data: see ClusterLog. */
-export interface DataView {
+export interface NodeData {
   /** The full id; empty if the node has no data yet. */
   readonly id: string
   readonly version: number
@@ -33,8 +33,8 @@ export interface DataView {
   readonly hasMoved?: boolean | undefined
 }
 
-export function readView(json: string): DataView {
-  const { born, generation, version, isPinned, hasMoved } = JSON.parse(json) as Omit<DataView, 'id'> & {
+export function readView(json: string): NodeData {
+  const { born, generation, version, isPinned, hasMoved } = JSON.parse(json) as Omit<NodeData, 'id'> & {
     born: string
     generation?: number
   }

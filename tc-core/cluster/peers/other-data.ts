@@ -3,7 +3,7 @@
 import type { LinkFrame } from '../../link/link-frames.ts'
 import { generationOf, isSameOrigin } from '../../link/store-id.ts'
 import type { ClusterLog } from '../metadata/cluster-log.ts'
-import type { DataView } from '../metadata/view-frame.ts'
+import type { NodeData } from '../metadata/view-frame.ts'
 
 /** Time for a node that has just started to hear from its own side too (ms). */
 const OUTVOTED_MS = 5_000
@@ -16,7 +16,7 @@ export class OtherData {
   readonly #log: ClusterLog
   readonly #wanted: string
   /** By the link on which it was told. */
-  readonly #nodes = new Map<Link, DataView & { readonly name: string }>()
+  readonly #nodes = new Map<Link, NodeData & { readonly name: string }>()
   #outvotedSince: number | null = null
 
   /** @param wanted the option storeId */
@@ -26,7 +26,7 @@ export class OtherData {
   }
 
   /** @param data null: the link is down */
-  set(link: Link, name: string, data: DataView | null): void {
+  set(link: Link, name: string, data: NodeData | null): void {
     if (data?.id) this.#nodes.set(link, { ...data, name })
     else this.#nodes.delete(link)
   }
