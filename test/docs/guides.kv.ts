@@ -11,11 +11,12 @@ import { longTest } from '../support/long-test.ts'
 import { Guide } from './guide.ts'
 import { blocksOf, commandsOf } from './markdown.ts'
 
-longTest('docs/kv.md starts and checks an etcd', async (t) => {
+longTest('docs/kv.md starts, checks and defragments an etcd', async (t) => {
   const flags = blocksOf('docs/kv.md', 'text').find((block) => block.startsWith('--'))!
   const etcd = await EtcdServers.start(1, flags.trim().split(' '))
   t.teardown(() => etcd.stop())
-  t.regex(await new Guide(t, { 'etcd://10.0.0.1:2379': etcd.url }).follow('docs/kv.md'), /promises are kept/)
+  const guide = new Guide(t, { '10.0.0.1:2379': new URL(etcd.url).host })
+  t.regex(await guide.follow('docs/kv.md'), /promises are kept.*compacted revision.*Finished defragmenting/s)
 })
 
 test.serial('docs/registries.md registers a gateway', async (t) => {

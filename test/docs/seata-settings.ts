@@ -1,4 +1,5 @@
 // Makes docs/seata-settings.md from the table of the settings of Seata's server.
+import { OPTIONS } from '../../plugin/config/options/options.ts'
 import type { Row } from '../../plugin/config/seata/row.ts'
 import { ROWS } from '../../plugin/config/seata/table.ts'
 import { tableOf } from './table.ts'
@@ -6,6 +7,8 @@ import { tableOf } from './table.ts'
 function code(names: readonly string[]): string {
   return names.map((name) => `\`${name}\``).join(', ')
 }
+
+const isDocumented = (key: string) => !OPTIONS.some((option) => option.key === key && option.isObsolete)
 
 function sentence(doc: string): string {
   return doc === '' ? '' : `${doc[0]!.toUpperCase()}${doc.slice(1)}.`
@@ -38,8 +41,8 @@ do something, or names a setting that is not known. An impossible value stops th
 **What to check**
 
 - Seata's server listens on all addresses, fastify-seata on 127.0.0.1. Add \`--host 0.0.0.0\` if clients are on other machines.
-- Transactions are stored where the option \`kv\` says, not in a database or in Redis. See [stores](kv.md).
-- Several servers that share a database, or form a Raft group, become [a cluster](cluster.md) of nodes and gateways. With \`start\`, each would run alone.
+- Transactions are stored where the option \`kv\` says, whatever \`store.mode\` is. See [stores](kv.md).
+- Several servers that share a database, or form a Raft group, become [peers](peers.md) or [a cluster](cluster.md).
 - The console's login and TLS are not taken over. Each gets a warning until you set up [access](access.md) and [encryption](security.md#tls).
 
 **Names and values**
@@ -109,7 +112,7 @@ ${tableOf(
   ['setting', 'option', 'notes'],
   used.map(({ keys, options, doc }) => [
     code(keys),
-    code(options!.map((key) => (key === 'config' ? '--config' : key))),
+    code(options!.filter(isDocumented).map((key) => (key === 'config' ? '--config' : key))),
     sentence(doc)
   ])
 )}

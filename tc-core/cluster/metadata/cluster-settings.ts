@@ -42,13 +42,13 @@ export const CLUSTER_SETTINGS = {
     initial: 25,
     min: 0,
     max: 1_000,
-    text: 'A lead moves when one node does this much more than the average (percent). 0: never.'
+    text: 'A node hands a fragment to another leader when it does this much more than the average (percent). 0: never.'
   },
   spreadAbove: {
     initial: 70,
     min: 0,
     max: 100,
-    text: 'Tables move away from a node that is at work for this share of the time, if others have less to do (percent). 0: never.'
+    text: 'Tables move away from a node that is busy for this share of the time, if others have less to do (percent). 0: never.'
   }
 } as const satisfies Readonly<Record<string, Definition>>
 
