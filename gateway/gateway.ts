@@ -96,6 +96,7 @@ export class Gateway implements Downstream, IntakeTarget {
   readonly #firstIdempotencyKey: bigint
   #lastNumber = 0
   #draining = false
+  #isStopping = false
 
   constructor(options: GatewayOptions) {
     const { limits, logger, upstream, runtime = systemRuntime } = options
@@ -225,6 +226,7 @@ export class Gateway implements Downstream, IntakeTarget {
   dispatch(pending: Pending): void {
     if (treatmentOf(pending.type) === 'begin') {
       if (this.#draining) return this.#fail(pending, 'SEATA_SHUTTING_DOWN')
+      pending.mayWait = !this.#isStopping && !pending.envelope?.isJoint
       pending.fragment = this.begins.pickFragment(pending, this.#beginContext(pending))
       return this.#send(pending, '')
     }
@@ -417,6 +419,7 @@ export class Gateway implements Downstream, IntakeTarget {
    */
   async stop(ms: number): Promise<void> {
     const until = this.now() + ms
+    this.#isStopping = true
     this.#listener.stopAccepting()
     const { drain: drainMs, upstream, mayLeave = () => true } = this.#options
     this.#draining = drainMs === 0

@@ -64,6 +64,10 @@ export class MergedAnswers implements Envelope {
     this.#bodies = isSeparate ? null : new Array(parts.length)
   }
 
+  get isJoint(): boolean {
+    return this.#bodies !== null && this.#bodies.length > 1
+  }
+
   answer(part: number, body: Buffer): void {
     if (!this.#bodies) return this.#session.send({ ...this.#header, id: this.#ids[part]! }, body)
     this.#bodies[part] = Buffer.from(body)

@@ -33,6 +33,8 @@ export interface Body {
 
 /** A merged request: it collects the answers of its parts. */
 export interface Envelope {
+  /** The answers of several parts leave together. */
+  readonly isJoint?: boolean
   answer(part: number, body: Buffer): void
 }
 
@@ -70,6 +72,7 @@ export class Pending implements LinkRequest {
   /** Counts the requests of this gateway. A retry keeps its number. */
   number = 0
   isRetry = false
+  mayWait = false
   waited = 0
   /** When it was last sent to a fragment (ms); 0 if never. */
   sentAt = 0
@@ -125,6 +128,10 @@ export class Pending implements LinkRequest {
   /** Computed on demand: most requests never need it. */
   get idempotencyKey(): bigint {
     return this.#owner.idempotencyKeyOf(this.number)
+  }
+
+  get isAbandoned(): boolean {
+    return this.session.closed
   }
 
   get trace(): string {

@@ -5,6 +5,8 @@ import { type Logger, RateLimited } from '../../tc-core/base/logger.ts'
 import type { Runtime } from '../../tc-core/base/runtime.ts'
 import type { CallOutcome, Client, Downstream, LinkRequest } from '../../tc-core/link/contract.ts'
 import { ask } from '../../tc-core/link/own-requests.ts'
+import { isConflict, LoadControl } from '../../tc-core/load-control/load-control.ts'
+import type { LoadControlMetrics } from '../../tc-core/load-control/metrics.ts'
 import { anyClientOf } from '../../tc-core/wire/client-id.ts'
 import {
   BranchStatus,
@@ -29,7 +31,7 @@ import { JavaServer } from './java-server.ts'
 import { type JavaUrl, nameOf } from './java-url.ts'
 import { Outcomes } from './outcomes.ts'
 import { RaftLeader } from './raft-leader.ts'
-import { typeOf, xidOf } from './requests.ts'
+import { messageOf, typeOf, xidOf } from './requests.ts'
 
 /** How long a Java server waits for an RM (ms). */
 const CALL_MS = 30_000
@@ -47,6 +49,8 @@ export interface JavaUpstreamOptions {
   readonly logger: Logger
   readonly runtime: Runtime
   readonly downstream: () => Downstream | null
+  /** Default: no load control. */
+  readonly loadControl?: LoadControlMetrics | undefined
 }
 
 /** The state of a server, for people. */
@@ -65,6 +69,7 @@ export class JavaUpstream {
   readonly #raft: RaftLeader | null
   /** The client that registered each branch. A Java server only knows the gateway, so its phase-two calls do not name the client. */
   readonly #clientIds = new RecentMap<bigint, string>(MAX_BRANCHES)
+  readonly #loadControl: LoadControl
   readonly #outcomes = new Outcomes()
   /** The server of each `host:port` that begins the XIDs of these servers. */
   readonly #prefixes = new Map<string, JavaServer | null>()
@@ -81,6 +86,14 @@ export class JavaUpstream {
     this.url = url
     this.name = nameOf(url)
     this.#options = options
+    this.#loadControl = new LoadControl({
+      clock: runtime,
+      logger: options.logger,
+      metrics: options.loadControl,
+      execute: (begin) => this.#send(begin),
+      waited: (begin, wait) => begin.delayed?.(wait)
+    })
+    if (!options.loadControl) this.#loadControl.stop()
     this.#servers = url.servers.map(
       (endpoint) =>
         new JavaServer(endpoint, {
@@ -186,6 +199,10 @@ export class JavaUpstream {
   }
 
   request(request: LinkRequest): void {
+    if (!this.#loadControl.isWatching || !this.#loadControl.holds(request, messageOf(request))) this.#send(request)
+  }
+
+  #send(request: LinkRequest): void {
     if (!this.#serverOf(request)?.request(request)) request.refuse('unavailable')
   }
 
@@ -211,6 +228,8 @@ export class JavaUpstream {
       return request.refuse(type === BranchRegister.code ? 'uncertain' : 'unavailable')
     }
     this.#raft?.confirmed(server)
+    if (this.#loadControl.isWatching || isConflict(result, server.version))
+      this.#loadControl.answered(request, messageOf(request), result, server.version)
     if (succeeded(body)) {
       if (type === GlobalCommit.code && result.globalStatus === Status.TimeoutRollbacking)
         return void this.#checkTimeout(request, Buffer.from(body))
@@ -269,6 +288,7 @@ export class JavaUpstream {
   }
 
   close(): void {
+    this.#loadControl.stop()
     this.#raft?.close()
     for (const server of this.#servers) server.close()
   }

@@ -9,6 +9,7 @@ import type { Client, Downstream, LinkRequest, Upstream } from '../../tc-core/li
 import { type GroupRecord, NODES } from '../../tc-core/link/group-state.ts'
 import { findTransaction, NO_XID } from '../../tc-core/link/own-requests.ts'
 import type { TableHomes } from '../../tc-core/link/table-homes.ts'
+import { LoadControlMetrics } from '../../tc-core/load-control/metrics.ts'
 import { BranchRegister, GlobalBegin } from '../../tc-core/wire/messages/index.ts'
 import { fragmentOf, MAX_FRAGMENT, prefixOf } from '../../tc-core/wire/xid.ts'
 import { treatmentOf } from '../clients/treatment.ts'
@@ -41,6 +42,8 @@ export interface UpstreamsOptions {
   readonly urls: readonly JavaUrl[]
   /** Where moves of transaction groups are recorded. Default: groups cannot move. */
   readonly record?: GroupRecord | null
+  /** For the Java servers. Default: off. */
+  readonly loadControl?: boolean
   readonly logger: Logger
   readonly runtime: Runtime
 }
@@ -49,6 +52,7 @@ export class Upstreams implements Upstream {
   readonly java: readonly JavaUpstream[]
   readonly assignments: GroupAssignments
   readonly resources: SharedResources
+  readonly loadControl = new LoadControlMetrics()
   readonly #options: UpstreamsOptions
   readonly #all: readonly (Upstream | JavaUpstream)[]
   /** `host:port` in XIDs of our nodes, also of those that were begun by gateways which are gone. */
@@ -69,6 +73,7 @@ export class Upstreams implements Upstream {
           fragment: FIRST_JAVA_FRAGMENT + i,
           logger,
           runtime,
+          loadControl: options.loadControl ? this.loadControl : undefined,
           downstream: () => this.#downstream
         })
     )

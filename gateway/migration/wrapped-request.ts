@@ -1,6 +1,6 @@
 // A request on its way to an upstream, for subclasses that act on its answer before the client gets it.
 import type { Dialect } from '../../tc-core/base/fields.ts'
-import type { Client, LinkRequest, Refusal } from '../../tc-core/link/contract.ts'
+import type { BeginWait, Client, LinkRequest, Refusal } from '../../tc-core/link/contract.ts'
 
 export class WrappedRequest implements LinkRequest {
   readonly #request: LinkRequest
@@ -42,6 +42,12 @@ export class WrappedRequest implements LinkRequest {
   get waited(): number {
     return this.#request.waited
   }
+  get mayWait(): boolean {
+    return this.#request.mayWait ?? false
+  }
+  get isAbandoned(): boolean {
+    return this.#request.isAbandoned ?? false
+  }
   get trace(): string {
     return this.#request.trace ?? ''
   }
@@ -51,6 +57,10 @@ export class WrappedRequest implements LinkRequest {
 
   hop(node: string): void {
     this.#request.hop?.(node)
+  }
+
+  delayed(wait: BeginWait): void {
+    this.#request.delayed?.(wait)
   }
 
   keep(): void {

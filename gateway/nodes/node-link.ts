@@ -169,7 +169,7 @@ export class NodeLink {
       id: this.#lastId,
       client: this.#clientNumber(request.client),
       fragment,
-      isRetry,
+      attempt: isRetry ? f.Attempt.Retry : request.mayWait ? f.Attempt.MayWait : f.Attempt.First,
       waited,
       version: dialect.version,
       shortMsg: dialect.shortMsg,

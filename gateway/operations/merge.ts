@@ -66,7 +66,9 @@ export function rankingOf(parts: readonly ConflictReport[]): ConflictReport {
     ({ xid }) => xid
   )
   const firstOf = (xid: string) => Math.min(...holders.get(xid)!.map(({ first }) => first))
+  const limits = parts.flatMap(({ limits = [] }) => limits)
   return {
+    ...(limits.length > 0 && { limits }),
     refusals: refusalsOf(parts),
     rows: ranked(rows.values()),
     holders: ranked(holders.values()).map((holder) => ({ ...holder, first: firstOf(holder.xid) }))

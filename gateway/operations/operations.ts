@@ -8,6 +8,7 @@ import {
   CONFLICTS,
   type Cursor,
   FRAGMENT_OVERVIEW,
+  LIMITS,
   LOCK,
   type LockFilter,
   SUMMARY,
@@ -47,7 +48,10 @@ export const LOCKS = object(
 )
 export type LockPage = TypeOf<typeof LOCKS>
 
-export const RANKING = object({ ...CONFLICTS.properties, ...incomplete }, CONFLICTS.description, reasons)
+export const RANKING = object({ ...CONFLICTS.properties, ...incomplete }, CONFLICTS.description, {
+  ...reasons,
+  ...LIMITS
+})
 export type Ranking = TypeOf<typeof RANKING>
 
 const client = object(

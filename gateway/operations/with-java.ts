@@ -58,7 +58,11 @@ export function operationsWithJava(upstreams: Upstreams, options: ClusterOperati
     },
     transaction: async (xid) => (await operations.transaction(xid)) ?? find(xid),
     locks: (filter, limit) => operations.locks(filter, limit),
-    conflicts: (range) => operations.conflicts(range),
+    conflicts: async (range) => {
+      const own = await operations.conflicts(range)
+      const limits = [...(own.limits ?? []), ...upstreams.loadControl.limits]
+      return limits.length > 0 ? { ...own, limits } : own
+    },
     clients: () => operations.clients(),
     plan: async (action) => (await planOf(action)) ?? operations.plan(action),
     act: async (action, actor) => (await planOf(action)) ?? operations.act(action, actor)

@@ -26,6 +26,7 @@ export function withJavaServers(own: NodesBackend | null, { config, logger, meta
     ownPrefixes: () => own?.gateways().map(({ transaction }) => transaction) ?? [],
     record: own?.record ?? null,
     urls: urlsOf(config.upstream).map((url) => parseJavaUrl(url) as JavaUrl),
+    loadControl: config.loadControl,
     logger,
     runtime: systemRuntime
   })
@@ -50,7 +51,7 @@ export function withJavaServers(own: NodesBackend | null, { config, logger, meta
       return [own?.store ?? [], ...java.map(({ name }) => name)].flat().join(', ')
     },
     httpOf: own?.httpOf ?? null,
-    families: own?.families ?? [],
+    families: [...(own?.families ?? []), ...upstreams.loadControl.families('java')],
     operations: (options) => operationsWithJava(upstreams, options),
     local: own?.local ?? null,
     servesAnyway: () => (own ? (own.servesAnyway?.() ?? false) : true),

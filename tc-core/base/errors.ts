@@ -128,6 +128,7 @@ export const ERRORS = {
     'BeginFailed',
     'Fail to store global session, resource managers do not keep up with phase two, try again later'
   ),
+  SEATA_HOT_ROW: transaction('BeginFailed', 'too many transactions wait for the row [%s], try again later'),
   SEATA_MEMORY_FULL: transaction(
     'BeginFailed',
     'Fail to store global session, %s of %s MiB of memory are in use, try again later'

@@ -35,17 +35,30 @@ export interface LinkRequest {
    * How long the request had waited at the gateway when it was sent this time (ms). The client's timeout keeps running, wherever the request is sent.
    */
   readonly waited: number
+  /** Load control may delay this begin: no other answer waits for it, and its gateway is not stopping. */
+  readonly mayWait?: boolean
+  /** Nobody would receive the answer. */
+  readonly isAbandoned?: boolean
   /** The traceparent of the span that this request belongs to. Empty or undefined: the request is not traced. */
   readonly trace?: string
   /** For GlobalBegin: the traceparent that the client sent; the transaction belongs to that trace. Empty or undefined: the client sent none. */
   readonly origin?: string
   /** Called when the request is sent to this node or server: a hop in its trace. */
   hop?(node: string): void
+  /** Called when a begin has waited within the gateway: a step in its trace. */
+  delayed?(wait: BeginWait): void
   /** Copies the body, so that the request can be sent again later. */
   keep(): void
   /** Takes a complete body, which is valid only during the call. */
   answer(body: Buffer): void
   refuse(reason: Refusal): void
+}
+
+/** A begin has waited for `ms`, because only `limit` transactions could run at once. `row` is the hot one, as `table:key`. */
+export interface BeginWait {
+  readonly ms: number
+  readonly limit: number
+  readonly row: string
 }
 
 /**

@@ -115,12 +115,15 @@ export const ClientKnown = schema(4, 'clientKnown', {
 })
 export const ClientGone = schema(5, 'clientGone', { client: i32 })
 
-/** A request. `body` is Seata's body, unchanged. `isRetry`: it may have been executed before, under the same idempotency key. */
+/** See `isRetry` and `mayWait` of LinkRequest. Versions before 0.4 read MayWait as First. */
+export const Attempt = { First: 0, Retry: 1, MayWait: 2 } as const
+
+/** A request. `body` is Seata's body, unchanged. */
 export const Request = schema(6, 'request', {
   id: i32,
   client: i32,
   fragment: u16,
-  isRetry: bool8,
+  attempt: u8,
   /** See LinkRequest.waited. A duration, not a time, because clocks differ between machines. */
   waited: u16,
   /** See Dialect: the version byte, and whether short messages have a one-byte length. */

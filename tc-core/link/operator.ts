@@ -198,6 +198,27 @@ export type LockDetail = TypeOf<typeof LOCK>
 
 const refusals = { refusals: whole('Requests that were refused'), last: time('When the last one was') }
 
+const results = {
+  commitsPerSecond: whole('Commits per second'),
+  failedPercent: whole('Share of the transactions that were rolled back because they did not get a row')
+}
+
+const BEGIN_LIMIT = object(
+  {
+    application: text('Application that begins the transactions'),
+    name: text('Their name'),
+    row: ROW,
+    limit: whole('How many may run at once. Names with the same row share this and the following numbers'),
+    waiting: whole('Begins that wait for their turn'),
+    before: object(results, 'Without the limit'),
+    after: object(results, 'With the limit, while begins have waited')
+  },
+  'Transactions that take turns because of a hot row'
+)
+export type BeginLimit = TypeOf<typeof BEGIN_LIMIT>
+
+export const LIMITS = { limits: list(BEGIN_LIMIT, 'What load control limits now; missing if nothing') }
+
 export const CONFLICTS = object(
   {
     refusals: whole('Requests that were refused because a row was locked'),
@@ -216,7 +237,7 @@ export const CONFLICTS = object(
   },
   'The rows and transactions that block others'
 )
-export type ConflictReport = TypeOf<typeof CONFLICTS>
+export type ConflictReport = TypeOf<typeof CONFLICTS> & { readonly limits?: readonly BeginLimit[] }
 
 export const FRAGMENT_OVERVIEW = object(
   {

@@ -40,7 +40,7 @@ const FRAMES: readonly (readonly [frame: f.LinkFrame, hex: string])[] = [
       id: 1,
       client: 2,
       fragment: 3,
-      isRetry: true,
+      attempt: 1,
       waited: 4,
       version: 5,
       shortMsg: false,

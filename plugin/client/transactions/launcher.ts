@@ -19,7 +19,7 @@ export class Launcher extends Scope {
   readonly #deadline: number
   readonly #stopTimer: () => void
 
-  /** @param startedAt before the begin was sent, so that the client gives up before the coordinator does */
+  /** @param startedAt before the begin was executed, so that the client gives up before the coordinator does */
   constructor(xid: string, shared: Shared, span: Span | undefined, startedAt: number, timeout: number) {
     super(xid, shared, span)
     this.#timeout = timeout

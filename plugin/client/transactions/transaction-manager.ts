@@ -13,6 +13,8 @@ import type { Scope, Shared } from './scope.ts'
 import { PROPAGATIONS, type Transaction, type TransactionOptions, type Transactions, type Work } from './transaction.ts'
 
 const DEFAULT_TIMEOUT_MS = 60_000
+/** A begin that takes longer has waited for its turn or for a leader, which the coordinator does not count against the timeout (ms). */
+const BEGIN_MS = 100
 /** The length of the column `transaction_name` in the database of Java's server. */
 const MAX_NAME_LENGTH = 128
 const OPTIONS = ['name', 'timeout', 'propagation', 'signal']
@@ -151,11 +153,13 @@ export class TransactionManager implements Transactions {
     }
     checkSdk(this.#shared.log)
     const span = startSpan('seata.client.transaction')?.setAttribute('seata.transaction.name', name)
-    const startedAt = this.#shared.clock.steady()
+    const sentAt = this.#shared.clock.steady()
     const begin = this.requests.begin(name, timeout, traceparentOf(span))
     this.#beginning.set(begin, begin)
     try {
-      const scope = new Launcher(await begin, this.#shared, span, startedAt, timeout)
+      const xid = await begin
+      const startedAt = Math.max(sentAt, this.#shared.clock.steady() - BEGIN_MS)
+      const scope = new Launcher(xid, this.#shared, span, startedAt, timeout)
       if (this.#isAbandoned) void scope.abandon(clientClosed(scope.xid))
       else if (signal) scope.follow(signal)
       return scope

@@ -6,7 +6,7 @@ import type { RecentEvent } from '../../admin/events/event-log.ts'
 import type { Rate } from '../../admin/events/rates.ts'
 import type { Problem } from '../../problems/list.ts'
 import { duration, plain, short } from '../common/terminal.ts'
-import { inWords, rowName } from './views.ts'
+import { inWords, limitsText, rowName } from './views.ts'
 
 export interface Report extends Answers {
   readonly at: string
@@ -27,6 +27,7 @@ export function statusScreen(report: Report, problems: readonly Problem[], now: 
     ['transactions', report.overview ? [transactionsText(report.overview, now)] : unknown('overview')],
     ['last minute', report.rates ? [ratesText(report.rates)] : unknown('rates')],
     ['hot row', report.conflicts ? hotText(report.conflicts) : unknown('conflicts')],
+    ['taking turns', report.conflicts ? limitsText(report.conflicts) : []],
     ['capacity', report.status ? capacityText(report.status, cluster) : unknown('status')],
     ['events', report.events ? eventsText(report.events, now) : unknown('events')]
   ]

@@ -116,7 +116,18 @@ function waitingText({ waiting, refusals = 0 }: LockPage['items'][number], now: 
   return `${who} (${times}x, ${duration(now - last.at)} ago)`
 }
 
-export function rankingText({ refusals, rows, holders }: Ranking, now: number): string[] {
+export function limitsText({ limits = [] }: Ranking): string[] {
+  return limits.map(
+    ({ row, name, application, limit, waiting, before, after }) =>
+      `${rowName(row)}: ${short(name, 40)} of ${short(application, 30)} runs ${limit} at once, ${waiting} wait; ${after.commitsPerSecond} commits/s instead of ${before.commitsPerSecond}`
+  )
+}
+
+export function rankingText(ranking: Ranking, now: number): string[] {
+  return [...limitsText(ranking), ...refusalsText(ranking, now)]
+}
+
+function refusalsText({ refusals, rows, holders }: Ranking, now: number): string[] {
   if (refusals === 0) return ['No request was refused a row.']
   const ago = (at: number) => `${duration(now - at)} ago`
   return [

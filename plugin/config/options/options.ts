@@ -454,6 +454,12 @@ const TABLE = [
     doc: 'An application may end only transactions that it began, and report only on its own branches. Without it, whoever knows an XID may do so, as with Seata. See [rules for clients](access.md#what-applications-can-do-to-each-other).',
     of: CORE
   },
+  {
+    key: 'loadControl',
+    type: 'boolean',
+    default: DEFAULT_POLICY.loadControl,
+    doc: 'Lets transactions take turns while they fight for a [hot row](scaling.md#hot-rows). At a gateway, it only applies to Java servers.'
+  },
   integer(
     'lockWait',
     DEFAULT_POLICY.lockWait,

@@ -96,7 +96,12 @@ export class GatewayLink {
     this.#connection.close('the gateway has connected over another path')
   }
 
+  hasClient(number: number): boolean {
+    return this.#clients.has(number)
+  }
+
   closed(): void {
+    this.#clients.clear()
     this.#owner.directory.gatewayGone(this)
   }
 }
@@ -112,16 +117,19 @@ class RemoteRequest implements LinkRequest {
   readonly proposed: string
   readonly idempotencyKey: bigint
   readonly isRetry: boolean
+  readonly mayWait: boolean
   readonly waited: number
   readonly trace: string
   readonly origin: string
   readonly #id: number
+  readonly #clientNumber: number
   readonly #gateway: GatewayLink
 
   constructor(gateway: GatewayLink, client: Client, frame: MessageOf<typeof f.Request>) {
-    const { id, fragment, version, shortMsg, codec, body, proposed, idempotencyKey, isRetry, waited, trace, origin } =
+    const { id, fragment, version, shortMsg, codec, body, proposed, idempotencyKey, attempt, waited, trace, origin } =
       frame
     this.#id = id
+    this.#clientNumber = frame.client
     this.#gateway = gateway
     this.client = client
     this.fragment = fragment
@@ -131,10 +139,15 @@ class RemoteRequest implements LinkRequest {
     this.end = body.length
     this.proposed = proposed
     this.idempotencyKey = idempotencyKey
-    this.isRetry = isRetry
+    this.isRetry = attempt === f.Attempt.Retry
+    this.mayWait = attempt === f.Attempt.MayWait
     this.waited = waited
     this.trace = trace
     this.origin = origin
+  }
+
+  get isAbandoned(): boolean {
+    return !this.#gateway.hasClient(this.#clientNumber)
   }
 
   keep(): void {

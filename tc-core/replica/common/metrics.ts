@@ -4,6 +4,7 @@ import { SessionBegun, StatusChanged } from '../../core/model/effects.ts'
 import type { Session } from '../../core/model/global-session.ts'
 import type { State } from '../../core/state/state.ts'
 import type { Outputs } from '../../core/step/outputs.ts'
+import { LoadControlMetrics } from '../../load-control/metrics.ts'
 import { type Lane, type Storage, StorageWrapper, ValueMissing, ValueTooLarge } from '../../storage/common/port.ts'
 import {
   Counters,
@@ -131,6 +132,7 @@ export class NodeMetrics {
   /** The application that was counted last. The next transaction mostly belongs to the same one. */
   #last: { readonly names: Names; readonly application: Application } | null = null
   #rotatedAt = 0
+  readonly loadControl = new LoadControlMetrics()
   readonly databases = new DatabaseUses()
   /** Of the first store. */
   readonly storeAnswers = new StoreAnswers()
@@ -244,6 +246,7 @@ export class NodeMetrics {
       ),
       leaderGauge('seata_fragment_locks', 'Locked rows, at the leader.', (f) => f.locks),
       leaderCounter('seata_fragment_requests_total', 'Requests since this node leads.', (f) => f.requests),
+      ...this.loadControl.families(node),
       leaderCounter('seata_log_appends_total', 'Records appended since this node leads.', (f) => f.appends),
       leaderGauge('seata_log_inflight', 'Records that are not confirmed yet.', (f) => f.inflight),
       histogram('seata_log_append_duration_seconds', 'Time from an append to its confirmation.', () =>

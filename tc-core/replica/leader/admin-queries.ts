@@ -3,7 +3,7 @@ import type { Clock } from '../../base/runtime.ts'
 import type { Fragment } from '../../core/fragment.ts'
 import type { LeaderView, Sliced } from '../../core/inspect/leader-view.ts'
 import { answerQuestion, BadQuestion, type Live, readQuestion } from '../../core/inspect/question.ts'
-import type { FragmentAnswers, FragmentRequest } from '../../link/operator.ts'
+import type { BeginLimit, FragmentAnswers, FragmentRequest } from '../../link/operator.ts'
 import { SliceScheduler } from './slice-scheduler.ts'
 
 /** The ended transactions of a fragment. */
@@ -17,6 +17,7 @@ export interface AdminQueriesOptions {
   readonly fragment: Fragment
   readonly clock: Clock
   readonly history?: History | undefined
+  readonly limits?: () => readonly BeginLimit[]
   /** This leader has ended. */
   readonly isOver: () => boolean
 }
@@ -54,6 +55,12 @@ export class AdminQueries {
         if (history) history.list(question).then(tell).catch(fail)
         else tell({ items: [], more: false } satisfies FragmentAnswers['history'])
         return true
+      case 'conflicts': {
+        const limits = this.#options.limits?.() ?? []
+        if (limits.length === 0) break
+        this.#fromState(question, (report) => tell({ ...report, limits }), fail)
+        return true
+      }
       case 'transaction': {
         if (!history) break
         const { xid } = question

@@ -11,6 +11,7 @@ import { Outputs, type Reply, type Send } from '../../core/step/outputs.ts'
 import { XID_TAKEN } from '../../core/transactions/tm.ts'
 import type { Recorder } from '../../history/recorder.ts'
 import type { BranchCall, CallOutcome, LinkRequest, Refusal } from '../../link/contract.ts'
+import { LoadControl } from '../../load-control/load-control.ts'
 import { Appender } from '../../replication/append.ts'
 import type { LogContext } from '../../replication/context.ts'
 import { RecordKind } from '../../replication/record.ts'
@@ -74,6 +75,7 @@ export class Leader {
   #unconfirmedBytes = 0
   readonly #open = new OpenRequests()
   readonly #adminQueries: AdminQueries
+  readonly #loadControl: LoadControl
   readonly proof: LeadershipProof
   readonly #alarm: Alarm
   #stopped = false
@@ -97,7 +99,18 @@ export class Leader {
     const failed = (error: unknown) => this.#failed(error)
     this.#appender = new Appender(options.log, deposed)
     this.proof = new LeadershipProof({ ...options, appender: this.#appender, deposed, failed })
-    this.#adminQueries = new AdminQueries({ ...options, isOver: () => this.#stopped })
+    this.#loadControl = new LoadControl({
+      ...options,
+      metrics: options.metrics?.loadControl,
+      execute: (begin) => this.#execute(begin, true),
+      waited: () => {}
+    })
+    if (!options.fragment.settings.loadControl) this.#loadControl.stop()
+    this.#adminQueries = new AdminQueries({
+      ...options,
+      limits: () => this.#loadControl.limits,
+      isOver: () => this.#stopped
+    })
     this.#snapshots = new Snapshotter({
       ...options,
       policy: options.snapshots,
@@ -133,6 +146,10 @@ export class Leader {
 
   request(link: LinkRequest): void {
     this.requests++
+    this.#execute(link, false)
+  }
+
+  #execute(link: LinkRequest, hasWaited: boolean): void {
     // Check this before the body is decoded, because a refusal must cost almost nothing. Retries pass: their transaction may exist already.
     const isBegin = !link.isRetry && link.bytes.readUInt16BE(link.start) === GlobalBegin.code
     const full = isBegin && this.#options.admission.refuseBegin()
@@ -148,6 +165,7 @@ export class Leader {
       const type = link.bytes.readUInt16BE(link.start)
       return this.#writeAnswer(link, failure({ type }, link.client, 'SEATA_BODY_UNREADABLE', [error.message]))
     }
+    if (!hasWaited && this.#loadControl.holds(link, message)) return
     if (message.type === BranchRegister.code) {
       const { resourceId, applicationData } = message as MessageOf<typeof BranchRegister>
       this.#options.metrics?.databases.see(resourceId, applicationData, link.client.applicationId)
@@ -245,7 +263,10 @@ export class Leader {
   }
 
   #answer(request: OpenRequest, message: AnyMessage): void {
-    if (this.#open.delete(request)) this.#writeAnswer(request.link, message)
+    if (!this.#open.delete(request)) return
+    const { link } = request
+    this.#loadControl.answered(link, request.message, message, link.client.version)
+    this.#writeAnswer(link, message)
   }
 
   #writeAnswer(link: LinkRequest, message: AnyMessage): void {
@@ -391,6 +412,7 @@ export class Leader {
     if (this.#stopped) return
     this.#stopped = true
     this.#alarm.stop()
+    this.#loadControl.stop()
     for (const request of this.#open.all()) this.#refuseRequest(request, 'lost')
     this.#tracing?.stop()
     this.#options.metrics?.leadChanged(this.#fragment.state, -1)
@@ -411,6 +433,7 @@ export class Leader {
   /** Accepts no more requests and calls no more RMs, so that soon nothing waits for the log. */
   drain(): void {
     this.#draining = true
+    this.#loadControl.stop()
     this.#rounds.schedule(this.#onTurn)
   }
 

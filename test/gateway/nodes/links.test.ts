@@ -5,6 +5,7 @@ import type { Links } from '../../../gateway/nodes/links.ts'
 import { OWN_DIALECT } from '../../../tc-core/base/fields.ts'
 import type { Limits } from '../../../tc-core/base/limits.ts'
 import * as f from '../../../tc-core/link/link-frames.ts'
+import { Attempt } from '../../../tc-core/link/link-frames.ts'
 import { fragmentOf, transactionId } from '../../../tc-core/wire/xid.ts'
 import type { TestContext } from '../../support/context.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -97,7 +98,7 @@ test('the link to a leader breaks: its requests go to the next leader, unchanged
   for (let i = 0; i < 8; i++) c.send(begin, { id: 10 + i })
   await eventually(() => n1.requests.length + n2.requests.length === 9)
   const sent = [...n1.requests]
-  t.true(sent.every(({ isRetry: again }) => !again))
+  t.true(sent.every(({ attempt }) => attempt !== Attempt.Retry))
   n1.close()
   await eventually(() => gateway.parked === sent.length)
   t.true(n2.requests.every(({ fragment }) => fragment === 1))
@@ -106,7 +107,7 @@ test('the link to a leader breaks: its requests go to the next leader, unchanged
   n2.lead({ 0: 4, 1: 3 })
   t.is((await c.answer(5)).message!.resultCode, 1)
   for (let i = 0; i < 8; i++) t.is((await c.answer(10 + i)).message!.resultCode, 1)
-  const repeated = n2.requests.filter(({ isRetry: again }) => again)
+  const repeated = n2.requests.filter(({ attempt }) => attempt === Attempt.Retry)
   t.deepEqual(repeated.map(identityOf), sent.map(identityOf))
   t.deepEqual(
     repeated.map(({ body }) => body),
@@ -129,7 +130,7 @@ for (const between of [false, true]) {
     }
     n2.lead({ 0: 9, 1: 3 })
     await eventually(() => n2.requests.length === 1)
-    t.true(n2.requests[0]!.isRetry)
+    t.is(n2.requests[0]!.attempt, Attempt.Retry)
     t.is(n2.requests[0]!.idempotencyKey, n1.requests[0]!.idempotencyKey)
     n1.answer(n1.requests[0]!, { type: 8, resultCode: 0, msg: 'from the old leader', globalStatus: 0 })
     n1.refuse(n1.requests[0]!, 2)
@@ -154,7 +155,7 @@ test('a node that no longer leads refuses: the request is kept and sent again, b
   n1.on = (request) => (refusals-- > 0 ? n1.refuse(request, 1) : n1.confirm(request))
   t.is((await c.request(commit(0), { id: 5 })).resultCode, 1)
   t.is(n1.requests.length, 4)
-  t.true(n1.requests.every(({ isRetry: again }) => !again))
+  t.true(n1.requests.every(({ attempt }) => attempt !== Attempt.Retry))
   t.is(new Set(n1.requests.map(({ idempotencyKey: identity }) => identity)).size, 1)
 })
 

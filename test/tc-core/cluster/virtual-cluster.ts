@@ -93,7 +93,7 @@ export class VirtualCluster extends World {
     const gateway = new Gateway({
       host: runtime.host,
       port: 8091,
-      drain: 0,
+      drain: 1_000,
       nearRows: true,
       limits: DEFAULT_LIMITS,
       upstream,
@@ -121,7 +121,7 @@ export class VirtualCluster extends World {
     /** Runs 12 transactions, each with a row in a table of its own, and counts those that are committed. */
     const committed = async () =>
       (await this.settle(Promise.all(Array.from({ length: 12 }, transaction)))).filter(Boolean).length
-    return { machine: runtime, client, committed }
+    return { machine: runtime, gateway, client, committed }
   }
 
   /** Returns a function that takes the store back to its present state. */

@@ -10,6 +10,7 @@ import { Table } from './table.js'
  * @import { Ranking as Answer } from '../../../../gateway/operations/operations.ts'
  * @import { RowName } from '../../../../tc-core/link/operator.ts'
  * @typedef {Answer['rows'][number]} HotRow
+ * @typedef {NonNullable<Answer['limits']>[number]} Limit
  * @typedef {Answer['holders'][number]} Holder
  */
 
@@ -21,6 +22,11 @@ export function Ranking({ of: { data, error }, span }) {
   return html`<section>
     <h2>${t('ranking')} <span class="quiet">${data && t('ranking.total', { count: data.refusals, number: count(data.refusals), span })}</span></h2>
     ${missing.length > 0 && html`<p class="quiet">${t('ranking.incomplete')} ${visible(missing.join('; '))}</p>`}
+    ${
+      data?.limits &&
+      html`<${Table} label=${t('limits')} columns=${limitColumns()} rows=${data.limits}
+        keyOf=${(/** @type {Limit} */ limit) => String(data.limits?.indexOf(limit))} />`
+    }
     ${
       data !== null &&
       data.refusals > 0 &&
@@ -50,6 +56,23 @@ function refusalColumns() {
       kind: 'number',
       cell: ({ last }) => rich('ago', { time: html`<${Age} at=${last} />` })
     }
+  ]
+}
+
+/** @returns {import('./table.js').Column<Limit>[]} */
+function limitColumns() {
+  return [
+    { key: 'name', label: t('limits'), cell: ({ name }) => html`<${Name} text=${name} />` },
+    {
+      key: 'application',
+      label: t('column.application'),
+      cell: ({ application }) => html`<${Name} text=${application} />`
+    },
+    { key: 'row', label: t('ranking.row'), cell: ({ row }) => RowLink(row) },
+    { key: 'limit', label: t('limits.limit'), kind: 'number', cell: ({ limit }) => count(limit) },
+    { key: 'waiting', label: t('limits.waiting'), kind: 'number', cell: ({ waiting }) => count(waiting) },
+    { key: 'before', label: t('limits.before'), cell: ({ before }) => t('limits.results', before) },
+    { key: 'after', label: t('limits.after'), cell: ({ after }) => t('limits.results', after) }
   ]
 }
 

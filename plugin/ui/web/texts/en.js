@@ -95,6 +95,12 @@ export const en = {
   'curves.range': 'Time range',
   'curves.incomplete': 'These gateways do not answer, so their requests are missing here: {gateways}',
 
+  limits: 'Taking turns',
+  'limits.limit': 'At once',
+  'limits.waiting': 'Waiting',
+  'limits.before': 'Without the limit',
+  'limits.after': 'With the limit',
+  'limits.results': '{commitsPerSecond} commits/s, {failedPercent} % fail on locks',
   ranking: 'Lock conflicts',
   'ranking.total': '{number} {count|refusal|refusals} in the last {span}',
   'ranking.incomplete': 'Not complete:',

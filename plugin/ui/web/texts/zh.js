@@ -94,6 +94,12 @@ export const zh = {
   'curves.range': '时间范围',
   'curves.incomplete': '以下网关没有响应，此处缺少它们的请求：{gateways}',
 
+  limits: '排队执行的事务',
+  'limits.limit': '并发上限',
+  'limits.waiting': '等待中',
+  'limits.before': '限流前',
+  'limits.after': '限流后',
+  'limits.results': '每秒提交 {commitsPerSecond} 个，{failedPercent} % 因锁失败',
   ranking: '锁冲突',
   'ranking.total': '最近 {span}内拒绝 {number} 次',
   'ranking.incomplete': '不完整：',

@@ -1,0 +1,143 @@
+// The limit for one hot row: which transactions run, which begins wait, and when it should be lifted.
+import type { Baseline } from './baseline.ts'
+import { type Outcome, type Run, Tally } from './run.ts'
+import { Search } from './search.ts'
+
+/** A transaction gives up its place after so many times the usual duration, but not before this time (ms): it may be abandoned, or wait for a nested one. */
+const SLOW_FACTOR = 4
+const MIN_SLOW_MS = 100
+/** The usual duration is a moving average over about so many transactions. */
+const AVERAGED = 8
+/** Without any waiting begin, a limit lasts this long (ms). */
+const IDLE_MS = 10_000
+/** The baseline is measured again after this time (ms), which costs some failures. */
+const MAX_AGE_MS = 600_000
+/** The row has cooled down if, among so many transactions, its share has fallen to this part of what it was. */
+const COOLING_ENDS = 48
+const COOLED = 0.7
+/** After a limit that has lost commits, the next one waits so many times as long as they would have taken. So attempts cost at most 2 %. */
+const PAUSE_FACTOR = 50
+
+export interface Waiter {
+  /** ms. */
+  readonly until: number
+  admit(): void
+  /** The client is told that the transaction did not begin. */
+  fail(): void
+  /** The gateway has to send it again. */
+  giveBack(): void
+}
+
+export class Limit {
+  readonly running = new Set<Run>()
+  waiters: Waiter[] = []
+  /** Why it should be lifted; empty while it helps. */
+  whyLifted = ''
+  /** Of the time in which begins have waited. */
+  readonly total = new Tally()
+  /** One for each kind that shares this limit. */
+  readonly #baselines: Baseline[] = []
+  #search = new Search(0)
+  readonly #since: number
+  #now: number
+  #waitedAt: number
+  #usualMs = 0
+  #lately = { ends: 0, hot: 0 }
+
+  constructor(now: number) {
+    this.#since = this.#now = this.#waitedAt = now
+  }
+
+  /** Adds a kind of transaction, with those that run already. */
+  add(baseline: Baseline, running: readonly Run[]): void {
+    this.#baselines.push(baseline)
+    this.#search = new Search(this.rateBefore)
+    for (const run of running) this.running.add(run)
+    // Little's law.
+    this.#usualMs = (running.length * baseline.ms) / baseline.ends
+  }
+
+  get size(): number {
+    return this.#search.size
+  }
+
+  get hasRoom(): boolean {
+    return this.running.size < this.size
+  }
+
+  /** Commits per ms without a limit. */
+  get rateBefore(): number {
+    return this.#baselines.reduce((sum, { rate }) => sum + rate, 0)
+  }
+
+  get failedShareBefore(): number {
+    return Math.min(...this.#baselines.map(({ failedShare }) => failedShare))
+  }
+
+  /** How long its kinds get no other limit (ms). */
+  get pause(): number {
+    const lostMs = this.total.ms - this.total.commits / this.rateBefore
+    return lostMs < -IDLE_MS ? 0 : Math.min(Math.max(PAUSE_FACTOR * lostMs, IDLE_MS), MAX_AGE_MS)
+  }
+
+  /** To be called before each change. */
+  advance(now: number): void {
+    if (this.waiters.length > 0) {
+      this.#waitedAt = now
+      this.total.ms += now - this.#now
+    }
+    if (this.#isInEffect) this.#search.passed(now - this.#now)
+    this.#now = now
+  }
+
+  /** A size is not judged by transactions that were admitted under a larger one. */
+  get #isInEffect(): boolean {
+    return this.waiters.length > 0 && this.running.size <= this.size
+  }
+
+  ended(run: Run, outcome: Outcome): void {
+    if (this.waiters.length > 0) this.total.add(outcome)
+    if (this.#isInEffect) this.#search.ended(outcome)
+    this.#usualMs += (Math.min(this.#now - run.since, this.#slowMs) - this.#usualMs) / AVERAGED
+    this.running.delete(run)
+    this.#watchRow(run)
+    this.#admit()
+  }
+
+  get #slowMs(): number {
+    return Math.max(MIN_SLOW_MS, SLOW_FACTOR * this.#usualMs)
+  }
+
+  #watchRow(run: Run): void {
+    if (this.#baselines.some(({ rows }) => run.wantsAny(rows))) this.#lately.hot++
+    if (++this.#lately.ends < COOLING_ENDS) return
+    const share = this.#lately.hot / COOLING_ENDS
+    if (this.#baselines.every(({ refusedShare }) => share < COOLED * refusedShare))
+      this.whyLifted = 'fewer transactions want the row'
+    this.#lately = { ends: 0, hot: 0 }
+  }
+
+  tick(): void {
+    const now = this.#now
+    for (const run of this.running) if (now - run.since > this.#slowMs) this.running.delete(run)
+    if (this.#search.step() && this.size >= this.running.size + this.waiters.length)
+      this.whyLifted = 'it does not commit more'
+    if (now - this.#waitedAt > IDLE_MS) this.whyLifted = 'no begin has to wait'
+    if (now - this.#since > MAX_AGE_MS) this.whyLifted = 'it is measured again'
+    this.#admit()
+    const late = this.waiters.filter(({ until }) => until <= now)
+    if (late.length > 0) this.waiters = this.waiters.filter(({ until }) => until > now)
+    for (const waiter of late) this.overflow(waiter)
+  }
+
+  /** A begin cannot wait any longer. Admitting it would bring the conflicts back, but it only fails here if it would probably fail anyway. */
+  overflow(waiter: Waiter): void {
+    if (this.failedShareBefore >= 0.5 && this.whyLifted === '') return waiter.fail()
+    this.whyLifted ||= 'begins wait too long'
+    waiter.admit()
+  }
+
+  #admit(): void {
+    while (this.hasRoom && this.waiters.length > 0) this.waiters.shift()!.admit()
+  }
+}

@@ -1,0 +1,95 @@
+// Finds how many transactions should run at once. It is only told of the time in which begins wait, so its rates do not depend on the demand.
+import { type Outcome, Tally } from './run.ts'
+
+/** A limit has to commit so many times as much as no limit. */
+const MIN_GAIN = 1.1
+/** That is checked whenever so many commits are due, but not more often than this (ms). */
+const CHECK_COMMITS = 12
+const CHECK_MS = 250
+/** Between two sizes, one failure weighs as much as so many commits. */
+const FAILURE_WEIGHT = 5
+/** A trial of another size ends after so many transactions, or when it is behind by so many commits. */
+const TRIAL_ENDS = 128
+const TRIAL_LOSS = 12
+/** Transactions between two trials. The number doubles with each trial in vain. */
+const MIN_INTERVAL = 256
+const MAX_INTERVAL = 2_048
+/** A smaller size is tried earlier if transactions fail: each counts so many times. */
+const FAILURE_HASTE = 64
+
+export class Search {
+  size = 1
+  /** Since the size was set. */
+  tally = new Tally()
+  /** Since the last check. */
+  #recent = new Tally()
+  /** Commits per ms. */
+  readonly #goal: number
+  /** The size before the current trial, and its score per ms. */
+  #before: { readonly size: number; readonly score: number } | null = null
+  #interval = MIN_INTERVAL
+  #triesSmaller = true
+
+  /** @param baseline commits per ms without a limit */
+  constructor(baseline: number) {
+    this.#goal = MIN_GAIN * baseline
+  }
+
+  passed(ms: number): void {
+    this.tally.ms += ms
+    this.#recent.ms += ms
+  }
+
+  ended(outcome: Outcome): void {
+    this.tally.add(outcome)
+    this.#recent.add(outcome)
+  }
+
+  /** May change the size. Returns true if it has grown because too little was committed. */
+  step(): boolean {
+    const { ms, rate } = this.#recent
+    const isDue = ms >= Math.max(CHECK_MS, CHECK_COMMITS / this.#goal)
+    // One slightly worse period does not count against a size that has proved itself.
+    const isBehind = isDue && Math.min(this.tally.rate, 2 * rate) < this.#goal
+    if (isDue) this.#recent = new Tally()
+    if (this.#before) this.#judgeTrial(this.#before, isBehind)
+    else if (isBehind) {
+      this.#resize(this.size * (2 * rate < this.#goal ? 4 : 2))
+      this.#interval = TRIAL_ENDS
+      this.#triesSmaller = true
+      return true
+    } else this.#tryAnother()
+    return false
+  }
+
+  get #score(): number {
+    return this.tally.commits - FAILURE_WEIGHT * this.tally.failures
+  }
+
+  #tryAnother(): void {
+    const { ends, failures, ms } = this.tally
+    const isSmaller = this.#triesSmaller && this.size > 1 && failures > 0
+    if (ends + (isSmaller ? FAILURE_HASTE * failures : 0) < this.#interval) return
+    this.#before = { size: this.size, score: this.#score / Math.max(1, ms) }
+    this.#resize(isSmaller ? this.size / 2 : this.size * 2)
+  }
+
+  #judgeTrial(before: { size: number; score: number }, isBehind: boolean): void {
+    const lead = this.#score - before.score * this.tally.ms
+    const isSmaller = this.size < before.size
+    // While most of the score is lost to failures, the way down needs no proof but the commits.
+    const isClear = isSmaller && before.score < 0 && this.tally.commits >= 2 * CHECK_COMMITS
+    if (!isBehind && !isClear && lead > -TRIAL_LOSS && this.tally.ends < TRIAL_ENDS) return
+    const isBetter = !isBehind && (isClear || lead > (isSmaller ? 0 : TRIAL_LOSS))
+    this.#before = null
+    this.#interval = isBetter ? MIN_INTERVAL : Math.min(2 * this.#interval, MAX_INTERVAL)
+    this.#triesSmaller = isBetter || !isSmaller
+    if (!isBetter) this.#resize(before.size)
+  }
+
+  #resize(size: number): void {
+    this.size = size
+    this.tally = new Tally()
+    this.#recent = new Tally()
+  }
+}

@@ -1,0 +1,107 @@
+// Load control in a flash sale, on virtual time: where it helps, and that it does no harm elsewhere.
+import test from 'ava'
+import { MAX_WAIT_MS, MAX_WAITERS } from '../../../tc-core/load-control/load-control.ts'
+import { longTest } from '../../support/long-test.ts'
+import { type Load, Sale } from './sale.ts'
+
+async function started(load: Load, seed = 1, isOn = true): Promise<Sale> {
+  const sale = new Sale(load, seed, isOn)
+  await sale.run(5)
+  return sale
+}
+
+const reasons = ({ log }: Sale) => log.lines.flatMap(({ fields }) => fields!.reason ?? [])
+
+test('on one hot row, three times as many commit, in their order, and hardly any fail', async (t) => {
+  const without = await (await started({}, 1, false)).run(30)
+  t.true(without.failedShare > 0.8)
+  const sale = await started({})
+  const { perSecond, failedShare, overtaken } = await sale.run(15)
+  t.true(perSecond > 3 * without.perSecond, `${perSecond} and ${without.perSecond}`)
+  t.true(failedShare < 0.01)
+  t.is(overtaken, 0)
+  t.like(sale.control.limits, [{ name: 'buy 0', row: { resource: 'shop', table: 'stock', key: '0' }, limit: 1 }])
+})
+
+for (const [load, least] of [
+  [{ names: 3 }, 85],
+  [{ autoCommit: true }, 85],
+  [{ abandoned: 0.01 }, 70],
+  [{ nested: 0.02 }, 60]
+] as const)
+  test(`it also helps with ${JSON.stringify(load)}`, async (t) => {
+    const { perSecond, failedShare } = await (await started(load)).run(8)
+    t.true(perSecond > least && failedShare < 0.02, `${perSecond}, ${failedShare}`)
+  })
+
+for (const load of [{ hotShare: 0.05 }, { hotShare: 0.3 }, { isStuck: true }, { isStuck: true, hotShare: 0.8 }])
+  test(`no limit is tried with ${JSON.stringify(load)}`, async (t) => {
+    const sale = await started({ ...load, autoCommit: 'isStuck' in load, callers: 16 })
+    t.true((await sale.run('isStuck' in load ? 8 : 1)).gaveUp > 0)
+    t.deepEqual(sale.log.lines, [])
+  })
+
+for (const load of [
+  { before: 100 },
+  { before: 100, rollbacks: 0 },
+  { before: 1000 },
+  { hotShare: 0.65 },
+  { hotRows: 3 },
+  { nested: 1 }
+])
+  longTest(`95 % of the commits are kept with ${JSON.stringify(load)}`, async (t) => {
+    const commits = async (isOn: boolean) => {
+      let sum = 0
+      for (const seed of [1, 2, 3]) sum += (await new Sale(load, seed, isOn).run(240)).committed
+      return sum
+    }
+    const kept = (await commits(true)) / (await commits(false))
+    t.log(kept)
+    t.true(kept >= 0.95)
+  })
+
+test('with work before the row, several run at once', async (t) => {
+  const sale = await started({ before: 100 })
+  const { perSecond, failedShare } = await sale.run(15)
+  t.true(perSecond > 30 && failedShare < 0.25, `${perSecond}, ${failedShare}`)
+})
+
+for (const [change, seconds, reason] of [
+  [{ hotShare: 0.3 }, 1.2, 'fewer transactions want the row'],
+  [{ isStuck: true }, 2.5, 'it does not commit more'],
+  [{ nested: 1 }, 5, 'it does not commit more'],
+  [{ callers: 1 }, 12, 'no begin has to wait']
+] as const)
+  test(`the limit is lifted after a change to ${JSON.stringify(change)}`, async (t) => {
+    const sale = await started({})
+    t.is((await sale.run(seconds, change)).refused, 0)
+    t.deepEqual(reasons(sale), [reason])
+    t.deepEqual(sale.control.limits, [])
+  })
+
+longTest('a long sale is measured again, and limited again at once', async (t) => {
+  const sale = await started({})
+  t.true((await sale.run(610)).failedShare < 0.02)
+  t.deepEqual(reasons(sale), ['it is measured again'])
+  t.is(sale.control.limits.length, 1)
+})
+
+test('waits are limited in time and number, and the row stays productive', async (t) => {
+  const sale = await started({})
+  const { perSecond, longestWait, refused } = await sale.run(4, { callers: 2_000 })
+  t.true(perSecond > 85 && refused > 0)
+  t.true(longestWait >= MAX_WAIT_MS && longestWait <= MAX_WAIT_MS + 25)
+  const { waiting } = sale.control.limits[0]!
+  t.true(waiting <= MAX_WAITERS && waiting > MAX_WAITERS - 50)
+})
+
+test("a wait takes at most a quarter of the transaction's timeout", async (t) => {
+  const { longestWait } = await (await started({ timeout: 1_000 })).run(2)
+  t.true(longestWait >= 250 && longestWait <= 275)
+})
+
+test('no begin is refused if transactions did not fail without the limit', async (t) => {
+  const sale = await started({ rollbacks: 0 })
+  t.is((await sale.run(4, { callers: 600 })).refused, 0)
+  t.deepEqual(reasons(sale), ['begins wait too long'])
+})
