@@ -31,15 +31,11 @@ export class Leaders {
       if (term !== undefined && (best === undefined || term > best.term)) best = { link, term }
     }
     if (best?.link === before?.link && best?.term === before?.term) return false
-    this.set(fragment, best?.link, best?.term)
-    // Requests to other nodes are retried, also if a former leader has already reported that it no longer leads.
-    if (best) for (const link of this.#links.values()) if (link !== best.link) link.giveUp(fragment)
-    return true
-  }
-
-  set(fragment: number, link: NodeLink | undefined, term = Number.MAX_SAFE_INTEGER): void {
-    if (!link) return void this.#leaders.delete(fragment)
-    this.#leaders.set(fragment, { link, term })
+    if (!best) return this.#leaders.delete(fragment)
+    this.#leaders.set(fragment, best)
     this.wereLed.add(fragment)
+    // Requests to other nodes are retried, also if a former leader has already reported that it no longer leads.
+    for (const link of this.#links.values()) if (link !== best.link) link.giveUp(fragment)
+    return true
   }
 }

@@ -268,12 +268,6 @@ export class Links implements Upstream, NodeLinkOwner {
     this.#routesChanged(wrong)
   }
 
-  /** Makes a route wrong, for tests. */
-  corrupt(fragment: number, node: string): void {
-    const link = this.#all.find((other) => other.node === node)
-    this.#leaders.set(fragment, link)
-  }
-
   loadsChanged(link: NodeLink): void {
     this.#shares.sample(link, this.#all)
     for (const { misplaced = [] } of link.loads.values()) this.downstream?.begins?.learnHomes(misplaced)

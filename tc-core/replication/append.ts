@@ -4,7 +4,7 @@ import { type Anchor, anchorOf, recordAnchor, writeAnchored } from './anchor.ts'
 import type { LogContext } from './context.ts'
 import { advance } from './follow.ts'
 import { confirmTail } from './late-writes.ts'
-import { encodeRecord, type Header, type Record, type RecordKind } from './record.ts'
+import { encodeRecord, type Header, type RecordKind } from './record.ts'
 import { keeps } from './rules.ts'
 import { Abandoned, type SlotOutcome } from './slot.ts'
 
@@ -58,15 +58,12 @@ export class Appender {
         ? { ...recordAnchor(log.keys, this.#sent), confirmed: before }
         : anchorOf(log)
     this.#sent = record
-    const written = this.#write(
-      keeps(log, 'same-index') ? this.#appendAt(index, bytes, anchor) : this.#appendAnywhere(record)
-    )
+    const written = this.#write(this.#appendAt(index, bytes, anchor))
     written.catch(() => {})
     const confirmed = before
       .then(() => written)
       .then(() => {
-        const isNext = index === log.position.index + 1
-        invariant(isNext || !keeps(log, 'same-index'), 'records are confirmed in order, without gaps', index)
+        invariant(index === log.position.index + 1, 'records are confirmed in order, without gaps', index)
         // Count down in order: an append that was confirmed before its predecessor still counts as in flight. So no index is further ahead of the
         // first open one than the window, and a new leader need not seal more than that.
         this.inflight--
@@ -89,17 +86,6 @@ export class Appender {
       if (outcome.kind === 'written') await confirmTail(log)
       return outcome
     })
-  }
-
-  /** Only for tests: a failed append is repeated at another index. */
-  async #appendAnywhere(record: Record): Promise<SlotOutcome> {
-    const { lane, keys } = this.#log
-    try {
-      await lane.setIfAbsent(keys.entry(record.index), encodeRecord(record))
-      return { kind: 'written' }
-    } catch {
-      return this.#appendAnywhere({ ...record, index: this.#next++ })
-    }
   }
 
   async #write(writing: Promise<SlotOutcome>): Promise<void> {

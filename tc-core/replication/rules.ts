@@ -23,7 +23,6 @@ export const MORE_RULES = {
   'prove-reads':
     'replies that show the state leave only when it is certain that the leader still led after the request arrived',
   'stop-at-hole': 'a reader stops at the first index without a record',
-  'same-index': 'an append with an unknown outcome is retried at the same index',
   anchored: 'a log is continued only where the store still has its last record or snapshot',
   'proven-finished': '`Finished` is said only by whoever can prove that the transaction does not exist'
 } as const

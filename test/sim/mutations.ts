@@ -76,7 +76,7 @@ export const BREACHES: Readonly<Record<Mutation, RegExp>> = {
   'prove-reads': /was said to be|were lockable/,
   // The record that the reader has passed is its next anchor, so it takes the hole for a loss of the store.
   'stop-at-hole': FALSE_LOSS,
-  'same-index': LOST,
+  'same-index': ASTRAY,
   anchored: /behind records that the store has lost/,
   'proven-finished': FINISHED,
   'read-to-end': FINISHED,

@@ -13,7 +13,7 @@ import { isPaused } from '../../tc-core/core/step/direction.ts'
 import type { Outputs } from '../../tc-core/core/step/outputs.ts'
 import type { Action } from '../../tc-core/link/operator.ts'
 import { WaitingRecords } from '../../tc-core/replica/follower/waiting-records.ts'
-import { RecordKind } from '../../tc-core/replication/record.ts'
+import { decodeRecord, encodeRecord, indexOf, RecordKind } from '../../tc-core/replication/record.ts'
 import type { Lane, Storage } from '../../tc-core/storage/common/port.ts'
 import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import type { Message } from './client.ts'
@@ -24,6 +24,7 @@ export const PLANTED = {
   'call-numbers': 'a late answer of an RM does not complete a call of another process with the same number',
   'whole-xid': 'outcomes are stored by the whole XID, because two gateways may propose the same number',
   'whole-key': 'all rows of a lock key are locked, also if primary keys contain separators',
+  'same-index': 'an append with an unknown outcome is retried at the same index',
   'chunks-go': 'the chunks of old snapshots are deleted',
   'records-go': 'the records that a snapshot covers are deleted',
   'record-fits': 'no record exceeds the size limit of the store',
@@ -192,6 +193,32 @@ export function operateWrongly(bug: string | undefined): () => void {
   return heal
 }
 
+/** Repeats a failed append of effects at the next free index. */
+export class AnyIndexKv extends Kv {
+  override storage(machine: Machine): Storage {
+    const storage = super.storage(machine)
+    return {
+      ...storage,
+      lane: (name) => {
+        const lane = storage.lane(name)
+        const setIfAbsent: Lane['setIfAbsent'] = (key, bytes, after) =>
+          lane.setIfAbsent(key, bytes, after).catch(async (error: unknown) => {
+            const sent = Buffer.from(bytes)
+            const record = /:\d+}:e:/.test(key) ? decodeRecord(sent, indexOf(sent), key) : null
+            if (record?.kind !== RecordKind.Data) throw error
+            for (let index = record.index + 1; ; index++)
+              if (await lane.setIfAbsent(numbered(key, index), encodeRecord({ ...record, index }))) return true
+          })
+        return { ...lane, setIfAbsent }
+      }
+    }
+  }
+}
+
+/** The key with another number at its end. */
+const numbered = (key: string, number: number) =>
+  key.replace(/\d+$/, ({ length }) => String(number).padStart(length, '0'))
+
 /** Makes readers follow the chain of snapshots one by one to find the newest. */
 export class ChainKv extends Kv {
   override storage(machine: Machine): Storage {
@@ -212,7 +239,5 @@ export class ChainKv extends Kv {
 }
 
 async function walk(lane: Lane, manifest: string): Promise<void> {
-  const digits = /\d+$/.exec(manifest)![0]
-  const name = (k: number) => manifest.slice(0, -digits.length) + String(k).padStart(digits.length, '0')
-  for (let k = Number(digits) + 1; await lane.get(name(k)); k++);
+  for (let k = Number(/\d+$/.exec(manifest)) + 1; await lane.get(numbered(manifest, k)); k++);
 }

@@ -22,7 +22,7 @@ import { type Names, ODD, PLAIN } from './names.ts'
 import { Network } from './network.ts'
 import { isRemoved, Operator } from './operator.ts'
 import { packOften } from './packing.ts'
-import { CallNumbers, ChainKv, forgetAddresses, forgetSkipped, operateWrongly } from './planted.ts'
+import { AnyIndexKv, CallNumbers, ChainKv, forgetAddresses, forgetSkipped, operateWrongly } from './planted.ts'
 import { findRecorded } from './recorded.ts'
 import { Repairs } from './repairs.ts'
 import { Replicas } from './replicas.ts'
@@ -119,7 +119,7 @@ class World implements Stage {
     this.network = new Network(this.time, chance(3))
     this.judges = new Judges(() => this.time.now)
     const planted = isPlanted(without) ? without : undefined
-    const StoreKind = planted === 'newest-snapshot' ? ChainKv : Kv
+    const StoreKind = planted === 'newest-snapshot' ? ChainKv : planted === 'same-index' ? AnyIndexKv : Kv
     const isLinearizable = draw.next() < 0.75 && !NEED_STALE_READS.includes(aim ?? '')
     this.kv = new StoreKind(this.network, chance(4), isLinearizable, (key, value) =>
       this.judges.history.first(key, value)

@@ -255,21 +255,22 @@ test('a wrong route is corrected by the repeated reports of the nodes', async (t
 
 test('a wrong route in the table of a gateway is found by its check, corrected and counted', async (t) => {
   const { n1, n2, links, gateway, logger, client } = await pair(t)
-  n1.on = (request) => (request.fragment === 1 ? n1.refuse(request, 1) : n1.confirm(request))
-  n2.on = n2.confirm
+  n1.on = n1.confirm
+  n2.on = (request) => (request.fragment === 1 ? n2.refuse(request, 1) : n2.confirm(request))
   const c = await client()
   await c.registerTM()
   t.is(links.mismatches, 0)
-  links.corrupt(1, 'n1')
-  t.is(leaderOf(links, 1), 'n1')
+  // The gateway overlooks all news of leaders.
+  links.leadsChanged = () => {}
+  n1.lead({ 0: 3, 1: 4 })
   const within = stopwatch(t)
   c.send(commit(1), { id: 5 })
   t.is((await c.answer(5)).message!.resultCode, 1, 'who was sent the wrong way is answered all the same')
-  await eventually(() => leaderOf(links, 1) === 'n2')
+  await eventually(() => leaderOf(links, 1) === 'n1')
   within(2_500)
   t.is(links.mismatches, 1)
-  links.corrupt(0, 'nobody')
-  await eventually(() => leaderOf(links, 0) === 'n1')
+  n2.lead({ 0: 4 })
+  await eventually(() => leaderOf(links, 0) === 'n2')
   t.is(links.mismatches, 2)
   t.is(logger.lines.filter(({ text }) => text === 'wrong routes were corrected').length, 2)
   t.is(gateway.parked, 0)
