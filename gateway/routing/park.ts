@@ -1,11 +1,11 @@
 // Keeps requests while no node serves their fragment, within limits. They go on when it is served, and fail when their time is up.
+
 import type { Clock } from '../../tc-core/base/runtime.ts'
 import type { Upstream } from '../../tc-core/link/contract.ts'
+import { PARK_MS } from '../../tc-core/link/failover-times.ts'
 import type { Pending } from '../clients/pending.ts'
 import { Outages } from './outages.ts'
 
-/** How long a request may be parked (ms). It is below the timeout of every client. */
-export const PARK_MS = 5_000
 const MAX_PARKED_BYTES = 64 * 1024 * 1024
 const SWEEP_MS = 20
 

@@ -1,8 +1,9 @@
 // Decides what happens to a request that its upstream has not answered.
+
 import type { Refusal } from '../../tc-core/link/contract.ts'
+import { PARK_MS } from '../../tc-core/link/failover-times.ts'
 import type { Pending } from '../clients/pending.ts'
 import { endsTransaction } from '../clients/treatment.ts'
-import { PARK_MS } from './park.ts'
 
 /** A client that ends a transaction does not wait longer for the answer (ms). */
 const END_MS = 60_000

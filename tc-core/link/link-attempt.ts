@@ -5,6 +5,7 @@ import type { Address } from '../base/address.ts'
 import type { Runtime } from '../base/runtime.ts'
 import type { MessageOf } from '../base/schema.ts'
 import type { Secret } from '../base/secrets.ts'
+import { CONNECT_MS, LINK_UP_MS } from './failover-times.ts'
 import { LinkConnection, type LinkHandler } from './link-connection.ts'
 import { Hello, type LinkFrame, type LinkRole, Proof, Relay } from './link-frames.ts'
 import { LinkKey, WRONG_KEY } from './link-key.ts'
@@ -52,11 +53,6 @@ export interface AttemptHandler {
   closed(reason: string): void
 }
 
-/** Time limit for the TCP connection (ms). */
-const CONNECT_MS = 1_000
-/** Time limit until the link is up (ms). The kernel accepts connections even for a frozen process, so CONNECT_MS alone is not enough. */
-const UP_MS = 1_500
-
 export class Attempt {
   readonly relay: string | undefined
   readonly connection: LinkConnection
@@ -76,7 +72,7 @@ export class Attempt {
     const destroyAfter = (ms: number) =>
       runtime.timer(ms, () => this.isUp || stream.destroy(new Error(`no connection within ${ms} ms`)))
     const stopConnectTimer = destroyAfter(CONNECT_MS)
-    const stopUpTimer = destroyAfter(UP_MS)
+    const stopUpTimer = destroyAfter(LINK_UP_MS)
     stream.on('connect', stopConnectTimer)
     stream.on('error', (error) => {
       if (error.code === 'ECONNREFUSED' && relay === undefined) handler.refused()

@@ -4,6 +4,7 @@ import { Reader, Writer } from '../base/bytes.ts'
 import { OWN_DIALECT } from '../base/fields.ts'
 import { type ByteStream, type Clock, every } from '../base/runtime.ts'
 import { type MessageOf, readFields, writeFields } from '../base/schema.ts'
+import { HEARTBEAT_MS, HELLO_MS, LINK_SILENT_MS } from './failover-times.ts'
 import { Hello, type LinkFrame, linkFrames, MAX_LINK_FRAME_BYTES, Ping } from './link-frames.ts'
 import { OLDEST_PROTOCOL, Protocol } from './protocol.ts'
 
@@ -16,16 +17,11 @@ export interface LinkHandler {
   closed(reason: string): void
 }
 
-const HEARTBEAT_MS = 150
 /**
  * Number of own heartbeats without any data from the other side after which the link counts as quiet. Counting is safer than a clock: a process that
  * was frozen itself has sent no heartbeats.
  */
 const QUIET_HEARTBEATS = 3
-/** Time limit for the other side's hello (ms). */
-const HELLO_MS = 3_000
-/** A link without any data for this long is closed: the other side is frozen or cut off (ms). */
-const SILENT_MS = 3_000
 /** The link is closed if more bytes than this wait for the other side to read them. */
 const MAX_UNSENT_BYTES = 128 * 1024 * 1024
 const OUT_BYTES = 64 * 1024
@@ -203,7 +199,8 @@ export class LinkConnection {
 
   #heartbeat(): void {
     // Count heartbeats instead of comparing times: after a suspended process resumes, its timers run before it reads the data that arrived meanwhile.
-    if ((this.#heartbeatsWithoutData + 1) * HEARTBEAT_MS >= SILENT_MS) this.close(`nothing came for ${SILENT_MS} ms`)
+    if ((this.#heartbeatsWithoutData + 1) * HEARTBEAT_MS >= LINK_SILENT_MS)
+      this.close(`nothing came for ${LINK_SILENT_MS} ms`)
     else if (!this.#helloReceived && this.#clock.steady() - this.#openedAt > HELLO_MS)
       this.close(`no hello came within ${HELLO_MS} ms`)
     else if (this.#refusal !== null) this.close(this.#refusal)

@@ -4,6 +4,7 @@ import { parseAddress } from '../base/address.ts'
 import type { Runtime } from '../base/runtime.ts'
 import type { MessageOf } from '../base/schema.ts'
 import { backoff } from '../base/timing.ts'
+import { REDIAL_MAX_MS } from './failover-times.ts'
 import { Attempt, type LinkIdentity } from './link-attempt.ts'
 import type { Hello, LinkFrame } from './link-frames.ts'
 
@@ -22,7 +23,6 @@ export interface DialHandler {
 }
 
 const REDIAL_MIN_MS = 20
-const REDIAL_MAX_MS = 500
 /** While a relay is in use, the direct connection is tried this often (ms). */
 const DIRECT_RETRY_MS = 10_000
 

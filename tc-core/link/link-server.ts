@@ -8,6 +8,7 @@ import { type Logger, RateLimited } from '../base/logger.ts'
 import type { ByteServer, ByteStream, Runtime } from '../base/runtime.ts'
 import type { MessageOf } from '../base/schema.ts'
 import type { Secret } from '../base/secrets.ts'
+import { HELLO_MS } from './failover-times.ts'
 import type { LinkIdentity } from './link-attempt.ts'
 import { CLOSED_BY_OTHER, LinkConnection, type LinkHandler } from './link-connection.ts'
 import { Hello, type LinkFrame, LinkRole, Proof, Relay } from './link-frames.ts'
@@ -34,8 +35,6 @@ export interface LinkServerOptions extends Omit<LinkIdentity, 'role'> {
 
 /** Maximum number of links of one node: one for each gateway and each other node. */
 const MAX_LINKS = 1_000
-/** A connection without a complete handshake is closed after this time (ms). */
-const HELLO_MS = 3_000
 /** Backpressure for relayed connections: if more bytes than this wait on one side, the other side is not read. */
 const MAX_UNSENT_BYTES = 1024 * 1024
 /** Names and reasons may come from anybody who reaches the port, and are cut off in the log. */

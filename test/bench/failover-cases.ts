@@ -1,6 +1,7 @@
 // The failures of bench:failover: each on a cluster of its own under load, with what clients noticed of it and what the judge says.
+
 import { setTimeout as sleep } from 'node:timers/promises'
-import { PARK_MS } from '../../gateway/routing/park.ts'
+import { PARK_MS } from '../../tc-core/link/failover-times.ts'
 import { Cluster, type NodeProcess } from '../e2e/cluster.ts'
 import { TcpProxy } from '../e2e/proxy.ts'
 import { EtcdServers } from '../kv/etcd.ts'

@@ -1,6 +1,7 @@
 // A cluster on a real etcd that is frozen and killed: health, latency and alerts, also while nothing happens.
+
 import type { ExecutionContext } from 'ava'
-import { PARK_MS } from '../../gateway/routing/park.ts'
+import { PARK_MS } from '../../tc-core/link/failover-times.ts'
 import type { SeataClient } from '../client/client.ts'
 import { Cluster } from '../e2e/cluster.ts'
 import { Receiver } from '../plugin/alerts/receiver.ts'

@@ -1,6 +1,7 @@
 // A cluster on a real etcd. Its nodes and the members of etcd are killed and paused under load.
+
 import test, { type ExecutionContext } from 'ava'
-import { PARK_MS } from '../../gateway/routing/park.ts'
+import { PARK_MS } from '../../tc-core/link/failover-times.ts'
 import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { Cluster } from '../e2e/cluster.ts'
 import { Judge } from '../e2e/judge.ts'

@@ -1,6 +1,7 @@
 // The store has lost its quorum and does not answer: clients must get clear errors in time, also while nothing happens.
+
 import test from 'ava'
-import { PARK_MS } from '../../gateway/routing/park.ts'
+import { PARK_MS } from '../../tc-core/link/failover-times.ts'
 import { runs } from '../support/runs.ts'
 import { Steady } from './steady.ts'
 

@@ -1,5 +1,6 @@
 // Decides whether a node should lead a fragment: a pure function of what the node knows. A wrong decision costs time, never safety: the log ensures
 // that.
+import { ELECTION_STEP_MS, UNHEARD_MS } from '../../link/failover-times.ts'
 
 export interface ElectionView {
   readonly now: number
@@ -23,11 +24,6 @@ export interface ElectionView {
   gone(name: string): boolean
 }
 
-/** How much longer each place in the order waits than the place before (ms). */
-const STEP_MS = 150
-/** How long to wait for nodes that were not heard yet (ms): they may be starting too. */
-const UNKNOWN_MS = 300
-
 /** The last leader may still be running. It is not deposed before it is known to have died or stopped leading. */
 export function inDoubt({ me, lastLeader, alive, gone }: ElectionView): boolean {
   return lastLeader !== '' && lastLeader !== me && !alive(lastLeader) && !gone(lastLeader)
@@ -41,5 +37,5 @@ export function shouldLead(view: ElectionView): boolean {
   const living = nodesBefore.filter((name) => view.ready(name)).length
   // Without a lead record (a snapshot covers it), any of the other nodes may be leading.
   const unknown = (lastLeader === '' ? placement : nodesBefore).some((name) => name !== me && !view.known(name))
-  return now - view.leaderlessSince >= living * STEP_MS + (unknown ? UNKNOWN_MS : 0)
+  return now - view.leaderlessSince >= living * ELECTION_STEP_MS + (unknown ? UNHEARD_MS : 0)
 }

@@ -3,6 +3,7 @@
 import { errorText } from '../../base/errors.ts'
 import type { Clock } from '../../base/runtime.ts'
 import type { LinkRequest } from '../../link/contract.ts'
+import { CLAIM_MS, RESERVATION_MS } from '../../link/failover-times.ts'
 import * as f from '../../link/link-frames.ts'
 import type { FragmentHealth } from '../../replica/common/fragment-health.ts'
 import type { Replica } from '../../replica/replica.ts'
@@ -13,7 +14,7 @@ import type { Reachability } from '../peers/reachability.ts'
 import type { Stores } from '../stores/stores.ts'
 import { type ElectionView, inDoubt, shouldLead } from './election.ts'
 import { Holders, type HoldersOptions } from './holders.ts'
-import { RESERVATION_MS, ReplicaStatus, TROUBLE_MS } from './replica-status.ts'
+import { ReplicaStatus, TROUBLE_MS } from './replica-status.ts'
 
 export interface ReplicasOptions extends Omit<HoldersOptions, 'own'> {
   readonly clock: Clock
@@ -27,8 +28,6 @@ const POLL_MS = 1_000
 const TRANSFER_MS = 1_000
 /** How long a node that has started waits to hear how far the others have read, before it claims a lead (ms). */
 const MEET_MS = 1_000
-/** A claim that takes longer than this is considered stuck (ms). */
-const CLAIM_MS = 1_000
 /** The preferred leader must be connected and caught up for this long before it gets a fragment back (ms), so that a flapping node moves nothing. */
 const SETTLED_MS = 500
 /** Time between two fragments that a node gets back (ms): a new process is slow at first, and this way only one fragment's clients wait for it. */

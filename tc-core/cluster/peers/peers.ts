@@ -3,6 +3,7 @@
 import type { Logger } from '../../base/logger.ts'
 import type { Runtime } from '../../base/runtime.ts'
 import type { MessageOf } from '../../base/schema.ts'
+import { PEER_QUIET_MS, PEER_SILENT_MS } from '../../link/failover-times.ts'
 import type { LinkIdentity } from '../../link/link-attempt.ts'
 import { type DialHandler, DialledLink } from '../../link/link-dial.ts'
 import * as f from '../../link/link-frames.ts'
@@ -12,11 +13,6 @@ import { furthest, type LogEnd, NO_RECORDS } from '../../replication/log-end.ts'
 import type { MemoryUse } from '../../telemetry/memory.ts'
 import type { Member } from '../metadata/cluster-state.ts'
 import { Lives } from '../metadata/crashes.ts'
-
-/** A node that sent nothing for this long may be frozen or disconnected (ms). */
-export const SILENT_MS = 450
-/** After this time without a frame (ms), watch the node's heartbeat in the store, because that takes a while to give a result. */
-const QUIET_MS = 200
 
 export interface PeersOptions {
   readonly identity: LinkIdentity
@@ -170,7 +166,7 @@ export class Peer {
 
   /** A frame arrived recently, and it is known what the peer leads. */
   get alive(): boolean {
-    return this.introduced && this.#link.silence < SILENT_MS
+    return this.introduced && this.#link.silence < PEER_SILENT_MS
   }
 
   /** The peer is alive, and this store answers it. */
@@ -185,7 +181,7 @@ export class Peer {
 
   /** Silent for longer than a healthy node usually is. That includes a dead one: it may return at any time, and be unable to link. */
   get quiet(): boolean {
-    return !this.introduced || this.#link.silence > QUIET_MS
+    return !this.introduced || this.#link.silence > PEER_QUIET_MS
   }
 
   /** @param waitMs see LinkConnection.send */

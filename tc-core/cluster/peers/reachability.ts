@@ -1,16 +1,14 @@
 // Whether other processes can link to this node. A node with a wrong key, certificate or address, or behind a firewall, still reaches the store, and so
 // could take fragments that nobody can use. Nodes that cannot link to each other compare their ranks through the store, and the lower one steps aside: it
 // leads nothing and stops its heartbeat, so the others treat it as dead. The node with the highest rank never does.
+
 import type { Logger } from '../../base/logger.ts'
 import type { Clock } from '../../base/runtime.ts'
+import { DIAL_MS, LINK_SILENT_MS } from '../../link/failover-times.ts'
 import type { ClusterState } from '../metadata/cluster-state.ts'
 import type { Peer, Peers } from './peers.ts'
 import type { StoreHeartbeat } from './store-heartbeat.ts'
 
-/** Time for two living nodes to link to each other (ms). They read the cluster log every second, and dial twice a second. */
-const DIAL_MS = 2_000
-/** A node that has stepped aside takes over when the others have been silent for this long (ms), if a gateway reaches it. */
-const SILENT_MS = 3_000
 /** Time for the nodes of a cluster to answer one that wants to join (ms). */
 const REPLY_TIMEOUT_MS = 1_500
 const POLL_MS = 10
@@ -121,7 +119,7 @@ export class Reachability {
     }
     // The other one may only be paused. Without a gateway, this node could not serve in its place anyway.
     const isOver = this.isUnreachable
-      ? rank[0]! > 0 && now - (known?.last ?? 0) >= SILENT_MS
+      ? rank[0]! > 0 && now - (known?.last ?? 0) >= LINK_SILENT_MS
       : heartbeats.state(name) === 'still'
     if (isOver) this.#superiors.delete(name)
   }

@@ -3,16 +3,12 @@
 // when: the log keeps two leaders safe.
 
 import type { Clock } from '../../base/runtime.ts'
+import { COUNTER_BEAT_MS, COUNTER_LOOK_MS, COUNTER_STILL_MS } from '../../link/failover-times.ts'
 import type { Lane } from '../../storage/common/port.ts'
 import { isTransient } from '../metadata/transient.ts'
 
-/** How often the counter is incremented (ms). */
-const BEAT_MS = 100
-/** After this time without a change, the node counts as silent (ms). */
-const STILL_MS = 300
 /** A transient node that has stepped aside must not be removed: it would join again and again (ms). */
 const MUTED_BEAT_MS = 4_000
-const LOOK_MS = 60
 /** How long the counter is incremented after the last reason for it (ms). */
 const KEEP_MS = 5_000
 
@@ -77,7 +73,7 @@ export class StoreHeartbeat {
   }
 
   #beat(): void {
-    this.#timer = this.#clock.steady() < this.#until ? this.#clock.timer(BEAT_MS, () => this.#beat()) : null
+    this.#timer = this.#clock.steady() < this.#until ? this.#clock.timer(COUNTER_BEAT_MS, () => this.#beat()) : null
     const now = this.#clock.steady()
     const isDue = !this.isMuted || (isTransient(this.#name) && now - this.#beatAt >= MUTED_BEAT_MS)
     if (this.#busy || !isDue) return
@@ -102,24 +98,24 @@ export class StoreHeartbeat {
     return this.#key(name)
   }
 
-  /** Reads the node's counter if it is time to. Call this several times in {@link STILL_MS} for as long as the result matters. */
+  /** Reads the node's counter if it is time to. Call this several times in {@link COUNTER_STILL_MS} for as long as the result matters. */
   watch(name: string): void {
     const now = this.#clock.steady()
     let counter = this.#watched.get(name)
     // A counter that was not watched for a while may have stopped and moved again since.
-    if (!counter || now - counter.lookedAt > STILL_MS) {
+    if (!counter || now - counter.lookedAt > COUNTER_STILL_MS) {
       counter = { value: null, moved: false, movedAt: now, stillAt: now, lookedAt: 0 }
       this.#watched.set(name, counter)
     }
-    if (now - counter.lookedAt >= LOOK_MS) void this.#look(name, counter, now)
+    if (now - counter.lookedAt >= COUNTER_LOOK_MS) void this.#look(name, counter, now)
   }
 
   /** The state of a watched counter. */
   state(name: string): HeartbeatState {
     const counter = this.#watched.get(name)
     // A node without access to the store sees no counter move: only answers of the store count.
-    if (!counter || this.#clock.steady() - counter.stillAt >= STILL_MS) return 'unknown'
-    if (counter.stillAt - counter.movedAt >= STILL_MS) return 'still'
+    if (!counter || this.#clock.steady() - counter.stillAt >= COUNTER_STILL_MS) return 'unknown'
+    if (counter.stillAt - counter.movedAt >= COUNTER_STILL_MS) return 'still'
     return counter.moved ? 'moving' : 'unknown'
   }
 
@@ -157,7 +153,7 @@ export class StoreHeartbeat {
     const standing = this.#standing.get(name)
     if (standing?.value !== value) this.#standing.set(name, { value, at, ms: 0, own })
     else if (own > standing.own) {
-      standing.ms += Math.min(at - standing.at, STILL_MS)
+      standing.ms += Math.min(at - standing.at, COUNTER_STILL_MS)
       standing.at = at
       standing.own = own
     }
@@ -173,7 +169,7 @@ export class StoreHeartbeat {
       const before = counter.stillAt
       counter.stillAt = this.#clock.steady()
       // While the store was down, no counter could move.
-      if (value === counter.value && counter.stillAt - before < STILL_MS) return
+      if (value === counter.value && counter.stillAt - before < COUNTER_STILL_MS) return
       counter.moved = counter.value !== null && value !== counter.value
       counter.value = value
       counter.movedAt = counter.stillAt

@@ -4,12 +4,9 @@ import { Bag } from '../../base/collections.ts'
 import type { AnyMessage } from '../../base/schema.ts'
 import type { Request } from '../../core/model/inputs.ts'
 import type { Client, LinkRequest } from '../../link/contract.ts'
+import { PARK_MS } from '../../link/failover-times.ts'
 
-/**
- * How long a request waits for a stalled log before the client is told that the store does not answer (ms). A gateway parks requests equally long.
- */
-const ANSWER_TIMEOUT_MS = 5_000
-/** Minimum wait for a request that used up its 5 s at the gateway (ms): enough for one healthy append. */
+/** Minimum wait for a request that used up PARK_MS at the gateway (ms): enough for one healthy append. */
 const MIN_TIMEOUT_MS = 50
 
 /** A request as the core sees it, with the link that it came by. */
@@ -26,7 +23,7 @@ export class OpenRequest implements Request {
     this.link = link
     this.message = message
     this.since = since
-    this.timeout = Math.max(MIN_TIMEOUT_MS, ANSWER_TIMEOUT_MS - link.waited)
+    this.timeout = Math.max(MIN_TIMEOUT_MS, PARK_MS - link.waited)
   }
 
   get client(): Client {

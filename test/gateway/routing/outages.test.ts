@@ -1,6 +1,7 @@
 // Requests of a fragment that is out of service: the first ones wait, later ones fail at once.
+
 import test from 'ava'
-import { PARK_MS } from '../../../gateway/routing/park.ts'
+import { PARK_MS } from '../../../tc-core/link/failover-times.ts'
 import { transactionId } from '../../../tc-core/wire/xid.ts'
 import { eventually } from '../../support/eventually.ts'
 import { begin, begun, start } from '../fake-upstream.ts'

@@ -1,0 +1,52 @@
+// The times that decide how fast a failure is noticed and a new leader serves, all in ms. A wrong guess costs time, never safety.
+// test/tc-core/link/failover-times.test.ts asserts the order that they need.
+
+/** Each side of a link sends a frame this often. For a slower network, raise this: the times that depend on the network follow from it. */
+export const HEARTBEAT_MS = 150
+
+// A node falls silent.
+
+/** Its counter in the store is watched from now on, because that takes a while to give a result. */
+export const PEER_QUIET_MS = HEARTBEAT_MS + 50
+/** It may be frozen or disconnected. */
+export const PEER_SILENT_MS = 3 * HEARTBEAT_MS
+/** Its links are closed. A node that has stepped aside for it takes over, if a gateway reaches that node. */
+export const LINK_SILENT_MS = 20 * HEARTBEAT_MS
+
+// The counter in the store.
+
+/** How often a node increments it. */
+export const COUNTER_BEAT_MS = 100
+/** How often others read it. */
+export const COUNTER_LOOK_MS = 60
+/** After this time without a change, the node counts as silent. */
+export const COUNTER_STILL_MS = 3 * COUNTER_BEAT_MS
+
+// The election.
+
+/** How much longer each place in the order waits than the place before. */
+export const ELECTION_STEP_MS = HEARTBEAT_MS
+/** How long to wait for nodes that were not heard yet: they may be starting too. */
+export const UNHEARD_MS = 2 * HEARTBEAT_MS
+/** How long a fragment is reserved for the node that it was transferred to, or that has just claimed it. */
+export const RESERVATION_MS = PEER_SILENT_MS + 50
+/** A claim that takes longer is considered stuck. */
+export const CLAIM_MS = 2 * RESERVATION_MS
+
+// A new link.
+
+/** The longest pause between two attempts. */
+export const REDIAL_MAX_MS = 500
+/** Time limit until the link is up. The kernel accepts connections even for a frozen process, so CONNECT_MS alone is not enough. */
+export const LINK_UP_MS = 10 * HEARTBEAT_MS
+/** Time limit for the TCP connection. */
+export const CONNECT_MS = LINK_UP_MS - 500
+/** A connection without a complete handshake is closed after this time. */
+export const HELLO_MS = LINK_SILENT_MS
+/** Time for two living nodes to link to each other. They read the cluster log every second. */
+export const DIAL_MS = REDIAL_MAX_MS + LINK_UP_MS
+
+// Meanwhile, clients wait.
+
+/** How long a request may wait: parked at the gateway and open at the leader together. It is below the timeout of every client. */
+export const PARK_MS = LINK_SILENT_MS + DIAL_MS
