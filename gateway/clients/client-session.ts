@@ -1,10 +1,10 @@
 // One client connection: reads its frames, writes its answers, and knows who registered over it.
 
-import { Writer } from '../../tc-core/base/bytes.ts'
 import { SlotMap } from '../../tc-core/base/collections.ts'
 import type { Dialect } from '../../tc-core/base/fields.ts'
 import { MAX_UNSENT_BYTES, MAX_UNSENT_BYTES_HARD } from '../../tc-core/base/limits.ts'
 import { type ByteStream, exactNow } from '../../tc-core/base/runtime.ts'
+import { WriteBuffer } from '../../tc-core/base/write-buffer.ts'
 import type { Client } from '../../tc-core/link/contract.ts'
 import { type Frame, FrameError, FrameReader, type Header, writeFrame } from '../../tc-core/wire/frame.ts'
 import { Codec, MessageType } from '../../tc-core/wire/messages/codes.ts'
@@ -50,7 +50,6 @@ const MANY_IN_FLIGHT = 500
 const BEFORE_RESET_MS = 50
 const UNANSWERED_COMMIT =
   'a commit of seata-go has failed or has an unknown outcome. It gets no answer, because it takes every answer for a success'
-const OUT_BYTES = 1024
 const OUT_BYTES_KEPT = 64 * 1024
 
 export class ClientSession {
@@ -61,9 +60,7 @@ export class ClientSession {
   readonly connectedAt: number
   readonly #owner: SessionOwner
   readonly #reader: FrameReader
-  #out = new Writer(OUT_BYTES)
-  /** The writer of the last write that was not done at once. It can be used again when the stream is empty. */
-  #sent: Writer | null = null
+  readonly #out: WriteBuffer
   #flushing = false
   readonly #flush = () => this.flush()
   /** The socket is not read at the moment. */
@@ -106,6 +103,7 @@ export class ClientSession {
 
   constructor(stream: ByteStream, owner: SessionOwner) {
     this.stream = stream
+    this.#out = new WriteBuffer(stream, OUT_BYTES_KEPT)
     this.#owner = owner
     // For an IPv4 client on a dual-stack socket, show the same address as Java.
     this.ip = (stream.remoteAddress ?? '').replace(/^::ffff:/, '')
@@ -275,7 +273,7 @@ export class ClientSession {
    */
   send(header: Header, body: Buffer): void {
     if (this.closed) return
-    writeFrame(this.#out, header, fromSeata(header.codec, body, this.protobuf))
+    writeFrame(this.#out.writer, header, fromSeata(header.codec, body, this.protobuf))
     const isAnswer = header.messageType === MessageType.Response
     if (isAnswer && this.#holdsAnswers) return
     if (isAnswer && this.#inFlight === 0 && !this.#isReading) return this.flush()
@@ -286,19 +284,11 @@ export class ClientSession {
 
   flush(): void {
     this.#flushing = false
-    if (this.closed || this.#out.pos === 0) return
-    this.#owner.traffic.bytesOut += this.#out.pos
-    const spare = this.stream.writableLength === 0 ? this.#sent : null
-    this.stream.write(this.#out.written)
-    const { writableLength } = this.stream
-    const kept = this.#out.bytes.length > OUT_BYTES_KEPT ? null : this.#out
-    if (writableLength > 0) {
-      // The stream still refers to the writer's bytes. Encrypted streams always do, so two writers take turns.
-      this.#sent = kept
-      this.#out = spare ?? new Writer(OUT_BYTES)
-    } else this.#out = kept ?? new Writer(OUT_BYTES)
-    this.#out.pos = 0
-    if (writableLength > MAX_UNSENT_BYTES_HARD) this.destroy()
+    const bytes = this.#out.writer.pos
+    if (this.closed || bytes === 0) return
+    this.#owner.traffic.bytesOut += bytes
+    this.#out.flush()
+    if (this.unread > MAX_UNSENT_BYTES_HARD) this.destroy()
     else this.#adjustReading()
   }
 

@@ -5,6 +5,7 @@ import { Reader, Writer } from '../../tc-core/base/bytes.ts'
 import type { Dialect } from '../../tc-core/base/fields.ts'
 import { type ByteStream, every, type Runtime } from '../../tc-core/base/runtime.ts'
 import type { AnyMessage, MessageOf } from '../../tc-core/base/schema.ts'
+import { WriteBuffer } from '../../tc-core/base/write-buffer.ts'
 import type { Client } from '../../tc-core/link/contract.ts'
 import { decompress } from '../../tc-core/wire/compression/compress.ts'
 import { type Frame, FrameReader, MAX_FRAME_BYTES, writeFrame } from '../../tc-core/wire/frame.ts'
@@ -35,7 +36,6 @@ const PING_TICKS = 5
 const SILENT_TICKS = 12
 /** Resource ids of one registration, in characters. Servers read frames of up to 8 MiB. */
 const MAX_LIST_LENGTH = 1024 * 1024
-const OUT_BYTES = 4096
 const NO_BODY = Buffer.alloc(0)
 
 /** Who a connection is registered as. The server writes both names into every transaction that begins over the connection. */
@@ -77,7 +77,7 @@ export class JavaConnection {
   readonly #registrations = new Set<number>()
   readonly #stopTicking: () => void
   readonly #protobuf = newContext()
-  #out = new Writer(OUT_BYTES)
+  readonly #out: WriteBuffer
   #flushing = false
   #isConnected = false
   #isRegistered = false
@@ -97,6 +97,7 @@ export class JavaConnection {
       () => {}
     )
     this.#stream = runtime.connect(address)
+    this.#out = new WriteBuffer(this.#stream)
     this.#stream.on('connect', () => {
       this.#isConnected = true
       this.#receivedAt = this.#ticks
@@ -125,7 +126,7 @@ export class JavaConnection {
 
   /** Bytes that the server has not read yet. */
   get unsent(): number {
-    return this.#out.pos + this.#stream.writableLength
+    return this.#out.unsent
   }
 
   #tick(): void {
@@ -220,7 +221,7 @@ export class JavaConnection {
   /** All frames of one turn of the event loop leave in one write. */
   send(messageType: number, id: number, body: Buffer): void {
     if (this.#isClosed) return
-    writeFrame(this.#out, { version: 1, messageType, codec: Codec.Seata, compressor: 0, id }, body)
+    writeFrame(this.#out.writer, { version: 1, messageType, codec: Codec.Seata, compressor: 0, id }, body)
     if (this.#flushing) return
     this.#flushing = true
     this.#owner.runtime.defer(() => this.#flush())
@@ -228,11 +229,7 @@ export class JavaConnection {
 
   #flush(): void {
     this.#flushing = false
-    if (this.#isClosed || this.#out.pos === 0) return
-    this.#stream.write(this.#out.written)
-    // If the kernel did not take everything at once, the stream still refers to the writer's bytes.
-    if (this.#stream.writableLength > 0) this.#out = new Writer(OUT_BYTES)
-    else this.#out.pos = 0
+    if (!this.#isClosed) this.#out.flush()
   }
 
   close(reason: string): void {

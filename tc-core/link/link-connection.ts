@@ -1,9 +1,10 @@
 // One end of a link: frames over a byte stream, with heartbeats. Frames sent in one turn of the event loop leave in one write.
 
-import { Reader, Writer } from '../base/bytes.ts'
+import { Reader } from '../base/bytes.ts'
 import { OWN_DIALECT } from '../base/fields.ts'
 import { type ByteStream, type Clock, every } from '../base/runtime.ts'
 import { type MessageOf, readFields, writeFields } from '../base/schema.ts'
+import { WriteBuffer } from '../base/write-buffer.ts'
 import { HEARTBEAT_MS, HELLO_MS, LINK_SILENT_MS } from './failover-times.ts'
 import { Hello, type LinkFrame, linkFrames, MAX_LINK_FRAME_BYTES, Ping } from './link-frames.ts'
 import { OLDEST_PROTOCOL, Protocol } from './protocol.ts'
@@ -24,7 +25,6 @@ export interface LinkHandler {
 const QUIET_HEARTBEATS = 3
 /** The link is closed if more bytes than this wait for the other side to read them. */
 const MAX_UNSENT_BYTES = 128 * 1024 * 1024
-const OUT_BYTES = 64 * 1024
 
 /** The reason of a link that the other side closed. */
 export const CLOSED_BY_OTHER = 'the other side closed the link'
@@ -33,7 +33,7 @@ export class LinkConnection {
   readonly #stream: ByteStream
   readonly #handler: LinkHandler
   readonly #clock: Clock
-  #out = new Writer(OUT_BYTES)
+  readonly #out: WriteBuffer
   #flushing = false
   /** When the next timer flushes (ms). */
   #flushAt = Number.POSITIVE_INFINITY
@@ -61,6 +61,7 @@ export class LinkConnection {
   constructor(stream: ByteStream, clock: Clock, handler: LinkHandler, protocol = new Protocol()) {
     this.#protocol = protocol
     this.#stream = stream
+    this.#out = new WriteBuffer(stream)
     this.#handler = handler
     this.#clock = clock
     this.#openedAt = this.receivedAt = this.#lastHeartbeatAt = clock.steady()
@@ -81,7 +82,7 @@ export class LinkConnection {
 
   /** Bytes that the other side has not accepted yet. */
   get unsent(): number {
-    return this.#out.pos + this.#stream.writableLength
+    return this.#out.unsent
   }
 
   get isQuiet(): boolean {
@@ -113,7 +114,7 @@ export class LinkConnection {
   send(frame: LinkFrame, waitMs = 0): void {
     // The next heartbeat closes a link that is refused. Here, the caller may be in the middle of a step.
     if (this.#closed || this.#refusal !== null) return
-    const w = this.#out
+    const w = this.#out.writer
     const before = w.pos
     const start = w.room(4)
     try {
@@ -144,14 +145,9 @@ export class LinkConnection {
 
   flush(): void {
     this.#flushing = false
-    if (this.#closed || this.#out.pos === 0) return
-    this.#stream.write(this.#out.written)
-    const { writableLength } = this.#stream
-    // An encrypted stream refers to the bytes of every write for a moment, so the next writer is only as large as usual.
-    if (writableLength > 0 || this.#out.bytes.length > 4 * OUT_BYTES)
-      this.#out = new Writer(Math.min(OUT_BYTES, 2 * this.#out.pos))
-    else this.#out.pos = 0
-    if (writableLength > MAX_UNSENT_BYTES) this.close('the other side does not read')
+    if (this.#closed || this.#out.writer.pos === 0) return
+    this.#out.flush()
+    if (this.unsent > MAX_UNSENT_BYTES) this.close('the other side does not read')
   }
 
   #onData(chunk: Buffer): void {

@@ -4,6 +4,7 @@ import type { ExceptionName } from '../../../tc-core/base/errors.ts'
 import type { Dialect } from '../../../tc-core/base/fields.ts'
 import { type ByteStream, every, type Runtime } from '../../../tc-core/base/runtime.ts'
 import type { AnyMessage, MessageOf } from '../../../tc-core/base/schema.ts'
+import { WriteBuffer } from '../../../tc-core/base/write-buffer.ts'
 import { decompress } from '../../../tc-core/wire/compression/compress.ts'
 import { type Frame, FrameReader, MAX_FRAME_BYTES, writeFrame } from '../../../tc-core/wire/frame.ts'
 import { Codec, MessageType, serializerName } from '../../../tc-core/wire/messages/codes.ts'
@@ -19,7 +20,6 @@ const MAX_SILENT_HEARTBEATS = 3
 export const MAX_UNSENT_BYTES = 8 * MAX_FRAME_BYTES
 /** Leaves room for the header and a traceparent. */
 const MAX_BODY_BYTES = MAX_FRAME_BYTES - 128
-const BUFFER_BYTES = 16 * 1024
 /** A buffer that has grown beyond this is not kept. */
 const MAX_KEPT_BYTES = 256 * 1024
 const NO_BODY = Buffer.alloc(0)
@@ -65,7 +65,7 @@ export class Connection {
   readonly #stopHeartbeats: () => void
   #stopExpiry: (() => void) | undefined
   #body = new Writer()
-  #out = new Writer(BUFFER_BYTES)
+  readonly #out: WriteBuffer
   #lastId: number
   #silentHeartbeats = 0
   #isFlushDue = false
@@ -74,6 +74,7 @@ export class Connection {
   /** @param stream connected already */
   constructor(stream: ByteStream, owner: ConnectionOwner) {
     this.#stream = stream
+    this.#out = new WriteBuffer(stream, MAX_KEPT_BYTES)
     this.#owner = owner
     // Java's server sends the answers for a lost connection to another one of the same application. They must not match a request there.
     this.#lastId = owner.runtime.below(2 ** 31)
@@ -133,7 +134,7 @@ export class Connection {
   /** All frames of one turn of the event loop leave in one write. */
   #send(messageType: number, id: number, body: Buffer, traceparent = ''): void {
     if (this.#isClosed) return
-    writeFrame(this.#out, { version: 1, messageType, codec: Codec.Seata, compressor: 0, id, traceparent }, body)
+    writeFrame(this.#out.writer, { version: 1, messageType, codec: Codec.Seata, compressor: 0, id, traceparent }, body)
     if (this.#isFlushDue) return
     this.#isFlushDue = true
     this.#owner.runtime.defer(this.#flush)
@@ -141,12 +142,9 @@ export class Connection {
 
   readonly #flush = (): void => {
     this.#isFlushDue = false
-    if (this.#isClosed || this.#out.pos === 0) return
+    if (this.#isClosed) return
     if (this.#stream.writableLength > MAX_UNSENT_BYTES) return this.close(new Error('the server does not read'))
-    this.#stream.write(this.#out.written)
-    // If the kernel did not take everything at once, the stream still refers to the buffer.
-    if (this.#stream.writableLength > 0 || this.#out.pos > MAX_KEPT_BYTES) this.#out = new Writer(BUFFER_BYTES)
-    else this.#out.pos = 0
+    this.#out.flush()
   }
 
   #receive(frame: Frame): void {
@@ -214,7 +212,7 @@ export class Connection {
   close(reason: Error): void {
     if (this.#isClosed) return
     this.#isClosed = true
-    if (this.#out.pos > 0) this.#stream.write(this.#out.written)
+    this.#out.flush()
     this.#stream.destroy()
     this.#stopHeartbeats()
     this.#stopExpiry?.()

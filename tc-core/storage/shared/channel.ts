@@ -1,11 +1,11 @@
 // One end of a connection between a process that has a store and one that shares it: frames over a local socket. Frames written in one turn of the
 // event loop leave in one write.
 import type { Socket } from 'node:net'
-import { Reader, Writer } from '../../base/bytes.ts'
+import { Reader, type Writer } from '../../base/bytes.ts'
+import { WriteBuffer } from '../../base/write-buffer.ts'
 import { MAX_VALUE_BYTES, StorageError } from '../common/port.ts'
 
 const LENGTH_BYTES = 4
-const OUT_BYTES = 64 * 1024
 /** Larger values are not copied into the other frames of their turn (bytes). */
 const MAX_COPIED_BYTES = 32 * 1024
 /** A value, its key, or the keys of a large deletion. */
@@ -24,7 +24,7 @@ export class Channel {
   readonly #socket: Socket
   readonly #handler: ChannelHandler
   readonly #reader = new Reader(Buffer.alloc(0))
-  #out = new Writer(OUT_BYTES)
+  readonly #out: WriteBuffer
   /** End of the last complete frame in `#out`. */
   #end = 0
   #flushing = false
@@ -39,6 +39,7 @@ export class Channel {
 
   constructor(socket: Socket, handler: ChannelHandler) {
     this.#socket = socket
+    this.#out = new WriteBuffer(socket)
     this.#handler = handler
     socket.on('data', (chunk: Buffer) => this.#receive(chunk))
     socket.on('drain', () => handler.drained())
@@ -53,7 +54,7 @@ export class Channel {
 
   /** Begins a frame. The caller writes its body and then calls `end`; without that call, the frame is dropped. */
   begin(kind: number, id: number): Writer {
-    const w = this.#out
+    const w = this.#out.writer
     w.pos = this.#end
     w.room(LENGTH_BYTES)
     w.u8(kind)
@@ -63,7 +64,7 @@ export class Channel {
 
   /** Ends a frame and returns its length. `value` is its last part, and must not change until the other side has answered. */
   end(value?: Uint8Array): number {
-    const w = this.#out
+    const w = this.#out.writer
     const length = w.pos - this.#end - LENGTH_BYTES + (value?.length ?? 0)
     if (length > MAX_FRAME_BYTES) throw new StorageError(`a request of ${length} bytes is too large`)
     w.setI32(this.#end, length)
@@ -82,13 +83,9 @@ export class Channel {
 
   #writeOut(): void {
     this.#flushing = false
-    const w = this.#out
-    w.pos = this.#end
+    this.#out.writer.pos = this.#end
     this.#end = 0
-    if (this.#closed || w.pos === 0) return
-    this.#socket.write(w.written)
-    // Bytes that the socket has not written yet must not change.
-    if (this.#socket.writableLength > 0 || w.bytes.length > 4 * OUT_BYTES) this.#out = new Writer(OUT_BYTES)
+    if (!this.#closed) this.#out.flush()
   }
 
   #receive(chunk: Buffer): void {
