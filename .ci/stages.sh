@@ -42,6 +42,17 @@ install_kubernetes() {
   ! command -v micromamba > /dev/null || micromamba create -qy -p "$work/kubernetes" -c conda-forge kubernetes-helm kubernetes-server
 }
 
+# Nor MySQL. It stays off the PATH, where tests look for MariaDB's programs.
+install_mysql() {
+  [ -x "$MYSQLD" ] || micromamba create -qy -p "$work/mysql" -c conda-forge mysql-server=8.4
+}
+
+# The oldest Node.js of `engines`. It runs TypeScript only with a flag.
+on_oldest_node() { # arguments of ava
+  npm install --no-audit --no-fund --ignore-scripts --prefix "$work/node" "node-linux-$(node -p process.arch)@$(node -p "require('./package.json').engines.node.slice(2)").0" || return 1
+  PATH=$(echo "$work"/node/node_modules/node-*/bin):$PATH NODE_OPTIONS='--experimental-strip-types --disable-warning=ExperimentalWarning' node_modules/.bin/ava "$@"
+}
+
 # Debian's etcd is old, so others are built from their Go module.
 build_etcd() ( # version
   mkdir -p "$work/etcd-$1" && cd "$work/etcd-$1" || exit 1
@@ -51,7 +62,7 @@ build_etcd() ( # version
 
 # Stages run in a shell of their own.
 export work
-export -f install_tools install_consul install_kubernetes build_etcd
+export -f install_tools install_consul install_kubernetes install_mysql on_oldest_node build_etcd
 
 # The number of tests with this result, from ava's closing lines ("3 tests passed") or from a line "3 passed, 0 failed".
 counted() { # result log

@@ -74,7 +74,7 @@ const MARIADB = {
   INET6: texts('::1', '::ffff:10.0.0.1'),
   'TEXT COMPRESSED CHARSET utf8mb4': text
 }
-const MYSQL = { 'VECTOR(2)': of("STRING_TO_VECTOR('[0.1, -2]')") }
+const MYSQL_9 = { 'VECTOR(2)': of("STRING_TO_VECTOR('[0.1, -2]')") }
 
 const schemaOf = (types: string[]) => `
   CREATE TABLE wide (id INT AUTO_INCREMENT PRIMARY KEY, place INT UNIQUE, ${types.map((type, i) => `c${i} ${type}`)},
@@ -137,7 +137,10 @@ atTest(
   'random statements over all types of columns are undone byte for byte',
   async (t, database) => {
     const [{ version }] = await database.sql('SELECT VERSION() AS version')
-    const types = { ...COMMON, ...(version.includes('MariaDB') ? MARIADB : MYSQL) }
+    const types = {
+      ...COMMON,
+      ...(version.includes('MariaDB') ? MARIADB : Number.parseInt(version, 10) >= 9 && MYSQL_9)
+    }
     await database.migrate(schemaOf(Object.keys(types)))
     const service = await database.service()
     const branch = fc.tuple(session, fc.array(statementOf(Object.values(types)), { minLength: 1, maxLength: 12 }))
