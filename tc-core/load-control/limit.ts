@@ -10,6 +10,8 @@ const MIN_SLOW_MS = 100
 const AVERAGED = 8
 /** Without any waiting begin, a limit lasts this long (ms). */
 const IDLE_MS = 10_000
+/** The transactions that ran before the limit may need this time to get out of each other's way (ms). */
+const SETTLE_MS = 10_000
 /** The baseline is measured again after this time (ms), which costs some failures. */
 const MAX_AGE_MS = 600_000
 /** The row has cooled down if, among so many transactions, its share has fallen to this part of what it was. */
@@ -133,7 +135,7 @@ export class Limit {
   /** A begin cannot wait any longer. Admitting it would bring the conflicts back, but it only fails here if it would probably fail anyway. */
   overflow(waiter: Waiter): void {
     if (this.failedShareBefore >= 0.5 && this.whyLifted === '') return waiter.fail()
-    this.whyLifted ||= 'begins wait too long'
+    if (this.#now - this.#since > SETTLE_MS) this.whyLifted ||= 'begins wait too long'
     waiter.admit()
   }
 

@@ -8,12 +8,14 @@ const CHECK_COMMITS = 12
 const CHECK_MS = 250
 /** Between two sizes, one failure weighs as much as so many commits. */
 const FAILURE_WEIGHT = 5
-/** A trial of another size ends after so many transactions, or when it is behind by so many commits. */
+/** A trial of another size ends after so many transactions, or when it is behind by so many commits, or ahead by twice as many. */
 const TRIAL_ENDS = 128
 const TRIAL_LOSS = 12
 /** Transactions between two trials. The number doubles with each trial in vain. */
 const MIN_INTERVAL = 256
 const MAX_INTERVAL = 2_048
+/** Slow transactions gain most from a larger size, so this time counts as one too (ms). */
+const SLOW_END_MS = 10
 /** A smaller size is tried earlier if transactions fail: each counts so many times. */
 const FAILURE_HASTE = 64
 
@@ -69,7 +71,7 @@ export class Search {
   #tryAnother(): void {
     const { ends, failures, ms } = this.tally
     const isSmaller = this.#triesSmaller && this.size > 1 && failures > 0
-    if (ends + (isSmaller ? FAILURE_HASTE * failures : 0) < this.#interval) return
+    if (Math.max(ends, ms / SLOW_END_MS) + (isSmaller ? FAILURE_HASTE * failures : 0) < this.#interval) return
     this.#before = { size: this.size, score: this.#score / Math.max(1, ms) }
     this.#resize(isSmaller ? this.size / 2 : this.size * 2)
   }
@@ -78,7 +80,7 @@ export class Search {
     const lead = this.#score - before.score * this.tally.ms
     const isSmaller = this.size < before.size
     // While most of the score is lost to failures, the way down needs no proof but the commits.
-    const isClear = isSmaller && before.score < 0 && this.tally.commits >= 2 * CHECK_COMMITS
+    const isClear = lead > 2 * TRIAL_LOSS || (isSmaller && before.score < 0 && this.tally.commits >= 2 * CHECK_COMMITS)
     if (!isBehind && !isClear && lead > -TRIAL_LOSS && this.tally.ends < TRIAL_ENDS) return
     const isBetter = !isBehind && (isClear || lead > (isSmaller ? 0 : TRIAL_LOSS))
     this.#before = null

@@ -102,6 +102,6 @@ test("a wait takes at most a quarter of the transaction's timeout", async (t) =>
 
 test('no begin is refused if transactions did not fail without the limit', async (t) => {
   const sale = await started({ rollbacks: 0 })
-  t.is((await sale.run(4, { callers: 600 })).refused, 0)
+  t.is((await sale.run(8, { callers: 600 })).refused, 0)
   t.deepEqual(reasons(sale), ['begins wait too long'])
 })
