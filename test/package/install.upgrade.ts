@@ -107,7 +107,7 @@ async function checkCommand(t: ExecutionContext, command: string): Promise<void>
     const [, folder] = /"([^"]*)lib\/uplot.css"/.exec(await (await get('/ui/')).text())!
     for (const name of Object.values(LIBRARIES)) t.is((await get(`/ui/${folder}lib/${name}`)).status, 200, name)
     // The router accepts an XID with a long host name.
-    t.regex(await (await get(`/api/v1/transactions/${'h'.repeat(110)}:1:2`)).text(), /SEATA_/)
+    t.regex(await (await get(`/api/v1/transactions/${'h'.repeat(110)}:1:2`)).text(), /there is no transaction/)
     child.kill('SIGKILL')
     t.notRegex(await log, /FSTDEP|incoming request/)
   }
