@@ -198,7 +198,7 @@ export class Gateway implements Downstream, IntakeTarget {
   }
 
   get traces(): boolean {
-    return this.#tracing.enabled
+    return this.#tracing.tracing.exports
   }
 
   get maxNameBytes(): number {
@@ -322,11 +322,12 @@ export class Gateway implements Downstream, IntakeTarget {
     return BigInt.asIntN(64, this.#firstIdempotencyKey + BigInt(number))
   }
 
-  answered(pending: Pending, failure: Failure | null): void {
+  answered(pending: Pending, failure: Failure | null, answer: Buffer): void {
     const seconds = (exactNow() - pending.arrivedAtExact) / 1000
     if (failure) this.#overload.requestFailed(failure)
     else this.#park.answered(pending.fragment)
     this.metrics.answered(pending.type, failure, seconds, pending.spans?.traceId)
+    if (this.#tracing.enabled && !pending.spans) this.#tracing.answered(pending, seconds * 1000, failure, answer)
   }
 
   refused(pending: Pending, reason: Refusal): void {
@@ -339,6 +340,7 @@ export class Gateway implements Downstream, IntakeTarget {
     if (step === 'propose') return this.#send(pending, '')
     if (step === 'route' || this.#canMoveBegin(pending)) return this.dispatch(pending)
     if (pending.waited === 0) this.metrics.parked++
+    pending.wasParked = true
     pending.spans?.parked(pending.fragment)
     if (!this.#park.add(pending)) this.#fail(pending, 'SEATA_OVERLOADED', this.#park.size)
   }

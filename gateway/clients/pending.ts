@@ -47,7 +47,7 @@ export interface PendingOwner {
   refused(pending: Pending, reason: Refusal): void
   /** A full fragment has refused the begin. Returns false if no other one is asked. */
   beginElsewhere(pending: Pending): boolean
-  answered(pending: Pending, failure: Failure | null): void
+  answered(pending: Pending, failure: Failure | null, answer: Buffer): void
 }
 
 const NONE: readonly number[] = []
@@ -87,6 +87,9 @@ export class Pending implements LinkRequest {
   readonly traceparent: string
   /** Null if the request is not traced. */
   spans: RequestSteps | null = null
+  /** For a span that is made afterwards. */
+  xid = ''
+  wasParked = false
   origin = ''
   /** The merged request that this is a part of; null if the request has its own frame. */
   readonly envelope: Envelope | null
@@ -156,7 +159,7 @@ export class Pending implements LinkRequest {
     if (failure?.code === 'SEATA_TOO_MANY_TRANSACTIONS' && this.#owner.beginElsewhere(this)) return
     this.session.answered()
     this.spans?.end(failure && { type: failure.exception, message: failure.message }, body)
-    this.#owner.answered(this, failure)
+    this.#owner.answered(this, failure, body)
     if (this.envelope) this.envelope.answer(this.part, body)
     else this.session.answer(this, body, this.#clientTraceparent)
   }

@@ -4,8 +4,8 @@ import type { Tracing } from '../../tc-core/telemetry/tracing.ts'
 import { isTraced } from '../../tc-core/wire/xid.ts'
 import type { Operations } from './operations.ts'
 
-export function withTraces(operations: Operations, tracing: Pick<Tracing, 'enabled' | 'keeps'>): Operations {
-  if (!tracing.enabled) return operations
+export function withTraces(operations: Operations, tracing: Pick<Tracing, 'exports' | 'keeps'>): Operations {
+  if (!tracing.exports) return operations
   const transaction: Operations['transaction'] = async (name) => {
     const found = await operations.transaction(name)
     if (found?.trace !== '' || found.server !== undefined) return found

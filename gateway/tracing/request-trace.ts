@@ -1,22 +1,16 @@
 // The spans of one request, from its frame to its answer: the request itself, the time it is parked, and each hop over a link.
 
-import type { Span, SpanContext } from '@opentelemetry/api'
+import type { SpanContext } from '@opentelemetry/api'
 import { formatTraceparent, isSampled } from '../../tc-core/base/traceparent.ts'
 import type { Refusal } from '../../tc-core/link/contract.ts'
 import { shownMessage } from '../../tc-core/link/shown-resource.ts'
-import {
-  Attribute,
-  EventName,
-  markFailed,
-  NOT_COMMITTED,
-  SpanKind,
-  SpanName,
-  type Tracing,
-  traceTime
-} from '../../tc-core/telemetry/tracing.ts'
+import type { Parent, Span } from '../../tc-core/telemetry/span.ts'
+import { Attribute, EventName, SpanKind, SpanName } from '../../tc-core/telemetry/span-names.ts'
+import { NOT_COMMITTED, type Tracing, traceTime } from '../../tc-core/telemetry/tracing.ts'
 import { statusName } from '../../tc-core/wire/messages/codes.ts'
-import { messages } from '../../tc-core/wire/messages/index.ts'
+import { GlobalBegin, GlobalLockQuery, GlobalReport, messages } from '../../tc-core/wire/messages/index.ts'
 import type { RequestSteps } from '../clients/pending.ts'
+import { endsTransaction } from '../clients/treatment.ts'
 
 /** What a trace needs to know of its request. */
 interface TracedRequest {
@@ -24,6 +18,17 @@ interface TracedRequest {
   readonly fragment: number
   readonly client: { readonly applicationId: string }
   readonly session: { readonly ip: string; readonly port: number }
+}
+
+interface Details {
+  /** See `subjectOf`. */
+  readonly subject?: string
+  /** Of a begin: for how many transactions it stands. */
+  readonly weight?: number
+  /** The begin was already sent under another XID. */
+  readonly proposedBefore?: boolean
+  /** It goes to a Java server, which makes no spans. */
+  readonly isJava?: boolean
 }
 
 /** All spans are exported together when the request ends, outer spans first, so that no span is ever without its parent. */
@@ -35,35 +40,37 @@ export class RequestTrace implements RequestSteps {
   readonly #inner: { readonly span: Span; end: number }[] = []
   #link: SpanContext | null = null
   #attempt = 0
-  /** The result contains the outcome of the transaction, and no other span does. */
-  readonly #hasOutcome: boolean
+  readonly #type: number
+  readonly #isJava: boolean
 
-  /**
-   * @param xid empty if no transaction began
-   * @param proposedBefore the begin was already sent under another XID
-   */
+  /** @param xid empty if no transaction began */
   constructor(
     tracing: Tracing,
     request: TracedRequest,
     xid: string,
-    parent: SpanContext,
+    parent: Parent,
     start: number,
-    proposedBefore = false,
-    hasOutcome = false
+    { subject = '', weight = 0, proposedBefore = false, isJava = false }: Details = {}
   ) {
     this.#tracing = tracing
-    this.#hasOutcome = hasOutcome
+    this.#type = request.type
+    this.#isJava = isJava
     const method = `seata.TC/${messages.find(request.type)?.name ?? '_OTHER'}`
     const { client, session } = request
     this.#server = tracing
-      .startSpan(method, SpanKind.SERVER, parent, start)
+      .startSpan(xid, method, SpanKind.SERVER, parent, start)
       .setAttribute('rpc.system.name', 'seata')
       .setAttribute('rpc.method', method)
       .setAttribute('client.address', session.ip)
       .setAttribute('client.port', session.port)
       .setAttribute(Attribute.Xid, xid)
       .setAttribute(Attribute.Application, client.applicationId)
-    this.#context = this.#server.spanContext()
+    this.#context = this.#server.context
+    if (subject !== '')
+      this.#server.setAttribute(request.type === GlobalBegin.code ? Attribute.Name : Attribute.Resource, subject)
+    if (weight > 0) this.#server.setAttribute(Attribute.Weight, Math.round(weight * 100) / 100)
+    if (isJava) this.#server.setAttribute(Attribute.Upstream, 'java')
+    if (parent.isLocal) this.#server.setAttribute(Attribute.Outline, true)
     if (proposedBefore) this.#server.addEvent(EventName.ProposedAnew, {}, start)
     this.routed(request.fragment, start)
   }
@@ -78,7 +85,7 @@ export class RequestTrace implements RequestSteps {
   }
 
   get traceId(): string {
-    return isSampled(this.#context) ? this.#context.traceId : ''
+    return this.#tracing.exports && isSampled(this.#context) ? this.#context.traceId : ''
   }
 
   get clientTraceparent(): string {
@@ -87,14 +94,17 @@ export class RequestTrace implements RequestSteps {
 
   proposedAnew(xid: string, fragment: number): void {
     const now = traceTime()
-    this.#server.setAttribute(Attribute.Xid, xid)
+    this.#server.setAttribute(Attribute.Xid, xid).xid = xid
+    for (const { span } of this.#inner) span.xid = xid
     this.#server.addEvent(EventName.ProposedAnew, {}, now)
     this.routed(fragment, now)
   }
 
   #open(name: string, kind: SpanKind, fragment: number, now: number): Span {
     this.#close(now)
-    const span = this.#tracing.startSpan(name, kind, this.#context, now).setAttribute(Attribute.Fragment, fragment)
+    const span = this.#tracing
+      .startSpan(this.#server.xid, name, kind, this.#context, now)
+      .setAttribute(Attribute.Fragment, fragment)
     this.#inner.push({ span, end: 0 })
     return span
   }
@@ -103,7 +113,7 @@ export class RequestTrace implements RequestSteps {
   #close(now: number, reason?: string): void {
     const last = this.#inner.at(-1)
     if (last && last.end === 0) {
-      if (reason) markFailed(last.span, reason)
+      if (reason) last.span.fail(reason)
       last.end = now
     }
   }
@@ -115,7 +125,7 @@ export class RequestTrace implements RequestSteps {
 
   hop(node: string, fragment: number, now = traceTime()): void {
     const span = this.#open(SpanName.Link, SpanKind.CLIENT, fragment, now)
-    this.#link = span.setAttribute(Attribute.Node, node).setAttribute(Attribute.Attempt, this.#attempt).spanContext()
+    this.#link = span.setAttribute(Attribute.Node, node).setAttribute(Attribute.Attempt, this.#attempt).context
   }
 
   refused(reason: Refusal, now = traceTime()): void {
@@ -129,11 +139,18 @@ export class RequestTrace implements RequestSteps {
     this.#open(SpanName.Park, SpanKind.INTERNAL, fragment, now)
   }
 
+  /** Adds a wait that is over. */
+  waited(name: string, fragment: number, from: number, to: number): void {
+    this.#open(name, SpanKind.INTERNAL, fragment, from)
+    this.#close(to)
+  }
+
   end(failure: { type: string; message: string } | null, answer: Buffer | null): void {
     const now = traceTime()
     this.#close(now, failure?.type)
-    if (failure) markFailed(this.#server, failure.type, shownMessage(failure.message))
-    else if (answer && this.#hasOutcome) this.#addOutcome(answer)
+    if (failure) this.#server.fail(failure.type, shownMessage(failure.message))
+    else if (answer && hasOutcome(this.#type)) this.#addOutcome(answer)
+    else if (this.#type === GlobalLockQuery.code && answer?.at(-1) === 0) this.#server.fail('LockKeyConflict')
     this.#server.end(now)
     for (const { span, end } of this.#inner) span.end(end)
   }
@@ -143,6 +160,10 @@ export class RequestTrace implements RequestSteps {
     const status = result.at(-1)!
     this.#server.setAttribute(Attribute.Status, statusName(status))
     const reason = NOT_COMMITTED[status]
-    if (reason) markFailed(this.#server, reason)
+    // Our own nodes say it on the span of the transaction.
+    if (reason && this.#isJava) this.#server.fail(reason)
   }
 }
+
+/** Whether the result of such a request has the outcome of its transaction. */
+export const hasOutcome = (type: number): boolean => endsTransaction(type) || type === GlobalReport.code

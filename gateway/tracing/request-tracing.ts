@@ -4,12 +4,16 @@ import type { SpanContext } from '@opentelemetry/api'
 import { RecentMap } from '../../tc-core/base/collections.ts'
 import { isSampled, parseTraceparent } from '../../tc-core/base/traceparent.ts'
 import type { BranchCall, CallDone, Upstream } from '../../tc-core/link/contract.ts'
-import { shownResource } from '../../tc-core/link/shown-resource.ts'
+import { shownMessage, shownResource } from '../../tc-core/link/shown-resource.ts'
+import { SLOW_MS } from '../../tc-core/telemetry/sampling.ts'
+import { Attribute, SpanName } from '../../tc-core/telemetry/span-names.ts'
 import { rootSpanIdOf } from '../../tc-core/telemetry/trace-context.ts'
-import { Attribute, EventName, markFailed, SpanKind, type Tracing, traceTime } from '../../tc-core/telemetry/tracing.ts'
-import { timeOf } from '../../tc-core/wire/xid.ts'
+import { endRmCall, isRmDone, type Tracing, traceTime } from '../../tc-core/telemetry/tracing.ts'
+import type { Failure } from '../../tc-core/wire/failure.ts'
+import { isTraced, timeOf } from '../../tc-core/wire/xid.ts'
 import type { Pending } from '../clients/pending.ts'
 import { BeginTrace } from './begin-trace.ts'
+import { subjectOf } from './request-body.ts'
 import { RequestTrace } from './request-trace.ts'
 import { ServerTracing } from './server-tracing.ts'
 
@@ -22,6 +26,8 @@ export class GatewayTracing {
   readonly #origins = new RecentMap<string, string>(REMEMBERED)
   readonly #upstream: Pick<Upstream, 'xidsBy'>
   readonly #servers: ServerTracing
+  /** Of the begin that is being dispatched. */
+  #weight = 0
 
   constructor(tracing: Tracing, upstream: Pick<Upstream, 'xidsBy'>) {
     this.tracing = tracing
@@ -41,12 +47,15 @@ export class GatewayTracing {
   isTraced({ traceparent, fragment, arrivedAt: since }: Pending): boolean {
     if (this.#xidsBy(fragment) !== 'gateway') return false
     const client = this.tracing.followsClients ? parseTraceparent(traceparent) : null
-    return client ? isSampled(client) : this.tracing.sample(since)
+    this.#weight = client ? this.tracing.follow(client) : this.tracing.sample(since)
+    return this.#weight > 0
   }
 
   /** The request is about to be sent to its fragment, under this XID. Called again when it is dispatched again. */
   dispatched(pending: Pending, xid: string, isBegin: boolean): void {
     const { spans, traceparent } = pending
+    pending.xid = xid
+    this.tracing.requests.add(pending.arrivedAt)
     const xidsBy = this.#xidsBy(pending.fragment)
     // The request is dispatched again when it is known.
     if (xidsBy === 'unknown') return
@@ -56,6 +65,8 @@ export class GatewayTracing {
       else if (!(spans instanceof BeginTrace)) pending.spans = this.#servers.begins(pending)
       return
     }
+    // Nearly all requests at a high load.
+    if (spans === null && traceparent === '' && !isTraced(xid)) return
     const client = parseTraceparent(traceparent)
     if (isBegin && client) this.#origins.set(xid, traceparent)
     const origin = traceparent || (isBegin ? '' : (this.#origins.get(xid) ?? ''))
@@ -63,12 +74,39 @@ export class GatewayTracing {
     const parent = followed ? (isSampled(client) ? client : null) : this.tracing.contextOf(xid, origin)
     // The trace id derives from the XID unless the client chose one. So a new XID needs a new trace, and the spans of the old one are dropped.
     if (spans instanceof RequestTrace && client) spans.proposedAnew(xid, pending.fragment)
-    else {
-      // A transaction begins in the millisecond that its XID names.
-      const start = isBegin && !spans ? Math.max(traceTime(), timeOf(xid)) : traceTime()
-      pending.spans = parent ? new RequestTrace(this.tracing, pending, xid, parent, start, spans !== null) : null
-    }
+    else if (!parent) pending.spans = null
+    else if (isBegin) pending.spans = this.#begin(pending, xid, parent)
+    else
+      pending.spans = new RequestTrace(this.tracing, pending, xid, parent, traceTime(), { subject: subjectOf(pending) })
     if (isBegin) pending.origin = traceparent
+  }
+
+  #begin(pending: Pending, xid: string, parent: SpanContext): RequestTrace {
+    const proposedBefore = pending.sentAt !== 0
+    // A transaction begins in the millisecond that its XID names.
+    const now = Math.max(traceTime(), timeOf(xid))
+    const start = proposedBefore ? now - (performance.now() - pending.arrivedAtExact) : now
+    const details = { subject: subjectOf(pending), weight: this.#weight, proposedBefore }
+    const trace = new RequestTrace(this.tracing, pending, xid, parent, start, details)
+    if (pending.wasParked) trace.waited(SpanName.Park, pending.fragment, start, now)
+    return trace
+  }
+
+  /** A request without spans was answered after so many ms. If it stands out, it gets one now. */
+  answered(pending: Pending, ms: number, failure: Failure | null, answer: Buffer): void {
+    const { tracing } = this
+    const { xid, fragment } = pending
+    const isJava = this.#xidsBy(fragment) === 'server'
+    // Our own leaders make outlines themselves, but do not know how long a request has waited for them.
+    const isWanted = isJava
+      ? this.#servers.answered(pending, ms, failure, answer)
+      : ms >= SLOW_MS && pending.wasParked && tracing.wantsOutline(ms, failure !== null)
+    if (!isWanted || xid === '') return
+    const start = traceTime() - ms
+    const trace = new RequestTrace(tracing, pending, xid, tracing.localContextOf(xid), start, { isJava })
+    const waited = failure ? ms : Math.min(ms, pending.sentAt - pending.arrivedAt)
+    if (pending.wasParked) trace.waited(SpanName.Park, fragment, start, start + waited)
+    trace.end(failure && { type: failure.exception, message: failure.message }, answer)
   }
 
   /**
@@ -76,31 +114,28 @@ export class GatewayTracing {
    * none, because the leader's own span says the same.
    */
   called(call: BranchCall, done: CallDone): CallDone {
-    // The closure must not hold the call itself: the answer may take minutes, and the call's application data may be large.
-    const { node, kind, xid, branchId, resourceId, clientId } = call
-    if (!this.enabled || node === undefined) return done
+    if (!this.enabled || call.node === undefined) return done
+    if (call.trace === undefined) return this.#timed(call, done, this.#servers.contextOf(call.xid))
     const caller = parseTraceparent(call.trace)
-    const parent = call.trace === undefined ? this.#servers.contextOf(xid) : caller && this.#parentFor(caller, xid)
-    if (!parent) return done
-    const links = caller ? [{ context: caller }] : []
+    if (caller) return this.#timed(call, done, this.#parentFor(caller, call.xid), [caller])
+    // The node makes no spans, as those of version 0.3 without an SDK.
+    const isWanted = isTraced(call.xid) && this.tracing.buffer && this.tracing.admitKept(traceTime())
+    return isWanted ? this.#timed(call, done, this.tracing.localContextOf(call.xid)) : done
+  }
+
+  /** @param parent null if the transaction is not sampled: then only a call that stands out gets a span */
+  #timed(call: BranchCall, done: CallDone, parent: SpanContext | null, links?: SpanContext[]): CallDone {
+    // The closure must not hold the call itself: the answer may take minutes, and the call's application data may be large.
+    const { node = '', kind, xid, branchId, resourceId, clientId } = call
+    const { tracing } = this
     const start = traceTime()
     return (outcome, text) => {
-      const method = `seata.RM/${kind === 'commit' ? 'BranchCommit' : 'BranchRollback'}`
-      const span = this.tracing
-        .startSpan(method, SpanKind.CLIENT, parent, start, links)
-        .setAttribute('rpc.system.name', 'seata')
-        .setAttribute('rpc.method', method)
-        .setAttribute(Attribute.Xid, xid)
-        .setAttribute(Attribute.Node, node)
-        .setAttribute(Attribute.BranchId, String(branchId))
-        .setAttribute(Attribute.Resource, shownResource(resourceId))
-        .setAttribute(Attribute.Client, clientId)
-      if (typeof outcome === 'number')
-        span.addEvent(EventName.RmAnswer, { [Attribute.BranchStatus]: outcome }, traceTime())
-      else markFailed(span, outcome)
-      const isAwaited = done(outcome, text)
-      span.end(traceTime())
-      return isAwaited
+      if (parent || this.#servers.outline(xid, traceTime() - start, !isRmDone(outcome))) {
+        const shown = { xid, kind, branchId, clientId, resourceId: shownResource(resourceId) }
+        const span = tracing.startRmCall(shown, parent ?? tracing.localContextOf(xid), start, links)
+        endRmCall(span.setAttribute(Attribute.Node, node), outcome, shownMessage(text ?? ''))
+      }
+      return done(outcome, text)
     }
   }
 

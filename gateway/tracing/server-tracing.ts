@@ -1,45 +1,94 @@
 // Traces transactions whose XIDs are chosen by the server that serves them. Such servers do not trace, and the gateways on the way of a transaction do
 // not talk to each other, so everything that they have to agree on follows from the XID.
 import type { SpanContext } from '@opentelemetry/api'
-import { Reader } from '../../tc-core/base/bytes.ts'
 import { RecentMap } from '../../tc-core/base/collections.ts'
-import type { MessageOf } from '../../tc-core/base/schema.ts'
 import { isSampled, parseTraceparent } from '../../tc-core/base/traceparent.ts'
-import { Attribute, type Tracing, traceTime } from '../../tc-core/telemetry/tracing.ts'
-import { type GlobalBegin, readBody } from '../../tc-core/wire/messages/index.ts'
+import type { Client } from '../../tc-core/link/contract.ts'
+import { Attribute } from '../../tc-core/telemetry/span-names.ts'
+import { isFailure, MAX_NAME, shortened } from '../../tc-core/telemetry/trace-head.ts'
+import { type Tracing, traceTime } from '../../tc-core/telemetry/tracing.ts'
+import type { Failure } from '../../tc-core/wire/failure.ts'
+import { statusName } from '../../tc-core/wire/messages/codes.ts'
 import type { Pending } from '../clients/pending.ts'
-import { endsTransaction } from '../clients/treatment.ts'
 import { BeginTrace } from './begin-trace.ts'
-import { RequestTrace } from './request-trace.ts'
+import { subjectOf } from './request-body.ts'
+import { hasOutcome, RequestTrace } from './request-trace.ts'
 
 /** Maximum number of transactions whose decision is remembered; the oldest are forgotten first. */
 const REMEMBERED = 20_000
+/** The same for open transactions that may still get an outline. */
+const MAX_OPEN = 2_000
 /** As the parent of a span: it has none. */
 const NO_PARENT: SpanContext = { traceId: '', spanId: '', traceFlags: 0 }
+
+interface Begun {
+  readonly name: string
+  readonly client: Client
+  readonly since: number
+  hasOutline: boolean
+}
 
 export class ServerTracing {
   readonly #tracing: Tracing
   /** By XID: the traceparent of the client that began the transaction, which may be empty. Null if the transaction is not traced. */
   readonly #origins = new RecentMap<string, string | null>(REMEMBERED)
+  /** Open transactions that began here and are not sampled. */
+  readonly #open = new RecentMap<string, Begun>(MAX_OPEN)
+  /** Of the transaction that was decided on last. */
+  #weight = 0
 
   constructor(tracing: Tracing) {
     this.#tracing = tracing
   }
 
   begins(pending: Pending): BeginTrace {
+    const name = subjectOf(pending)
     return new BeginTrace(pending.dialect, (xid, since) => {
-      if (xid === '') return this.#failed(pending, since)
+      if (xid === '') return this.#failed(pending, name, since)
       const parent = this.#parentOf(pending, xid, true)
-      if (!parent) return null
-      this.#addTransaction(pending, xid, since)
-      return new RequestTrace(this.#tracing, pending, xid, parent, since)
+      const { client, traceparent } = pending
+      if (!parent) {
+        if (this.#tracing.buffer)
+          this.#open.set(xid, { name: shortened(name, MAX_NAME), client, since, hasOutline: false })
+        return null
+      }
+      this.#addTransaction(xid, traceparent, { name, client, since, hasOutline: false })
+      return new RequestTrace(this.#tracing, pending, xid, parent, since, {
+        subject: name,
+        weight: this.#weight,
+        isJava: true
+      })
     })
   }
 
   requests(pending: Pending, xid: string): RequestTrace | null {
     const parent = this.#parentOf(pending, xid, false)
     if (!parent) return null
-    return new RequestTrace(this.#tracing, pending, xid, parent, traceTime(), false, endsTransaction(pending.type))
+    return new RequestTrace(this.#tracing, pending, xid, parent, traceTime(), {
+      subject: subjectOf(pending),
+      isJava: true
+    })
+  }
+
+  /** Whether this request of a transaction that was not sampled gets a span after all. */
+  answered({ xid, type }: Pending, ms: number, failure: Failure | null, answer: Buffer): boolean {
+    if (!hasOutcome(type)) return this.outline(xid, ms, failure !== null)
+    const begun = this.#open.get(xid)
+    const hasFailed = failure !== null || isFailure(statusName(answer.at(-1)!))
+    const isWanted = begun?.hasOutline || this.outline(xid, begun ? traceTime() - begun.since : ms, hasFailed)
+    this.#open.delete(xid)
+    return isWanted
+  }
+
+  /** Returns whether something of a transaction that was not sampled stands out. If so, the transaction gets an outline. */
+  outline(xid: string, ms: number, hasFailed: boolean): boolean {
+    if (!this.#tracing.wantsOutline(ms, hasFailed)) return false
+    const begun = this.#open.get(xid)
+    if (begun && !begun.hasOutline) {
+      begun.hasOutline = true
+      this.#addTransaction(xid, '', begun)
+    }
+    return true
   }
 
   /** The parent of phase-two calls; null if the transaction is not traced. */
@@ -48,10 +97,11 @@ export class ServerTracing {
   }
 
   /** A begin without a transaction is a trace of its own, unless the client has one. */
-  #failed(pending: Pending, since: number): RequestTrace | null {
+  #failed(pending: Pending, subject: string, since: number): RequestTrace | null {
     const client = this.#followed(pending.traceparent)
-    const isTraced = client ? isSampled(client) : this.#tracing.sample(pending.arrivedAt)
-    return isTraced ? new RequestTrace(this.#tracing, pending, '', client ?? NO_PARENT, since) : null
+    const weight = client ? this.#tracing.follow(client) : this.#tracing.sample(pending.arrivedAt)
+    if (weight === 0) return null
+    return new RequestTrace(this.#tracing, pending, '', client ?? NO_PARENT, since, { subject, weight, isJava: true })
   }
 
   /** The context of a client whose decision counts. */
@@ -67,12 +117,12 @@ export class ServerTracing {
 
   #contextOf(xid: string, traceparent: string, isBegin: boolean): SpanContext | null {
     // The lock query of a local transaction has no XID.
-    if (xid === '') return null
+    if (xid === '' || xid.length > MAX_NAME) return null
     let origin = this.#origins.get(xid)
     if (origin === undefined) {
       const client = this.#followed(traceparent)
-      const isTraced = client ? isSampled(client) : this.#tracing.sampleByXid(xid, isBegin, traceTime())
-      this.#origins.set(xid, (origin = isTraced ? traceparent : null))
+      this.#weight = client ? this.#tracing.follow(client) : this.#tracing.sampleByXid(xid, isBegin, traceTime())
+      this.#origins.set(xid, (origin = this.#weight > 0 ? traceparent : null))
     }
     return origin === null ? null : this.#tracing.contextOf(xid, origin, true)
   }
@@ -81,14 +131,14 @@ export class ServerTracing {
    * The transaction's own span, the parent of all others. It covers only the begin: nobody sees the end of every transaction, and now no other gateway
    * can know the XID yet. So there is exactly one such span, and it is sent before any span that needs it.
    */
-  #addTransaction({ traceparent, client, bytes, start, end, dialect }: Pending, xid: string, since: number): void {
-    const { transactionName } = readBody(new Reader(bytes, start, end), dialect) as MessageOf<typeof GlobalBegin>
-    this.#tracing
-      .transactionSpan(xid, traceparent, since)
-      ?.setAttribute(Attribute.Xid, xid)
-      .setAttribute(Attribute.Name, transactionName)
+  #addTransaction(xid: string, traceparent: string, { name, client, since, hasOutline }: Begun): void {
+    const span = this.#tracing
+      .transactionSpan(xid, traceparent, since, hasOutline)
+      .setAttribute(Attribute.Name, name)
       .setAttribute(Attribute.Application, client.applicationId)
       .setAttribute(Attribute.Group, client.transactionServiceGroup)
-      .end(traceTime())
+      .setAttribute(Attribute.Upstream, 'java')
+    if (hasOutline) span.setAttribute(Attribute.Outline, true)
+    span.end(traceTime())
   }
 }

@@ -26,6 +26,7 @@ import type { EventLog } from './events/event-log.ts'
 import { Events } from './events/events.ts'
 import { recentRoutes } from './events/routes.ts'
 import { seataConsoleRoutes } from './seata-console/routes.ts'
+import { traceRoutes } from './traces/routes.ts'
 
 export interface GatewayApiContext {
   readonly config: Config
@@ -35,6 +36,7 @@ export interface GatewayApiContext {
   readonly gateway: Gateway
   readonly backend: Backend
   readonly others: () => readonly OtherGateway[]
+  readonly worker: { readonly others: readonly { readonly urls: readonly string[] }[] }
   readonly tracing: Tracing
   readonly eventLog: EventLog
   readonly openAlerts: OpenAlerts
@@ -70,6 +72,13 @@ export async function gatewayApi(scope: FastifyInstance, context: GatewayApiCont
 
   scope.register(apiRoutes, { operations, ownClients, backend, shutdown, key })
   scope.register(recentRoutes, { events, gateway, others, logRefusal, shutdown })
+  // With only Java servers there is no cluster, but the workers of one command know each other.
+  const workers = () => context.worker.others.flatMap(({ urls }) => urls.map((url) => ({ name: url, url, key })))
+  scope.register(traceRoutes, {
+    own: { name: backend.httpOf ? backend.name : config.name || backend.name, buffer: context.tracing.buffer },
+    others: backend.httpOf ? processes : workers,
+    logRefusal
+  })
   const status: StatusOptions = {
     name: backend.name,
     role: backend.local ? 'coordinator' : 'gateway',

@@ -2,6 +2,7 @@
 import type { FastifyInstance } from 'fastify'
 import type { Audit } from '../../tc-core/base/audit.ts'
 import type { ClusterNode } from '../../tc-core/node/cluster-node.ts'
+import type { Tracing } from '../../tc-core/telemetry/tracing.ts'
 import type { OpenAlerts } from '../alerts/open-alerts.ts'
 import type { NoteChange } from '../backend/change.ts'
 import type { Config } from '../config/config.ts'
@@ -11,12 +12,14 @@ import { clusterRoutes } from './cluster/cluster-routes.ts'
 import { memberRoutes } from './cluster/member-routes.ts'
 import { NODE_EVENTS_ROUTE } from './cluster/node-roles.ts'
 import type { EventLog } from './events/event-log.ts'
+import { spansRoute } from './traces/gather.ts'
 
 export interface NodeApiContext {
   readonly name: string
   readonly config: Pick<Config, 'clusterKey'>
   readonly node: ClusterNode
   readonly audit: Audit
+  readonly tracing: Tracing
   /** What has happened at this node. Gateways add it to what they have noticed. */
   readonly eventLog: EventLog
   readonly openAlerts: OpenAlerts
@@ -33,6 +36,7 @@ export async function nodeApi(scope: FastifyInstance, context: NodeApiContext): 
     others: () => []
   })
   scope.get(NODE_EVENTS_ROUTE.url, NODE_EVENTS_ROUTE, () => ({ items: events.items, unavailable: [] }))
+  scope.register(spansRoute, { name, buffer: context.tracing.buffer })
   const note: NoteChange = (change, by) => events.add(change, by)
   for (const routes of [clusterRoutes, memberRoutes])
     scope.register(routes, { node, key: config.clusterKey, note, audit })

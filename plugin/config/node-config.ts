@@ -2,6 +2,7 @@
 import { formatAddress, parseAddress, reachable } from '../../tc-core/base/address.ts'
 import { type Config, configure } from './config.ts'
 import { hasOption, optionsFor } from './options/options.ts'
+import { routeGroupsOf } from './options/routes.ts'
 
 export const PLAIN = { tls: 'optional', tlsClients: '', tlsCert: '', tlsKey: '', tlsCa: '' } as const
 
@@ -13,6 +14,7 @@ export function nodeConfig(config: Config): Config {
     ...configure({}, 'node'),
     ...(Object.fromEntries(values) as Config),
     advertise: '',
+    consoleTraces: config.consoleTraces && routeGroupsOf(config.routes).has('console'),
     consoleUrl: consoleOf(config)
   }
 }

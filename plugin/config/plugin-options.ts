@@ -76,6 +76,8 @@ export type PluginOptions = {
   shardingStrategy?: string
   /** Where transactions begin. rows: in the fragment that holds the row locks which earlier transactions of the same name needed, unless it is busy. none: in any fragment. Default: `rows`. */
   beginAffinity?: Choice<'rows' | 'none'>
+  /** Keeps recent spans in memory for the page Traces (docs/tracing.md) of the console. A gateway does so only if it serves the console. Default: `true`. */
+  consoleTraces?: Switch
   /** Transactions that are traced even if sampling leaves them out, from the moment at which they roll back, time out or turn out to be slow. Allowed: none, or some of rollback,timeout,slow. Default: `rollback,timeout,slow`. */
   traceKeep?: Choices<'none' | 'rollback' | 'timeout' | 'slow'>
   /** Maximum number of traced transactions for each second and process. Further transactions are not traced at all. The same limit applies separately to traceKeep. Allowed: a whole number, 0 or more. Default: `100`. */

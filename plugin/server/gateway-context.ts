@@ -15,7 +15,7 @@ import { httpOnSeataPort } from '../http/seata-port-http.ts'
 import { limitClients } from '../system/open-files.ts'
 import { CLOSE_TIMEOUT_MS, DRAIN_TIMEOUT_MS } from '../system/shutdown.ts'
 import { VERSION } from '../system/version.ts'
-import { joinTracing } from '../telemetry/telemetry.ts'
+import { joinTracing, spanBufferOf } from '../telemetry/telemetry.ts'
 import { backendOf } from './backend.ts'
 import type { Context } from './features.ts'
 import { otherGateways } from './other-gateways.ts'
@@ -33,9 +33,10 @@ export async function openGateway(app: FastifyInstance, common: Context, prefix:
   // Before the log is read: it may contain more than fits.
   memory.watch(logger)
   const metadata = new Metadata()
-  const tracing = joinTracing(config, process.env)
-  const backend = await backendOf({ config, logger, metadata, tracing, audit, tls, worker })
   const served = routeGroupsOf(config.routes)
+  const buffer = served.has('console') ? spanBufferOf(config, config.peers || worker.localCluster !== null) : null
+  const tracing = joinTracing(config, process.env, buffer)
+  const backend = await backendOf({ config, logger, metadata, tracing, audit, tls, worker })
   // With a Fastify instance of their own, nothing of the app applies to the routes.
   const hasOwnServer = served.size > 0 && config.routesAddress !== ''
   const server = hasOwnServer ? (await import('./http.ts')).createServer({ loggerInstance: logger }) : app

@@ -28,7 +28,7 @@ import { CLOSE_TIMEOUT_MS, DRAIN_TIMEOUT_MS } from '../system/shutdown.ts'
 import { VERSION } from '../system/version.ts'
 import { healthRoutes } from '../telemetry/health.ts'
 import { metricsRoutes } from '../telemetry/metrics.ts'
-import { joinTracing } from '../telemetry/telemetry.ts'
+import { joinTracing, spanBufferOf } from '../telemetry/telemetry.ts'
 import { openContext, registerFeatures, warnIfOpen } from './features.ts'
 import { addressOf, listen } from './http.ts'
 import type { Tls } from './security.ts'
@@ -79,6 +79,7 @@ export async function openNode(given: Config, app: FastifyInstance, worker: Work
   const { security, shutdown, families } = common
   const { tls } = security
   const runtime = worker.localCluster?.links.runtime ?? tls?.links
+  const tracing = joinTracing(config, process.env, spanBufferOf(config, worker.localCluster !== null))
   const node = new ClusterNode({
     cluster: config.cluster,
     name,
@@ -108,7 +109,7 @@ export async function openNode(given: Config, app: FastifyInstance, worker: Work
     }),
     logger: app.log,
     audit: security.audit,
-    tracing: joinTracing(config, process.env),
+    tracing,
     ...(runtime && { runtime }),
     ...(config.advertise !== '' && { advertise: config.advertise })
   })
@@ -158,6 +159,7 @@ export async function openNode(given: Config, app: FastifyInstance, worker: Work
   const context = {
     ...common,
     eventLog,
+    tracing,
     name,
     node,
     health,

@@ -1,7 +1,8 @@
 // Sets up tracing: starts an SDK if OpenTelemetry's variables ask for it, or joins the SDK that the process already has.
 import { hasTracerProvider } from '../../tc-core/base/app-sdk.ts'
 import { type Logger, RateLimited } from '../../tc-core/base/logger.ts'
-import { KEEPS, type Keep, NO_TRACING, openTelemetry, Tracing } from '../../tc-core/telemetry/tracing.ts'
+import { BUFFER_BYTES, SpanBuffer } from '../../tc-core/telemetry/span-buffer.ts'
+import { KEEPS, type Keep, openTelemetry, startWithIds, Tracing } from '../../tc-core/telemetry/tracing.ts'
 import type { Config } from '../config/config.ts'
 import type { Command } from '../config/options/options.ts'
 import { withTimeout } from '../system/shutdown.ts'
@@ -79,23 +80,30 @@ export async function startSdk(
   return () => withTimeout(SHUTDOWN_MS, 'sending the last spans', end(), logger)
 }
 
-/** Returns the tracing by the SDK of this process, which is the command's or the host app's. Without an SDK, nothing is traced. */
+/** @param isShared a gateway and a node in this process have a buffer each */
+export function spanBufferOf({ consoleTraces }: Pick<Config, 'consoleTraces'>, isShared: boolean): SpanBuffer | null {
+  return consoleTraces ? new SpanBuffer(isShared ? BUFFER_BYTES / 2 : BUFFER_BYTES) : null
+}
+
+/** Returns the tracing by the SDK of this process, which is the command's or the host app's. Without an SDK, spans go only to the buffer. */
 export function joinTracing(
   config: Pick<Config, 'traceKeep' | 'traceSlow' | 'traceLimit'> & { readonly consoleUrl?: string },
-  env: Env
+  env: Env,
+  buffer: SpanBuffer | null = null
 ): Tracing {
+  const withoutSdk = () => new Tracing({ provider: null, buffer, perSecond: config.traceLimit })
   const { sampling } = new OtelEnv(env)
-  if (!sampling || !hasTracerProvider()) return NO_TRACING
+  if (!sampling || !hasTracerProvider()) return withoutSdk()
   const { isSpanContextValid, ROOT_CONTEXT, trace } = openTelemetry()
   // This span is only a test whether the SDK uses our ids. It is never ended, so it is never exported.
   const chosen = { traceId: '1'.repeat(32), spanId: '1'.repeat(16) }
-  transactionIds.next = chosen
-  const probe = trace.getTracer('fastify-seata').startSpan('probe', { root: true }, ROOT_CONTEXT).spanContext()
-  transactionIds.next = null
-  if (!isSpanContextValid(probe)) return NO_TRACING
+  const start = () => trace.getTracer('fastify-seata').startSpan('probe', { root: true }, ROOT_CONTEXT)
+  const probe = startWithIds(transactionIds, chosen, start).spanContext()
+  if (!isSpanContextValid(probe)) return withoutSdk()
   const keep = config.traceKeep.split(',').filter((what): what is Keep => KEEPS.includes(what as Keep))
   return new Tracing({
     provider: trace.getTracerProvider(),
+    buffer,
     ...sampling,
     perSecond: config.traceLimit,
     keep,

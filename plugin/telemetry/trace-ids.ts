@@ -5,8 +5,8 @@ import type { RootIds } from '../../tc-core/telemetry/tracing.ts'
 const POOL_BYTES = 4096
 
 /**
- * An id generator for OpenTelemetry's SDKs: `new NodeSDK({ idGenerator: transactionIds })`. With it, each transaction has a span of its own, whose
- * ids derive from the XID.
+ * An id generator for OpenTelemetry's SDKs: `new NodeSDK({ idGenerator: transactionIds })`. With it, the span of a transaction has the ids that
+ * derive from its XID from the start. Otherwise it gets them a moment later, after samplers and `onStart` have seen others.
  */
 export class TransactionIds implements RootIds {
   next: RootIds['next'] = null

@@ -73,6 +73,7 @@ function copyOfBranch(branch: Branch): Branch {
   const copy = branchOf(branch, branch.status, AS_IT_IS)
   copy.since = branch.since
   copy.until = branch.until
+  copy.took = branch.took
   return copy
 }
 

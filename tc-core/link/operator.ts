@@ -157,6 +157,7 @@ const event = object(
   'Something that happened to the transaction',
   {
     branch: BRANCH,
+    took: whole('For answer and no-answer: the time since the RM was called (ms)'),
     status: text('New status, of the transaction or the branch'),
     text: text('Message of the RM, XID of the transaction that held the row, or operator and reason')
   }

@@ -1,20 +1,29 @@
 // Limits how many transactions are traced where every gateway decides for itself, so that gateways with a similar load choose the same ones.
 
 /** A gateway takes fewer transactions that began elsewhere, so that it takes none that the other gateway has left out. */
-const ELSEWHERE = 0.75
+const FEWER = 0.75
+/** Or more, so that it leaves out none that the other has taken. The console ignores spans without a begin. */
+const MORE = 1.5
 /** The share of the highest load that still counts after a second. */
 const DECAY = 0.9
 
 export class SharedLimit {
   readonly #perSecond: number
+  readonly #elsewhere: number
   /** Transactions a second: rises at once and falls slowly, because short peaks differ between gateways. */
   #load = 0
   /** Transactions in the current second. */
   #seen = 0
   #until = 0
 
-  constructor(perSecond: number) {
+  constructor(perSecond: number, exports = true) {
+    this.#elsewhere = exports ? FEWER : MORE
     this.#perSecond = perSecond
+  }
+
+  /** For how many transactions one stands that began here and is taken now. */
+  get weight(): number {
+    return Math.max(1, Math.max(this.#load, this.#seen) / this.#perSecond)
   }
 
   /**
@@ -29,6 +38,6 @@ export class SharedLimit {
       this.#until = now + 1000
     }
     this.#seen++
-    return rank * Math.max(this.#load, this.#seen) < (beganHere ? this.#perSecond : this.#perSecond * ELSEWHERE)
+    return rank * Math.max(this.#load, this.#seen) < (beganHere ? this.#perSecond : this.#perSecond * this.#elsewhere)
   }
 }

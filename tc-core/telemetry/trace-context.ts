@@ -52,6 +52,11 @@ export function rankOf(xid: string): number {
   return (lanes[3]! >>> 0) / 2 ** 32
 }
 
+/** For a span that no SDK knows. */
+export function randomSpanId(): string {
+  return hex(Math.random() * 2 ** 32) + hex((Math.random() * 2 ** 32) | 1)
+}
+
 /** The id of the span that represents the transaction itself. */
 export function rootSpanIdOf(xid: string): string {
   hash(xid)

@@ -1,86 +1,35 @@
-// Tracing: names of spans and attributes, the choice of traced transactions, and the only function that starts spans.
-// It uses only OpenTelemetry's API; the given provider decides where spans go. See docs/tracing.md.
-import type { Context, Link, Span, SpanContext, Tracer, TracerProvider } from '@opentelemetry/api'
+// Tracing: the choice of traced transactions, and the only functions that start spans. Spans go to the buffer of the console, and through
+// OpenTelemetry's API to the given provider. See docs/tracing.md.
+import type { Context, Span as SdkSpan, SpanContext, Tracer, TracerProvider } from '@opentelemetry/api'
 import { lazy } from '../base/lazy.ts'
 import { unixNow } from '../base/runtime.ts'
 import { isSampled, parseTraceparent } from '../base/traceparent.ts'
-import { GlobalStatus } from '../wire/messages/codes.ts'
+import { parseClientId } from '../wire/client-id.ts'
+import { BranchStatus, branchStatusName, GlobalStatus } from '../wire/messages/codes.ts'
 import { isTraced } from '../wire/xid.ts'
+import { Load, RateLimit, SLOW_MS, Slowest } from './sampling.ts'
 import { SharedLimit } from './shared-limit.ts'
-import { rankOf, rootSpanIdOf, traceIdOf } from './trace-context.ts'
+import { type Parent, Span } from './span.ts'
+import type { SpanBuffer } from './span-buffer.ts'
+import { Attribute, EventName, RM_CALL, SpanKind, SpanName } from './span-names.ts'
+import { randomSpanId, rankOf, rootSpanIdOf, traceIdOf } from './trace-context.ts'
 
 /** The API has 50 modules, so it is loaded only if there is an SDK. This is its CommonJS build, which prom-client loads as well. */
 export const openTelemetry = lazy<typeof import('@opentelemetry/api')>(import.meta, '@opentelemetry/api')
-
-/** The values of the API's enum, available without loading it. */
-export const SpanKind = { INTERNAL: 0, SERVER: 1, CLIENT: 2 } as const
-export type SpanKind = (typeof SpanKind)[keyof typeof SpanKind]
-
-/** Names of spans that are not calls. Calls are named `seata.TC/<request>` and `seata.RM/<request>`, store operations `<operation> <cluster>`. */
-export const SpanName = {
-  Transaction: 'seata.transaction',
-  Park: 'seata.park',
-  Link: 'seata.link',
-  Step: 'seata.fragment.step',
-  Append: 'seata.log.append',
-  Read: 'seata.log.read',
-  Homes: 'seata.lock.homes',
-  Home: 'seata.lock.home'
-} as const
-
-/** Our own attributes. Attributes of OpenTelemetry's conventions are written literally where they are used. */
-export const Attribute = {
-  Xid: 'seata.xid',
-  Name: 'seata.transaction.name',
-  Application: 'seata.application.id',
-  Group: 'seata.transaction.group',
-  Status: 'seata.status',
-  Reason: 'seata.reason',
-  Cause: 'seata.cause',
-  CauseRow: 'seata.cause.row',
-  CauseHolder: 'seata.cause.holder',
-  Console: 'seata.console.url',
-  Branches: 'seata.branches',
-  BranchId: 'seata.branch.id',
-  BranchType: 'seata.branch.type',
-  BranchStatus: 'seata.branch.status',
-  Resource: 'seata.resource.id',
-  Client: 'seata.client.id',
-  Fragment: 'seata.fragment',
-  Term: 'seata.term',
-  Node: 'seata.node',
-  Trigger: 'seata.trigger',
-  Attempt: 'seata.attempt',
-  Home: 'seata.home',
-  Effects: 'seata.log.effects',
-  Index: 'seata.log.index',
-  Requests: 'seata.log.batch.requests',
-  Bytes: 'seata.log.batch.bytes'
-} as const
-
-export const EventName = {
-  Route: 'seata.route',
-  Decision: 'seata.decision',
-  Status: 'seata.status',
-  Retry: 'seata.retry',
-  LeaderChanged: 'seata.leader.changed',
-  ProposedAnew: 'seata.begin.proposed.anew',
-  StoreTrouble: 'seata.store.trouble',
-  RmAnswer: 'seata.rm.answer'
-} as const
 
 /** Reasons to trace a transaction that was not sampled. */
 export type Keep = 'rollback' | 'timeout' | 'slow'
 export const KEEPS: readonly Keep[] = ['rollback', 'timeout', 'slow']
 
-/** Sets the ids of the next span. docs/tracing.md explains how the SDK of an application gets it. */
+/** Sets the ids of the next span, in an SDK that has this as its generator. */
 export interface RootIds {
   next: { readonly traceId: string; readonly spanId: string } | null
 }
 
 export interface TracingOptions {
-  /** Where spans go; null disables tracing. */
+  /** Where spans are exported, and where the console finds them. Without either, nothing is traced. */
   readonly provider: TracerProvider | null
+  readonly buffer?: SpanBuffer | null
   /** Sampling ratio for transactions without a client's traceparent, 0 to 1. */
   readonly ratio?: number
   /** Whether a client's own sampling decision is followed (the default). If false, the ratio applies to all transactions. */
@@ -99,7 +48,12 @@ export interface TracingOptions {
   readonly consoleUrl?: string
 }
 
-const LIBRARY = 'fastify-seata'
+export const LIBRARY = 'fastify-seata'
+/** If only the console wants spans, so many transactions a second are sampled; fewer if they have more requests than usual. */
+export const CONSOLE_PER_SECOND = 30
+const USUAL_REQUESTS = 6
+/** Failed transactions a second that get an outline. */
+const FAILURES_PER_SECOND = 10
 
 /** Unix time in ms, with a fraction. All span times come from this clock, which transactions use as well. */
 export const traceTime = unixNow
@@ -130,50 +84,72 @@ class SingleValueContext implements Context {
 
 const EMPTY_CONTEXT = new SingleValueContext(Symbol('nothing'), undefined)
 
-/** Allows up to `max` events per second. */
-class RateLimit {
-  readonly #max: number
-  #left = 0
-  #until = 0
-
-  constructor(max: number) {
-    this.#max = max
+/**
+ * Starts a span with these ids. The API has no way to choose them. An SDK without our generator returns the very context that it later exports, so the
+ * ids are written into that.
+ */
+export function startWithIds(ids: RootIds, wanted: NonNullable<RootIds['next']>, start: () => SdkSpan): SdkSpan {
+  ids.next = wanted
+  const span = start()
+  ids.next = null
+  const context = span.spanContext()
+  // An invalid context is a constant of the API.
+  if (context.spanId !== wanted.spanId && openTelemetry().isSpanContextValid(context)) {
+    Reflect.set(context, 'traceId', wanted.traceId)
+    Reflect.set(context, 'spanId', wanted.spanId)
   }
+  return span
+}
 
-  take(now: number): boolean {
-    if (now >= this.#until) {
-      this.#until = now + 1000
-      this.#left = this.#max
-    }
-    return this.#left-- > 0
-  }
+interface RmCall {
+  readonly xid: string
+  readonly kind: keyof typeof RM_CALL
+  readonly branchId: bigint
+  /** Without its password. */
+  readonly resourceId: string
+  readonly clientId: string
 }
 
 export class Tracing {
   /** The only check on the hot path. If it is false, nothing below is called and nothing is allocated. */
   readonly enabled: boolean
+  /** Spans leave the process. Only then do clients, logs and metrics learn of traces. */
+  readonly exports: boolean
+  readonly buffer: SpanBuffer | null
+  /** The requests of clients, which the gateway counts. */
+  readonly requests = new Load()
   readonly slowMs: number
   readonly followsClients: boolean
   readonly consoleUrl: string
   readonly #tracer: Tracer | null
   readonly #ratio: number
+  readonly #perSecond: number
+  readonly #begins = new Load()
+  readonly #slowest = new Slowest()
+  readonly #failures: RateLimit
   readonly #sampledLimit: RateLimit
   readonly #keptLimit: RateLimit
   readonly #sharedLimit: SharedLimit
   readonly #keep: ReadonlySet<Keep>
   readonly #ids: RootIds | null
+  /** Transactions that clients have not sampled since the last one that they have. */
+  #followed = 0
 
   constructor(options: TracingOptions) {
     const { provider, ratio = 1, perSecond = Number.POSITIVE_INFINITY, keep = [], ids = null } = options
     const { slowMs = Number.POSITIVE_INFINITY } = options
-    this.enabled = provider !== null
+    this.buffer = options.buffer ?? null
+    this.exports = provider !== null
+    this.enabled = this.exports || this.buffer !== null
+    this.#perSecond = this.exports ? perSecond : Math.min(perSecond, CONSOLE_PER_SECOND)
+    this.#failures = new RateLimit(Math.min(perSecond, FAILURES_PER_SECOND))
     this.consoleUrl = options.consoleUrl ?? ''
     this.followsClients = options.followsClients ?? true
     this.#tracer = provider?.getTracer(LIBRARY) ?? null
     this.#ratio = ratio
     this.#sampledLimit = new RateLimit(perSecond)
     this.#keptLimit = new RateLimit(perSecond)
-    this.#sharedLimit = new SharedLimit(perSecond)
+    this.#sharedLimit = new SharedLimit(this.#perSecond, this.exports)
     this.#keep = new Set(keep)
     this.slowMs = this.#keep.has('slow') ? slowMs : Number.POSITIVE_INFINITY
     this.#ids = ids
@@ -181,22 +157,42 @@ export class Tracing {
 
   /** Whether each transaction has a span of its own. */
   get hasRoots(): boolean {
-    return this.#ids !== null
+    return this.#ids !== null || !this.exports
   }
 
-  /** Whether to trace a new transaction whose client made no sampling decision. */
-  sample(now: number): boolean {
-    if (this.#ratio < 1 && Math.random() >= this.#ratio) return false
-    return this.#sampledLimit.take(now)
+  /** Decides about a new transaction whose client has not. Returns for how many transactions its trace stands; 0 if it is not traced. */
+  sample(now: number): number {
+    if (this.#ratio < 1 && Math.random() >= this.#ratio) return 0
+    this.#begins.add(now)
+    const load = Math.max(this.#begins.perSecond, this.exports ? 0 : this.requests.perSecond / USUAL_REQUESTS)
+    // By chance, because the first ones of each second would be no fair sample.
+    const weight = Math.max(1, load / this.#perSecond)
+    return Math.random() * weight < 1 && this.#sampledLimit.take(now) ? weight / this.#ratio : 0
+  }
+
+  /** The same if the client has decided. */
+  follow(client: SpanContext): number {
+    const weight = ++this.#followed
+    if (!isSampled(client)) return 0
+    this.#followed = 0
+    return weight
   }
 
   /**
    * The same for a transaction whose XID was chosen without us, so that it does not contain a decision. Gateways with the same ratio choose the same
    * transactions. Called once for each transaction.
    */
-  sampleByXid(xid: string, beganHere: boolean, now: number): boolean {
+  sampleByXid(xid: string, beganHere: boolean, now: number): number {
     const rank = rankOf(xid)
-    return rank < this.#ratio && this.#sharedLimit.take(rank / this.#ratio, beganHere, now)
+    const isTaken = rank < this.#ratio && this.#sharedLimit.take(rank / this.#ratio, beganHere, now)
+    return isTaken ? this.#sharedLimit.weight / this.#ratio : 0
+  }
+
+  /** Whether the console gets an outline of something that was not sampled, now that its duration and outcome are known. */
+  wantsOutline(ms: number, hasFailed: boolean): boolean {
+    if ((ms < SLOW_MS && !hasFailed) || !this.buffer || this.#perSecond === 0) return false
+    const now = traceTime()
+    return this.#slowest.take(ms, now) || (hasFailed && this.#failures.take(now))
   }
 
   /** Whether one more transaction that was not sampled may be traced after all. These have their own limit per second. */
@@ -216,30 +212,70 @@ export class Tracing {
     if (!kept && !isTraced(xid)) return null
     const client = origin === '' ? null : parseTraceparent(origin)
     // If the transaction has no span, the client's span is the parent.
-    const spanId = client && !this.#ids ? client.spanId : rootSpanIdOf(xid)
+    const spanId = client && !this.hasRoots ? client.spanId : rootSpanIdOf(xid)
     return { traceId: client?.traceId ?? traceIdOf(xid), spanId, traceFlags: 1, isRemote: true }
   }
 
-  /** Starts a span. Set its attributes on the returned span: the SDK processes attributes that are passed to startSpan twice. */
-  startSpan(name: string, kind: SpanKind, parent: SpanContext, startTime: number, links?: Link[]): Span {
-    const options = links ? { kind, startTime, links } : { kind, startTime }
-    return this.#tracer!.startSpan(name, options, openTelemetry().trace.setSpanContext(EMPTY_CONTEXT, parent))
+  /** The same for spans that are not exported. */
+  localContextOf(xid: string, origin = ''): Parent {
+    const traceId = parseTraceparent(origin)?.traceId ?? traceIdOf(xid)
+    return { traceId, spanId: rootSpanIdOf(xid), traceFlags: 1, isLocal: true }
   }
 
-  /** Creates the transaction's own span when the transaction is over; the caller ends it. Null if ids cannot be chosen. */
-  transactionSpan(xid: string, origin: string, startTime: number): Span | null {
-    const ids = this.#ids
-    if (!ids) return null
-    const { trace, ROOT_CONTEXT } = openTelemetry()
-    const client = origin === '' ? null : parseTraceparent(origin)
-    const own = { traceId: client?.traceId ?? traceIdOf(xid), spanId: rootSpanIdOf(xid) }
-    // A client's span that is not sampled is never exported, so it cannot be a parent.
-    const parent = client && isSampled(client) ? trace.setSpanContext(ROOT_CONTEXT, client) : ROOT_CONTEXT
-    ids.next = own
-    const options = { kind: SpanKind.INTERNAL, startTime, root: parent === ROOT_CONTEXT }
-    const span = this.#tracer!.startSpan(SpanName.Transaction, options, parent)
-    ids.next = null
+  startSpan(xid: string, name: string, kind: SpanKind, parent: Parent, startTime: number, links?: SpanContext[]): Span {
+    let exported: SdkSpan | null = null
+    if (this.#tracer && !parent.isLocal) {
+      const options = links ? { kind, startTime, links: links.map((context) => ({ context })) } : { kind, startTime }
+      exported = this.#tracer.startSpan(name, options, openTelemetry().trace.setSpanContext(EMPTY_CONTEXT, parent))
+    }
+    const context = exported?.spanContext() ?? {
+      traceId: parent.traceId || randomSpanId() + randomSpanId(),
+      spanId: randomSpanId(),
+      traceFlags: 1,
+      isLocal: parent.isLocal === true
+    }
+    const span = new Span(xid, name, kind, context, startTime, exported, this.buffer)
+    span.parentId = parent.spanId
+    if (links) span.links = links
     return span
+  }
+
+  startRmCall(call: RmCall, parent: Parent, startTime: number, links?: SpanContext[]): Span {
+    const method = RM_CALL[call.kind]
+    return this.startSpan(call.xid, method, SpanKind.CLIENT, parent, startTime, links)
+      .setAttribute('rpc.system.name', 'seata')
+      .setAttribute('rpc.method', method)
+      .setAttribute(Attribute.Xid, call.xid)
+      .setAttribute(Attribute.BranchId, String(call.branchId))
+      .setAttribute(Attribute.Resource, call.resourceId)
+      .setAttribute(Attribute.Client, call.clientId)
+      .setAttribute(Attribute.Application, parseClientId(call.clientId).applicationId)
+  }
+
+  /** Creates the transaction's own span when the transaction is over; the caller ends it. It is exported only if ids can be chosen. */
+  transactionSpan(xid: string, origin: string, startTime: number, isLocal = false): Span {
+    const own = this.localContextOf(xid, origin)
+    const client = parseTraceparent(origin)
+    // A client's span that is not sampled is never exported, so it cannot be a parent.
+    const parent = client && isSampled(client) ? client : null
+    const exported = this.#tracer && this.#ids && !isLocal ? this.#exportRoot(own, parent, startTime) : null
+    const span = new Span(xid, SpanName.Transaction, SpanKind.INTERNAL, own, startTime, exported, this.buffer)
+    span.parentId = parent?.spanId ?? ''
+    return span.setAttribute(Attribute.Xid, xid).setAttribute(Attribute.Number, xid.slice(xid.lastIndexOf(':') + 1))
+  }
+
+  #exportRoot(own: SpanContext, parent: SpanContext | null, startTime: number): SdkSpan {
+    const { trace, ROOT_CONTEXT } = openTelemetry()
+    const options = { kind: SpanKind.INTERNAL, startTime, root: parent === null }
+    const context = parent ? trace.setSpanContext(ROOT_CONTEXT, parent) : ROOT_CONTEXT
+    const span = startWithIds(this.#ids!, own, () => this.#tracer!.startSpan(SpanName.Transaction, options, context))
+    if (parent || span.isRecording()) return span
+    // The sampler of an app drops some spans without a parent, but has taken all below this one. With a parent, it decides as it did for them.
+    return this.#exportRoot(
+      own,
+      { traceId: own.traceId, spanId: randomSpanId(), traceFlags: 1, isRemote: true },
+      startTime
+    )
   }
 }
 
@@ -251,8 +287,14 @@ export const NOT_COMMITTED: Readonly<Record<number, string | undefined>> = {
   [GlobalStatus.TimeoutRollbacked]: 'timed-out'
 }
 
-/** Marks a span as failed, according to OpenTelemetry's conventions. */
-export function markFailed(span: Span, type: string, message?: string): void {
-  span.setAttribute('error.type', type)
-  span.setStatus({ code: openTelemetry().SpanStatusCode.ERROR, ...(message !== undefined && { message }) })
+export function isRmDone(outcome: number | string): boolean {
+  return outcome === BranchStatus.PhaseTwo_Committed || outcome === BranchStatus.PhaseTwo_Rollbacked
+}
+
+/** @param outcome the RM's branch status, or why there is none */
+export function endRmCall(span: Span, outcome: number | string, message = ''): void {
+  const now = traceTime()
+  if (typeof outcome === 'number') span.addEvent(EventName.RmAnswer, { [Attribute.BranchStatus]: outcome }, now)
+  if (!isRmDone(outcome)) span.fail(typeof outcome === 'number' ? branchStatusName(outcome) : outcome, message)
+  span.end(now)
 }

@@ -37,7 +37,7 @@ export async function bytesPerTransaction(traced: boolean): Promise<number> {
     trace.setGlobalTracerProvider(new TracerProvider({ idGenerator: transactionIds, spanProcessors }))
   }
   const app = Fastify({ forceCloseConnections: true })
-  await app.register(seata, { port: 0, kv: 'memory:', traceLimit: 1_000_000 })
+  await app.register(seata, { port: 0, kv: 'memory:', traceLimit: 1_000_000, consoleTraces: false })
   await app.ready()
   const client = await SeataClient.connect({ port: app.seata.address!.port })
   await client.registerTM()

@@ -1,4 +1,4 @@
-// Without an SDK, tracing allocates no objects. The same measurement shows them at once with an SDK.
+// Without an SDK and the buffer of the console, tracing allocates no objects. The same measurement shows them at once with an SDK.
 import { bytesPerTransaction } from '../bench/allocations.ts'
 import { measurement } from '../support/measuring.ts'
 

@@ -34,7 +34,11 @@ test('an XID says whether its transaction is traced, and the share of traced one
     t.true(Math.abs(taken.length / 20_000 - ratio) < 0.02, `${taken.length} at ${ratio}`)
   }
   const limited = new Tracing({ provider, perSecond: 10 })
-  for (const now of [0, 1000]) t.is(Array.from({ length: 100 }, () => limited.sample(now)).filter(Boolean).length, 10)
+  const second = (now: number) => Array.from({ length: 100 }, () => limited.sample(now)).filter(Boolean)
+  t.is(second(0).length, 10)
+  const later = Array.from({ length: 100 }, (_, i) => second((i + 1) * 1000))
+  t.true(later.every(({ length }) => length <= 10))
+  t.deepEqual([...new Set(later.flat())], [10], 'each stands for ten')
 })
 
 test('traceparent is parsed as W3C recommends', (t) => {

@@ -11,7 +11,7 @@ import { clusterFamilies } from '../../tc-core/node/cluster-metrics.ts'
 import type { ClusterNodeHealth } from '../../tc-core/node/cluster-node.ts'
 import { NodeMetrics } from '../../tc-core/replica/common/metrics.ts'
 import { memory } from '../../tc-core/telemetry/memory.ts'
-import { Attribute, EventName, SpanName } from '../../tc-core/telemetry/tracing.ts'
+import { Attribute, EventName, SpanName } from '../../tc-core/telemetry/span-names.ts'
 
 const read = (name: string) => readFileSync(join(import.meta.dirname, '../../docs', name), 'utf8')
 const page = read('tracing.md')

@@ -187,10 +187,10 @@ test('a request whose upstream has to be found first is traced as that upstream 
     await tm.commit(xid)
   }
   t.deepEqual(
-    named('seata.TC/GlobalCommit').map((span) => [span.attributes['seata.xid'], span.attributes['seata.status']]),
+    named('seata.TC/GlobalCommit').map((span) => [span.attributes['seata.xid'], span.attributes['seata.upstream']]),
     [
       [xids[1], undefined],
-      [xids[2], 'Committed']
+      [xids[2], 'java']
     ],
     'only our own XIDs say whether they are traced'
   )
@@ -258,7 +258,7 @@ test('each call to an RM is a span, with its attempt and its outcome', async (t)
     ]),
     [
       [1, 'timeout', undefined],
-      [2, undefined, answers[0]],
+      [2, 'PhaseTwo_CommitFailed_Retryable', answers[0]],
       [3, undefined, answers[1]]
     ]
   )

@@ -1,8 +1,9 @@
-// The plugin in an app with its own SDK: it uses that SDK, follows the sampling decisions of clients, and costs nothing without an SDK.
+// The plugin in an app with its own SDK: it uses that SDK, follows the sampling decisions of clients, and exports nothing without an SDK.
 
 import { mock } from 'node:test'
 import { trace } from '@opentelemetry/api'
 import {
+  AlwaysOffSampler,
   AlwaysOnSampler,
   InMemorySpanExporter,
   ParentBasedSampler,
@@ -10,6 +11,7 @@ import {
   TracerProvider
 } from '@opentelemetry/sdk-trace'
 import test from 'ava'
+import type { TraceView } from '../../plugin/admin/traces/views.ts'
 import type { SeataOptions } from '../../plugin/index.ts'
 import { joinTracing } from '../../plugin/telemetry/telemetry.ts'
 import { transactionIds } from '../../plugin/telemetry/trace-ids.ts'
@@ -27,7 +29,7 @@ const CONFIG = { traceKeep: 'rollback,timeout,slow', traceSlow: 10_000, traceLim
 /** An app with a client, in a process with or without an SDK. */
 async function start(
   t: TestContext,
-  sdk: 'ours' | 'foreign' | 'none',
+  sdk: 'ours' | 'foreign' | 'frugal' | 'none',
   env: Record<string, string> = {},
   options: SeataOptions = {}
 ) {
@@ -36,7 +38,7 @@ async function start(
   trace.disable()
   if (sdk !== 'none') {
     const provider = new TracerProvider({
-      sampler: new ParentBasedSampler({ root: new AlwaysOnSampler() }),
+      sampler: new ParentBasedSampler({ root: sdk === 'frugal' ? new AlwaysOffSampler() : new AlwaysOnSampler() }),
       ...(sdk === 'ours' && { idGenerator: transactionIds }),
       spanProcessors: [new SimpleSpanProcessor({ exporter })]
     })
@@ -98,21 +100,44 @@ test.serial('a transaction is one span in one trace, with its outcome', async (t
   t.like(server.events[0], { name: 'seata.route', attributes: { 'seata.fragment': 0 } })
 })
 
-test.serial('an SDK that generates its own ids gets no span for the transaction, but all others', async (t) => {
-  const { tm, spans, named } = await start(t, 'foreign')
+test.serial('an SDK that generates its own ids gets the whole trace too', async (t) => {
+  const { tm, spans, root, over } = await start(t, 'foreign')
   tm.traceparent = CLIENT
   const { xid } = await tm.begin()
   await tm.register(xid, 'db', 0, 't:1')
   tm.traceparent = ''
   await tm.commit(xid)
-  await eventually(() => named('seata.RM/BranchCommit').length === 1)
-  await eventually(() => named('seata.fragment.step').length >= 4)
-  t.is(named('seata.transaction').length, 0)
+  await over(xid)
   const ids = new Set([...spans().map((span) => span.spanContext().spanId), CLIENT.slice(36, 52)])
   for (const span of spans()) {
     t.is(span.spanContext().traceId, CLIENT.slice(3, 35))
     t.true(ids.has(span.parentSpanContext!.spanId), span.name)
   }
+  const own = await tm.begin()
+  await tm.commit(own.xid)
+  await over(own.xid)
+  t.like(root(own.xid)!.spanContext(), { traceId: traceIdOf(own.xid), spanId: rootSpanIdOf(own.xid) })
+})
+
+test.serial('so does an SDK that samples no span without a parent', async (t) => {
+  const { tm, root, over } = await start(t, 'frugal')
+  const { xid } = await tm.begin()
+  await tm.commit(xid)
+  await over(xid)
+  t.like(root(xid)!.spanContext(), { traceId: traceIdOf(xid), spanId: rootSpanIdOf(xid) })
+})
+
+test.serial('the console has the same spans as the SDK', async (t) => {
+  const { app, tm, spans, over } = await start(t, 'foreign')
+  const { xid } = await tm.begin()
+  await tm.register(xid, 'db', 0, 't:1')
+  await tm.commit(xid)
+  await over(xid)
+  const shown = (await app.inject(`/api/v1/traces/${xid}`)).json<TraceView>().spans
+  t.deepEqual(
+    Object.fromEntries(shown.map(({ id, name, attributes }) => [id, [name, attributes]])),
+    Object.fromEntries(spans().map((span) => [span.spanContext().spanId, [span.name, { ...span.attributes }]]))
+  )
 })
 
 test.serial(

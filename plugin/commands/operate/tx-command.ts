@@ -3,12 +3,14 @@
 import type { ClientView, LockPage, Ranking, TransactionPage } from '../../../gateway/operations/operations.ts'
 import { ACTIONS, type TransactionDetail } from '../../../tc-core/link/operator.ts'
 import type { RecentEvent } from '../../admin/events/event-log.ts'
+import type { TraceView } from '../../admin/traces/views.ts'
 import { invalid } from '../../system/invalid.ts'
 import type { Command, Context } from '../common/command.ts'
 import { act, type Call } from './act.ts'
 import { callsApi } from './api-command.ts'
 import { withActor } from './common-options.ts'
 import { filterOf, ms, withFilters } from './filters.ts'
+import { traceText } from './trace-view.ts'
 import {
   clientTable,
   eventTable,
@@ -21,6 +23,7 @@ import {
 
 const HELP = `fastify-seata tx list [filters]       live transactions, the newest first; --ended: ended ones
 fastify-seata tx show XID             one transaction, with its branches and events
+fastify-seata tx trace XID            its trace, and where the time went; --json: as OTLP
 fastify-seata tx retry XID            call the RMs now, also if the transaction was given up
 fastify-seata tx pause XID            stop phase two
 fastify-seata tx resume XID           continue it
@@ -40,6 +43,7 @@ export function defineTx(tx: Command, context: Context): void {
   const listing = withFilters(tx.command('list')).option('--ended', 'list ended transactions')
   callsApi(listing.option(...LIMIT_OPTION), context, list)
   callsApi(tx.command('show').argument('<xid>', XID), context, show)
+  callsApi(tx.command('trace').argument('<xid>', XID), context, trace)
   for (const action of ACTIONS) {
     const command = tx.command(action)
     if (action === 'release')
@@ -128,6 +132,12 @@ async function show({ client, terminal, values, xid }: Call): Promise<void> {
   const transaction = await client.get<TransactionDetail>(`/transactions/${encodeURIComponent(xid!)}`)
   if (values.json) return terminal.print(JSON.stringify(transaction))
   for (const line of transactionText(transaction, Date.now())) terminal.print(line)
+}
+
+async function trace({ client, terminal, values, xid }: Call): Promise<void> {
+  const path = `/traces/${encodeURIComponent(xid!)}`
+  if (values.json) return terminal.print(JSON.stringify(await client.get(`${path}/otlp`)))
+  for (const line of traceText(await client.get<TraceView>(path))) terminal.print(line)
 }
 
 async function locks(call: Call): Promise<void> {

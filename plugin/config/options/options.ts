@@ -382,6 +382,12 @@ const TABLE = [
     doc: 'Minimum level of log lines (JSON on stderr).'
   },
   {
+    key: 'consoleTraces',
+    type: 'boolean',
+    default: true,
+    doc: 'Keeps recent spans in memory for the page [Traces](tracing.md) of the console. A gateway does so only if it serves the console.'
+  },
+  {
     key: 'traceKeep',
     type: 'string',
     holds: 'words',

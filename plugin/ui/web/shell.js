@@ -5,6 +5,8 @@ import { ClusterPage } from './pages/cluster.js'
 import { EventsPage } from './pages/events.js'
 import { LocksPage } from './pages/locks.js'
 import { OverviewPage } from './pages/overview.js'
+import { TracePage } from './pages/trace.js'
+import { TracesPage } from './pages/traces.js'
 import { TransactionPage } from './pages/transaction.js'
 import { TransactionsPage } from './pages/transactions.js'
 import { Notice } from './parts/basic.js'
@@ -20,6 +22,7 @@ import { t, visible } from './texts/text.js'
 const PAGES = /** @type {const} */ ({
   overview: OverviewPage,
   transactions: TransactionsPage,
+  traces: TracesPage,
   locks: LocksPage,
   applications: ApplicationsPage,
   cluster: ClusterPage,
@@ -71,6 +74,7 @@ function Content({ page, id }) {
     <//>`
   }
   if (page === 'transactions' && id !== '') return html`<${TransactionPage} xid=${id} />`
+  if (page === 'traces' && id !== '') return html`<${TracePage} xid=${id} />`
   if (isPage(page)) return html`<${PAGES[/** @type {PageName} */ (page)]} />`
   return html`<h1>${t('page.none')}</h1><p><a href=${link('overview')}>${t('page.overview')}</a></p>`
 }

@@ -10,7 +10,7 @@ import { cut } from '../step/texts.ts'
 import type { LeaderView } from './leader-view.ts'
 import type { End } from './summary.ts'
 
-type Seen = Pick<LeaderView, 'since' | 'inherited' | 'settings'>
+type Seen = Pick<LeaderView, 'since' | 'inherited'>
 
 /** @param branches the ones to tell of */
 export function eventsOf(
@@ -34,33 +34,34 @@ export function eventsOf(
   const decided = decisionTime(session, end)
   if (decided !== 0) events.push({ at: decided, kind: 'decision', status: statusName(decisionStatus(session, end)) })
   events.push(...noted.filter((note) => !isEarly(note)).map(eventOf))
-  for (const { branchId, until, call } of branches) {
+  for (const { branchId, until, took, call } of branches) {
     const branch = String(branchId)
-    if (call) events.push(...callEvent(view, call, branch))
+    if (call) events.push(...callEvent(call, branch))
     if (until !== 0 && decision)
-      events.push({ at: beginTime + until, kind: 'answer', branch, status: branchStatusName(DONE[decision]) })
+      events.push({ at: beginTime + until, kind: 'answer', branch, status: branchStatusName(DONE[decision]), took })
   }
-  if (session.call) events.push(...callEvent(view, session.call))
+  if (session.call) events.push(...callEvent(session.call))
   if (end) events.push({ at: end.at, kind: 'end', status: statusName(end.status) })
   // Stable: what happened in the same millisecond keeps the order from above.
   return events.sort((a, b) => a.at - b.at)
 }
 
-function eventOf({ at, kind, branchId, status, text }: Note): TransactionEvent {
+function eventOf({ at, kind, branchId, status, text, took }: Note): TransactionEvent {
   const isOfBranch = kind === 'report' || kind === 'answer'
   return {
     at,
     kind,
     ...(branchId === 0n ? {} : { branch: String(branchId) }),
     ...(status === 0 ? {} : { status: isOfBranch ? branchStatusName(status) : statusName(status) }),
-    ...(text === '' ? {} : { text: cut(text) })
+    ...(text === '' ? {} : { text: cut(text) }),
+    ...(took === undefined ? {} : { took })
   }
 }
 
-/** Only of a call on its way: its timer says when it was sent. */
-function callEvent({ settings }: Seen, call: Call, branch?: string): TransactionEvent[] {
+/** Only of a call on its way. Afterwards its answer says how long it took. */
+function callEvent(call: Call, branch?: string): TransactionEvent[] {
   if (call.heapIndex < 0) return []
-  return [{ at: call.at - settings.rpcTcRequestTimeout, kind: 'call', ...(branch === undefined ? {} : { branch }) }]
+  return [{ at: call.sentAt, kind: 'call', ...(branch === undefined ? {} : { branch }) }]
 }
 
 /** Unix ms; 0 if it is not known. */

@@ -50,6 +50,8 @@ export class Call implements Timed {
   open = 0
   /** While an answer is possible, it is not sent again before this time (Unix ms). */
   restsUntil = 0
+  /** For people: when it last left for the RM (Unix ms). */
+  sentAt = 0
   at = 0
   heapIndex = -1
 
@@ -91,13 +93,15 @@ export interface Branch {
   /** Leader's notes: when it was registered, and when phase two was complete, in ms after the begin; 0 if it is not known. */
   since: number
   until: number
+  /** Leader's note: how long the RM took for the call that completed it (ms). */
+  took: number
   /** Leader's note: the phase-two call to its RM, which may still be at work on it. */
   call?: Call | null
 }
 
 /** Creates a branch from the log or a snapshot. Only this function does, because objects of one shape take the least memory. */
 export function branchOf(
-  fields: Omit<Branch, 'status' | 'round' | 'since' | 'until'>,
+  fields: Omit<Branch, 'status' | 'round' | 'since' | 'until' | 'took'>,
   status: number,
   texts: Pick<StringPool, 'intern'>
 ): Branch {
@@ -113,7 +117,8 @@ export function branchOf(
     homes: fields.homes,
     round: null,
     since: 0,
-    until: 0
+    until: 0,
+    took: 0
   }
 }
 

@@ -18,6 +18,8 @@ export interface Note {
   readonly text: string
   /** `table:key`, for `refused`. */
   readonly row: string
+  /** The time since the call (ms), for `answer` and `no-answer`, if this leader made it. */
+  readonly took?: number | undefined
 }
 
 /** The text of a `report` about a failed XA branch. */
@@ -59,12 +61,12 @@ export function note<B>(
   { now, memory }: { readonly now: number; readonly memory?: MemoryBudget },
   session: Noted<B>,
   kind: Note['kind'],
-  { branchId = 0n, status = 0, text = '', row = '' }: Partial<Omit<Happened, 'kind'>> = {}
+  { branchId = 0n, status = 0, text = '', row = '', took }: Partial<Omit<Happened, 'kind'>> = {}
 ): void {
   const notes = (session.notes ??= new Notes())
   if (memory?.isShort && kind !== 'action') return
   const { list } = notes
-  const happened = { kind, branchId, status, text, row: copyOf(row) }
+  const happened = { kind, branchId, status, text, row: copyOf(row), took }
   // While an RM is away, the branches fail in turn, for days. Actions are kept apart: each of them counts.
   const first = kind === 'action' ? list.length - 1 : 0
   const place = list.findLastIndex((known, i) => i >= first && isSame(known, happened))

@@ -114,9 +114,16 @@ export class Calls {
     const { rpcTcRequestTimeout } = f.settings
     queue.inFlight++
     call.open++
+    call.sentAt = f.now
     call.restsUntil = f.now + rpcTcRequestTimeout * RETRY_FACTOR * 2 ** Math.min(call.sent++, MAX_DOUBLINGS)
     f.timers.set(call, f.now + rpcTcRequestTimeout)
     f.out.calls.push({ call: call.request, release: call.release })
+  }
+
+  /** The call has left only now, because it waited for the log. That time is not the RM's. */
+  noteSent(id: number, now: number): void {
+    const call = this.#calls.get(id)
+    if (call) call.sentAt = now
   }
 
   /** The call with this id, unless it was answered or dropped. */

@@ -21,10 +21,16 @@ export function callReported(f: Context, { call }: Branch, kind: Direction, bran
   return true
 }
 
+/** A small integer, which needs no memory of its own. */
+const tookOf = (f: Context, { sentAt }: Call) => Math.max(0, (f.now - sentAt) | 0)
+
 function finish(f: Context, call: Call, branchStatus: number, text: string): void {
   const { session, branch, request } = call
   if (branchStatus !== DONE[request.kind]) noteFailure(f, call, 'answer', branchStatus, text)
-  else if (branch) branch.until = f.now - session.beginTime
+  else if (branch) {
+    branch.until = f.now - session.beginTime
+    branch.took = tookOf(f, call)
+  }
   const isAwaited = f.calls.finish(call)
   if (branch) {
     if (isAwaited) answered(f, session, branch, branchStatus)
@@ -52,7 +58,7 @@ export function callTimedOut(f: Context, call: Call): void {
 
 function noteFailure(f: Context, call: Call, kind: 'answer' | 'no-answer', status: number, text: string): void {
   const { session, branch } = call
-  note(f, session, kind, { branchId: branch?.branchId ?? 0n, status, text })
+  note(f, session, kind, { branchId: branch?.branchId ?? 0n, status, text, took: tookOf(f, call) })
   // Most rollbacks end with the first attempt, before anybody asks for the reason.
   if (session.notes!.attempts++ === 0) logCause(f, session)
   else logAttempts(f, session)

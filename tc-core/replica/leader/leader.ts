@@ -212,7 +212,11 @@ export class Leader {
     this.#options.metrics?.stepped(out, this.#fragment.state, now)
     for (const note of out.notes)
       if ('result' in note) this.#options.audit?.record(note)
-      else this.#options.logger[note.level](logFields(this.#fragment.state, note.xid, tracing !== null), note.text)
+      else
+        this.#options.logger[note.level](
+          logFields(this.#fragment.state, note.xid, tracing?.exports === true),
+          note.text
+        )
     out.clear()
     this.#options.changedState()
     this.#rounds.schedule(this.#onTurn)
@@ -237,7 +241,9 @@ export class Leader {
     const downstream = this.#options.downstream()
     const { id } = call
     if (!downstream) return this.#options.clock.defer(() => this.#called(id, 'not-connected'))
-    const trace = this.#tracing?.startRmCall(call, this.#options.clock.now())
+    const now = this.#options.clock.now()
+    this.#fragment.calls.noteSent(id, now)
+    const trace = this.#tracing?.startRmCall(call, now)
     downstream.call(trace ? { ...call, trace } : call, (outcome, text) => this.#called(id, outcome, text))
   }
 
@@ -322,11 +328,13 @@ export class Leader {
         this.#outbox.confirmed(batch)
         if (storeCall) this.#tracing!.endStoreCall(storeCall)
         const outputs = batch.replies.length + batch.calls.length
+        const ms = performance.now() - start
+        this.#tracing?.outlines.appended(batch, ms)
         this.#options.metrics?.appended(
           this.#fragment.state.fragment,
           outputs,
-          performance.now() - start,
-          batch.steps[0]?.parent.traceId
+          ms,
+          this.#tracing?.exemplarOf(storeCall)
         )
         await this.#rounds.end(round, outputs, this.#onTurn)
         this.#release(batch)

@@ -1,35 +1,34 @@
 // The spans of a fragment's leader: steps, log appends and store calls, RM calls, requests to lock homes, and the transaction itself. The core does
 // not know about tracing: the spans are made from its inputs and outputs.
 
-import type { Attributes, Span, SpanContext } from '@opentelemetry/api'
+import type { SpanContext } from '@opentelemetry/api'
 import { formatTraceparent, parseTraceparent } from '../../base/traceparent.ts'
 import { SessionEnded, StatusChanged } from '../../core/model/effects.ts'
 import type { Session } from '../../core/model/global-session.ts'
 import type { Input } from '../../core/model/inputs.ts'
 import { type HomeMessage, homeMessages, LockRows } from '../../core/model/lock-messages.ts'
 import type { State } from '../../core/state/state.ts'
+import { branchCount } from '../../core/step/branches.ts'
 import { causeOf } from '../../core/step/causes.ts'
 import { DECISIONS } from '../../core/step/direction.ts'
 import type { Ended, Outputs } from '../../core/step/outputs.ts'
 import { XID_TAKEN } from '../../core/transactions/tm.ts'
 import type { BranchCall, LinkRequest } from '../../link/contract.ts'
-import { shownResource } from '../../link/shown-resource.ts'
+import { shownMessage, shownResource } from '../../link/shown-resource.ts'
+import type { Parent, Span, Values } from '../../telemetry/span.ts'
+import { Attribute, EventName, SpanKind, SpanName } from '../../telemetry/span-names.ts'
 import { traceIdOf } from '../../telemetry/trace-context.ts'
-import {
-  Attribute,
-  EventName,
-  markFailed,
-  NOT_COMMITTED,
-  SpanKind,
-  SpanName,
-  type Tracing,
-  traceTime
-} from '../../telemetry/tracing.ts'
+import { endRmCall, NOT_COMMITTED, type Tracing, traceTime } from '../../telemetry/tracing.ts'
 import { GlobalStatus, statusName } from '../../wire/messages/codes.ts'
+import { BranchRegister } from '../../wire/messages/index.ts'
 import { isTraced, timeOf } from '../../wire/xid.ts'
+import { Outlines } from './outlines.ts'
 
 /** Maximum number of links between one span and others. Further requests of a batch are only counted. */
 const MAX_LINKS = 128
+/** If only the console wants spans: transactions of a fragment in phase two that are followed, and the calls of a branch that always get a span. */
+const MAX_FOLLOWED = 256
+const FIRST_ATTEMPTS = 3
 const NO_STEPS: readonly StepTrace[] = []
 
 interface Cause {
@@ -39,13 +38,13 @@ interface Cause {
 
 /** What a step did for one transaction, followed through the log. */
 export interface StepTrace {
-  readonly parent: SpanContext
+  readonly parent: Parent
   readonly xid: string
   readonly since: number
   /** Open while the record, or the read that proves the leadership, is with the store. */
   span: Span | null
-  /** The transactions that ended in this step. */
-  readonly ended: Ended[]
+  /** The transactions that ended in this step, or that get an outline because they cannot end. */
+  readonly ended: Pick<Ended, 'session' | 'status'>[]
 }
 
 /** An append or a read that is with the store. */
@@ -81,13 +80,14 @@ interface Options {
 }
 
 export class LeaderTracing {
+  readonly outlines: Outlines
   readonly #o: Options
   readonly #since = traceTime()
   readonly #rmCalls = new Map<number, OpenCall>()
   readonly #homes = new Map<LinkRequest, Span>()
   readonly #storeCalls = new Set<StoreCall>()
   /** For each live traced transaction (by XID): the events for its own span, and the number of calls of each branch. */
-  readonly #notes = new Map<string, { events: [string, Attributes, number][]; calls: Map<bigint, number> }>()
+  readonly #notes = new Map<string, { events: [string, Values, number][]; calls: Map<bigint, number> }>()
 
   /** Null: tracing is off. */
   static of({ tracing, node, cluster, storage }: TracedReplica, state: State, term: number): LeaderTracing | null {
@@ -99,6 +99,16 @@ export class LeaderTracing {
 
   constructor(options: Options) {
     this.#o = options
+    this.outlines = new Outlines(options.tracing)
+  }
+
+  get exports(): boolean {
+    return this.#o.tracing.exports
+  }
+
+  /** A trace that the metric of an append can name. */
+  exemplarOf(storeCall: StoreCall | null | undefined): string | undefined {
+    return this.exports ? storeCall?.store.context.traceId : undefined
   }
 
   /** The context of the transaction's own span; null when the transaction is not traced. */
@@ -110,6 +120,7 @@ export class LeaderTracing {
 
   #isWanted(status: number): boolean {
     const { tracing } = this.#o
+    if (!tracing.exports) return false
     return (tracing.keeps('rollback') && ROLLBACKS.has(status)) || (tracing.keeps('timeout') && TIMEOUTS.has(status))
   }
 
@@ -123,9 +134,9 @@ export class LeaderTracing {
 
   /** The traceparent for a message to another fragment; empty when its transaction is not traced. */
   traceOf(message: HomeMessage): string {
-    const session = 'xid' in message ? this.#o.state.sessions.get(message.xid) : undefined
-    const isTracedSession = session && (isTraced(session.xid) || this.#notes.has(session.xid))
-    const context = isTracedSession && this.#o.tracing.contextOf(session.xid, session.origin, true)
+    if (!('xid' in message) || !(isTraced(message.xid) || this.#notes.has(message.xid))) return ''
+    const session = this.#o.state.sessions.get(message.xid)
+    const context = session && this.#o.tracing.contextOf(session.xid, session.origin, true)
     return context ? formatTraceparent(context) : ''
   }
 
@@ -139,7 +150,10 @@ export class LeaderTracing {
     for (const effect of out.effects) {
       if (effect.type !== StatusChanged.code && effect.type !== SessionEnded.code) continue
       const { xid, status } = effect
-      if (!isTraced(xid) && !this.#isWanted(status)) continue
+      if (!isTraced(xid) && !this.#isWanted(status)) {
+        if (STUCK.has(status)) steps = this.#addStuck(xid, status, steps, now)
+        continue
+      }
       const session = this.#o.state.sessions.get(xid) ?? out.ended.find((e) => e.session.xid === xid)?.session
       const context = session && this.#contextOf(session, status, now)
       if (!context) continue
@@ -160,14 +174,11 @@ export class LeaderTracing {
       return { xid: (message as { xid?: string }).xid ?? proposed ?? '', parent }
     }
     if (input.kind === 'answered' || input.kind === 'failed') {
-      const call = this.#rmCalls.get(input.call)
+      const call = this.#rmCalls.size > 0 && this.#rmCalls.get(input.call)
       if (!call) return null
       this.#rmCalls.delete(input.call)
-      const outcome = input.kind === 'answered' ? input.branchStatus : input.reason
-      if (typeof outcome === 'number')
-        call.span.addEvent(EventName.RmAnswer, { [Attribute.BranchStatus]: outcome }, traceTime())
-      else markFailed(call.span, outcome)
-      call.span.end(traceTime())
+      if (input.kind === 'answered') endRmCall(call.span, input.branchStatus, shownMessage(input.text ?? ''))
+      else endRmCall(call.span, input.reason)
       return { xid: call.xid, parent: call.context }
     }
     if (input.kind === 'home-message') {
@@ -183,7 +194,7 @@ export class LeaderTracing {
     const { tracing, state, term } = this.#o
     const home = input.kind === 'home-message'
     const span = tracing
-      .startSpan(home ? SpanName.Home : SpanName.Step, SpanKind.INTERNAL, parent, start)
+      .startSpan(xid, home ? SpanName.Home : SpanName.Step, SpanKind.INTERNAL, parent, start)
       .setAttribute(Attribute.Fragment, state.fragment)
       .setAttribute(Attribute.Term, term)
       .setAttribute(Attribute.Trigger, home ? homeMessages.find(input.message.type)!.name : input.kind)
@@ -204,17 +215,23 @@ export class LeaderTracing {
     }
     span.setAttribute(Attribute.Effects, effects)
     span.end(since)
-    if (input.kind === 'request') this.#startHomes(input.request as never, xid, parent, out, since)
+    if (input.kind === 'request') {
+      const { link, message } = input.request as typeof input.request & { link: LinkRequest }
+      // Neither added nor refused: it waits for a row.
+      if (message.type === BranchRegister.code && effects === 0 && out.replies.length === 0)
+        this.#homes.set(link, tracing.startSpan(xid, SpanName.Queue, SpanKind.INTERNAL, parent, since))
+      else this.#startHomes(link, xid, parent, out, since)
+    }
     return { parent, xid, since, span: null, ended: [] }
   }
 
   /** Begins the span of a request that waits for the homes of its rows. */
-  #startHomes({ link }: { link: LinkRequest }, xid: string, parent: SpanContext, out: Outputs, now: number): void {
+  #startHomes(link: LinkRequest, xid: string, parent: SpanContext, out: Outputs, now: number): void {
     const homes = out.sends.flatMap(({ to, message }) =>
       message.type === LockRows.code && message.xid === xid ? to : []
     )
     if (homes.length === 0) return
-    const span = this.#o.tracing.startSpan(SpanName.Homes, SpanKind.INTERNAL, parent, now)
+    const span = this.#o.tracing.startSpan(xid, SpanName.Homes, SpanKind.INTERNAL, parent, now)
     this.#homes.set(link, span.setAttribute(Attribute.Home, homes))
   }
 
@@ -225,10 +242,11 @@ export class LeaderTracing {
     this.#homes.delete(link)
   }
 
-  #note(session: Session, event: string, attributes: Attributes) {
+  #note(session: Session, event: string, attributes: Values) {
     const { xid, beginTime } = session
     let notes = this.#notes.get(xid)
     if (!notes) {
+      if (!this.exports && this.#notes.size >= MAX_FOLLOWED) this.#notes.delete(this.#notes.keys().next().value!)
       this.#notes.set(xid, (notes = { events: [], calls: new Map() }))
       const { node, term } = this.#o
       const changed = { [Attribute.Node]: node, [Attribute.Term]: term }
@@ -246,27 +264,43 @@ export class LeaderTracing {
     const slow = now - beginTime > tracing.slowMs
     const isKept = slow && (isTraced(xid) || this.#sample(session, now))
     const context = this.#contextOf(session, status, now) ?? (isKept ? tracing.contextOf(xid, origin, true) : null)
-    if (!context) return steps
+    if (!context) return this.#addOutline(session, status, steps, now)
     const step = steps.find((s) => s.xid === xid)
     if (!step) return [...steps, { parent: context, xid, since: traceTime(), span: null, ended: [ended] }]
     step.ended.push(ended)
     return steps
   }
 
+  #addStuck(xid: string, status: number, steps: readonly StepTrace[], now: number): readonly StepTrace[] {
+    const session = this.#o.state.sessions.get(xid)
+    return session ? this.#addOutline(session, status, steps, now) : steps
+  }
+
+  #addOutline(session: Session, status: number, steps: readonly StepTrace[], now: number): readonly StepTrace[] {
+    const { tracing } = this.#o
+    const { xid, origin, beginTime, notes } = session
+    // One that was stuck must not look so for ever.
+    const isShown = (notes?.attempts ?? 0) > 0 && tracing.buffer?.has(xid)
+    if (!isShown && !tracing.wantsOutline(now - beginTime, status !== GlobalStatus.Committed)) return steps
+    const parent = tracing.localContextOf(xid, origin)
+    return [...steps, { parent, xid, since: traceTime(), span: null, ended: [{ session, status }] }]
+  }
+
   /** A record with these steps, or a read that proves the leadership for them, goes to the store. */
-  startStoreCall(steps: readonly StepTrace[], index: number, bytes: number, isRead: boolean): StoreCall | null {
+  startStoreCall(all: readonly StepTrace[], index: number, bytes: number, isRead: boolean): StoreCall | null {
+    const steps = all.length === 0 ? all : all.filter(({ parent }) => !parent.isLocal)
     if (steps.length === 0) return null
     const { tracing, state, engine, namespace } = this.#o
     const name = isRead ? SpanName.Read : SpanName.Append
     for (const step of steps) {
       step.span = tracing
-        .startSpan(name, SpanKind.INTERNAL, step.parent, step.since)
+        .startSpan(step.xid, name, SpanKind.INTERNAL, step.parent, step.since)
         .setAttribute(Attribute.Index, index)
     }
-    const links = steps.slice(0, MAX_LINKS).map(({ span }) => ({ context: span!.spanContext() }))
+    const links = steps.slice(0, MAX_LINKS).map(({ span }) => span!.context)
     const operation = isRead ? 'get' : 'setIfAbsent'
     const store = tracing
-      .startSpan(`${operation} ${namespace}`, SpanKind.CLIENT, links[0]!.context, traceTime(), links)
+      .startSpan(steps[0]!.xid, `${operation} ${namespace}`, SpanKind.CLIENT, links[0]!, traceTime(), links)
       .setAttribute('db.system.name', engine)
       .setAttribute('db.namespace', namespace)
       .setAttribute('db.operation.name', operation)
@@ -284,35 +318,44 @@ export class LeaderTracing {
     if (!this.#storeCalls.delete(storeCall)) return
     const now = traceTime()
     for (const { span } of storeCall.steps) {
-      if (failure) markFailed(span!, failure)
+      if (failure) span!.fail(failure)
       span!.end(now)
     }
-    if (failure) markFailed(storeCall.store, failure)
+    if (failure) storeCall.store.fail(failure)
     storeCall.store.end(now)
   }
 
   /** Writes the spans of the transactions that ended in these steps. Their end is in the log now. */
   endTransactions(steps: readonly StepTrace[]): void {
     const now = traceTime()
-    for (const { ended } of steps) for (const { session, status } of ended) this.#root(session, status, now)
+    for (const step of steps) for (const { session, status } of step.ended) this.#root(step, session, status, now)
   }
 
-  #root(session: Session, status: number, now: number): void {
-    const { xid, origin, beginTime, transactionName, applicationId, transactionServiceGroup, branches } = session
+  #root({ parent, since }: StepTrace, session: Session, status: number, now: number): void {
+    const { xid, origin, beginTime, transactionName, applicationId, transactionServiceGroup } = session
     const notes = this.#notes.get(xid)
     this.#notes.delete(xid)
-    const span = this.#o.tracing.transactionSpan(xid, origin, Math.min(beginTime, timeOf(xid) || beginTime))
-    if (!span) return
+    const span = this.#o.tracing.transactionSpan(
+      xid,
+      origin,
+      Math.min(beginTime, timeOf(xid) || beginTime),
+      parent.isLocal
+    )
     span
-      .setAttribute(Attribute.Xid, xid)
       .setAttribute(Attribute.Name, transactionName)
       .setAttribute(Attribute.Application, applicationId)
       .setAttribute(Attribute.Group, transactionServiceGroup)
       .setAttribute(Attribute.Status, statusName(status))
-      .setAttribute(Attribute.Branches, Math.max(branches.length, notes?.calls.size ?? 0))
+      .setAttribute(Attribute.Branches, Math.max(branchCount(session), notes?.calls.size ?? 0))
     for (const [name, attributes, at] of notes?.events ?? []) span.addEvent(name, attributes, at)
+    if (!notes) span.addEvent(EventName.Status, { [Attribute.Status]: statusName(status) }, since)
+    if (!notes && beginTime < this.#since) span.addEvent(EventName.LeaderChanged, {}, this.#since)
+    if (!isTraced(xid)) {
+      span.setAttribute(Attribute.Outline, true)
+      if (this.#o.tracing.buffer) this.outlines.add(session, status, !notes?.calls.size)
+    }
     const reason = NOT_COMMITTED[status]
-    if (reason) markFailed(span.setAttributes(causeAttributes(session, status)), reason)
+    if (reason) addCause(span.fail(reason), session, status)
     const { consoleUrl } = this.#o.tracing
     if (consoleUrl !== '')
       span.setAttribute(Attribute.Console, `${consoleUrl}#/transactions/${encodeURIComponent(xid)}`)
@@ -322,26 +365,21 @@ export class LeaderTracing {
   /** Begins the span of a phase-two call. Returns the traceparent for the RM; empty when not traced. `now` is on the core's clock. */
   startRmCall(call: BranchCall, now: number): string {
     const { tracing, state } = this.#o
-    if (call.kind === 'commit' && !isTraced(call.xid)) return ''
+    if ((call.kind === 'commit' || !tracing.exports) && !isTraced(call.xid)) return ''
     const session = state.sessions.get(call.xid)
     const context = session && this.#contextOf(session, session.status, now)
     if (!context) return ''
+    // Any number of transactions may wait for an RM that is gone.
+    if (!tracing.exports && (session.notes?.attempts ?? 0) >= FIRST_ATTEMPTS && !tracing.admitKept(now)) return ''
     const { calls } = this.#note(session, '', {})
     const attempt = (calls.get(call.branchId) ?? 0) + 1
     calls.set(call.branchId, attempt)
-    const method = `seata.RM/${call.kind === 'commit' ? 'BranchCommit' : 'BranchRollback'}`
     const span = tracing
-      .startSpan(method, SpanKind.CLIENT, context, traceTime())
-      .setAttribute('rpc.system.name', 'seata')
-      .setAttribute('rpc.method', method)
-      .setAttribute(Attribute.Xid, call.xid)
-      .setAttribute(Attribute.BranchId, String(call.branchId))
+      .startRmCall({ ...call, resourceId: shownResource(call.resourceId) }, context, traceTime())
       .setAttribute(Attribute.BranchType, call.branchType)
-      .setAttribute(Attribute.Resource, shownResource(call.resourceId))
-      .setAttribute(Attribute.Client, call.clientId)
       .setAttribute(Attribute.Attempt, attempt)
     this.#rmCalls.set(call.id, { span, context, xid: call.xid, until: now + call.timeout })
-    return formatTraceparent(span.spanContext())
+    return formatTraceparent(span.context)
   }
 
   /** Ends the spans of calls that the core no longer waits for. All calls have the same timeout, so the oldest come first. */
@@ -349,8 +387,7 @@ export class LeaderTracing {
     for (const [id, { span, until }] of this.#rmCalls) {
       if (until > now) return
       this.#rmCalls.delete(id)
-      markFailed(span, 'timeout')
-      span.end(traceTime())
+      endRmCall(span, 'timeout')
     }
   }
 
@@ -358,7 +395,7 @@ export class LeaderTracing {
   storeFailed(message: string): void {
     const now = traceTime()
     for (const { store } of this.#storeCalls)
-      store.addEvent(EventName.StoreTrouble, { [Attribute.Reason]: message }, now)
+      store.addEvent(EventName.StoreTrouble, { [Attribute.Reason]: shownMessage(message) }, now)
   }
 
   /** This node no longer leads: what is open continues at the next leader, or is lost. */
@@ -366,7 +403,7 @@ export class LeaderTracing {
     for (const storeCall of [...this.#storeCalls]) this.endStoreCall(storeCall, 'leader-lost')
     const now = traceTime()
     for (const span of [...this.#homes.values(), ...[...this.#rmCalls.values()].map((call) => call.span)]) {
-      markFailed(span, 'leader-lost')
+      span.fail('leader-lost')
       span.end(now)
     }
     this.#homes.clear()
@@ -376,13 +413,11 @@ export class LeaderTracing {
 }
 
 /** Why a transaction was rolled back. */
-function causeAttributes(session: Session, status: number): Attributes {
+function addCause(span: Span, session: Session, status: number): void {
   const { kind = 'unknown', row, holder } = causeOf(session, status, true) ?? {}
-  return {
-    [Attribute.Cause]: kind,
-    ...(row && { [Attribute.CauseRow]: row }),
-    ...(holder && { [Attribute.CauseHolder]: holder })
-  }
+  span.setAttribute(Attribute.Cause, kind)
+  if (row) span.setAttribute(Attribute.CauseRow, row)
+  if (holder) span.setAttribute(Attribute.CauseHolder, holder)
 }
 
 /** The fields of a log line about a transaction. */
@@ -390,6 +425,11 @@ export function logFields({ fragment, sessions }: State, xid: string, traced: bo
   const origin = sessions.get(xid)?.origin ?? ''
   return { xid, fragment, ...(traced && { trace_id: origin === '' ? traceIdOf(xid) : origin.slice(3, 35) }) }
 }
+
+/** Phase two has failed at least once. */
+const STUCK: ReadonlySet<number> = new Set(
+  Object.entries(GlobalStatus).flatMap(([name, status]) => (/Retrying$|Failed$|RetryTimeout$/.test(name) ? status : []))
+)
 
 const TIMEOUTS: ReadonlySet<number> = new Set([
   GlobalStatus.TimeoutRollbacking,

@@ -1,13 +1,12 @@
 // The time axis of a transaction. Milliseconds of work and hours of retries have to be legible side by side, so long pauses take less room than they
-// would to scale.
+// would to scale. A short transaction is drawn to scale.
 
-/** @typedef {{ place: (time: number) => number, ticks: readonly { at: number, place: number }[] }} Axis */
+/** @typedef {{ isToScale: boolean, place: (time: number) => number, ticks: readonly { at: number, place: number }[] }} Axis */
 
 /** Ticks are at least this far apart, as a share of the width, so that their labels do not meet. The last label ends where the axis does. */
 const TICK_GAP = 0.16
 
-/** @param {number} ms */
-const room = (ms) => Math.log10(1 + ms)
+const TO_SCALE_MS = 10_000
 
 /**
  * @param {readonly number[]} times Unix ms; the axis reaches from the first to the last
@@ -15,6 +14,8 @@ const room = (ms) => Math.log10(1 + ms)
  */
 export function axisOf(times) {
   const sorted = [...new Set(times)].sort((a, b) => a - b)
+  const isToScale = (sorted.at(-1) ?? 0) - (sorted[0] ?? 0) <= TO_SCALE_MS
+  const room = (/** @type {number} */ ms) => (isToScale ? ms : Math.log10(1 + ms))
   const places = [0]
   for (const [i, time] of sorted.entries()) {
     if (i > 0) places.push((places[i - 1] ?? 0) + room(time - (sorted[i - 1] ?? time)))
@@ -28,7 +29,7 @@ export function axisOf(times) {
     const [from = 0, begin = 0] = [sorted[next - 1], places[next - 1]]
     return (begin + ((end - begin) * (time - from)) / (to - from)) / total
   }
-  return { place, ticks: ticksOf(sorted, place) }
+  return { isToScale, place, ticks: ticksOf(sorted, place) }
 }
 
 /**

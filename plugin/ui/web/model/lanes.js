@@ -5,7 +5,7 @@ import { statusText } from './sentences.js'
 
 /**
  * @import { BranchDetail, TransactionDetail, TransactionEvent } from '../../../../tc-core/link/operator.ts'
- * @typedef {'work' | 'good' | 'warn' | 'bad' | 'idle'} Tone
+ * @typedef {'work' | 'good' | 'warn' | 'bad' | 'idle' | 'turn'} Tone
  * @typedef {{ from: number, to: number, tone: Tone, title: string, runs: boolean }} Bar
  * @typedef {{ at: number, tone: Tone, title: string }} Mark
  * @typedef {{ branch: BranchDetail | null, bars: Bar[], marks: Mark[], hidden: number }} Lane
@@ -92,21 +92,26 @@ function branchLane(branch, all, end, { begun, stage }) {
     title: report ? eventText(report) : t('lane.work'),
     runs: report === undefined && decided === undefined && stage === 'open'
   }
-  const tries = attemptsOf(events, end, branch, decided)
+  const tries = attemptsOf(events, end, branch)
   const shown = tries.length > FIRST + LAST + 1 ? [...tries.slice(0, FIRST), ...tries.slice(-LAST)] : tries
   const marks = events.filter(({ kind }) => kind === 'refused' || kind === 'action').map(markOf)
-  return { branch, bars: [work, ...shown], marks, hidden: tries.length - shown.length }
+  const called = tries[0]?.from ?? (branch.done || stage === 'ended' ? 0 : end)
+  /** @type {Bar[]} */
+  const turn =
+    decided !== undefined && called > decided
+      ? [{ from: decided, to: called, tone: 'turn', title: t('lane.turn'), runs: false }]
+      : []
+  return { branch, bars: [work, ...turn, ...shown], marks, hidden: tries.length - shown.length }
 }
 
 /**
- * Each call of phase two, until its answer. The server knows the time of a call only while it is on its way; the first one follows the decision at once.
+ * Each call of phase two, until its answer. Of calls by an earlier leader or version, only the answer is known.
  * @param {readonly TransactionEvent[]} events of one branch
  * @param {number} end
  * @param {BranchDetail} branch
- * @param {number} [decided]
  * @returns {Bar[]}
  */
-function attemptsOf(events, end, { called }, decided) {
+function attemptsOf(events, end, { called }) {
   /** @type {Bar[]} */
   const bars = []
   let call = /** @type {TransactionEvent | null} */ (null)
@@ -115,7 +120,7 @@ function attemptsOf(events, end, { called }, decided) {
     if (event.kind !== 'answer' && event.kind !== 'no-answer') continue
     const isDone = /PhaseTwo_(Committed|Rollbacked)$/.test(event.status ?? '')
     const tone = event.kind === 'no-answer' ? 'warn' : isDone ? 'good' : 'bad'
-    const from = call?.at ?? (bars.length === 0 ? decided : undefined) ?? event.at
+    const from = event.took === undefined ? (call?.at ?? event.at) : event.at - event.took
     bars.push({ from, to: event.at, tone, title: eventText(event), runs: false })
     call = null
   }

@@ -2,6 +2,7 @@
 import { useEffect, useState } from 'preact/hooks'
 import { dirtyBranches } from '../model/repair.js'
 import { causeOf, outcomeOf, outlook } from '../model/sentences.js'
+import { waterfallLink } from '../model/traces.js'
 import { ActionDialog } from '../parts/action-dialog.js'
 import { Age, Copy, Linked, Name, Notice, Status, Time, Trouble, Xid } from '../parts/basic.js'
 import { Blocking } from '../parts/blocking.js'
@@ -52,7 +53,7 @@ export function TransactionPage({ xid }) {
   const data = last !== null && isGone ? { ...last, stage: /** @type {const} */ ('ended'), actions: [] } : last
   if (data === null) {
     return html`<h1 class="whole mono">${visible(xid)}</h1>
-      ${isGone ? html`<p>${t('transaction.unknown')}</p>` : html`<${Trouble} of=${live} />`}
+      ${isGone ? html`<p>${t('transaction.unknown')}</p><p><a href=${waterfallLink(xid)}>${t('trace.show')}</a></p>` : html`<${Trouble} of=${live} />`}
       ${error === null && html`<p class="quiet" aria-busy="true">${t('loading')}</p>`}`
   }
   const finish = (/** @type {ActionName} */ action) => {
@@ -90,6 +91,7 @@ function Head({ of }) {
     <div class="title">
       <h1><${Name} text=${name || xid} whole /></h1>
       <${Status} of=${of} />
+      <a class="more-link" href=${waterfallLink(xid)}>${t('trace.show')}</a>
       <a class="more-link" href=${`../${transactionPath(xid)}`} target="_blank" rel="noreferrer">JSON</a>
     </div>
     <dl class="facts">

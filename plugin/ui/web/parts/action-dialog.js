@@ -24,14 +24,12 @@ function bodyOf({ xid: _, ...rest }) {
 /** @param {{ wanted: Wanted, onClose: () => void, onDone: (plan: ActionPlan) => void }} props */
 export function ActionDialog({ wanted, onClose, onDone }) {
   const [plan, setPlan] = useState(/** @type {ActionPlan | null} */ (null))
-  const { busy, error, ask } = useRequest()
+  const { busy, error, ask, keepAsking } = useRequest()
   const { by, field, keep } = useName()
   const [reason, setReason] = useState('')
   const [typed, setTyped] = useState('')
   const path = transactionPath(wanted.xid)
-  useEffect(() => {
-    ask(async () => setPlan(await post(`${path}/plan`, bodyOf(wanted), { good: [409] })))
-  }, [])
+  useEffect(() => keepAsking(() => post(`${path}/plan`, bodyOf(wanted), { good: [409] }), setPlan), [])
   const isReady =
     plan !== null &&
     plan.refused === null &&

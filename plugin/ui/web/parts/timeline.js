@@ -40,7 +40,7 @@ export function Timeline({ of }) {
       ${lanes.map((lane) => html`<${LaneRow} key=${lane.branch?.id ?? ''} lane=${lane} of=${of} axis=${axis} />`)}
     </div>
     <figcaption class="quiet">
-      ${t('timeline.note')} ${all.length > lanes.length && t('timeline.more', { count: all.length - lanes.length })}
+      ${t('timeline.turns')} ${!axis.isToScale && t('timeline.note')} ${all.length > lanes.length && t('timeline.more', { count: all.length - lanes.length })}
     </figcaption>
   </figure>`
 }

@@ -16,6 +16,10 @@ function textOf(problem, isChange) {
   return code === 0 ? t('error.offline') : visible(/** @type {Failure} */ (problem).message)
 }
 
+/** The same request may succeed soon, for example when a fragment has a leader again. @param {unknown} problem */
+const isPassing = (problem) => !(problem instanceof Failure) || [...NO_ANSWER, 503].includes(problem.code)
+const AGAIN_MS = 1_000
+
 export function useRequest() {
   const [busy, setBusy] = useState(false)
   const [error, setError] = useState('')
@@ -33,5 +37,28 @@ export function useRequest() {
     }
     setBusy(false)
   }
-  return { busy, error, ask }
+  /**
+   * Repeats a request that changes nothing until there is an answer, and shows meanwhile why there is none. Returns a function that ends this.
+   * @template T
+   * @param {() => Promise<T>} request
+   * @param {(answer: T) => void} take
+   */
+  const keepAsking = (request, take) => {
+    let isWanted = true
+    const attempt = async () => {
+      if (!isWanted) return
+      try {
+        take(await request())
+        setError('')
+      } catch (problem) {
+        setError(textOf(problem, false))
+        if (isPassing(problem)) setTimeout(attempt, AGAIN_MS)
+      }
+    }
+    attempt()
+    return () => {
+      isWanted = false
+    }
+  }
+  return { busy, error, ask, keepAsking }
 }

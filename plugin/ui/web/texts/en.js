@@ -1,8 +1,10 @@
 // All texts of the pages in English. texts/names-en.js has the names of statuses, events and actions.
 import { names } from './names-en.js'
+import { traces } from './traces-en.js'
 
 export const en = {
   ...names,
+  ...traces,
 
   'unit.ms': '{n} ms',
   'unit.s': '{n} s',
@@ -248,6 +250,9 @@ export const en = {
   'timeline.tries': '+{count} {count|attempt|attempts}',
   'lane.open': 'Open',
   'lane.work': 'Work of the branch',
+  'timeline.turns':
+    'A thin line is the time in which a branch waited for its turn; the bar after it is the call to its RM.',
+  'lane.turn': 'Waits for its turn',
   'lane.waits': 'Waits for the RM',
   events: 'Events',
   'event.holder': 'Locked by',

@@ -1,9 +1,11 @@
 // All texts of the pages in Chinese, with the terms of Seata's Chinese documentation.
 import { names } from './names-zh.js'
+import { traces } from './traces-zh.js'
 
 /** @type {Record<keyof typeof import('./en.js').en, string>} */
 export const zh = {
   ...names,
+  ...traces,
 
   'unit.ms': '{n} 毫秒',
   'unit.s': '{n} 秒',
@@ -245,6 +247,8 @@ export const zh = {
   'timeline.tries': '另有 {count} 次尝试',
   'lane.open': '进行中',
   'lane.work': '分支执行',
+  'timeline.turns': '细线是分支排队等待的时间，其后的色条是对 RM 的调用。',
+  'lane.turn': '排队等待',
   'lane.waits': '等待 RM',
   events: '事件',
   'event.holder': '锁定者：',

@@ -13,6 +13,7 @@ import { type GroupRoutesOptions, groupRoutes } from '../../../../plugin/backend
 import type { AuditRecord } from '../../../../tc-core/base/audit.ts'
 import { systemRuntime } from '../../../../tc-core/base/runtime.ts'
 import type { ClusterNode } from '../../../../tc-core/node/cluster-node.ts'
+import { NO_TRACING } from '../../../../tc-core/telemetry/tracing.ts'
 import { runCommand } from '../../../support/command.ts'
 import { addFeature } from '../../../support/feature.ts'
 
@@ -45,7 +46,7 @@ async function start(t: ExecutionContext) {
   }
   const [node, gateway] = [Fastify(), Fastify()]
   t.teardown(() => Promise.all([gateway.close(), node.close()]))
-  const seen = { eventLog: new EventLog('n1', systemRuntime), openAlerts: new OpenAlerts() }
+  const seen = { tracing: NO_TRACING, eventLog: new EventLog('n1', systemRuntime), openAlerts: new OpenAlerts() }
   addFeature(node, nodeApi, { ...seen, name: 'n1', node: clusterNode, config: { clusterKey: KEY }, audit })
   const http = new URL(await node.listen({ host: '127.0.0.1', port: 0 })).host
   const backend = { httpOf: () => http, nodes: () => [{ node: 'n1', up: true, http }] }

@@ -1,0 +1,26 @@
+// Reads from the body of a request what its span shows. Only traced requests pay for it.
+import { Reader } from '../../tc-core/base/bytes.ts'
+import { str16 } from '../../tc-core/base/fields.ts'
+import { shownResource } from '../../tc-core/link/shown-resource.ts'
+import { BranchRegister, GlobalBegin, GlobalLockQuery, isBadBody } from '../../tc-core/wire/messages/index.ts'
+import type { Pending } from '../clients/pending.ts'
+
+const reader = new Reader(Buffer.alloc(0))
+const NOTHING = reader.bytes
+
+/** The name in a begin, or the resource in a request for rows; otherwise empty. Call it before the request is sent: its bytes are used again. */
+export function subjectOf({ type, bytes, start, end, dialect }: Pending): string {
+  if (type !== GlobalBegin.code && type !== BranchRegister.code && type !== GlobalLockQuery.code) return ''
+  try {
+    reader.reset(bytes, start + 2, end)
+    // The timeout, or the XID and the type of the branch.
+    reader.skip(type === GlobalBegin.code ? 4 : reader.u16() + 1)
+    const text = str16.read(reader, dialect)
+    return type === GlobalBegin.code ? text : shownResource(text)
+  } catch (error) {
+    if (isBadBody(error)) return ''
+    throw error
+  } finally {
+    reader.reset(NOTHING, 0, 0)
+  }
+}

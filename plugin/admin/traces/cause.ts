@@ -1,0 +1,76 @@
+// Names in one sentence why a transaction failed, or what took most of its time.
+import { SLOW_MS } from '../../../tc-core/telemetry/sampling.ts'
+import { Attribute, BEGIN, isRmCall, RM_CALL, SpanName } from '../../../tc-core/telemetry/span-names.ts'
+import { isFailure, type TraceHead } from '../../../tc-core/telemetry/trace-head.ts'
+import { isConflict, type Period, resourceOf, sharesOf } from './critical-path.ts'
+import { msText, sentence } from './sentences.ts'
+import { errorOf, isJava, type SpanNode, textOf } from './tree.ts'
+import type { Cause } from './views.ts'
+
+/** Seata's protocol has the row and its holder only in the text of the refusal. */
+const REFUSAL = /Global lock on \[(.*)\] is holding by xid (\S+)/
+
+export function causeOf(head: TraceHead, nodes: readonly SpanNode[], path: readonly Period[]): Cause {
+  const root = nodes[0]!
+  const { application, status } = head
+  const { kind, resource, ms } = sharesOf(path)[0] ?? { kind: 'gateway', resource: '', ms: 0 }
+  const values = { application, part: msText(ms), total: msText(root.end - root.start) }
+  const failure = failureOf(head, nodes)
+  if (failure) return failure
+  const isRequested =
+    textOf(root, Attribute.Cause) === 'requested' || nodes.some(({ name }) => name.endsWith('/GlobalRollback'))
+  if (status === 'Rollbacked' && isRequested && ms < SLOW_MS) return sentence('requested', values)
+  const periods = path.filter((period) => period.kind === kind && resourceOf(period) === resource)
+  const { blamed = root } = periods.sort((a, b) => b.to - b.from - (a.to - a.from))[0] ?? {}
+  switch (kind) {
+    case 'rm': {
+      const error = periods.map((period) => errorOf(period.blamed)).find(Boolean) ?? ''
+      return sentence(error ? 'retried' : blamed.name === RM_CALL.commit ? 'commit' : 'rollback', {
+        ...values,
+        resource,
+        error
+      })
+    }
+    case 'application': {
+      const resource = blamed.name.endsWith('/BranchRegister') ? textOf(blamed, Attribute.Resource) : ''
+      return sentence(resource ? 'after' : kind, { ...values, resource })
+    }
+    case 'leader': {
+      const node = textOf(
+        nodes.find((span) => errorOf(span) === 'lost'),
+        Attribute.Node
+      )
+      return sentence(node ? 'lost' : kind, { ...values, node })
+    }
+    case 'locks': {
+      const [, row = ''] = REFUSAL.exec(nodes.findLast(isConflict)?.message ?? '') ?? []
+      return sentence(row ? 'row' : kind, { ...values, row })
+    }
+    case 'coordinator':
+      return sentence(blamed.name === SpanName.Delay ? 'delay' : nodes.some(isJava) ? 'java' : kind, values)
+    case 'unknown':
+      return sentence(blamed.missing && blamed !== root ? kind : 'outline', values)
+    default:
+      return sentence(kind, values)
+  }
+}
+
+function failureOf({ application, status, ended }: TraceHead, nodes: readonly SpanNode[]): Cause | null {
+  const root = nodes[0]!
+  const begin = nodes.find(({ name }) => name === BEGIN)
+  if (errorOf(begin) !== '') return sentence('refused', { error: begin!.message || errorOf(begin) })
+  const calls = nodes.filter(({ name, missing }) => isRmCall(name) && !missing)
+  const lastCalls = new Map(calls.map((call) => [textOf(call, Attribute.BranchId), call]))
+  const stuck = ended === 0 ? [...lastCalls.values()].find(errorOf) : undefined
+  if (stuck) return sentence('stuck', { resource: textOf(stuck, Attribute.Resource), error: errorOf(stuck) })
+  if (!isFailure(status)) return null
+  const last = nodes.findLast(({ name }) => /\/(BranchRegister|GlobalLockQuery)$/.test(name))
+  const [, row = textOf(root, Attribute.CauseRow), holder = textOf(root, Attribute.CauseHolder)] =
+    REFUSAL.exec(last?.message ?? '') ?? []
+  if (status.includes('Rollback') && row && holder) return sentence('conflict', { row, holder })
+  if (status.includes('Rollback') && isConflict(last))
+    return sentence('locked', { resource: textOf(last, Attribute.Resource) })
+  // Operators and refused commits lead to the same status.
+  if (!status.startsWith('Timeout') || !['', 'timeout'].includes(textOf(root, Attribute.Cause))) return null
+  return sentence('timeout', { application, total: msText((calls[0]?.start ?? root.end) - root.start) })
+}

@@ -1,0 +1,118 @@
+// Finds what a transaction was waiting for at each moment. Calls to RMs and work at other fragments are not below the request that waits for them, so
+// of all spans that are open, the most specific one counts.
+import { Attribute, EventName, isRequest, isRmCall, SpanName } from '../../../tc-core/telemetry/span-names.ts'
+import { errorOf, isJava, type SpanNode, textOf } from './tree.ts'
+import type { Kind, Share } from './views.ts'
+
+export interface Period {
+  readonly from: number
+  to: number
+  readonly kind: Kind
+  /** The span of the transaction if no other is open. */
+  readonly span: SpanNode
+  /** Who is to blame: the same, or the span whose failure is waited out. */
+  readonly blamed: SpanNode
+}
+
+export const isConflict = (span: SpanNode | undefined): boolean => errorOf(span).startsWith('LockKeyConflict')
+const lacksLeader = (span: SpanNode) =>
+  span.name === SpanName.Park ||
+  (span.name === SpanName.Link && ['lost', 'unavailable', 'uncertain'].includes(errorOf(span)))
+const isDecision = ({ name }: SpanNode) => isRmCall(name) || /Global(Commit|Rollback|Report)$/.test(name)
+
+export function kindOf(span: SpanNode): Kind {
+  const { name, above } = span
+  if (!above) return 'application'
+  if (span.missing) return 'unknown'
+  if (lacksLeader(span)) return 'leader'
+  if (isRmCall(name)) return 'rm'
+  if (name === SpanName.Append || name === SpanName.Read || 'db.system.name' in span.attributes) return 'store'
+  if (name.startsWith('seata.lock.') || isConflict(span)) return 'locks'
+  if (name === SpanName.Step || name === SpanName.Delay || span.attributes[Attribute.Outline]) return 'coordinator'
+  return name === SpanName.Link && isJava(above) ? 'coordinator' : 'gateway'
+}
+
+const PRECEDENCE: readonly Kind[] = ['gateway', 'unknown', 'coordinator', 'locks', 'store', 'leader', 'rm']
+
+interface Open {
+  readonly span: SpanNode
+  readonly kind: Kind
+  readonly rank: number
+  readonly end: number
+}
+
+/** When the transaction stops waiting for a span. A record that no answer needs is written later. */
+function awaitedUntil(span: SpanNode): number {
+  return span.above?.above ? Math.min(span.end, awaitedUntil(span.above)) : span.end
+}
+
+/** @param nodes see `treeOf` */
+export function criticalPath(nodes: readonly SpanNode[]): Period[] {
+  const root = nodes[0]!
+  const waiting = nodes
+    .slice(1)
+    .map((span): Open => {
+      const kind = kindOf(span)
+      return { span, kind, rank: PRECEDENCE.indexOf(kind) * 10 + span.depth, end: awaitedUntil(span) }
+    })
+    .sort((a, b) => b.span.start - a.span.start)
+  const explain = gapsOf(nodes)
+  const path: Period[] = []
+  /** By rank, the span that ends last: of parallel calls, that is the one to wait for. */
+  const open = new Map<number, Open>()
+  let before: SpanNode | undefined
+  for (let from = root.start; from < root.end; ) {
+    while (waiting.length > 0 && waiting.at(-1)!.span.start <= from) {
+      const next = waiting.pop()!
+      if (next.end > (open.get(next.rank)?.end ?? 0)) open.set(next.rank, next)
+      if (isRmCall(next.span.name) || (isRequest(next.span.name) && !isRmCall(before?.name ?? ''))) before = next.span
+    }
+    let best: Open | undefined
+    for (const one of open.values()) if (one.end > from && one.rank > (best?.rank ?? -1)) best = one
+    const after = waiting.at(-1)?.span
+    const to = Math.min(root.end, best?.end ?? root.end, after?.start ?? root.end)
+    const kind = best?.kind ?? explain(from, to, before, after)
+    const span = best?.span ?? root
+    const last = path.at(-1)
+    if (last?.span === span && last.kind === kind) last.to = to
+    else path.push({ from, to, kind, span, blamed: best?.span ?? before ?? root })
+    from = to
+  }
+  return path
+}
+
+/** Explains a time in which no span is open, by the request or call before it, and the span after it. */
+function gapsOf(nodes: readonly SpanNode[]) {
+  const root = nodes[0]!
+  const decided = nodes.reduce((at, span) => (isDecision(span) ? Math.min(at, span.start) : at), root.end)
+  const newLeader = root.events.find(({ name }) => name === EventName.LeaderChanged)?.at ?? 0
+  const isOutline = nodes.some(({ attributes }) => attributes[Attribute.Outline])
+  return (from: number, to: number, before: SpanNode | undefined, after: SpanNode | undefined): Kind => {
+    if (before && errorOf(before) !== '') {
+      if (errorOf(before) === 'leader-lost' || before.below.slice(-1).some(lacksLeader)) return 'leader'
+      if (isRmCall(before.name)) return 'rm'
+      if (isConflict(before) && after?.name === before.name) return 'locks'
+    }
+    if (from >= decided && from <= newLeader && newLeader <= to) return 'leader'
+    if (isOutline) return 'unknown'
+    if (from >= decided) return 'coordinator'
+    // An XID has whole milliseconds, so the transaction seems to start before its begin.
+    return from === root.start && to - from <= 1 ? 'gateway' : 'application'
+  }
+}
+
+export const resourceOf = ({ kind, blamed }: Period): string =>
+  kind === 'rm' ? textOf(blamed, Attribute.Resource) : ''
+
+/** Adds up those of one kind and resource. The largest comes first. */
+export function summed(shares: readonly Share[]): Share[] {
+  return [...Map.groupBy(shares, ({ kind, resource }) => `${kind} ${resource}`).values()]
+    .map((same) => ({ ...same[0]!, ms: same.reduce((sum, { ms }) => sum + ms, 0) }))
+    .sort((a, b) => b.ms - a.ms)
+}
+
+export function sharesOf(path: readonly Period[]): Share[] {
+  return summed(
+    path.map((period) => ({ kind: period.kind, resource: resourceOf(period), ms: period.to - period.from }))
+  )
+}

@@ -1,0 +1,48 @@
+// A trace in the JSON encoding of OTLP, which collectors accept and Jaeger opens. The spans are as they were recorded.
+import type { Value, Values } from '../../../tc-core/telemetry/span.ts'
+import { LIBRARY } from '../../../tc-core/telemetry/tracing.ts'
+import type { ProcessSpan } from './gather.ts'
+import { distinct, errorOf } from './tree.ts'
+
+const STATUS_ERROR = 2
+
+function anyValue(value: Value): object {
+  if (Array.isArray(value)) return { arrayValue: { values: value.map(anyValue) } }
+  if (typeof value === 'number') return Number.isInteger(value) ? { intValue: String(value) } : { doubleValue: value }
+  return typeof value === 'string' ? { stringValue: value } : { boolValue: value }
+}
+
+const pairs = (values: Values) => Object.entries(values).map(([key, value]) => ({ key, value: anyValue(value) }))
+const nanos = (ms: number) => `${Math.round(ms * 1000)}000`
+
+function spanOf(span: ProcessSpan): object {
+  return {
+    traceId: span.trace,
+    spanId: span.id,
+    ...(span.parent !== '' && { parentSpanId: span.parent }),
+    name: span.name,
+    // In OTLP, 0 means unspecified.
+    kind: span.kind + 1,
+    startTimeUnixNano: nanos(span.start),
+    endTimeUnixNano: nanos(span.end),
+    attributes: pairs(span.attributes),
+    events: span.events.map(({ name, at, attributes }) => ({
+      name,
+      timeUnixNano: nanos(at),
+      attributes: pairs(attributes)
+    })),
+    links: span.links.map(({ trace, id }) => ({ traceId: trace, spanId: id })),
+    status: errorOf(span) === '' ? {} : { code: STATUS_ERROR, message: span.message }
+  }
+}
+
+export function otlpOf(spans: readonly ProcessSpan[]): object {
+  const resourceSpans = Array.from(
+    Map.groupBy(distinct(spans), ({ process }) => process),
+    ([process, own]) => ({
+      resource: { attributes: pairs({ 'service.name': LIBRARY, 'service.instance.id': process }) },
+      scopeSpans: [{ scope: { name: LIBRARY }, spans: own.map(spanOf) }]
+    })
+  )
+  return { resourceSpans }
+}

@@ -1,0 +1,119 @@
+// Puts the spans of a trace into one tree, on one clock, with a place for each span that must have existed.
+import { Attribute, isRequest, isRmCall, SpanKind, SpanName } from '../../../tc-core/telemetry/span-names.ts'
+import { rootSpanIdOf } from '../../../tc-core/telemetry/trace-context.ts'
+import { durationOf } from '../../../tc-core/telemetry/trace-head.ts'
+import type { ProcessSpan, Trace } from './gather.ts'
+
+/** Smaller differences between clocks do not matter for a whole transaction (ms). */
+const SKEW_MS = 2
+
+export interface SpanNode extends ProcessSpan {
+  start: number
+  end: number
+  events: ProcessSpan['events']
+  readonly missing: boolean
+  above: SpanNode | null
+  readonly below: SpanNode[]
+  depth: number
+}
+
+export const textOf = (span: ProcessSpan | null | undefined, name: string): string =>
+  String(span?.attributes[name] ?? '')
+export const errorOf = (span: ProcessSpan | undefined): string => textOf(span, 'error.type')
+export const isJava = (span: ProcessSpan | null): boolean => textOf(span, Attribute.Upstream) === 'java'
+
+const nodeOf = (span: ProcessSpan, missing = false): SpanNode => ({
+  ...span,
+  missing,
+  above: null,
+  below: [],
+  depth: 0
+})
+
+function standIn(
+  id: string,
+  name: string,
+  { start, end }: { start: number; end: number },
+  process = '',
+  missing = true
+) {
+  const empty = { trace: '', parent: '', kind: SpanKind.INTERNAL, attributes: {}, events: [], links: [], message: '' }
+  return nodeOf({ ...empty, id, name, start, end, process }, missing)
+}
+
+function attach(node: SpanNode, above: SpanNode): SpanNode {
+  node.above = above
+  above.below.push(node)
+  return node
+}
+
+/** Each span once. A transaction that was stuck has its own span again when it ends. */
+export function distinct(spans: readonly ProcessSpan[]): ProcessSpan[] {
+  return [...new Map(spans.toSorted((a, b) => a.end - b.end).map((span) => [span.id, span])).values()]
+}
+
+/** Returns the span of the transaction, and after each span those below it. */
+export function treeOf({ head, spans }: Trace): SpanNode[] {
+  const nodes = distinct(spans).map((span) => nodeOf(span))
+  const byId = new Map(nodes.map((node) => [node.id, node]))
+  const rootId = rootSpanIdOf(head.xid)
+  // The leader makes it at the end, so until then it is not missing.
+  const root =
+    byId.get(rootId) ?? standIn(rootId, SpanName.Transaction, { start: head.start, end: head.last }, '', head.ended > 0)
+  byId.set(rootId, root)
+  const shifts = alignClocks(nodes, byId)
+  for (const node of nodes) {
+    if (node === root) continue
+    // The parent of a request may be a span of its client. The gateway's span of a call has a link to the leader's.
+    const id = isRequest(node.name) ? rootId : isRmCall(node.name) ? (node.links[0]?.id ?? rootId) : node.parent
+    let above = byId.get(id)
+    if (!above) {
+      const lost = isRmCall(node.name)
+        ? standIn(id, node.name, node, textOf(node, Attribute.Node))
+        : standIn(id, '', node)
+      byId.set(id, (above = attach(lost, root)))
+    }
+    if (above.missing) above.end = Math.max(above.end, node.end)
+    attach(node, above)
+  }
+  for (const link of nodes) {
+    if (link.name !== SpanName.Link || link.below.length > 0 || isJava(link.above)) continue
+    // After any other refusal, the node has done nothing.
+    if (errorOf(link) === '' || errorOf(link) === 'lost')
+      attach(standIn(`${link.id}-step`, SpanName.Step, link, textOf(link, Attribute.Node)), link)
+  }
+  // From the begin to the outcome, as the lists have it, unless that was measured with clocks that disagree.
+  const calls = root.below.filter(({ name }) => isRequest(name) || isRmCall(name))
+  const isSkewed = calls.length > 0 && [...shifts.values()].some((shift) => Math.abs(shift) > SKEW_MS)
+  root.start = isSkewed ? Math.min(...calls.map(({ start }) => start)) : head.start
+  root.end = isSkewed ? Math.max(...calls.map(({ end }) => end)) : head.start + durationOf(head)
+  return flattened(root, 0, [])
+}
+
+function flattened(node: SpanNode, depth: number, list: SpanNode[]): SpanNode[] {
+  node.depth = depth
+  list.push(node)
+  for (const below of node.below.sort((a, b) => a.start - b.start)) flattened(below, depth + 1, list)
+  return list
+}
+
+/** A node works on a request while the gateway waits for it. If its clock says otherwise, all its spans are moved. Returns by how much (ms). */
+function alignClocks(nodes: readonly SpanNode[], byId: ReadonlyMap<string, SpanNode>): Map<string, number> {
+  const shifts = new Map<string, number>()
+  for (const [id, work] of Map.groupBy(nodes, ({ parent }) => parent)) {
+    const link = byId.get(id)
+    const { process, start } = work[0]!
+    if (link?.name !== SpanName.Link || errorOf(link) !== '' || shifts.has(process)) continue
+    const { end } = work.at(-1)!
+    const slack = link.end - link.start - (end - start)
+    if (slack >= 0) shifts.set(process, start < link.start || end > link.end ? link.start + slack / 2 - start : 0)
+  }
+  for (const node of nodes) {
+    const shift = shifts.get(node.process)
+    if (!shift) continue
+    node.start += shift
+    node.end += shift
+    node.events = node.events.map((event) => ({ ...event, at: event.at + shift }))
+  }
+  return shifts
+}

@@ -1,0 +1,37 @@
+// A trace as text: its cause, and a waterfall of its spans.
+import { msText } from '../../admin/traces/sentences.ts'
+import type { SpanRow, TraceView } from '../../admin/traces/views.ts'
+import { plain, short, table } from '../common/terminal.ts'
+
+const WIDTH = 30
+
+function barOf({ from, ms, critical }: SpanRow, total: number): string {
+  const step = (total || 1) / WIDTH
+  const cells = Array.from({ length: WIDTH }, (_, i) => {
+    const middle = (i + 0.5) * step
+    if (critical.some((period) => period.from <= middle && middle < period.to)) return '#'
+    return from < (i + 1) * step && from + ms >= i * step ? '-' : ' '
+  })
+  return `|${cells.join('')}|`
+}
+
+export function traceText(trace: TraceView): string[] {
+  const { xid, name, application, status, outcome, ms, cause, spans, outline, dropped, unavailable } = trace
+  const rows = spans.map((span) => [
+    `${'  '.repeat(span.depth)}${plain(span.name || '?')} ${short(span.subject, 40)}`,
+    short(span.process, 30),
+    msText(span.from),
+    msText(span.ms),
+    barOf(span, ms),
+    span.missing ? 'missing' : short(span.error, 120)
+  ])
+  return [
+    `${plain(xid)}: ${plain(name)} of ${plain(application)}, ${status || outcome}, ${msText(ms)} ms`,
+    `${plain(cause.text)}.`,
+    '',
+    ...table(['SPAN', 'PROCESS', 'START', 'MS', '# CRITICAL PATH', 'PROBLEM'], rows),
+    ...(outline ? ['This is only an outline, because the transaction was not sampled.'] : []),
+    ...(dropped > 0 ? [`There was no room for ${dropped} more spans.`] : []),
+    ...(unavailable.length > 0 ? [`Not complete, because no spans came from ${unavailable.map(plain).join(', ')}`] : [])
+  ]
+}

@@ -1,0 +1,52 @@
+// What the pages of traces have in common: addresses, durations, ticks and names.
+import { link } from '../state/route.js'
+import { language } from '../state/state.js'
+import { CAUSES_ZH } from '../texts/causes-zh.js'
+import { duration } from '../texts/format.js'
+import { t, visible } from '../texts/text.js'
+
+/** @param {string} xid */
+export const waterfallLink = (xid) => link(`traces/${encodeURIComponent(xid)}`)
+
+/** See `transactionPath`. @param {string} xid */
+export const tracePath = (xid) => `api/v1/traces/${encodeURIComponent(xid).replaceAll('%3A', ':')}`
+
+/**
+ * The dashboard with some filters changed.
+ * @param {URLSearchParams} query
+ * @param {Record<string, string | number>} changes
+ */
+export const filtered = (query, changes) => link('traces', { ...Object.fromEntries(query), ...changes })
+
+const FORMATS = [0, 1, 2, 3].map((digits) => new Intl.NumberFormat('en', { maximumFractionDigits: digits }))
+
+/** With about three digits, or all before the point. @param {number} value */
+export const figure = (value, digits = value < 1 ? 2 : value < 100 ? 1 : 0) => FORMATS[digits]?.format(value) ?? ''
+
+/** Spans are often shorter than a millisecond. @param {number} ms */
+export const exact = (ms) => (ms < 10_000 ? t('unit.ms', { n: figure(ms) }) : duration(ms))
+
+/** As a length in CSS. @param {number} share */
+export const percent = (share) => `${(share * 100).toFixed(3)}%`
+
+/**
+ * Round values between two others.
+ * @param {number} from
+ * @param {number} to
+ * @param {number} most
+ * @param {readonly number[]} [steps] preferred distances, the smallest first
+ */
+export function ticksOf(from, to, most, steps = []) {
+  const least = (to - from) / most
+  if (!(least > 0)) return []
+  const unit = 10 ** Math.floor(Math.log10(least))
+  const step = [...steps, unit, 2 * unit, 5 * unit].find((one) => one >= least) ?? 10 * unit
+  const first = Math.ceil(from / step)
+  return Array.from({ length: Math.ceil(to / step) - first }, (_, i) => (first + i) * step)
+}
+
+/** @param {import('../../../admin/traces/views.ts').Cause} cause */
+export function causeText({ code, text, values }) {
+  const known = language.value === 'zh' && CAUSES_ZH[/** @type {keyof typeof CAUSES_ZH} */ (code)]
+  return visible(known ? known.replace(/\{(\w+)\}/g, (_, name) => Reflect.get(values, name) || '?') : text)
+}

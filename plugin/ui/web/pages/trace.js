@@ -1,0 +1,67 @@
+// One trace: the cause in a sentence, how its time divides, and its spans.
+import { download } from '../model/export.js'
+import { statusText } from '../model/sentences.js'
+import { causeText, exact, tracePath } from '../model/traces.js'
+import { Copy, Linked, Name, Notice, Time, Trouble } from '../parts/basic.js'
+import { html } from '../parts/html.js'
+import { TimeShares } from '../parts/time-shares.js'
+import { useRequest } from '../parts/use-request.js'
+import { Waterfall } from '../parts/waterfall.js'
+import { get } from '../server/http.js'
+import { useData } from '../server/live.js'
+import { transactionLink } from '../state/route.js'
+import { count } from '../texts/format.js'
+import { t, visible } from '../texts/text.js'
+
+/** @import { TraceView } from '../../../admin/traces/views.ts' */
+
+const TONES = { committed: 'good', failed: 'bad', open: 'open' }
+
+/** @param {{ xid: string }} props */
+export function TracePage({ xid }) {
+  const live = /** @type {import('../server/live.js').Live<TraceView>} */ (useData(tracePath(xid)))
+  const saving = useRequest()
+  const { data, error } = live
+  const toTransaction = html`<a class="button" href=${transactionLink(data?.xid ?? xid)}>${t('trace.transaction')}</a>`
+  const trouble = error?.code === 404 ? html`<${Notice}>${t('trace.unknown')}<//>` : html`<${Trouble} of=${live} />`
+  if (data === null) {
+    return html`<div class="title"><h1 class="whole mono">${visible(xid)}</h1>${toTransaction}</div>
+      ${error === null ? html`<p class="quiet" aria-busy="true">${t('loading')}</p>` : trouble}`
+  }
+  const { name, status, outcome, spans, unavailable } = data
+  const missing = spans.filter((span) => span.missing).length
+  const save = () =>
+    saving.ask(async () =>
+      download(`trace-${data.trace}.json`, 'application/json', JSON.stringify(await get(`${tracePath(xid)}/otlp`)))
+    )
+  const gaps = [
+    data.outline && t('trace.outline'),
+    missing > 0 && t('trace.missing'),
+    data.dropped > 0 && t('trace.dropped', { number: count(data.dropped) }),
+    unavailable.length > 0 && t('traces.incomplete', { processes: unavailable.map(visible).join(', ') })
+  ].filter(Boolean)
+  return html`
+    <div class="title">
+      <h1><${Name} text=${name || data.xid} whole /></h1>
+      <span class=${`badge ${TONES[outcome]}`}>${status === '' ? t(`traceOutcome.${outcome}`) : visible(statusText(status))}</span>
+      <span class="grow"></span>
+      <div class="buttons">${toTransaction}<button type="button" disabled=${saving.busy} onClick=${save}>${t('trace.save')}</button></div>
+    </div>
+    <dl class="facts">
+      <div><dt>XID</dt><dd><span class="mono whole">${visible(data.xid)}</span> <${Copy} text=${data.xid} label=${t('copy.xid')} /></dd></div>
+      <div><dt>${t('column.application')}</dt><dd><${Name} text=${data.application} /></dd></div>
+      <div><dt>${t('column.begun')}</dt><dd><${Time} at=${data.start} precise /></dd></div>
+      <div><dt>${t('column.duration')}</dt><dd>${exact(data.ms)}</dd></div>
+      <div><dt>${t('trace.spans')}</dt><dd>${count(spans.length - missing)}</dd></div>
+      <div><dt>${t('trace.id')}</dt><dd class="mono whole">${data.trace}</dd></div>
+    </dl>
+    ${trouble}
+    ${saving.error !== '' && html`<${Notice} tone="bad">${saving.error}<//>`}
+    <div class=${`panel verdict ${outcome}`} data-kind=${data.shares[0]?.kind}>
+      <p class="cause"><${Linked} text=${causeText(data.cause)} /></p>
+      <${TimeShares} of=${data.shares} inline />
+    </div>
+    ${gaps.length > 0 && html`<${Notice} tone="warn">${gaps.join(' ')}<//>`}
+    <${Waterfall} of=${data} />
+  `
+}

@@ -1,0 +1,51 @@
+// Duration over time, with a link for each trace. The lists beside it serve those who cannot point.
+import { useMemo, useState } from 'preact/hooks'
+import { exact, percent, ticksOf, waterfallLink } from '../model/traces.js'
+import { time } from '../texts/format.js'
+import { t } from '../texts/text.js'
+import { Name } from './basic.js'
+import { html } from './html.js'
+import { useDrag } from './use-drag.js'
+
+/** @import { Dashboard, TraceSummary } from '../../../admin/traces/views.ts' */
+
+const STEPS = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1_800, 3_600, 7_200, 14_400, 21_600].map((s) => s * 1000)
+const SHORTEST = 0.1
+
+/** @param {{ of: Dashboard, onPeriod: (from: number, to: number) => void }} props */
+export function Scatter({ of, onPeriod }) {
+  const { points, from, to } = of
+  const [near, setNear] = useState(/** @type {TraceSummary | null} */ (null))
+  const drag = useDrag((a, b) => onPeriod(Math.floor(from + a * (to - from)), Math.ceil(from + b * (to - from))))
+  // Logarithmic, or one timeout would flatten everything else.
+  const level = (/** @type {number} */ ms) => Math.log10(Math.max(SHORTEST, ms))
+  const levels = points.map(({ ms }) => level(ms))
+  const low = Math.floor(Math.min(...levels))
+  const high = Math.max(low + 1, ...levels) + 0.2
+  const x = (/** @type {number} */ at) => Math.min(1, Math.max(0, (at - from) / (to - from)))
+  const y = (/** @type {number} */ ms) => percent(1 - (level(ms) - low) / (high - low))
+  const lines = Array.from({ length: Math.floor(high - low) + 1 }, (_, i) => 10 ** (low + i))
+  const dots = useMemo(
+    () =>
+      points.toReversed().map(
+        (
+          point
+        ) => html`<a key=${point.xid} class=${`dot ${point.outcome}`} href=${waterfallLink(point.xid)} tabindex="-1" draggable=${false}
+          style=${{ left: percent(x(point.start)), top: y(point.ms) }} onPointerEnter=${() => setNear(point)} onPointerLeave=${() => setNear(null)}></a>`
+      ),
+    [of]
+  )
+  return html`<div class="scatter" aria-hidden="true" onPointerDown=${drag.start}>
+    ${lines.map((ms) => html`<div key=${ms} class="level" style=${{ top: y(ms) }}><span>${ms < 1000 ? exact(ms) : t('unit.s', { n: ms / 1000 })}</span></div>`)}
+    ${ticksOf(from, to, 6, STEPS).map((at) => html`<div key=${at} class="moment" style=${{ left: percent(x(at)) }}><span>${time(at, { today: at })}</span></div>`)}
+    <div>${dots}</div>
+    ${drag.selection}
+    ${
+      near &&
+      html`<div class=${`tip ${x(near.start) > 0.5 ? 'before' : ''}`} style=${{ left: percent(x(near.start)), top: y(near.ms) }}>
+        <strong><${Name} text=${near.name} /></strong>
+        <span>${exact(near.ms)} · ${t(`traceOutcome.${near.outcome}`)} · ${time(near.start)}</span>
+      </div>`
+    }
+  </div>`
+}

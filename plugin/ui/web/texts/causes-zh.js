@@ -1,0 +1,27 @@
+// The sentences that name the cause of a trace, in Chinese. The server sends them in English.
+
+/** @type {Record<keyof typeof import('../../../admin/traces/sentences.ts').SENTENCES, string>} */
+export const CAUSES_ZH = {
+  commit: '{resource} 提交用了 {part} 毫秒（共 {total} 毫秒）',
+  rollback: '{resource} 回滚用了 {part} 毫秒（共 {total} 毫秒）',
+  retried: '{resource} 用了 {part} 毫秒（共 {total} 毫秒），期间因 {error} 重试',
+  application: '{application} 自身处理用了 {part} 毫秒（共 {total} 毫秒）',
+  after: '{application} 自身处理用了 {part} 毫秒（共 {total} 毫秒），最长的一段在注册 {resource} 之后',
+  gateway: '网关和网络用了 {part} 毫秒（共 {total} 毫秒）',
+  delay: '负载控制使事务推迟 {part} 毫秒开启（共 {total} 毫秒）',
+  leader: '等待主节点用了 {part} 毫秒（共 {total} 毫秒）',
+  lost: '{node} 失联，等待主节点用了 {part} 毫秒（共 {total} 毫秒）',
+  coordinator: '协调者用了 {part} 毫秒（共 {total} 毫秒）',
+  java: 'Java 服务器用了 {part} 毫秒（共 {total} 毫秒）',
+  store: '存储用了 {part} 毫秒（共 {total} 毫秒）',
+  locks: '等待行锁用了 {part} 毫秒（共 {total} 毫秒）',
+  row: '等待行 {row} 用了 {part} 毫秒（共 {total} 毫秒）',
+  unknown: '有 {part} 毫秒（共 {total} 毫秒）花在已缺失的 Span 中',
+  outline: '有 {part} 毫秒（共 {total} 毫秒）花在 {application} 或未采样的请求中',
+  conflict: '行 {row} 被 {holder} 锁定，事务因此回滚',
+  locked: '{resource} 中有一行被锁定，事务因此回滚',
+  timeout: '已超时：{application} 在 {total} 毫秒内没有提交或回滚',
+  requested: '{application} 请求了回滚',
+  stuck: '{resource} 尚未完成二阶段：{error}',
+  refused: '开启事务被拒绝：{error}'
+}

@@ -1,0 +1,58 @@
+// The limits that keep the cost of tracing the same at any load.
+
+/** Allows up to `max` events per second. */
+export class RateLimit {
+  readonly #max: number
+  #left = 0
+  #until = 0
+
+  constructor(max: number) {
+    this.#max = max
+  }
+
+  take(now: number): boolean {
+    if (now >= this.#until) {
+      this.#until = now + 1000
+      this.#left = this.#max
+    }
+    return this.#left-- > 0
+  }
+}
+
+/** Counts events. A rise shows at once, and a fall after a second. */
+export class Load {
+  #before = 0
+  #seen = 0
+  #until = 0
+
+  add(now: number): void {
+    if (now >= this.#until) {
+      this.#before = now < this.#until + 1000 ? this.#seen : 0
+      this.#seen = 0
+      this.#until = now + 1000
+    }
+    this.#seen++
+  }
+
+  get perSecond(): number {
+    return Math.max(this.#before, this.#seen)
+  }
+}
+
+/** Nothing shorter counts as slow (ms). */
+export const SLOW_MS = 100
+const RAISE = 1.1
+
+/** Picks the slowest of all durations, about seven a second: each one that is taken raises the bar, which halves every second. */
+export class Slowest {
+  #bar = SLOW_MS
+  #at = 0
+
+  take(ms: number, now: number): boolean {
+    const bar = Math.max(SLOW_MS, this.#bar * 2 ** (Math.min(0, this.#at - now) / 1000))
+    if (ms < bar) return false
+    this.#bar = bar * RAISE
+    this.#at = now
+    return true
+  }
+}

@@ -1,0 +1,115 @@
+// What lists need of a trace. Each process notes it while spans end, so that nobody has to read spans to find a trace.
+import type { Span } from './span.ts'
+import { Attribute, BEGIN, EventName, isRequest, isRmCall, RM_CALL, SpanName } from './span-names.ts'
+import { rootSpanIdOf } from './trace-context.ts'
+
+export interface TraceHead {
+  readonly xid: string
+  /** A hash of the XID below `RANKS`. All processes keep traces with a low rank longest, so these stay whole. */
+  readonly rank: number
+  name: string
+  /** That of the TM, and all that took part. */
+  application: string
+  applications: string[]
+  /** The last known status; empty if nothing is decided. */
+  status: string
+  /** Something went wrong, even if the transaction has committed. */
+  hasErrors: boolean
+  /** Unix ms. `ended` is 0 until the end is known. */
+  start: number
+  last: number
+  ended: number
+  /** For how many transactions it stands; 0 if it was not sampled, or began at another gateway. */
+  weight: number
+  spans: number
+  /** Spans that did not fit. */
+  dropped: number
+}
+
+export const RANKS = 2 ** 32
+export const MAX_NAME = 200
+const MAX_APPLICATIONS = 16
+const FINAL = new Set(['Committed', 'Rollbacked', 'TimeoutRollbacked'])
+const FINE = new Set(['', 'Begin', 'Committing', 'AsyncCommitting', 'Committed', 'Finished'])
+
+export const isFinal = (status: string): boolean => FINAL.has(status)
+/** It was rolled back, or its phase two does not succeed. */
+export const isFailure = (status: string): boolean => !FINE.has(status)
+
+/** A copy, because a slice would keep the whole text in memory. */
+export function shortened(text: string, max: number): string {
+  return text.length <= max ? text : Buffer.from(`${text.slice(0, max - 1)}…`).toString()
+}
+
+export function newHead(xid: string, start: number): TraceHead {
+  return {
+    xid,
+    rank: Number.parseInt(rootSpanIdOf(xid).slice(0, 8), 16),
+    name: '',
+    application: '',
+    applications: [],
+    status: '',
+    hasErrors: false,
+    start,
+    last: start,
+    ended: 0,
+    weight: 0,
+    spans: 0,
+    dropped: 0
+  }
+}
+
+const textOf = (span: Span, name: string) => shortened(String(span.attribute(name) ?? ''), MAX_NAME)
+
+export function noteSpan(head: TraceHead, span: Span, end: number): void {
+  const { name } = span
+  const isRoot = name === SpanName.Transaction
+  head.start = Math.min(head.start, span.start)
+  head.last = Math.max(head.last, end)
+  if (!isRoot && !isRequest(name) && !isRmCall(name)) return
+  head.hasErrors ||= span.attribute('error.type') !== undefined
+  const application = textOf(span, Attribute.Application)
+  const { applications } = head
+  if (application !== '' && applications.length < MAX_APPLICATIONS && !applications.includes(application))
+    applications.push(application)
+  if (isRoot || name === BEGIN) {
+    head.name = textOf(span, Attribute.Name)
+    head.application = application
+  }
+  if (name === BEGIN) head.weight = Number(span.attribute(Attribute.Weight) ?? 0)
+  // A Java server tells nobody of a timeout.
+  if (name === RM_CALL.rollback) head.status ||= 'Rollbacking'
+  const status = textOf(span, Attribute.Status)
+  if (status !== '' && (isRoot || !isFinal(head.status))) head.status = status
+  // Whoever asks again later does not make the transaction longer.
+  if (isFinal(status) && (isRoot || head.ended === 0 || span.start <= head.ended))
+    head.ended = Math.max(head.ended, isRoot ? endOf(span, status, end) : end)
+}
+
+/** The span lasts until the end is in the log, for which nobody waits. */
+function endOf({ events }: Span, status: string, end: number): number {
+  return events.find((one) => one.name === EventName.Status && one.attributes[Attribute.Status] === status)?.at ?? end
+}
+
+/** Combines what two processes know of a trace. */
+export function mergeHeads(a: TraceHead, b: TraceHead): TraceHead {
+  const isLater = a.ended > 0 === b.ended > 0 ? a.last > b.last : a.ended > 0
+  return {
+    xid: a.xid,
+    rank: a.rank,
+    name: a.name || b.name,
+    application: a.application || b.application,
+    applications: [...new Set([...a.applications, ...b.applications])],
+    status: isLater ? a.status || b.status : b.status || a.status,
+    hasErrors: a.hasErrors || b.hasErrors,
+    start: Math.min(a.start, b.start),
+    last: Math.max(a.last, b.last),
+    ended: Math.max(a.ended, b.ended),
+    weight: a.weight || b.weight,
+    spans: a.spans + b.spans,
+    dropped: a.dropped + b.dropped
+  }
+}
+
+/** So far, unless it has ended (ms). */
+export const durationOf = ({ start, last, ended }: TraceHead): number => Math.max(0, (ended || last) - start)

@@ -1,0 +1,22 @@
+// The page Traces in front of a real Java server, which knows nothing of it.
+import test from 'ava'
+import { openShop } from '../tracing/shop.ts'
+import { closeBrowser, open } from '../ui/browser.ts'
+import { startGateway, startJavaServers } from './java-servers.ts'
+
+test.after.always(closeBrowser)
+
+test('a slow RM and a lock conflict are found', async (t) => {
+  const port = await startGateway(t, (await startJavaServers(t, 'file')).url)
+  const shop = await openShop(t, port)
+  await shop.order('earn-points', { rmMs: await shop.longDelay() })
+  await shop.conflict('buy-bestseller', 'stock:7')
+  const { page, problems } = await open(t, `http://127.0.0.1:${port}/ui/#/traces`)
+  t.regex(await page.getByRole('region', { name: 'Latest failures' }).innerText(), /Rolled back because .* was locked/)
+  await page.locator('.map').getByRole('link', { name: 'stock-service' }).waitFor()
+  t.is(await page.locator('.map .resource').count(), 4)
+  await page.getByRole('region', { name: 'Slowest' }).getByRole('link', { name: 'earn-points' }).click()
+  t.regex(await page.locator('.cause').innerText(), /^addPoints took [\d,]+ of [\d,]+ ms to commit$/)
+  t.is(await page.locator('.span.missing').count(), 0)
+  t.deepEqual(problems, [])
+})

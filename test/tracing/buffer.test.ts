@@ -1,0 +1,144 @@
+// The buffer of spans and what is made of it, with given times: limits, preferences, estimates, clocks and causes.
+import test from 'ava'
+import { dashboardOf } from '../../plugin/admin/traces/dashboard.ts'
+import { gatherFrom } from '../../plugin/admin/traces/gather.ts'
+import { waterfallOf } from '../../plugin/admin/traces/waterfall.ts'
+import { Slowest } from '../../tc-core/telemetry/sampling.ts'
+import type { Span, Values } from '../../tc-core/telemetry/span.ts'
+import { SpanBuffer } from '../../tc-core/telemetry/span-buffer.ts'
+import { Attribute, BEGIN, RM_CALL, SpanKind, SpanName } from '../../tc-core/telemetry/span-names.ts'
+import { mergeHeads } from '../../tc-core/telemetry/trace-head.ts'
+import { Tracing } from '../../tc-core/telemetry/tracing.ts'
+import { collectGarbage } from '../support/garbage.ts'
+import { measurement } from '../support/measuring.ts'
+
+const T = 1_800_000_000_000
+const MIB = 2 ** 20
+const XID = 'h:1:1'
+const REGISTER = 'seata.TC/BranchRegister'
+const COMMIT = 'seata.TC/GlobalCommit'
+const BEGUN = { [Attribute.Name]: 'order', [Attribute.Application]: 'shop', [Attribute.Weight]: 1 }
+const COMMITTED = { [Attribute.Status]: 'Committed' }
+
+function recorder(max?: number) {
+  const buffer = new SpanBuffer(max)
+  const tracing = new Tracing({ provider: null, buffer })
+  const span = (above: string | Span, name: string, from: number, to: number, values: Values = {}) => {
+    const [xid, parent] =
+      typeof above === 'string' ? [above, tracing.localContextOf(above)] : [above.xid, above.context]
+    const made = tracing.startSpan(xid, name, SpanKind.INTERNAL, parent, T + from)
+    for (const [key, value] of Object.entries(values)) made.setAttribute(key, value)
+    made.end(T + to)
+    return made
+  }
+  const transaction = (xid: string, at: number, ms: number, status = 'Committed') => {
+    span(xid, BEGIN, at, at + 1, BEGUN)
+    span(xid, COMMIT, at + ms - 1, at + ms, { [Attribute.Status]: status })
+  }
+  return { buffer, span, transaction }
+}
+
+function waterfall(...buffers: SpanBuffer[]) {
+  const spans = buffers.flatMap((buffer, i) => buffer.spansOf(XID).map((span) => ({ ...span, process: `p${i}` })))
+  return waterfallOf({ head: buffers.flatMap(({ heads }) => heads).reduce(mergeHeads), spans }, [])
+}
+
+test('a full buffer keeps old slow and failed traces, and these do not distort the figures', async (t) => {
+  const { buffer, transaction } = recorder(2 * MIB)
+  const count = 10_000
+  for (let i = 0; i < count; i++)
+    transaction(`h:1:${i}`, i * 10, i % 500 === 0 ? 900 : 10, i % 50 === 1 ? 'Rollbacked' : 'Committed')
+  t.true(buffer.bytes <= 2 * MIB && buffer.heads.length < count / 5)
+  for (let i = 0; i < count; i += 500)
+    t.deepEqual([buffer.spansOf(`h:1:${i}`).length, buffer.has(`h:1:${i + 1}`)], [2, true])
+  const gather = gatherFrom({ name: 'g', buffer }, () => [])
+  const { total, sampled, shares, slowest, points } = await dashboardOf(gather, { range: 900_000 }, T + count * 10)
+  t.like({ sampled, total, points: points.length }, { sampled: true, total: { p50: 10, p99: 10 }, points: 1_000 })
+  t.true(Math.abs(total.rate - 100) < 15, `${total.rate} a second`)
+  t.true(Math.abs(total.failures / total.count - 0.02) < 0.015, `${total.failures} failures`)
+  t.true(Math.abs(shares[0]!.ms - 10) < 6, `${shares[0]!.ms} ms`)
+  t.is(slowest[0]!.cause!.text, 'shop spent 898 of 900 ms on its own work')
+})
+
+test('one trace cannot fill the buffer, and long texts are cut', (t) => {
+  const { buffer, span, transaction } = recorder(MIB)
+  transaction('h:1:2', 0, 10)
+  for (let i = 0; i < 1_000; i++) span(XID, REGISTER, i, i + 1, { [Attribute.Resource]: '库\n'.repeat(10_000) })
+  span('x'.repeat(1_000), REGISTER, 0, 1)
+  const spans = buffer.spansOf(XID)
+  t.deepEqual(
+    buffer.heads.map(({ dropped }) => dropped),
+    [0, 1_000 - spans.length]
+  )
+  t.true(buffer.bytes < MIB / 4)
+  t.is(spans.at(-1)!.attributes[Attribute.Resource], `${'库\n'.repeat(199)}库…`)
+})
+
+measurement('a buffer takes less than 32 MiB, whatever it is filled with', (t) => {
+  const used = () => {
+    collectGarbage()
+    const { heapUsed, arrayBuffers } = process.memoryUsage()
+    return (heapUsed + arrayBuffers) / MIB
+  }
+  const before = used()
+  const { buffer, span } = recorder()
+  for (const [perTrace, length] of [
+    [1, 30_000],
+    [16, 300],
+    [30, 10],
+    [5_000, 1_000]
+  ] as const) {
+    for (let i = 0; i < 100_000; i++) {
+      const text = String(i).padEnd(length, '库')
+      span(`h:${perTrace}:${Math.floor(i / perTrace)}`, BEGIN, i, i + 1, {
+        [Attribute.Name]: text,
+        [Attribute.Application]: text
+      })
+    }
+    const mib = used() - before
+    t.log(`${buffer.heads.length} traces of ${perTrace} spans: ${mib.toFixed(1)} MiB`)
+    t.true(mib < 32)
+  }
+})
+
+test('of a flood of slow durations few are taken, and a slower one always', (t) => {
+  const slowest = new Slowest()
+  t.false(slowest.take(99, T))
+  const taken = Array.from({ length: 10_000 }, (_, i) => slowest.take(200, T + i)).filter(Boolean)
+  t.true(taken.length > 50 && taken.length < 100, `${taken.length} in 10 s`)
+  t.true(slowest.take(250, T + 10_000))
+})
+
+for (const skew of [0, 5_000, -5_000]) {
+  test(`the store is blamed if the clock of the node is off by ${skew} ms`, (t) => {
+    const [gateway, node] = [recorder(), recorder()]
+    gateway.span(XID, BEGIN, 0, 1, BEGUN)
+    const link = gateway.span(gateway.span(XID, COMMIT, 10, 100, COMMITTED), SpanName.Link, 10, 100)
+    node.span(link, SpanName.Step, skew + 11, skew + 12)
+    node.span(link, SpanName.Append, skew + 12, skew + 99)
+    t.is(waterfall(gateway.buffer, node.buffer).cause.text, 'The store took 87 of 100 ms')
+    t.is(waterfall(gateway.buffer).cause.text, '90 of 100 ms passed in spans that are missing')
+    t.deepEqual(
+      waterfall(node.buffer).spans.map(({ missing }) => missing),
+      [false, true, false, false]
+    )
+  })
+}
+
+test('pauses between attempts count for what failed, and of parallel calls the last one counts', (t) => {
+  const { buffer, span } = recorder()
+  span(XID, BEGIN, 0, 1, BEGUN)
+  span(XID, REGISTER, 10, 11, { 'error.type': 'LockKeyConflict' })
+  span(XID, REGISTER, 60, 61)
+  span(XID, RM_CALL.commit, 70, 80, { [Attribute.Resource]: 'a', 'error.type': 'no-answer' })
+  t.is(waterfall(buffer).cause.text, 'a has not finished phase two: no-answer')
+  span(XID, RM_CALL.commit, 1_000, 1_030, { [Attribute.Resource]: 'a' })
+  span(XID, RM_CALL.commit, 1_000, 1_010, { [Attribute.Resource]: 'b' })
+  span(XID, COMMIT, 1_029, 1_030, COMMITTED)
+  const { shares, cause } = waterfall(buffer)
+  t.deepEqual(
+    shares.map(({ kind, resource, ms }) => `${resource || kind} ${ms}`),
+    ['a 960', 'locks 50', 'application 18', 'gateway 2']
+  )
+  t.is(cause.text, 'a took 960 of 1,030 ms, with retries after no-answer')
+})

@@ -1,0 +1,65 @@
+// Traces in the API of a plugin without an SDK: filters, secrets, outlines, and the ways to turn them off.
+
+import { mock } from 'node:test'
+import test from 'ava'
+import { Tracing } from '../../tc-core/telemetry/tracing.ts'
+import { BranchStatus } from '../../tc-core/wire/messages/codes.ts'
+import { isTraced } from '../../tc-core/wire/xid.ts'
+import { runCommand } from '../support/command.ts'
+import { eventually } from '../support/eventually.ts'
+import { startShop } from './shop.ts'
+
+test.serial('traces are filtered and printed, without the password of a resource', async (t) => {
+  const { port, shop, api } = await startShop(t)
+  const { xid, holder } = await shop.conflict('buy\u001b', 'stock:7')
+  await shop.begin('browse')
+  await api.ended(holder)
+  const names = async (query: string) => (await api.dashboard(query)).points.map(({ name }) => name).sort()
+  t.deepEqual(await names('outcome=failed'), ['buy\u001b'])
+  t.deepEqual(await names('outcome=open'), ['browse'])
+  t.deepEqual(await names('application=STOCK&name=r'), ['repricing'])
+  for (const query of ['minMs=9999999', 'maxMs=0', 'to=1', 'from=9999999999999'])
+    t.deepEqual(await names(query), [], query)
+  for (const query of ['outcome=slow', 'minMs=x', 'nmae=a']) t.is((await api.get(`?${query}`)).status, 400, query)
+  t.like(await api.dashboard(), { sampled: false, total: { count: 3, failures: 1 }, map: [{ calls: 1, conflicts: 1 }] })
+  for (const path of ['', `/${holder}`, `/${holder}/otlp`, `/../spans?xid=${holder}`]) {
+    const text = await (await api.get(path)).text()
+    t.true(text.includes('password=***') && !text.includes('hunter2'), path)
+  }
+  const print = (name: string) => runCommand(['tx', 'trace', name, '--at', `127.0.0.1:${port}`])
+  const lines = await print(xid.split(':').at(-1)!)
+  t.is(lines[1], `Rolled back because the row stock:7 was locked by ${holder}.`)
+  t.false(lines.join().includes('\u001b'))
+  await t.throwsAsync(print('4711'), { message: /no trace of 4711/ })
+})
+
+test.serial(
+  'slow, failed and stuck transactions that were not sampled get an outline, and are not counted',
+  async (t) => {
+    const sample = mock.method(Tracing.prototype, 'sample', () => 0)
+    t.teardown(() => sample.mock.restore())
+    const { shop, api } = await startShop(t, { retryPeriod: 20 })
+    const slow = await api.ended(await shop.order('order', { rmMs: 120 }))
+    t.true(slow.outline && slow.spans.find(({ subject }) => subject === 'addPoints')!.ms >= 110)
+    t.is((await api.ended((await shop.conflict('buy', 'stock:7')).xid)).cause.code, 'conflict')
+    shop.rm.onBranch = () => BranchStatus.PhaseTwo_CommitFailed_Retryable
+    const stuck = await shop.order('order')
+    t.like(await api.ended(stuck), {
+      outcome: 'failed',
+      cause: { code: 'stuck', values: { resource: 'reserveStock' } }
+    })
+    shop.rm.onBranch = () => BranchStatus.PhaseTwo_Committed
+    await eventually(async () => (await api.trace(stuck)).outcome === 'committed', 'the end of the outline')
+    t.like(await api.dashboard(), { sampled: true, sample: 0 })
+  }
+)
+
+test.serial('nothing is traced if the option is off, or the console is not served', async (t) => {
+  for (const options of [{ consoleTraces: false }, { routes: 'api' }] as const) {
+    const { shop, api } = await startShop(t, options)
+    const { xid } = await shop.conflict('buy', 'stock:7')
+    t.false(isTraced(xid))
+    t.like(await api.dashboard(), { recording: false, traces: 0 })
+    t.regex(await (await api.get(`/${xid}`)).text(), /consoleTraces/)
+  }
+})

@@ -1,0 +1,174 @@
+// The page Traces in a real browser. On a cluster of real processes, five causes are planted, and each is one click away.
+// SCREENSHOTS=FOLDER also takes pictures in both languages and themes.
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import test from 'ava'
+import type { Page } from 'playwright-core'
+import { BranchType, ResultCode } from '../../tc-core/wire/messages/codes.ts'
+import { fragmentOf } from '../../tc-core/wire/xid.ts'
+import { Cluster } from '../e2e/cluster.ts'
+import { EtcdServers } from '../kv/etcd.ts'
+import { runCommand } from '../support/command.ts'
+import { eventually, realSleep } from '../support/eventually.ts'
+import { freeze } from '../support/freeze.ts'
+import { openShop, startShop, tracesAt } from '../tracing/shop.ts'
+import { closeBrowser, open, violations } from './browser.ts'
+
+test.after.always(closeBrowser)
+
+async function pictures(page: Page, name: string): Promise<void> {
+  const { SCREENSHOTS: folder = '1' } = process.env
+  if (folder === '1') return
+  for (const language of ['zh', 'en']) {
+    await page.getByLabel('Language').selectOption(language)
+    for (const colorScheme of ['dark', 'light'] as const) {
+      await page.emulateMedia({ colorScheme })
+      await page.screenshot({ path: join(folder, `${name}-${language}-${colorScheme}.png`), fullPage: true })
+    }
+  }
+}
+
+const button = (page: Page, name: string) => page.getByRole('button', { name, exact: true })
+const spans = (page: Page, hasText: string | RegExp) => page.locator('.span[data-kind]', { hasText })
+
+test.serial('a slow RM, store and application, a lock conflict and a killed leader are found', async (t) => {
+  const etcd = await EtcdServers.start(1)
+  t.teardown(() => etcd.stop())
+  const cluster = new Cluster(t, etcd.url, ['--fragments', '2'])
+  await Promise.all(['n1', 'n2'].map((name) => cluster.node(name)))
+  const [g1, g2] = await Promise.all([cluster.gateway(0, ['--name', 'g1']), cluster.gateway(0, ['--name', 'g2'])])
+  await cluster.settled(2)
+  const shop = await openShop(t, g1.port, g2.port)
+  const api = tracesAt(g1.httpPort)
+  const url = `http://127.0.0.1:${g1.httpPort}/ui/#/traces`
+  const { page, problems } = await open(t, url)
+  await page.getByText('No traces yet').waitFor()
+  const ms = await shop.longDelay()
+  const finds = async (xid: string, list: string, name: string, cause: RegExp) => {
+    await api.ended(xid)
+    await page.goto(`${url}?range=3600000`)
+    await page.getByRole('region', { name: list }).getByRole('link', { name }).click()
+    t.regex(await page.locator('.cause').innerText(), cause)
+  }
+
+  const slowRm = await shop.order('earn-points', { rmMs: ms })
+  await finds(slowRm, 'Slowest', 'earn-points', /^addPoints took [\d,]+ of [\d,]+ ms to commit$/)
+  await spans(page, /BranchCommit.*addPoints.*g2/).waitFor()
+  await pictures(page, 'rm')
+  const printed = await runCommand(['tx', 'trace', slowRm, '--at', `127.0.0.1:${cluster.nodes.get('n1')!.httpPort}`])
+  t.regex(printed.join('\n'), /^addPoints took .*BranchCommit addPoints +g2 [^\n]*#{10}/ms)
+
+  await page.getByRole('link', { name: 'Open the transaction' }).click()
+  const width = async (hasText: string, bar: string) =>
+    (await page.locator('.lane', { hasText }).locator(bar).boundingBox())!.width
+  t.true((await width('addPoints', '.bar.good')) > (await width('sendMail', '.bar.good')))
+  t.true((await width('sendMail', '.bar.turn')) > (await width('sendMail', '.bar.good')))
+  await pictures(page, 'timeline')
+  await page.getByRole('link', { name: 'Show its trace' }).click()
+  await page.locator('.cause', { hasText: 'addPoints' }).waitFor()
+
+  const slowApp = await shop.order('check-fraud', { between: () => realSleep(ms) })
+  await finds(slowApp, 'Slowest', 'check-fraud', /^order-service spent .* on its own work.* reserveStock$/)
+
+  const { holder, xid: refused } = await shop.conflict('buy-bestseller', 'stock:7')
+  await finds(refused, 'Latest failures', 'buy-bestseller', new RegExp(`row stock:7 was locked by\\s+${holder}`))
+
+  // Several short pauses, because a long one is an outage.
+  const pauseStore = async (xid: string) => {
+    for (let paused = 0; paused < ms; paused += 450) {
+      await freeze(etcd.pids[0]!)
+      const answer = shop.rm.register(xid, 'sendMail', BranchType.TCC)
+      await realSleep(450)
+      process.kill(etcd.pids[0]!, 'SIGCONT')
+      await answer
+    }
+  }
+  await finds(await shop.order('pay-invoice', { between: pauseStore }), 'Slowest', 'pay-invoice', /^The store took/)
+
+  await cluster.settled(2)
+  const leaders = await cluster.leaders()
+  let killed = ''
+  const killLeader = async (xid: string) => {
+    killed = leaders.get(fragmentOf(xid))!
+    const { child } = cluster.nodes.get(killed)!.process
+    // The request is with the leader when it dies, and the other node needs a while to take over.
+    const all = [...cluster.nodes.values()].map((node) => node.process.child)
+    await Promise.all(all.map(({ pid }) => freeze(pid!)))
+    const isRegistered = async () =>
+      (await shop.rm.register(xid, 'sendMail', BranchType.TCC)).resultCode === ResultCode.Success
+    const registered = eventually(isRegistered, 'a new leader')
+    await realSleep(ms)
+    child.kill('SIGKILL')
+    await realSleep(ms)
+    for (const node of all) node.kill('SIGCONT')
+    await registered
+  }
+  const failover = await shop.order('ship-parcel', { between: killLeader })
+  await finds(
+    failover,
+    'Slowest',
+    'ship-parcel',
+    new RegExp(`^Waiting for a leader took .* because ${killed} was lost`)
+  )
+  await spans(page, new RegExp(`missing.*${killed}`))
+    .first()
+    .waitFor()
+  await spans(page, 'new leader').first().waitFor()
+  await pictures(page, 'leader')
+
+  await page.goto(`${url}?range=3600000`)
+  await page.locator('.map .resource', { hasText: /password=\*\*\*.*1 lock conflict/ }).waitFor()
+  t.notRegex(await page.content(), /hunter2/)
+  t.deepEqual(await violations(page), [])
+  await pictures(page, 'dashboard')
+  t.deepEqual(problems, [])
+})
+
+test.serial('traces of a few spans and of 2,000 can be filtered, opened, searched, zoomed and saved', async (t) => {
+  const { port, shop, api } = await startShop(t)
+  const small = await shop.begin('<b>ping</b>')
+  const between = async (xid: string) => {
+    for (let i = 0; i < 290; i++) await shop.rm.register(xid, 'reserveStock', BranchType.TCC)
+  }
+  const { spans: all } = await api.ended(await shop.order('import-orders', { between, rmMs: 300 }))
+  t.true(all.length > 2_000, `${all.length} spans`)
+  const url = `http://127.0.0.1:${port}/ui/#/traces`
+  const { page, problems } = await open(t, `${url}/${small}`)
+  await page.getByRole('heading', { name: '<b>ping</b>' }).waitFor()
+  t.is(await spans(page, '').count(), 5)
+  await spans(page, 'GlobalBegin').locator('.what').click()
+  await page.locator('.span-detail', { hasText: 'order-service' }).waitFor()
+  t.deepEqual(await violations(page), [])
+  await pictures(page, 'small')
+
+  await page.goto(url)
+  await page.getByLabel('Name', { exact: true }).fill('IMPORT')
+  await page.keyboard.press('Enter')
+  const dots = page.locator('.scatter .dot')
+  await eventually(async () => (await dots.count()) === 1, 'the filter')
+  await dots.click()
+  await button(page, 'Expand all').click()
+  await pictures(page, 'large')
+  t.true((await spans(page, '').count()) < 100, 'only the rows in view are drawn')
+  await page.evaluate('document.querySelector(".spans").scrollTo(0, 1e6)')
+  await spans(page, /BranchCommit.*sendMail/).waitFor()
+  await page.getByLabel('Find a span').fill('addpoints')
+  await eventually(async () => (await spans(page, '').count()) === 3, 'the search')
+  const call = spans(page, 'BranchCommit')
+  await call.locator('.what').click()
+  await button(page, 'Zoom to this span').click()
+  const box = async (part: string) => (await call.locator(part).boundingBox())!
+  await eventually(async () => (await box('.extent')).width > 0.85 * (await box('.time')).width, 'the zoom')
+  await button(page, 'Whole trace').click()
+  const { x, y } = await box('.time')
+  await page.mouse.move(x + 10, y + 5)
+  await page.mouse.down()
+  await page.mouse.move(x + 60, y + 5)
+  await page.mouse.up()
+  await eventually(() => button(page, 'Whole trace').isEnabled(), 'the zoom by dragging')
+
+  const [download] = await Promise.all([page.waitForEvent('download'), button(page, 'Save as OTLP JSON').click()])
+  const { resourceSpans } = JSON.parse(readFileSync(await download.path(), 'utf8'))
+  t.is(resourceSpans[0].scopeSpans[0].spans.length, all.length)
+  t.deepEqual(problems, [])
+})
