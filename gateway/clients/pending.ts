@@ -1,6 +1,6 @@
 // A client's request while it waits for its answer.
 import type { Dialect } from '../../tc-core/base/fields.ts'
-import type { Client, LinkRequest, Refusal } from '../../tc-core/link/contract.ts'
+import type { BeginWait, Client, LinkRequest, Refusal } from '../../tc-core/link/contract.ts'
 import { type Failure, failureIn } from '../../tc-core/wire/failure.ts'
 import type { Header } from '../../tc-core/wire/frame.ts'
 import type { ClientSession } from './client-session.ts'
@@ -16,6 +16,7 @@ export interface RequestSteps {
   sent(now?: number): void
   hop(node: string, fragment: number, now?: number): void
   refused(reason: Refusal, now?: number): void
+  delayed(wait: BeginWait, fragment: number, now?: number): void
   parked(fragment: number, now?: number): void
   /**
    * @param failure null if the request succeeded
@@ -143,6 +144,10 @@ export class Pending implements LinkRequest {
 
   hop(node: string): void {
     this.spans?.hop(node, this.fragment)
+  }
+
+  delayed(wait: BeginWait): void {
+    this.spans?.delayed(wait, this.fragment)
   }
 
   /** Whether the gateway knows the fragment that the XID names. */

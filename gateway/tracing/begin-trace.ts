@@ -2,7 +2,7 @@
 import { Reader } from '../../tc-core/base/bytes.ts'
 import type { Dialect } from '../../tc-core/base/fields.ts'
 import type { MessageOf } from '../../tc-core/base/schema.ts'
-import type { Refusal } from '../../tc-core/link/contract.ts'
+import type { BeginWait, Refusal } from '../../tc-core/link/contract.ts'
 import { traceTime } from '../../tc-core/telemetry/tracing.ts'
 import { type GlobalBeginResult, readBody } from '../../tc-core/wire/messages/index.ts'
 import type { RequestSteps } from '../clients/pending.ts'
@@ -40,6 +40,10 @@ export class BeginTrace implements RequestSteps {
 
   refused(reason: Refusal, now = traceTime()): void {
     this.#steps.push((trace) => trace.refused(reason, now))
+  }
+
+  delayed(wait: BeginWait, fragment: number, now = traceTime()): void {
+    this.#steps.push((trace) => trace.delayed(wait, fragment, now))
   }
 
   parked(fragment: number, now = traceTime()): void {

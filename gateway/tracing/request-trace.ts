@@ -2,7 +2,7 @@
 
 import type { SpanContext } from '@opentelemetry/api'
 import { formatTraceparent, isSampled } from '../../tc-core/base/traceparent.ts'
-import type { Refusal } from '../../tc-core/link/contract.ts'
+import type { BeginWait, Refusal } from '../../tc-core/link/contract.ts'
 import { shownMessage } from '../../tc-core/link/shown-resource.ts'
 import type { Parent, Span } from '../../tc-core/telemetry/span.ts'
 import { Attribute, EventName, SpanKind, SpanName } from '../../tc-core/telemetry/span-names.ts'
@@ -139,9 +139,15 @@ export class RequestTrace implements RequestSteps {
     this.#open(SpanName.Park, SpanKind.INTERNAL, fragment, now)
   }
 
-  /** Adds a wait that is over. */
-  waited(name: string, fragment: number, from: number, to: number): void {
-    this.#open(name, SpanKind.INTERNAL, fragment, from)
+  delayed({ ms, limit, row }: BeginWait, fragment: number, now = traceTime()): void {
+    const span = this.#open(SpanName.Delay, SpanKind.INTERNAL, fragment, now - ms)
+    span.setAttribute(Attribute.Limit, limit).setAttribute(Attribute.HotRow, row)
+    this.#close(now)
+  }
+
+  /** Adds a wait for a leader that is over. */
+  wasParked(fragment: number, from: number, to: number): void {
+    this.parked(fragment, from)
     this.#close(to)
   }
 

@@ -6,7 +6,7 @@ import { isSampled, parseTraceparent } from '../../tc-core/base/traceparent.ts'
 import type { BranchCall, CallDone, Upstream } from '../../tc-core/link/contract.ts'
 import { shownMessage, shownResource } from '../../tc-core/link/shown-resource.ts'
 import { SLOW_MS } from '../../tc-core/telemetry/sampling.ts'
-import { Attribute, SpanName } from '../../tc-core/telemetry/span-names.ts'
+import { Attribute } from '../../tc-core/telemetry/span-names.ts'
 import { rootSpanIdOf } from '../../tc-core/telemetry/trace-context.ts'
 import { endRmCall, isRmDone, type Tracing, traceTime } from '../../tc-core/telemetry/tracing.ts'
 import type { Failure } from '../../tc-core/wire/failure.ts'
@@ -88,7 +88,7 @@ export class GatewayTracing {
     const start = proposedBefore ? now - (performance.now() - pending.arrivedAtExact) : now
     const details = { subject: subjectOf(pending), weight: this.#weight, proposedBefore }
     const trace = new RequestTrace(this.tracing, pending, xid, parent, start, details)
-    if (pending.wasParked) trace.waited(SpanName.Park, pending.fragment, start, now)
+    if (pending.wasParked) trace.wasParked(pending.fragment, start, now)
     return trace
   }
 
@@ -105,7 +105,7 @@ export class GatewayTracing {
     const start = traceTime() - ms
     const trace = new RequestTrace(tracing, pending, xid, tracing.localContextOf(xid), start, { isJava })
     const waited = failure ? ms : Math.min(ms, pending.sentAt - pending.arrivedAt)
-    if (pending.wasParked) trace.waited(SpanName.Park, fragment, start, start + waited)
+    if (pending.wasParked) trace.wasParked(fragment, start, start + waited)
     trace.end(failure && { type: failure.exception, message: failure.message }, answer)
   }
 

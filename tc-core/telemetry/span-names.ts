@@ -46,6 +46,8 @@ export const Attribute = {
   Trigger: 'seata.trigger',
   Attempt: 'seata.attempt',
   Home: 'seata.home',
+  Limit: 'seata.delay.limit',
+  HotRow: 'seata.delay.row',
   Effects: 'seata.log.effects',
   Index: 'seata.log.index',
   Requests: 'seata.log.batch.requests',

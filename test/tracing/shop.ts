@@ -52,7 +52,7 @@ export async function openShop(t: TestContext, port: number, rmPort = port) {
       await order('first-order')
       const start = performance.now()
       await order('order')
-      return Math.min(10_000, Math.max(900, 20 * (performance.now() - start)))
+      return Math.min(5_000, Math.max(900, 10 * (performance.now() - start)))
     },
     async conflict(name: string, row: string) {
       const [holder, xid] = [await begin('repricing'), await begin(name)]

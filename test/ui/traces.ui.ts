@@ -46,17 +46,21 @@ test.serial('a slow RM, store and application, a lock conflict and a killed lead
   const ms = await shop.longDelay()
   const finds = async (xid: string, list: string, name: string, cause: RegExp) => {
     await api.ended(xid)
+    // The lists stand still under the pointer.
+    await page.mouse.move(0, 0)
     await page.goto(`${url}?range=3600000`)
     await page.getByRole('region', { name: list }).getByRole('link', { name }).click()
-    t.regex(await page.locator('.cause').innerText(), cause)
+    // A busy process may miss one round of gathering.
+    await page.locator('.cause', { hasText: cause }).waitFor()
   }
 
   const slowRm = await shop.order('earn-points', { rmMs: ms })
   await finds(slowRm, 'Slowest', 'earn-points', /^addPoints took [\d,]+ of [\d,]+ ms to commit$/)
   await spans(page, /BranchCommit.*addPoints.*g2/).waitFor()
   await pictures(page, 'rm')
-  const printed = await runCommand(['tx', 'trace', slowRm, '--at', `127.0.0.1:${cluster.nodes.get('n1')!.httpPort}`])
-  t.regex(printed.join('\n'), /^addPoints took .*BranchCommit addPoints +g2 [^\n]*#{10}/ms)
+  const print = () => runCommand(['tx', 'trace', slowRm, '--at', `127.0.0.1:${cluster.nodes.get('n1')!.httpPort}`])
+  const printed = /^addPoints took .*BranchCommit addPoints +g2 [^\n]*###/ms
+  await eventually(async () => printed.test((await print()).join('\n')), 'the printed trace')
 
   await page.getByRole('link', { name: 'Open the transaction' }).click()
   const width = async (hasText: string, bar: string) =>
@@ -116,6 +120,7 @@ test.serial('a slow RM, store and application, a lock conflict and a killed lead
   await spans(page, 'new leader').first().waitFor()
   await pictures(page, 'leader')
 
+  await page.mouse.move(0, 0)
   await page.goto(`${url}?range=3600000`)
   await page.locator('.map .resource', { hasText: /password=\*\*\*.*1 lock conflict/ }).waitFor()
   t.notRegex(await page.content(), /hunter2/)

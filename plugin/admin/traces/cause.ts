@@ -43,11 +43,12 @@ export function causeOf(head: TraceHead, nodes: readonly SpanNode[], path: reado
       return sentence(node ? 'lost' : kind, { ...values, node })
     }
     case 'locks': {
+      if (blamed.name === SpanName.Delay) return sentence('delay', values)
       const [, row = ''] = REFUSAL.exec(nodes.findLast(isConflict)?.message ?? '') ?? []
       return sentence(row ? 'row' : kind, { ...values, row })
     }
     case 'coordinator':
-      return sentence(blamed.name === SpanName.Delay ? 'delay' : nodes.some(isJava) ? 'java' : kind, values)
+      return sentence(nodes.some(isJava) ? 'java' : kind, values)
     case 'unknown':
       return sentence(blamed.missing && blamed !== root ? kind : 'outline', values)
     default:

@@ -27,8 +27,8 @@ export function kindOf(span: SpanNode): Kind {
   if (lacksLeader(span)) return 'leader'
   if (isRmCall(name)) return 'rm'
   if (name === SpanName.Append || name === SpanName.Read || 'db.system.name' in span.attributes) return 'store'
-  if (name.startsWith('seata.lock.') || isConflict(span)) return 'locks'
-  if (name === SpanName.Step || name === SpanName.Delay || span.attributes[Attribute.Outline]) return 'coordinator'
+  if (name.startsWith('seata.lock.') || name === SpanName.Delay || isConflict(span)) return 'locks'
+  if (name === SpanName.Step || span.attributes[Attribute.Outline]) return 'coordinator'
   return name === SpanName.Link && isJava(above) ? 'coordinator' : 'gateway'
 }
 

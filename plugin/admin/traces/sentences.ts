@@ -8,7 +8,7 @@ export const SENTENCES = {
   application: '{application} spent {part} of {total} ms on its own work',
   after: '{application} spent {part} of {total} ms on its own work, the longest after registering {resource}',
   gateway: 'The gateway and the network took {part} of {total} ms',
-  delay: 'Load control held the begin back for {part} of {total} ms',
+  delay: 'Waiting for its turn at a hot row took {part} of {total} ms',
   leader: 'Waiting for a leader took {part} of {total} ms',
   lost: 'Waiting for a leader took {part} of {total} ms, because {node} was lost',
   coordinator: 'The coordinator took {part} of {total} ms',

@@ -46,7 +46,10 @@ export function waterfallOf(trace: Trace, unavailable: readonly string[]): Trace
       id: node.id,
       depth: node.depth,
       name: node.name,
-      subject: node === root ? head.name : textOf(node, Attribute.Resource) || textOf(node, Attribute.Node),
+      subject:
+        node === root
+          ? head.name
+          : textOf(node, Attribute.Resource) || textOf(node, Attribute.Node) || textOf(node, Attribute.HotRow),
       process: node.process,
       kind: kindOf(node),
       from: offset(node.start),

@@ -30,6 +30,7 @@ export function traceText(trace: TraceView): string[] {
     `${plain(cause.text)}.`,
     '',
     ...table(['SPAN', 'PROCESS', 'START', 'MS', '# CRITICAL PATH', 'PROBLEM'], rows),
+    ...(outcome === 'open' ? ['Its end is not known yet. Requests and calls appear when they are answered.'] : []),
     ...(outline ? ['This is only an outline, because the transaction was not sampled.'] : []),
     ...(dropped > 0 ? [`There was no room for ${dropped} more spans.`] : []),
     ...(unavailable.length > 0 ? [`Not complete, because no spans came from ${unavailable.map(plain).join(', ')}`] : [])

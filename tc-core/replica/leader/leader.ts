@@ -103,7 +103,7 @@ export class Leader {
       ...options,
       metrics: options.metrics?.loadControl,
       execute: (begin) => this.#execute(begin, true),
-      waited: () => {}
+      waited: (begin, wait) => this.#tracing?.delayed(begin, wait)
     })
     if (!options.fragment.settings.loadControl) this.#loadControl.stop()
     this.#adminQueries = new AdminQueries({

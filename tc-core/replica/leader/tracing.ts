@@ -13,7 +13,7 @@ import { causeOf } from '../../core/step/causes.ts'
 import { DECISIONS } from '../../core/step/direction.ts'
 import type { Ended, Outputs } from '../../core/step/outputs.ts'
 import { XID_TAKEN } from '../../core/transactions/tm.ts'
-import type { BranchCall, LinkRequest } from '../../link/contract.ts'
+import type { BeginWait, BranchCall, LinkRequest } from '../../link/contract.ts'
 import { shownMessage, shownResource } from '../../link/shown-resource.ts'
 import type { Parent, Span, Values } from '../../telemetry/span.ts'
 import { Attribute, EventName, SpanKind, SpanName } from '../../telemetry/span-names.ts'
@@ -138,6 +138,15 @@ export class LeaderTracing {
     const session = this.#o.state.sessions.get(message.xid)
     const context = session && this.#o.tracing.contextOf(session.xid, session.origin, true)
     return context ? formatTraceparent(context) : ''
+  }
+
+  /** Load control has held a begin back until now. */
+  delayed({ trace, proposed }: LinkRequest, { ms, limit, row }: BeginWait): void {
+    const parent = parseTraceparent(trace)
+    if (!parent) return
+    const now = traceTime()
+    const span = this.#o.tracing.startSpan(proposed, SpanName.Delay, SpanKind.INTERNAL, parent, now - ms)
+    span.setAttribute(Attribute.Limit, limit).setAttribute(Attribute.HotRow, row).end(now)
   }
 
   /** Records the spans of a step. Returns what has to be followed through the log. */

@@ -6,7 +6,7 @@
 /** Ticks are at least this far apart, as a share of the width, so that their labels do not meet. The last label ends where the axis does. */
 const TICK_GAP = 0.16
 
-const TO_SCALE_MS = 10_000
+const TO_SCALE_MS = 30_000
 
 /**
  * @param {readonly number[]} times Unix ms; the axis reaches from the first to the last

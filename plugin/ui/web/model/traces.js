@@ -24,7 +24,7 @@ const FORMATS = [0, 1, 2, 3].map((digits) => new Intl.NumberFormat('en', { maxim
 export const figure = (value, digits = value < 1 ? 2 : value < 100 ? 1 : 0) => FORMATS[digits]?.format(value) ?? ''
 
 /** Spans are often shorter than a millisecond. @param {number} ms */
-export const exact = (ms) => (ms < 10_000 ? t('unit.ms', { n: figure(ms) }) : duration(ms))
+export const exact = (ms) => (ms < 60_000 ? t('unit.ms', { n: figure(ms) }) : duration(ms))
 
 /** As a length in CSS. @param {number} share */
 export const percent = (share) => `${(share * 100).toFixed(3)}%`

@@ -36,7 +36,7 @@ export function TracePage({ xid }) {
     )
   const gaps = [
     data.outline && t('trace.outline'),
-    missing > 0 && t('trace.missing'),
+    outcome === 'open' ? t('trace.running') : missing > 0 && t('trace.missing'),
     data.dropped > 0 && t('trace.dropped', { number: count(data.dropped) }),
     unavailable.length > 0 && t('traces.incomplete', { processes: unavailable.map(visible).join(', ') })
   ].filter(Boolean)

@@ -30,12 +30,12 @@ export function Events({ of: { events, branchList, begun } }) {
 }
 
 /** @param {TransactionEvent} event */
-function Detail({ kind, status = '', text = '' }) {
+function Detail({ kind, status = '', text = '', took }) {
   if (kind === 'refused' && text !== '') return html`${t('event.holder')} <${Xid} xid=${text} />`
   if (kind === 'begin') return ''
   if (kind === 'action') return html`<span class="whole">${visible(actionText(text))}</span>`
   const name = status === '' ? '' : named('status', status, named('answer', status))
-  return html`<span class="whole">${[name, kind === 'no-answer' ? named('silence', text, visible(text)) : visible(text)].filter((part) => part !== '').join(' · ')}</span>`
+  return html`<span class="whole">${[name, kind === 'no-answer' ? named('silence', text, visible(text)) : visible(text), took ? t('event.took', { time: duration(took) }) : ''].filter((part) => part !== '').join(' · ')}</span>`
 }
 
 /** The server writes `ACTION by NAME: REASON`, and for a release the row after the action. @param {string} text */

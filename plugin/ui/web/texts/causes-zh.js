@@ -8,7 +8,7 @@ export const CAUSES_ZH = {
   application: '{application} 自身处理用了 {part} 毫秒（共 {total} 毫秒）',
   after: '{application} 自身处理用了 {part} 毫秒（共 {total} 毫秒），最长的一段在注册 {resource} 之后',
   gateway: '网关和网络用了 {part} 毫秒（共 {total} 毫秒）',
-  delay: '负载控制使事务推迟 {part} 毫秒开启（共 {total} 毫秒）',
+  delay: '因热点行排队用了 {part} 毫秒（共 {total} 毫秒）',
   leader: '等待主节点用了 {part} 毫秒（共 {total} 毫秒）',
   lost: '{node} 失联，等待主节点用了 {part} 毫秒（共 {total} 毫秒）',
   coordinator: '协调者用了 {part} 毫秒（共 {total} 毫秒）',

@@ -49,6 +49,8 @@ export const traces = {
   'trace.outline':
     'This is only an outline: the transaction was not sampled, and was noticed when it turned out slow or failed.',
   'trace.missing': 'Hatched spans are missing: their process has ended, or does not have them.',
+  'trace.running': 'Its end is not known yet. Requests and calls appear here when they are answered.',
+  'event.took': '{time} after the call',
   'trace.dropped': 'There was no room for {number} more spans.',
   'trace.spans': 'Spans',
   'trace.search': 'Find a span',

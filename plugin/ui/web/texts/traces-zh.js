@@ -47,6 +47,8 @@ export const traces = {
   'trace.unknown': '没有进程保存这条链路：事务未被采样，Span 已不再保留，或选项 consoleTraces 已关闭。',
   'trace.outline': '这只是概要：该事务未被采样，因较慢或失败才被记录。',
   'trace.missing': '带斜线的 Span 已缺失：所在进程已退出，或没有保留它们。',
+  'trace.running': '尚未看到事务结束。请求和调用得到响应后才会显示在这里。',
+  'event.took': '调用后 {time}',
   'trace.dropped': '另有 {number} 个 Span 因空间不足未保留。',
   'trace.spans': 'Span 数',
   'trace.search': '查找 Span',
