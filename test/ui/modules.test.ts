@@ -180,3 +180,14 @@ test('a resource in trouble comes first, with its newest error', async (t) => {
     ]
   )
 })
+
+test('the timeline tells the call to an RM from the wait for its turn', async (t) => {
+  const { lanesOf } = await load('model/lanes.js')
+  const events = [
+    { at: 10, kind: 'decision' },
+    { at: 915, kind: 'answer', branch: '1', status: 'PhaseTwo_Committed', took: 5 }
+  ]
+  const branchList = [{ id: '1', calls: 1, done: true }]
+  const [, { bars }] = lanesOf({ begun: 0, ended: 915, stage: 'ended', status: 'Committed', events, branchList }, 1_000)
+  t.like(bars, [{ to: 10 }, { tone: 'turn', from: 10, to: 910 }, { tone: 'good', from: 910, to: 915 }])
+})

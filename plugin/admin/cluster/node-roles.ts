@@ -4,6 +4,7 @@ import { type Need, needs } from '../../http/route-options.ts'
 import { HEALTH_DETAIL_ROUTE, HEALTH_ROUTE } from '../../telemetry/health.ts'
 import { METRICS_ROUTE } from '../../telemetry/metrics.ts'
 import { STATUS_ROUTE } from '../api/status.ts'
+import { SPANS_ROUTE } from '../traces/gather.ts'
 import { CLUSTER, CLUSTER_EVENTS } from './cluster-paths.ts'
 
 export const CLUSTER_ROUTE = { url: CLUSTER, ...needs('viewer') }
@@ -17,6 +18,7 @@ const READABLE = [
   CLUSTER_ROUTE,
   CLUSTER_EVENTS_ROUTE,
   NODE_EVENTS_ROUTE,
+  SPANS_ROUTE,
   STATUS_ROUTE
 ]
 

@@ -10,7 +10,7 @@ import { namesXid } from '../../../tc-core/wire/xid.ts'
 import { needs } from '../../http/route-options.ts'
 import { useValidation } from '../../http/validation.ts'
 
-const SPANS_PATH = '/api/v1/spans'
+export const SPANS_ROUTE = { url: '/api/v1/spans', ...needs('viewer') }
 /** Of one answer. The largest trace has fewer. */
 const MAX_SPANS = 30_000
 /** Work without a pause (ms). Transactions go on in between. */
@@ -84,8 +84,8 @@ async function answerOf({ name, buffer }: Source, { since = 0, xid, ranks }: Que
 export async function spansRoute(scope: FastifyInstance, own: Source): Promise<void> {
   useValidation(scope)
   scope.get<{ Querystring: Query }>(
-    SPANS_PATH,
-    { ...needs('viewer'), schema: { querystring: QUERY } },
+    SPANS_ROUTE.url,
+    { ...SPANS_ROUTE, schema: { querystring: QUERY } },
     async ({ query }) => ({
       items: [await answerOf(own, query)]
     })
@@ -97,7 +97,12 @@ export function gatherFrom(own: Source, others: () => readonly OtherGateway[], l
     const asked = others().filter(({ name }) => !without.includes(name))
     const [here, { lists, unavailable }] = await Promise.all([
       answerOf(own, query),
-      askGateways<Answer>(asked, SPANS_PATH, logRefusal, String(new URLSearchParams(query as Record<string, string>)))
+      askGateways<Answer>(
+        asked,
+        SPANS_ROUTE.url,
+        logRefusal,
+        String(new URLSearchParams(query as Record<string, string>))
+      )
     ])
     const traces = new Map<string, Trace>()
     const answers = [here, ...lists.flat()]

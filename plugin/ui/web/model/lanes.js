@@ -95,7 +95,10 @@ function branchLane(branch, all, end, { begun, stage }) {
   const tries = attemptsOf(events, end, branch)
   const shown = tries.length > FIRST + LAST + 1 ? [...tries.slice(0, FIRST), ...tries.slice(-LAST)] : tries
   const marks = events.filter(({ kind }) => kind === 'refused' || kind === 'action').map(markOf)
-  const called = tries[0]?.from ?? (branch.done || stage === 'ended' ? 0 : end)
+  // Of equal failures only the last one is known, and an earlier version has not noted its calls: then the time before is no wait for the turn.
+  const isKnown = branch.calls <= tries.length && events.some(({ kind, took }) => kind === 'call' || took !== undefined)
+  const isWaiting = tries.length === 0 && !branch.done && stage !== 'ended'
+  const called = isWaiting ? end : isKnown ? (tries[0]?.from ?? 0) : 0
   /** @type {Bar[]} */
   const turn =
     decided !== undefined && called > decided

@@ -83,7 +83,7 @@ test('without anybody to ask, options have to say everything', async (t) => {
     [['show', xid, 'x'], /x is one argument too many/],
     [['list', '--yes'], /--yes/],
     [['list', '--older-than', '5'], /5 is no duration/],
-    [['delete', xid], /write tx with one of list, show, retry/]
+    [['delete', xid], /write tx with one of list, show, trace, retry/]
   ]
   for (const [args, message] of refusals) await t.throwsAsync(async () => run(args), { message }, args.join(' '))
   t.is((await api.get(`/transactions/${xid}`)).body.status, 'RollbackFailed')

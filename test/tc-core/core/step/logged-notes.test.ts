@@ -23,7 +23,9 @@ function lasting(w: World, xid: string) {
   const acts = events.filter(({ kind }) => kind === 'action' || kind === 'failed')
   // While RMs are called, a new leader soon knows what is wrong. Otherwise the log has to tell.
   const isResting = stage === 'paused' || stage === 'failed'
-  const answers = events.filter(({ kind }) => kind === 'answer' || kind === 'no-answer')
+  const answers = events
+    .filter(({ kind }) => kind === 'answer' || kind === 'no-answer')
+    .map(({ took, ...logged }) => logged)
   return { cause, status, actions, acts, ...(isResting && { trouble, attempts, answers }) }
 }
 
