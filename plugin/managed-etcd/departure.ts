@@ -62,7 +62,13 @@ export async function departureOf(
     all.map(async (one) => ({ ...one, state: await stateOf(one.group, await one.read(), etcd) }))
   )
   const own = seen.filter(({ state, nodes }) => (state?.voters ?? nodes).includes(name))
+  // Only these would stop with the node.
+  const fragile = own.filter(
+    ({ state }) => state && state.running.filter((other) => other !== name).length <= state.voters.length / 2
+  )
+  const unfinished = `${name} has left, but etcd still needs its member: stop it only when fastify-seata cluster no longer lists that`
   return {
+    unfinished: fragile.length > 0 ? unfinished : null,
     refusal(cluster, lives) {
       const reasons = own.map(({ group, state }) =>
         state
@@ -72,14 +78,8 @@ export async function departureOf(
       return reasons.find((reason) => reason !== null) ?? null
     },
     async complete() {
-      // Only these would stop with the node.
-      const fragile = own.filter(
-        ({ state }) => state!.running.filter((other) => other !== name).length <= state!.voters.length / 2
-      )
       const removed = await Promise.all(fragile.map(({ read }) => remove(name, read, etcd)))
-      return removed.every(Boolean)
-        ? null
-        : `${name} has left, but etcd still needs its member: stop it only when fastify-seata cluster no longer lists that`
+      return removed.every(Boolean) ? null : unfinished
     }
   }
 }

@@ -18,6 +18,8 @@ export type MemberAnswer = { readonly node: string; readonly role: Role | 'gone'
 export interface Departure {
   /** Why the node must stay; null if it may leave. */
   refusal(state: ClusterState, lives: boolean): string | null
+  /** If it has left earlier: why it must not be stopped yet, or null. */
+  readonly unfinished: string | null
   /** After it has left. Resolves with why it must not be stopped yet, or with null. */
   complete(): Promise<string | null>
 }
@@ -85,6 +87,8 @@ export class Membership {
       },
       (state) => leave(state, name, rules)
     )
+    // A command that was answered too late is repeated.
+    if (refused?.refused === 'unknown' && departure?.unfinished) return notNow(departure.unfinished)
     if (refused) return refused
     const unfinished = await departure?.complete()
     return unfinished ? notNow(unfinished) : { node: name, role: 'gone', replicas: 0 }

@@ -28,6 +28,13 @@ async function running(t: ExecutionContext, added: string[] = []) {
   }
   const at = async (name: string) => `127.0.0.1:${await nodes.ready(name)}`
   const run = async (asked: string, ...words: string[]) => runCommand([...words, '--at', await at(asked)])
+  /** An attempt that was answered too late may have removed the node. */
+  const remove = async (asked: string, name: string) => {
+    await until('drain', () => run(asked, 'drain', name))
+    await until('leave', () =>
+      run(asked, 'leave', name).catch((error) => /there is no node/.test(error.message) || Promise.reject(error))
+    )
+  }
   /** Waits until the stores have these members, and all are used and can lose one. */
   const groups = (...wanted: string[][]) =>
     until(`the groups ${wanted.join(' and ')}`, async () => {
@@ -41,11 +48,23 @@ async function running(t: ExecutionContext, added: string[] = []) {
   await start(OLD)
   await start(added)
   await groups(OLD, ...(added.length > 0 ? [added] : []))
-  return { nodes, launch, start, stop, crash, run, groups, links, kv, work: await new OpenWork(t).begin(links(OLD)) }
+  return {
+    nodes,
+    launch,
+    start,
+    stop,
+    crash,
+    run,
+    remove,
+    groups,
+    links,
+    kv,
+    work: await new OpenWork(t).begin(links(OLD))
+  }
 }
 
 longTest('all machines are replaced one by one, and the new ones restart with the old --join', async (t) => {
-  const { start, stop, run, groups, links, work } = await running(t)
+  const { start, stop, run, remove, groups, links, work } = await running(t)
   for (const [i, old] of OLD.entries()) {
     await start([NEW[i]!])
     await until('the refusal of a skipped drain', () =>
@@ -54,7 +73,8 @@ longTest('all machines are replaced one by one, and the new ones restart with th
         ({ message }) => /drain it first/.test(message)
       )
     )
-    for (const command of ['drain', 'drain', 'leave']) await until(command, () => run('n4', command, old))
+    await until('drain', () => run('n4', 'drain', old))
+    await remove('n4', old)
     await t.throwsAsync(run('n4', 'leave', old), { message: /there is no node/ })
     await stop([old])
     await groups([...OLD.slice(i + 1), ...NEW.slice(0, i + 1)])
@@ -65,9 +85,9 @@ longTest('all machines are replaced one by one, and the new ones restart with th
 })
 
 longTest('three machines are added at once, and take over both groups from those that leave in a hurry', async (t) => {
-  const { start, stop, crash, run, groups, links, work } = await running(t, NEW)
+  const { start, stop, crash, run, remove, groups, links, work } = await running(t, NEW)
   for (const old of OLD) {
-    for (const command of ['drain', 'leave']) await until(command, () => run('n4', command, old))
+    await remove('n4', old)
     await crash(old)
   }
   await groups(NEW, NEW)
@@ -101,7 +121,7 @@ longTest('a rolling restart stops at a typo, nobody leaves meanwhile, and addres
 longTest(
   'a further group is rescued, also after etcd was run by hand on the wrong folder, and later gives up its nodes',
   async (t) => {
-    const { nodes, launch, start, stop, crash, run, groups, links, kv, work } = await running(t, NEW)
+    const { nodes, launch, start, stop, crash, run, remove, groups, links, kv, work } = await running(t, NEW)
     const rescue = (...more: string[]) => runCommand(['rescue', ...kv('n4'), ...more])
     await t.throwsAsync(rescue('--yes'), { message: /the node runs/ })
     await stop(['n4'])
@@ -132,7 +152,7 @@ longTest(
     await groups(OLD, NEW)
 
     for (const name of NEW) {
-      for (const command of ['drain', 'leave']) await until(command, () => run('n1', command, name))
+      await remove('n1', name)
       await crash(name)
     }
     await groups(OLD, OLD)
@@ -149,7 +169,8 @@ longTest('the first group is rescued from a member that is behind, and the loss 
     await crash(name)
     nodes.loseDisk(name)
   }
-  await runCommand(['rescue', ...kv('n1')], {}, async () => 'y')
+  // A killed etcd keeps its port for a moment.
+  await until('the rescue', () => runCommand(['rescue', ...kv('n1')], {}, async () => 'y'))
   launch('n1')
   await says(await nodes.ready('n4'), /has lost data/)
   await until('the halt of n1', () => /has lost data/.test(nodes.processes.get('n1')!.stderr))

@@ -1,10 +1,11 @@
 // Which nodes form further groups of a managed etcd, which may leave them, and whose data a member has.
 import test from 'ava'
-import { needOf } from '../../../plugin/managed-etcd/departure.ts'
+import { departureOf, needOf } from '../../../plugin/managed-etcd/departure.ts'
 import { dissolved, founded, lacksSpares, vacancies } from '../../../plugin/managed-etcd/group-plan.ts'
 import { foreignData } from '../../../plugin/managed-etcd/own-cluster.ts'
 import { ClusterState, NodeJoined, NodeLeft, NodeRole, ROLES } from '../../../tc-core/cluster/metadata/cluster-state.ts'
 import { groupChanged } from '../../../tc-core/cluster/metadata/store-layout.ts'
+import { VirtualCluster } from '../../tc-core/cluster/virtual-cluster.ts'
 
 const spares = (names: string) => [...names].map((name) => ({ name, client: `${name}:1` }))
 
@@ -75,4 +76,15 @@ test('a member with the data of another cluster is refused, and does not keep th
     'two members were rescued'
   )
   t.is(foreignData({ cluster: '1', id: 'a', isAlone: false }, '1', [stray, null]), null)
+})
+
+test('a repeated leave says that etcd still needs the node, until its member is removed', async (t) => {
+  const cluster = new VirtualCluster({ fragments: 1 })
+  const { membership, log } = await cluster.node(1)
+  const members = { cluster: '7', list: ['stays', 'left'].map((name) => ({ name, clientURLs: [`http://${name}:1`] })) }
+  const readMembers = async () => members as never
+  membership.departureOf = (name) => departureOf(name, log.state, { readMembers } as never, readMembers)
+  t.regex(JSON.stringify(await cluster.settle(membership.leave('left'))), /not now.*etcd still needs its member/)
+  members.list.pop()
+  t.like(await cluster.settle(membership.leave('left')), { refused: 'unknown' })
 })
