@@ -134,6 +134,7 @@ export class Limit {
 
   /** A begin cannot wait any longer. Admitting it would bring the conflicts back, but it only fails here if it would probably fail anyway. */
   overflow(waiter: Waiter): void {
+    if (this.#isInEffect) this.#search.isOverloaded = true
     if (this.failedShareBefore >= 0.5 && this.whyLifted === '') return waiter.fail()
     if (this.#now - this.#since > SETTLE_MS) this.whyLifted ||= 'begins wait too long'
     waiter.admit()

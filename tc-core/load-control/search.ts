@@ -23,12 +23,14 @@ export class Search {
   size = 1
   /** Since the size was set. */
   tally = new Tally()
+  /** Begins have waited in vain. Then too small a size fails transactions too, and mainly the commits count. */
+  isOverloaded = false
   /** Since the last check. */
   #recent = new Tally()
   /** Commits per ms. */
   readonly #goal: number
-  /** The size before the current trial, and its score per ms. */
-  #before: { readonly size: number; readonly score: number } | null = null
+  /** The size before the current trial, and how it did. */
+  #before: { readonly size: number; readonly tally: Tally } | null = null
   #interval = MIN_INTERVAL
   #triesSmaller = true
 
@@ -64,23 +66,25 @@ export class Search {
     return false
   }
 
-  get #score(): number {
-    return this.tally.commits - FAILURE_WEIGHT * this.tally.failures
+  /** Per ms. */
+  #scoreOf({ commits, failures, ms }: Tally): number {
+    return (commits - (this.isOverloaded ? 1 : FAILURE_WEIGHT) * failures) / Math.max(1, ms)
   }
 
   #tryAnother(): void {
     const { ends, failures, ms } = this.tally
     const isSmaller = this.#triesSmaller && this.size > 1 && failures > 0
     if (Math.max(ends, ms / SLOW_END_MS) + (isSmaller ? FAILURE_HASTE * failures : 0) < this.#interval) return
-    this.#before = { size: this.size, score: this.#score / Math.max(1, ms) }
+    this.#before = { size: this.size, tally: this.tally }
     this.#resize(isSmaller ? this.size / 2 : this.size * 2)
   }
 
-  #judgeTrial(before: { size: number; score: number }, isBehind: boolean): void {
-    const lead = this.#score - before.score * this.tally.ms
+  #judgeTrial(before: { size: number; tally: Tally }, isBehind: boolean): void {
+    const scoreBefore = this.#scoreOf(before.tally)
+    const lead = (this.#scoreOf(this.tally) - scoreBefore) * this.tally.ms
     const isSmaller = this.size < before.size
     // While most of the score is lost to failures, the way down needs no proof but the commits.
-    const isClear = lead > 2 * TRIAL_LOSS || (isSmaller && before.score < 0 && this.tally.commits >= 2 * CHECK_COMMITS)
+    const isClear = lead > 2 * TRIAL_LOSS || (isSmaller && scoreBefore < 0 && this.tally.commits >= 2 * CHECK_COMMITS)
     if (!isBehind && !isClear && lead > -TRIAL_LOSS && this.tally.ends < TRIAL_ENDS) return
     const isBetter = !isBehind && (isClear || lead > (isSmaller ? 0 : TRIAL_LOSS))
     this.#before = null
