@@ -1,7 +1,7 @@
 // The metrics of this process in the format of Prometheus, or on request in that of OpenMetrics, which has exemplars. prom-client formats them, and adds
 // metrics of Node's event loop, memory and garbage collection.
 
-import { setTimeout } from 'node:timers/promises'
+import { setImmediate, setTimeout } from 'node:timers/promises'
 import { collectDefaultMetrics, type OpenMetricsContentType, Registry } from 'prom-client'
 import { safeLabel } from '../../tc-core/base/one-line.ts'
 import { type Family, gauge, type Labels, type Sample } from '../../tc-core/telemetry/metrics.ts'
@@ -86,6 +86,7 @@ export async function registriesOf(families: readonly Family[], worker?: string)
     openMetrics.registerMetric(openMetricOf(metric as unknown as Metric) as never)
   if (worker) for (const one of [registry, openMetrics]) one.setDefaultLabels({ worker })
   // Until Node.js has sampled the event loop twice, 10 ms apart, its delay is NaN, and at least 292 years.
-  for (const ms of [15, 15]) await setTimeout(ms)
+  // On a busy machine, several timers can fire within one turn of the loop.
+  for (const ms of [15, 15, 15]) await setTimeout(ms).then(() => setImmediate())
   return (accept = '') => (accept.includes(OPEN_METRICS) ? openMetrics : registry)
 }
