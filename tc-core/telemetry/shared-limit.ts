@@ -1,4 +1,5 @@
 // Limits how many transactions are traced where every gateway decides for itself, so that gateways with a similar load choose the same ones.
+import { consoleRate } from './sampling.ts'
 
 /** A gateway takes fewer transactions that began elsewhere, so that it takes none that the other gateway has left out. */
 const FEWER = 0.75
@@ -9,7 +10,7 @@ const DECAY = 0.9
 
 export class SharedLimit {
   readonly #perSecond: number
-  readonly #elsewhere: number
+  readonly #exports: boolean
   /** Transactions a second: rises at once and falls slowly, because short peaks differ between gateways. */
   #load = 0
   /** Transactions in the current second. */
@@ -17,13 +18,19 @@ export class SharedLimit {
   #until = 0
 
   constructor(perSecond: number, exports = true) {
-    this.#elsewhere = exports ? FEWER : MORE
+    this.#exports = exports
     this.#perSecond = perSecond
   }
 
   /** For how many transactions one stands that began here and is taken now. */
   get weight(): number {
-    return Math.max(1, Math.max(this.#load, this.#seen) / this.#perSecond)
+    return Math.max(1, this.#excess)
+  }
+
+  /** The load as a multiple of the limit. */
+  get #excess(): number {
+    const load = Math.max(this.#load, this.#seen)
+    return load / (this.#exports ? this.#perSecond : Math.min(this.#perSecond, consoleRate(load)))
   }
 
   /**
@@ -38,6 +45,6 @@ export class SharedLimit {
       this.#until = now + 1000
     }
     this.#seen++
-    return rank * Math.max(this.#load, this.#seen) < (beganHere ? this.#perSecond : this.#perSecond * this.#elsewhere)
+    return rank * this.#excess < (beganHere ? 1 : this.#exports ? FEWER : MORE)
   }
 }

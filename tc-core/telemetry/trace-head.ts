@@ -30,7 +30,7 @@ export const RANKS = 2 ** 32
 export const MAX_NAME = 200
 const MAX_APPLICATIONS = 16
 const FINAL = new Set(['Committed', 'Rollbacked', 'TimeoutRollbacked'])
-const FINE = new Set(['', 'Begin', 'Committing', 'AsyncCommitting', 'Committed', 'Finished'])
+const FINE = new Set(['', 'Begin', 'Committing', 'AsyncCommitting', 'Committed'])
 
 export const isFinal = (status: string): boolean => FINAL.has(status)
 /** It was rolled back, or its phase two does not succeed. */
@@ -67,7 +67,9 @@ export function noteSpan(head: TraceHead, span: Span, end: number): void {
   head.start = Math.min(head.start, span.start)
   head.last = Math.max(head.last, end)
   if (!isRoot && !isRequest(name) && !isRmCall(name)) return
-  head.hasErrors ||= span.attribute('error.type') !== undefined
+  const error = textOf(span, 'error.type')
+  // Clients ask again for a locked row.
+  head.hasErrors ||= error !== '' && !error.startsWith('LockKeyConflict')
   const application = textOf(span, Attribute.Application)
   const { applications } = head
   if (application !== '' && applications.length < MAX_APPLICATIONS && !applications.includes(application))
@@ -80,7 +82,8 @@ export function noteSpan(head: TraceHead, span: Span, end: number): void {
   // A Java server tells nobody of a timeout.
   if (name === RM_CALL.rollback) head.status ||= 'Rollbacking'
   const status = textOf(span, Attribute.Status)
-  if (status !== '' && (isRoot || !isFinal(head.status))) head.status = status
+  // Finished does not say how.
+  if (status !== '' && status !== 'Finished' && (isRoot || !isFinal(head.status))) head.status = status
   // Whoever asks again later does not make the transaction longer.
   if (isFinal(status) && (isRoot || head.ended === 0 || span.start <= head.ended))
     head.ended = Math.max(head.ended, isRoot ? endOf(span, status, end) : end)

@@ -7,7 +7,7 @@ import { isSampled, parseTraceparent } from '../base/traceparent.ts'
 import { parseClientId } from '../wire/client-id.ts'
 import { BranchStatus, branchStatusName, GlobalStatus } from '../wire/messages/codes.ts'
 import { isTraced } from '../wire/xid.ts'
-import { Load, RateLimit, SLOW_MS, Slowest } from './sampling.ts'
+import { consoleRate, Load, RateLimit, SLOW_MS, Slowest } from './sampling.ts'
 import { SharedLimit } from './shared-limit.ts'
 import { type Parent, Span } from './span.ts'
 import type { SpanBuffer } from './span-buffer.ts'
@@ -49,8 +49,7 @@ export interface TracingOptions {
 }
 
 export const LIBRARY = 'fastify-seata'
-/** If only the console wants spans, so many transactions a second are sampled; fewer if they have more requests than usual. */
-export const CONSOLE_PER_SECOND = 30
+/** A transaction with more requests counts as several. */
 const USUAL_REQUESTS = 6
 /** Failed transactions a second that get an outline. */
 const FAILURES_PER_SECOND = 10
@@ -141,7 +140,7 @@ export class Tracing {
     this.buffer = options.buffer ?? null
     this.exports = provider !== null
     this.enabled = this.exports || this.buffer !== null
-    this.#perSecond = this.exports ? perSecond : Math.min(perSecond, CONSOLE_PER_SECOND)
+    this.#perSecond = perSecond
     this.#failures = new RateLimit(Math.min(perSecond, FAILURES_PER_SECOND))
     this.consoleUrl = options.consoleUrl ?? ''
     this.followsClients = options.followsClients ?? true
@@ -166,7 +165,7 @@ export class Tracing {
     this.#begins.add(now)
     const load = Math.max(this.#begins.perSecond, this.exports ? 0 : this.requests.perSecond / USUAL_REQUESTS)
     // By chance, because the first ones of each second would be no fair sample.
-    const weight = Math.max(1, load / this.#perSecond)
+    const weight = Math.max(1, load / (this.exports ? this.#perSecond : Math.min(this.#perSecond, consoleRate(load))))
     return Math.random() * weight < 1 && this.#sampledLimit.take(now) ? weight / this.#ratio : 0
   }
 

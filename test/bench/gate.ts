@@ -1,4 +1,5 @@
 // `npm run bench:gate`: this checkout against the last release or `--base COMMIT`, in short alternating rounds. A loss of more than 15 % fails.
+// With `--traces`, it runs against itself without the traces of the console.
 // The last line is `N passed, N failed`.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -14,6 +15,7 @@ const { values } = parseArgs({
     workload: { type: 'string', default: 'at' },
     rounds: { type: 'string', default: '8' },
     seconds: { type: 'string', default: '2' },
+    traces: { type: 'boolean', default: false },
     base: { type: 'string', default: RELEASED.at(-1)! }
   }
 })
@@ -53,9 +55,10 @@ async function series(servers: readonly Server[]): Promise<number[]> {
 
 const folder = mkdtempSync(join(tmpdir(), 'seata-gate-'))
 process.on('exit', () => rmSync(folder, { recursive: true, force: true }))
-console.log(`${values.workload}: ours as it is here beside ours of ${values.base}`)
-const cwd = checkout(values.base)
-const servers = [await ours(folder).start(), await ours(folder, { name: 'before', cwd }).start()]
+const base = values.traces ? 'the same without traces' : values.base
+console.log(`${values.workload}: ours as it is here beside ${base}`)
+const other = values.traces ? { options: ['--console-traces=false'] } : { cwd: checkout(base) }
+const servers = [await ours(folder).start(), await ours(folder, { name: 'before', ...other }).start()]
 let ratios = await series(servers)
 // On a busy machine one series may say anything: a loss is believed when more rounds show it too.
 if (spread(ratios)!.median < LEAST) {
@@ -66,7 +69,7 @@ for (const server of servers) await server.stop()
 const cpu = ratioOf(rounds, 'ours', 'before', 'server CPU s per 1,000 tx')!
 const { median, min, max } = spread(ratios)!
 console.log(
-  `tx/s: ${median.toFixed(2)} of ${values.base} (${min.toFixed(2)} to ${max.toFixed(2)}); CPU per transaction: ${cpu.median.toFixed(2)}`
+  `tx/s: ${median.toFixed(2)} of ${base} (${min.toFixed(2)} to ${max.toFixed(2)}); CPU per transaction: ${cpu.median.toFixed(3)}`
 )
 const lost = isLoss(ratios, LEAST)
 if (lost) console.log(`a loss of more than ${Math.round((1 - LEAST) * 100)} %`)

@@ -101,6 +101,20 @@ measurement('a buffer takes less than 32 MiB, whatever it is filled with', (t) =
   }
 })
 
+test('the console samples everything at a low load, and little at a high one or of large transactions', (t) => {
+  const weightAt = (perSecond: number, requests: number) => {
+    const tracing = new Tracing({ provider: null, buffer: new SpanBuffer() })
+    let weight = 0
+    for (let i = 0; i < 10 * perSecond; i++) {
+      const now = T + Math.floor(i / perSecond) * 1000
+      for (let n = 0; n < requests; n++) tracing.requests.add(now)
+      weight = tracing.sample(now) || weight
+    }
+    return weight
+  }
+  t.deepEqual([weightAt(30, 6), weightAt(4_000, 3), weightAt(30, 24)], [1, 500, 8])
+})
+
 test('of a flood of slow durations few are taken, and a slower one always', (t) => {
   const slowest = new Slowest()
   t.false(slowest.take(99, T))

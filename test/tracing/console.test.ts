@@ -4,6 +4,7 @@ import { mock } from 'node:test'
 import test from 'ava'
 import { Tracing } from '../../tc-core/telemetry/tracing.ts'
 import { BranchStatus } from '../../tc-core/wire/messages/codes.ts'
+import { BranchRegister } from '../../tc-core/wire/messages/index.ts'
 import { isTraced } from '../../tc-core/wire/xid.ts'
 import { runCommand } from '../support/command.ts'
 import { eventually } from '../support/eventually.ts'
@@ -53,6 +54,29 @@ test.serial(
     t.like(await api.dashboard(), { sampled: true, sample: 0 })
   }
 )
+
+test.serial('the wait in the queue of a row counts for row locks', async (t) => {
+  const { shop, api } = await startShop(t, { lockWait: 300 })
+  const [holder, xid] = [await shop.begin('first'), await shop.begin('second')]
+  // In one frame, so that the holder is still young.
+  const request = {
+    type: BranchRegister.code,
+    branchType: 0,
+    resourceId: 'addPoints',
+    lockKey: 't:1',
+    applicationData: ''
+  }
+  void shop.rm
+    .merged([
+      { ...request, xid: holder },
+      { ...request, xid }
+    ])
+    .catch(() => {})
+  const queue = async () => (await api.trace(xid)).spans.find(({ name }) => name === 'seata.lock.queue')
+  await eventually(async () => (await queue()) !== undefined, 'the end of the wait')
+  t.is((await api.trace(xid)).outcome, 'open', 'a refused branch may try again')
+  t.like(await queue(), { critical: [{ kind: 'locks' }] })
+})
 
 test.serial('nothing is traced if the option is off, or the console is not served', async (t) => {
   for (const options of [{ consoleTraces: false }, { routes: 'api' }] as const) {

@@ -2,6 +2,7 @@
 import { InMemorySpanExporter, SimpleSpanProcessor, TracerProvider } from '@opentelemetry/sdk-trace'
 import test from 'ava'
 import { transactionIds } from '../../plugin/telemetry/trace-ids.ts'
+import { SpanBuffer } from '../../tc-core/telemetry/span-buffer.ts'
 import { traceIdOf } from '../../tc-core/telemetry/trace-context.ts'
 import { Tracing, type TracingOptions } from '../../tc-core/telemetry/tracing.ts'
 import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
@@ -93,6 +94,16 @@ test('a transaction is one trace with all its requests, hops and calls, also if 
   t.true(named('seata.link').every(({ attributes }) => attributes['seata.node'] === java.address))
   t.is(named('seata.RM/BranchCommit')[0]!.attributes['seata.node'], java.address)
   t.is(named('seata.TC/GlobalCommit')[0]!.attributes['seata.status'], 'Committed')
+})
+
+test('a rollback that was not sampled gets an outline for the console, which is not exported', async (t) => {
+  const buffer = new SpanBuffer()
+  const { world, gateway, connect, spans } = traced({ ratio: 0, buffer })
+  const client = await connect({ gateway: await gateway(`java:file://${world.java().address}`), app: 'tm' })
+  const xid = await client.begin()
+  await rollback(client, xid)
+  t.like(buffer.heads, [{ xid, name: 'tx', application: 'tm', status: 'Rollbacked', weight: 0 }])
+  t.deepEqual(spans(), [])
 })
 
 test('the ratio decides by XID, equally at all gateways', async (t) => {

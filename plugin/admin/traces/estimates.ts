@@ -50,5 +50,10 @@ export function smallerSample(sample: readonly Sampled[], maxTraces: number, max
   for (let spans = 0; taken < Math.min(maxTraces, ranked.length) && spans < maxSpans; taken++)
     spans += ranked[taken]!.one.head.spans
   const threshold = ranked[taken]?.priority ?? 0
-  return ranked.slice(0, taken).map(({ one, size }) => ({ ...one, weight: Math.max(one.weight, threshold / size) }))
+  const smaller = ranked
+    .slice(0, taken)
+    .map(({ one, size }) => ({ ...one, weight: Math.max(one.weight, threshold / size) }))
+  // Both samples stand for the same transactions.
+  const scale = count / countOf(smaller)
+  return smaller.map((one) => ({ ...one, weight: one.weight * scale }))
 }
