@@ -2,6 +2,7 @@
 // not talk to each other, so everything that they have to agree on follows from the XID.
 import type { SpanContext } from '@opentelemetry/api'
 import { RecentMap } from '../../tc-core/base/collections.ts'
+import { systemRuntime } from '../../tc-core/base/runtime.ts'
 import { isSampled, parseTraceparent } from '../../tc-core/base/traceparent.ts'
 import type { Client } from '../../tc-core/link/contract.ts'
 import { Attribute } from '../../tc-core/telemetry/span-names.ts'
@@ -75,7 +76,7 @@ export class ServerTracing {
     if (!hasOutcome(type)) return this.outline(xid, ms, failure !== null)
     const begun = this.#open.get(xid)
     const hasFailed = failure !== null || isFailure(statusName(answer.at(-1)!))
-    const isWanted = begun?.hasOutline || this.outline(xid, begun ? traceTime() - begun.since : ms, hasFailed)
+    const isWanted = begun?.hasOutline || this.outline(xid, begun ? systemRuntime.now() - begun.since : ms, hasFailed)
     this.#open.delete(xid)
     return isWanted
   }
@@ -121,7 +122,9 @@ export class ServerTracing {
     let origin = this.#origins.get(xid)
     if (origin === undefined) {
       const client = this.#followed(traceparent)
-      this.#weight = client ? this.#tracing.follow(client) : this.#tracing.sampleByXid(xid, isBegin, traceTime())
+      this.#weight = client
+        ? this.#tracing.follow(client)
+        : this.#tracing.sampleByXid(xid, isBegin, systemRuntime.now())
       this.#origins.set(xid, (origin = this.#weight > 0 ? traceparent : null))
     }
     return origin === null ? null : this.#tracing.contextOf(xid, origin, true)

@@ -112,7 +112,7 @@ test('the console samples everything at a low load, and little at a high one or 
     }
     return weight
   }
-  t.deepEqual([weightAt(30, 6), weightAt(4_000, 3), weightAt(30, 24)], [1, 500, 8])
+  t.deepEqual([weightAt(30, 6), weightAt(4_000, 3), weightAt(30, 24)], [1, 800, 8])
 })
 
 test('of a flood of slow durations few are taken, and a slower one always', (t) => {

@@ -16,7 +16,6 @@ import { Appender } from '../../replication/append.ts'
 import type { LogContext } from '../../replication/context.ts'
 import { RecordKind } from '../../replication/record.ts'
 import { Abandoned } from '../../replication/slot.ts'
-import { traceTime } from '../../telemetry/tracing.ts'
 import {
   BranchRegister,
   GlobalBegin,
@@ -200,7 +199,7 @@ export class Leader {
     const out = this.#out
     const tracing = this.#tracing
     if (input.kind !== 'tick') this.#rounds.requestArrived()
-    const start = tracing ? traceTime() : 0
+    const start = tracing?.startOf(input) ?? 0
     try {
       this.#fragment.step(now, input, out)
       this.#outbox.take(out, this.#options.clock.steady(), this, tracing?.stepped(input, out, start, now))

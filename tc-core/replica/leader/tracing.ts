@@ -149,15 +149,25 @@ export class LeaderTracing {
     span.setAttribute(Attribute.Limit, limit).setAttribute(Attribute.HotRow, row).end(now)
   }
 
+  /** The time at which a step starts; 0 if its input is not traced. Reading the clock for all steps would cost more than all spans. */
+  startOf(input: Input): number {
+    if (input.kind === 'request')
+      return (input.request as typeof input.request & { link: LinkRequest }).link.trace ? traceTime() : 0
+    if (input.kind === 'home-message') return input.trace ? traceTime() : 0
+    const isAnswer = input.kind === 'answered' || input.kind === 'failed'
+    return isAnswer && this.#rmCalls.size > 0 && this.#rmCalls.has(input.call) ? traceTime() : 0
+  }
+
   /** Records the spans of a step. Returns what has to be followed through the log. */
   stepped(input: Input, out: Outputs, start: number, now: number): readonly StepTrace[] {
     if (this.#rmCalls.size > 0) this.#expireRmCalls(now)
-    if (out.replies[0]?.message === XID_TAKEN) return NO_STEPS
+    if (start > 0 && out.replies[0]?.message === XID_TAKEN) return NO_STEPS
     let steps = NO_STEPS
-    const cause = this.#causeOf(input)
+    const cause = start > 0 && this.#causeOf(input)
     if (cause) steps = [this.#step(cause, input, out, start)]
     for (const effect of out.effects) {
-      if (effect.type !== StatusChanged.code && effect.type !== SessionEnded.code) continue
+      const { type } = effect
+      if (type !== StatusChanged.code && type !== SessionEnded.code) continue
       const { xid, status } = effect
       if (!isTraced(xid) && !this.#isWanted(status)) {
         if (STUCK.has(status)) steps = this.#addStuck(xid, status, steps, now)
@@ -168,7 +178,7 @@ export class LeaderTracing {
       if (!context) continue
       this.#note(session, EventName.Status, { [Attribute.Status]: statusName(status) })
       if (steps.some((step) => step.xid === xid)) continue
-      steps = [...steps, this.#step({ xid, parent: context }, input, out, start)]
+      steps = [...steps, this.#step({ xid, parent: context }, input, out, start || traceTime())]
     }
     for (const ended of out.ended) steps = this.#addEnded(ended, steps, now)
     return steps
@@ -183,7 +193,7 @@ export class LeaderTracing {
       return { xid: (message as { xid?: string }).xid ?? proposed ?? '', parent }
     }
     if (input.kind === 'answered' || input.kind === 'failed') {
-      const call = this.#rmCalls.size > 0 && this.#rmCalls.get(input.call)
+      const call = this.#rmCalls.get(input.call)
       if (!call) return null
       this.#rmCalls.delete(input.call)
       if (input.kind === 'answered') endRmCall(call.span, input.branchStatus, shownMessage(input.text ?? ''))

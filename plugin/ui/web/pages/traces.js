@@ -23,7 +23,7 @@ const isPointing = () => document.querySelector('.scatter:hover, .traces:hover')
 export function TracesPage() {
   const { query } = route.value
   const live = /** @type {import('../server/live.js').Live<Dashboard>} */ (
-    useData(`api/v1/traces?${query}`, { hold: isPointing })
+    useData(`api/v1/traces?${query}`, { every: 10_000, hold: isPointing })
   )
   const { data, busy } = live
   const range = query.has('from') ? 0 : Number(query.get('range') ?? USUAL_RANGE)

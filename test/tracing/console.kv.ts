@@ -1,6 +1,7 @@
 // Traces are gathered from all workers of a command, and from all peers.
 import test, { type ExecutionContext } from 'ava'
 import { Peers } from '../e2e/peers.ts'
+import { EtcdServers } from '../kv/etcd.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually } from '../support/eventually.ts'
 import { ServerProcess } from '../support/processes.ts'
@@ -27,6 +28,8 @@ test('workers', async (t) => {
 })
 
 test('peers', async (t) => {
-  const peers = new Peers(t, `sqlite:${temporaryDirectory(t)}`, '--peers')
+  const etcd = await EtcdServers.start(1)
+  t.teardown(() => etcd.stop())
+  const peers = new Peers(t, etcd.url, '--peers')
   await findsAll(t, (await peers.start()).port, (await peers.start()).port)
 })
