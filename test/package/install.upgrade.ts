@@ -51,11 +51,17 @@ app.post('/', { config: { transaction: true } }, async (request) => {
   await pay(undefined)
   return request.transaction.isLauncher
 })
+app.put('/', { config: { transaction: true } }, async (request, reply) => {
+  reply.raw.setHeader('location', '/orders/1')
+  request.transaction.setRollbackOnly()
+  return 'created'
+})
+const { location = 'dropped' } = (await app.inject({ method: 'PUT', url: '/' })).headers
 const { body } = await app.inject({ method: 'POST', url: '/' })
 const { statusCode } = await app.inject('/ui/')
 await app.close()
 await provider.forceFlush()
-console.log(JSON.stringify({ body, statusCode, spans: exporter.getFinishedSpans().map(({ name }) => name) }))
+console.log(JSON.stringify({ body, location, statusCode, spans: exporter.getFinishedSpans().map(({ name }) => name) }))
 `
 
 const PNPM = ['exec', '--yes', '--prefer-offline', '--', 'pnpm@12.31.0']
@@ -122,7 +128,7 @@ for (const [manager, install] of Object.entries(MANAGERS)) {
         await install(app, source)
         writeFileSync(join(app, 'app.ts'), appWith(sdk))
         const { spans, ...answers } = JSON.parse((await run(app, process.execPath, 'app.ts')).stdout)
-        t.deepEqual(answers, { body: 'true', statusCode: 200 })
+        t.deepEqual(answers, { body: 'true', location: 'dropped', statusCode: 200 })
         for (const name of ['seata.client.transaction', 'seata.TC/GlobalCommit', 'seata.transaction'])
           t.true(spans.includes(name), name)
         const flags = ['--noEmit', '--strict', '--module', 'nodenext', '--target', 'es2024', '--types', 'node']

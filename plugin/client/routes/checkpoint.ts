@@ -1,6 +1,6 @@
 // The headers, cookies and session of a request before its handler. An error that replaces the handler's success starts from here.
 import type { FastifyReply } from 'fastify'
-import { type Head, headOf, restoreHead } from './response.ts'
+import { type Head, headOf, removeHeader, restoreHead } from './response.ts'
 
 // The parts of @fastify/cookie and @fastify/session that are used here. The client depends on neither.
 type PendingCookies = Map<string, { name: string; value: string; opts: object }>
@@ -55,7 +55,7 @@ export class Checkpoint {
   /** `onSend` hooks may not, because they would write the handler's session to a cookie again. */
   afterHooks(): void {
     if (!this.#allowed) return
-    this.#reply.removeHeader('set-cookie')
+    removeHeader(this.#reply, 'set-cookie')
     if (this.#allowed.length > 0) this.#reply.header('set-cookie', [...this.#allowed])
   }
 }

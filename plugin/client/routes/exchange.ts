@@ -14,6 +14,7 @@ import {
   type HttpError,
   headOf,
   hold,
+  removeHeader,
   restoreHead,
   unpack,
   withStatus
@@ -210,7 +211,7 @@ export class Exchange {
     if (reply.raw.headersSent) return discard(body)
     // A second response, such as that of Fastify's handlerTimeout, may have changed the head in the meantime.
     restoreHead(reply, head)
-    if (body !== given) reply.removeHeader('transfer-encoding')
+    if (body !== given) removeHeader(reply, 'transfer-encoding')
     this.#correctHead()
     try {
       done(null, body)

@@ -9,7 +9,7 @@ import { checkKeys } from '../common/options.ts'
 import type { DatabasePool } from '../databases/database.ts'
 import type { ManagedTransaction } from '../transactions/transaction.ts'
 import { type AnswerOptions, DEFAULT_BUFFER_LIMIT, readBody, type UpstreamAnswer } from './commit-if.ts'
-import { discard, withStatus } from './response.ts'
+import { discard, removeHeader, withStatus } from './response.ts'
 
 export interface IdempotencyOptions {
   /** A database with the tables of `tablesSql`. All routes of an app use the same pool. */
@@ -103,7 +103,7 @@ export class Idempotency {
     const stored = this.#replays.get(reply)
     if (!stored) return payload
     discard(payload)
-    for (const name of ABOUT_BODY) reply.removeHeader(name)
+    for (const name of ABOUT_BODY) removeHeader(reply, name)
     for (const [name, value] of Object.entries(stored.headers)) if (!reply.hasHeader(name)) reply.header(name, value)
     reply.code(stored.statusCode).header('idempotent-replayed', 'true')
     return Buffer.from(stored.body, 'base64')

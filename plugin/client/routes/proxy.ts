@@ -6,7 +6,7 @@ import { traceHeadersForUndici } from '../outgoing/attempts.ts'
 import { XID_SPELLINGS, xidHeaders } from '../outgoing/headers.ts'
 import { type AnswerOptions, readBody } from './commit-if.ts'
 import { type Exchange, isCallerGone } from './exchange.ts'
-import { discard, type Head, headOf, restoreHead, withStatus } from './response.ts'
+import { discard, type Head, headOf, removeHeader, restoreHead, withStatus } from './response.ts'
 
 type Headers = Record<string, string | string[] | undefined>
 
@@ -92,7 +92,7 @@ async function relay(
     }
     exchange.awaitsUpstream = false
     // Trailers are not passed on, and Node.js throws if they are announced for a body that is not chunked.
-    reply.removeHeader('trailer')
+    removeHeader(reply, 'trailer')
     if (onResponse) await onResponse(reply.request, reply, { ...response, stream })
     else reply.send(stream)
   } catch (error) {

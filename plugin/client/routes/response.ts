@@ -15,8 +15,14 @@ export function headOf(reply: FastifyReply): Head {
   return { status: reply.statusCode, headers }
 }
 
+/** Older versions of Fastify keep a header that was set on `reply.raw`. */
+export function removeHeader(reply: FastifyReply, name: string): void {
+  reply.removeHeader(name)
+  if (!reply.raw.headersSent) reply.raw.removeHeader(name)
+}
+
 export function restoreHead(reply: FastifyReply, { status, headers }: Head): void {
-  for (const name of Object.keys(reply.getHeaders())) reply.removeHeader(name)
+  for (const name of Object.keys(reply.getHeaders())) removeHeader(reply, name)
   reply.headers(headers)
   // After reply.code(), a redirect by the error handler would keep this status.
   reply.raw.statusCode = status
