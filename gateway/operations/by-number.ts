@@ -1,31 +1,27 @@
 // Lets operators name a transaction by the number at the end of its XID, which is all that many logs of applications have.
 import { fragmentOf, isNumber } from '../../tc-core/wire/xid.ts'
 import { NotAnswered } from './not-answered.ts'
-import { type Operations, withAct } from './operations.ts'
+import type { Operations } from './operations.ts'
 
 /** XIDs that an error names. */
 const MAX_NAMED = 5
 
-/** @param addresses those with which the XIDs of the running gateways begin */
-export function acceptingNumbers(operations: Operations, addresses: () => readonly string[]): Operations {
-  /** Returns anything but the number of a known transaction as it is. */
-  const xidOf = async (name: string): Promise<string> => {
-    if (!isNumber(name)) return name
-    const xid = (await search(operations, name, false)) ?? (await search(operations, name, true))
-    if (xid !== undefined) return xid
-    // Nodes before 0.3 find only whole XIDs.
-    for (const address of new Set(addresses()))
-      if (await operations.transaction(`${address}:${name}`)) return `${address}:${name}`
-    return name
-  }
-  return {
-    ...operations,
-    ...withAct(operations, async (action, actor) => operations.act({ ...action, xid: await xidOf(action.xid) }, actor)),
-    transaction: async (name) => operations.transaction(await xidOf(name)),
-    locks: async (filter, limit) =>
-      operations.locks(filter.xid === undefined ? filter : { ...filter, xid: await xidOf(filter.xid) }, limit),
-    plan: async (action) => operations.plan({ ...action, xid: await xidOf(action.xid) })
-  }
+/**
+ * Returns anything but the number of a known transaction as it is.
+ * @param addresses those with which the XIDs of the running gateways begin
+ */
+export async function resolveXid(
+  operations: Operations,
+  name: string,
+  addresses: () => readonly string[]
+): Promise<string> {
+  if (!isNumber(name)) return name
+  const xid = (await search(operations, name, false)) ?? (await search(operations, name, true))
+  if (xid !== undefined) return xid
+  // Nodes before 0.3 find only whole XIDs.
+  for (const address of new Set(addresses()))
+    if (await operations.transaction(`${address}:${name}`)) return `${address}:${name}`
+  return name
 }
 
 /** Rejects unless the answer is certain. */

@@ -93,20 +93,4 @@ export interface Operations {
   plan(action: Action): Promise<ActionPlan>
   /** The plan that was carried out; or, with `refused`, why it was not. */
   act(action: Action, actor: Actor): Promise<ActionPlan>
-  /** Called for a requested action that is not carried out because its plan is refused. */
-  impossible?(action: Action, actor: Actor, plan: ActionPlan): void
-}
-
-/** The same operations with another `act`, for example one that records each action. */
-export function withAct(operations: Operations, act: Operations['act']): Operations {
-  return {
-    overview: () => operations.overview(),
-    transactions: (filter, page) => operations.transactions(filter, page),
-    transaction: (xid) => operations.transaction(xid),
-    locks: (filter, limit) => operations.locks(filter, limit),
-    conflicts: (range) => operations.conflicts(range),
-    clients: () => operations.clients(),
-    plan: (action) => operations.plan(action),
-    act
-  }
 }

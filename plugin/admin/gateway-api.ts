@@ -2,10 +2,8 @@
 import type { FastifyInstance, RouteOptions } from 'fastify'
 import type { Gateway } from '../../gateway/gateway.ts'
 import { refusalLog } from '../../gateway/http/refusal-log.ts'
-import { acceptingNumbers } from '../../gateway/operations/by-number.ts'
 import { clientsOf, type OtherGateway } from '../../gateway/operations/clients.ts'
 import { ClusterOperations } from '../../gateway/operations/cluster-operations.ts'
-import { withTraces } from '../../gateway/operations/with-traces.ts'
 import type { Audit } from '../../tc-core/base/audit.ts'
 import type { Logger } from '../../tc-core/base/logger.ts'
 import { systemRuntime } from '../../tc-core/base/runtime.ts'
@@ -14,8 +12,8 @@ import type { OpenAlerts } from '../alerts/open-alerts.ts'
 import { type Backend, reachableNodes } from '../backend/backend-port.ts'
 import type { NoteChange } from '../backend/change.ts'
 import type { Config } from '../config/config.ts'
-import { audited } from '../security/audit/audited-operations.ts'
 import type { Shutdown } from '../system/shutdown.ts'
+import { Operator } from './actions/operator.ts'
 import { apiRoutes } from './api/api-routes.ts'
 import { reportCluster } from './api/cluster.ts'
 import { openapiRoute } from './api/openapi.ts'
@@ -65,10 +63,12 @@ export async function gatewayApi(scope: FastifyInstance, context: GatewayApiCont
   const note: NoteChange = (change, by) => events.note(change, by)
   const ownClients = () => clientsOf(gateway.sessions, backend.name, systemRuntime)
   const options = { upstream: backend.upstream, runtime: systemRuntime, ownClients, others, logRefusal }
-  const recorded = audited(events.noting(backend.operations?.(options) ?? new ClusterOperations(options)), audit)
-  const operations = acceptingNumbers(withTraces(recorded, context.tracing), () =>
-    backend.gateways().map(({ transaction }) => transaction)
-  )
+  const operations = new Operator(backend.operations?.(options) ?? new ClusterOperations(options), {
+    audit,
+    note,
+    tracing: context.tracing,
+    addresses: () => backend.gateways().map(({ transaction }) => transaction)
+  })
 
   scope.register(apiRoutes, { operations, ownClients, backend, shutdown, key })
   scope.register(recentRoutes, { events, gateway, others, logRefusal, shutdown })

@@ -2,21 +2,14 @@
 
 import type { FastifyInstance, FastifyReply, FastifySchema } from 'fastify'
 import { CLIENTS_PATH } from '../../../gateway/operations/clients.ts'
-import {
-  CLIENTS,
-  type ClientView,
-  LOCKS,
-  type Operations,
-  OVERVIEW,
-  PAGE,
-  RANKING
-} from '../../../gateway/operations/operations.ts'
+import { CLIENTS, type ClientView, LOCKS, OVERVIEW, PAGE, RANKING } from '../../../gateway/operations/operations.ts'
 import type { TypeOf } from '../../../tc-core/base/json-schema.ts'
 import { type Action, type ActionPlan, type LockFilter, PLAN, TRANSACTION } from '../../../tc-core/link/operator.ts'
 import { actorOf, addressOf, requireKey } from '../../http/caller.ts'
 import { about, needs } from '../../http/route-options.ts'
 import { Refused, useValidation } from '../../http/validation.ts'
 import type { Shutdown } from '../../system/shutdown.ts'
+import type { Operator } from '../actions/operator.ts'
 import { bulkActionRoute } from './bulk-action.ts'
 import { type ClusterReport, reportCluster } from './cluster.ts'
 import { CLUSTER } from './cluster-view.ts'
@@ -36,7 +29,7 @@ import { streamRoute } from './stream.ts'
 const API = '/api/v1'
 
 export interface ApiOptions {
-  readonly operations: Operations
+  readonly operations: Operator
   readonly ownClients: () => Promise<readonly ClientView[]>
   readonly backend: ClusterReport
   readonly shutdown: Shutdown
@@ -103,7 +96,7 @@ function questions(scope: FastifyInstance, { operations, ownClients, backend, ke
   scope.get(`${API}/cluster`, viewing(members), () => reportCluster(backend, key))
 }
 
-function actions(scope: FastifyInstance, operations: Operations): void {
+function actions(scope: FastifyInstance, operations: Operator): void {
   const answers = (summary: string) => ({
     ...about(summary, PLAN),
     params: XID_PARAM,
@@ -126,23 +119,14 @@ function actions(scope: FastifyInstance, operations: Operations): void {
       const { xid } = request.params
       const { reason, by, confirm, ...rest } = request.body
       const action = actionOf(xid, rest)
-      const plan = await operations.plan(action)
       const actor = { by: actorOf(request, by), reason, from: addressOf(request) }
-      if (plan.refused) {
-        operations.impossible?.(action, actor, plan)
-        return answer(reply, plan)
-      }
-      if (plan.dangerous && confirm !== xid && confirm !== plan.xid)
-        return answer(reply, { ...plan, refused: UNCONFIRMED })
-      return answer(reply, await operations.act({ ...action, xid: plan.xid }, actor))
+      const objection = (plan: ActionPlan) => (confirm === xid || confirm === plan.xid ? null : UNCONFIRMED)
+      return answer(reply, await operations.request(action, actor, objection))
     }
   )
 }
 
-const UNCONFIRMED = {
-  code: 'not-confirmed',
-  text: 'Data can become wrong. If you want this, send the XID as `confirm`.'
-}
+const UNCONFIRMED = 'Data can become wrong. If you want this, send the XID as `confirm`.'
 
 /** Refuses details that would be ignored: who pauses a branch must not pause the whole transaction. */
 function actionOf(xid: string, rest: Omit<Action, 'xid'>): Action {

@@ -1,19 +1,18 @@
 // Routes of every node for the cluster as a whole: its state and events, and changes of its settings and members.
 
-import type { FastifyInstance, FastifyRequest } from 'fastify'
-import { failed } from '../../../tc-core/base/audit.ts'
+import type { FastifyInstance } from 'fastify'
 import { systemRuntime } from '../../../tc-core/base/runtime.ts'
 import { type Adapted, adaptMembers } from '../../../tc-core/cluster/admin/adapt-members.ts'
 import type { ClusterNode } from '../../../tc-core/node/cluster-node.ts'
 import type { RouteRecorders } from '../../backend/change.ts'
 import { withBody } from '../../http/body.ts'
-import { addressOf, requireKey } from '../../http/caller.ts'
+import { requireKey } from '../../http/caller.ts'
 import { needs } from '../../http/route-options.ts'
 import { CHANGE_CLUSTER, CLUSTER, CLUSTER_EVENTS, CLUSTER_SETTINGS } from './cluster-paths.ts'
 import { readMembers } from './member-list.ts'
 import { CLUSTER_EVENTS_ROUTE, CLUSTER_ROUTE } from './node-roles.ts'
 import { refusal, single } from './results.ts'
-import { ACTOR_BODY, ACTOR_FIELDS, CHANGE_CLUSTER_QUERY, whoActs, whyActs } from './who-acts.ts'
+import { ACTOR_BODY, ACTOR_FIELDS, attempt, CHANGE_CLUSTER_QUERY } from './who-acts.ts'
 
 const SETTINGS = {
   type: 'object',
@@ -36,46 +35,40 @@ export interface NodeRoutesOptions extends RouteRecorders {
 
 export async function clusterRoutes(
   app: FastifyInstance,
-  { node, key, note, audit }: NodeRoutesOptions
+  { node, key, ...recorders }: NodeRoutesOptions
 ): Promise<void> {
   app.get(CLUSTER, CLUSTER_ROUTE, () => node.status)
   app.get(CLUSTER_EVENTS, CLUSTER_EVENTS_ROUTE, () => ({ items: node.events.toReversed() }))
-  const callerOf = (request: FastifyRequest) => ({ who: whoActs(request), from: addressOf(request) })
   const admin = { ...needs('admin'), onRequest: requireKey(key) }
   app.post(CLUSTER_SETTINGS, { ...admin, ...withBody({ schema: SETTINGS }) }, async (request, reply) => {
-    const caller = callerOf(request)
-    const reason = whyActs(request)
-    const answer = await node.changeSettings((request.body as Settings).settings, caller.who)
-    const about = { action: 'settings', subject: '', ...caller }
+    const { who, failed, done } = attempt(request, recorders, 'settings')
+    const answer = await node.changeSettings((request.body as Settings).settings, who)
     if ('refused' in answer) {
-      audit.record({ ...about, ...failed(answer.reason, reason) })
+      failed(answer.reason)
       return reply.code(answer.refused === 'invalid' ? 400 : 409).send({ error: answer.reason })
     }
     const { changed } = answer
     if (changed.length === 0) return answer
     const textOf = (when: 'before' | 'after') => changed.map((one) => `${one.name}=${one[when]}`).join(' ')
-    audit.record({ ...about, result: 'done', reason, before: textOf('before'), after: textOf('after') })
-    note({ kind: 'settings', event: 'changed', subject: '', text: textOf('after') }, caller.who)
+    const after = textOf('after')
+    done({ before: textOf('before'), after }, { kind: 'settings', event: 'changed', subject: '', text: after })
     return answer
   })
   const schema = { ...ACTOR_BODY.schema, querystring: CHANGE_CLUSTER_QUERY }
   app.post(CHANGE_CLUSTER, { ...admin, ...ACTOR_BODY, schema }, async (request) => {
-    const caller = callerOf(request)
-    const reason = whyActs(request)
+    const { who, failed, done } = attempt(request, recorders, 'members')
     const { raftClusterStr = '' } = request.query as { raftClusterStr?: string }
     const listed = readMembers(raftClusterStr)
     if (typeof listed === 'string') return refusal(listed)
     const { node: me, members } = node.status
     const { membership } = node
-    const answer = await adaptMembers({ membership, members, me, clock: systemRuntime }, listed, caller.who)
-    const about = { action: 'members', subject: '', ...caller }
+    const answer = await adaptMembers({ membership, members, me, clock: systemRuntime }, listed, who)
     if ('refused' in answer) {
-      audit.record({ ...about, ...failed(answer.reason, reason) })
+      failed(answer.reason)
       return refusal(answer.reason)
     }
     const text = describe(answer)
-    if (answer.promoted.length + answer.removed.length > 0)
-      audit.record({ ...about, result: 'done', reason, after: text })
+    if (answer.promoted.length + answer.removed.length > 0) done({ after: text })
     return single(null, text)
   })
 }

@@ -3,17 +3,17 @@
 
 import type { FastifyInstance } from 'fastify'
 import { CHANGE_PATH, OPEN_PATH } from '../../../gateway/migration/node-record.ts'
-import { type AuditRecord, failed } from '../../../tc-core/base/audit.ts'
+import { NO_AUDIT } from '../../../tc-core/base/audit.ts'
 import type { UpgradeAnswer } from '../../../tc-core/cluster/admin/confirm-upgrade.ts'
 import type { MemberAnswer } from '../../../tc-core/cluster/admin/membership.ts'
 import { GROUP_CHANGES, type GroupChange } from '../../../tc-core/link/group-state.ts'
 import type { Change } from '../../backend/change.ts'
 import { withBody } from '../../http/body.ts'
-import { addressOf, requireKey } from '../../http/caller.ts'
+import { requireKey } from '../../http/caller.ts'
 import { needs } from '../../http/route-options.ts'
 import { CONFIRM_UPGRADE, MEMBER_ACTIONS } from './cluster-paths.ts'
 import type { NodeRoutesOptions } from './cluster-routes.ts'
-import { ACTOR_BODY, whoActs, whyActs } from './who-acts.ts'
+import { ACTOR_BODY, attempt } from './who-acts.ts'
 
 /** A move may name thousands of groups. */
 const GROUPS_BYTES = 1024 * 1024
@@ -54,21 +54,22 @@ export async function memberRoutes(app: FastifyInstance, { node, key, note, audi
   const post = (path: string, act: (name: string, by: string) => Promise<MemberAnswer | UpgradeAnswer>) =>
     app.post<{ Params: { name?: string } }>(path, { ...admin, ...ACTOR_BODY }, async (request, reply) => {
       const { name = '' } = request.params
-      // A drain is repeated until it is complete, but begins only once.
-      const before = node.health.members.find((member) => member.name === name)?.role
-      const who = whoActs(request)
-      const reason = whyActs(request)
-      const answer = await act(name, who)
       const action = path.slice(path.lastIndexOf('/') + 1)
+      const before = node.health.members.find((member) => member.name === name)?.role ?? ''
+      // A drain is repeated until it is complete, but begins only once.
       const isRepeated = action === 'drain' && before === 'draining'
-      const caller = { who, from: addressOf(request) }
-      if (!isRepeated) audit.record({ action, subject: name, ...caller, ...resultOf(answer, reason, before) })
-      if (!('refused' in answer)) {
-        const change = changeOf(answer, before)
-        if (change) note(change, who)
-        return answer
+      const { who, failed, done } = attempt(request, { note, audit: isRepeated ? NO_AUDIT : audit }, action, name)
+      const answer = await act(name, who)
+      if ('refused' in answer) {
+        failed(answer.reason, { before })
+        return reply.code(answer.refused === 'unknown' ? 404 : 409).send({ error: answer.reason })
       }
-      return reply.code(answer.refused === 'unknown' ? 404 : 409).send({ error: answer.reason })
+      const states =
+        'protocol' in answer
+          ? { after: `protocol ${answer.protocol}` }
+          : { before, after: `${answer.role}, ${answer.replicas} replicas` }
+      done(states, changeOf(answer, before))
+      return answer
     })
   for (const action of MEMBER_ACTIONS) post(`/members/:name/${action}`, (name, by) => node.membership[action](name, by))
   post(CONFIRM_UPGRADE, (_name, by) => node.confirmUpgrade(by))
@@ -79,18 +80,8 @@ export async function memberRoutes(app: FastifyInstance, { node, key, note, audi
   )
 }
 
-function resultOf(
-  answer: MemberAnswer | UpgradeAnswer,
-  reason: string,
-  before = ''
-): Pick<AuditRecord, 'result' | 'reason' | 'callerReason' | 'before' | 'after'> {
-  if ('refused' in answer) return { ...failed(answer.reason, reason), before }
-  if ('protocol' in answer) return { result: 'done', reason, after: `protocol ${answer.protocol}` }
-  return { result: 'done', reason, before, after: `${answer.role}, ${answer.replicas} replicas` }
-}
-
 /** What an action has changed; null if nothing. */
-function changeOf(answer: Exclude<MemberAnswer | UpgradeAnswer, { refused: unknown }>, before?: string): Change | null {
+function changeOf(answer: Exclude<MemberAnswer | UpgradeAnswer, { refused: unknown }>, before: string): Change | null {
   if ('protocol' in answer)
     return answer.changed ? { kind: 'upgrade', event: 'confirmed', subject: '', text: String(answer.protocol) } : null
   const { node, role } = answer

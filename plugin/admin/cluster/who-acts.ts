@@ -1,9 +1,10 @@
 // Who changes the cluster and why, for people who read it later.
 
 import type { FastifyRequest } from 'fastify'
-import { MAX_REASON } from '../../../tc-core/base/audit.ts'
+import { type AuditRecord, failed, MAX_REASON } from '../../../tc-core/base/audit.ts'
+import type { Change, RouteRecorders } from '../../backend/change.ts'
 import { withBody } from '../../http/body.ts'
-import { actorOf } from '../../http/caller.ts'
+import { actorOf, addressOf } from '../../http/caller.ts'
 
 /** Longer names of callers are cut off. */
 const MAX_NAME = 100
@@ -31,4 +32,21 @@ export function whyActs({ body, query }: FastifyRequest): string {
   // Characters are counted as the schemas of other routes count them.
   if (typeof reason === 'string' && [...reason].length <= MAX_REASON) return reason
   throw Object.assign(new Error(`reason must be a text of at most ${MAX_REASON} characters`), { statusCode: 400 })
+}
+
+/** Reads the caller of a change, and returns how its outcome gets into the audit log and the events. Call it first: it throws like `whyActs`. */
+export function attempt(request: FastifyRequest, { audit, note }: RouteRecorders, action: string, subject = '') {
+  const who = whoActs(request)
+  const reason = whyActs(request)
+  const about = { action, subject, who, from: addressOf(request) }
+  return {
+    who,
+    failed(why: string, state?: Pick<AuditRecord, 'before'>): void {
+      audit.record({ ...about, ...failed(why, reason), ...state })
+    },
+    done(states: Pick<AuditRecord, 'before' | 'after'>, change?: Change | null): void {
+      audit.record({ ...about, result: 'done', reason, ...states })
+      if (change) note(change, who)
+    }
+  }
 }

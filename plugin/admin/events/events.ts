@@ -2,7 +2,6 @@
 
 import type { RefusalLog } from '../../../gateway/http/refusal-log.ts'
 import { askGateways, type OtherGateway } from '../../../gateway/operations/clients.ts'
-import { type Operations, withAct } from '../../../gateway/operations/operations.ts'
 import { type Clock, every } from '../../../tc-core/base/runtime.ts'
 import { type Change, EVENTS_PATH } from '../../backend/change.ts'
 import type { ClusterAnswer } from '../api/cluster-view.ts'
@@ -70,16 +69,6 @@ export class Events {
   /** Notes a change that somebody has made here. */
   note(change: Change, by: string): void {
     this.#log.add(change, by)
-  }
-
-  /** The same operations; whoever acts is noted. */
-  noting(operations: Operations): Operations {
-    return withAct(operations, async (action, actor) => {
-      const plan = await operations.act(action, actor)
-      const { xid, action: event } = action
-      if (!plan.refused) this.note({ kind: 'action', event, subject: xid, text: actor.reason }, actor.by)
-      return plan
-    })
   }
 
   /** What this gateway has noticed, the newest first. */

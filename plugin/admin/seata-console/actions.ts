@@ -1,7 +1,8 @@
 // What the actions of Seata's console do here. In Seata several of them lose data: they ask no RM, free rows that a rollback still needs, or end a
 // rollback without one of its branches. Here each becomes an action that is safe, or is refused with the reason.
-import type { Operations } from '../../../gateway/operations/operations.ts'
+
 import type { Action, ActionName, ActionPlan, Actor, Remains } from '../../../tc-core/link/operator.ts'
+import type { Operator } from '../actions/operator.ts'
 import { Refused } from '../cluster/results.ts'
 import type { RowQuery } from './parameters.ts'
 
@@ -51,14 +52,8 @@ export function releaseOf({
  * Carries the action out. If data can become wrong, the user has to know what will happen, and Seata's page cannot show that.
  * @param isWarned the page has said so, as it does before it deletes a lock
  */
-export async function carryOut(operations: Operations, action: Action, actor: Actor, isWarned = false): Promise<void> {
-  const plan = await operations.plan(action)
-  if (plan.refused) {
-    operations.impossible?.(action, actor, plan)
-    throw new Refused(plan.refused.text)
-  }
-  if (plan.dangerous && !isWarned) throw new Refused(dangerOf(action, plan))
-  const { refused } = await operations.act(action, actor)
+export async function carryOut(operator: Operator, action: Action, actor: Actor, isWarned = false): Promise<void> {
+  const { refused } = await operator.request(action, actor, (plan) => (isWarned ? null : dangerOf(action, plan)))
   if (refused) throw new Refused(refused.text)
 }
 

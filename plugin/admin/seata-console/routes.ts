@@ -10,6 +10,7 @@ import { addressOf, callerOf as provenCaller } from '../../http/caller.ts'
 import { needs } from '../../http/route-options.ts'
 import { checkOfTexts } from '../../http/validation.ts'
 import { callerOf, namingServerUser } from '../../security/access/naming-server-token.ts'
+import type { Operator } from '../actions/operator.ts'
 import type { ChangeMembers } from '../cluster/change-members.ts'
 import { CHANGE_CLUSTER } from '../cluster/cluster-paths.ts'
 import { Refused, refusal, single } from '../cluster/results.ts'
@@ -43,7 +44,7 @@ const VIEWER = needs('viewer')
 const OPERATOR = { ...needs('operator'), ...WITHOUT_BODY }
 
 export interface SeataConsoleOptions {
-  readonly operations: Operations
+  readonly operations: Operator
   /** The key of the cluster; empty if it has none. Actions need it then. */
   readonly key: string
   /** Another key that is accepted too; empty if there is none. */
@@ -92,7 +93,7 @@ function lists(app: FastifyInstance, operations: Operations): void {
   })
 }
 
-function actions(app: FastifyInstance, operations: Operations, options: SeataConsoleOptions): void {
+function actions(app: FastifyInstance, operations: Operator, options: SeataConsoleOptions): void {
   const proving = (action: string) => ({
     ...OPERATOR,
     onRequest: async (request: FastifyRequest) =>

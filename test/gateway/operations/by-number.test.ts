@@ -1,6 +1,6 @@
 // A number is taken for an XID only if exactly one transaction has it, and is called unknown only after a complete search.
 import test from 'ava'
-import { acceptingNumbers } from '../../../gateway/operations/by-number.ts'
+import { resolveXid } from '../../../gateway/operations/by-number.ts'
 import type { Operations, TransactionPage } from '../../../gateway/operations/operations.ts'
 import { transactionId } from '../../../tc-core/wire/xid.ts'
 import { summary } from './fake-fragments.ts'
@@ -13,12 +13,12 @@ function find(page: Partial<TransactionPage>, known = '') {
     transactions: async () => ({ items: [], next: null, unavailable: [], ...page }),
     transaction: async (xid: string) => (xid === known ? { xid } : null)
   }
-  return acceptingNumbers(operations as unknown as Operations, () => ['g1:8091', 'g2:8091']).transaction(NUMBER)
+  return resolveXid(operations as unknown as Operations, NUMBER, () => ['g1:8091', 'g2:8091'])
 }
 
 test('nodes of an earlier version are asked for the XID that each gateway would have made', async (t) => {
-  t.is((await find({}, XID))?.xid, XID)
-  t.is(await find({ unavailable: [4] }), null)
+  t.is(await find({}, XID), XID)
+  t.is(await find({ unavailable: [4] }), NUMBER)
 })
 
 test('an ambiguous number, a silent fragment and an unfinished search are errors', async (t) => {

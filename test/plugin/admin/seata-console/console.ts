@@ -2,7 +2,10 @@
 
 import type { ExecutionContext } from 'ava'
 import Fastify from 'fastify'
+import { Operator } from '../../../../plugin/admin/actions/operator.ts'
 import { loginOfNobody, seataConsoleRoutes } from '../../../../plugin/admin/seata-console/routes.ts'
+import { NO_AUDIT } from '../../../../tc-core/base/audit.ts'
+import { NO_TRACING } from '../../../../tc-core/telemetry/tracing.ts'
 import { addFeature } from '../../../support/feature.ts'
 import { FakeOperations } from './fake-operations.ts'
 
@@ -21,7 +24,8 @@ export function openConsole(t: ExecutionContext, key = '') {
   const app = Fastify()
   t.teardown(() => app.close())
   const operations = new FakeOperations()
-  addFeature(app, seataConsoleRoutes, { operations, key })
+  const operator = new Operator(operations, { audit: NO_AUDIT, note() {}, tracing: NO_TRACING, addresses: () => [] })
+  addFeature(app, seataConsoleRoutes, { operations: operator, key })
   addFeature(app, loginOfNobody, {})
   const ask = async (
     method: Method,

@@ -2,7 +2,7 @@
 
 import test, { type ExecutionContext } from 'ava'
 import Fastify from 'fastify'
-import type { Operations } from '../../../../gateway/operations/operations.ts'
+import type { Operator } from '../../../../plugin/admin/actions/operator.ts'
 import { changeMembersOf } from '../../../../plugin/admin/cluster/change-members.ts'
 import { nodeProxy } from '../../../../plugin/admin/cluster/node-proxy.ts'
 import { EventLog } from '../../../../plugin/admin/events/event-log.ts'
@@ -54,7 +54,7 @@ async function start(t: ExecutionContext) {
   addFeature(gateway, nodeProxy, { httpOf: backend.httpOf, key: KEY })
   addFeature(gateway, groupRoutes, { key: KEY, audit, mover } as unknown as GroupRoutesOptions)
   addFeature(gateway, seataConsoleRoutes, {
-    operations: {} as Operations,
+    operations: {} as Operator,
     key: '',
     changeMembers: changeMembersOf(backend as never, KEY)
   })

@@ -1,0 +1,97 @@
+// The one path of what operators ask and do, through the API, the commands, the pages or the endpoints of Seata's console. It accepts a number for an
+// XID, and records every action. An action on many transactions is one action on each.
+import { resolveXid } from '../../../gateway/operations/by-number.ts'
+import type { Operations } from '../../../gateway/operations/operations.ts'
+import { withTrace } from '../../../gateway/operations/with-traces.ts'
+import { type AuditRecord, failed } from '../../../tc-core/base/audit.ts'
+import type { Action, ActionPlan, Actor, LockFilter, TransactionDetail } from '../../../tc-core/link/operator.ts'
+import { shownResource } from '../../../tc-core/link/shown-resource.ts'
+import type { Tracing } from '../../../tc-core/telemetry/tracing.ts'
+import type { RouteRecorders } from '../../backend/change.ts'
+
+export interface OperatorOptions extends RouteRecorders {
+  readonly tracing: Tracing
+  /** Those with which the XIDs of the running gateways begin. */
+  readonly addresses: () => readonly string[]
+}
+
+export class Operator implements Operations {
+  readonly #operations: Operations
+  readonly #options: OperatorOptions
+
+  constructor(operations: Operations, options: OperatorOptions) {
+    this.#operations = operations
+    this.#options = options
+  }
+
+  readonly overview: Operations['overview'] = () => this.#operations.overview()
+  readonly transactions: Operations['transactions'] = (filter, page) => this.#operations.transactions(filter, page)
+  readonly conflicts: Operations['conflicts'] = (range) => this.#operations.conflicts(range)
+  readonly clients: Operations['clients'] = () => this.#operations.clients()
+
+  async transaction(name: string): Promise<TransactionDetail | null> {
+    const found = await this.#operations.transaction(await this.#xidOf(name))
+    return found && withTrace(found, this.#options.tracing)
+  }
+
+  async locks(filter: LockFilter, limit: number): ReturnType<Operations['locks']> {
+    const { xid } = filter
+    return this.#operations.locks(xid === undefined ? filter : { ...filter, xid: await this.#xidOf(xid) }, limit)
+  }
+
+  async plan(action: Action): Promise<ActionPlan> {
+    return this.#operations.plan({ ...action, xid: await this.#xidOf(action.xid) })
+  }
+
+  /**
+   * Plans an action, and carries it out unless it is refused.
+   * @param objection asked if data can become wrong. It returns why the action is not confirmed, or null if it is
+   */
+  async request(action: Action, actor: Actor, objection: (plan: ActionPlan) => string | null): Promise<ActionPlan> {
+    const resolved = { ...action, xid: await this.#xidOf(action.xid) }
+    const plan = await this.#operations.plan(resolved)
+    if (plan.refused) return this.#record(action, actor, plan)
+    const text = plan.dangerous ? objection(plan) : null
+    return text === null ? this.act(resolved, actor) : { ...plan, refused: { code: 'not-confirmed', text } }
+  }
+
+  /** For an action that is confirmed, and has a whole XID. */
+  async act(action: Action, actor: Actor): Promise<ActionPlan> {
+    const plan = await this.#operations.act(action, actor).catch((error: Error) => {
+      // Nobody answered, so it is possible that it was done.
+      this.#options.audit.record({ ...about(action, actor), ...failed(error.message, actor.reason) })
+      throw error
+    })
+    return this.#record(action, actor, plan)
+  }
+
+  #xidOf(name: string): Promise<string> {
+    return resolveXid(this.#operations, name, this.#options.addresses)
+  }
+
+  #record(action: Action, actor: Actor, plan: ActionPlan): ActionPlan {
+    const { audit, note } = this.#options
+    const { before, after } = plan.status
+    const common = { ...about(action, actor), before }
+    if (plan.refused) {
+      audit.record({ ...common, ...failed(plan.refused.text, actor.reason) })
+    } else {
+      note({ kind: 'action', event: action.action, subject: action.xid, text: actor.reason }, actor.by)
+      audit.record({ ...common, result: 'done', reason: actor.reason, after })
+    }
+    return plan
+  }
+}
+
+function about(
+  { action, xid, branch, outcome, row }: Action,
+  { by, from = '' }: Actor
+): Omit<AuditRecord, 'result' | 'reason'> {
+  const parts = [
+    xid,
+    branch !== undefined && `branch ${branch}`,
+    outcome,
+    row && `row ${row.table}:${row.key} of ${shownResource(row.resource)}`
+  ]
+  return { action, subject: parts.filter(Boolean).join(', '), who: by, from }
+}
