@@ -207,8 +207,7 @@ export class Gateway implements Downstream, IntakeTarget {
   }
 
   get hasJavaServers(): boolean {
-    // Only Java servers choose XIDs themselves, so only an upstream with them has `xidsBy`.
-    return this.#options.upstream.xidsBy !== undefined
+    return this.#options.upstream.javaServers !== undefined
   }
 
   get parked(): number {
@@ -247,7 +246,7 @@ export class Gateway implements Downstream, IntakeTarget {
       return this.#fail(pending, 'SEATA_BODY_UNREADABLE', error.message)
     }
     pending.unknown = NO_FRAGMENT
-    const known = this.#options.upstream.fragmentOf?.(xid, pending.client)
+    const known = this.#options.upstream.javaServers?.fragmentOf(xid, pending.client)
     pending.fragment = known ?? fragmentOfXid(xid, (fragment) => pending.names(fragment), this.#ring)
     this.#send(pending, xid)
   }
@@ -371,7 +370,7 @@ export class Gateway implements Downstream, IntakeTarget {
 
   #failUnserved(pending: Pending): void {
     const { fragment } = pending
-    const name = fragment === NO_FRAGMENT ? 'any' : this.#options.upstream.nameOf?.(fragment)
+    const name = fragment === NO_FRAGMENT ? 'any' : this.#options.upstream.javaServers?.nameOf(fragment)
     this.#fail(pending, 'SEATA_UNAVAILABLE', name ?? fragment)
   }
 

@@ -24,7 +24,7 @@ export function forwardStrayAnswer(
   session: ClientSession,
   answer: BranchAnswer,
   target: StrayTarget,
-  upstream: Pick<Upstream, 'fragmentOf'>
+  upstream: Pick<Upstream, 'javaServers'>
 ): void {
   const { xid, branchId, branchStatus } = answer
   const isPhaseTwo =
@@ -33,7 +33,7 @@ export function forwardStrayAnswer(
   // A saga is called as a whole, without a branch id.
   if (!session.client || !isPhaseTwo || branchId <= 0n || session.strayAnswers >= MAX_STRAY_ANSWERS) return
   // Only our own nodes understand it. A Java server would replace the branch's application data.
-  if (upstream.fragmentOf?.(xid, session.client) !== undefined) return
+  if (upstream.javaServers?.fragmentOf(xid, session.client) !== undefined) return
   const writer = new Writer(128)
   const report = { type: BranchReport.code, xid, branchId, branchStatus, branchType: BranchType.AT }
   writeBody(writer, report, OWN_DIALECT)

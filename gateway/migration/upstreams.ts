@@ -5,7 +5,14 @@ import { RecentMap } from '../../tc-core/base/collections.ts'
 import type { Logger } from '../../tc-core/base/logger.ts'
 import type { Runtime } from '../../tc-core/base/runtime.ts'
 import { withDeadline } from '../../tc-core/base/timing.ts'
-import type { Client, Downstream, LinkRequest, Upstream } from '../../tc-core/link/contract.ts'
+import type {
+  BeginPlacement,
+  Client,
+  Downstream,
+  JavaServerRouting,
+  LinkRequest,
+  Upstream
+} from '../../tc-core/link/contract.ts'
 import { type GroupRecord, NODES } from '../../tc-core/link/group-state.ts'
 import { findTransaction, NO_XID } from '../../tc-core/link/own-requests.ts'
 import type { TableHomes } from '../../tc-core/link/table-homes.ts'
@@ -49,6 +56,7 @@ export interface UpstreamsOptions {
 }
 
 export class Upstreams implements Upstream {
+  readonly javaServers: JavaServerRouting = this
   readonly java: readonly JavaUpstream[]
   readonly assignments: GroupAssignments
   readonly resources: SharedResources
@@ -130,16 +138,8 @@ export class Upstreams implements Upstream {
     return this.#options.nodes?.tableHomes ?? null
   }
 
-  get closest(): readonly number[] {
-    return this.#options.nodes?.closest ?? []
-  }
-
-  get closestHomes(): readonly number[] {
-    return this.#options.nodes?.closestHomes ?? []
-  }
-
-  takes(fragment: number, waiting: number): boolean {
-    return this.#options.nodes?.takes?.(fragment, waiting) ?? true
+  get placement(): BeginPlacement | undefined {
+    return this.#options.nodes?.placement
   }
 
   /** The Java servers with this name; undefined for our nodes. */

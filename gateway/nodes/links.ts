@@ -4,6 +4,7 @@ import type { Logger } from '../../tc-core/base/logger.ts'
 import { every, type Runtime, systemRuntime } from '../../tc-core/base/runtime.ts'
 import type { Secret } from '../../tc-core/base/secrets.ts'
 import type {
+  BeginPlacement,
   CallDone,
   Client,
   Downstream,
@@ -65,6 +66,7 @@ const TIE =
 
 export class Links implements Upstream, NodeLinkOwner {
   downstream: Downstream | null = null
+  readonly placement: BeginPlacement = this
   readonly identity: LinkIdentity
   readonly runtime: Runtime
   readonly #options: LinksOptions

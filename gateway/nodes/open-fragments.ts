@@ -15,7 +15,7 @@ export interface OpenFragments {
   readonly all: readonly number[]
   /** Those that have room; all of them if none has. */
   readonly roomy: readonly number[]
-  /** Those of them that the gateway's own nodes lead: see Upstream.closest. */
+  /** Those of them that the gateway's own nodes lead: see BeginPlacement. */
   readonly closest: readonly number[]
 }
 

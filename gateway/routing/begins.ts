@@ -14,7 +14,7 @@ export interface BeginContext {
   /** Fragments that take new transactions. */
   readonly open: readonly number[]
   /** Knows which fragments are close, and which are too busy to get all begins. */
-  readonly upstream: Pick<Upstream, 'closest' | 'closestHomes' | 'takes'>
+  readonly upstream: Pick<Upstream, 'placement'>
   readonly ring: Ring
   /** Tells which fragment guards the rows of a table. Null if that is not known, or if begins are to be spread in any case. */
   readonly homes: TableHomes | null
@@ -158,14 +158,15 @@ export class Begins {
  */
 function closestOf(
   open: readonly number[],
-  { upstream, waiting }: BeginContext,
+  { upstream: { placement }, waiting }: BeginContext,
   isSpread: boolean,
   turn: number
 ): number | undefined {
-  const homes = (isSpread && upstream.closestHomes) || []
-  const closest = (homes.length > 0 ? homes : (upstream.closest ?? [])).filter((fragment) => open.includes(fragment))
+  if (!placement) return undefined
+  const homes = isSpread ? placement.closestHomes : []
+  const closest = (homes.length > 0 ? homes : placement.closest).filter((fragment) => open.includes(fragment))
   const fragment = closest[turn % closest.length]
-  return fragment !== undefined && (upstream.takes?.(fragment, waiting) ?? true) ? fragment : undefined
+  return fragment !== undefined && placement.takes(fragment, waiting) ? fragment : undefined
 }
 
 const { xid: _, ...fields } = BranchRegister.fields

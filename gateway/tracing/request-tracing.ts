@@ -24,12 +24,12 @@ export class GatewayTracing {
   readonly tracing: Tracing
   /** The traceparent of each begin, by XID. Later requests that carry no traceparent join the same trace. */
   readonly #origins = new RecentMap<string, string>(REMEMBERED)
-  readonly #upstream: Pick<Upstream, 'xidsBy'>
+  readonly #upstream: Pick<Upstream, 'javaServers'>
   readonly #servers: ServerTracing
   /** Of the begin that is being dispatched. */
   #weight = 0
 
-  constructor(tracing: Tracing, upstream: Pick<Upstream, 'xidsBy'>) {
+  constructor(tracing: Tracing, upstream: Pick<Upstream, 'javaServers'>) {
     this.tracing = tracing
     this.#upstream = upstream
     this.#servers = new ServerTracing(tracing)
@@ -40,7 +40,7 @@ export class GatewayTracing {
   }
 
   #xidsBy(fragment: number): 'gateway' | 'server' | 'unknown' {
-    return this.#upstream.xidsBy?.(fragment) ?? 'gateway'
+    return this.#upstream.javaServers?.xidsBy(fragment) ?? 'gateway'
   }
 
   /** Whether the XID for this begin says that it is traced. The client's decision counts if we follow clients, otherwise it is sampled. */

@@ -122,24 +122,10 @@ export interface Upstream {
   clientGone(client: Client): void
   /** The fragments that accept new transactions of this client. Nearly full ones are left out if others have room, unless `all` are wanted. */
   openFragments(client: Client, all?: boolean): readonly number[]
-  /** The open fragments in which this gateway prefers to begin, in turn. One that is listed twice gets twice as many. Missing: none. */
-  readonly closest?: readonly number[]
-  /** Those of them that guard rows of spread tables. */
-  readonly closestHomes?: readonly number[]
-  /**
-   * Whether the next transaction that would best begin in this fragment does: fewer do while its leader is much busier than others. Missing: always.
-   * @param waiting requests that wait for an answer
-   */
-  takes?(fragment: number, waiting: number): boolean
-  /** The fragment that serves a transaction of this client. Missing if the XID always names it, see wire/xid.ts. */
-  fragmentOf?(xid: string, client: Client): number | undefined
-  /**
-   * Who creates the XIDs of a fragment's transactions: the gateway, which proposes one with the begin, or the server, whose answer contains it. Missing:
-   * always the gateway. `unknown`: it is still to be found out where the transaction is served.
-   */
-  xidsBy?(fragment: number): 'gateway' | 'server' | 'unknown'
-  /** A name for people, if the fragment has another one than its number. */
-  nameOf?(fragment: number): string | undefined
+  /** Missing if all fragments are equally close. */
+  readonly placement?: BeginPlacement | undefined
+  /** Missing if there are only our nodes. */
+  readonly javaServers?: JavaServerRouting
   /** Whether the fragment has a leader now. The gateway parks requests for a fragment that is not served. */
   serves(fragment: number): boolean
   /** When a node was reached last that had been out of reach (steady ms): it may be starting, and its fragments will be served soon. */
@@ -150,6 +136,32 @@ export interface Upstream {
   readonly tableHomes: TableHomes | null
   /** Set by the gateway. */
   downstream: Downstream | null
+}
+
+/** Where a gateway of a cluster best begins transactions. */
+export interface BeginPlacement {
+  /** The open fragments in which this gateway prefers to begin, in turn. One that is listed twice gets twice as many. */
+  readonly closest: readonly number[]
+  /** Those of them that guard rows of spread tables. */
+  readonly closestHomes: readonly number[]
+  /**
+   * Whether the next transaction that would best begin in this fragment does: fewer do while its leader is much busier than others.
+   * @param waiting requests that wait for an answer
+   */
+  takes(fragment: number, waiting: number): boolean
+}
+
+/** What a gateway has to ask if some fragments are Java servers. */
+export interface JavaServerRouting {
+  /** The fragment that serves a transaction of this client. Undefined if the XID names it, see wire/xid.ts. */
+  fragmentOf(xid: string, client: Client): number | undefined
+  /**
+   * Who creates the XIDs of a fragment's transactions: the gateway, which proposes one with the begin, or the server, whose answer contains it.
+   * `unknown`: it is still to be found out where the transaction is served.
+   */
+  xidsBy(fragment: number): 'gateway' | 'server' | 'unknown'
+  /** A name for people, if the fragment has another one than its number. */
+  nameOf(fragment: number): string | undefined
 }
 
 /** A node in the process of a gateway. Their link is needed for all but the ordinary requests, which need not be encoded. */

@@ -144,8 +144,11 @@ for (const traceparent of ['', CLIENT]) {
 class Mixed extends Script {
   fragment = 1
   override openFragments = () => [this.fragment]
-  fragmentOf = () => this.fragment
-  xidsBy = (fragment: number) => (['gateway', 'server', 'unknown'] as const)[fragment]!
+  javaServers = {
+    nameOf: () => undefined,
+    fragmentOf: () => this.fragment,
+    xidsBy: (fragment: number) => (['gateway', 'server', 'unknown'] as const)[fragment]!
+  }
 }
 
 test('a begin that waits while its group moves to our nodes is traced as theirs', async (t) => {

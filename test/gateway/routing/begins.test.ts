@@ -63,6 +63,8 @@ function learned(table = 't5'): Script {
   return s
 }
 
+const closeTo = (closest: number[], takes = true) => ({ placement: { closest, closestHomes: [], takes: () => takes } })
+
 test('a transaction begins where the rows are guarded that an earlier one of the same name and application locked first', (t) => {
   const s = learned()
   t.deepEqual(s.places('buy()'), [5])
@@ -95,15 +97,15 @@ test('begins are spread if that fragment is not open, or if the rows of a table 
 
 test('a busy leader still gets the transactions that lock its rows', (t) => {
   const s = learned()
-  t.deepEqual(s.places('buy()', { upstream: { takes: () => false } }), [5])
+  t.deepEqual(s.places('buy()', { upstream: closeTo([], false) }), [5])
 })
 
 test('other transactions begin in this process, unless it is too busy or has no open fragment', (t) => {
   const s = learned()
-  t.deepEqual(s.places('sell()', { upstream: { closest: [2, 6] } }), [2, 6])
-  t.deepEqual(s.places('buy()', { upstream: { closest: [2, 6] } }), [5])
-  t.deepEqual(s.places('sell()', { upstream: { closest: [2, 6], takes: () => false } }), ALL)
-  t.deepEqual(s.places('sell()', { open: [0, 1], upstream: { closest: [2, 6] } }), [0, 1])
+  t.deepEqual(s.places('sell()', { upstream: closeTo([2, 6]) }), [2, 6])
+  t.deepEqual(s.places('buy()', { upstream: closeTo([2, 6]) }), [5])
+  t.deepEqual(s.places('sell()', { upstream: closeTo([2, 6], false) }), ALL)
+  t.deepEqual(s.places('sell()', { open: [0, 1], upstream: closeTo([2, 6]) }), [0, 1])
 })
 
 test('one begin per 10 ms is followed, and the others are not examined', (t) => {
