@@ -14,7 +14,7 @@ services:
   gateway2: { environment: { <<: *gateway, SEATA_NAME: gateway2 } }
 
   jaeger:
-    image: jaegertracing/jaeger:2.13.0
+    image: jaegertracing/jaeger:2.12.0
     restart: unless-stopped
     command: --config /etc/jaeger/jaeger.yaml
     volumes: ["../tracing/jaeger.yaml:/etc/jaeger/jaeger.yaml:ro"]
@@ -30,7 +30,7 @@ services:
     ports: ["127.0.0.1:9090:9090"]
 
   grafana:
-    image: grafana/grafana:12.1.0
+    image: grafana/grafana:13.2.3
     restart: unless-stopped
     # Read-only, and published on this machine only.
     environment:

@@ -1,4 +1,4 @@
-# Jaeger 2 keeps traces in memory, and derives metrics from their spans, which Prometheus scrapes for the dashboard "Seata traces".
+# Jaeger 2 keeps traces in memory, and derives metrics from their spans, which Prometheus scrapes for the dashboard "Seata span metrics".
 service:
   extensions: [jaeger_storage, jaeger_query]
   pipelines:

@@ -15,8 +15,7 @@ type Variable = Record<'name' | 'type' | 'query', string> & { allValue?: string;
  */
 export async function runQueries(
   { title, templating, panels }: (typeof DASHBOARDS)['cluster'],
-  prometheus: Prometheus,
-  jaeger?: Jaeger,
+  { prometheus, jaeger }: { prometheus?: Prometheus; jaeger?: Jaeger },
   typed: Record<string, string> = {}
 ): Promise<number> {
   const values = new Map([['__rate_interval', '1m']])
@@ -29,8 +28,8 @@ export async function runQueries(
     let value = typed[name] ?? allValue ?? current?.value
     if (type === 'query') {
       const [, series = '', label = ''] = /^label_values\((.+), (\w+)\)$/.exec(filled(query))!
-      await eventually(async () => (await prometheus.labels(series, label)).length > 0, `${title}: ${query}`)
-      value ??= (await prometheus.labels(series, label))[0]
+      await eventually(async () => (await prometheus!.labels(series, label)).length > 0, `${title}: ${query}`)
+      value ??= (await prometheus!.labels(series, label))[0]
     }
     if (value !== undefined) values.set(name, value)
   }
@@ -38,6 +37,7 @@ export async function runQueries(
   for (const { panel, target } of queries) {
     const {
       expr,
+      query,
       exemplar,
       service,
       operation,
@@ -46,13 +46,14 @@ export async function runQueries(
       limit
     } = target as Record<string, string | undefined>
     const hasData = async () => {
+      if (query !== undefined) return (await jaeger!.trace(filled(query))) !== undefined
       if (expr === undefined) {
         const pairs = [...filled(tags).matchAll(/(\S+)="?([^"\s]+)/g)].map(([, key, value]) => [key, value])
         const search = { service: filled(service!), operation, limit, minDuration: filled(minDuration) }
         return (await jaeger!.search({ ...search, tags: Object.fromEntries(pairs) })).length > 0
       }
-      if (exemplar && (await prometheus.traces(filled(expr))).length === 0) return false
-      return (await prometheus.values(filled(expr))).some((value) => !Number.isNaN(value))
+      if (exemplar && (await prometheus!.traces(filled(expr))).length === 0) return false
+      return (await prometheus!.values(filled(expr))).some((value) => !Number.isNaN(value))
     }
     await eventually(hasData, `${title}: ${panel}: ${expr ?? 'search'}`)
   }

@@ -56,7 +56,7 @@ withJaeger('Jaeger finds the transfers of the example by their XIDs, each as one
 })
 
 withJaeger(
-  'every query of the dashboard of traces returns data, and traces and console lead to each other',
+  'every query of the dashboards of traces returns data, and traces and console lead to each other',
   async (t) => {
     t.timeout(2_000_000)
     const jaeger = await Jaeger.start(t)
@@ -75,14 +75,17 @@ withJaeger(
     // Rates and exemplars need new spans all the time.
     let isOver = false
     const running = eventually(async () => (await trouble()) && isOver, 'the end of the queries', 600_000)
-    const queries = await runQueries(DASHBOARDS.traces, prometheus, jaeger, { xid: refused }).finally(
-      () => (isOver = true)
-    )
+    const queries = await runQueries(DASHBOARDS.spans, { prometheus }).finally(() => (isOver = true))
     await running
     t.true(queries > 10)
+    const typed = { application: 'shop', name: 'buy', xid: refused, number: refused.split(':').at(-1)! }
+    t.is(await runQueries(DASHBOARDS.traces, { jaeger }, typed), 8)
 
     const [trace] = await jaeger.search({ service: 'fastify-seata-node', tags: { 'seata.xid': refused } })
-    const { tags } = trace!.spans.find(({ operationName }) => operationName === 'seata.transaction')!
+    t.is(await runQueries(DASHBOARDS.trace, { jaeger }, { trace: trace!.traceID }), 1)
+    const { tags, startTime } = trace!.spans.find(({ operationName }) => operationName === 'seata.transaction')!
+    // Grafana's tables show the duration of the span that starts first.
+    t.is(startTime, Math.min(...trace!.spans.map((span) => span.startTime)))
     t.like(Object.fromEntries(tags.map(({ key, value }) => [key, value])), {
       'seata.cause': 'lock-conflict',
       'seata.cause.row': row,

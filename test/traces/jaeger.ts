@@ -10,8 +10,8 @@ import { eventually } from '../support/eventually.ts'
 import { freePort } from '../support/ports.ts'
 
 const MODULE = 'github.com/jaegertracing/jaeger'
-/** This version of the module contains Jaeger 2.13.0. */
-const VERSION = 'v1.76.0'
+/** This version of the module contains Jaeger 2.12.0. */
+const VERSION = 'v1.75.0'
 const BUILD_MS = 1_800_000
 /** Its go.mod requires Go 1.24. */
 const GO_MINOR = 24
@@ -19,7 +19,7 @@ const GO_MINOR = 24
 /** The path of the program: JAEGER=PATH, or where an earlier run has built it. */
 function programAt(): string {
   const cache = process.env.XDG_CACHE_HOME ?? join(homedir(), '.cache')
-  return process.env.JAEGER ?? join(cache, 'fastify-seata', 'jaeger-2.13.0')
+  return process.env.JAEGER ?? join(cache, 'fastify-seata', 'jaeger-2.12.0')
 }
 
 /** Whether there is a Jaeger, or a Go version that can build it. JAEGER=none disables it. */
@@ -103,6 +103,11 @@ export class Jaeger {
     return ((await response.json()) as { data: Trace[] | null }).data ?? []
   }
 
+  /** The same request as Grafana's panel of a trace. */
+  async trace(id: string): Promise<Trace | undefined> {
+    return ((await (await fetch(`${this.url}/api/traces/${id}`)).json()) as { data: Trace[] | null }).data?.[0]
+  }
+
   /** Searches traces by XID. Returns the names of the spans of each trace. */
   async find(xid: string): Promise<string[][]> {
     const found = await this.search({ service: 'fastify-seata-gateway', tags: { 'seata.xid': xid } })
@@ -114,6 +119,7 @@ export interface Trace {
   readonly traceID: string
   readonly spans: readonly {
     readonly operationName: string
+    readonly startTime: number
     readonly tags: readonly { key: string; value: unknown }[]
   }[]
 }

@@ -56,8 +56,8 @@ longTest('promtool accepts the metrics, and every query of the dashboards of met
   await eventually(
     async () => (await trouble()) && (await prometheus.values('rate(seata_exception[1m]) > 0')).length > 0
   )
-  t.true((await runQueries(DASHBOARDS.cluster, prometheus)) > 20)
-  t.true((await runQueries(DASHBOARDS.transactions, prometheus)) > 10)
+  t.true((await runQueries(DASHBOARDS.cluster, { prometheus })) > 20)
+  t.true((await runQueries(DASHBOARDS.transactions, { prometheus })) > 10)
   const alerts = () => prometheus.labels('ALERTS{alertstate="firing"}', 'alertname')
   await eventually(async () => (await alerts()).includes('SeataTransactionsFailed'), 'the alert of the rules')
   await eventually(async () => (await prometheus.values('sum(seata_gateway_requests_total) > 0')).length === 1)
@@ -76,13 +76,6 @@ longTest('promtool accepts the metrics, and every query of the dashboards of met
   load.stop()
   await running
   await load.close()
-})
-
-longTest('the files of the dashboards are up to date', (t) => {
-  for (const [name, content] of Object.entries(DASHBOARDS)) {
-    const stored = readFileSync(join(EXAMPLE, `grafana/dashboards/${name}.json`), 'utf8')
-    t.true(stored === `${JSON.stringify(content, null, 2)}\n`, 'run examples/tracing/grafana/dashboards.ts')
-  }
 })
 
 longTest('all services, ports and options in the overlay of the example exist', (t) => {

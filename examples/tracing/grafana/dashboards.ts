@@ -1,6 +1,18 @@
 // The dashboards. Run this file to write them to dashboards/.
 import { writeFileSync } from 'node:fs'
-import { choice, curves, dashboard, dataSource, names, oneOf, stat, textBox, traces } from './panels.ts'
+import {
+  choice,
+  curves,
+  dashboard,
+  dataSource,
+  names,
+  oneOf,
+  stat,
+  TRACE_UID,
+  textBox,
+  traces,
+  waterfall
+} from './panels.ts'
 
 /** A cluster is one job of Prometheus, in one namespace if there is that label. */
 const CLUSTER = 'namespace=~"$namespace",job="$cluster"'
@@ -185,29 +197,15 @@ const OWN = `service_name="$service",${ROOT}`
 /** Gateways have a second span of each call, in another service. */
 const RM = 'service_name="$service",span_name=~"seata.RM/.*"'
 const HOPS = `${BUCKETS}{service_name=~"$service|$gateways",span_name=~"seata.(TC/.*|park|link|fragment.step|log.append|lock.homes)"}`
-const CAUSES = [
-  'lock-conflict',
-  'timeout',
-  'branch-failed',
-  'requested',
-  'refused-commit',
-  'operator',
-  'engine',
-  'unknown'
-]
 
-const traced = dashboard(
-  'seata-traces',
-  'Seata traces',
+/** Needs the metrics that ../jaeger.yaml derives from spans. */
+const spans = dashboard(
+  'seata-spans',
+  'Seata span metrics',
   [
     PROMETHEUS,
-    dataSource('traces', 'Traces', 'jaeger'),
     choice('service', 'Cluster (service of nodes)', `${CALLS}{${ROOT}}`, 'service_name'),
-    choice('gateways', 'Service of gateways', `${CALLS}{span_name="seata.TC/GlobalBegin"}`, 'service_name'),
-    choice('application', 'Application', `${CALLS}{${OWN}}`, 'seata_application_id'),
-    oneOf('slow', 'Slow from', ['100ms', '20ms', '500ms', '1s', '10s']),
-    oneOf('cause', 'Cause', CAUSES),
-    textBox('xid', 'XID', 'host:port:number')
+    choice('gateways', 'Service of gateways', `${CALLS}{span_name="seata.TC/GlobalBegin"}`, 'service_name')
   ],
   [
     [
@@ -216,15 +214,9 @@ const traced = dashboard(
       stat('Duration p50', 's', quantile(0.5, `${BUCKETS}{${OWN}}`)),
       stat('Duration p99', 's', quantile(0.99, `${BUCKETS}{${OWN}}`), [1, 10])
     ],
-    'Slow transactions',
     [
       curves('Duration', 's', percentiles(`${BUCKETS}{${OWN}}`, 'seata_application_id'), EXEMPLAR),
-      traces('Slowest, from $slow', { minDuration: '$slow' })
-    ],
-    'Rolled back',
-    [
-      curves('By cause', 'ops', each('seata_cause', rate(`${CALLS}{${OWN},seata_cause!=""}`))),
-      traces('Rolled back: $cause', { tags: 'seata.cause=$cause' })
+      curves('Rolled back, by cause', 'ops', each('seata_cause', rate(`${CALLS}{${OWN},seata_cause!=""}`)))
     ],
     'Where the time goes',
     [
@@ -238,17 +230,70 @@ const traced = dashboard(
         'reqps',
         each('seata_resource_id', rate(`${CALLS}{${RM},status_code="STATUS_CODE_ERROR"}`))
       )
-    ],
-    'Search',
-    [
-      traces('Transactions of $application', { tags: 'seata.application.id="$application"' }),
-      // Also while it is live: then it has the spans of its requests, and not yet its own.
-      traces('Transaction $xid', { service: '$gateways', operation: '', tags: 'seata.xid="$xid"' })
     ]
   ]
 )
 
-export const DASHBOARDS = { cluster, transactions, traces: traced }
+const JAEGER = dataSource('traces', 'Jaeger', 'jaeger')
+const CAUSES = [
+  'lock-conflict',
+  'timeout',
+  'branch-failed',
+  'requested',
+  'refused-commit',
+  'operator',
+  'engine',
+  'unknown'
+]
+
+/** Needs only a Jaeger. Its data source cannot list values for variables. */
+const searches = dashboard(
+  'seata-traces',
+  'Seata traces',
+  [
+    JAEGER,
+    oneOf('service', 'Service', ['fastify-seata-node', 'fastify-seata', 'fastify-seata-gateway']),
+    oneOf('gateways', 'Service of gateways', ['fastify-seata-gateway', 'fastify-seata']),
+    oneOf('slow', 'Slow from', ['100ms', '20ms', '500ms', '1s', '10s']),
+    oneOf('cause', 'Cause', CAUSES),
+    textBox('application', 'Application', ''),
+    textBox('name', 'Transaction name', ''),
+    textBox('xid', 'XID', ''),
+    textBox('number', 'Number at the end of an XID', '')
+  ],
+  [
+    [traces('Recent', {}), traces('Slower than $slow', { minDuration: '$slow' })],
+    [
+      // In front of Java servers, the outcome is not on the transaction's own span.
+      traces('Failed', { operation: '', tags: 'error=true' }),
+      traces('Rolled back: $cause', { tags: 'seata.cause=$cause' })
+    ],
+    'Search: fill in a box above',
+    [
+      traces('Application $application', { tags: 'seata.application.id="$application"' }),
+      traces('Transaction name $name', { tags: 'seata.transaction.name="$name"' })
+    ],
+    [
+      // Also while it is live: then it has the spans of its requests, and not yet its own.
+      traces('XID $xid', { service: '$gateways', operation: '', tags: 'seata.xid="$xid"' }),
+      traces('Number $number', { tags: 'seata.transaction.id="$number"' })
+    ]
+  ]
+)
+
+/** It has no tag, so the other dashboards do not list it: it needs an id. */
+const trace = {
+  ...dashboard(
+    TRACE_UID,
+    'Seata trace',
+    [JAEGER, textBox('trace', 'Trace ID', '')],
+    [[waterfall('Trace $trace', '$trace')]]
+  ),
+  tags: [],
+  refresh: ''
+}
+
+export const DASHBOARDS = { cluster, transactions, spans, traces: searches, trace }
 
 if (import.meta.main)
   for (const [name, content] of Object.entries(DASHBOARDS))

@@ -4,10 +4,14 @@ const PROMETHEUS = { type: 'prometheus', uid: `\${datasource}` }
 const JAEGER = { type: 'jaeger', uid: `\${traces}` }
 /** Columns of Grafana's grid. */
 const WIDTH = 24
+/** The dashboard that draws one trace. Grafana's own links lead to Explore, which a Viewer may not open. */
+export const TRACE_UID = 'seata-trace'
+/** Jaeger cannot sort by duration, so a table sorts only the matches that it gets. */
+const MAX_TRACES = 200
 
 export interface Target {
   readonly refId: string
-  /** PromQL. Without it, this is a search in Jaeger. */
+  /** PromQL. Without it, this is a query of Jaeger. */
   readonly expr?: string
   readonly [field: string]: unknown
 }
@@ -79,19 +83,35 @@ export function curves(
   }
 }
 
-/** The newest traces that fit, the longest first. Each id opens its trace. */
+/** Traces that fit, the longest first. Each id opens its trace. */
 export function traces(
   title: string,
   search: Partial<Record<'service' | 'operation' | 'tags' | 'minDuration', string>>
 ): Panel {
-  const query = { queryType: 'search', service: '$service', operation: 'seata.transaction', limit: 50, ...search }
+  const query = {
+    queryType: 'search',
+    service: '$service',
+    operation: 'seata.transaction',
+    limit: MAX_TRACES,
+    ...search
+  }
+  const url = `/d/${TRACE_UID}?var-trace=\${__value.raw}&\${traces:queryparam}&\${console:queryparam}&\${__url_time_range}`
+  // An override replaces the link of the data source. A default would be added to it.
+  const links = { id: 'links', value: [{ title: 'Show the trace', url }] }
   return {
     type: 'table',
     title,
+    description: `At most ${MAX_TRACES} matches. Click an id for the trace, with its XID, name and application.`,
     datasource: JAEGER,
     targets: [{ refId: 'A', datasource: JAEGER, ...query }],
+    fieldConfig: { defaults: {}, overrides: [{ matcher: { id: 'byName', options: 'traceID' }, properties: [links] }] },
     options: { sortBy: [{ displayName: 'Duration', desc: true }] }
   }
+}
+
+/** Draws the trace with this id. */
+export function waterfall(title: string, id: string): Panel {
+  return { type: 'traces', title, datasource: JAEGER, targets: [{ refId: 'A', datasource: JAEGER, query: id }] }
 }
 
 export function dataSource(name: string, label: string, type: 'prometheus' | 'jaeger') {
@@ -105,8 +125,16 @@ export function choice(name: string, label: string, series: string, of: string, 
   return { type: 'query', name, label, datasource: PROMETHEUS, query, refresh: 2, sort: 1, ...several }
 }
 
+/** Other values can be typed. */
 export function oneOf(name: string, label: string, values: readonly string[]) {
-  return { type: 'custom', name, label, query: values.join(), current: { text: values[0], value: values[0] } }
+  return {
+    type: 'custom',
+    name,
+    label,
+    query: values.join(),
+    allowCustomValue: true,
+    current: { text: values[0], value: values[0] }
+  }
 }
 
 export function textBox(name: string, label: string, value: string) {
@@ -123,7 +151,7 @@ export function dashboard(
   let y = 0
   const panels = lines.flatMap((line) => {
     const row: readonly Panel[] = typeof line === 'string' ? [{ type: 'row', title: line, collapsed: false }] : line
-    const h = { row: 1, stat: 4 }[row[0]!.type] ?? 8
+    const h = { row: 1, stat: 4, traces: 24 }[row[0]!.type] ?? 8
     const w = WIDTH / row.length
     y += h
     return row.map((panel, i) => ({ ...panel, gridPos: { x: i * w, y: y - h, w, h } }))

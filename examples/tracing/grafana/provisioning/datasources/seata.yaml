@@ -5,6 +5,9 @@ datasources:
     type: prometheus
     url: http://prometheus:9090
     isDefault: true
-    # A point of a latency panel leads to its trace.
-    jsonData: { timeInterval: 5s, exemplarTraceIdDestinations: [{ name: trace_id, datasourceUid: jaeger }] }
+    jsonData:
+      timeInterval: 5s
+      # A point of a latency panel leads to its trace. With one $, Grafana would look for an environment variable.
+      exemplarTraceIdDestinations:
+        - { name: trace_id, urlDisplayLabel: Show the trace, url: "/d/seata-trace?var-trace=$${__value.raw}" }
   - { name: Jaeger, uid: jaeger, type: jaeger, url: http://jaeger:16686 }
