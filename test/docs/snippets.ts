@@ -6,7 +6,7 @@ const FIRST_MINUTE = 'test/docs/first-minute.process.ts'
 
 /** The tests that read each page. A translation has the same code as its original. */
 export const TESTS_OF: Readonly<Record<string, readonly string[]>> = {
-  'README.md': [FIRST_MINUTE],
+  'README.md': [FIRST_MINUTE, 'test/ui/demo.ui.ts'],
   'docs/access.md': [GUIDES],
   'docs/backup.md': [WITH_STORES],
   'docs/cluster.md': [WITH_STORES],

@@ -92,3 +92,14 @@ export async function violations(page: Page): Promise<string[]> {
   return page.evaluate(`axe.run(document.querySelector('dialog[open]') ?? document).then(({ violations }) => violations.flatMap(({ id, nodes }) =>
     nodes.map(({ html, failureSummary }) => id + ': ' + html.slice(0, 200) + ' ' + failureSummary)))`)
 }
+
+/** With SCREENSHOTS=1, saves the page as a picture of the manual. */
+export async function picture(page: Page, name: string, maxHeight = 1_500): Promise<void> {
+  if (process.env.SCREENSHOTS !== '1') return
+  await page.evaluate('document.activeElement.blur()')
+  const height = await page.evaluate<number>(
+    'Math.ceil(document.querySelector("main").lastElementChild.getBoundingClientRect().bottom) + 20'
+  )
+  const clip = { x: 0, y: 0, width: 1280, height: Math.min(maxHeight, height) }
+  await page.screenshot({ path: join(import.meta.dirname, `../../docs/console-${name}.png`), clip, fullPage: true })
+}

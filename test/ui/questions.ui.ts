@@ -13,7 +13,7 @@ import { runCommand } from '../support/command.ts'
 import type { TestContext } from '../support/context.ts'
 import { eventually } from '../support/eventually.ts'
 import { freeze } from '../support/freeze.ts'
-import { closeBrowser, open } from './browser.ts'
+import { closeBrowser, open, picture } from './browser.ts'
 
 test.after.always(closeBrowser)
 
@@ -108,16 +108,6 @@ async function trouble(t: TestContext, port: number, otherPort: number, events: 
 const says = (page: Page, text: string | RegExp) => page.getByText(text).first().waitFor()
 
 const menu = (page: Page, name: string) => page.getByRole('navigation').getByRole('link', { name, exact: true }).click()
-
-async function picture(page: Page, name: string): Promise<void> {
-  if (process.env.SCREENSHOTS !== '1') return
-  await page.evaluate('document.activeElement.blur()')
-  const height = await page.evaluate<number>(
-    'Math.ceil(document.querySelector("main").lastElementChild.getBoundingClientRect().bottom) + 20'
-  )
-  const clip = { x: 0, y: 0, width: 1280, height: Math.min(1_500, height) }
-  await page.screenshot({ path: join(import.meta.dirname, `../../docs/console-${name}.png`), clip, fullPage: true })
-}
 
 /** A page of the menu, or a click or search. */
 type Step = string | (() => Promise<void>)

@@ -1,0 +1,21 @@
+// `npm run demo`: a coordinator and a small shop with steady traffic, to look at in the web console. All data is in memory.
+import { parseArgs } from 'node:util'
+import Fastify from 'fastify'
+import coordinator from '../../plugin/index.ts'
+import { openShop } from './shop.ts'
+
+const TRANSACTIONS_PER_SECOND = 8
+
+const { values } = parseArgs({ options: { 'http-port': { type: 'string', default: '0' } } })
+
+const app = Fastify({ pluginTimeout: 0 })
+await app.register(coordinator, { name: 'demo', port: 0, kv: 'memory:' })
+const url = await app.listen({ host: '127.0.0.1', port: Number(values['http-port']) })
+const serveCustomer = await openShop(app.seata.address!.port)
+setInterval(serveCustomer, 1_000 / TRANSACTIONS_PER_SECOND)
+
+console.log(`A shop runs about ${TRANSACTIONS_PER_SECOND} transactions a second. Open the web console:
+
+  ${url}/ui/#/traces
+
+Look for the slow service "points", the hot row product:1, and declined payments. Ctrl+C stops the demo.`)

@@ -1,0 +1,66 @@
+// The services of the demo, and their three problems: a slow service, a hot row and declined payments. Instead of working, they wait.
+import { randomInt } from 'node:crypto'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { createClient } from '../../plugin/client/index.ts'
+import { openStock, RowLocked } from './stock.ts'
+
+const HOT_PRODUCT = 1
+
+class Declined extends Error {}
+
+const work = (ms: number) => sleep(ms * (0.5 + Math.random()))
+const anyProduct = () => randomInt(2, 10_000)
+
+/** Resolves with a function that runs the next transaction. */
+export async function openShop(port: number): Promise<() => Promise<void>> {
+  const connect = (applicationId: string) => createClient({ applicationId, servers: [`127.0.0.1:${port}`] })
+
+  /** A service with one TCC action. A real one would get the XID in an HTTP header. */
+  async function service(name: string, action: string, commitMs: () => number) {
+    const seata = await connect(name)
+    const call = seata.tcc(action, {
+      fence: false,
+      prepare: () => work(12),
+      commit: () => work(commitMs()),
+      rollback: () => work(8)
+    })
+    return (xid: string) => seata.join(xid, () => call(undefined))
+  }
+
+  let commits = 0
+  const addPoints = await service('points', 'addPoints', () => (commits++ % 8 === 0 ? 700 : 30))
+  const pay = await service('payment', 'pay', () => 15)
+  const updateStock = await openStock(port)
+  const orders = await connect('orders')
+
+  const checkout = (isDeclined: boolean) =>
+    orders.transaction({ name: 'checkout' }, async ({ xid }) => {
+      await updateStock(xid, anyProduct())
+      await pay(xid)
+      if (isDeclined) throw new Declined()
+      await addPoints(xid)
+    })
+  const flashSale = () =>
+    orders.transaction({ name: 'flash-sale' }, async ({ xid }) => {
+      await updateStock(xid, HOT_PRODUCT)
+      await work(180)
+      await pay(xid)
+    })
+  const refund = () =>
+    orders.transaction({ name: 'refund' }, async ({ xid }) => {
+      await pay(xid)
+      await updateStock(xid, anyProduct())
+    })
+
+  let customers = 0
+  return async () => {
+    const turn = customers++ % 24
+    try {
+      if (turn === 1) await Promise.all([flashSale(), flashSale(), flashSale()])
+      else if (turn % 4 === 2) await refund()
+      else await checkout(turn === 11)
+    } catch (error) {
+      if (!(error instanceof Declined || error instanceof RowLocked)) console.error(String(error))
+    }
+  }
+}

@@ -1,0 +1,44 @@
+// `npm run demo`, as the README shows it. SCREENSHOTS=1 also takes the pictures of both READMEs, after a minute of traffic.
+import { spawn } from 'node:child_process'
+import test from 'ava'
+import { commandsOf, ROOT } from '../docs/markdown.ts'
+import { eventually } from '../support/eventually.ts'
+import { tracesAt } from '../tracing/shop.ts'
+import { closeBrowser, open, picture } from './browser.ts'
+
+test.after.always(closeBrowser)
+
+test('the demo prints the address of its traces, which show its three problems', async (t) => {
+  const [npm, ...args] = commandsOf('README.md')
+    .find((command) => command.includes('demo'))!
+    .split(' ')
+  const demo = spawn(npm!, args, { cwd: ROOT, stdio: ['ignore', 'pipe', 'inherit'] })
+  t.teardown(() => demo.kill())
+  let output = ''
+  demo.stdout.on('data', (chunk) => (output += chunk))
+  await eventually(() => output.includes('Ctrl+C'), 'the address')
+  const [url] = /http\S+/.exec(output)!
+
+  const { dashboard } = tracesAt(Number(new URL(url).port))
+  const uses = async (query: string) => (await dashboard(query)).map
+  await eventually(async () => (await uses('name=flash-sale')).some(({ conflicts }) => conflicts > 0), 'the hot row')
+  await eventually(async () => (await dashboard('name=checkout')).failed.length > 0, 'a declined payment')
+  await eventually(
+    async () => (await uses('minMs=300')).some(({ resource, p99 }) => resource === 'addPoints' && p99 > 300),
+    'the slow service'
+  )
+  const { page, problems } = await open(t, url)
+  await page.getByRole('link', { name: 'flash-sale' }).first().waitFor()
+  t.deepEqual(problems, [])
+  await page.close()
+
+  if (process.env.SCREENSHOTS === '1') {
+    await new Promise((resolve) => setTimeout(resolve, 60_000))
+    for (const [name, locale] of Object.entries({ traces: 'en-GB', 'traces.zh-CN': 'zh-CN' })) {
+      const { page } = await open(t, `${url}?range=60000`, { locale })
+      await page.locator('.scatter').waitFor()
+      await picture(page, name, 812)
+      await page.close()
+    }
+  }
+})
