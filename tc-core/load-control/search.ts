@@ -6,8 +6,9 @@ const MIN_GAIN = 1.1
 /** That is checked whenever so many commits are due, but not more often than this (ms). */
 const CHECK_COMMITS = 12
 const CHECK_MS = 250
-/** Between two sizes, one failure weighs as much as so many commits. */
-const FAILURE_WEIGHT = 5
+/** Between two sizes, one failure weighs as much as so many commits. It weighs less unless the smaller size reaches a multiple of the goal. */
+const FAILURE_WEIGHT = { ample: 20, scarce: 5, overloaded: 1 }
+const AMPLE = 1.5
 /** A trial of another size ends after so many transactions, or when it is behind by so many commits, or ahead by twice as many. */
 const TRIAL_ENDS = 128
 const TRIAL_LOSS = 12
@@ -57,6 +58,8 @@ export class Search {
     const isBehind = isDue && Math.min(this.tally.rate, 2 * rate) < this.#goal
     if (isDue) this.#recent = new Tally()
     if (this.#before) this.#judgeTrial(this.#before, isBehind)
+    // A much worse one may be a pause of the client or the database. The size has to prove itself again.
+    else if (isBehind && this.tally.rate >= this.#goal) this.#resize(this.size)
     else if (isBehind) {
       this.#resize(this.size * (2 * rate < this.#goal ? 4 : 2))
       this.#interval = TRIAL_ENDS
@@ -66,30 +69,30 @@ export class Search {
     return false
   }
 
-  /** Per ms. */
-  #scoreOf({ commits, failures, ms }: Tally): number {
-    return (commits - (this.isOverloaded ? 1 : FAILURE_WEIGHT) * failures) / Math.max(1, ms)
+  #failureWeight(smaller: Tally): number {
+    if (this.isOverloaded) return FAILURE_WEIGHT.overloaded
+    return smaller.rate >= AMPLE * this.#goal ? FAILURE_WEIGHT.ample : FAILURE_WEIGHT.scarce
   }
 
   #tryAnother(): void {
     const { ends, failures, ms } = this.tally
-    const isSmaller = this.#triesSmaller && this.size > 1 && failures > 0
+    const isSmaller = this.#triesSmaller && this.size > 1
     if (Math.max(ends, ms / SLOW_END_MS) + (isSmaller ? FAILURE_HASTE * failures : 0) < this.#interval) return
     this.#before = { size: this.size, tally: this.tally }
     this.#resize(isSmaller ? this.size / 2 : this.size * 2)
   }
 
   #judgeTrial(before: { size: number; tally: Tally }, isBehind: boolean): void {
-    const scoreBefore = this.#scoreOf(before.tally)
-    const lead = (this.#scoreOf(this.tally) - scoreBefore) * this.tally.ms
     const isSmaller = this.size < before.size
-    // While most of the score is lost to failures, the way down needs no proof but the commits.
-    const isClear = lead > 2 * TRIAL_LOSS || (isSmaller && scoreBefore < 0 && this.tally.commits >= 2 * CHECK_COMMITS)
+    const weight = this.#failureWeight(isSmaller ? this.tally : before.tally)
+    const scoreOf = ({ commits, failures }: Tally) => commits - weight * failures
+    const lead = scoreOf(this.tally) - (scoreOf(before.tally) * this.tally.ms) / Math.max(1, before.tally.ms)
+    const isClear = lead > 2 * TRIAL_LOSS
     if (!isBehind && !isClear && lead > -TRIAL_LOSS && this.tally.ends < TRIAL_ENDS) return
-    const isBetter = !isBehind && (isClear || lead > (isSmaller ? 0 : TRIAL_LOSS))
+    const isBetter = !isBehind && lead > (isSmaller ? 0 : TRIAL_LOSS)
     this.#before = null
     this.#interval = isBetter ? MIN_INTERVAL : Math.min(2 * this.#interval, MAX_INTERVAL)
-    this.#triesSmaller = isBetter || !isSmaller
+    this.#triesSmaller = isBetter === isSmaller
     if (!isBetter) this.#resize(before.size)
   }
 

@@ -7,6 +7,7 @@ import { traceIdOf } from '../../tc-core/telemetry/trace-context.ts'
 import { Tracing, type TracingOptions } from '../../tc-core/telemetry/tracing.ts'
 import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { type Client, World } from '../gateway/java/world.ts'
+import { Buyers, javaWithRow } from '../tc-core/load-control/buyers.ts'
 import { complaints, edges, stories } from './judge.ts'
 import type { ReceivedSpan, Values } from './receiver.ts'
 
@@ -22,7 +23,7 @@ function traced(options: Omit<TracingOptions, 'provider'> = {}) {
   const world = new World()
   const gateway = (urls: string) => {
     world.tracing = new Tracing({ provider, ids: transactionIds, ...options })
-    return world.gateway(urls)
+    return world.gateway(urls, undefined, { loadControl: true })
   }
   /** RMs are registered at the servers before their first request, which does not have to wait then. */
   const connect = async (options: Parameters<World['client']>[0]) => {
@@ -221,4 +222,12 @@ test('failures: a begin without a server, a rollback, and an RM that is gone', a
   const [failed, ...inner] = spans().slice(before)
   t.like(failed, { name: 'seata.TC/GlobalBegin', parentId: '', error: true })
   t.true(inner.length > 0 && inner.every(({ parentId }) => parentId === failed!.spanId))
+})
+
+test('a begin that has waited for its turn names the hot row', async (t) => {
+  const { world, gateway, connect, named } = traced()
+  const front = await gateway(`java:file://${javaWithRow(world).address}`)
+  new Buyers(world, [await connect({ gateway: front, resources: ['db'] })])
+  await world.until(() => named('seata.delay').length > 0, 'a wait')
+  t.like(named('seata.delay')[0]!.attributes, { 'seata.delay.row': 'stock:7', 'seata.delay.limit': 1 })
 })

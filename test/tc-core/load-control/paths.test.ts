@@ -1,6 +1,7 @@
 // Load control in real leaders and gateways, on virtual time: several gateways, merged requests, stops, and Java servers.
 import test from 'ava'
 import { ClusterOperations } from '../../../gateway/operations/cluster-operations.ts'
+import { rankingText } from '../../../plugin/commands/operate/views.ts'
 import { NodeMetrics } from '../../../tc-core/replica/common/metrics.ts'
 import { VirtualCluster } from '../cluster/virtual-cluster.ts'
 import { BEGIN, Buyers, javaWithRow } from './buyers.ts'
@@ -27,7 +28,9 @@ test('two gateways share one limit, which the API and the metrics show', async (
   t.true(buyers.commits > commits + 10)
 
   const { links: upstream, machine: runtime } = gateways[1]
-  const { limits } = await world.settle(new ClusterOperations({ upstream, runtime } as never).conflicts(60_000))
+  const ranking = await world.settle(new ClusterOperations({ upstream, runtime } as never).conflicts(60_000))
+  const { limits } = ranking
+  t.regex(rankingText(ranking, 0)[0]!, /^stock:7: buy of shop runs 1 at once, 11 wait; \d+ commits\/s instead of \d+$/)
   t.like(limits, [{ application: 'shop', name: 'buy', row: { resource: 'db', table: 'stock', key: '7' }, limit: 1 }])
   t.true(limits![0]!.after.commitsPerSecond > limits![0]!.before.commitsPerSecond)
   const [limit, , waits] = metrics.loadControl.families('n1').map(({ samples }) => samples())

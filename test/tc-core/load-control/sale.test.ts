@@ -25,6 +25,7 @@ test('on one hot row, three times as many commit, in their order, and hardly any
 
 for (const [load, least] of [
   [{ names: 3 }, 85],
+  [{ before: 8 }, 48],
   [{ autoCommit: true }, 85],
   [{ abandoned: 0.01 }, 70],
   [{ nested: 0.02 }, 60]
@@ -60,6 +61,14 @@ for (const load of [
     t.true(kept >= 0.95)
   })
 
+test('a short stall does not end the limit', async (t) => {
+  const sale = await started({})
+  await sale.run(0.7, { isStuck: true })
+  await sale.run(1, { isStuck: false })
+  t.true((await sale.run(4)).failedShare < 0.02)
+  t.deepEqual(reasons(sale), [])
+})
+
 test('with work before the row, several run at once', async (t) => {
   const sale = await started({ before: 100 })
   const { perSecond, failedShare } = await sale.run(15)
@@ -68,13 +77,13 @@ test('with work before the row, several run at once', async (t) => {
 
 for (const [change, seconds, reason] of [
   [{ hotShare: 0.3 }, 1.2, 'fewer transactions want the row'],
-  [{ isStuck: true }, 2.5, 'it does not commit more'],
-  [{ nested: 1 }, 5, 'it does not commit more'],
+  [{ isStuck: true }, 3, 'it does not commit more'],
+  [{ nested: 1 }, 10, 'it does not commit more'],
   [{ callers: 1 }, 12, 'no begin has to wait']
 ] as const)
   test(`the limit is lifted after a change to ${JSON.stringify(change)}`, async (t) => {
     const sale = await started({})
-    t.is((await sale.run(seconds, change)).refused, 0)
+    await sale.run(seconds, change)
     t.deepEqual(reasons(sale), [reason])
     t.deepEqual(sale.control.limits, [])
   })

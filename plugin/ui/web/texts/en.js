@@ -102,7 +102,7 @@ export const en = {
   'limits.waiting': 'Waiting',
   'limits.before': 'Without the limit',
   'limits.after': 'With the limit',
-  'limits.results': '{commitsPerSecond} commits/s, {failedPercent} % fail on locks',
+  'limits.results': '{commitsPerSecond} commits/s, {failedPercent} % fail',
   ranking: 'Lock conflicts',
   'ranking.total': '{number} {count|refusal|refusals} in the last {span}',
   'ranking.incomplete': 'Not complete:',

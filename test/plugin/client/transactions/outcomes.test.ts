@@ -131,6 +131,16 @@ test('at the timeout it is rolled back, the signal is aborted, and the caller do
   t.deepEqual(server.names, ['GlobalBegin', 'GlobalRollback'])
 })
 
+test('the time for which a begin has waited does not count against the timeout', async (t) => {
+  const { api, server, clock } = await scripted(t)
+  server.script.GlobalBegin = () => {
+    clock.skip(750)
+    return { xid: 'a:1:2' }
+  }
+  await api.transaction({ timeout: 3_000 }, () => clock.skip(2_800))
+  t.deepEqual(server.names, ['GlobalBegin', 'GlobalCommit'])
+})
+
 test('work that blocks beyond the timeout is not committed', async (t) => {
   const { api, server, clock } = await scripted(t)
   const result = api.transaction({ timeout: 700 }, () => clock.skip(700))
