@@ -19,7 +19,7 @@ export class RateLimit {
   }
 }
 
-/** Counts events. A rise shows at once, and a fall after a second. */
+/** Counts events. A rise shows at once. A peak fades by half each second, so that bursts do not each start with a full sample. */
 export class Load {
   #before = 0
   #seen = 0
@@ -27,7 +27,7 @@ export class Load {
 
   add(now: number): void {
     if (now >= this.#until) {
-      this.#before = now < this.#until + 1000 ? this.#seen : 0
+      this.#before = Math.max(this.#seen, this.#before / 2) / 2 ** Math.floor((now - this.#until) / 1000)
       this.#seen = 0
       this.#until = now + 1000
     }

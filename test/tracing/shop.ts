@@ -1,7 +1,7 @@
 // Services whose transactions are slow or fail in a chosen way, and what the API then says of their traces.
 import type { Dashboard, TraceView } from '../../plugin/admin/traces/views.ts'
 import type { SeataOptions } from '../../plugin/index.ts'
-import { BranchStatus, BranchType } from '../../tc-core/wire/messages/codes.ts'
+import { BranchStatus, BranchType, ResultCode } from '../../tc-core/wire/messages/codes.ts'
 import { startApp } from '../support/app.ts'
 import type { TestContext } from '../support/context.ts'
 import { eventually, realSleep } from '../support/eventually.ts'
@@ -37,7 +37,8 @@ export async function openShop(t: TestContext, port: number, rmPort = port) {
       await rm.register(xid, action, BranchType.TCC)
       if (action === ACTIONS[0]) await between?.(xid)
     }
-    await tm.commit(xid)
+    // Like an application, it asks again while its gateway knows no leader.
+    await eventually(async () => (await tm.commit(xid)).resultCode === ResultCode.Success, 'the commit')
     return xid
   }
   const lock = (xid: string, row: string) => rm.register(xid, DATABASE, BranchType.AT, row)
@@ -52,7 +53,7 @@ export async function openShop(t: TestContext, port: number, rmPort = port) {
       await order('first-order')
       const start = performance.now()
       await order('order')
-      return Math.min(5_000, Math.max(900, 10 * (performance.now() - start)))
+      return Math.min(5_000, Math.max(2_000, 10 * (performance.now() - start)))
     },
     async conflict(name: string, row: string) {
       const [holder, xid] = [await begin('repricing'), await begin(name)]

@@ -1,6 +1,6 @@
 // Finds what a transaction was waiting for at each moment. Calls to RMs and work at other fragments are not below the request that waits for them, so
 // of all spans that are open, the most specific one counts.
-import { Attribute, EventName, isRequest, isRmCall, SpanName } from '../../../tc-core/telemetry/span-names.ts'
+import { Attribute, BEGIN, EventName, isRequest, isRmCall, SpanName } from '../../../tc-core/telemetry/span-names.ts'
 import { errorOf, isJava, type SpanNode, textOf } from './tree.ts'
 import type { Kind, Share } from './views.ts'
 
@@ -34,6 +34,9 @@ export function kindOf(span: SpanNode): Kind {
 
 const PRECEDENCE: readonly Kind[] = ['gateway', 'unknown', 'coordinator', 'locks', 'store', 'leader', 'rm']
 
+/** Spans are kept with whole microseconds. */
+const PRECISION_MS = 0.001
+
 interface Open {
   readonly span: SpanNode
   readonly kind: Kind
@@ -61,7 +64,7 @@ export function criticalPath(nodes: readonly SpanNode[]): Period[] {
   /** By rank, the span that ends last: of parallel calls, that is the one to wait for. */
   const open = new Map<number, Open>()
   let before: SpanNode | undefined
-  for (let from = root.start; from < root.end; ) {
+  for (let from = root.start; from < root.end - PRECISION_MS; ) {
     while (waiting.length > 0 && waiting.at(-1)!.span.start <= from) {
       const next = waiting.pop()!
       if (next.end > (open.get(next.rank)?.end ?? 0)) open.set(next.rank, next)
@@ -96,8 +99,8 @@ function gapsOf(nodes: readonly SpanNode[]) {
     if (from >= decided && from <= newLeader && newLeader <= to) return 'leader'
     if (isOutline) return 'unknown'
     if (from >= decided) return 'coordinator'
-    // An XID has whole milliseconds, so the transaction seems to start before its begin.
-    return from === root.start && to - from <= 1 ? 'gateway' : 'application'
+    // The transaction starts with its XID, a moment before the span of its begin.
+    return after?.name === BEGIN ? 'gateway' : 'application'
   }
 }
 
