@@ -25,7 +25,7 @@ function channelOf(answer: (message: Outgoing, reply: (message: AnyMessage) => v
 
 const begun = { type: m.GlobalBeginResult.code, resultCode: 1, xid: 'x:1:1' } as AnyMessage
 const committed = { type: m.GlobalCommitResult.code, resultCode: 1, globalStatus: GlobalStatus.Committed } as AnyMessage
-const defaults = { workload: WORKLOADS.empty!, callers: 1, merge: false, rate: null, shed: false }
+const defaults = { workload: WORKLOADS.empty!, callers: 1, merge: false, rate: null }
 
 function load(more: Partial<CallersOptions>, answer: Parameters<typeof channelOf>[0]): Callers {
   const channel = channelOf(answer)
@@ -48,25 +48,6 @@ test('in an open loop, what was due while the server stalled counts from when it
   t.true(callers.latency.max >= 300_000, `${callers.latency.max}`)
   // 60 were due in those 300 ms: half of them waited for more than 100 ms, though only one was on its way.
   t.true(callers.latency.percentile(50) > 50_000, `${callers.latency.percentile(50)}`)
-  t.deepEqual([...callers.errors], [])
-})
-
-test('an open loop times each request from when it was sent', async (t) => {
-  const callers = load({ rate: 100, callers: 100 }, (message, reply) => {
-    setTimeout(() => reply(message.type === m.GlobalCommit.code ? committed : begun), 20)
-  })
-  await eventually(() => callers.finished >= 10)
-  callers.stop()
-  t.true(callers.requests.count >= 20)
-  t.true(callers.requests.percentile(50) < callers.latency.percentile(50))
-})
-
-test('an open loop that sheds counts refusals and what it could not send', async (t) => {
-  const refusal = { type: m.GlobalBeginResult.code, resultCode: 0, msg: 'too many' } as unknown as AnyMessage
-  const callers = load({ rate: 1000, shed: true }, (_message, reply) => void setTimeout(() => reply(refusal), 10))
-  await eventually(() => callers.refusals.count >= 3 && callers.skipped > 10)
-  callers.stop()
-  t.is(callers.finished, 0)
   t.deepEqual([...callers.errors], [])
 })
 

@@ -4,7 +4,6 @@ import { createHistogram, type RecordableHistogram } from 'node:perf_hooks'
 import type { AnyMessage, MessageOf } from '../../tc-core/base/schema.ts'
 import {
   BranchStatus,
-  BranchType,
   exceptionOrdinal,
   GlobalStatus,
   MessageType,
@@ -24,7 +23,6 @@ export const MAX_CALLERS = SLOTS - 1
 const RETRY_MS = 10
 const LOCK_RETRIES = 30
 const TIMEOUT_MS = 60_000
-const HELD_TIMEOUT_MS = 3_600_000
 const LOCK_CONFLICT = exceptionOrdinal('LockKeyConflict', V2_0_0)
 
 type Answer =
@@ -41,8 +39,6 @@ export interface CallersOptions {
   readonly merge: boolean
   /** Transactions per second of an open loop; null: a closed loop. */
   readonly rate: number | null
-  /** Refused begins are counted and are no errors; what finds no free caller at its time is not sent. */
-  readonly shed: boolean
 }
 
 class Caller {
@@ -55,9 +51,6 @@ class Caller {
   waiting = 0
   /** When the transaction began, or should have. */
   startedAt = 0
-  /** When the request under way was sent; only in an open loop. */
-  sentAt = 0
-  held = false
   xid = ''
   lockKey = ''
   tries = 0
@@ -84,16 +77,6 @@ const micros = (since: number) => Math.max(1, Math.round((performance.now() - si
 export class Callers {
   /** Of whole transactions that ended in the window. */
   readonly latency = times()
-  /** Of single requests answered in the window, from when they were sent. Only of an open loop: a closed one has no time for the clock. */
-  readonly requests = times()
-  /** The same since it was reset last. */
-  readonly recentRequests = times()
-  /** The longest of `latency` since it was reset (µs). */
-  recentLongest = 0
-  /** From a begin that was refused in the window to its refusal. */
-  readonly refusals = times()
-  /** From Committed to BranchCommit, of branches whose transaction was answered in the window. */
-  readonly lag = times()
   /** What went wrong, with how often. */
   readonly errors = new Map<string, number>()
   /** Transactions that ended well, inside the window or not. */
@@ -101,14 +84,11 @@ export class Callers {
   inFlight = 0
   /** Branches whose transaction was answered Committed and whose BranchCommit did not come yet. */
   owed = 0
-  /** The same, at its most in the window. */
-  owedMost = 0
   /** Phase-two requests for a branch that had one before. */
   repeated = 0
-  /** In the window: registers that met a lock, transactions given up for it, and what was due and not sent. */
+  /** In the window: registers that met a lock, and transactions given up for it. */
   conflicts = 0
   givenUp = 0
-  skipped = 0
   readonly #options: CallersOptions
   readonly #rows: Rows
   readonly #fields: { resourceId: string; applicationData: string }
@@ -121,10 +101,6 @@ export class Callers {
   #envelopes = 0
   #windowFrom = Number.POSITIVE_INFINITY
   #windowTo = Number.POSITIVE_INFINITY
-  /** Still to be begun and left alone. */
-  #toHold = 0
-  #holding = 0
-  #onHeld: () => void = () => {}
   /** When the open loop began, and the number of its next transaction. */
   #since = 0
   #due = 0
@@ -138,15 +114,6 @@ export class Callers {
       this.#callers.push(new Caller(i, this.#rows.table(i), tms[i % tms.length]!, rms[i % rms.length]!))
     }
     for (const channel of [...tms, ...rms]) channel.onMessage = (message, id) => this.#onMessage(channel, message, id)
-  }
-
-  /** Begins so many transactions with their branches and leaves them. */
-  hold(count: number): Promise<void> {
-    this.#toHold = this.#holding = count
-    return new Promise((resolve) => {
-      this.#onHeld = resolve
-      for (const caller of this.#callers) this.#next(caller)
-    })
   }
 
   start(): void {
@@ -189,31 +156,28 @@ export class Callers {
 
   /** All whose time has come: evenly spaced, whether the server is ready for them or not. */
   #beginDue(): void {
-    const { rate, shed } = this.#options
+    const { rate } = this.#options
     const now = performance.now()
     for (;;) {
       const at = this.#since + (this.#due * 1000) / rate!
       if (at > now || this.#stopped) return
       const caller = this.#free.pop()
-      if (!caller && !shed) return
+      if (!caller) return
       this.#due++
       // The same few callers are free again and again, and would use only their tables.
-      if (caller) caller.table = this.#rows.table(this.#due)
-      if (caller) this.#begin(caller, at)
-      else if (this.#measuring) this.skipped++
+      caller.table = this.#rows.table(this.#due)
+      this.#begin(caller, at)
     }
   }
 
   /** The caller has nothing more to do for its last transaction. */
   #next(caller: Caller): void {
     caller.waiting = 0
-    if (this.#holding > 0) {
-      if (this.#toHold > 0) this.#begin(caller, performance.now())
-    } else if (this.#options.rate === null) {
+    if (this.#options.rate === null) {
       this.#begin(caller, performance.now())
     } else {
       this.#free.push(caller)
-      if (!this.#options.shed) this.#beginDue()
+      this.#beginDue()
     }
   }
 
@@ -222,26 +186,16 @@ export class Callers {
     this.inFlight++
     caller.startedAt = at
     caller.branches.length = 0
-    caller.held = this.#toHold > 0
-    if (caller.held) this.#toHold--
-    const timeout = caller.held ? HELD_TIMEOUT_MS : TIMEOUT_MS
-    this.#ask(caller, { type: m.GlobalBegin.code, timeout, transactionName: caller.table })
-  }
-
-  /** Notes when a request leaves. */
-  #clock(caller: Caller): void {
-    if (this.#options.rate !== null) caller.sentAt = performance.now()
+    this.#ask(caller, { type: m.GlobalBegin.code, timeout: TIMEOUT_MS, transactionName: caller.table })
   }
 
   /** A request of the TM. */
   #ask(caller: Caller, message: Outgoing): void {
-    this.#clock(caller)
     if (this.#options.workload.mergeTm) caller.tm.merge(message, caller.nextId(), this.#envelopeId)
     else caller.tm.send(message, MessageType.Request, caller.nextId())
   }
 
   #register(caller: Caller): void {
-    this.#clock(caller)
     const { branchType } = this.#options.workload
     const { xid, lockKey } = caller
     const message = { type: m.BranchRegister.code, xid, branchType, lockKey, ...this.#fields }
@@ -255,36 +209,21 @@ export class Callers {
       caller.lockKey = this.#rows.next(caller.table)
       caller.tries = 0
       this.#register(caller)
-    } else if (caller.held) {
-      this.#held(caller)
     } else {
       this.#ask(caller, { type: m.GlobalCommit.code, xid: caller.xid, extraData: '' })
     }
   }
 
-  #held(caller: Caller): void {
-    for (const id of caller.branches) this.#branches.delete(id)
-    this.inFlight--
-    this.finished++
-    this.#next(caller)
-    if (--this.#holding === 0) this.#onHeld()
-  }
-
   #end(caller: Caller): void {
     this.finished++
     this.inFlight--
-    if (this.#measuring) {
-      const took = micros(caller.startedAt)
-      this.latency.record(took)
-      this.recentLongest = Math.max(this.recentLongest, took)
-    }
+    if (this.#measuring) this.latency.record(micros(caller.startedAt))
     const now = performance.now()
     for (const id of caller.branches) {
       if (!this.#branches.has(id)) continue
       this.#branches.set(id, now)
       this.owed++
     }
-    if (this.#measuring && this.owed > this.owedMost) this.owedMost = this.owed
     this.#next(caller)
   }
 
@@ -294,12 +233,6 @@ export class Callers {
     this.inFlight--
     caller.waiting = 0
     setTimeout(() => this.#next(caller), RETRY_MS)
-  }
-
-  #refused(caller: Caller): void {
-    this.inFlight--
-    if (this.#measuring) this.refusals.record(micros(caller.startedAt))
-    this.#next(caller)
   }
 
   #conflict(caller: Caller): void {
@@ -326,14 +259,8 @@ export class Callers {
   }
 
   #onAnswer(caller: Caller, answer: Answer): void {
-    if (caller.sentAt > 0 && this.#measuring) {
-      const took = micros(caller.sentAt)
-      this.requests.record(took)
-      this.recentRequests.record(took)
-    }
     const { type } = answer
     if (answer.resultCode !== ResultCode.Success) {
-      if (type === m.GlobalBeginResult.code && this.#options.shed) return this.#refused(caller)
       const conflict = type === m.BranchRegisterResult.code && answer.transactionExceptionCode === LOCK_CONFLICT
       if (conflict && this.#options.workload.hot > 0) return this.#conflict(caller)
       const text = String(answer.msg).replace(/\d{5,}/g, '#')
@@ -364,25 +291,14 @@ export class Callers {
   }
 
   #phaseTwo(rm: Channel, request: PhaseTwo, id: number): void {
-    const { xid, branchId, branchType, type } = request
+    const { xid, branchId, type } = request
     const since = this.#branches.get(branchId)
     if (since === undefined) this.repeated++
-    else if (since > 0) this.#paid(since)
+    else if (since > 0) this.owed--
     this.#branches.delete(branchId)
     const rollback = type === m.BranchRollback.code
     if (rollback && this.#options.workload.hot === 0) this.error('a branch was rolled back')
-    if (!rollback && since === 0 && branchType === BranchType.AT) this.#early()
     const branchStatus = rollback ? BranchStatus.PhaseTwo_Rollbacked : BranchStatus.PhaseTwo_Committed
     rm.send({ type: type + 1, resultCode: ResultCode.Success, xid, branchId, branchStatus }, MessageType.Response, id)
-  }
-
-  #paid(since: number): void {
-    this.owed--
-    if (since >= this.#windowFrom && since < this.#windowTo) this.lag.record(micros(since))
-  }
-
-  /** The BranchCommit was here before the commit's answer: owed for no time at all. */
-  #early(): void {
-    if (this.#measuring) this.lag.record(1)
   }
 }

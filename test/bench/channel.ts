@@ -1,7 +1,6 @@
 // A lean Seata connection for the load program and the stub: whole messages in, and what is sent in one turn of the
 // event loop leaves in one write. RM requests of one turn leave as one MergedWarp, as from a Java RM.
 import { connect, type Socket } from 'node:net'
-import { connect as connectTls } from 'node:tls'
 import { Reader, Writer } from '../../tc-core/base/bytes.ts'
 import type { Dialect } from '../../tc-core/base/fields.ts'
 import type { AnyMessage, MessageOf } from '../../tc-core/base/schema.ts'
@@ -12,8 +11,6 @@ import { BatchResult, MergedWarp, MergeResult, readBody, writeBody } from '../..
 export interface Target {
   readonly host: string
   readonly port: number
-  /** The authority (PEM) that signed the server's certificate. Without it, the connection is plain. */
-  readonly ca?: Buffer | undefined
 }
 
 export interface Outgoing {
@@ -58,7 +55,7 @@ export class Channel {
   #dirty = false
 
   /** Connects; what is read goes into one buffer, past the machinery of streams. */
-  static open({ host, port, ca }: Target): Promise<Channel> {
+  static open({ host, port }: Target): Promise<Channel> {
     return new Promise((resolve, reject) => {
       const buffer = Buffer.allocUnsafeSlow(READ_BYTES)
       let channel: Channel | null = null
@@ -67,11 +64,11 @@ export class Channel {
         return true
       }
       const options = { host, port, noDelay: true, onread: { buffer, callback } }
-      const socket = ca ? connectTls({ ...options, ca }) : connect(options)
+      const socket = connect(options)
       socket.setNoDelay(true)
       channel = new Channel(socket)
       socket.once('error', reject)
-      socket.once(ca ? 'secureConnect' : 'connect', () => resolve(channel!))
+      socket.once('connect', () => resolve(channel!))
     })
   }
 

@@ -24,9 +24,7 @@ const IDENTITY = {
 
 const REGISTRATIONS = {
   tm: { type: RegisterTM.code, ...IDENTITY },
-  rm: { type: RegisterRM.code, ...IDENTITY, resourceIds: Object.values(RESOURCES).join(',') },
-  /** An RM of something else: nobody calls it. */
-  idleRm: { type: RegisterRM.code, ...IDENTITY, resourceIds: 'benchIdle' }
+  rm: { type: RegisterRM.code, ...IDENTITY, resourceIds: Object.values(RESOURCES).join(',') }
 }
 
 async function connection(target: Target, registration: Outgoing): Promise<Channel> {

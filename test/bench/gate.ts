@@ -33,7 +33,7 @@ const rounds: Round[] = []
 
 /** Another series of rounds, who is first changing; `number` goes on from series to series. The ratios of all rounds so far. */
 async function series(servers: readonly Server[]): Promise<number[]> {
-  const common = { callers: null, connections: null, merge: true, rate: null, shed: false, held: 0 }
+  const common = { callers: null, connections: null, merge: true, rate: null }
   for (let i = 0; i < Number(values.rounds); i++) {
     const number = rounds.length / servers.length + 1
     for (const server of number % 2 === 1 ? servers : servers.toReversed()) {

@@ -1,6 +1,5 @@
 // The load program: callers against one Seata coordinator over real sockets, every answer checked.
 // Prints JSON lines: {"event":"begin"} and {"event":"end"} around the measured window, then the result as the last one.
-import { readFileSync } from 'node:fs'
 import type { RecordableHistogram } from 'node:perf_hooks'
 import { parseArgs } from 'node:util'
 import { Callers, MAX_CALLERS } from './callers.ts'
@@ -10,14 +9,11 @@ import { WORKLOADS } from './workloads.ts'
 
 const USAGE = `node test/bench/load.ts --port PORT [options]
   --host HOST         default 127.0.0.1
-  --tls-ca FILE       encrypts the connections; the authority of the server's certificate
   --workload NAME     ${Object.keys(WORKLOADS).join(', ')}; default empty
   --callers N         default: the workload's own
   --connections N     TM connections, and as many RM connections; default: the workload's own
   --no-merge          RM requests one by one, as from a Java RM with enableRmClientBatchSendRequest off
   --rate N            an open loop: so many transactions begin per second, whatever becomes of them
-  --shed              refused begins are counted and are no errors; what finds no caller free is not sent
-  --held N            transactions to begin before, with their branches, and to leave alive; default 0
   --warmup SECONDS    default 3
   --seconds SECONDS   the measured window; default 10
   --drain SECONDS     how long to wait for branches still owed; default 60`
@@ -27,14 +23,11 @@ const { values } = parseArgs({
   options: {
     host: { type: 'string', default: '127.0.0.1' },
     port: { type: 'string', default: '' },
-    'tls-ca': { type: 'string', default: '' },
     workload: { type: 'string', default: 'empty' },
     callers: { type: 'string', default: '' },
     connections: { type: 'string', default: '' },
     merge: { type: 'boolean', default: true },
     rate: { type: 'string', default: '' },
-    shed: { type: 'boolean', default: false },
-    held: { type: 'string', default: '0' },
     warmup: { type: 'string', default: '3' },
     seconds: { type: 'string', default: '10' },
     drain: { type: 'string', default: '60' },
@@ -65,32 +58,17 @@ export interface LoadResult {
   readonly seconds: number
   readonly transactions: number
   readonly txPerSecond: number
-  /** Transactions of each second, to see how steady it is. */
-  readonly perSecond: readonly number[]
-  /** The longest transaction of each second; earlier results do not have it. */
-  readonly longestMsBySecond?: readonly number[]
   readonly latencyMs: Percentiles
-  /** Of single requests, of an open loop; earlier results do not have it. */
-  readonly requestMs?: Percentiles
-  /** The 99th percentile of each second: a busy neighbour on the machine spoils single seconds, and so the percentile of all. */
-  readonly requestP99BySecond?: readonly number[]
   readonly errors: number
   readonly errorTexts: Readonly<Record<string, number>>
-  /** Begins that were refused, the time until they were, and transactions that were due and found no caller free. */
-  readonly refused: number
-  readonly refusalMs: Percentiles
-  readonly skipped: number
   /** Registers that met a lock, and transactions rolled back for it. */
   readonly conflicts: number
   readonly givenUp: number
-  /** Branches owed a BranchCommit: at the end of the window, at most in it; s from its end until none was. */
+  /** Branches owed a BranchCommit: at the end of the window; s from its end until none was. */
   readonly owed: number
-  readonly owedMost: number
   readonly owedSeconds: number
   /** Still owed when the load program had waited long enough. */
   readonly owedForEver: number
-  /** For how long each branch was owed. */
-  readonly owedMs: Percentiles
   /** Phase-two requests that came more than once. */
   readonly repeated: number
   /** The load program's own. */
@@ -140,12 +118,9 @@ function percentiles(histogram: RecordableHistogram): Percentiles {
 }
 
 let window = { seconds: 0, owed: 0, owedSeconds: 0, cpuSeconds: 0, bytesSent: 0, bytesReceived: 0 }
-const perSecond: number[] = []
-const longestMsBySecond: number[] = []
-const requestP99BySecond: number[] = []
 
 function finish(callers: Callers): never {
-  const { latency, requests, refusals, lag } = callers
+  const { latency } = callers
   const errorTexts = Object.fromEntries(callers.errors)
   const result: LoadResult = {
     workload: values.workload,
@@ -156,41 +131,28 @@ function finish(callers: Callers): never {
     ...window,
     transactions: latency.count,
     txPerSecond: window.seconds === 0 ? 0 : latency.count / window.seconds,
-    perSecond,
-    longestMsBySecond,
     latencyMs: percentiles(latency),
-    ...(requests.count > 0 && { requestMs: percentiles(requests), requestP99BySecond }),
     errors: Object.values(errorTexts).reduce((sum, count) => sum + count, 0),
     errorTexts,
-    refused: refusals.count,
-    refusalMs: percentiles(refusals),
-    skipped: callers.skipped,
     conflicts: callers.conflicts,
     givenUp: callers.givenUp,
-    owedMost: callers.owedMost,
     owedForEver: callers.owed,
-    owedMs: percentiles(lag),
     repeated: callers.repeated
   }
   console.log(JSON.stringify(result))
   process.exit(result.errors > 0 ? 1 : 0)
 }
 
-const { host, merge, shed, 'tls-ca': ca } = values
-const target = { host, port: Number(values.port), ca: ca === '' ? undefined : readFileSync(ca) }
+const { host, merge } = values
+const target = { host, port: Number(values.port) }
 const rate = values.rate === '' ? null : Number(values.rate)
 const connectionCount = Number(values.connections) || workload.connections
 const callerCount = Math.min(Number(values.callers) || workload.callers, MAX_CALLERS)
 const tms = await connections(target, 'tm', connectionCount)
 const rms = await connections(target, 'rm', connectionCount)
-const idle = [
-  ...(await connections(target, 'tm', workload.idle / 2)),
-  ...(await connections(target, 'idleRm', workload.idle / 2))
-]
-const callers = new Callers({ workload, callers: callerCount, merge, rate, shed }, tms, rms)
-watch(callers, [...tms, ...rms, ...idle])
+const callers = new Callers({ workload, callers: callerCount, merge, rate }, tms, rms)
+watch(callers, [...tms, ...rms])
 
-if (Number(values.held) > 0) await callers.hold(Number(values.held))
 callers.start()
 await sleep(Number(values.warmup) * 1000)
 
@@ -199,17 +161,7 @@ const cpuBefore = process.cpuUsage()
 const { sent, received } = traffic
 const began = performance.now()
 callers.measure()
-let finished = callers.finished
-const counting = setInterval(() => {
-  perSecond.push(callers.finished - finished)
-  finished = callers.finished
-  longestMsBySecond.push(callers.recentLongest / 1000)
-  callers.recentLongest = 0
-  requestP99BySecond.push(percentiles(callers.recentRequests).p99)
-  callers.recentRequests.reset()
-}, 1000)
 await sleep(Number(values.seconds) * 1000)
-clearInterval(counting)
 callers.measured()
 const ended = performance.now()
 const cpu = process.cpuUsage(cpuBefore)

@@ -1,9 +1,8 @@
 // The Java server as a side of the bench, with the store that its mode needs.
 import type { ChildProcess } from 'node:child_process'
 import { Processes } from '../interop/processes.ts'
-import { RedisServer } from '../kv/redis-server.ts'
 import { startSeataDatabase } from './java-server/database.ts'
-import { javaVersion, type PeerOptions, startPeer, tuning } from './java-server/peer.ts'
+import { type PeerOptions, startPeer } from './java-server/peer.ts'
 import { makeDir, removeDir, type Side, started, stop } from './servers.ts'
 
 interface Store {
@@ -13,10 +12,6 @@ interface Store {
 }
 
 export const STORES: { readonly [Mode in PeerOptions['mode']]?: (dir: string) => Promise<Store> } = {
-  async redis() {
-    const server = await RedisServer.start()
-    return { port: server.port, pid: server.pid!, end: () => server.end() }
-  },
   async db(dir) {
     const processes = new Processes(dir)
     const killAll = () => processes.killAll()
@@ -34,25 +29,17 @@ export const STORES: { readonly [Mode in PeerOptions['mode']]?: (dir: string) =>
 }
 
 const MODES = {
+  file: 'file mode, which answers before it flushes',
   db: 'db mode, one server with one MariaDB, which flushes every commit',
-  raft: 'raft mode, three servers',
-  redis: 'redis mode, one redis-server with appendfsync always'
+  raft: 'raft mode, three servers, which flush every write'
 }
 
-export function peer(root: string, options: Omit<PeerOptions, 'dir'>, name: string): Side {
-  const { logLevel, heap, flush, jvm, mode, pinned } = options
-  const settings = [
-    mode === 'file' ? `file mode, ${flush} flush` : MODES[mode],
-    `log level ${logLevel}`,
-    `heap ${heap}`,
-    ...tuning(logLevel),
-    ...jvm,
-    ...(pinned ? ['on a core of its own'] : [])
-  ]
+export function seata(root: string, mode: keyof typeof MODES): Side {
+  const name = `seata-${mode}`
+  const options = { mode, logLevel: 'WARN', heap: '2048m', flush: 'async', jvm: [] } as const
   return {
     name,
-    restless: mode === 'raft',
-    what: `Apache Seata 2.0.0, ${settings.join(', ')}; ${javaVersion() ?? 'no Java'}`,
+    what: `Seata 2.0.0, ${MODES[mode]}`,
     async start() {
       const dir = makeDir(root, 'peer')
       const store = await STORES[mode]?.(dir)

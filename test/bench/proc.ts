@@ -2,7 +2,6 @@
 import { execFileSync } from 'node:child_process'
 import { readdirSync, readFileSync, statfsSync } from 'node:fs'
 import { availableParallelism, cpus, loadavg, release, totalmem } from 'node:os'
-import { spinners } from './awake.ts'
 
 /** USER_HZ: what /proc counts CPU time in, 100 on every Linux that Node runs on. */
 const TICKS_PER_SECOND = 100
@@ -14,20 +13,29 @@ const UTIME = 11
 export interface ProcessSample {
   /** User and system time of all threads. */
   readonly cpuSeconds: number
-  /** Resident memory now, at its highest, and the part of it now that no file backs. */
+  /** The part of it that a JVM's compilers took. */
+  readonly compilerSeconds: number
+  /** System calls that read or write. Linux does not count `send` and `recv`. */
+  readonly calls: number
   readonly rssMb: number
-  readonly peakMb: number
-  readonly anonMb: number
 }
 
-/** Fields of /proc/PID/stat after the command, which is in parentheses and may hold anything; null when it is gone. */
-function statFields(pid: number | string): string[] | null {
+/** Fields of /proc/PID/stat after the command, which is in parentheses and may hold anything; null when it is gone or has another name. */
+function statFields(pid: number | string, name = /./): string[] | null {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8')
-    return stat.slice(stat.lastIndexOf(')') + 2).split(' ')
+    return name.test(stat) ? stat.slice(stat.lastIndexOf(')') + 2).split(' ') : null
   } catch {
     return null
   }
+}
+
+function compilerTicks(pid: number): number {
+  if (readFileSync(`/proc/${pid}/comm`, 'utf8') !== 'java\n') return 0
+  return readdirSync(`/proc/${pid}/task`).reduce((sum, thread) => {
+    const fields = statFields(`${pid}/task/${thread}`, / CompilerThre/)
+    return fields ? sum + Number(fields[UTIME]) + Number(fields[UTIME + 1]) : sum
+  }, 0)
 }
 
 /** Null when there is no such process. */
@@ -39,8 +47,11 @@ function sampleProcess(pid: number): ProcessSample | null {
   return {
     cpuSeconds: (Number(fields[UTIME]) + Number(fields[UTIME + 1])) / TICKS_PER_SECOND,
     rssMb: mb('VmRSS'),
-    peakMb: mb('VmHWM'),
-    anonMb: mb('RssAnon')
+    compilerSeconds: compilerTicks(pid) / TICKS_PER_SECOND,
+    calls: [...readFileSync(`/proc/${pid}/io`, 'utf8').matchAll(/^sysc[rw]: (\d+)/gm)].reduce(
+      (sum, [, n]) => sum + Number(n),
+      0
+    )
   }
 }
 
@@ -49,7 +60,12 @@ export function sampleProcesses(pids: readonly number[]): ProcessSample | null {
   const samples = pids.map(sampleProcess).filter((sample) => sample !== null)
   if (samples.length < Math.max(1, pids.length)) return null
   const sum = (figure: keyof ProcessSample) => samples.reduce((total, sample) => total + sample[figure], 0)
-  return { cpuSeconds: sum('cpuSeconds'), rssMb: sum('rssMb'), peakMb: sum('peakMb'), anonMb: sum('anonMb') }
+  return {
+    cpuSeconds: sum('cpuSeconds'),
+    rssMb: sum('rssMb'),
+    compilerSeconds: sum('compilerSeconds'),
+    calls: sum('calls')
+  }
 }
 
 /**
@@ -58,7 +74,7 @@ export function sampleProcesses(pids: readonly number[]): ProcessSample | null {
  */
 export function machineBusySeconds(): number {
   let ticks = Number(readFileSync('/proc/stat', 'utf8').split('\n')[0]!.split(/\s+/)[STEAL_COLUMN] ?? 0)
-  for (const pid of readdirSync('/proc').filter((name) => /^\d+$/.test(name) && !spinners.has(Number(name)))) {
+  for (const pid of readdirSync('/proc').filter((name) => /^\d+$/.test(name))) {
     const fields = statFields(pid)
     for (let i = UTIME; i < UTIME + 4; i++) ticks += Number(fields?.[i] ?? 0)
   }
@@ -85,12 +101,10 @@ export interface Machine {
   /** Of the project, with a + when the checkout differs from it. */
   readonly commit: string
   readonly java?: string | null
-  /** See awake.ts. */
-  readonly awake?: boolean
 }
 
 /** What the bench itself changes does not make another product. */
-const MADE = ['results', '../../docs'].map((path) => `:(exclude)${path}`)
+const MADE = ['results', '../../docs', '../../README*'].map((path) => `:(exclude)${path}`)
 
 function git(...args: string[]): string {
   try {
@@ -110,7 +124,6 @@ export function describeMachine(dir: string): Machine {
     node: process.version,
     fileSystem: FILE_SYSTEMS[type] ?? `type 0x${type.toString(16)}`,
     loadAverage: loadavg()[0]!,
-    awake: spinners.size > 0,
     commit: `${git('rev-parse', '--short', 'HEAD') || 'none'}${git('status', '--porcelain', '--', ':/', ...MADE) ? '+' : ''}`
   }
 }

@@ -3,14 +3,13 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Machine } from './proc.ts'
 import type { Round } from './round.ts'
+import type { WarmUp } from './warm-up.ts'
 
 export const RESULTS = join(import.meta.dirname, 'results')
 
-/** A workload as it was run, each at its own time. */
 export interface WorkloadResult {
   readonly what: string
-  readonly date: string
-  readonly commit: string
+  readonly warmUps: readonly (WarmUp & { readonly name: string })[]
   readonly rounds: readonly Round[]
 }
 
@@ -85,22 +84,4 @@ export function addMeasured(
 ): string {
   const before = readResult<Record<string, Measured>>(head.part, folder)
   return writeResult({ ...head, result: { ...before?.result, ...measured } }, folder)
-}
-
-/** Adds workloads to those that an earlier run of the part has left, and servers to those of the same workload. */
-export function addWorkloads(
-  head: Omit<PartResult, 'result'>,
-  workloads: Readonly<Record<string, WorkloadResult>>,
-  folder = RESULTS
-): string {
-  const before = readResult(head.part, folder)
-  const result = { ...before?.result }
-  for (const [name, workload] of Object.entries(workloads)) {
-    const servers = new Set(workload.rounds.map(({ server }) => server))
-    const others = result[name]?.rounds.filter(({ server }) => !servers.has(server)) ?? []
-    result[name] = { ...workload, rounds: [...others, ...workload.rounds] }
-  }
-  const names = new Set(head.sides.map(({ name }) => name))
-  const sides = [...(before?.sides.filter(({ name }) => !names.has(name)) ?? []), ...head.sides]
-  return writeResult({ ...head, sides, result }, folder)
 }

@@ -2,7 +2,6 @@
 import { spawn } from 'node:child_process'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import type { Alone } from './alone.ts'
 import { type Counters, difference, readCounters } from './counters.ts'
 import type { LoadResult } from './load.ts'
 import { machineBusySeconds, type ProcessSample, sampleProcesses } from './proc.ts'
@@ -14,9 +13,6 @@ export interface RoundOptions {
   readonly connections: number | null
   readonly merge: boolean
   readonly rate: number | null
-  readonly shed: boolean
-  /** Transactions to leave alive before it begins. */
-  readonly held: number
   readonly warmup: number
   readonly seconds: number
 }
@@ -31,10 +27,10 @@ export interface Round extends LoadResult, Counters {
   readonly roleCpuSeconds: Readonly<Record<string, number | null>>
   /** CPU seconds in the window of neither the servers nor the load program, stolen time included: noise. */
   readonly elsewhereCpuSeconds: number | null
+  readonly compilerSeconds: number | null
+  readonly calls: number | null
   /** At the end of the window. */
-  readonly memory: ProcessSample | null
-  /** Just before it; earlier results do not have it. */
-  readonly alone?: Alone
+  readonly rssMb: number | null
 }
 
 interface Sample {
@@ -63,12 +59,10 @@ const COLLECTOR = ['--initial-old-space-size=1024', '--no-parallel-scavenge']
 
 function loadArguments(server: Server, o: RoundOptions): string[] {
   const args = [join(import.meta.dirname, 'load.ts'), '--host', server.host, '--port', String(server.port)]
-  for (const name of ['workload', 'callers', 'connections', 'rate', 'held', 'warmup', 'seconds'] as const) {
+  for (const name of ['workload', 'callers', 'connections', 'rate', 'warmup', 'seconds'] as const) {
     if (o[name] !== null) args.push(`--${name}`, String(o[name]))
   }
   if (!o.merge) args.push('--no-merge')
-  if (server.tlsCa) args.push('--tls-ca', server.tlsCa)
-  if (o.shed) args.push('--shed')
   return args
 }
 
@@ -112,12 +106,10 @@ export async function runRound(
     serverCpuSeconds,
     roleCpuSeconds: Object.fromEntries(roles) as Round['roleCpuSeconds'],
     elsewhereCpuSeconds: busy === null || serverCpuSeconds === null ? null : busy - serverCpuSeconds - load.cpuSeconds,
-    memory: after?.process ?? null,
+    compilerSeconds: difference(after?.process?.compilerSeconds, before?.process?.compilerSeconds),
+    calls: difference(after?.process?.calls, before?.process?.calls),
+    rssMb: after?.process?.rssMb ?? null,
     appends: counter('appends'),
-    fsyncs: counter('fsyncs'),
-    requests: counter('requests'),
-    snapshots: counter('snapshots'),
-    gcSeconds: counter('gcSeconds'),
-    heapBytes: after?.counters.heapBytes ?? null
+    fsyncs: counter('fsyncs')
   }
 }

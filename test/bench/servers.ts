@@ -3,7 +3,6 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Alone } from './alone.ts'
 
 export interface Server {
   readonly name: string
@@ -15,27 +14,22 @@ export interface Server {
   readonly pids: readonly number[]
   /** The same by what they are, where there are several kinds. */
   readonly roles?: Readonly<Record<string, readonly number[]>>
-  /** The file with the authority of its certificate, if clients encrypt. */
-  readonly tlsCa?: string
-  /** See {@link Alone}. */
-  readonly appendMs?: Alone['appendMs']
   stop(): Promise<void>
 }
 
-/** A server to measure: started anew for every workload, so that none inherits another's memory. */
+/** A server to measure. */
 export interface Side {
   readonly name: string
   readonly what: string
-  /** It computes for minutes after it was last asked anything, so no other side may run meanwhile. */
-  readonly restless?: boolean
-  /** @param servers of the sides before this one */
-  start(servers?: readonly Server[]): Promise<Server>
+  start(): Promise<Server>
 }
 
 /** The line by which a server of ours tells its ports. */
 const PORTS = /(?:(?:Seata|links) on \S+:|rpc=)(?<rpc>\d+)(?:, HTTP on \S+:(?<http>\d+))?/
 const START_MS = 30_000
 const STOP_MS = 10_000
+/** Where servers write. */
+export const DATA = join(import.meta.dirname, 'data')
 const ROOT = join(import.meta.dirname, '../..')
 
 /** Ids of the processes that the bench has started. */
@@ -83,7 +77,6 @@ export async function startNode(
   args: readonly string[],
   dir: string | null,
   more: NodeJS.ProcessEnv = {},
-  onOutput: (chunk: string) => void = () => {},
   cwd = ROOT
 ): Promise<Server> {
   const env = { ...process.env, NODE_ENV: 'production', ...more }
@@ -113,7 +106,7 @@ export async function startNode(
   })
   // From here on it must be able to say what it likes, whether anybody listens or not.
   child.stderr.removeAllListeners('data').resume()
-  child.stdout.removeAllListeners('data').on('data', (chunk: Buffer) => onOutput(chunk.toString()))
+  child.stdout.removeAllListeners('data').resume()
   const { rpc, http } = ports.groups as { rpc: string; http?: string }
   return {
     name,
@@ -140,58 +133,25 @@ export interface OursOptions {
   readonly what?: string
   /** The checkout that it runs of; default: this one. */
   readonly cwd?: string
-  /** Hears what it says once it serves. */
-  readonly onOutput?: (chunk: string) => void
 }
 
 export function ours(root: string, o: OursOptions = {}): Side {
-  const { name = 'ours', kv, options = [], node = [], env = {}, what = options.join(' '), onOutput, cwd } = o
+  const { name = 'ours', kv, options = [], node = [], env = {}, what = options.join(' '), cwd } = o
   const args = [...node, 'plugin/cli.ts', 'start', '--port', '0', '--http-port', '0', ...options]
   return {
     name,
     what: `fastify-seata, one process, ${kv === undefined ? 'default store' : `store ${kv}`}${what === '' ? '' : `; ${what}`}`,
     start() {
       const dir = makeDir(root, 'ours')
-      return startNode(name, [...args, '--kv', kv ?? `sqlite:${dir}`], dir, env, onOutput, cwd)
+      return startNode(name, [...args, '--kv', kv ?? `sqlite:${dir}`], dir, env, cwd)
     }
   }
 }
 
-/** Ours, with this share of the transactions traced, 0 to 1. */
-export function traced(root: string, kv: string | undefined, share: number, endpoint: string, limit?: string): Side {
-  return ours(root, {
-    name: `traced ${share * 100} %`,
-    kv,
-    options: limit ? ['--trace-limit', limit] : [],
-    env: {
-      OTEL_EXPORTER_OTLP_ENDPOINT: endpoint,
-      OTEL_TRACES_SAMPLER: 'parentbased_traceidratio',
-      OTEL_TRACES_SAMPLER_ARG: String(share)
-    },
-    what: `${share * 100} % of the transactions traced, spans sent by OTLP over http/protobuf`
-  })
-}
-
-/** A server of ours that runs already: `host:port[:pid[+pid…]]`. */
-export function running(address: string, httpPort: number | null): Side {
-  const [host, port, pid] = address.split(':')
-  const server: Server = {
-    name: 'ours',
-    host: host!,
-    port: Number(port),
-    healthPorts: httpPort === null ? [] : [httpPort],
-    pids: pid === undefined ? [] : pid.split('+').map(Number),
-    stop: () => Promise.resolve()
-  }
-  return { name: 'ours', what: 'fastify-seata, was running before the bench', start: () => Promise.resolve(server) }
-}
-
-export function stub(): Side {
-  return {
-    name: 'stub',
-    what: 'a server that answers at once and stores nothing',
-    start: () => startNode('stub', ['test/bench/stub.ts'], null)
-  }
+/** Starts a gateway in front of nodes or Java servers. */
+export function startGateway(upstream: readonly string[], cwd?: string): Promise<Server> {
+  const args = ['plugin/cli.ts', 'gateway', ...upstream, '--port', '0', '--http-port', '0']
+  return startNode('gateway', args, null, {}, cwd)
 }
 
 /** What no durable coordinator can be faster than, over this transport and on this disk. */
@@ -199,7 +159,7 @@ export function flushingStub(root: string): Side {
   const name = 'flushing stub'
   return {
     name,
-    what: 'as `stub`, but it answers only after the disk has flushed 4 KiB that were written after the request arrived',
+    what: 'a stub in Node.js that does nothing but flush 4 KiB to disk before it answers',
     start() {
       const dir = makeDir(root, 'stub')
       return startNode(name, ['test/bench/stub.ts', '--flush', join(dir, 'file')], dir)

@@ -1,62 +1,33 @@
-// The sides of a bench by their names on its command line.
-
+// The servers that can be compared, by their names on the command line.
+import { checkout, RELEASED } from '../upgrade/released.ts'
 import { ourCluster } from './cluster-side.ts'
-import { javaGateway, javaRelay } from './gateway-side.ts'
-import type { Options, SideName } from './options.ts'
-import { peer } from './peer-side.ts'
-import { flushingStub, ours, running, type Side, stub, traced } from './servers.ts'
+import { seata } from './peer-side.ts'
+import { DATA, flushingStub, ours, type Server, type Side } from './servers.ts'
 import { oursOnMariaDb } from './sql-side.ts'
-import { withStoreAlone } from './store-alone.ts'
-import { encrypted } from './tls-side.ts'
 
-/** None by chance: as far away as can be said. */
-const NEVER = ['--snapshot-interval', '86400', '--snapshot-records', '1000000000', '--snapshot-bytes', '100000000000']
+let fileServer: Promise<Server> | undefined
 
-export function sideOf(name: SideName, o: Options): Side {
-  const { dir, kv, running: address, runningHttpPort } = o
-  switch (name) {
-    case 'ours':
-      return address === undefined ? ours(dir, { kv }) : running(address, runningHttpPort)
-    case 'etcd':
-    case 'redis':
-      return withStoreAlone(name, ourCluster(name, 3))
-    case 'mariadb':
-      return oursOnMariaDb(dir)
-    case 'calm':
-      return ours(dir, { kv, name: 'no snapshots', options: NEVER })
-    case 'snapshots':
-      return ours(dir, { kv, name: 'snapshots', options: ['--snapshot-interval', '2'] })
-    case 'plain':
-      return ours(dir, { kv, name: 'plain' })
-    case 'tls':
-      return encrypted(dir, kv)
-    case 'one-fragment':
-      return ours(dir, { kv, name: '1 fragment', options: ['--fragments', '1'] })
-    case 'eight-fragments':
-      return ours(dir, { kv, name: '8 fragments', options: ['--fragments', '8'] })
-    case 'peer':
-      return peer(dir, { ...o.peer, logLevel: 'WARN' }, 'peer')
-    case 'peer-info':
-      return peer(dir, { ...o.peer, logLevel: 'INFO' }, 'peer INFO')
-    case 'peer-db':
-    case 'peer-file':
-    case 'peer-raft': {
-      const mode = name.slice('peer-'.length) as 'db' | 'file' | 'raft'
-      return peer(dir, { ...o.peer, mode, logLevel: 'WARN' }, `peer ${mode}`)
-    }
-    case 'gateway':
-      return javaGateway('peer')
-    case 'relay':
-      return javaRelay('peer')
-    case 'stub':
-      return stub()
-    case 'flushed':
-      return flushingStub(dir)
-  }
+/** The hot row needs this server too, so it stays warm until the process ends. */
+function seataOnFiles(): Side {
+  const side = seata(DATA, 'file')
+  return { ...side, start: async () => ({ ...(await (fileServer ??= side.start())), stop: async () => {} }) }
 }
 
-/** @param collector where spans go */
-export function sidesOf(o: Options, collector: string | null): Side[] {
-  const withTraces = o.traced.map((share) => traced(o.dir, o.kv, share, collector!, o.traceLimit))
-  return [...o.sides.map((name) => sideOf(name, o)), ...withTraces]
-}
+export const SIDES = {
+  ours: () => ours(DATA),
+  peers: () => oursOnMariaDb(DATA),
+  cluster: () => ourCluster(),
+  released: () => ours(DATA, { cwd: checkout(RELEASED.at(-1)!), what: 'the last release' }),
+  'released-cluster': () => ourCluster(checkout(RELEASED.at(-1)!)),
+  'seata-file': seataOnFiles,
+  'seata-db': () => seata(DATA, 'db'),
+  'seata-raft': () => seata(DATA, 'raft'),
+  stub: () => flushingStub(DATA)
+} satisfies Record<string, () => Side>
+
+/** What is published for each mode of Seata's server. The first side is its counterpart. */
+export const COMPARISONS = {
+  db: { sides: 'peers,seata-db', only: 'at' },
+  raft: { sides: 'cluster,seata-raft', only: 'at' },
+  file: { sides: 'ours,seata-file,stub', only: 'at,tcc,unmerged,empty' }
+} as const

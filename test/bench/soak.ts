@@ -91,7 +91,7 @@ const rounds = await Promise.all(
   gateways.map(async (gateway) => {
     const { port } = await gateway.ready()
     const server = { name: 'ours', host: '127.0.0.1', port, healthPorts: [], pids: [], stop: async () => {} }
-    const load = { workload: 'at', callers: null, connections: null, merge: true, shed: false, held: 0, warmup: 5 }
+    const load = { workload: 'at', callers: null, connections: null, merge: true, warmup: 5 }
     return runRound(server, { ...load, rate: rate / gateways.length, seconds: minutes * 60 })
   })
 )

@@ -13,14 +13,11 @@ export interface Workload {
   readonly hot: number
   /** Each belongs to transactions of a name of its own. */
   readonly tables: number
-  /** TM requests in MergedWarps as well; RM requests are unless told otherwise. */
+  /** Whether requests are sent in MergedWarps. By default, Java's RM does so and its TM does not. */
+  readonly mergeRm: boolean
   readonly mergeTm: boolean
   /** TM connections, and as many RM connections. */
   readonly connections: number
-  /** Registered connections that do nothing but send their heartbeats. */
-  readonly idle: number
-  /** Transactions that were begun before, with their branches, and live on. */
-  readonly held: number
 }
 
 const EMPTY: Workload = {
@@ -31,10 +28,9 @@ const EMPTY: Workload = {
   rows: 0,
   hot: 0,
   tables: 1,
+  mergeRm: true,
   mergeTm: false,
-  connections: 4,
-  idle: 0,
-  held: 0
+  connections: 4
 }
 const AT: Workload = {
   ...EMPTY,
@@ -49,6 +45,7 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
   empty: EMPTY,
   tcc: { ...EMPTY, what: 'begin, one TCC branch, commit', callers: 32, branches: 1, branchType: BranchType.TCC },
   at: AT,
+  unmerged: { ...AT, what: 'as `at`, but the RM does not merge its requests', mergeRm: false },
   at4: {
     ...AT,
     what: 'begin, four AT branches that lock four rows each, commit; no lock conflicts',
@@ -61,21 +58,12 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     rows: 2,
     hot: HOT_ROWS
   },
-  deduct: { ...AT, what: 'begin, one AT branch that locks one of 3,000,000 shared rows, commit', hot: 3_000_000 },
   tables: {
     ...AT,
     what: 'begin, one AT branch, commit; 64 kinds of transactions, each with a table of its own',
     tables: 64
   },
-  merged: { ...AT, what: 'as `at`, with begins and commits batched in MergedWarps as well', mergeTm: true },
-  idle: {
-    ...AT,
-    what: 'as `at`, over 64 connections, with 1,000 more connections that are idle',
-    callers: 64,
-    connections: 32,
-    idle: 1000
-  },
-  live: { ...AT, what: 'as `at`, while 100,000 other transactions are open', held: 100_000 }
+  merged: { ...AT, what: 'as `at`, with begins and commits batched in MergedWarps as well', mergeTm: true }
 }
 
 export const RESOURCES = { tcc: 'benchTccAction', at: 'jdbc:mysql://127.0.0.1:3306/bench' }

@@ -17,9 +17,8 @@ import { exceptionOrdinal } from '../../tc-core/wire/messages/codes.ts'
 import { parseVersion, V2_0_0 } from '../../tc-core/wire/messages/version.ts'
 import { savedResults } from '../interop/matrix.ts'
 import { SCENARIOS, SETTINGS } from '../interop/rounds.ts'
-import { fullTables } from './full-tables.ts'
 import { ROOT, read } from './markdown.ts'
-import { comparison, gains, oneProcess } from './performance.ts'
+import { fullTables, gains, hotRow } from './performance.ts'
 import { pluginOptionsFile } from './plugin-options.ts'
 import { seataSettingsPage } from './seata-settings.ts'
 import { tableOf } from './table.ts'
@@ -208,7 +207,7 @@ export const GENERATED: Readonly<Record<string, (path: string) => string>> = {
   'docs/cluster.md': (path) => filled(path, { settings: clusterSettings }),
   'docs/configuration.md': configurationPage,
   'docs/errors.md': errorsPage,
-  'docs/performance.md': (path) => filled(path, { comparison, single: oneProcess }),
+  'docs/performance.md': (path) => filled(path, { comparison: () => gains('en', true), sale: hotRow }),
   'docs/seata-settings.md': seataSettingsPage,
   'plugin/config/plugin-options.ts': pluginOptionsFile,
   'test/bench/results/README.md': (path) => filled(path, { results: fullTables })

@@ -1,29 +1,26 @@
-// Makes the measured tables of docs/performance.md and the READMEs from test/bench/results. All of them show one commit.
-import { COUNTERPARTS, formatted, ratioOf, spreadOf } from '../bench/report.ts'
-import { RESULTS, readResult } from '../bench/results.ts'
+// Makes the measured tables of the READMEs, docs/performance.md and test/bench/results/README.md from the results there.
+import type { SaleResult } from '../bench/hot-row/hot-row.ts'
+import { cell, formatted, ratioOf, spreadOf } from '../bench/report.ts'
+import { type Measured, type PartResult, RESULTS, readResult, type WorkloadResult } from '../bench/results.ts'
 import type { Round } from '../bench/round.ts'
-import { place } from './full-tables.ts'
 import { tableOf } from './table.ts'
 
 /** Seconds for 1,000 transactions are milliseconds for one. */
 const CPU = 'server CPU s per 1,000 tx'
-
-const SERVERS = {
-  ours: 'fastify-seata, one process',
-  'ours etcd': 'fastify-seata, three nodes on etcd',
-  'peer db': 'Seata, db mode on MariaDB',
-  'peer raft': 'Seata, raft mode, three servers',
-  'peer file': 'Seata, file mode'
-}
+const MODES = ['db', 'raft', 'file']
 
 const TEXTS = {
   en: {
-    intro: (cores: number) => `From Seata's server 2.0.0 to fastify-seata, on ${cores} cores:`,
-    head: ["mode of Seata's server", 'transactions per second', 'p99 latency, ms', 'CPU per transaction, ms']
+    intro: (cores: number) => `From a warm Seata 2.0.0 to fastify-seata, on ${cores} cores:`,
+    head: ["Seata's mode", 'transaction', 'per second', 'p99 latency, ms', 'CPU for each, ms'],
+    workloads: { at: 'one AT branch', tcc: 'one TCC branch', unmerged: 'AT, requests not merged', empty: 'no branch' },
+    weakest: ' (our weakest)'
   },
   zh: {
-    intro: (cores: number) => `从 Seata Server 2.0.0 换成 fastify-seata（${cores} 核）：`,
-    head: ['Seata Server 的存储模式', '每秒事务数', 'p99 延迟（ms）', '每个事务的 CPU 时间（ms）']
+    intro: (cores: number) => `从充分预热的 Seata 2.0.0 换成 fastify-seata（${cores} 核）：`,
+    head: ['Seata 的存储模式', '事务', '每秒事务数', 'p99 延迟（ms）', '每个事务的 CPU 时间（ms）'],
+    workloads: { at: '一个 AT 分支', tcc: '一个 TCC 分支', unmerged: 'AT，请求不合并', empty: '无分支' },
+    weakest: '（优势最小）'
   }
 }
 
@@ -32,60 +29,115 @@ function median(rounds: readonly Round[], server: string, figure: string, digits
   return spread === null ? '' : formatted(spread.median, digits)
 }
 
-function compared(folder: string) {
-  const found = readResult('db', folder)!
-  return { ...found, ...found.result.at! }
+function place({ machine, date }: Pick<PartResult, 'machine' | 'date'>): string {
+  const { commit, cores, cpu, memoryGb, kernel, node, fileSystem, java } = machine
+  const jvm = java ? `, Java ${/\d[\d._]*/.exec(java)?.[0] ?? java}` : ''
+  return `Commit ${commit}, ${date.slice(0, 10)}, ${cores} cores (${cpu}), ${memoryGb} GB, Linux ${kernel}, ${fileSystem}, Node ${node}${jvm}.`
 }
 
-/** What users of each mode of Seata's server gain. */
-export function gains(language: keyof typeof TEXTS, folder = RESULTS): string {
-  const { rounds, machine } = compared(folder)
-  const rows = Object.entries(COUNTERPARTS).map(([peer, ours]) => {
-    const change = (figure: string, digits = 0) =>
-      [peer, ours].map((server) => median(rounds, server, figure, digits)).join(' → ')
-    const times = formatted(ratioOf(rounds, ours, peer, 'tx/s')!.median, 1)
-    return [peer.replace('peer ', ''), `${change('tx/s')} (${times} ×)`, change('p99 ms'), change(CPU, 2)]
-  })
-  const { intro, head } = TEXTS[language]
-  return `${intro(machine.cores)}\n\n${tableOf(head, rows)}`
+function comparisons(folder: string): PartResult[] {
+  const parts = MODES.flatMap((mode) => readResult(mode, folder) ?? [])
+  if (new Set(parts.map(({ machine }) => machine.commit)).size > 1)
+    throw new Error('the comparisons are of different commits: measure all of them again')
+  return parts
 }
 
-export function comparison(folder = RESULTS): string {
-  const found = compared(folder)
-  const { rounds, commit } = found
-  const rows = Object.entries(SERVERS).map(([server, name]) => {
-    const { min, max } = spreadOf(rounds, server, 'tx/s')!
-    return [
+/** What users of each mode of Seata's server gain. Unless `all` are wanted, with AT and with the weakest workload. */
+export function gains(language: keyof typeof TEXTS, all = false, folder = RESULTS): string {
+  const { intro, head, workloads, weakest } = TEXTS[language]
+  const parts = comparisons(folder)
+  const cases = parts.flatMap(({ part, sides, result }) =>
+    Object.entries(result).map(([workload, { rounds }]) => {
+      const [ours = '', theirs = ''] = sides.map(({ name }) => name)
+      const change = (figure: string, digits = 0) =>
+        [theirs, ours].map((server) => median(rounds, server, figure, digits)).join(' → ')
+      return {
+        part,
+        workload: workload as keyof typeof workloads,
+        change,
+        times: ratioOf(rounds, ours, theirs, 'tx/s')!.median
+      }
+    })
+  )
+  const least = Math.min(...cases.map(({ times }) => times))
+  const rows = cases
+    .filter(({ workload, times }) => all || workload === 'at' || times === least)
+    .map(({ part, workload, change, times }) => [
+      part,
+      workloads[workload] + (times === least ? weakest : ''),
+      `${change('tx/s')} (${formatted(times, 1)} ×)`,
+      change('p99 ms'),
+      change(CPU, 3)
+    ])
+  return all
+    ? `${tableOf(head, rows)}\n\n${place(parts[0]!)}`
+    : `${intro(parts[0]!.machine.cores)}\n\n${tableOf(head, rows)}`
+}
+
+const readSales = () => readResult<{ warmUps: WorkloadResult['warmUps']; sales: SaleResult[] }>('hot-row')!
+
+export function hotRow(): string {
+  const { sides, result } = readSales()
+  const of = (name: string) => result.sales.filter(({ side }) => side === name)
+  const text = (sale: SaleResult) => `${sale.commitsPerSecond}/s, ${formatted(sale.gaveUpPercent, 1)} %`
+  const rows = sides.map(({ name, what }) => [what, ...of(name).map(text)])
+  return tableOf(['commits, and transactions that give up', ...of(sides[0]!.name).map(({ what }) => what)], rows)
+}
+
+const COLUMNS = [
+  ['with phase two', 'tx/s with phase two', 0],
+  ['p50 ms', 'p50 ms', 1],
+  ['p99 ms', 'p99 ms', 1],
+  ['CPU ms per tx', CPU, 3],
+  ['memory MB', 'resident MB', 0],
+  ['other work, cores', 'other CPU, cores', 2]
+] as const
+
+function comparisonSection(found: PartResult): string[] {
+  const rows = Object.entries(found.result).flatMap(([workload, { rounds, warmUps }]) =>
+    found.sides.map(({ name }) => [
+      workload,
       name,
-      `${median(rounds, server, 'tx/s')} (${formatted(min, 0)}–${formatted(max, 0)})`,
-      median(rounds, server, 'tx/s, phase two included'),
-      median(rounds, server, 'p50 ms', 1),
-      median(rounds, server, 'p99 ms', 1),
-      median(rounds, server, CPU, 2),
-      median(rounds, server, 'resident MB')
-    ]
-  })
-  const head = ['server', 'tx/s (range)', 'tx/s with phase two', 'p50 ms', 'p99 ms', 'CPU ms per tx', 'memory MB']
-  return `${tableOf(head, rows)}\n\n${howMeasured(rounds)} Commit ${commit}, ${place(found)}`
+      String(warmUps.find((one) => one.name === name)!.seconds),
+      cell(spreadOf(rounds, name, 'tx/s'), 0),
+      ...COLUMNS.map(([, figure, digits]) => median(rounds, name, figure, digits))
+    ])
+  )
+  const { round, seconds } = Object.values(found.result)[0]!.rounds.at(-1)!
+  return [
+    `## Seata in ${found.part} mode`,
+    `${place(found)} ${round} rounds of ${Math.round(seconds)} s.`,
+    found.sides.map(({ name, what }) => `- ${name}: ${what}`).join('\n'),
+    tableOf(['workload', 'server', 'warm-up s', 'tx/s', ...COLUMNS.map(([name]) => name)], rows)
+  ]
 }
 
-/** Results of another commit than the comparison's are not shown. */
-export function oneProcess(folder = RESULTS): string {
-  const { commit } = compared(folder)
-  const workloads = Object.values(readResult('tls-peak', folder)?.result ?? {}).filter((one) => one.commit === commit)
-  if (workloads.length === 0) return `Not measured at commit ${commit}.`
-  const rows = workloads.map(({ what, rounds }) => [
-    what,
-    median(rounds, 'plain', 'tx/s'),
-    median(rounds, 'plain', 'p50 ms', 1),
-    median(rounds, 'plain', 'p99 ms', 1),
-    median(rounds, 'TLS', 'tx/s')
+function salesSection(): string[] {
+  const found = readSales()
+  const { warmUps, sales } = found.result
+  const times = warmUps.map(({ name, seconds }) => `${name} ${seconds} s`).join(', ')
+  const head = ['server', 'sale', 'commits/s', 'give up, %', 'gave up in the first 5 s']
+  const rows = sales.map((one) =>
+    [one.side, one.what, one.commitsPerSecond, one.gaveUpPercent, one.gaveUpAtOnset].map(String)
+  )
+  const sides = found.sides.map(({ name, what }) => `- ${name}: ${what}`).join('\n')
+  return [
+    '## One hot row',
+    `${place(found)} One run of ${sales[0]!.seconds} s each. Warm-up: ${times}.`,
+    sides,
+    tableOf(head, rows)
+  ]
+}
+
+function soakSection(): string[] {
+  const found = readResult<Record<string, Measured>>('soak')!
+  const tables = Object.values(found.result).flatMap(({ table }) => [
+    `${table.title}. ${table.what}`,
+    tableOf(table.head, table.rows)
   ])
-  const head = ['transaction', 'tx/s', 'p50 ms', 'p99 ms', 'tx/s with TLS']
-  return `${tableOf(head, rows)}\n\n${howMeasured(workloads[0]!.rounds)}`
+  return ['## Soak run', place(found), ...tables]
 }
 
-function howMeasured(rounds: readonly Round[]): string {
-  const { callers, seconds } = rounds[0]!
-  return `Medians of ${Math.max(...rounds.map(({ round }) => round))} rounds of ${Math.round(seconds)} s, with ${callers} callers.`
+export function fullTables(): string {
+  return [...comparisons(RESULTS).flatMap(comparisonSection), ...salesSection(), ...soakSection()].join('\n\n')
 }

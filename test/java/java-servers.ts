@@ -31,7 +31,6 @@ export async function startJavaServers(t: ExecutionContext, mode: Mode, jvm: str
     logLevel: 'WARN',
     heap: '512m',
     flush: 'async',
-    pinned: false,
     jvm: ['-XX:TieredStopAtLevel=1', ...RETRY_ALL, ...jvm]
   } as const
   const peer = await startPeer(options, (child) => t.teardown(() => child.kill('SIGKILL')), store)

@@ -7,7 +7,6 @@ import { connect } from 'node:net'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { freePort } from '../../support/ports.ts'
-import { ON_JAVA_CORE } from '../cores.ts'
 
 export interface PeerOptions {
   /** Where it keeps its store, logs and configuration. */
@@ -24,8 +23,6 @@ export interface PeerOptions {
   readonly flush: 'async' | 'sync'
   /** Further options of the JVM, Seata's own as -Dseata.<key>=<value>. */
   readonly jvm: readonly string[]
-  /** Whether it runs on a core of its own. */
-  readonly pinned: boolean
 }
 
 export interface PeerMember {
@@ -68,7 +65,7 @@ export function javaVersion(): string | null {
 }
 
 /** At WARN the peer is also spared Netty's leak detection; at INFO it runs as it is shipped. */
-export function tuning(logLevel: PeerOptions['logLevel']): string[] {
+function tuning(logLevel: PeerOptions['logLevel']): string[] {
   return logLevel === 'WARN' ? ['-Dio.netty.leakDetection.level=disabled'] : []
 }
 
@@ -164,8 +161,8 @@ function launch(o: PeerOptions, member: Member, lib: string): ChildProcess {
   const server = ['-cp', join(lib, '*'), 'io.seata.server.ServerApplication', '-h', HOST, '-p', String(port)]
   const log = openSync(join(dir, 'out.log'), 'w')
   const stdio = ['ignore', log, log] as const
-  const [command, ...args] = [...(o.pinned ? ON_JAVA_CORE : []), 'java', '-server', ...memory, ...ADD_OPENS, ...own]
-  const child = spawn(command!, [...args, ...server], { cwd: dir, stdio: [...stdio] })
+  const args = ['-server', ...memory, ...ADD_OPENS, ...own]
+  const child = spawn('java', [...args, ...server], { cwd: dir, stdio: [...stdio] })
   closeSync(log)
   return child
 }

@@ -1,0 +1,97 @@
+// Compares servers under the same load: each is started once, warmed for each workload, and measured in turn with the others.
+import { parseArgs } from 'node:util'
+import { namesOf, positive } from './arguments.ts'
+import { javaVersion } from './java-server/peer.ts'
+import { describeMachine } from './proc.ts'
+import { table } from './report.ts'
+import { type WorkloadResult, writeResult } from './results.ts'
+import { type Round, runRound } from './round.ts'
+import { DATA, type Server } from './servers.ts'
+import { COMPARISONS, SIDES } from './sides.ts'
+import { checkPublishable, warmUp } from './warm-up.ts'
+import { WORKLOADS } from './workloads.ts'
+
+/** Each round has a new load program, which needs this time for itself (s). */
+const LEAD_SECONDS = 0.7
+/** Whole seconds, because Seata's server does phase two of AT once a second. */
+const PERIOD_SECONDS = 2
+
+function readOptions(args: string[]) {
+  const { values, positionals } = parseArgs({
+    args,
+    allowPositionals: true,
+    options: {
+      sides: { type: 'string' },
+      only: { type: 'string' },
+      callers: { type: 'string' },
+      rounds: { type: 'string', default: '3' },
+      seconds: { type: 'string', default: '3' },
+      'max-warmup': { type: 'string', default: '600' },
+      publish: { type: 'boolean', default: false }
+    }
+  })
+  const part = namesOf(positionals[0] ?? 'file', COMPARISONS)[0]!
+  if (values.publish && (values.sides || values.only || values.callers))
+    throw new Error('--publish takes the sides, workloads and callers of its comparison')
+  return {
+    part,
+    publish: values.publish,
+    sides: namesOf(values.sides ?? COMPARISONS[part].sides, SIDES),
+    workloads: namesOf(values.only ?? COMPARISONS[part].only, WORKLOADS),
+    callers: values.callers === undefined ? null : positive(values.callers),
+    rounds: positive(values.rounds),
+    seconds: positive(values.seconds),
+    maxWarmup: positive(values['max-warmup'])
+  }
+}
+
+/** Rejects after a wrong answer, or if a branch gets no phase two. */
+async function run(server: Server, workload: string, callers: number | null, seconds: number, number = 0) {
+  const load = { workload, callers, connections: null, merge: WORKLOADS[workload]!.mergeRm, rate: null }
+  const round = await runRound(server, { ...load, warmup: LEAD_SECONDS, seconds }, number)
+  if (round.errors > 0) throw new Error(`${server.name}: ${JSON.stringify(round.errorTexts)}`)
+  if (round.owedForEver > 0) throw new Error(`${server.name}: ${round.owedForEver} branches got no phase two`)
+  return round
+}
+
+export async function warmServer(server: Server, workload: string, maxSeconds: number, callers: number | null = null) {
+  const period = async () => {
+    const { transactions, serverCpuSeconds, compilerSeconds } = await run(server, workload, callers, PERIOD_SECONDS)
+    return { transactions, cpuSeconds: serverCpuSeconds!, compilerSeconds: compilerSeconds ?? 0 }
+  }
+  return { name: server.name, ...(await warmUp(server.name, maxSeconds, period)) }
+}
+
+export async function compare(args: string[]): Promise<void> {
+  const o = readOptions(args)
+  const machine = { ...describeMachine(DATA), java: javaVersion() }
+  if (o.publish) checkPublishable(machine.commit, [])
+  console.log(`commit ${machine.commit}, ${machine.cores} cores, load average ${machine.loadAverage.toFixed(1)}`)
+  const sides = o.sides.map((name) => ({ ...SIDES[name](), name }))
+  const servers: Server[] = []
+  for (const { name, start } of sides) servers.push({ ...(await start()), name })
+
+  const result: Record<string, WorkloadResult> = {}
+  for (const workload of o.workloads) {
+    const { what } = WORKLOADS[workload]!
+    console.log(`\n${workload}: ${what}`)
+    const warmUps = []
+    // Ours come last: V8 drops the code of a process that has been idle for minutes.
+    for (const server of servers.toReversed()) warmUps.push(await warmServer(server, workload, o.maxWarmup, o.callers))
+    if (o.publish) checkPublishable(machine.commit, warmUps)
+    const rounds: Round[] = []
+    for (let number = 1; number <= o.rounds; number++)
+      for (const server of number % 2 === 1 ? servers : servers.toReversed())
+        rounds.push(await run(server, workload, o.callers, o.seconds, number))
+    console.log(table(rounds))
+    result[workload] = { what, warmUps, rounds }
+  }
+  for (const server of servers) await server.stop()
+  const head = {
+    part: o.part,
+    date: new Date().toISOString(),
+    machine,
+    sides: sides.map(({ name, what }) => ({ name, what }))
+  }
+  console.log(`\nall rounds: ${writeResult({ ...head, result }, o.publish ? undefined : DATA)}`)
+}
