@@ -117,6 +117,8 @@ export interface GatewayProcess {
 }
 
 export class Cluster {
+  /** Whether a node may end its start with this error. */
+  isRightToRefuse = (_error: Error) => false
   readonly network: Network
   readonly random: Random
   readonly nodes: Slot<ClusterNode>[]
@@ -192,7 +194,7 @@ export class Cluster {
     node
       .listen()
       .then(() => node.start(`${machine.host}:7191`))
-      .catch((error) => machine.enter(() => this.#failed(error)))
+      .catch((error) => machine.enter(() => (this.isRightToRefuse(error) ? node.kill() : this.#failed(error))))
     return node
   }
 

@@ -15,6 +15,8 @@ export const FAILED_SEEDS: Readonly<Record<number, string>> = {
   1300493: 'a node with stale reads saw the counter of a living node stand still, and replaced it',
   7839503:
     'a gateway counted a wait twice, could not encode its length, and dropped its links several hundred times a second',
+  2812475:
+    'a node rightly refused to start on an emptied first store beside a further one, and that counted as a crash',
   3000624: 'an ended transaction was not found by its XID, because the clock of its leader was wrong by hours',
   3000980: 'the history was read through a gateway that had just started, and was still connecting'
 }

@@ -44,6 +44,7 @@ export class StoreLoss {
       kv.goBack(new Map([...[...copy].filter(isLost), ...[...kv.values].filter((entry) => !isLost(entry))]))
       // The judges know only the first value of a key, so they cannot follow a log that goes on in place of a record that was never confirmed.
       kv.onRewrite = (key) => this.#isNextRecord(key) && done()
+      cluster.isRightToRefuse = ({ message }) => letter === 'A' && message.endsWith('the first store is empty')
       neighbour?.start()
     })
     time.at(lostAt + NOTICE_MS, () => {
