@@ -123,6 +123,8 @@ for (const [manager, install] of Object.entries(MANAGERS)) {
   for (const [from, make] of Object.entries(SOURCES)) {
     for (const [age, { packages, sdk }] of Object.entries(SHARED)) {
       longTest(`${manager}, from ${from}: an app with the ${age} libraries compiles, and gets the spans`, async (t) => {
+        // From a git URL, the project is installed and built first.
+        t.timeout(3_600_000)
         const source = await make()
         const app = newApp(t, { ...packages, 'fastify-seata': source, '@types/node': '24' })
         await install(app, source)

@@ -85,7 +85,7 @@ withJaeger(
     t.is(await runQueries(DASHBOARDS.trace, { jaeger }, { trace: trace!.traceID }), 1)
     const { tags, startTime } = trace!.spans.find(({ operationName }) => operationName === 'seata.transaction')!
     // Grafana's tables show the duration of the span that starts first.
-    t.is(startTime, Math.min(...trace!.spans.map((span) => span.startTime)))
+    t.true(startTime <= trace!.spans.find(({ operationName }) => operationName === 'seata.TC/GlobalBegin')!.startTime)
     t.like(Object.fromEntries(tags.map(({ key, value }) => [key, value])), {
       'seata.cause': 'lock-conflict',
       'seata.cause.row': row,
