@@ -265,7 +265,7 @@ const searches = dashboard(
     [traces('Recent', {}), traces('Slower than $slow', { minDuration: '$slow' })],
     [
       // In front of Java servers, the outcome is not on the transaction's own span.
-      traces('Failed', { operation: '', tags: 'error=true' }),
+      traces('Rolled back', { operation: '', tags: 'error.type=rolled-back' }),
       traces('Rolled back: $cause', { tags: 'seata.cause=$cause' })
     ],
     'Search: fill in a box above',
