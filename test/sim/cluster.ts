@@ -194,7 +194,7 @@ export class Cluster {
     node
       .listen()
       .then(() => node.start(`${machine.host}:7191`))
-      .catch((error) => machine.enter(() => (this.isRightToRefuse(error) ? node.kill() : this.#failed(error))))
+      .catch((error) => machine.enter(() => (this.isRightToRefuse(error) ? machine.kill() : this.#failed(error))))
     return node
   }
 
