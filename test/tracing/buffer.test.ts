@@ -105,14 +105,14 @@ test('the console samples everything at a low load, and little at a high one or 
   const weightAt = (perSecond: number, requests: number) => {
     const tracing = new Tracing({ provider: null, buffer: new SpanBuffer() })
     let weight = 0
-    for (let i = 0; i < 10 * perSecond; i++) {
+    for (let i = 0; i < 20 * perSecond; i++) {
       const now = T + Math.floor(i / perSecond) * 1000
       for (let n = 0; n < requests; n++) tracing.requests.add(now)
       weight = tracing.sample(now) || weight
     }
     return weight
   }
-  t.deepEqual([weightAt(30, 6), weightAt(4_000, 3), weightAt(30, 24)], [1, 800, 8])
+  t.deepEqual([weightAt(30, 6), weightAt(4_000, 3), weightAt(30, 24)], [1, 2_000, 16])
 })
 
 test('of a flood of slow durations few are taken, and a slower one always', (t) => {

@@ -241,7 +241,7 @@ test.serial('ten questions at 3 a.m.', async (t) => {
   await row('Rollback failed', dirty).waitFor()
   await row('Alert opened', 'One more failure stops the store').waitFor()
   await prints(
-    'events',
+    'events --limit 1000',
     new RegExp(`node lost +${killed}`),
     /rm disconnected +account-service/,
     'transaction rollback-failed'
