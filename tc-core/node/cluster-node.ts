@@ -229,7 +229,13 @@ export class ClusterNode {
       clock: runtime,
       logger,
       directory: this.#directory,
-      request: (request) => strays.request(request),
+      request: (request) => {
+        if (this.log.isUnused) {
+          this.log.isUnused = false
+          this.#tellOtherSide()
+        }
+        strays.request(request)
+      },
       resources: (resourceIds) => this.#replicas.resources(resourceIds),
       up: (gateway) => this.#introduce(gateway)
     })
@@ -327,6 +333,7 @@ export class ClusterNode {
     const data = readView(json)
     const { log } = this.#cluster
     this.#otherData.set(connection, name, data)
+    this.#checkGeneration()
     // This node may never dial the other one: its log has other members, or it reads no new names and addresses after a loss.
     if (this.#otherData.isOther(connection)) return void connection.send(viewFrame(log))
     connection.send(this.#replicas.followsFrame())
@@ -484,16 +491,21 @@ export class ClusterNode {
       this.#clusterReadAt = now
       for (const announcement of Object.values(this.#announcements)) announcement.expire()
       void this.#cluster.look()
-      this.#checkGeneration(now)
+      this.#checkGeneration()
+      this.#tellOtherSide()
     }
     this.#decide()
   }
 
-  /** Closes a store that the cluster has left, and tells the other side, which then no longer counts this node. */
-  #checkGeneration(now: number): void {
-    const evidence = this.#otherData.checkOutdated(now)
+  /** Closes a store that the cluster has left. */
+  #checkGeneration(): void {
+    const evidence = this.#otherData.checkOutdated(this.#runtime.steady())
     if (evidence !== null) void this.#factory.losses.recordMove(this.#factory.shared.storage, evidence)
-    if (this.log.hasMoved) for (const link of this.#otherData.links) link.send(viewFrame(this.log))
+  }
+
+  /** Nodes with other data need to know whether this store is in use, or closed. */
+  #tellOtherSide(): void {
+    for (const link of this.#otherData.links) link.send(viewFrame(this.log))
   }
 
   /** Decides at the end of this turn of the event loop, because several things may change in one turn. */

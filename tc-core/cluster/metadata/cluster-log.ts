@@ -60,6 +60,8 @@ export class ClusterLog {
   readonly state = new ClusterState()
   /** The store says that another copy of its data is in use. */
   hasMoved = false
+  /** No gateway has sent this node a request over a link yet. */
+  isUnused = true
   readonly #options: ClusterLogOptions & LogAccess
   readonly #keys: Keys
   readonly #protocol: Protocol

@@ -19,7 +19,8 @@ export function viewFrame(log: ClusterLog): f.LinkFrame {
       stores: state.stores.count,
       generation: state.stores.generation,
       isPinned: log.isPinned || undefined,
-      hasMoved: log.hasMoved || undefined
+      hasMoved: log.hasMoved || undefined,
+      isUnused: log.isUnused || undefined
     })
   }
 }
@@ -31,12 +32,13 @@ export interface NodeData {
   readonly version: number
   readonly isPinned?: boolean | undefined
   readonly hasMoved?: boolean | undefined
+  readonly isUnused?: boolean | undefined
 }
 
 export function readView(json: string): NodeData {
-  const { born, generation, version, isPinned, hasMoved } = JSON.parse(json) as Omit<NodeData, 'id'> & {
+  const { born, generation, version, isPinned, hasMoved, isUnused } = JSON.parse(json) as Omit<NodeData, 'id'> & {
     born: string
     generation?: number
   }
-  return { id: withGeneration(storeIdOf(born), generation), version, isPinned, hasMoved }
+  return { id: withGeneration(storeIdOf(born), generation), version, isPinned, hasMoved, isUnused }
 }

@@ -3,6 +3,7 @@
 import type { LinkFrame } from '../../link/link-frames.ts'
 import { generationOf, isSameOrigin } from '../../link/store-id.ts'
 import type { ClusterLog } from '../metadata/cluster-log.ts'
+import { isTransient } from '../metadata/transient.ts'
 import type { NodeData } from '../metadata/view-frame.ts'
 
 /** Time for a node that has just started to hear from its own side too (ms). */
@@ -61,6 +62,9 @@ export class OtherData {
     const isOutvoted = other !== null && isSameOrigin(other.id, fullId) && other.names.length > remaining.length
     this.#outvotedSince = isOutvoted ? (this.#outvotedSince ?? now) : null
     if (!isOutvoted || now - this.#outvotedSince! < OUTVOTED_MS) return null
+    // Nodes that every gateway ignores have done nothing, and this store may have the only good data. A peer has its own gateway.
+    const others = [...this.#nodes.values()].filter(({ id }) => id === other.id)
+    if (others.every(({ name, isUnused }) => isUnused && !isTransient(name))) return null
     return `${other.names.join(', ')} went on with the copy ${other.id}, and this one (${fullId}) lacks what they did`
   }
 

@@ -114,6 +114,18 @@ test('a rolling restart with the URL from before a move does not go back to the 
   t.true(await locks(restarted.client, 'held:3'))
 })
 
+test('a majority on the old store that no gateway has used does not close the new one', async (t) => {
+  const { cluster } = await moved(t, 'A', 'C')
+  const { client } = await cluster.running(['C'])
+  t.true(await locks(client, 'held:1'))
+  const forgotten = [await cluster.start(2, 'A'), await cluster.start(3, 'A')]
+  await cluster.advance(10_000)
+  t.false(cluster.values('C').has(HALT))
+  for (const node of forgotten) node.kill()
+  await cluster.advance(3_000)
+  t.deepEqual([await locks(client, 'held:1'), await locks(client, 'held:2')], [false, true])
+})
+
 test('a node on a restored copy does not close the store while its other members are down', async (t) => {
   const { cluster } = await moved(t, 'A', 'C')
   const nodes = [await cluster.start(1, 'A'), await cluster.start(2, 'C')]
