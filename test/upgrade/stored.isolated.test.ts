@@ -9,6 +9,7 @@ import { createApp } from '../../plugin/server/http.ts'
 import { startNode } from '../../plugin/server/node-command.ts'
 import { startApp } from '../support/app.ts'
 import { temporaryDirectory } from '../support/directory.ts'
+import { eventually } from '../support/eventually.ts'
 import { setTime } from '../support/time-of-day.ts'
 import { StandIn as Etcd, StandInData } from '../tc-core/storage/etcd/server.ts'
 import { StandIn as Redis } from '../tc-core/storage/redis/stand-in.ts'
@@ -52,7 +53,9 @@ const OPEN: Readonly<Record<string, (t: ExecutionContext, values: Values) => Pro
     const app = createApp('silent', process.stderr)
     const { link } = await startNode(configure({ name: 'n1', link: '127.0.0.1:0', httpPort: 0, kv }, 'node'), app)
     t.teardown(() => app.close())
-    const { port } = await startApp(t, { nodes: link })
+    const { app: gateway, port } = await startApp(t, { nodes: link })
+    // The node first waits for the stored cluster's other members, and requests only wait 5 s for a leader.
+    await eventually(async () => (await gateway.inject('/health')).statusCode === 200, 'a leader for each fragment')
     const detail = async () => (await app.inject('/health/detail')).json() as { fragments: Counts[] }
     return { port, counts: async () => countsOf((await detail()).fragments) }
   }
