@@ -1,5 +1,5 @@
 // `npm run bench:gate`: this checkout against the last release or `--base COMMIT`, in short alternating rounds. A loss of more than 15 % fails.
-// With `--traces`, it runs against itself without the traces of the console.
+// With `--traces`, it runs against itself without the traces of the console. Both then run at once: rounds in turn differ by far more than traces cost.
 // The last line is `N passed, N failed`.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -21,7 +21,7 @@ const { values } = parseArgs({
 })
 
 const LEAST = 0.85
-const FIRST_WARMUP = 4
+const FIRST_WARMUP = values.traces ? 20 : 4
 const WARMUP = 0.3
 
 function end(passed: boolean): never {
@@ -36,7 +36,7 @@ async function series(servers: readonly Server[]): Promise<number[]> {
   const common = { callers: null, connections: null, merge: true, rate: null }
   for (let i = 0; i < Number(values.rounds); i++) {
     const number = rounds.length / servers.length + 1
-    for (const server of number % 2 === 1 ? servers : servers.toReversed()) {
+    const measure = async (server: Server) => {
       const times = { warmup: number === 1 ? FIRST_WARMUP : WARMUP, seconds: Number(values.seconds) }
       const round = await runRound(server, { workload: values.workload, ...common, ...times }, number)
       if (round.errors > 0) {
@@ -45,6 +45,9 @@ async function series(servers: readonly Server[]): Promise<number[]> {
       }
       rounds.push(round)
     }
+    const ordered = number % 2 === 1 ? servers : servers.toReversed()
+    if (values.traces) await Promise.all(ordered.map(measure))
+    else for (const server of ordered) await measure(server)
     const [now, before] = servers.map(({ name }) => rounds.findLast((round) => round.server === name)!.txPerSecond)
     console.log(
       `  round ${number}: ${Math.round(now!)} and before ${Math.round(before!)} tx/s: ${(now! / before!).toFixed(2)}`
@@ -69,7 +72,7 @@ for (const server of servers) await server.stop()
 const cpu = ratioOf(rounds, 'ours', 'before', 'server CPU s per 1,000 tx')!
 const { median, min, max } = spread(ratios)!
 console.log(
-  `tx/s: ${median.toFixed(2)} of ${base} (${min.toFixed(2)} to ${max.toFixed(2)}); CPU per transaction: ${cpu.median.toFixed(3)}`
+  `tx/s: ${median.toFixed(2)} of ${base} (${min.toFixed(2)} to ${max.toFixed(2)}); CPU per transaction: ${cpu.median.toFixed(3)} (${cpu.min.toFixed(3)} to ${cpu.max.toFixed(3)})`
 )
 const lost = isLoss(ratios, LEAST)
 if (lost) console.log(`a loss of more than ${Math.round((1 - LEAST) * 100)} %`)
