@@ -13,6 +13,10 @@ export interface TraceHead {
   applications: string[]
   /** The last known status; empty if nothing is decided. */
   status: string
+  /** The leader has recorded this end. Clients may be told another status, for example when they report late. */
+  isConfirmed: boolean
+  /** The begin or a call to an RM has failed. Any other request that fails says nothing about the outcome. */
+  isHindered: boolean
   /** Something went wrong, even if the transaction has committed. */
   hasErrors: boolean
   /** Unix ms. `ended` is 0 until the end is known. */
@@ -30,9 +34,10 @@ export const RANKS = 2 ** 32
 export const MAX_NAME = 200
 const MAX_APPLICATIONS = 16
 const FINAL = new Set(['Committed', 'Rollbacked', 'TimeoutRollbacked'])
-const FINE = new Set(['', 'Begin', 'Committing', 'AsyncCommitting', 'Committed'])
+const FINE = new Set(['', 'Begin', 'Committing', 'AsyncCommitting', 'Committed', 'Finished'])
+/** Answers that do not say how a transaction has ended. */
+const VAGUE = new Set(['', 'UnKnown', 'Finished'])
 
-export const isFinal = (status: string): boolean => FINAL.has(status)
 /** It was rolled back, or its phase two does not succeed. */
 export const isFailure = (status: string): boolean => !FINE.has(status)
 
@@ -49,6 +54,8 @@ export function newHead(xid: string, start: number): TraceHead {
     application: '',
     applications: [],
     status: '',
+    isConfirmed: false,
+    isHindered: false,
     hasErrors: false,
     start,
     last: start,
@@ -70,6 +77,7 @@ export function noteSpan(head: TraceHead, span: Span, end: number): void {
   const error = textOf(span, 'error.type')
   // Clients ask again for a locked row.
   head.hasErrors ||= error !== '' && !error.startsWith('LockKeyConflict')
+  head.isHindered ||= error !== '' && (name === BEGIN || isRmCall(name))
   const application = textOf(span, Attribute.Application)
   const { applications } = head
   if (application !== '' && applications.length < MAX_APPLICATIONS && !applications.includes(application))
@@ -82,10 +90,12 @@ export function noteSpan(head: TraceHead, span: Span, end: number): void {
   // A Java server tells nobody of a timeout.
   if (name === RM_CALL.rollback) head.status ||= 'Rollbacking'
   const status = textOf(span, Attribute.Status)
-  // Finished does not say how.
-  if (status !== '' && status !== 'Finished' && (isRoot || !isFinal(head.status))) head.status = status
+  // A saga may end as Finished.
+  const isEnd = FINAL.has(status) || (isRoot && status === 'Finished')
+  if ((isRoot && isEnd) || (head.ended === 0 && !VAGUE.has(status))) head.status = status
+  head.isConfirmed ||= isRoot && isEnd
   // Whoever asks again later does not make the transaction longer.
-  if (isFinal(status) && (isRoot || head.ended === 0 || span.start <= head.ended))
+  if (isEnd && (isRoot || head.ended === 0 || span.start <= head.ended))
     head.ended = Math.max(head.ended, isRoot ? endOf(span, status, end) : end)
 }
 
@@ -94,16 +104,20 @@ function endOf({ events }: Span, status: string, end: number): number {
   return events.find((one) => one.name === EventName.Status && one.attributes[Attribute.Status] === status)?.at ?? end
 }
 
+const certaintyOf = ({ isConfirmed, ended }: TraceHead) => Number(isConfirmed) + Number(ended > 0)
+
 /** Combines what two processes know of a trace. */
 export function mergeHeads(a: TraceHead, b: TraceHead): TraceHead {
-  const isLater = a.ended > 0 === b.ended > 0 ? a.last > b.last : a.ended > 0
+  const isBetter = (certaintyOf(a) - certaintyOf(b) || a.last - b.last) > 0
   return {
     xid: a.xid,
     rank: a.rank,
     name: a.name || b.name,
     application: a.application || b.application,
     applications: [...new Set([...a.applications, ...b.applications])],
-    status: isLater ? a.status || b.status : b.status || a.status,
+    status: isBetter ? a.status || b.status : b.status || a.status,
+    isConfirmed: a.isConfirmed || b.isConfirmed,
+    isHindered: a.isHindered || b.isHindered,
     hasErrors: a.hasErrors || b.hasErrors,
     start: Math.min(a.start, b.start),
     last: Math.max(a.last, b.last),

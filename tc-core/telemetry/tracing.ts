@@ -2,7 +2,7 @@
 // OpenTelemetry's API to the given provider. See docs/tracing.md.
 import type { Context, Span as SdkSpan, SpanContext, Tracer, TracerProvider } from '@opentelemetry/api'
 import { lazy } from '../base/lazy.ts'
-import { unixNow } from '../base/runtime.ts'
+import { systemRuntime, unixNow } from '../base/runtime.ts'
 import { isSampled, parseTraceparent } from '../base/traceparent.ts'
 import { parseClientId } from '../wire/client-id.ts'
 import { BranchStatus, branchStatusName, GlobalStatus } from '../wire/messages/codes.ts'
@@ -190,7 +190,8 @@ export class Tracing {
   /** Whether the console gets an outline of something that was not sampled, now that its duration and outcome are known. */
   wantsOutline(ms: number, hasFailed: boolean): boolean {
     if ((ms < SLOW_MS && !hasFailed) || !this.buffer || this.#perSecond === 0) return false
-    const now = traceTime()
+    // Under overload every transaction gets here, so the clock is read only once for each turn.
+    const now = systemRuntime.now()
     return this.#slowest.take(ms, now) || (hasFailed && this.#failures.take(now))
   }
 

@@ -156,3 +156,38 @@ test('pauses between attempts count for what failed, and of parallel calls the l
   )
   t.is(cause.text, 'a took 960 of 1,030 ms, with retries after no-answer')
 })
+
+test('a commit without a clear answer is no failure, but a refused begin is', (t) => {
+  const outcomeAfter = (name: string, values: Values) => {
+    const { buffer, span } = recorder()
+    span(XID, name, 0, 1, values)
+    return waterfall(buffer).outcome
+  }
+  t.is(outcomeAfter(COMMIT, { 'error.type': 'FailedStore' }), 'open')
+  t.is(outcomeAfter(COMMIT, { [Attribute.Status]: 'UnKnown' }), 'open')
+  t.is(outcomeAfter(BEGIN, { 'error.type': 'BeginFailed' }), 'failed')
+})
+
+test('the end at the leader counts, whatever a late client is told', (t) => {
+  for (const status of ['TimeoutRollbacked', 'Finished']) {
+    const [gateway, node] = [recorder(), recorder()]
+    node.span(XID, SpanName.Transaction, 0, 10, { [Attribute.Status]: status })
+    gateway.span(XID, 'seata.TC/GlobalReport', 20, 21, COMMITTED)
+    t.is(waterfall(gateway.buffer, node.buffer).status, status)
+    t.is(waterfall(node.buffer, gateway.buffer).status, status)
+  }
+})
+
+test('the reason for a rollback comes before what was slow', (t) => {
+  const textOf = (cause: string, status: string, ms: number) => {
+    const { buffer, span } = recorder()
+    const root = new Tracing({ provider: null, buffer }).transactionSpan(XID, '', T)
+    root.setAttribute(Attribute.Status, status).setAttribute(Attribute.Cause, cause)
+    root.setAttribute(Attribute.Application, 'shop').end(T + ms)
+    span(XID, SpanName.Append, 0, ms)
+    return waterfall(buffer).cause.text
+  }
+  t.is(textOf('requested', 'Rollbacked', 200), 'shop asked for the rollback. The store took 200 of 200 ms')
+  t.is(textOf('refused-commit', 'TimeoutRollbacked', 9), 'Rolled back because a branch failed')
+  t.is(textOf('operator', 'TimeoutRollbacked', 9), 'An operator asked for the rollback')
+})

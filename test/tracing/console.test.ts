@@ -7,7 +7,7 @@ import { BranchStatus } from '../../tc-core/wire/messages/codes.ts'
 import { BranchRegister } from '../../tc-core/wire/messages/index.ts'
 import { isTraced } from '../../tc-core/wire/xid.ts'
 import { runCommand } from '../support/command.ts'
-import { eventually } from '../support/eventually.ts'
+import { eventually, realSleep } from '../support/eventually.ts'
 import { startShop } from './shop.ts'
 
 test.serial('traces are filtered and printed, without the password of a resource', async (t) => {
@@ -43,14 +43,17 @@ test.serial(
     const slow = await api.ended(await shop.order('order', { rmMs: 120 }))
     t.true(slow.outline && slow.spans.find(({ subject }) => subject === 'addPoints')!.ms >= 110)
     t.is((await api.ended((await shop.conflict('buy', 'stock:7')).xid)).cause.code, 'conflict')
-    shop.rm.onBranch = () => BranchStatus.PhaseTwo_CommitFailed_Retryable
-    const stuck = await shop.order('order')
+    shop.rm.onBranch = ({ resourceId }) =>
+      resourceId === 'addPoints' ? BranchStatus.PhaseTwo_CommitFailed_Retryable : BranchStatus.PhaseTwo_Committed
+    // A call in the millisecond of the begin is not noted.
+    const stuck = await shop.order('order', { between: () => realSleep(5) })
     t.like(await api.ended(stuck), {
       outcome: 'failed',
-      cause: { code: 'stuck', values: { resource: 'reserveStock' } }
+      cause: { code: 'stuck', values: { resource: 'addPoints' } }
     })
     shop.rm.onBranch = () => BranchStatus.PhaseTwo_Committed
     await eventually(async () => (await api.trace(stuck)).outcome === 'committed', 'the end of the outline')
+    t.is((await api.trace(stuck)).spans.filter(({ subject }) => subject === 'reserveStock').length, 1)
     t.like(await api.dashboard(), { sampled: true, sample: 0 })
   }
 )

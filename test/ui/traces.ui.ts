@@ -11,6 +11,7 @@ import { EtcdServers } from '../kv/etcd.ts'
 import { runCommand } from '../support/command.ts'
 import { eventually, realSleep } from '../support/eventually.ts'
 import { freeze } from '../support/freeze.ts'
+import { longTest } from '../support/long-test.ts'
 import { openShop, startShop, tracesAt } from '../tracing/shop.ts'
 import { closeBrowser, open, violations } from './browser.ts'
 
@@ -31,7 +32,8 @@ async function pictures(page: Page, name: string): Promise<void> {
 const button = (page: Page, name: string) => page.getByRole('button', { name, exact: true })
 const spans = (page: Page, hasText: string | RegExp) => page.locator('.span[data-kind]', { hasText })
 
-test.serial('a slow RM, store and application, a lock conflict and a killed leader are found', async (t) => {
+// It freezes processes for seconds, and the planted delay has to be the longest, so it needs a machine that does nothing else.
+longTest('a slow RM, store and application, a lock conflict and a killed leader are found', async (t) => {
   const etcd = await EtcdServers.start(1)
   t.teardown(() => etcd.stop())
   const cluster = new Cluster(t, etcd.url, ['--fragments', '2'])

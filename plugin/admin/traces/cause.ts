@@ -3,7 +3,7 @@ import { SLOW_MS } from '../../../tc-core/telemetry/sampling.ts'
 import { Attribute, BEGIN, isRmCall, RM_CALL, SpanName } from '../../../tc-core/telemetry/span-names.ts'
 import { isFailure, type TraceHead } from '../../../tc-core/telemetry/trace-head.ts'
 import { isConflict, type Period, resourceOf, sharesOf } from './critical-path.ts'
-import { msText, sentence } from './sentences.ts'
+import { type Code, msText, sentence } from './sentences.ts'
 import { errorOf, isJava, type SpanNode, textOf } from './tree.ts'
 import type { Cause } from './views.ts'
 
@@ -14,12 +14,11 @@ export function causeOf(head: TraceHead, nodes: readonly SpanNode[], path: reado
   const root = nodes[0]!
   const { application, status } = head
   const { kind, resource, ms } = sharesOf(path)[0] ?? { kind: 'gateway', resource: '', ms: 0 }
-  const values = { application, part: msText(ms), total: msText(root.end - root.start) }
   const failure = failureOf(head, nodes)
   if (failure) return failure
-  const isRequested =
-    textOf(root, Attribute.Cause) === 'requested' || nodes.some(({ name }) => name.endsWith('/GlobalRollback'))
-  if (status === 'Rollbacked' && isRequested && ms < SLOW_MS) return sentence('requested', values)
+  const first = status.includes('Rollback') && whyRolledBack(nodes)
+  if (first && ms < SLOW_MS) return sentence(first, { application })
+  const values = { application, part: msText(ms), total: msText(root.end - root.start), ...(first && { first }) }
   const periods = path.filter((period) => period.kind === kind && resourceOf(period) === resource)
   const { blamed = root } = periods.sort((a, b) => b.to - b.from - (a.to - a.from))[0] ?? {}
   switch (kind) {
@@ -54,6 +53,13 @@ export function causeOf(head: TraceHead, nodes: readonly SpanNode[], path: reado
     default:
       return sentence(kind, values)
   }
+}
+
+function whyRolledBack(nodes: readonly SpanNode[]): Code {
+  const cause = textOf(nodes[0], Attribute.Cause)
+  if (cause === 'branch-failed' || cause === 'refused-commit') return 'branchFailed'
+  if (cause === 'operator' || cause === 'requested') return cause
+  return nodes.some(({ name }) => name.endsWith('/GlobalRollback')) ? 'requested' : 'rolledBack'
 }
 
 function failureOf({ application, status, ended }: TraceHead, nodes: readonly SpanNode[]): Cause | null {

@@ -22,6 +22,9 @@ export const SENTENCES = {
   locked: 'Rolled back because a row of {resource} was locked',
   timeout: 'Timed out: {application} did not decide within {total} ms',
   requested: '{application} asked for the rollback',
+  branchFailed: 'Rolled back because a branch failed',
+  operator: 'An operator asked for the rollback',
+  rolledBack: 'The decision was to roll back',
   stuck: '{resource} has not finished phase two: {error}',
   refused: 'The begin was refused: {error}'
 } as const
@@ -30,6 +33,10 @@ export const SENTENCES = {
 export const msText = (ms: number): string =>
   ms.toLocaleString('en', { maximumFractionDigits: ms < 1 ? 2 : ms < 100 ? 1 : 0 })
 
-export function sentence(code: keyof typeof SENTENCES, values: Record<string, string>): Cause {
-  return { code, values, text: SENTENCES[code].replace(/\{(\w+)\}/g, (_, name) => values[name] || '?') }
+export type Code = keyof typeof SENTENCES
+
+/** @param values `first` may have the code of a sentence that comes before */
+export function sentence(code: Code, values: Record<string, string>): Cause {
+  const pattern = [SENTENCES[values.first as Code], SENTENCES[code]].filter(Boolean).join('. ')
+  return { code, values, text: pattern.replace(/\{(\w+)\}/g, (_, name) => values[name] || '?') }
 }

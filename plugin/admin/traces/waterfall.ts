@@ -9,9 +9,9 @@ import type { TraceSummary, TraceView } from './views.ts'
 
 const rounded = (ms: number) => Math.max(0, Math.round(ms * 1000) / 1000)
 
-export function outcomeOf({ status, hasErrors }: TraceHead): TraceSummary['outcome'] {
+export function outcomeOf({ status, isHindered, ended }: TraceHead): TraceSummary['outcome'] {
   if (status === 'Committed') return 'committed'
-  return hasErrors || isFailure(status) ? 'failed' : 'open'
+  return (isHindered && ended === 0) || isFailure(status) ? 'failed' : 'open'
 }
 
 export function summaryOf(head: TraceHead): TraceSummary {

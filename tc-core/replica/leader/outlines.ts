@@ -4,7 +4,9 @@ import { allBranches, outcomeOf } from '../../core/step/branches.ts'
 import type { Outputs } from '../../core/step/outputs.ts'
 import { shownMessage, shownResource } from '../../link/shown-resource.ts'
 import { SLOW_MS } from '../../telemetry/sampling.ts'
+import type { Span } from '../../telemetry/span.ts'
 import { Attribute, SpanKind, SpanName } from '../../telemetry/span-names.ts'
+import { rootSpanIdOf } from '../../telemetry/trace-context.ts'
 import { type Tracing, traceTime } from '../../telemetry/tracing.ts'
 import { branchStatusName } from '../../wire/messages/codes.ts'
 
@@ -44,7 +46,7 @@ export class Outlines {
     const tracing = this.#tracing
     const parent = tracing.localContextOf(xid, origin)
     for (const { start, end, xids } of this.#appends)
-      if (xids.includes(xid)) tracing.startSpan(xid, SpanName.Append, SpanKind.INTERNAL, parent, start).end(end)
+      if (xids.includes(xid)) endOnce(tracing.startSpan(xid, SpanName.Append, SpanKind.INTERNAL, parent, start), end)
     if (!withCalls) return
     const kind = outcomeOf(status) ?? 'rollback'
     for (const { branch, at, took, error, text } of longestCalls(session)) {
@@ -52,9 +54,15 @@ export class Outlines {
       const call = { xid, kind, branchId, clientId, resourceId: shownResource(branch.resourceId) }
       const span = tracing.startRmCall(call, parent, at - took).setAttribute(Attribute.BranchType, branch.branchType)
       if (error !== '') span.fail(error, shownMessage(text))
-      span.end(at)
+      endOnce(span, at)
     }
   }
+}
+
+/** A stuck transaction gets another outline when it ends. Equal spans get the same id, so that no RM seems to be called twice. */
+function endOnce(span: Span, end: number): void {
+  span.context.spanId = rootSpanIdOf([span.xid, span.start, end, ...span.attributes].join())
+  span.end(end)
 }
 
 /** Failed ones first. */

@@ -347,7 +347,9 @@ export class LeaderTracing {
   /** Writes the spans of the transactions that ended in these steps. Their end is in the log now. */
   endTransactions(steps: readonly StepTrace[]): void {
     const now = traceTime()
-    for (const step of steps) for (const { session, status } of step.ended) this.#root(step, session, status, now)
+    // An old table of `#storeCalls` may keep a step alive, and a session keeps later ones: see `copyOf` in history/ended.ts.
+    for (const step of steps)
+      for (const { session, status } of step.ended.splice(0)) this.#root(step, session, status, now)
   }
 
   #root({ parent, since }: StepTrace, session: Session, status: number, now: number): void {

@@ -98,6 +98,7 @@ export class VirtualCluster extends World {
       limits: DEFAULT_LIMITS,
       upstream,
       logger: this.log,
+      tracing: this.tracing,
       undoLogSaveDays: 7,
       undoLogDeletePeriod: 1e9,
       runtime

@@ -3,6 +3,8 @@ import test from 'ava'
 import { ClusterOperations } from '../../../gateway/operations/cluster-operations.ts'
 import { rankingText } from '../../../plugin/commands/operate/views.ts'
 import { NodeMetrics } from '../../../tc-core/replica/common/metrics.ts'
+import { SpanBuffer } from '../../../tc-core/telemetry/span-buffer.ts'
+import { Tracing } from '../../../tc-core/telemetry/tracing.ts'
 import { VirtualCluster } from '../cluster/virtual-cluster.ts'
 import { BEGIN, Buyers, javaWithRow } from './buyers.ts'
 
@@ -94,4 +96,19 @@ test('a gateway limits transactions in front of a Java server', async (t) => {
   await world.advance(300)
   t.deepEqual(await buyers.end(), [])
   t.is(buyers.conflicts, conflicts)
+})
+
+test('the wait at a leader is a span below the begin', async (t) => {
+  const world = new VirtualCluster({ fragments: 1 })
+  const [buffer, metrics] = [new SpanBuffer(), new NodeMetrics()]
+  const tracing = (world.tracing = new Tracing({ provider: null, buffer }))
+  tracing.sample = () => 1
+  const buyers = new Buyers(world, [(await world.single({ metrics, tracing })).client])
+  await world.until(() => metrics.loadControl.limits[0]?.waiting === 11, 'the limit')
+  await buyers.end()
+  const spans = buffer.spansOf(buffer.heads.at(-1)!.xid)
+  t.like(
+    spans.find(({ name }) => name === 'seata.delay'),
+    { parent: spans.find(({ name }) => name.endsWith('Begin'))!.id, attributes: { 'seata.delay.row': 'stock:7' } }
+  )
 })

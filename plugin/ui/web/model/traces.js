@@ -47,6 +47,7 @@ export function ticksOf(from, to, most, steps = []) {
 
 /** @param {import('../../../admin/traces/views.ts').Cause} cause */
 export function causeText({ code, text, values }) {
-  const known = language.value === 'zh' && CAUSES_ZH[/** @type {keyof typeof CAUSES_ZH} */ (code)]
+  const parts = [Reflect.get(values, 'first'), code].filter(Boolean).map((one) => Reflect.get(CAUSES_ZH, String(one)))
+  const known = language.value === 'zh' && parts.every(Boolean) && parts.join('。')
   return visible(known ? known.replace(/\{(\w+)\}/g, (_, name) => Reflect.get(values, name) || '?') : text)
 }
