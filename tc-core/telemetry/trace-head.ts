@@ -15,7 +15,9 @@ export interface TraceHead {
   status: string
   /** The leader has recorded this end. Clients may be told another status, for example when they report late. */
   isConfirmed: boolean
-  /** The begin or a call to an RM has failed. Any other request that fails says nothing about the outcome. */
+  /** The begin has failed. Any other request that fails says nothing about the outcome. */
+  isRefused: boolean
+  /** A call to an RM has failed. */
   isHindered: boolean
   /** Something went wrong, even if the transaction has committed. */
   hasErrors: boolean
@@ -55,6 +57,7 @@ export function newHead(xid: string, start: number): TraceHead {
     applications: [],
     status: '',
     isConfirmed: false,
+    isRefused: false,
     isHindered: false,
     hasErrors: false,
     start,
@@ -77,7 +80,8 @@ export function noteSpan(head: TraceHead, span: Span, end: number): void {
   const error = textOf(span, 'error.type')
   // Clients ask again for a locked row.
   head.hasErrors ||= error !== '' && !error.startsWith('LockKeyConflict')
-  head.isHindered ||= error !== '' && (name === BEGIN || isRmCall(name))
+  head.isRefused ||= error !== '' && name === BEGIN
+  head.isHindered ||= error !== '' && isRmCall(name)
   const application = textOf(span, Attribute.Application)
   const { applications } = head
   if (application !== '' && applications.length < MAX_APPLICATIONS && !applications.includes(application))
@@ -117,6 +121,7 @@ export function mergeHeads(a: TraceHead, b: TraceHead): TraceHead {
     applications: [...new Set([...a.applications, ...b.applications])],
     status: isBetter ? a.status || b.status : b.status || a.status,
     isConfirmed: a.isConfirmed || b.isConfirmed,
+    isRefused: a.isRefused || b.isRefused,
     isHindered: a.isHindered || b.isHindered,
     hasErrors: a.hasErrors || b.hasErrors,
     start: Math.min(a.start, b.start),

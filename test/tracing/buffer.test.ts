@@ -168,6 +168,15 @@ test('a commit without a clear answer is no failure, but a refused begin is', (t
   t.is(outcomeAfter(BEGIN, { 'error.type': 'BeginFailed' }), 'failed')
 })
 
+test('a commit whose end no buffer has seen is not called failed, and a finished saga is not open', (t) => {
+  const outcomes = ['CommitRetrying', 'CommitFailed', 'RollbackRetrying', 'Finished'].map((status) => {
+    const { buffer, span } = recorder()
+    span(XID, SpanName.Transaction, 0, 10, { [Attribute.Status]: status })
+    return waterfall(buffer).outcome
+  })
+  t.deepEqual(outcomes, ['stuck', 'stuck', 'failed', 'finished'])
+})
+
 test('the end at the leader counts, whatever a late client is told', (t) => {
   for (const status of ['TimeoutRollbacked', 'Finished']) {
     const [gateway, node] = [recorder(), recorder()]

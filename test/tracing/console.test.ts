@@ -48,9 +48,10 @@ test.serial(
     // A call in the millisecond of the begin is not noted.
     const stuck = await shop.order('order', { between: () => realSleep(5) })
     t.like(await api.ended(stuck), {
-      outcome: 'failed',
+      outcome: 'stuck',
       cause: { code: 'stuck', values: { resource: 'addPoints' } }
     })
+    t.true((await api.dashboard()).failed.some(({ xid }) => xid === stuck))
     shop.rm.onBranch = () => BranchStatus.PhaseTwo_Committed
     await eventually(async () => (await api.trace(stuck)).outcome === 'committed', 'the end of the outline')
     t.is((await api.trace(stuck)).spans.filter(({ subject }) => subject === 'reserveStock').length, 1)

@@ -74,7 +74,7 @@ export async function dashboardOf(
   }
 }
 
-const hasFailed = (head: TraceHead) => outcomeOf(head) === 'failed'
+const hasFailed = (head: TraceHead) => ['failed', 'stuck'].includes(outcomeOf(head))
 const contains = (text: string, part: string) => text.toLowerCase().includes(part.toLowerCase())
 
 function fits(head: TraceHead, { application, name, outcome, minMs = 0, maxMs, from = 0, to }: TraceFilter): boolean {

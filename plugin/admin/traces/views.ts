@@ -1,7 +1,7 @@
 // Traces as the API shows them, as JSON schemas.
 import { flag, list, number, object, oneOf, type TypeOf, text, time, whole } from '../../../tc-core/base/json-schema.ts'
 
-export const OUTCOMES = ['committed', 'failed', 'open'] as const
+export const OUTCOMES = ['committed', 'failed', 'stuck', 'finished', 'open'] as const
 export const KINDS = ['application', 'gateway', 'leader', 'coordinator', 'store', 'locks', 'rm', 'unknown'] as const
 export type Kind = (typeof KINDS)[number]
 
@@ -27,7 +27,10 @@ const summary = {
   name: text('Its name'),
   application: text('Of its TM'),
   status: text('The last known status; empty if nothing is decided'),
-  outcome: oneOf(OUTCOMES, 'failed: rolled back, or phase two does not succeed'),
+  outcome: oneOf(
+    OUTCOMES,
+    'failed: refused or rolled back. stuck: phase two of a commit was failing when last seen. finished: a saga has ended without naming its outcome'
+  ),
   start: number('Unix time in ms'),
   ms: number('Duration so far')
 }

@@ -9,9 +9,12 @@ import type { TraceSummary, TraceView } from './views.ts'
 
 const rounded = (ms: number) => Math.max(0, Math.round(ms * 1000) / 1000)
 
-export function outcomeOf({ status, isHindered, ended }: TraceHead): TraceSummary['outcome'] {
+export function outcomeOf({ status, isRefused, isHindered }: TraceHead): TraceSummary['outcome'] {
   if (status === 'Committed') return 'committed'
-  return (isHindered && ended === 0) || isFailure(status) ? 'failed' : 'open'
+  if (status === 'Finished') return 'finished'
+  if (isRefused || status.includes('Rollback')) return 'failed'
+  // The commit may have succeeded since, at a leader that kept no span of it.
+  return isHindered || isFailure(status) ? 'stuck' : 'open'
 }
 
 export function summaryOf(head: TraceHead): TraceSummary {

@@ -31,6 +31,7 @@ export function traceText(trace: TraceView): string[] {
     '',
     ...table(['SPAN', 'PROCESS', 'START', 'MS', '# CRITICAL PATH', 'PROBLEM'], rows),
     ...(outcome === 'open' ? ['Its end is not known yet. Requests and calls appear when they are answered.'] : []),
+    ...(outcome === 'stuck' ? ['It may have committed since: tx show has its current status.'] : []),
     ...(outline ? ['This is only an outline, because the transaction was not sampled.'] : []),
     ...(dropped > 0 ? [`There was no room for ${dropped} more spans.`] : []),
     ...(unavailable.length > 0 ? [`Not complete, because no spans came from ${unavailable.map(plain).join(', ')}`] : [])

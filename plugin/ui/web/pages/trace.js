@@ -15,7 +15,7 @@ import { t, visible } from '../texts/text.js'
 
 /** @import { TraceView } from '../../../admin/traces/views.ts' */
 
-const TONES = { committed: 'good', failed: 'bad', open: 'open' }
+const TONES = { committed: 'good', failed: 'bad', stuck: 'bad', finished: '', open: 'open' }
 
 /** @param {{ xid: string }} props */
 export function TracePage({ xid }) {
@@ -37,6 +37,7 @@ export function TracePage({ xid }) {
   const gaps = [
     data.outline && t('trace.outline'),
     outcome === 'open' ? t('trace.running') : missing > 0 && t('trace.missing'),
+    outcome === 'stuck' && t('trace.lastSeen'),
     data.dropped > 0 && t('trace.dropped', { number: count(data.dropped) }),
     unavailable.length > 0 && t('traces.incomplete', { processes: unavailable.map(visible).join(', ') })
   ].filter(Boolean)

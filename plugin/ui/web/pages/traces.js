@@ -15,7 +15,7 @@ import { t, visible } from '../texts/text.js'
 
 const RANGES = [60_000, 300_000, 900_000, 3_600_000, 86_400_000]
 const USUAL_RANGE = 900_000
-const OUTCOMES = /** @type {const} */ (['committed', 'failed', 'open'])
+const OUTCOMES = /** @type {const} */ (['committed', 'failed', 'stuck', 'finished', 'open'])
 
 /** Nothing moves away under the pointer. */
 const isPointing = () => document.querySelector('.scatter:hover, .traces:hover') !== null

@@ -31,6 +31,8 @@ export const traces = {
   'traces.conflicts': '{number} lock {count|conflict|conflicts}',
   'traceOutcome.committed': 'Committed',
   'traceOutcome.failed': 'Failed',
+  'traceOutcome.stuck': 'Last seen stuck',
+  'traceOutcome.finished': 'Finished',
   'traceOutcome.open': 'Open',
   'timeKind.application': 'Application’s own work',
   'timeKind.gateway': 'Gateway and network',
@@ -49,6 +51,7 @@ export const traces = {
   'trace.outline':
     'This is only an outline: the transaction was not sampled, and was noticed when it turned out slow or failed.',
   'trace.missing': 'Hatched spans are missing: their process has ended, or does not have them.',
+  'trace.lastSeen': 'It may have committed since. The page of the transaction has its current status.',
   'trace.running': 'Its end is not known yet. Requests and calls appear here when they are answered.',
   'event.took': '{time} after the call',
   'trace.dropped': 'There was no room for {number} more spans.',
