@@ -92,7 +92,7 @@ function valuesOf(name: string, initial: unknown): fc.Arbitrary<unknown> {
     return fc.option(
       fc.record({ level: fc.nat(255), usedMiB: fc.nat(), limitMiB: fc.nat() }, { noNullPrototype: true })
     )
-  const narrow = ['protocol', 'role', 'version', 'codec', 'reason', 'kind', 'branchType']
+  const narrow = ['protocol', 'role', 'version', 'codec', 'reason', 'kind', 'branchType', 'attempt']
   if (narrow.includes(name)) return fc.nat(255)
   if (name === 'timeout') return fc.nat(2 ** 31 - 1)
   if (['fragment', 'from', 'to', 'waited'].includes(name)) return fc.nat(65535)
