@@ -7,7 +7,6 @@ import type { Config } from '../config/config.ts'
 import type { Command } from '../config/options/options.ts'
 import { withTimeout } from '../system/shutdown.ts'
 import { type Env, OtelEnv } from './otel-env.ts'
-import { exporterOf } from './trace-exporter.ts'
 import { transactionIds } from './trace-ids.ts'
 
 /**
@@ -50,6 +49,7 @@ export async function startSdk(
   const sdk = await import('./sdk.ts')
   const { AlwaysOnSampler, BatchSpanProcessor, TracerProvider } = sdk
   const { defaultResource, detectResources, envDetector, hostDetector, processDetector, resourceFromAttributes } = sdk
+  const { exporterOf } = await import('./trace-exporter.ts')
   const exporter = await exporterOf(protocol, env, warn)
   const detected = detectResources({ detectors: [hostDetector, processDetector, envDetector] })
   const service = command === 'start' ? 'fastify-seata' : `fastify-seata-${command}`

@@ -1,9 +1,12 @@
 // Serves the web pages for operators at `/ui/`.
 
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
+import { lazy } from '../../tc-core/base/lazy.ts'
 import { callerOf, pathOf } from '../http/caller.ts'
 import { needs } from '../http/route-options.ts'
-import { type Asset, type Assets, loadAssets, packed } from './assets.ts'
+import type { Asset, Assets } from './assets.ts'
+
+const assetFiles = lazy<typeof import('./assets.ts')>(import.meta, './assets.ts')
 
 export interface UiOptions {
   /** URL of a trace in the user's tracing system, with `{trace}` where its id belongs. Without it, the pages show the id. */
@@ -28,7 +31,9 @@ export async function uiRoutes(scope: FastifyInstance, { config }: { config: UiO
   // Read at the first visit, so that a start does not wait for it.
   let loaded: Promise<Assets & { readonly page: Asset }> | undefined
   const load = () => {
-    loaded ??= loadAssets().then((assets) => ({ ...assets, page: pageOf(assets) }))
+    loaded ??= assetFiles()
+      .loadAssets()
+      .then((assets) => ({ ...assets, page: pageOf(assets) }))
     return loaded.catch((error: unknown) => {
       // The next visitor may have more luck.
       loaded = undefined
@@ -73,7 +78,7 @@ function traceUrlOf({ traceUrl = '' }: UiOptions): string {
 async function send(request: FastifyRequest, reply: FastifyReply, asset: Asset, caching: string) {
   reply.headers(HEADERS).header('cache-control', caching).header('vary', 'accept-encoding').type(asset.type)
   if (!/\bgzip\b/.test(request.headers['accept-encoding'] ?? '')) return reply.send(asset.body)
-  return reply.header('content-encoding', 'gzip').send(await packed(asset))
+  return reply.header('content-encoding', 'gzip').send(await assetFiles().packed(asset))
 }
 
 /** The page, with the path of its files. It names all modules, so that the browser loads them at once and not import by import. */

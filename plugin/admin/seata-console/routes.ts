@@ -16,7 +16,6 @@ import { CHANGE_CLUSTER } from '../cluster/cluster-paths.ts'
 import { Refused, refusal, single } from '../cluster/results.ts'
 import { CHANGE_CLUSTER_QUERY, whyActs } from '../cluster/who-acts.ts'
 import { BRANCH_ACTIONS, carryOut, GLOBAL_ACTIONS, releaseOf } from './actions.ts'
-import { listLocks } from './locks.ts'
 import {
   BRANCH,
   type BranchQuery,
@@ -30,7 +29,6 @@ import {
   type TransactionQuery,
   withoutBlanks
 } from './parameters.ts'
-import { listSessions } from './sessions.ts'
 
 const CONSOLE = '/api/v1/console'
 const NO_USERS = 'there are no users here, so the token is not needed and says nothing'
@@ -79,11 +77,11 @@ function prepare(app: FastifyInstance): void {
 }
 
 function lists(app: FastifyInstance, operations: Operations): void {
-  app.get(`${CONSOLE}/globalSession/query`, { ...VIEWER, schema: SESSION_QUERY }, ({ query }) =>
-    listSessions(operations, query as SessionQuery)
+  app.get(`${CONSOLE}/globalSession/query`, { ...VIEWER, schema: SESSION_QUERY }, async ({ query }) =>
+    (await import('./sessions.ts')).listSessions(operations, query as SessionQuery)
   )
-  app.get(`${CONSOLE}/globalLock/query`, { ...VIEWER, schema: LOCK_QUERY }, ({ query }) =>
-    listLocks(operations, query as LockQuery)
+  app.get(`${CONSOLE}/globalLock/query`, { ...VIEWER, schema: LOCK_QUERY }, async ({ query }) =>
+    (await import('./locks.ts')).listLocks(operations, query as LockQuery)
   )
   // The page asks this before it deletes a lock, to warn that a branch may still need it.
   app.get(`${CONSOLE}/globalLock/check`, { ...VIEWER, schema: BRANCH }, async ({ query }) => {

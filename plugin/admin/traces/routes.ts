@@ -1,4 +1,4 @@
-// GET /api/v1/traces: the dashboard of recent traces, and each of them.
+// GET /api/v1/traces: the dashboard of recent traces, and each of them. The analysis is loaded at the first request, to keep the start short.
 import type { FastifyInstance } from 'fastify'
 import type { RefusalLog } from '../../../gateway/http/refusal-log.ts'
 import type { OtherGateway } from '../../../gateway/operations/clients.ts'
@@ -6,11 +6,8 @@ import { traceTime } from '../../../tc-core/telemetry/tracing.ts'
 import { about, needs } from '../../http/route-options.ts'
 import { Refused, useValidation } from '../../http/validation.ts'
 import { XID_PARAM } from '../api/inputs.ts'
-import { dashboardOf } from './dashboard.ts'
 import { gatherFrom, type Source, spansRoute } from './gather.ts'
-import { otlpOf } from './otlp.ts'
 import { DASHBOARD, TRACE, TRACE_FILTER, type TraceFilter } from './views.ts'
-import { waterfallOf } from './waterfall.ts'
 
 const TRACES = '/api/v1/traces'
 const OTLP = { type: 'object', description: 'An ExportTraceServiceRequest of OTLP' }
@@ -34,10 +31,10 @@ export async function traceRoutes(
   const recording = own.buffer !== null
 
   const all = { ...about('Where the time of recent transactions went', DASHBOARD), querystring: TRACE_FILTER }
-  scope.get<{ Querystring: TraceFilter }>(TRACES, { ...needs('viewer'), schema: all }, async ({ query }) => ({
-    recording,
-    ...(await dashboardOf(gather, query, traceTime()))
-  }))
+  scope.get<{ Querystring: TraceFilter }>(TRACES, { ...needs('viewer'), schema: all }, async ({ query }) => {
+    const { dashboardOf } = await import('./dashboard.ts')
+    return { recording, ...(await dashboardOf(gather, query, traceTime())) }
+  })
 
   const find = async (xid: string) => {
     const { traces, unavailable } = await gather({ xid })
@@ -53,11 +50,13 @@ export async function traceRoutes(
   const one = { ...about('The trace of a transaction, with its critical path and cause', TRACE), params: XID_PARAM }
   scope.get<WithXid>(`${TRACES}/:xid`, { ...needs('viewer'), schema: one }, async ({ params }) => {
     const { trace, unavailable } = await find(params.xid)
+    const { waterfallOf } = await import('./waterfall.ts')
     return waterfallOf(trace, unavailable)
   })
 
   const saved = { ...about('The trace of a transaction as OTLP JSON', OTLP), params: XID_PARAM }
-  scope.get<WithXid>(`${TRACES}/:xid/otlp`, { ...needs('viewer'), schema: saved }, async ({ params }) =>
-    otlpOf((await find(params.xid)).trace.spans)
-  )
+  scope.get<WithXid>(`${TRACES}/:xid/otlp`, { ...needs('viewer'), schema: saved }, async ({ params }) => {
+    const { otlpOf } = await import('./otlp.ts')
+    return otlpOf((await find(params.xid)).trace.spans)
+  })
 }
