@@ -10,7 +10,7 @@ import {
   statusFor
 } from '../../tc-core/wire/messages/codes.ts'
 import { GlobalCommitResult, readBody, writeBody } from '../../tc-core/wire/messages/index.ts'
-import { JAVA_DIALECT } from './java-connection.ts'
+import { SERVER_DIALECT } from '../../tc-core/wire/transport.ts'
 
 const scratch = new Writer(1024)
 
@@ -25,7 +25,7 @@ export interface AnyResult {
 }
 
 export function readResult(body: Buffer): AnyResult {
-  return readBody(new Reader(body), JAVA_DIALECT) as unknown as AnyResult
+  return readBody(new Reader(body), SERVER_DIALECT) as unknown as AnyResult
 }
 
 export function succeeded(body: Buffer): boolean {

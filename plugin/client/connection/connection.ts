@@ -1,28 +1,28 @@
-// One connection to a server: frames, heartbeats, and the requests that wait for an answer.
+// One connection to a server: its messages, and the requests that wait for an answer.
+
 import { Reader, Writer } from '../../../tc-core/base/bytes.ts'
 import type { ExceptionName } from '../../../tc-core/base/errors.ts'
-import type { Dialect } from '../../../tc-core/base/fields.ts'
-import { type ByteStream, every, type Runtime } from '../../../tc-core/base/runtime.ts'
+import type { ByteStream, Runtime } from '../../../tc-core/base/runtime.ts'
 import type { AnyMessage, MessageOf } from '../../../tc-core/base/schema.ts'
-import { WriteBuffer } from '../../../tc-core/base/write-buffer.ts'
-import { decompress } from '../../../tc-core/wire/compression/compress.ts'
-import { type Frame, FrameReader, MAX_FRAME_BYTES, writeFrame } from '../../../tc-core/wire/frame.ts'
+import { type Frame, MAX_FRAME_BYTES } from '../../../tc-core/wire/frame.ts'
 import { Codec, MessageType, serializerName } from '../../../tc-core/wire/messages/codes.ts'
 import { BatchResult, MergedWarp, MergeResult, readBody, writeBody } from '../../../tc-core/wire/messages/index.ts'
+import { bodyOf, SERVER_DIALECT, Transport, type TransportLimits } from '../../../tc-core/wire/transport.ts'
 import { SeataError } from '../common/errors.ts'
 import { Running } from '../common/running.ts'
 
-const DIALECT: Dialect = { version: 1, shortMsg: false }
-/** Silence is counted in heartbeats, so that a pause of this process is not blamed on the server. */
-const HEARTBEAT_MS = 5_000
-const MAX_SILENT_HEARTBEATS = 3
-/** A server that has not read this much is given up. */
 export const MAX_UNSENT_BYTES = 8 * MAX_FRAME_BYTES
+const LIMITS: TransportLimits = {
+  tickMs: 5_000,
+  pingTicks: 1,
+  silentTicks: 3,
+  silentReason: 'the server is silent',
+  maxUnsentBytes: MAX_UNSENT_BYTES
+}
 /** Leaves room for the header and a traceparent. */
 const MAX_BODY_BYTES = MAX_FRAME_BYTES - 128
 /** A buffer that has grown beyond this is not kept. */
 const MAX_KEPT_BYTES = 256 * 1024
-const NO_BODY = Buffer.alloc(0)
 
 export interface Request extends AnyMessage {
   readonly xid?: string
@@ -58,41 +58,25 @@ interface Pending {
 }
 
 export class Connection {
-  readonly #stream: ByteStream
+  readonly #transport: Transport
   readonly #owner: ConnectionOwner
   readonly #pending = new Running<number, Pending>()
-  readonly #reader = new Reader(NO_BODY)
-  readonly #stopHeartbeats: () => void
   #stopExpiry: (() => void) | undefined
   #body = new Writer()
-  readonly #out: WriteBuffer
   #lastId: number
-  #silentHeartbeats = 0
-  #isFlushDue = false
-  #isClosed = false
 
   /** @param stream connected already */
   constructor(stream: ByteStream, owner: ConnectionOwner) {
-    this.#stream = stream
-    this.#out = new WriteBuffer(stream, MAX_KEPT_BYTES)
     this.#owner = owner
     // Java's server sends the answers for a lost connection to another one of the same application. They must not match a request there.
     this.#lastId = owner.runtime.below(2 ** 31)
-    this.#stopHeartbeats = every(owner.runtime, HEARTBEAT_MS, () => this.#heartbeat())
-    const frames = new FrameReader(
-      (frame) => this.#receive(frame),
-      (id) => this.#fail(id, new Error('the answer has no body'))
-    )
-    stream.on('data', (chunk) => {
-      this.#silentHeartbeats = 0
-      try {
-        frames.push(chunk)
-      } catch (error) {
-        this.close(error as Error)
-      }
+    this.#transport = new Transport(stream, LIMITS, {
+      runtime: owner.runtime,
+      nextId: () => this.#nextId(),
+      received: (frame) => this.#receive(frame),
+      headerOnly: (id) => this.#fail(id, new Error('the answer has no body')),
+      closed: (reason) => this.#closed(reason)
     })
-    stream.on('error', (error) => this.close(error))
-    stream.on('close', () => this.close(new Error('the server closed the connection')))
   }
 
   /** Rejects with SEATA_NO_ANSWER, or with SEATA_REFUSED if the request is too large to be sent. */
@@ -103,14 +87,14 @@ export class Connection {
       const id = this.#nextId()
       const deadline = runtime.steady() + requestTimeout
       this.#pending.set(id, { request, deadline, resolve: resolve as Pending['resolve'], reject })
-      if (this.#isClosed) return this.#fail(id, new Error('the connection is closed'))
+      if (this.#transport.isClosed) return this.#fail(id, new Error('the connection is closed'))
       this.#stopExpiry ??= runtime.timer(requestTimeout, () => this.#expire())
-      this.#send(MessageType.Request, id, body, traceparent)
+      this.#transport.send(MessageType.Request, id, body, traceparent)
     })
   }
 
   answer(id: number, message: Request): void {
-    this.#send(MessageType.Response, id, this.#encode(message))
+    this.#transport.send(MessageType.Response, id, this.#encode(message))
   }
 
   #nextId(): number {
@@ -122,7 +106,7 @@ export class Connection {
     if (this.#body.bytes.length > MAX_KEPT_BYTES) this.#body = new Writer()
     this.#body.pos = 0
     try {
-      writeBody(this.#body, message, DIALECT)
+      writeBody(this.#body, message, SERVER_DIALECT)
       if (this.#body.pos > MAX_BODY_BYTES) throw new Error(`it has more than ${MAX_BODY_BYTES} bytes`)
       return this.#body.written
     } catch (cause) {
@@ -131,29 +115,12 @@ export class Connection {
     }
   }
 
-  /** All frames of one turn of the event loop leave in one write. */
-  #send(messageType: number, id: number, body: Buffer, traceparent = ''): void {
-    if (this.#isClosed) return
-    writeFrame(this.#out.writer, { version: 1, messageType, codec: Codec.Seata, compressor: 0, id, traceparent }, body)
-    if (this.#isFlushDue) return
-    this.#isFlushDue = true
-    this.#owner.runtime.defer(this.#flush)
-  }
-
-  readonly #flush = (): void => {
-    this.#isFlushDue = false
-    if (this.#isClosed) return
-    if (this.#stream.writableLength > MAX_UNSENT_BYTES) return this.close(new Error('the server does not read'))
-    this.#out.flush()
-  }
-
   #receive(frame: Frame): void {
     const { messageType, id } = frame
-    if (this.#isClosed || messageType === MessageType.Ping || messageType === MessageType.Pong) return
     const isAnswer = messageType === MessageType.Response
     let message: AnyMessage
     try {
-      message = this.#decode(frame)
+      message = decode(frame)
     } catch (error) {
       return isAnswer ? this.#fail(id, error as Error) : this.#owner.unreadable(error)
     }
@@ -162,13 +129,6 @@ export class Connection {
       return this.#deliver(isAnswer, id, message)
     const { messages, msgIds = [] } = message as MessageOf<typeof BatchResult>
     for (const [index, part] of messages.entries()) this.#deliver(isAnswer, msgIds[index] ?? id, part)
-  }
-
-  #decode({ codec, compressor, bytes, bodyStart, bodyEnd }: Frame): AnyMessage {
-    if (codec !== Codec.Seata)
-      throw new Error(`the server uses the serializer ${serializerName(codec)}, but the client reads only seata`)
-    if (compressor === 0) return readBody(this.#reader.reset(bytes, bodyStart, bodyEnd), DIALECT)
-    return readBody(new Reader(decompress(compressor, bytes.subarray(bodyStart, bodyEnd), MAX_FRAME_BYTES)), DIALECT)
   }
 
   #deliver(isAnswer: boolean, id: number, message: AnyMessage): void {
@@ -203,20 +163,20 @@ export class Connection {
     }
   }
 
-  #heartbeat(): void {
-    if (this.#silentHeartbeats++ >= MAX_SILENT_HEARTBEATS) this.close(new Error('the server is silent'))
-    else this.#send(MessageType.Ping, this.#nextId(), NO_BODY)
-  }
-
   /** Writes what is left, and fails the requests that wait. */
   close(reason: Error): void {
-    if (this.#isClosed) return
-    this.#isClosed = true
-    this.#out.flush()
-    this.#stream.destroy()
-    this.#stopHeartbeats()
+    this.#transport.close(reason)
+  }
+
+  #closed(reason: Error): void {
     this.#stopExpiry?.()
     this.#owner.closed(this, reason)
     for (const [id] of this.#pending.entries()) this.#fail(id, reason)
   }
+}
+
+function decode(frame: Frame): AnyMessage {
+  if (frame.codec !== Codec.Seata)
+    throw new Error(`the server uses the serializer ${serializerName(frame.codec)}, but the client reads only seata`)
+  return readBody(new Reader(bodyOf(frame)), SERVER_DIALECT)
 }

@@ -1,0 +1,124 @@
+// The client's side of a connection to a Seata server: frames, pings, silence and closing. Its owner registers, and matches answers to requests.
+import type { Dialect } from '../base/fields.ts'
+import { type ByteStream, every, type Runtime } from '../base/runtime.ts'
+import { WriteBuffer } from '../base/write-buffer.ts'
+import { decompress } from './compression/compress.ts'
+import { type Frame, FrameReader, MAX_FRAME_BYTES, writeFrame } from './frame.ts'
+import { Codec, MessageType } from './messages/codes.ts'
+
+/** Servers are always addressed in this form. */
+export const SERVER_DIALECT: Dialect = { version: 1, shortMsg: false }
+const NO_BODY = Buffer.alloc(0)
+
+export interface TransportLimits {
+  /** Time is counted in ticks, so that a pause of this process is not taken for a silence of the server. */
+  readonly tickMs: number
+  readonly pingTicks: number
+  /** A server answers pings even if it is busy. After a longer silence it counts as gone. */
+  readonly silentTicks: number
+  /** The reason for closing then. */
+  readonly silentReason: string
+  /** A server that has not read this much is given up. Without it, the owner has to watch `unsent`. */
+  readonly maxUnsentBytes?: number
+}
+
+export interface TransportOwner {
+  readonly runtime: Runtime
+  /** A request id for a ping. */
+  nextId(): number
+  /** Any frame but a heartbeat; valid only during the call. If this throws, the connection is closed. */
+  received(frame: Frame): void
+  /** An answer has come without its body. */
+  headerOnly?(id: number): void
+  /** Called once. */
+  closed(reason: Error): void
+}
+
+export class Transport {
+  readonly #stream: ByteStream
+  readonly #limits: TransportLimits
+  readonly #owner: TransportOwner
+  readonly #out: WriteBuffer
+  readonly #stopTicking: () => void
+  #ticks = 0
+  #receivedAt = 0
+  #isFlushDue = false
+  #isClosed = false
+
+  constructor(stream: ByteStream, limits: TransportLimits, owner: TransportOwner) {
+    this.#stream = stream
+    this.#limits = limits
+    this.#owner = owner
+    this.#out = new WriteBuffer(stream)
+    this.#stopTicking = every(owner.runtime, limits.tickMs, () => this.#tick())
+    const frames = new FrameReader(
+      (frame) => this.#receive(frame),
+      (id) => owner.headerOnly?.(id)
+    )
+    stream.on('data', (chunk) => {
+      this.#receivedAt = this.#ticks
+      try {
+        frames.push(chunk)
+      } catch (error) {
+        this.close(error as Error)
+      }
+    })
+    stream.on('error', (error) => this.close(error))
+    stream.on('close', () => this.close(new Error('the server closed the connection')))
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed
+  }
+
+  /** Bytes that the server has not read yet. */
+  get unsent(): number {
+    return this.#out.unsent
+  }
+
+  /** All frames of one turn of the event loop leave in one write. */
+  send(messageType: number, id: number, body: Buffer, traceparent = ''): void {
+    if (this.#isClosed) return
+    const { version } = SERVER_DIALECT
+    writeFrame(this.#out.writer, { version, messageType, codec: Codec.Seata, compressor: 0, id, traceparent }, body)
+    if (this.#isFlushDue) return
+    this.#isFlushDue = true
+    this.#owner.runtime.defer(this.#flush)
+  }
+
+  /** Writes what is left first. */
+  close(reason: Error): void {
+    if (this.#isClosed) return
+    this.#isClosed = true
+    this.#out.flush()
+    this.#stream.destroy()
+    this.#stopTicking()
+    this.#owner.closed(reason)
+  }
+
+  readonly #flush = (): void => {
+    this.#isFlushDue = false
+    if (this.#isClosed) return
+    const { maxUnsentBytes = Infinity } = this.#limits
+    if (this.#stream.writableLength > maxUnsentBytes) this.close(new Error('the server does not read'))
+    else this.#out.flush()
+  }
+
+  #receive(frame: Frame): void {
+    const isHeartbeat = frame.messageType === MessageType.Ping || frame.messageType === MessageType.Pong
+    if (!this.#isClosed && !isHeartbeat) this.#owner.received(frame)
+  }
+
+  #tick(): void {
+    const { pingTicks, silentTicks, silentReason } = this.#limits
+    const now = ++this.#ticks
+    if (now - this.#receivedAt > silentTicks) this.close(new Error(silentReason))
+    else if (now % pingTicks === 0) this.send(MessageType.Ping, this.#owner.nextId(), NO_BODY)
+  }
+}
+
+/** Valid as long as the frame. Throws if it cannot be decompressed. */
+export function bodyOf({ compressor, bytes, bodyStart, bodyEnd }: Frame): Buffer {
+  const body = bytes.subarray(bodyStart, bodyEnd)
+  return compressor === 0 ? body : decompress(compressor, body, MAX_FRAME_BYTES)
+}
