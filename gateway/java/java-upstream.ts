@@ -50,7 +50,7 @@ export interface JavaUpstreamOptions {
   readonly runtime: Runtime
   readonly downstream: () => Downstream | null
   /** Default: no load control. */
-  readonly loadControl?: LoadControlMetrics | undefined
+  readonly loadControl?: { readonly names: string; readonly metrics: LoadControlMetrics }
 }
 
 /** The state of a server, for people. */
@@ -69,7 +69,7 @@ export class JavaUpstream {
   readonly #raft: RaftLeader | null
   /** The client that registered each branch. A Java server only knows the gateway, so its phase-two calls do not name the client. */
   readonly #clientIds = new RecentMap<bigint, string>(MAX_BRANCHES)
-  readonly #loadControl: LoadControl
+  readonly #loadControl: LoadControl | null
   readonly #outcomes = new Outcomes()
   /** The server of each `host:port` that begins the XIDs of these servers. */
   readonly #prefixes = new Map<string, JavaServer | null>()
@@ -86,14 +86,13 @@ export class JavaUpstream {
     this.url = url
     this.name = nameOf(url)
     this.#options = options
-    this.#loadControl = new LoadControl({
+    this.#loadControl = LoadControl.of(options.loadControl?.names ?? '', {
       clock: runtime,
       logger: options.logger,
-      metrics: options.loadControl,
+      metrics: options.loadControl?.metrics,
       execute: (begin) => this.#send(begin),
       waited: (begin, wait) => begin.delayed?.(wait)
     })
-    if (!options.loadControl) this.#loadControl.stop()
     this.#servers = url.servers.map(
       (endpoint) =>
         new JavaServer(endpoint, {
@@ -199,7 +198,7 @@ export class JavaUpstream {
   }
 
   request(request: LinkRequest): void {
-    if (!this.#loadControl.isWatching || !this.#loadControl.holds(request, messageOf(request))) this.#send(request)
+    if (!this.#loadControl?.isWatching || !this.#loadControl.holds(request, messageOf(request))) this.#send(request)
   }
 
   #send(request: LinkRequest): void {
@@ -228,7 +227,7 @@ export class JavaUpstream {
       return request.refuse(type === BranchRegister.code ? 'uncertain' : 'unavailable')
     }
     this.#raft?.confirmed(server)
-    if (this.#loadControl.isWatching || isConflict(result, server.version))
+    if (this.#loadControl && (this.#loadControl.isWatching || isConflict(result, server.version)))
       this.#loadControl.answered(request, messageOf(request), result, server.version)
     if (succeeded(body)) {
       if (type === GlobalCommit.code && result.globalStatus === Status.TimeoutRollbacking)
@@ -288,7 +287,7 @@ export class JavaUpstream {
   }
 
   close(): void {
-    this.#loadControl.stop()
+    this.#loadControl?.stop()
     this.#raft?.close()
     for (const server of this.#servers) server.close()
   }

@@ -49,8 +49,8 @@ export interface UpstreamsOptions {
   readonly urls: readonly JavaUrl[]
   /** Where moves of transaction groups are recorded. Default: groups cannot move. */
   readonly record?: GroupRecord | null
-  /** For the Java servers. Default: off. */
-  readonly loadControl?: boolean
+  /** The list of transaction names for load control in front of the Java servers. Default: none. */
+  readonly loadControl?: string
   readonly logger: Logger
   readonly runtime: Runtime
 }
@@ -81,7 +81,7 @@ export class Upstreams implements Upstream {
           fragment: FIRST_JAVA_FRAGMENT + i,
           logger,
           runtime,
-          loadControl: options.loadControl ? this.loadControl : undefined,
+          loadControl: { names: options.loadControl ?? '', metrics: this.loadControl },
           downstream: () => this.#downstream
         })
     )

@@ -10,7 +10,7 @@ export const DEFAULT_POLICY = {
   separateApplications: false,
   xaerNotaRetryTimeout: 60_000,
   lockWait: 0,
-  loadControl: true,
+  loadControl: '',
   rpcTcRequestTimeout: 15_000
 }
 

@@ -4,6 +4,7 @@ import { Writer } from '../base/bytes.ts'
 import type { Logger } from '../base/logger.ts'
 import { type Clock, every } from '../base/runtime.ts'
 import type { AnyMessage, MessageOf } from '../base/schema.ts'
+import { nameMatcher } from '../base/transaction-names.ts'
 import type { BeginWait, LinkRequest } from '../link/contract.ts'
 import type { BeginLimit, RowName } from '../link/operator.ts'
 import { shownResource } from '../link/shown-resource.ts'
@@ -77,6 +78,7 @@ interface Watched extends Names {
 
 export class LoadControl {
   readonly #options: LoadControlOptions
+  readonly #isListed: (name: string) => boolean
   readonly #kinds = new Map<string, Kind>()
   /** By row: kinds with the same hot row share a limit. */
   readonly #limits = new Map<string, Limit>()
@@ -88,7 +90,13 @@ export class LoadControl {
   #stopTicks: (() => void) | null = null
   #isStopped = false
 
-  constructor(options: LoadControlOptions) {
+  /** For a list of transaction names. Null if it is empty. */
+  static of(names: string, options: LoadControlOptions): LoadControl | null {
+    return names === '' ? null : new LoadControl(names, options)
+  }
+
+  constructor(names: string, options: LoadControlOptions) {
+    this.#isListed = nameMatcher(names)
     this.#options = options
     options.metrics?.sources.add(this)
   }
@@ -135,7 +143,7 @@ export class LoadControl {
     now: number
   ): boolean {
     const application = request.client.applicationId
-    if (application.length + name.length > MAX_NAME_LENGTH) return false
+    if (application.length + name.length > MAX_NAME_LENGTH || !this.#isListed(name)) return false
     const key = `${application.length} ${application}${name}`
     const kind = this.#kinds.get(key)
     // The transaction of a repeated begin may be running already.

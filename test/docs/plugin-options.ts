@@ -10,7 +10,7 @@ function typeOf(option: Option): string {
   const { values, holds = '', pattern = '', isObsolete } = option
   if (values && !isObsolete) return `Choice<${union(values)}>`
   if (holds === 'words') return `Choices<${union(new Set(pattern.match(/[a-z][a-z-]*/g)))}>`
-  return ['addresses', 'names', 'urls'].includes(holds) ? 'List' : 'string'
+  return ['addresses', 'names', 'transactions', 'urls'].includes(holds) ? 'List' : 'string'
 }
 
 function hintOf(option: Option): string {

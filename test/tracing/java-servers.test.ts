@@ -23,7 +23,7 @@ function traced(options: Omit<TracingOptions, 'provider'> = {}) {
   const world = new World()
   const gateway = (urls: string) => {
     world.tracing = new Tracing({ provider, ids: transactionIds, ...options })
-    return world.gateway(urls, undefined, { loadControl: true })
+    return world.gateway(urls, undefined, { loadControl: 'buy' })
   }
   /** RMs are registered at the servers before their first request, which does not have to wait then. */
   const connect = async (options: Parameters<World['client']>[0]) => {

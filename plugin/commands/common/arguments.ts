@@ -148,6 +148,8 @@ function readFlags(args: readonly string[], command: Command): Map<string, strin
     const isValue = token.kind === 'positional' && before && typeof parseValue(before, token.value) === 'boolean'
     if (isValue) flags.set(last, token.value)
     if (token.kind !== 'option' && secrets.includes(last)) throw afterSecret(last)
+    if (token.kind !== 'option' && last === 'load-control')
+      throw invalid("--load-control takes one value: put * and names with spaces in quotes, as in --load-control '*'")
     if (token.kind !== 'option') last = ''
     if (isValue) continue
     if (token.kind !== 'option') throw notAnOption(args[token.index]!, options)

@@ -3,8 +3,8 @@ import type { Unit } from './units.ts'
 
 /**
  * What a text contains, which decides how it may be written (see values.ts): a host; `host:port`; the same as in XIDs (`place`); several addresses;
- * words from a list; names, whose case matters; URLs, which may contain commas; the URL of a store; a secret, which is never changed; a URL that is
- * a secret as a whole.
+ * words from a list; names, whose case matters; names of transactions, or URLs, which may contain commas; the URL of a store; a secret, which is never
+ * changed; a URL that is a secret as a whole.
  */
 export type Holds =
   | 'host'
@@ -13,6 +13,7 @@ export type Holds =
   | 'addresses'
   | 'words'
   | 'names'
+  | 'transactions'
   | 'urls'
   | 'store'
   | 'secret'

@@ -462,9 +462,11 @@ const TABLE = [
   },
   {
     key: 'loadControl',
-    type: 'boolean',
+    type: 'string',
     default: DEFAULT_POLICY.loadControl,
-    doc: 'Lets transactions take turns while they fight for a [hot row](scaling.md#hot-rows). At a gateway, it only applies to Java servers.'
+    holds: 'transactions',
+    form: 'transaction names with commas between them, * for all, or empty for none',
+    doc: 'These transactions take turns while they fight for a [hot row](scaling.md#hot-rows). At a gateway, it only applies to Java servers.'
   },
   integer(
     'lockWait',

@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { placeOf, STORE_KINDS, storeKindOf } from '../../../tc-core/base/store-kinds.ts'
+import { splitNames } from '../../../tc-core/base/transaction-names.ts'
 import type { Holds, Option } from './option.ts'
 import { amountOf } from './units.ts'
 
@@ -66,6 +67,13 @@ const BOOLEANS = new Map([
   ...['false', 'no', 'off', 'n', '0'].map((word) => [word, false] as const)
 ])
 
+/** False for slips that would silently match no transaction: a switch, the next flag, a pattern, JSON, or half a signature. A route may end in `/*`. */
+export function isTransactionName(name: string): boolean {
+  const isSwitch = BOOLEANS.has(name.toLowerCase()) || /^(all|none|enabled?|disabled?)$/i.test(name)
+  const isWhole = name.split('(').length === name.split(')').length
+  return !isSwitch && isWhole && !/^--|^\*.|[^/]\*|"|^\[.*\]$/.test(name)
+}
+
 /** Splits a list. */
 function list(text: string): string[] {
   return text.split(/[\s,;]+/).filter((item) => item !== '')
@@ -92,6 +100,7 @@ const PARSERS: Readonly<Record<Holds, (text: string) => string>> = {
   place: (text: string) => address(text).replace(/^\[(.*)\]:/, '$1:'),
   addresses: (text: string) => list(text).map(address).join(','),
   names: (text: string) => list(text).join(','),
+  transactions: (text: string) => splitNames(text).join(','),
   words: (text: string) => list(text.toLowerCase()).join(','),
   urls: (text: string) => urlsOf(withoutLineBreaks(text)).join(' '),
   store: (text: string) => storeOf(withoutLineBreaks(text)),

@@ -24,8 +24,8 @@ export interface OperatorSettings {
   readonly xaerNotaRetryTimeout: number
   /** A registration waits for a row that its holder has had for less than this (ms). 0: it never waits. */
   readonly lockWait: number
-  /** Whether the leader lets begins wait while their transactions fight for one row. */
-  readonly loadControl: boolean
+  /** The list of transaction names whose begins may have to wait while they fight for one row. */
+  readonly loadControl: string
   /** How long an RM may take to answer a phase-two call (ms). */
   readonly rpcTcRequestTimeout: number
 }

@@ -74,7 +74,7 @@ export class Leader {
   #unconfirmedBytes = 0
   readonly #open = new OpenRequests()
   readonly #adminQueries: AdminQueries
-  readonly #loadControl: LoadControl
+  readonly #loadControl: LoadControl | null
   readonly proof: LeadershipProof
   readonly #alarm: Alarm
   #stopped = false
@@ -98,16 +98,15 @@ export class Leader {
     const failed = (error: unknown) => this.#failed(error)
     this.#appender = new Appender(options.log, deposed)
     this.proof = new LeadershipProof({ ...options, appender: this.#appender, deposed, failed })
-    this.#loadControl = new LoadControl({
+    this.#loadControl = LoadControl.of(options.fragment.settings.loadControl, {
       ...options,
       metrics: options.metrics?.loadControl,
       execute: (begin) => this.#execute(begin, true),
       waited: (begin, wait) => this.#tracing?.delayed(begin, wait)
     })
-    if (!options.fragment.settings.loadControl) this.#loadControl.stop()
     this.#adminQueries = new AdminQueries({
       ...options,
-      limits: () => this.#loadControl.limits,
+      limits: () => this.#loadControl?.limits ?? [],
       isOver: () => this.#stopped
     })
     this.#snapshots = new Snapshotter({
@@ -164,7 +163,7 @@ export class Leader {
       const type = link.bytes.readUInt16BE(link.start)
       return this.#writeAnswer(link, failure({ type }, link.client, 'SEATA_BODY_UNREADABLE', [error.message]))
     }
-    if (!hasWaited && this.#loadControl.holds(link, message)) return
+    if (!hasWaited && this.#loadControl?.holds(link, message)) return
     if (message.type === BranchRegister.code) {
       const { resourceId, applicationData } = message as MessageOf<typeof BranchRegister>
       this.#options.metrics?.databases.see(resourceId, applicationData, link.client.applicationId)
@@ -270,7 +269,7 @@ export class Leader {
   #answer(request: OpenRequest, message: AnyMessage): void {
     if (!this.#open.delete(request)) return
     const { link } = request
-    this.#loadControl.answered(link, request.message, message, link.client.version)
+    this.#loadControl?.answered(link, request.message, message, link.client.version)
     this.#writeAnswer(link, message)
   }
 
@@ -419,7 +418,7 @@ export class Leader {
     if (this.#stopped) return
     this.#stopped = true
     this.#alarm.stop()
-    this.#loadControl.stop()
+    this.#loadControl?.stop()
     for (const request of this.#open.all()) this.#refuseRequest(request, 'lost')
     this.#tracing?.stop()
     this.#options.metrics?.leadChanged(this.#fragment.state, -1)
@@ -440,7 +439,7 @@ export class Leader {
   /** Accepts no more requests and calls no more RMs, so that soon nothing waits for the log. */
   drain(): void {
     this.#draining = true
-    this.#loadControl.stop()
+    this.#loadControl?.stop()
     this.#rounds.schedule(this.#onTurn)
   }
 

@@ -12,6 +12,7 @@ const RIGHT: SeataOptions[] = [
   { retryPeriod: '1s', traceSlow: '250 ms', snapshotInterval: 'PT1M30S', historyDays: '7d', undoLogSaveDays: 'P7D' },
   { port: '8091', maxTransactions: '1e6', maxClients: '10_000', maxCommitRetryTimeout: '-1', host: undefined },
   { checkHost: true, separateApplications: 'yes', rollbackFailedUnlockEnable: 'OFF' },
+  { loadControl: ['buy', 'purchase(java.lang.String, int)'] },
   { traceKeep: 'none' },
   { traceKeep: 'rollback,slow' },
   { traceKeep: ['timeout', 'slow'] }
@@ -36,6 +37,8 @@ const WRONG: SeataOptions[] = [
   { retryPeriod: '64MB' },
   // @ts-expect-error
   { checkHost: 'maybe' },
+  // @ts-expect-error
+  { loadControl: true },
   // @ts-expect-error
   { workers: '2' },
   // @ts-expect-error

@@ -8,10 +8,12 @@ import { Tracing } from '../../../tc-core/telemetry/tracing.ts'
 import { VirtualCluster } from '../cluster/virtual-cluster.ts'
 import { BEGIN, Buyers, javaWithRow } from './buyers.ts'
 
+const settings = { loadControl: 'refund,buy' }
+
 async function saleInCluster() {
   const world = new VirtualCluster({ fragments: 1 })
   const metrics = new NodeMetrics()
-  const nodes = [await world.node(1, { metrics }), await world.node(2, { metrics })]
+  const nodes = [await world.node(1, { metrics, settings }), await world.node(2, { metrics, settings })]
   const gateways = [await world.gatewayTo([1, 2]), await world.gatewayTo([1, 2])] as const
   const buyers = new Buyers(
     world,
@@ -78,17 +80,18 @@ for (const end of ['stop', 'kill'] as const)
     )
   })
 
-test('it can be turned off', async (t) => {
+for (const settings of [{}, { loadControl: 'buyer' }])
+test(`no begin waits with the settings ${JSON.stringify(settings)}`, async (t) => {
   const world = new VirtualCluster({ fragments: 1 })
   const metrics = new NodeMetrics()
-  const buyers = new Buyers(world, [(await world.single({ metrics, settings: { loadControl: false } })).client])
+  const buyers = new Buyers(world, [(await world.single({ metrics, settings })).client])
   await world.until(() => buyers.commits > 150, 'the commits')
   t.deepEqual(metrics.loadControl.waits.samples({}), [])
 })
 
 test('a gateway limits transactions in front of a Java server', async (t) => {
   const world = new VirtualCluster()
-  const gateway = await world.gateway(`java:file://${javaWithRow(world).address}`, undefined, { loadControl: true })
+  const gateway = await world.gateway(`java:file://${javaWithRow(world).address}`, undefined, settings)
   const buyers = new Buyers(world, [await world.client({ gateway, resources: ['db'] })])
   await world.until(() => gateway.upstreams.loadControl.limits[0]?.waiting === 11, 'the limit')
   await world.advance(100)
@@ -103,7 +106,7 @@ test('the wait at a leader is a span below the begin', async (t) => {
   const [buffer, metrics] = [new SpanBuffer(), new NodeMetrics()]
   const tracing = (world.tracing = new Tracing({ provider: null, buffer }))
   tracing.sample = () => 1
-  const buyers = new Buyers(world, [(await world.single({ metrics, tracing })).client])
+  const buyers = new Buyers(world, [(await world.single({ metrics, tracing, settings })).client])
   await world.until(() => metrics.loadControl.limits[0]?.waiting === 11, 'the limit')
   await buyers.end()
   const spans = buffer.spansOf(buffer.heads.at(-1)!.xid)

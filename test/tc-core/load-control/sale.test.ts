@@ -20,7 +20,7 @@ test('on one hot row, three times as many commit, in their order, and hardly any
   t.true(perSecond > 3 * without.perSecond, `${perSecond} and ${without.perSecond}`)
   t.true(failedShare < 0.01)
   t.is(overtaken, 0)
-  t.like(sale.control.limits, [{ name: 'buy 0', row: { resource: 'shop', table: 'stock', key: '0' }, limit: 1 }])
+  t.like(sale.controls[0]!.limits, [{ name: 'buy 0', row: { resource: 'shop', table: 'stock', key: '0' }, limit: 1 }])
 })
 
 for (const [load, least] of [
@@ -85,14 +85,14 @@ for (const [change, seconds, reason] of [
     const sale = await started({})
     await sale.run(seconds, change)
     t.deepEqual(reasons(sale), [reason])
-    t.deepEqual(sale.control.limits, [])
+    t.deepEqual(sale.controls[0]!.limits, [])
   })
 
 longTest('a long sale is measured again, and limited again at once', async (t) => {
   const sale = await started({})
   t.true((await sale.run(610)).failedShare < 0.02)
   t.deepEqual(reasons(sale), ['it is measured again'])
-  t.is(sale.control.limits.length, 1)
+  t.is(sale.controls[0]!.limits.length, 1)
 })
 
 test('waits are limited in time and number, and the row stays productive', async (t) => {
@@ -100,7 +100,7 @@ test('waits are limited in time and number, and the row stays productive', async
   const { perSecond, longestWait, refused } = await sale.run(4, { callers: 2_000 })
   t.true(perSecond > 85 && refused > 0)
   t.true(longestWait >= MAX_WAIT_MS && longestWait <= MAX_WAIT_MS + 25)
-  const { waiting } = sale.control.limits[0]!
+  const { waiting } = sale.controls[0]!.limits[0]!
   t.true(waiting <= MAX_WAITERS && waiting > MAX_WAITERS - 50)
 })
 

@@ -27,7 +27,13 @@ const FLASH_SALE = {
   /** They never end. */
   abandoned: 0,
   /** They first run another transaction of the same name. */
-  nested: 0
+  nested: 0,
+  /** They do so while they hold their row, and that one changes another row. */
+  nestedLater: 0,
+  /** Fragments, or gateways in front of Java servers, each with its own load control and its share of the callers. */
+  places: 1,
+  /** Each request after the begin goes through any of these gateways. */
+  isScattered: false
 }
 export type Load = Partial<typeof FLASH_SALE>
 
@@ -54,7 +60,7 @@ const noCounts = () => ({ committed: 0, rolledBack: 0, gaveUp: 0, refused: 0, lo
 
 export class Sale {
   readonly log = recordingLog()
-  readonly control: LoadControl
+  readonly controls: readonly LoadControl[]
   readonly load: typeof FLASH_SALE
   readonly #time = new Time()
   readonly #random: Random
@@ -71,14 +77,13 @@ export class Sale {
       const event = this.#time.after(ms, then)
       return () => void (event.run = null)
     }
-    this.control = new LoadControl({
+    this.controls = Array.from({ length: this.load.places }, () => new LoadControl(isOn ? '*' : 'other', {
       clock: { steady: () => 1e9 + Math.floor(this.#time.now), timer } as Clock,
       logger: this.log,
       metrics: undefined,
       execute: (begin) => begin.hop!(''),
       waited: (_, { ms }) => void (this.#counts.longestWait = Math.max(this.#counts.longestWait, ms))
-    })
-    if (!isOn) this.control.stop()
+    }))
   }
 
   /** Goes on, and resolves with what has happened meanwhile. */
@@ -104,12 +109,15 @@ export class Sale {
   async #call(caller: number): Promise<void> {
     while (caller < this.load.callers) {
       if (this.load.pause > 0) await this.#spend(this.load.pause)
-      await this.#transact(`buy ${caller % this.load.names}`, this.#chance(this.load.nested))
+      await this.#transact(caller, this.#chance(this.load.nested))
     }
   }
 
-  async #transact(transactionName: string, isOuter: boolean): Promise<void> {
-    const { control, load } = this
+  async #transact(caller: number, isOuter: boolean, hotShare = this.load.hotShare): Promise<void> {
+    const { controls, load } = this
+    const transactionName = `buy ${caller % load.names}`
+    const control = controls[caller % load.places]!
+    const next = () => (load.isScattered ? controls[this.#random.below(load.places)]! : control)
     const number = ++this.#lastXid
     const xid = String(number)
     const { promise: admitted, resolve } = Promise.withResolvers<boolean>()
@@ -131,22 +139,23 @@ export class Sale {
     control.answered(request, begin, { ...SUCCESS, xid }, version)
     await this.#spend(1.5 + load.before)
     if (this.#chance(load.abandoned)) return
-    if (isOuter) await this.#transact(transactionName, false)
+    if (isOuter) await this.#transact(caller, false)
 
-    const isHot = this.#chance(load.hotShare)
+    const isHot = this.#chance(hotShare)
     const key = isHot ? this.#random.below(load.hotRows) : -number
     const row = isHot ? (this.#rows[key] ??= new Row()) : new Row()
     const branch = { type: BranchRegister.code, xid, resourceId: 'shop', lockKey: `orders:${xid};stock:${key}` }
-    const hasRow = await this.#update(row, isHot, (result) => control.answered(request, branch, result, version))
+    const hasRow = await this.#update(row, isHot, (result) => next().answered(request, branch, result, version))
+    if (hasRow && isHot && load.nestedLater > 0 && this.#chance(load.nestedLater)) await this.#transact(caller, false, 0)
     await this.#spend(hasRow ? load.after + 0.5 : 1.5)
     if (hasRow && !this.#chance(load.rollbacks)) {
       row.global = 'free'
-      control.holds(request, { ...branch, type: GlobalCommit.code })
+      next().holds(request, { ...branch, type: GlobalCommit.code })
       this.#counts.committed++
       return this.#spend(1)
     }
     if (hasRow) await this.#undo(row)
-    control.answered(request, { ...branch, type: GlobalRollback.code }, SUCCESS, version)
+    next().answered(request, { ...branch, type: GlobalRollback.code }, SUCCESS, version)
     this.#counts[hasRow ? 'rolledBack' : 'gaveUp']++
   }
 

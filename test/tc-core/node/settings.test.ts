@@ -12,7 +12,7 @@ test('the settings of fragments contain their options, and no secrets or other o
     rollbackFailedXa: true,
     separateApplications: true,
     lockWait: 10,
-    loadControl: false,
+    loadControl: 'buy',
     xaerNotaRetryTimeout: 4,
     rpcTcRequestTimeout: 5
   }
