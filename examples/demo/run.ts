@@ -9,7 +9,7 @@ const TRANSACTIONS_PER_SECOND = 8
 const { values } = parseArgs({ options: { 'http-port': { type: 'string', default: '0' } } })
 
 const app = Fastify({ pluginTimeout: 0 })
-await app.register(coordinator, { name: 'demo', port: 0, kv: 'memory:' })
+await app.register(coordinator, { name: 'demo', port: 0, kv: 'memory:', loadControl: ['flash-sale'] })
 const url = await app.listen({ host: '127.0.0.1', port: Number(values['http-port']) })
 const serveCustomer = await openShop(app.seata.address!.port)
 setInterval(serveCustomer, 1_000 / TRANSACTIONS_PER_SECOND)

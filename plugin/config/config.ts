@@ -61,7 +61,8 @@ export function configure(given: Readonly<Values>, kind: Kind, nameOf = (key: st
   if (urlsOf(String(config.stores ?? '')).length >= MAX_STORES)
     mistakes.push(`${nameOf('stores')} may have at most ${MAX_STORES - 1} URLs`)
   mistakes.push(...pastedFiles(config).map((key) => `${nameOf(key)} must be the name of a file, not its contents`))
-  if (!splitNames(String(config.loadControl)).every(isTransactionName)) mistakes.push(wrong('loadControl', config, nameOf))
+  if (!splitNames(String(config.loadControl)).every(isTransactionName))
+    mistakes.push(wrong('loadControl', config, nameOf))
   const hasUpstream = config.nodes !== '' || config.upstream !== ''
   if (kind === 'gateway' && !hasUpstream) mistakes.push(wrong('nodes', config, nameOf))
   if (mistakes.length > 0) throw invalid([...new Set(mistakes)].join('; '))

@@ -11,6 +11,8 @@ const MIN_REFUSED_SHARE = 0.6
 const MIN_ROW_SHARE = 0.2
 /** The rows must change hands so often. No limit helps against a stuck holder or a batch job. */
 const MIN_HANDOVERS = 8
+/** Whoever commits after a refusal has got its row through another gateway. Above this share, a limit would wait for ends that it never sees. */
+const MAX_UNSEEN_SHARE = 0.1
 const MAX_ROWS = 128
 
 export class Baseline extends Tally {
@@ -20,6 +22,7 @@ export class Baseline extends Tally {
   hottest = ''
   #refused = 0
   #handovers = 0
+  #unseen = 0
 
   constructor(now: number) {
     super()
@@ -35,9 +38,11 @@ export class Baseline extends Tally {
     this.ms = now - this.#since
     if (run.refused) this.#count(rowsOf(run.refused))
     if (outcome === 'committed' && this.#handovers < MIN_HANDOVERS && run.wantsAny(this.rows)) this.#handovers++
+    if (outcome === 'committed' && run.isBlocked) this.#unseen++
     if (this.ms > MAX_BASELINE_MS) return 'calm'
     if (this.ms < MIN_MS || this.ends < MIN_ENDS) return 'unknown'
     if (this.refusedShare < MIN_REFUSED_SHARE || this.#most < MIN_ROW_SHARE * this.#refused) return 'calm'
+    if (this.#unseen > MAX_UNSEEN_SHARE * this.commits) return 'calm'
     return this.#handovers < MIN_HANDOVERS ? 'unknown' : 'hot'
   }
 

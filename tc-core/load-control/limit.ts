@@ -19,9 +19,13 @@ const COOLING_ENDS = 48
 const COOLED = 0.7
 /** After a limit that has lost commits, the next one waits so many times as long as they would have taken. So attempts cost at most 2 %. */
 const PAUSE_FACTOR = 50
+/** Above this share of failures, each one leaves the row to a rival for this time (ms). A rollback fails only one side, so they alternate. */
+const RIVAL_FAILED_SHARE = 0.01
+const YIELD_MS = 800
 
 export interface Waiter {
   /** ms. */
+  readonly since: number
   readonly until: number
   admit(): void
   /** The client is told that the transaction did not begin. */
@@ -44,6 +48,11 @@ export class Limit {
   #now: number
   #waitedAt: number
   #usualMs = 0
+  #holder: { readonly run: Run; readonly since: number; helpedAt: number } | null = null
+  /** 0 unless it leaves the row to a rival. */
+  #yieldsUntil = 0
+  /** Of the time since it was lifted. */
+  readonly #afterwards = new Tally()
   #lately = { ends: 0, hot: 0 }
 
   constructor(now: number) {
@@ -64,7 +73,7 @@ export class Limit {
   }
 
   get hasRoom(): boolean {
-    return this.running.size < this.size
+    return this.running.size < this.size && this.#yieldsUntil === 0
   }
 
   /** Commits per ms without a limit. */
@@ -76,10 +85,16 @@ export class Limit {
     return Math.min(...this.#baselines.map(({ failedShare }) => failedShare))
   }
 
-  /** How long its kinds get no other limit (ms). */
-  get pause(): number {
-    const lostMs = this.total.ms - this.total.commits / this.rateBefore
-    return lostMs < -IDLE_MS ? 0 : Math.min(Math.max(PAUSE_FACTOR * lostMs, IDLE_MS), MAX_AGE_MS)
+  /** Once it is lifted, its kinds get no other limit until then (ms). The short baseline may have been lucky, so a longer measurement replaces it. */
+  get pausedUntil(): number {
+    const rate = this.#afterwards.ms < IDLE_MS ? this.rateBefore : this.#afterwards.rate
+    const lostMs = rate > 0 ? this.total.ms - this.total.commits / rate : 0
+    return this.#now + (lostMs < -IDLE_MS ? 0 : Math.min(Math.max(PAUSE_FACTOR * lostMs, IDLE_MS), MAX_AGE_MS))
+  }
+
+  endedInPause(outcome: Outcome, now: number): void {
+    this.#afterwards.add(outcome)
+    this.#afterwards.ms = now - this.#now
   }
 
   /** To be called before each change. */
@@ -92,26 +107,41 @@ export class Limit {
     this.#now = now
   }
 
-  /** A size is not judged by transactions that were admitted under a larger one. */
+  /** A size is not judged by transactions that were admitted under a larger one, nor while a rival has its turn. */
   get #isInEffect(): boolean {
-    return this.waiters.length > 0 && this.running.size <= this.size
+    return this.waiters.length > 0 && this.running.size <= this.size && this.#yieldsUntil === 0
   }
 
   ended(run: Run, outcome: Outcome): void {
     if (this.waiters.length > 0) this.total.add(outcome)
-    if (this.#isInEffect) this.#search.ended(outcome)
+    // Failures also count while nobody waits, or the trial of a size that admits all callers would never end.
+    if (outcome === 'failed' ? this.running.size <= this.size : this.#isInEffect) this.#search.ended(outcome)
+    if (outcome === 'failed' && this.#shouldYield && this.running.has(run)) this.#yieldsUntil = this.#now + YIELD_MS
     this.#usualMs += (Math.min(this.#now - run.since, this.#slowMs) - this.#usualMs) / AVERAGED
     this.running.delete(run)
+    if (this.#holder?.run === run) this.#holder = null
     this.#watchRow(run)
     this.#admit()
+  }
+
+  /** Transactions keep failing although they run alone here: another fragment or gateway has a limit for the same row. */
+  get #shouldYield(): boolean {
+    const { failures, failedShare } = this.#search.tally
+    const hasRival = this.size === 1 && this.#isInEffect && failures > 1 && failedShare > RIVAL_FAILED_SHARE
+    // A rival without a limit never yields in return.
+    return hasRival && this.total.rate > this.rateBefore
   }
 
   get #slowMs(): number {
     return Math.max(MIN_SLOW_MS, SLOW_FACTOR * this.#usualMs)
   }
 
+  #wantsRow(run: Run): boolean {
+    return this.#baselines.some(({ rows }) => run.wantsAny(rows))
+  }
+
   #watchRow(run: Run): void {
-    if (this.#baselines.some(({ rows }) => run.wantsAny(rows))) this.#lately.hot++
+    if (this.#wantsRow(run)) this.#lately.hot++
     if (++this.#lately.ends < COOLING_ENDS) return
     const share = this.#lately.hot / COOLING_ENDS
     if (this.#baselines.every(({ refusedShare }) => share < COOLED * refusedShare))
@@ -122,6 +152,8 @@ export class Limit {
   tick(): void {
     const now = this.#now
     for (const run of this.running) if (now - run.since > this.#slowMs) this.running.delete(run)
+    this.#helpHolder()
+    if (now >= this.#yieldsUntil || this.waiters.some(({ until }) => until - now < YIELD_MS)) this.#yieldsUntil = 0
     if (this.#search.step() && this.size >= this.running.size + this.waiters.length)
       this.whyLifted = 'it does not commit more'
     if (now - this.#waitedAt > IDLE_MS) this.whyLifted = 'no begin has to wait'
@@ -130,6 +162,20 @@ export class Limit {
     const late = this.waiters.filter(({ until }) => until <= now)
     if (late.length > 0) this.waiters = this.waiters.filter(({ until }) => until > now)
     for (const waiter of late) this.overflow(waiter)
+  }
+
+  /** A transaction has got the rows that it asked for. */
+  granted(run: Run, now: number): void {
+    if (this.#wantsRow(run)) this.#holder = { run, since: now, helpedAt: now }
+  }
+
+  /** A slow holder may wait for a nested begin, and all before that one would fail. So the first begin since it got the row jumps the queue. */
+  #helpHolder(): void {
+    const holder = this.#holder
+    if (!holder || this.#now - holder.helpedAt < Math.max(MIN_SLOW_MS, SLOW_FACTOR / this.rateBefore)) return
+    holder.helpedAt = this.#now
+    const nested = this.waiters.findIndex(({ since }) => since >= holder.since)
+    if (nested >= 0) this.waiters.splice(nested, 1)[0]!.admit()
   }
 
   /** A begin cannot wait any longer. Admitting it would bring the conflicts back, but it only fails here if it would probably fail anyway. */

@@ -65,8 +65,8 @@ interface Names {
 interface Kind extends Names {
   baseline: Baseline
   limit: Limit | null
-  /** It gets no limit until then (ms). */
-  pausedUntil: number
+  /** Its last limit, during the pause that follows it. */
+  lifted: Limit | null
   endedAt: number
 }
 
@@ -134,7 +134,14 @@ export class LoadControl {
     else if (type === GlobalRollback.code)
       this.#ended(xid, this.#watched.get(xid)?.run.isBlocked ? 'failed' : 'rolled-back')
     else if (type === BranchRegister.code || type === GlobalLockQuery.code)
-      this.#watched.get(xid)?.run.asked(message as AnyMessage & Branch, isRefused)
+      this.#asked(xid, message as AnyMessage & Branch, isRefused)
+  }
+
+  #asked(xid: string, branch: AnyMessage & Branch, isRefused: boolean): void {
+    const watched = this.#watched.get(xid)
+    watched?.run.asked(branch, isRefused)
+    if (watched && !isRefused && branch.type === BranchRegister.code)
+      this.#kinds.get(watched.key)?.limit?.granted(watched.run, this.#options.clock.steady())
   }
 
   #begin(
@@ -176,6 +183,7 @@ export class LoadControl {
     }
     const giveBack = () => request.refuse('unavailable')
     return {
+      since,
       until: since + patience,
       giveBack,
       admit() {
@@ -210,7 +218,9 @@ export class LoadControl {
     const now = this.#options.clock.steady()
     const kind = this.#kinds.get(key)
     if (!kind) return run.refused ? this.#addKind(watched, now) : undefined
-    const isStale = now - kind.endedAt > WATCH_MS || kind.endedAt <= kind.pausedUntil
+    const isStale = now - kind.endedAt > WATCH_MS || kind.lifted !== null
+    kind.lifted?.endedInPause(outcome, now)
+    if (kind.lifted && now > kind.lifted.pausedUntil) kind.lifted = null
     kind.endedAt = now
     if (kind.limit) {
       kind.limit.advance(now)
@@ -224,15 +234,15 @@ export class LoadControl {
   }
 
   #addKind({ key, application, name }: Watched, now: number): void {
-    for (const [other, { limit, endedAt, pausedUntil }] of this.#kinds)
-      if (!limit && now > Math.max(endedAt + MAX_BASELINE_MS, pausedUntil)) this.#kinds.delete(other)
+    for (const [other, { limit, endedAt, lifted }] of this.#kinds)
+      if (!limit && now > Math.max(endedAt + MAX_BASELINE_MS, lifted?.pausedUntil ?? 0)) this.#kinds.delete(other)
     if (this.#kinds.size < MAX_KINDS)
       this.#kinds.set(key, {
         application,
         name,
         baseline: new Baseline(now),
         limit: null,
-        pausedUntil: 0,
+        lifted: null,
         endedAt: now
       })
   }
@@ -258,19 +268,19 @@ export class LoadControl {
     for (const [row, limit] of this.#limits) {
       limit.advance(now)
       limit.tick()
-      if (limit.whyLifted !== '') this.#lift(row, limit, now)
+      if (limit.whyLifted !== '') this.#lift(row, limit)
     }
     if (this.#limits.size > 0) return
     this.#stopTicks?.()
     this.#stopTicks = null
   }
 
-  #lift(row: string, limit: Limit, now: number): void {
+  #lift(row: string, limit: Limit): void {
     this.#limits.delete(row)
     for (const kind of this.#kinds.values()) {
       if (kind.limit !== limit) continue
       kind.limit = null
-      kind.pausedUntil = now + limit.pause
+      kind.lifted = limit
       const fields = { application: kind.application, transactionName: kind.name, reason: limit.whyLifted }
       this.#options.logger.info(fields, 'the limit for a hot row is lifted')
     }

@@ -1,4 +1,4 @@
-// Finds how many transactions should run at once. It is only told of the time in which begins wait, so its rates do not depend on the demand.
+// Finds how many transactions should run at once. Apart from failures, it is only told of the time in which begins wait, so its rates do not depend on the demand.
 import { type Outcome, Tally } from './run.ts'
 
 /** A limit has to commit so many times as much as no limit. */
@@ -24,7 +24,7 @@ export class Search {
   size = 1
   /** Since the size was set. */
   tally = new Tally()
-  /** Begins have waited in vain. Then too small a size fails transactions too, and mainly the commits count. */
+  /** Begins have waited in vain since the last trial. Then too small a size fails transactions too, and mainly the commits count. */
   isOverloaded = false
   /** Since the last check. */
   #recent = new Tally()
@@ -91,6 +91,7 @@ export class Search {
     if (!isBehind && !isClear && lead > -TRIAL_LOSS && this.tally.ends < TRIAL_ENDS) return
     const isBetter = !isBehind && lead > (isSmaller ? 0 : TRIAL_LOSS)
     this.#before = null
+    this.isOverloaded = false
     this.#interval = isBetter ? MIN_INTERVAL : Math.min(2 * this.#interval, MAX_INTERVAL)
     this.#triesSmaller = isBetter === isSmaller
     if (!isBetter) this.#resize(before.size)

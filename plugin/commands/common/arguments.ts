@@ -94,8 +94,14 @@ function combine(
     unknownVariables: Object.keys(env).filter(
       (name) => name.startsWith('SEATA_') && !known.has(name) && !isOfKubernetes(name, env[name])
     ),
-    notes: [...fromFile.notes, ...secretNotes(options, config, names, env)]
+    notes: [...fromFile.notes, ...secretNotes(options, config, names, env), ...loadControlNotes(command, config)]
   }
+}
+
+/** It is no error, because nodes and gateways may share their settings. */
+function loadControlNotes(command: Command, { loadControl, upstream }: Config): Note[] {
+  if (command !== 'gateway' || loadControl === '' || upstream !== '') return []
+  return [{ level: 'warn', text: 'loadControl has no effect at a gateway without Java servers: the nodes need it' }]
 }
 
 function secretNotes(

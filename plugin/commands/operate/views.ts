@@ -124,7 +124,10 @@ export function limitsText({ limits = [] }: Ranking): string[] {
 }
 
 export function rankingText(ranking: Ranking, now: number): string[] {
-  return [...limitsText(ranking), ...refusalsText(ranking, now)]
+  const limits = limitsText(ranking)
+  const hint =
+    'If many transactions of one name fail on one row, start the coordinator with --load-control NAME: they then take turns.'
+  return [...limits, ...refusalsText(ranking, now), ...(ranking.refusals > 0 && limits.length === 0 ? ['', hint] : [])]
 }
 
 function refusalsText({ refusals, rows, holders }: Ranking, now: number): string[] {

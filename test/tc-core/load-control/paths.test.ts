@@ -35,6 +35,8 @@ test('two gateways share one limit, which the API and the metrics show', async (
   const ranking = await world.settle(new ClusterOperations({ upstream, runtime } as never).conflicts(60_000))
   const { limits } = ranking
   t.regex(rankingText(ranking, 0)[0]!, /^stock:7: buy of shop runs 1 at once, 11 wait; \d+ commits\/s instead of \d+$/)
+  t.notRegex(rankingText(ranking, 0).at(-1)!, /--load-control/)
+  t.regex(rankingText({ ...ranking, limits: [] }, 0).at(-1)!, /--load-control NAME/)
   t.like(limits, [{ application: 'shop', name: 'buy', row: { resource: 'db', table: 'stock', key: '7' }, limit: 1 }])
   t.true(limits![0]!.after.commitsPerSecond > limits![0]!.before.commitsPerSecond)
   const [limit, , waits] = metrics.loadControl.families('n1').map(({ samples }) => samples())
@@ -81,13 +83,13 @@ for (const end of ['stop', 'kill'] as const)
   })
 
 for (const settings of [{}, { loadControl: 'buyer' }])
-test(`no begin waits with the settings ${JSON.stringify(settings)}`, async (t) => {
-  const world = new VirtualCluster({ fragments: 1 })
-  const metrics = new NodeMetrics()
-  const buyers = new Buyers(world, [(await world.single({ metrics, settings })).client])
-  await world.until(() => buyers.commits > 150, 'the commits')
-  t.deepEqual(metrics.loadControl.waits.samples({}), [])
-})
+  test(`no begin waits with the settings ${JSON.stringify(settings)}`, async (t) => {
+    const world = new VirtualCluster({ fragments: 1 })
+    const metrics = new NodeMetrics()
+    const buyers = new Buyers(world, [(await world.single({ metrics, settings })).client])
+    await world.until(() => buyers.commits > 150, 'the commits')
+    t.deepEqual(metrics.loadControl.waits.samples({}), [])
+  })
 
 test('a gateway limits transactions in front of a Java server', async (t) => {
   const world = new VirtualCluster()

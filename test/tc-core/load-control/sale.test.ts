@@ -28,7 +28,9 @@ for (const [load, least] of [
   [{ before: 8 }, 48],
   [{ autoCommit: true }, 85],
   [{ abandoned: 0.01 }, 70],
-  [{ nested: 0.02 }, 60]
+  [{ nested: 0.02 }, 60],
+  [{ nestedLater: 0.02 }, 60],
+  [{ callers: 2 }, 85]
 ] as const)
   test(`it also helps with ${JSON.stringify(load)}`, async (t) => {
     const { perSecond, failedShare } = await (await started(load)).run(8)
@@ -48,7 +50,10 @@ for (const load of [
   { before: 1000 },
   { hotShare: 0.65 },
   { hotRows: 3 },
-  { nested: 1 }
+  { nested: 1 },
+  { nestedLater: 1 },
+  { places: 2, before: 100 },
+  { places: 2, isScattered: true }
 ])
   longTest(`95 % of the commits are kept with ${JSON.stringify(load)}`, async (t) => {
     const commits = async (isOn: boolean) => {
@@ -113,4 +118,31 @@ test('no begin is refused if transactions did not fail without the limit', async
   const sale = await started({ rollbacks: 0 })
   t.is((await sale.run(8, { callers: 600 })).refused, 0)
   t.deepEqual(reasons(sale), ['begins wait too long'])
+})
+
+test('two limits for one row alternate', async (t) => {
+  const { perSecond, failedShare, refused } = await (await started({ places: 2 })).run(20)
+  t.true(perSecond > 80 && failedShare < 0.025, `${perSecond}, ${failedShare}`)
+  t.is(refused, 0)
+})
+
+test('a gateway that sees only parts of the transactions sets no limit', async (t) => {
+  const sale = await started({ places: 2, isScattered: true, autoCommit: true, callers: 16 })
+  await sale.run(5)
+  t.deepEqual(sale.log.lines, [])
+})
+
+longTest('after an overload, failures count fully again', async (t) => {
+  const sale = await started({ before: 8 })
+  t.true((await sale.run(5, { timeout: 1_000 })).refused > 0)
+  await sale.run(5, { timeout: 60_000 })
+  t.true((await sale.run(60)).failedShare < 0.005)
+})
+
+longTest('a lucky baseline does not keep the limit away for long', async (t) => {
+  const sale = new Sale({ rollbacks: 0 })
+  while (sale.log.lines.length === 0) await sale.run(0.1)
+  await sale.run(40, { rollbacks: 0.1, after: 20 })
+  t.deepEqual(reasons(sale), ['it does not commit more'])
+  t.true((await sale.run(10)).failedShare < 0.05)
 })

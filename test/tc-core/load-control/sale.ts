@@ -77,13 +77,17 @@ export class Sale {
       const event = this.#time.after(ms, then)
       return () => void (event.run = null)
     }
-    this.controls = Array.from({ length: this.load.places }, () => new LoadControl(isOn ? '*' : 'other', {
-      clock: { steady: () => 1e9 + Math.floor(this.#time.now), timer } as Clock,
-      logger: this.log,
-      metrics: undefined,
-      execute: (begin) => begin.hop!(''),
-      waited: (_, { ms }) => void (this.#counts.longestWait = Math.max(this.#counts.longestWait, ms))
-    }))
+    this.controls = Array.from(
+      { length: this.load.places },
+      () =>
+        new LoadControl(isOn ? '*' : 'other', {
+          clock: { steady: () => 1e9 + Math.floor(this.#time.now), timer } as Clock,
+          logger: this.log,
+          metrics: undefined,
+          execute: (begin) => begin.hop!(''),
+          waited: (_, { ms }) => void (this.#counts.longestWait = Math.max(this.#counts.longestWait, ms))
+        })
+    )
   }
 
   /** Goes on, and resolves with what has happened meanwhile. */
@@ -146,7 +150,8 @@ export class Sale {
     const row = isHot ? (this.#rows[key] ??= new Row()) : new Row()
     const branch = { type: BranchRegister.code, xid, resourceId: 'shop', lockKey: `orders:${xid};stock:${key}` }
     const hasRow = await this.#update(row, isHot, (result) => next().answered(request, branch, result, version))
-    if (hasRow && isHot && load.nestedLater > 0 && this.#chance(load.nestedLater)) await this.#transact(caller, false, 0)
+    if (hasRow && isHot && load.nestedLater > 0 && this.#chance(load.nestedLater))
+      await this.#transact(caller, false, 0)
     await this.#spend(hasRow ? load.after + 0.5 : 1.5)
     if (hasRow && !this.#chance(load.rollbacks)) {
       row.global = 'free'

@@ -35,6 +35,7 @@ export function Ranking({ of: { data, error }, span }) {
           keyOf=${(/** @type {HotRow} */ { resource, table, key }) => JSON.stringify([resource, table, key])} />
         <${Table} label=${t('ranking.holders')} columns=${holderColumns()} rows=${data.holders.slice(0, MAX_SHOWN)}
           keyOf=${(/** @type {Holder} */ { xid }) => xid} />
+        ${!data.limits && html`<p class="quiet">${rich('ranking.hint', { flag: html`<code>--load-control NAME</code>` })}</p>`}
       </div>`
     }
   </section>`
