@@ -11,8 +11,8 @@ const USAGE = `npm run bench -- [${Object.keys(COMPARISONS).join('|')}] [--sides
   fastify-seata beside Seata's server in this mode
   --sides  ${Object.keys(SIDES)}
   --only   ${Object.keys(WORKLOADS)}
-npm run bench -- hot-row [--sides LIST] [--only LIST] [--client java|node]
-  a real client on one row of MariaDB
+npm run bench -- hot-row [--sides LIST] [--only LIST] [--client java,node]
+  real clients on one row of MariaDB. Without --only, each side runs the sales that matter for it
   --sides  ${Object.keys(COORDINATORS)}
   --only   ${Object.keys(SALES)}
 npm run bench -- all

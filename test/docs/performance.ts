@@ -76,12 +76,25 @@ export function gains(language: keyof typeof TEXTS, all = false, folder = RESULT
 
 const readSales = () => readResult<{ warmUps: WorkloadResult['warmUps']; sales: SaleResult[] }>('hot-row')!
 
+const CLIENTS = { java: 'Java', node: 'Node.js' }
+
+const saleText = (sale: SaleResult['without']) =>
+  sale ? `${formatted(sale.commitsPerSecond, 0)}/s, ${formatted(sale.gaveUpPercent, 1)} %` : ''
+
 export function hotRow(): string {
   const { sides, result } = readSales()
-  const of = (name: string) => result.sales.filter(({ side }) => side === name)
-  const text = (sale: SaleResult) => `${sale.commitsPerSecond}/s, ${formatted(sale.gaveUpPercent, 1)} %`
-  const rows = sides.map(({ name, what }) => [what, ...of(name).map(text)])
-  return tableOf(['commits, and transactions that give up', ...of(sides[0]!.name).map(({ what }) => what)], rows)
+  const sales = result.sales.filter(({ without }) => !without)
+  const kinds = [...new Set(sales.map(({ what }) => what))]
+  const rows = Object.entries(CLIENTS).flatMap(([client, language]) =>
+    sides.flatMap(({ name, what }) => {
+      const own = sales.filter((sale) => sale.client === client && sale.side === name)
+      const cells = kinds.map((kind) => saleText(own.find((sale) => sale.what === kind)))
+      return own.length > 0 ? [[what, language, ...cells]] : []
+    })
+  )
+  const table = tableOf(['commits, and transactions that give up', 'client', ...kinds], rows)
+  const { seconds, gaveUpAtOnset } = sales[0]!
+  return `${table}\n\nEach figure is one run of ${seconds} s, after the first 5 s of the sale. In those, ${gaveUpAtOnset} transactions of the first run gave up, because load control has to notice the row.`
 }
 
 const COLUMNS = [
@@ -116,9 +129,34 @@ function salesSection(): string[] {
   const found = readSales()
   const { warmUps, sales } = found.result
   const times = warmUps.map(({ name, seconds }) => `${name} ${seconds} s`).join(', ')
-  const head = ['server', 'sale', 'commits/s', 'give up, %', 'gave up in the first 5 s']
+  const head = [
+    'server',
+    'client',
+    'sale',
+    'commits, give up',
+    'compared with',
+    'delayed begins',
+    'gave up in the first 5 s'
+  ]
+  const compared = (sale: SaleResult) => {
+    const seata = sales.find(
+      ({ side, client, what }) => side === 'seata' && client === sale.client && what === sale.what
+    )
+    const other = sale.without ?? seata
+    if (!other || other === sale) return ''
+    const times = formatted(sale.commitsPerSecond / other.commitsPerSecond, 2)
+    return `${times} × ${sale.without ? `no load control (${saleText(other)})` : 'Seata'}`
+  }
   const rows = sales.map((one) =>
-    [one.side, one.what, one.commitsPerSecond, one.gaveUpPercent, one.gaveUpAtOnset].map(String)
+    [
+      one.side,
+      CLIENTS[one.client],
+      one.what,
+      saleText(one),
+      compared(one),
+      one.delayed,
+      one.without ? '' : one.gaveUpAtOnset
+    ].map(String)
   )
   const sides = found.sides.map(({ name, what }) => `- ${name}: ${what}`).join('\n')
   return [

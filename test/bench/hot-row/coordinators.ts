@@ -10,37 +10,46 @@ interface Coordinator {
   start(seata: () => Promise<Server>): Promise<Server[]>
 }
 
+/** The name of the transactions that have load control. */
+export const LISTED = 'sale'
+const ON = ['--load-control', LISTED]
+
 const oneProcess =
   (...options: string[]) =>
-  async () => [await ours(DATA, { options }).start()]
+  async () => [await ours(DATA, { options: [...ON, ...options] }).start()]
+
+const twoPeers =
+  (...options: string[]) =>
+  async () => {
+    const redis = await RedisServer.start()
+    started.add(redis.pid!)
+    const kv = `redis://127.0.0.1:${redis.port}?reads=linearizable`
+    const side = ours(DATA, { kv, options: ['--peers', ...ON, ...options] })
+    const [first, second] = [await side.start(), await side.start()]
+    const stop = async () => {
+      await second.stop()
+      await redis.end()
+      started.delete(redis.pid!)
+    }
+    return [first, { ...second, stop }]
+  }
+
+const gateways = (length: number) => async (seata: () => Promise<Server>) => {
+  const { host, port } = await seata()
+  return Promise.all(Array.from({ length }, () => startGateway(['--upstream', `java:file://${host}:${port}`, ...ON])))
+}
 
 export const COORDINATORS = {
-  seata: { what: 'Seata, file mode', start: async (seata) => [await seata()] },
-  front: {
-    what: 'the same behind a gateway',
-    async start(seata) {
-      const { host, port } = await seata()
-      return [await startGateway(['--upstream', `java:file://${host}:${port}`])]
-    }
-  },
-  off: { what: 'fastify-seata without load control', start: oneProcess('--load-control=false') },
   ours: { what: 'fastify-seata', start: oneProcess() },
-  queue: { what: 'fastify-seata with `--lock-wait 200`', start: oneProcess('--lock-wait', '200') },
-  two: {
-    what: 'fastify-seata, two peers on Redis',
-    async start() {
-      const redis = await RedisServer.start()
-      started.add(redis.pid!)
-      const side = ours(DATA, { kv: `redis://127.0.0.1:${redis.port}?reads=linearizable`, options: ['--peers'] })
-      const [first, second] = [await side.start(), await side.start()]
-      const stop = async () => {
-        await second.stop()
-        await redis.end()
-        started.delete(redis.pid!)
-      }
-      return [first, { ...second, stop }]
-    }
-  }
+  seata: { what: 'Seata, file mode', start: async (seata) => [await seata()] },
+  two: { what: 'two peers on Redis', start: twoPeers() },
+  queue: { what: 'fastify-seata, `--lock-wait 200`', start: oneProcess('--lock-wait', '200') },
+  front: { what: 'Seata behind a gateway', start: gateways(1) },
+  split: {
+    what: 'two peers, begins in two fragments',
+    start: twoPeers('--fragments', '2', '--begin-affinity', 'none')
+  },
+  fronts: { what: 'Seata behind two gateways', start: gateways(2) }
 } satisfies Record<string, Coordinator>
 
 /** It has two addresses. No XID names them, so clients spread even the requests of one transaction over both. */

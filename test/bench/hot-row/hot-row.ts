@@ -12,7 +12,7 @@ import { writeResult } from '../results.ts'
 import { DATA, makeDir, type Server, started, stop } from '../servers.ts'
 import { SIDES } from '../sides.ts'
 import { checkPublishable, warmUp } from '../warm-up.ts'
-import { COORDINATORS, startRelay } from './coordinators.ts'
+import { COORDINATORS, LISTED, startRelay } from './coordinators.ts'
 import { startInventory } from './inventory.ts'
 
 const CALLERS = 64
@@ -38,7 +38,24 @@ export const SALES = {
   stuck: { ...LOCAL, what: '70 % want a row with a stuck holder', hotPercent: 70, autoCommit: true, isStuck: true }
 }
 
+/** Load control must help in these. In the others, it must do no harm. */
+const FLASH_SALES = [SALES.local, SALES.auto]
+
+type Client = 'java' | 'node'
+
+/** The sales that confirm the targets, the most important first. */
+const PLAN: Record<keyof typeof COORDINATORS, Partial<Record<Client, string>>> = {
+  ours: { java: 'none,few,some,work,stuck,local,auto', node: 'local,auto' },
+  seata: { java: 'local,auto', node: 'local,auto' },
+  two: { java: 'local', node: 'local' },
+  queue: { java: 'local,auto' },
+  front: { java: 'local' },
+  split: { java: 'local' },
+  fronts: { java: 'local' }
+}
+
 export interface SaleResult {
+  readonly client: Client
   readonly side: string
   readonly what: string
   readonly seconds: number
@@ -47,6 +64,8 @@ export interface SaleResult {
   readonly gaveUpAtOnset: number
   /** Begins that load control has delayed. */
   readonly delayed: number
+  /** The same sale under a name without load control. */
+  readonly without?: Pick<SaleResult, 'commitsPerSecond' | 'gaveUpPercent'>
 }
 
 /** Talks to HotRow.java or node-callers.ts. */
@@ -55,8 +74,9 @@ class Callers extends Dialogue {
   /** Each sale has a row and a name of its own. The rows below belong to single callers. */
   #row = CALLERS
 
-  async start({ hotPercent, workMs, autoCommit, isStuck }: typeof LOCAL): Promise<void> {
-    await this.#count(`start ${++this.#row} ${hotPercent} ${workMs} ${autoCommit} ${isStuck}`)
+  async start({ hotPercent, workMs, autoCommit, isStuck }: typeof LOCAL, name = LISTED): Promise<void> {
+    const row = ++this.#row
+    await this.#count(`start ${name}(${row}) ${row} ${hotPercent} ${workMs} ${autoCommit} ${isStuck}`)
   }
 
   async during(ms: number) {
@@ -88,84 +108,120 @@ async function delayedAt(servers: readonly Server[]): Promise<number> {
 async function warmAll(name: string, callers: Callers, servers: readonly Server[], maxSeconds: number) {
   const sample = () => sampleProcesses([callers.child.pid!, ...servers.flatMap(({ pids }) => pids)])!
   await callers.start({ ...LOCAL, hotPercent: 1 })
-  const result = await warmUp(`the client on ${name}`, maxSeconds, async () => {
+  const result = await warmUp(name, maxSeconds, async () => {
     const [before, { transactions }, after] = [sample(), await callers.during(PERIOD_MS), sample()]
     const compilerSeconds = after.compilerSeconds - before.compilerSeconds
     return { transactions, cpuSeconds: after.cpuSeconds - before.cpuSeconds, compilerSeconds }
   })
   await callers.stop()
-  return { name: `the client on ${name}`, ...result }
+  return { name, ...result }
 }
 
-async function runSale(callers: Callers, servers: readonly Server[], sale: typeof LOCAL, seconds: number) {
+async function runSale(
+  callers: Callers,
+  servers: readonly Server[],
+  sale: typeof LOCAL,
+  seconds: number,
+  name = LISTED
+) {
   const delayedBefore = await delayedAt(servers)
-  await callers.start(sale)
-  const onset = await callers.during(ONSET_MS)
+  await callers.start(sale, name)
+  const onset = await callers.during(FLASH_SALES.includes(sale) ? ONSET_MS : 0)
   const { committed, gaveUp, transactions } = await callers.during(1000 * seconds)
   await callers.stop()
   return {
     seconds,
     commitsPerSecond: Math.round(committed / seconds),
-    gaveUpPercent: Math.round((1000 * gaveUp) / transactions) / 10,
+    gaveUpPercent: Math.round((1000 * gaveUp) / Math.max(1, transactions)) / 10,
     gaveUpAtOnset: onset.gaveUp,
     delayed: (await delayedAt(servers)) - delayedBefore
   }
 }
 
-export async function measureHotRow(args: string[]): Promise<void> {
+/** Each client has its own database. Its callers start later, because they need a coordinator. */
+async function prepare(client: Client, addresses: readonly string[]) {
+  const [command, ...program] =
+    client === 'java'
+      ? [findTool('java'), '-cp', await buildJavaClient(makeDir(DATA, 'java')), 'HotRow']
+      : [process.execPath, join(import.meta.dirname, 'node-callers.ts')]
+  const inventory = await startInventory(makeDir(DATA, 'mariadb'), client === 'java')
+  const start = () => {
+    const callers = new Callers(command!, [...program, addresses.join(';'), inventory.url, String(CALLERS)])
+    started.add(callers.child.pid!)
+    return callers
+  }
+  return { client, inventory, start, callers: null as Callers | null }
+}
+
+function readOptions(args: string[]) {
   const { values } = parseArgs({
     args,
     options: {
-      sides: { type: 'string', default: 'ours,two,seata,front' },
-      only: { type: 'string', default: 'local,auto,work' },
-      client: { type: 'string', default: 'java' },
+      sides: { type: 'string', default: Object.keys(PLAN).join() },
+      only: { type: 'string' },
+      client: { type: 'string', default: 'java,node' },
       seconds: { type: 'string', default: '10' },
       'max-warmup': { type: 'string', default: '600' },
       publish: { type: 'boolean', default: false }
     }
   })
-  const sides = namesOf(values.sides, COORDINATORS).map((name) => ({ name, what: COORDINATORS[name].what }))
-  const only = namesOf(values.only, SALES).map((name) => SALES[name])
-  const isJava = namesOf(values.client, { java: true, node: true })[0] === 'java'
-  const [seconds, maxWarmup] = [positive(values.seconds), positive(values['max-warmup'])]
-  const machine = { ...describeMachine(DATA), java: javaVersion() }
-  if (values.publish && !isJava) throw new Error("--publish takes Java's client")
-  if (values.publish) checkPublishable(machine.commit, [])
+  const salesIn = (list?: string) => (list ? namesOf(list, SALES).map((name) => SALES[name]) : [])
+  const only = salesIn(values.only)
+  return {
+    sides: namesOf(values.sides, COORDINATORS),
+    clients: namesOf(values.client, { java: true, node: true }),
+    salesOf: (side: keyof typeof PLAN, client: Client) => (only.length > 0 ? only : salesIn(PLAN[side][client])),
+    seconds: positive(values.seconds),
+    maxWarmup: positive(values['max-warmup']),
+    publish: values.publish
+  }
+}
 
-  const [command, ...program] = isJava
-    ? [findTool('java'), '-cp', await buildJavaClient(makeDir(DATA, 'java')), 'HotRow']
-    : [process.execPath, join(import.meta.dirname, 'node-callers.ts')]
-  const inventory = await startInventory(makeDir(DATA, 'mariadb'), isJava)
+export async function measureHotRow(args: string[]): Promise<void> {
+  const o = readOptions(args)
+  const machine = { ...describeMachine(DATA), java: javaVersion() }
+  if (o.publish) checkPublishable(machine.commit, [])
   const relay = await startRelay()
+  const shops = await Promise.all(o.clients.map((client) => prepare(client, relay.addresses)))
   const warmUps: Awaited<ReturnType<typeof warmAll>>[] = []
   const sales: SaleResult[] = []
+  const sides: { name: string; what: string }[] = []
   let java: Server | undefined
   const startSeata = async () => {
     if (java) return java
     java = await SIDES['seata-file']().start()
-    warmUps.push(await warmServer(java, 'at', maxWarmup))
+    warmUps.push(await warmServer(java, 'at', o.maxWarmup))
     return java
   }
-  let callers: Callers | undefined
   let servers: Server[] = []
-  for (const { name } of sides) {
+  for (const side of o.sides) {
+    const busy = shops.filter(({ client }) => o.salesOf(side, client).length > 0)
+    if (busy.length === 0) continue
+    console.log(`${side}, after ${Math.round(process.uptime())} s`)
     const earlier = servers
-    servers = await COORDINATORS[name].start(startSeata)
+    servers = await COORDINATORS[side].start(startSeata)
     relay.use(servers)
     for (const server of earlier) await server.stop()
     await sleep(RECONNECT_MS)
-    callers ??= new Callers(command!, [...program, relay.addresses.join(';'), inventory.url, String(CALLERS)])
-    started.add(callers.child.pid!)
-    warmUps.push(await warmAll(name, callers, servers, maxWarmup))
-    if (values.publish) checkPublishable(machine.commit, warmUps)
-    for (const sale of only) {
-      sales.push({ side: name, what: sale.what, ...(await runSale(callers, servers, sale, seconds)) })
-      await inventory.check(callers.commits)
-      console.log(JSON.stringify(sales.at(-1)))
+    for (const shop of busy) {
+      const { client, inventory } = shop
+      const isCold = shop === busy[0] || !shop.callers
+      const callers = (shop.callers ??= shop.start())
+      if (isCold) warmUps.push(await warmAll(`${client} on ${side}`, callers, servers, o.maxWarmup))
+      if (o.publish) checkPublishable(machine.commit, warmUps)
+      for (const sale of o.salesOf(side, client)) {
+        const run = (name?: string) => runSale(callers, servers, sale, o.seconds, name)
+        const other = FLASH_SALES.includes(sale) ? {} : { without: await run('other') }
+        sales.push({ client, side, what: sale.what, ...(await run()), ...other })
+        await inventory.check(callers.commits)
+        console.log(JSON.stringify(sales.at(-1)))
+      }
     }
+    // After each side, so that a run that is cut short keeps what it has measured.
+    sides.push({ name: side, what: COORDINATORS[side].what })
+    const head = { part: 'hot-row', date: new Date().toISOString(), machine, sides }
+    writeResult({ ...head, result: { warmUps, sales } }, o.publish ? undefined : DATA)
   }
-  await stop(callers!.child, 'SIGKILL')
-  for (const one of [...servers, inventory]) await one.stop()
-  const head = { part: 'hot-row', date: new Date().toISOString(), machine, sides }
-  writeResult({ ...head, result: { warmUps, sales } }, values.publish ? undefined : DATA)
+  for (const { callers } of shops) if (callers) await stop(callers.child, 'SIGKILL')
+  for (const one of [...servers, ...shops.map(({ inventory }) => inventory)]) await one.stop()
 }

@@ -55,7 +55,7 @@ function hold(row: number): Promise<void> {
 }
 
 for await (const line of createInterface(process.stdin)) {
-  const [command, ...words] = line.split(' ')
+  const [command, name = '', ...words] = line.split(' ')
   isOver = command === 'stop'
   if (isOver) await Promise.all(running)
   if (command === 'start') {
@@ -63,7 +63,7 @@ for await (const line of createInterface(process.stdin)) {
     running = []
     if (isStuck) await hold(row)
     const call = async (_: unknown, own: number) => {
-      while (!isOver) await buy(`sale ${row}`, 100 * Math.random() < hotPercent ? row : own, workMs, autoCommit)
+      while (!isOver) await buy(name, 100 * Math.random() < hotPercent ? row : own, workMs, autoCommit)
     }
     running.push(...Array.from({ length: Number(callers) }, call))
   }

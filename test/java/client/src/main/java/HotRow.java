@@ -21,7 +21,7 @@ public final class HotRow {
     private static volatile boolean isOver;
     private static DataSource database;
 
-    private record Sale(int row, int hotPercent, int workMs, boolean autoCommit) {}
+    private record Sale(String name, int row, int hotPercent, int workMs, boolean autoCommit) {}
 
     public static void main(String[] args) throws Exception {
         Thread.currentThread().setUncaughtExceptionHandler((thread, error) -> {
@@ -38,7 +38,7 @@ public final class HotRow {
             String command = input.next();
             isOver = command.equals("stop");
             if (command.equals("start")) {
-                var sale = new Sale(input.nextInt(), input.nextInt(), input.nextInt(), input.nextBoolean());
+                var sale = new Sale(input.next(), input.nextInt(), input.nextInt(), input.nextInt(), input.nextBoolean());
                 stuck = input.nextBoolean() ? hold(sale.row) : null;
                 for (int i = 0; i < callers; i++) {
                     int ownRow = i;
@@ -74,7 +74,7 @@ public final class HotRow {
         var random = ThreadLocalRandom.current();
         var transaction = GlobalTransactionContext.createNew();
         try {
-            transaction.begin(60_000, "sale " + sale.row);
+            transaction.begin(60_000, sale.name);
         } catch (TransactionException e) {
             return gaveUp;
         }
