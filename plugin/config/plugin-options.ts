@@ -96,8 +96,8 @@ export type PluginOptions = {
   rollbackFailedXa?: Switch
   /** An application may end only transactions that it began, and report only on its own branches. Without it, whoever knows an XID may do so, as with Seata. See rules for clients (docs/access.md#what-applications-can-do-to-each-other). Default: `false`. */
   separateApplications?: Switch
-  /** Lets transactions take turns while they fight for a hot row (docs/scaling.md#hot-rows). At a gateway, it only applies to Java servers. Default: `true`. */
-  loadControl?: Switch
+  /** These transactions take turns while they fight for a hot row (docs/scaling.md#hot-rows). At a gateway, it only applies to Java servers. Allowed: transaction names with commas between them, * for all, or empty for none. */
+  loadControl?: List
   /** Lets a branch wait in a queue for a locked row while its holder has had it for less than this many ms. It waits five times as long at most. 0: it is refused at once. See hot rows (docs/scaling.md#hot-rows). Allowed: a whole number of ms, 0 to 800. Default: `0`. */
   lockWait?: Duration
   /** Time in ms after the transaction timeout from which an XA branch that its database does not know counts as done. Allowed: a whole number of ms, 0 or more. Default: `60000`. */
