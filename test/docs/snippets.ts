@@ -29,7 +29,7 @@ export const TESTS_OF: Readonly<Record<string, readonly string[]>> = {
   'docs/registries.md': [WITH_STORES],
   'docs/security.md': ['test/java/security.java.ts', 'test/interop/tunnel.ts'],
   'docs/tracing.md': [GUIDES, 'test/tracing/http.process.ts'],
-  'docs/upgrading.md': [GUIDES]
+  'docs/upgrading.md': [GUIDES, 'test/upgrade/client.upgrade.ts']
 }
 
 /** Lines that no test takes from their page, and the test that comes closest. */

@@ -2,6 +2,7 @@
 import { join } from 'node:path'
 import Fastify from 'fastify'
 import * as ours from '../../plugin/client/index.ts'
+import { blocksOf } from '../docs/markdown.ts'
 import { atTest } from '../plugin/client/at/harness.ts'
 import { openBank } from '../plugin/client/programs/bank.ts'
 import { generate } from '../plugin/client/programs/program.ts'
@@ -14,61 +15,70 @@ import { checkout } from './released.ts'
 const released = checkout('355affa')
 const theirs: typeof ours = await import(join(released, 'plugin/client/index.ts'))
 
-for (const [title, installer, migrator] of [
+const MOVE_TABLES = blocksOf('docs/upgrading.md', 'sql')[0]!.replace('FROM app', 'FROM PUBLIC')
+
+for (const [title, installer, migrator, move] of [
   ['a database of 0.3.0', theirs, theirs],
   ['a database of 0.3.0 that gets the new SQL', theirs, ours],
+  ['a database of 0.3.0 whose tables move as the manual says', theirs, ours, MOVE_TABLES],
   ['a new database', ours, ours]
 ] as const) {
-  atTest(`${title}: each version ends the open transactions of the other`, async (t, database) => {
-    const plain = database.pool()
-    async function migrate({ atSql, fenceSql }: typeof ours) {
-      for (const sql of [fenceSql(database.dialect), ...(await atSql(plain))]) await plain.query(sql)
-    }
-    async function start({ createClient }: typeof ours) {
-      const seata = await createClient({
-        applicationId: 'shop',
-        servers: [`127.0.0.1:${database.port}`],
-        logger: silentLog,
-        connectTimeout: PATIENCE_MS
-      })
-      t.teardown(seata.close)
-      const pool = seata.at(plain)
-      const note =
-        (phase: string) =>
-        (id: number, { client }: any) =>
-          client.query(`INSERT INTO notes VALUES ('${id} ${phase}')`)
-      const action = seata.tcc('note', {
-        fence: pool,
-        prepare(_id: number) {},
-        commit: note('commit'),
-        rollback: note('rollback')
-      })
-      const work = (xid: string, id: number) =>
-        seata.join(xid, () => note('at')(id, { client: pool }).then(() => action(id)))
-      return { work, close: seata.close }
-    }
-    await database.sql('CREATE TABLE notes (note VARCHAR(20) PRIMARY KEY)')
-    await migrate(installer)
-    const { requests } = (await startClient(t, database.port)).transactions
-    let service = await start(theirs)
-    let id = 0
-    for (const next of [ours, theirs]) {
-      const xids = [await requests.begin('kept', 600_000), await requests.begin('undone', 600_000)]
-      for (const xid of xids) await service.work(xid, id++)
-      await service.close()
-      await migrate(migrator)
-      service = await start(next)
-      await requests.commit(xids[0]!)
-      await requests.rollback(xids[1]!)
-      await eventually(
-        async () => (await database.app.inject('/api/v1/transactions')).json().items.length === 0,
-        'phase two'
-      )
-    }
-    const notes = (await database.sql('SELECT note FROM notes ORDER BY 1')).map(({ note }) => note)
-    t.deepEqual(notes, ['0 at', '0 commit', '1 rollback', '2 at', '2 commit', '3 rollback'])
-    t.is(await database.undoLogs(), 0)
-  })
+  atTest(
+    `${title}: each version ends the open transactions of the other`,
+    async (t, database) => {
+      const plain = database.pool()
+      async function migrate({ atSql, fenceSql }: typeof ours) {
+        for (const sql of [fenceSql(database.dialect), ...(await atSql(plain))]) await plain.query(sql)
+      }
+      async function start({ createClient }: typeof ours) {
+        const seata = await createClient({
+          applicationId: 'shop',
+          servers: [`127.0.0.1:${database.port}`],
+          logger: silentLog,
+          connectTimeout: PATIENCE_MS
+        })
+        t.teardown(seata.close)
+        const pool = seata.at(plain)
+        const note =
+          (phase: string) =>
+          (id: number, { client }: any) =>
+            client.query(`INSERT INTO notes VALUES ('${id} ${phase}')`)
+        const action = seata.tcc('note', {
+          fence: pool,
+          prepare(_id: number) {},
+          commit: note('commit'),
+          rollback: note('rollback')
+        })
+        const work = (xid: string, id: number) =>
+          seata.join(xid, () => note('at')(id, { client: pool }).then(() => action(id)))
+        return { work, close: seata.close }
+      }
+      await database.sql('CREATE TABLE notes (note VARCHAR(20) PRIMARY KEY)')
+      await migrate(installer)
+      const { requests } = (await startClient(t, database.port)).transactions
+      let service = await start(theirs)
+      let id = 0
+      for (const next of [ours, theirs]) {
+        const xids = [await requests.begin('kept', 600_000), await requests.begin('undone', 600_000)]
+        for (const xid of xids) await service.work(xid, id++)
+        await service.close()
+        if (move && next === ours) await database.sql(move)
+        await migrate(migrator)
+        service = await start(next)
+        await requests.commit(xids[0]!)
+        await requests.rollback(xids[1]!)
+        await eventually(
+          async () => (await database.app.inject('/api/v1/transactions')).json().items.length === 0,
+          'phase two'
+        )
+      }
+      const notes = (await database.sql('SELECT note FROM notes ORDER BY 1')).map(({ note }) => note)
+      t.deepEqual(notes, ['0 at', '0 commit', '1 rollback', '2 at', '2 commit', '3 rollback'])
+      t.is(await database.undoLogs(), 0)
+      if (move) t.is((await database.sql('SELECT xid FROM seata.tcc_fence_log')).length, 4)
+    },
+    move ? 'postgres' : undefined
+  )
 }
 
 atTest('0.3.0 still starts and writes when the new SQL covers join tables and cascades', async (t, database) => {
