@@ -6,7 +6,7 @@ export type PluginOptions = {
   host?: string
   /** Port for Seata clients. 0 takes a free port. Allowed: a whole number, 0 to 65535. Default: `8091`. */
   port?: Integer
-  /** The groups of HTTP routes that are served. `console` includes `api`. See the plugin (docs/plugin.md#routes). Allowed: all, none, or some of health,metrics,discovery,api,console,services. Default: `all`. */
+  /** The HTTP routes that are served. `console` includes `api`. See the plugin (docs/plugin.md#routes). Allowed: all, none, or some of health,metrics,discovery,api,console,services. Default: `all`. */
   routes?: Choices<'all' | 'none' | 'health' | 'metrics' | 'discovery' | 'api' | 'console' | 'services'>
   /** Serves the HTTP routes at an address of their own, and adds none to the app. The port 0 takes a free one. Allowed: HOST:PORT. */
   routesAddress?: string
@@ -14,11 +14,11 @@ export type PluginOptions = {
   name?: string
   /** Link addresses of one or more nodes; the gateway learns the others from them. With this option the plugin is a gateway and has no store. Allowed: HOST:PORT,HOST:PORT,…. */
   nodes?: List
-  /** Java servers that serve transactions behind this gateway: `java:MODE://HOST:PORT,…` with MODE file, raft, db or redis. Several URLs are separated by spaces. See Java servers (docs/migration.md#java-servers-behind-a-gateway). */
+  /** Java servers that serve transactions behind this gateway: `java:MODE://HOST:PORT,…` with MODE file, raft, db or redis. See Java servers (docs/migration.md#java-servers-behind-a-gateway). */
   upstream?: List
   /** Service registries in which the gateway registers as a Seata server does: URLs, separated by spaces. See registries (docs/registries.md). Allowed: nacos://HOST:PORT and other URLs. */
   registry?: List
-  /** The groups that clients with `registry.type = "raft"` may ask for, separated by commas. Others get an error, and the log names them. `default` is always one of them. Without this option, every name is served. Allowed: NAME,NAME,…. */
+  /** The groups that clients with `registry.type = "raft"` may ask for, besides `default`. Without this option, every name is served. Allowed: NAME,NAME,…. */
   discoveryGroups?: List
   /** URL of a trace in your tracing system, with `{trace}` in place of its id. The web pages link to it. Allowed: a URL with {trace}. */
   traceUrl?: string
@@ -30,7 +30,7 @@ export type PluginOptions = {
   peers?: Switch
   /** Address at which other peers reach this one. They use the next port too. Default: `host`, with free ports. Allowed: HOST:PORT. */
   peerLink?: string
-  /** The id that the store must have, as `storeId` in /health/detail shows it. An emptied or wrong store is then refused at the start. With the generation that `restore` prints, so is every other copy. Allowed: four groups of four hex digits, such as 3f9a-07c2-e415-b86d, perhaps with a dot and a generation. */
+  /** The id that the store must have, as `storeId` in /health/detail shows it. An emptied or wrong store is then refused at the start. Allowed: four groups of four hex digits, such as 3f9a-07c2-e415-b86d, perhaps with a dot and a generation. */
   storeId?: string
   /** Name of the cluster. It is part of every key in the store. Allowed: up to 64 letters, digits, dots, dashes and underscores. Default: `default`. */
   cluster?: string
@@ -38,7 +38,7 @@ export type PluginOptions = {
   clusterKey?: string
   /** With a certificate: `optional` accepts plain connections as well, `required` only encrypted ones, and `verified` only those with a certificate of `tlsCa`. Default: `optional`. */
   tls?: Choice<'optional' | 'required' | 'verified'>
-  /** Like `tls`, for Seata clients alone: those in Java and Go do not speak TLS, and need `optional` or a tunnel. Default: as `tls`. */
+  /** Like `tls`, for Seata clients alone. Those in Java and Go need `optional` or a tunnel. Default: as `tls`. */
   tlsClients?: Choice<'optional' | 'required' | 'verified' | ''>
   /** Certificate of this process, with its chain (PEM). All ports accept encrypted connections then. Read again when it changes. Allowed: the path of a file. */
   tlsCert?: string
@@ -60,11 +60,11 @@ export type PluginOptions = {
   checkHost?: Switch
   /** Another cluster key that is accepted too, to change the key while the cluster runs. */
   acceptedClusterKey?: string
-  /** Sends alerts (docs/on-call.md#alerts) there: to a webhook, a chat robot or Alertmanager. Set it on all nodes and gateways of a cluster: only one of them sends. Allowed: http://… or https://…. */
+  /** Sends alerts (docs/on-call.md#alerts) there: to a webhook, a chat robot or Alertmanager. Set it on all nodes and gateways. Allowed: http://… or https://…. */
   alertUrl?: string
-  /** The format of alerts (docs/on-call.md#alerts). auto: that of DingTalk, WeCom, Feishu or Slack if `alertUrl` is one of their addresses, otherwise json. Default: `auto`. */
+  /** The format of alerts (docs/on-call.md#alerts). auto: that of the chat robot in `alertUrl`, otherwise json. Default: `auto`. */
   alertFormat?: Choice<'auto' | 'json' | 'dingtalk' | 'wecom' | 'feishu' | 'slack' | 'alertmanager'>
-  /** Secret that signs alerts, so that the receiver knows who has sent them. For DingTalk and Feishu, the signing secret of the robot. Prefer the variable, because other users of the machine can see flags. */
+  /** Secret that signs alerts. Prefer the variable, because other users of the machine can see flags. */
   alertSecret?: string
   /** Address at which people open the web console, such as `https://seata.example.com/ui/`. Alerts and traces link to it. Default for alerts: that of this process, if it has one. Allowed: http://… or https://…. */
   consoleUrl?: string
@@ -80,7 +80,7 @@ export type PluginOptions = {
   consoleTraces?: Switch
   /** Transactions that are traced even if sampling leaves them out, from the moment at which they roll back, time out or turn out to be slow. Allowed: none, or some of rollback,timeout,slow. Default: `rollback,timeout,slow`. */
   traceKeep?: Choices<'none' | 'rollback' | 'timeout' | 'slow'>
-  /** Maximum number of traced transactions for each second and process. Further transactions are not traced at all. The same limit applies separately to traceKeep. Allowed: a whole number, 0 or more. Default: `100`. */
+  /** Maximum number of traced transactions for each second and process. The same limit applies separately to traceKeep. Allowed: a whole number, 0 or more. Default: `100`. */
   traceLimit?: Integer
   /** Duration in ms from which traceKeep treats a transaction as slow. Allowed: a whole number of ms, 1 or more. Default: `10000`. */
   traceSlow?: Duration
@@ -94,11 +94,11 @@ export type PluginOptions = {
   rollbackFailedUnlockEnable?: Switch
   /** Roll back instead of committing if a Java client from 2.4 to 2.6 has reported a failed XA branch. See XA (docs/clients.md#xa-with-java-24-to-26). Default: `false`. */
   rollbackFailedXa?: Switch
-  /** An application may end only transactions that it began, and report only on its own branches. Without it, whoever knows an XID may do so, as with Seata. See rules for clients (docs/access.md#what-applications-can-do-to-each-other). Default: `false`. */
+  /** An application may end only transactions that it began, and report only on its own branches. See rules for clients (docs/access.md#what-applications-can-do-to-each-other). Default: `false`. */
   separateApplications?: Switch
   /** These transactions take turns while they fight for a hot row (docs/scaling.md#hot-rows). At a gateway, it only applies to Java servers. Allowed: transaction names with commas between them, * for all, or empty for none. */
   loadControl?: List
-  /** Lets a branch wait in a queue for a locked row while its holder has had it for less than this many ms. It waits five times as long at most. 0: it is refused at once. See hot rows (docs/scaling.md#hot-rows). Allowed: a whole number of ms, 0 to 800. Default: `0`. */
+  /** Lets a branch wait in a queue for a locked row while its holder has had it for less than this many ms. 0: it is refused at once. See hot rows (docs/scaling.md#hot-rows). Allowed: a whole number of ms, 0 to 800. Default: `0`. */
   lockWait?: Duration
   /** Time in ms after the transaction timeout from which an XA branch that its database does not know counts as done. Allowed: a whole number of ms, 0 or more. Default: `60000`. */
   xaerNotaRetryTimeout?: Duration

@@ -5,11 +5,9 @@ import {
   allowedOf,
   type Command,
   defaultOf,
-  flagOf,
   hasOption,
   OPTIONS,
-  type Option,
-  variableOf
+  type Option
 } from '../../plugin/config/options/options.ts'
 import { ERRORS } from '../../tc-core/base/errors.ts'
 import { CLUSTER_SETTINGS, SETTING_NAMES } from '../../tc-core/cluster/metadata/cluster-settings.ts'
@@ -25,19 +23,18 @@ import { tableOf } from './table.ts'
 
 const COMMANDS: readonly Command[] = ['start', 'node', 'gateway']
 
+/** The page says once that numbers are whole. */
+function valuesOf(option: Option): string {
+  return allowedOf(option).replace(/^a whole number(?: of( \w+))?, (-?\d+(?: to \d+)?)/, '$2$1')
+}
+
 function optionRow(option: Option): string[] {
   const commands = COMMANDS.filter((command) => hasOption(command, option))
   const byDefault = [...new Set(commands.map((command) => String(defaultOf(command, option))))]
   const standard = byDefault.map((value) => (value === '' ? '' : `\`${value}\``)).join(', ')
-  const where = [...commands, ...(hasOption('plugin', option) ? ['plugin'] : [])].join(', ')
-  return [
-    `\`${option.key}\``,
-    ...[flagOf(option), variableOf(option)].map((name) => (commands.length === 0 ? '' : `\`${name}\``)),
-    standard,
-    allowedOf(option),
-    option.doc,
-    where
-  ]
+  const where = [...commands, ...(hasOption('plugin', option) ? ['plugin'] : [])]
+  const isEverywhere = where.length > COMMANDS.length
+  return [`\`${option.key}\``, standard, valuesOf(option), option.doc, isEverywhere ? 'all' : where.join(', ')]
 }
 
 function configurationPage(): string {
@@ -46,15 +43,15 @@ function configurationPage(): string {
       option.key.startsWith('max') && option.key !== 'maxCommitRetryTimeout' && option.key !== 'maxRollbackRetryTimeout'
   )
   const others = OPTIONS.filter((option) => !limits.includes(option) && !option.isObsolete)
-  const head = ['key', 'flag', 'variable', 'default', 'allowed', 'effect', 'available in']
+  const head = ['key', 'default', 'allowed', 'effect', 'available in']
+  const withoutRange = (row: string[]) => row.toSpliced(head.indexOf('allowed'), 1)
   return `# Configuration
 
-If an option is set more than once, the first in this order wins:
+The name of an option's flag and variable follows from its key. If it is set more than once, the first in this order wins:
 
-1. a flag: \`fastify-seata start --port 8092\`
-2. an environment variable: \`SEATA_PORT=8092\`
-3. a key of a YAML or JSON file: \`--config FILE\` or \`SEATA_CONFIG\`. The files and variables of Seata's own server work as well: see
-   [Seata's settings](seata-settings.md)
+1. the flag: \`fastify-seata start --http-port 7092\`
+2. the variable: \`SEATA_HTTP_PORT=7092\`
+3. the key in the file of \`--config\` or \`SEATA_CONFIG\`: \`httpPort: 7092\`. [Seata's own files and variables](seata-settings.md) work too
 
 In a Fastify app the keys are the options of \`app.register(seata, { … })\`, beside Fastify's own \`prefix\`, \`logLevel\` and \`logSerializers\`.
 
@@ -67,9 +64,9 @@ ${tableOf(head, others.map(optionRow))}
 
 ## Limits
 
-At a limit the client gets a clear error (see [errors](errors.md)), and nothing else is affected.
+Each may be ${valuesOf(limits[0]!)}. At a limit, the client gets [an error](errors.md).
 
-${tableOf(head, limits.map(optionRow))}
+${tableOf(withoutRange(head), limits.map(optionRow).map(withoutRange))}
 
 These limits are fixed:
 
@@ -86,12 +83,10 @@ These limits are fixed:
 
 ## Syntax of values
 
-The same rules apply to flags, variables, the file and the plugin's options.
-
 | kind | accepted |
 | --- | --- |
 | names | \`--http-port\`, \`--httpPort\`, \`--http_port\`; the same forms in the file |
-| numbers | \`8091\`, \`"8091"\`, \`8_091\`, \`1e6\`. Commas and points are refused, because they are ambiguous |
+| whole numbers | \`8091\`, \`"8091"\`, \`8_091\`, \`1e6\`. Commas and points are refused, because they are ambiguous |
 | sizes | \`65536\`, \`64KB\`, \`1.5GB\`, \`64Mi\`. As in Spring, a KB has 1,024 bytes |
 | durations | a number in the unit of the option, or \`250ms\`, \`30s\`, \`5m\`, \`1h\`, \`7d\`, \`PT1M30S\` |
 | booleans | \`true\`, \`yes\`, \`on\`, \`1\`, and their opposites |
@@ -101,46 +96,43 @@ The same rules apply to flags, variables, the file and the plugin's options.
 | the file | YAML, JSON, Java properties or HOCON, in UTF-8 or UTF-16. Several files are separated by commas; the last one that has a key counts |
 
 [Secrets](security.md#secrets) have rules of their own. An empty variable counts as not set. Variables that Kubernetes sets for a Service named \`seata\` (\`SEATA_PORT=tcp://…\`) are ignored. The first line of the log
-lists the given options as they were understood, with the absolute folder of an embedded store.
+lists the given options as they were understood.
 `
 }
 
-function errorRows(answers: boolean): string[][] {
-  return Object.entries(ERRORS)
-    .filter(([, entry]) => 'exception' in entry === answers)
-    .map(([code, entry]) => {
-      const text = `\`${entry.text.replaceAll('%s', '…')}\``
-      if (!('exception' in entry)) return [`\`${code}\``, entry.effect, text]
-      return [
-        `\`${code}\``,
-        `${entry.exception} (${exceptionOrdinal(entry.exception, V2_0_0)})`,
-        `${entry.wrapper}[${text}]`
-      ]
-    })
+function answerRows(): string[][] {
+  return Object.entries(ERRORS).flatMap(([code, entry]) => {
+    if (!('exception' in entry)) return []
+    const exception = `${entry.exception} (${exceptionOrdinal(entry.exception, V2_0_0)})`
+    return [[`\`${code}\``, exception, `${entry.wrapper}[\`${entry.text.replaceAll('%s', '…')}\`]`]]
+  })
+}
+
+function effectRows(): string[][] {
+  const others = Object.entries(ERRORS).flatMap(([code, entry]) => ('exception' in entry ? [] : { code, ...entry }))
+  return [...Map.groupBy(others, ({ effect }) => effect)].map(([effect, errors]) => [
+    effect,
+    errors.map(({ code }) => `\`${code}\``).join(', ')
+  ])
 }
 
 function errorsPage(): string {
   return `# Errors
 
-Each error has a code. Clients do not see it: they get an answer in the form of their protocol.
-
 ## Answers to clients
 
-The client gets a failed result with this exception code and text. The number is that of clients from 2.0 on; older clients get the number that their
-version uses, and never one that they cannot read.
+Clients get Seata's exception code and the text, but not our code. Before Seata 2.0, some numbers differ.
 
-${tableOf(['code', 'exception code', 'text'], errorRows(true))}
+${tableOf(['code', 'exception code', 'text'], answerRows())}
 
-Java's TM looks only at the global status in the results of commit, rollback and status requests. A failed result has this status:
-
-| the coordinator | commit | rollback, status |
-| --- | --- | --- |
-| knows the transaction | its status | its status |
-| does not know it | \`Finished\`: the TM raises \`CommitHeuristic\`, and does not take it for a success | \`UnKnown\` |
+Java's TM looks only at the status in a result. For an unknown transaction, a failed commit has \`Finished\`, so the TM raises \`CommitHeuristic\`. A failed rollback or
+status request has \`UnKnown\`.
 
 ## Other effects
 
-${tableOf(['code', 'effect', 'text'], errorRows(false))}
+The message of these errors gives the cause.
+
+${tableOf(['effect', 'codes'], effectRows())}
 `
 }
 

@@ -1,4 +1,4 @@
-// Runs the programs of docs/node-client.md as they are printed, with other ports. Each has to end by itself.
+// Runs the program of docs/node-client.md as it is printed, with another port. It has to end by itself.
 import { readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
@@ -10,18 +10,15 @@ import { NodeProgram } from '../support/processes.ts'
 const ROOT = join(import.meta.dirname, '../..')
 const page = readFileSync(join(ROOT, 'docs/node-client.md'), 'utf8')
 
-test('the client alone, and beside the coordinator', async (t) => {
+test('the client alone', async (t) => {
   const { port } = await startApp(t)
   const folder = temporaryDirectory(t)
   symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'))
-  const outputs = [...page.matchAll(/```ts\n(.*?)```/gs)].map(async ([, code], i) => {
-    const file = join(folder, `${i}.mts`)
-    writeFileSync(file, code!.replace('127.0.0.1:8091', `127.0.0.1:${port}`).replace('port: 8091', 'port: 0'))
-    const program = new NodeProgram(t, ['--import', './test/docs/from-source.ts', file])
-    t.is((await program.exited).code, 0, program.stderr)
-    return program.stdout
-  })
-  t.deepEqual(await Promise.all(outputs), ['reserved 3\nsold 3\n', 'true\n'])
+  const file = join(folder, 'program.mts')
+  writeFileSync(file, /```ts\n(.*?)```/s.exec(page)![1]!.replace('127.0.0.1:8091', `127.0.0.1:${port}`))
+  const program = new NodeProgram(t, ['--import', './test/docs/from-source.ts', file])
+  t.is((await program.exited).code, 0, program.stderr)
+  t.is(program.stdout, 'reserved 3\nsold 3\n')
 })
 
 test('it names every option and every error code', (t) => {

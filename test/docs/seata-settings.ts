@@ -21,27 +21,25 @@ function byReason(rows: readonly Row[]): string[][] {
 }
 
 export function seataSettingsPage(): string {
-  const used = ROWS.filter(({ options }) => options !== undefined)
+  const used = ROWS.filter(({ options }) => options !== undefined && !options.includes('config'))
+  const sources = ROWS.filter(({ options }) => options?.includes('config')).flatMap(({ keys }) => keys)
   const others = ROWS.filter(({ options }) => options === undefined)
   return `# Settings of Seata's server
 
-\`fastify-seata start --config application.yml\` reads the files of Seata's own server as they are. Its variables work too, with or without a file.
+\`fastify-seata start --config application.yml\` reads the files of Seata's own server as they are. Its [variables](#variables) and [settings in Nacos](#settings-in-nacos) work too.
 
 | source | notes |
 | --- | --- |
 | \`application.yml\`, \`application.properties\`, or their folder | of Seata 1.5 and later, with profiles and imports |
 | \`registry.conf\`, \`file.conf\` | \`registry.conf\` is enough if it names \`file.conf\` |
-| [variables](#variables) | as Compose files, Seata's Helm chart and its Kubernetes operator set them |
-| [Nacos](#settings-in-nacos) | with \`config.type: nacos\` |
 | another configuration center, \`config.txt\` | save its text as a file, and name both files: \`--config application.yml,seataServer.properties\` |
 
-The log says at the start which options follow from the settings, and has one line for each reason why others have no effect. A warning asks you to
-do something, or names a setting that is not known. An impossible value stops the start.
+The log says at the start which options follow from the settings, and has one line for each reason why others have no effect. Unknown settings get a warning. An impossible value stops the start.
 
 **What to check**
 
 - Seata's server listens on all addresses, fastify-seata on 127.0.0.1. Add \`--host 0.0.0.0\` if clients are on other machines.
-- Transactions are stored where the option \`kv\` says, whatever \`store.mode\` is. See [stores](kv.md).
+- Transactions are stored where the option [\`kv\`](kv.md) says, whatever \`store.mode\` is.
 - Several servers that share a database, or form a Raft group, become [peers](peers.md) or [a cluster](cluster.md).
 - The console's login and TLS are not taken over. Each gets a warning until you set up [access](access.md) and [encryption](security.md#tls).
 
@@ -49,11 +47,8 @@ do something, or names a setting that is not known. An impossible value stops th
 
 - Names match as in Spring: \`max-commit-retry-timeout\`, \`maxCommitRetryTimeout\` and \`MAX_COMMIT_RETRY_TIMEOUT\` are the same, with or without
   \`seata.\` before them, nested or in one line.
-- \`\${NAME:default}\` is replaced by the variable \`NAME\`, by another setting, or by the default. \`\${seata.server.port:8091}\` also reads the
-  variable \`SEATA_SERVER_PORT\`. A placeholder without a value stops the start, but in a profile or an import it is only a warning.
-- Times and sizes may have [a unit](configuration.md#syntax-of-values): \`90s\`, \`64KB\`.
+- \`\${NAME:default}\` is replaced by the variable \`NAME\`, by another setting, or by the default. A placeholder without a value stops the start, but in a profile or an import it is only a warning.
 - An empty value takes back what a lower source has set.
-- The URL of a registry has the standard port of its scheme: \`https://eureka.example.com/eureka\` means port 443.
 - [Our own options](configuration.md) may be in the same file, at the top level or below \`seata\`. In an imported file they count only below \`seata\`.
   Placeholders are replaced in them too, if one of the files has settings of Seata's server.
 
@@ -91,11 +86,8 @@ JAVA_OPTS=-Dseata.store.file.dir=/data
 SPRING_APPLICATION_JSON={"seata.store.file.dir":"/data"}
 \`\`\`
 
-- Words may be joined or separated: \`SEATA_REGISTRY_NACOS_SERVERADDR\`, \`SEATA_REGISTRY_NACOS_SERVER_ADDR\`.
 - \`SESSION_STORE_MODE\` and \`LOCK_STORE_MODE\` are \`store.session.mode\` and \`store.lock.mode\`. \`SEATA_PORT\` is our own option \`port\`.
-- A variable without an effect gets a warning.
 - Names that other programs use too, such as \`SERVER_PORT\` and \`SPRING_*\`, count only beside a file or another variable of Seata's server.
-- \`SEATA_SERVER_SERVICE_PORT\` is ignored if Kubernetes has set it for a Service named \`seata-server\`.
 
 ## Settings in Nacos
 
@@ -110,12 +102,10 @@ own, as Seata's script \`nacos-config.sh\` stores them.
 
 ${tableOf(
   ['setting', 'option', 'notes'],
-  used.map(({ keys, options, doc }) => [
-    code(keys),
-    code(options!.filter(isDocumented).map((key) => (key === 'config' ? '--config' : key))),
-    sentence(doc)
-  ])
+  used.map(({ keys, options, doc }) => [code(keys), code(options!.filter(isDocumented)), sentence(doc)])
 )}
+
+These say [where further settings are](#order): ${code(sources)}.
 
 ## Settings without an effect
 

@@ -25,7 +25,7 @@ export const TESTS_OF: Readonly<Record<string, readonly string[]>> = {
   'docs/operating.md': [GUIDES],
   'docs/plugin.md': ['test/docs/plugin-page.process.ts'],
   'docs/production.md': [GUIDES],
-  'docs/quick-start.md': [FIRST_MINUTE, 'test/upgrade/package.upgrade.ts'],
+  'docs/quick-start.md': [FIRST_MINUTE],
   'docs/registries.md': [WITH_STORES],
   'docs/security.md': ['test/java/security.java.ts', 'test/interop/tunnel.ts'],
   'docs/tracing.md': [GUIDES, 'test/tracing/http.process.ts'],

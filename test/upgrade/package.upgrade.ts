@@ -5,7 +5,6 @@ import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import test from 'ava'
-import { blocksOf } from '../docs/markdown.ts'
 import { packageFile } from '../package/project.ts'
 import type { TestContext } from '../support/context.ts'
 import { temporaryDirectory } from '../support/directory.ts'
@@ -70,9 +69,6 @@ test('npm pack gives a package that works in an empty project: import, types and
   const checked = run(join(root, 'node_modules/.bin/tsc'), ['-p', '.'], project)
   t.is(checked.status, 0, checked.stdout)
 
-  const [quickStart] = blocksOf('docs/quick-start.md', 'ts')
-  writeFileSync(join(project, 'quick-start.ts'), quickStart!.replace(/8091|7091|3000/g, '0'))
-  t.is(await firstLine(t, ['quick-start.ts'], project), 'true')
   cpSync(join(root, 'examples/plugin/app.ts'), join(project, 'app.ts'))
   const said = await firstLine(
     t,

@@ -117,7 +117,7 @@ const TABLE = [
   text({
     key: 'upstream',
     holds: 'urls',
-    doc: 'Java servers that serve transactions behind this gateway: `java:MODE://HOST:PORT,…` with MODE file, raft, db or redis. Several URLs are separated by spaces. See [Java servers](migration.md#java-servers-behind-a-gateway).',
+    doc: 'Java servers that serve transactions behind this gateway: `java:MODE://HOST:PORT,…` with MODE file, raft, db or redis. See [Java servers](migration.md#java-servers-behind-a-gateway).',
     of: FRONT
   }),
   text({
@@ -132,7 +132,7 @@ const TABLE = [
     holds: 'names',
     pattern: '^([^\\s,]{1,100}(,[^\\s,]{1,100})*)?$',
     form: 'NAME,NAME,…',
-    doc: 'The groups that clients with `registry.type = "raft"` may ask for, separated by commas. Others get an error, and the log names them. `default` is always one of them. Without this option, every name is served.',
+    doc: 'The groups that clients with `registry.type = "raft"` may ask for, besides `default`. Without this option, every name is served.',
     of: FRONT
   }),
   text({
@@ -179,14 +179,14 @@ const TABLE = [
     holds: 'urls',
     pattern: `^(${NETWORK_STORE}( ${NETWORK_STORE})*)?$`,
     form: 'URLs of etcd or Redis-compatible stores or of databases, separated by spaces',
-    doc: 'Further stores besides `kv`, in any order. The logs of the fragments are spread over all of them. See [several stores](kv.md#several-stores).',
+    doc: 'Further stores besides `kv`, in any order. See [several stores](kv.md#several-stores).',
     of: ['node']
   }),
   text({
     key: 'storeId',
     pattern: '^([0-9a-f]{4}(-[0-9a-f]{4}){3}(\\.[1-9][0-9]{0,14})?)?$',
     form: 'four groups of four hex digits, such as 3f9a-07c2-e415-b86d, perhaps with a dot and a generation',
-    doc: 'The id that the store must have, as `storeId` in /health/detail shows it. An emptied or wrong store is then refused at the start. With the generation that `restore` prints, so is every other copy.'
+    doc: 'The id that the store must have, as `storeId` in /health/detail shows it. An emptied or wrong store is then refused at the start.'
   }),
   text({
     key: 'join',
@@ -242,7 +242,7 @@ const TABLE = [
     key: 'tlsClients',
     values: [...TLS_MODES, ''],
     form: `one of ${TLS_MODES.join(', ')}`,
-    doc: 'Like `tls`, for Seata clients alone: those in Java and Go do not speak TLS, and need `optional` or a tunnel. Default: as `tls`.',
+    doc: 'Like `tls`, for Seata clients alone. Those in Java and Go need `optional` or a tunnel. Default: as `tls`.',
     of: ['start', 'gateway']
   }),
   file(
@@ -301,19 +301,19 @@ const TABLE = [
     holds: 'secret-url',
     pattern: URL_PATTERN,
     form: 'http://… or https://…',
-    doc: 'Sends [alerts](on-call.md#alerts) there: to a webhook, a chat robot or Alertmanager. Set it on all nodes and gateways of a cluster: only one of them sends.'
+    doc: 'Sends [alerts](on-call.md#alerts) there: to a webhook, a chat robot or Alertmanager. Set it on all nodes and gateways.'
   }),
   {
     key: 'alertFormat',
     type: 'string',
     default: 'auto',
     values: ['auto', ...FORMAT_NAMES],
-    doc: 'The [format of alerts](on-call.md#alerts). auto: that of DingTalk, WeCom, Feishu or Slack if `alertUrl` is one of their addresses, otherwise json.'
+    doc: 'The [format of alerts](on-call.md#alerts). auto: that of the chat robot in `alertUrl`, otherwise json.'
   },
   text({
     key: 'alertSecret',
     holds: 'secret',
-    doc: 'Secret that signs alerts, so that the receiver knows who has sent them. For DingTalk and Feishu, the signing secret of the robot. Prefer the variable, because other users of the machine can see flags.'
+    doc: 'Secret that signs alerts. Prefer the variable, because other users of the machine can see flags.'
   }),
   text({
     key: 'consoleUrl',
@@ -401,7 +401,7 @@ const TABLE = [
     100,
     0,
     MAX,
-    'Maximum number of traced transactions for each second and process. Further transactions are not traced at all. The same limit applies separately to traceKeep.'
+    'Maximum number of traced transactions for each second and process. The same limit applies separately to traceKeep.'
   ),
   integer(
     'traceSlow',
@@ -457,7 +457,7 @@ const TABLE = [
     key: 'separateApplications',
     type: 'boolean',
     default: DEFAULT_POLICY.separateApplications,
-    doc: 'An application may end only transactions that it began, and report only on its own branches. Without it, whoever knows an XID may do so, as with Seata. See [rules for clients](access.md#what-applications-can-do-to-each-other).',
+    doc: 'An application may end only transactions that it began, and report only on its own branches. See [rules for clients](access.md#what-applications-can-do-to-each-other).',
     of: CORE
   },
   {
@@ -474,7 +474,7 @@ const TABLE = [
     0,
     // Five times as much must stay below the time for which a fragment waits for a home.
     800,
-    'Lets a branch wait in a queue for a locked row while its holder has had it for less than this many ms. It waits five times as long at most. 0: it is refused at once. See [hot rows](scaling.md#hot-rows).',
+    'Lets a branch wait in a queue for a locked row while its holder has had it for less than this many ms. 0: it is refused at once. See [hot rows](scaling.md#hot-rows).',
     CORE,
     'ms'
   ),

@@ -13,7 +13,7 @@ export const ROUTES_OPTION = {
   default: 'all',
   pattern: `^(all|none|${GROUP}(,${GROUP})*)$`,
   form: `all, none, or some of ${ROUTE_GROUPS}`,
-  doc: 'The groups of HTTP routes that are served. `console` includes `api`. See [the plugin](plugin.md#routes).',
+  doc: 'The HTTP routes that are served. `console` includes `api`. See [the plugin](plugin.md#routes).',
   of: ['start', 'gateway']
 } as const satisfies Option
 

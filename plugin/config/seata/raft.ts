@@ -134,7 +134,7 @@ export const RAFT_ROWS: readonly Row[] = [
   },
   {
     keys: ['server.raft.electionTimeoutMs'],
-    doc: 'a node that ends is replaced at once, and a silent one after about half a second'
+    doc: 'a node that ends is replaced at once, and a frozen one after about half a second'
   },
   {
     keys: ['server.raft.reporterEnabled', 'server.raft.reporterInitialDelay'],
