@@ -50,13 +50,13 @@ export function defineAtCheck(command: Command, { terminal }: Context): void {
       const all = await withPool(url, checkTables)
       const isNamed = (name: string, given: string) =>
         `.${name.replace(/["`]/g, '')}`.endsWith(`.${given}`) || name === given
-      const named = names.map(
-        (given) =>
-          all.find(({ name }) => isNamed(name, given)) ?? {
-            name: given,
-            problem: 'it does not exist, or has no triggers and is not in the search path'
-          }
-      )
+      // Several schemas may have a table of that name.
+      const named = names.flatMap((given) => {
+        const found = all.filter(({ name }) => isNamed(name, given))
+        return found.length > 0
+          ? found
+          : { name: given, problem: 'it does not exist, or has no triggers and is not in the search path' }
+      })
       const tables = names.length > 0 ? named : all
       for (const { name, problem } of tables)
         terminal.print((problem ? `NOT READY  ${name}: ${problem}` : `ready      ${name}`).replace(/\p{Cc}/gu, '?'))

@@ -20,6 +20,23 @@ function childOf({ tables }: Catalog, { child, parent, onDelete }: ForeignKey): 
     : undefined
 }
 
+/** The SQL condition that no trigger of the application runs between ours and the delete. It would find the children gone. New triggers run last. */
+export function cascadesLast({ lockName }: MysqlTable): string {
+  return `(SELECT LEFT(trigger_name, 6) = 'seata_' FROM information_schema.triggers
+    WHERE event_object_schema = DATABASE() AND event_object_table = ${textLiteral(lockName)}
+    AND action_timing = 'BEFORE' AND event_manipulation = 'DELETE' ORDER BY action_order DESC LIMIT 1)`
+}
+
+/** The trigger asks by itself, because the procedure of 0.3.0 that reads the catalog does not tell the order. */
+function orderCheckOf(table: MysqlTable): string {
+  const message = 'a newer trigger would not see the children of the deleted row: apply the SQL from at-sql again'
+  return `  IF ${cascadesLast(table)} IS NOT TRUE THEN\n    ${refusal(message)};\n  END IF;\n`
+}
+
+function refusal(message: string): string {
+  return `SIGNAL SQLSTATE '${REFUSED}' SET MESSAGE_TEXT = ${textLiteral(message.slice(0, MAX_MESSAGE))}`
+}
+
 /** Its name changes with its text. To 0.3.0, it looks like an outdated trigger that records changes. */
 export function cascadeTriggerOf(catalog: Catalog, table: MysqlTable): { name: string; sql: string } | undefined {
   const steps = cascadesOf(catalog, table).map((key) => {
@@ -28,6 +45,7 @@ export function cascadeTriggerOf(catalog: Catalog, table: MysqlTable): { name: s
     return `  IF EXISTS (SELECT 1 FROM ${child.table} WHERE ${where} LOCK IN SHARE MODE) THEN\n    ${actionOf(catalog, key, where)};\n  END IF;\n`
   })
   if (steps.length === 0) return undefined
+  if (table.hasUserTriggers) steps.unshift(orderCheckOf(table))
   const rest = `BEFORE DELETE ON ${table.name} FOR EACH ROW\nIF ${WHILE_CASCADING} THEN\n${steps.join('')}END IF`
   const name = `seata_${table.index === 'PRIMARY' ? '' : 'u'}${digestOf(rest)}_delete`
   return { name, sql: `CREATE TRIGGER IF NOT EXISTS ${name} ${rest}` }
@@ -37,7 +55,7 @@ function actionOf(catalog: Catalog, key: ForeignKey, where: string): string {
   const table = childOf(catalog, key)
   if (!table) {
     const message = `ON DELETE ${key.onDelete} would change ${key.child.table} without firing triggers: change those rows first`
-    return `SIGNAL SQLSTATE '${REFUSED}' SET MESSAGE_TEXT = ${textLiteral(message.slice(0, MAX_MESSAGE))}`
+    return refusal(message)
   }
   if (key.onDelete === 'CASCADE') return `DELETE FROM ${table.name} WHERE ${where}`
   // As in the server's own cascade, ON UPDATE CURRENT_TIMESTAMP does not apply.

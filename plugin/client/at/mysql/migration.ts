@@ -2,7 +2,7 @@
 import { invalidOption } from '../../common/errors.ts'
 import { cannotUndo, type MigrationOptions } from '../common/engine.ts'
 import { adaptTrigger } from './adapt-triggers.ts'
-import { cascadeTriggerOf } from './cascades.ts'
+import { cascadesLast, cascadeTriggerOf } from './cascades.ts'
 import { type Catalog, catalogOf, type MysqlTable } from './catalog.ts'
 import { type Pool, query, quoted } from './driver.ts'
 import {
@@ -45,12 +45,13 @@ export async function mysqlMigration(
     const old = presentOn(table).filter((name) => !current.includes(name))
     return !named || chosen.includes(table) ? old : old.filter((name) => wanted.has(name))
   })
+  const dropped = [...new Set([...outdated, ...(await overtakenCascades(pool, chosen))])]
   const triggers = chosen.flatMap((table) =>
     [...wantedOn(catalog, table)].flatMap(([name, sql]) =>
-      options.changedOnly && presentOn(table).includes(name) ? [] : sql
+      options.changedOnly && presentOn(table).includes(name) && !dropped.includes(name) ? [] : sql
     )
   )
-  const statements = [...(options.changedOnly ? [] : OBJECTS), ...outdated.map(dropTrigger), ...triggers]
+  const statements = [...(options.changedOnly ? [] : OBJECTS), ...dropped.map(dropTrigger), ...triggers]
   for (const [table, name] of adapted)
     if (chosen.some(({ lockName }) => lockName === table)) statements.push(...(await adaptTrigger(pool, name!)))
   return statements
@@ -59,6 +60,16 @@ export async function mysqlMigration(
 export async function mysqlRemoval(pool: Pool): Promise<string[]> {
   const { catalog } = await readCatalog(pool, () => false)
   return [...[...catalog.tables.values()].flatMap(presentOn).map(dropTrigger), ...REMOVAL]
+}
+
+/** Our triggers that must be created again, to run after those of the application. */
+async function overtakenCascades(pool: Pool, tables: readonly MysqlTable[]): Promise<string[]> {
+  const names: string[] = []
+  for (const table of tables.filter((one) => one.hasUserTriggers && one.cascadeTriggers.length > 0)) {
+    const [[isLast] = []] = await query(pool, `SELECT ${cascadesLast(table)}`)
+    if (isLast !== '1') names.push(...table.cascadeTriggers)
+  }
+  return names
 }
 
 const presentOn = ({ triggers, cascadeTriggers }: MysqlTable) => [...triggers, ...cascadeTriggers]

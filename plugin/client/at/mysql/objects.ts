@@ -150,7 +150,8 @@ export interface Recorded {
 /** It is in the names of a table's triggers and in their images, and changes whenever the triggers would have to. */
 export function signatureOf(table: Recorded): string {
   const known = { ...table, columns: table.columns.filter(({ codec }) => codec) }
-  return digestOf(JSON.stringify([VERSION, table.name, imageStatement(known, 'update', 'new')]))
+  const parts = [VERSION, table.name, imageStatement(known, 'update', 'new')]
+  return digestOf(JSON.stringify(table.index === 'PRIMARY' ? parts : [...parts, 'no primary key']))
 }
 
 export function digestOf(text: string): string {

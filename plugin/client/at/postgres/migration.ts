@@ -11,6 +11,8 @@ export const TABLES = `SELECT c.oid, format('%I.%I', nspname, relname) AS name,
     ${keyOf('c.oid')} IS NOT NULL AS has_key,
     EXISTS (SELECT FROM pg_trigger WHERE tgrelid = c.oid AND tgname = '${TRIGGER}') AS has_trigger,
     nspname = ANY (current_schemas(false)) AS is_in_path,
+    (SELECT bool_and(tgenabled = 'A') FROM pg_trigger
+      WHERE tgname = '${TRIGGER}' AND tgrelid = ANY (c.oid || ARRAY(SELECT relid::oid FROM pg_partition_tree(c.oid)))) AS is_watched,
     format('CALL seata.watch(%L)', format('%I.%I', nspname, relname)) AS migration
   FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
   WHERE relkind IN ('r', 'p') AND NOT relispartition AND relpersistence <> 't' AND relname NOT IN ('undo_log', 'tcc_fence_log')
@@ -41,7 +43,7 @@ export async function postgresMigration(
     chosen.push(table)
   }
   const own = options.adaptTriggers ? await select(client, OWN_TRIGGERS, [`{${chosen.map(([oid]) => oid)}}`]) : []
-  const watched = chosen.filter(([, , , hasTrigger]) => !options.changedOnly || hasTrigger !== 't')
+  const watched = chosen.filter(([, , , , , isWatched]) => !options.changedOnly || isWatched !== 't')
   return [
     ...(options.changedOnly ? [] : OBJECTS),
     ...watched.map((table) => table.at(-1)!),

@@ -156,3 +156,56 @@ atTest(
     t.deepEqual([await undo(running), await undo(await service())], ['rolledBack', 'rolledBack'])
   }
 )
+
+atTest(
+  'a trigger of the application sees the children of a deleted row, also if it is newer than ours',
+  async (t, database) => {
+    const count =
+      'CREATE TRIGGER tally BEFORE DELETE ON cart FOR EACH ROW IF @seata_undoing IS NULL THEN INSERT INTO audit (note) SELECT COUNT(*) FROM line; END IF'
+    await database.migrate(`${TABLES} ${CASCADES}; ${count}`)
+    await database.sql(`DROP TRIGGER tally; ${count}`)
+    const { commit, pool, plain } = await database.service()
+    const remove = () => commit(() => pool.query(DELETE))
+    await t.throwsAsync(remove, { ...CANNOT_UNDO, message: /at-sql again/ })
+
+    for (const sql of await atSql(plain, ['cart'], { changedOnly: true })) await plain.query(sql)
+    t.deepEqual(await atSql(plain, undefined, { changedOnly: true }), [])
+    await remove()
+    t.deepEqual(await database.sql('SELECT note FROM audit'), [{ note: '2' }])
+  },
+  'mysql'
+)
+
+atTest(
+  'triggers from before a table got its primary key do not record its changes a second time',
+  async (t, database) => {
+    await database.migrate('CREATE TABLE link (a INT NOT NULL UNIQUE); INSERT INTO link VALUES (1)')
+    await database.sql('ALTER TABLE link ADD PRIMARY KEY (a)')
+    const owner = database.pool(1)
+    // As if the SQL was made from a new database.
+    for (const sql of await atSql(owner)) if (!sql.startsWith('DROP')) await owner.query(sql)
+    const { rollBack, pool } = await database.service()
+    t.is(await rollBack(() => pool.query('DELETE FROM link')), 'rolledBack')
+    t.deepEqual(await database.sql('SELECT a FROM link'), [{ a: 1 }])
+  },
+  'mysql'
+)
+
+atTest(
+  'at-check does not take a table for ready because another schema has one of its name',
+  async (t, { migrate, url }) => {
+    await migrate(`${TABLES} CREATE SCHEMA archive; CREATE TABLE archive.item (id INT PRIMARY KEY)`, ['archive.item'])
+    t.regex((await runCommand(['at-check', url, 'item'])).join('\n'), /NOT READY +public\.item.*exit 1$/s)
+  },
+  'postgres'
+)
+
+atTest(
+  'changedOnly repairs a trigger that was turned off and on again',
+  async (t, database) => {
+    await database.migrate(TABLES)
+    await database.sql('ALTER TABLE item DISABLE TRIGGER ALL; ALTER TABLE item ENABLE TRIGGER ALL')
+    t.deepEqual(await atSql(database.pool(1), undefined, { changedOnly: true }), ["CALL seata.watch('public.item')"])
+  },
+  'postgres'
+)
