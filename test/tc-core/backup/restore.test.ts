@@ -1,16 +1,20 @@
 // What a restore refuses, and what it leaves when it is interrupted.
+
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { BackupWriter } from '../../../tc-core/backup/file.ts'
-import { checkBackup } from '../../../tc-core/backup/restore.ts'
+import { checkBackup, restore } from '../../../tc-core/backup/restore.ts'
 import { bootstrap } from '../../../tc-core/cluster/metadata/bootstrap.ts'
+import { Keys } from '../../../tc-core/replication/keys.ts'
+import { encodeRecord, RecordKind } from '../../../tc-core/replication/record.ts'
 import { StorageError } from '../../../tc-core/storage/common/port.ts'
 import { MemoryData, openMemory } from '../../../tc-core/storage/memory.ts'
 import { GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { controlled } from '../../support/storage.ts'
 import { VirtualCluster } from '../cluster/virtual-cluster.ts'
+import { statesIn } from './restored.ts'
 import { backupOf, restoreTo } from './virtual-backup.ts'
 
 async function withOneTransaction(t: ExecutionContext) {
@@ -120,4 +124,69 @@ test('a marker that a finished restore could not delete does not let another one
   t.true(restored.values.has('{test:meta}:restoring'))
   const again = restoreTo(new VirtualCluster(), path, { further: [openMemory(restored)] })
   await t.throwsAsync(again, { message: /is not empty/ })
+})
+
+test('the moves of transaction groups are restored', async (t) => {
+  const { source } = await withOneTransaction(t)
+  const key = new Keys('test', 'groups').entry(1)
+  const move = encodeRecord({ kind: RecordKind.Data, index: 1, term: 1, writer: 1n, node: 'n', payload: Buffer.of(1) })
+  source.data.values.set(key, move)
+  const target = new VirtualCluster()
+  await restoreTo(target, await backupOf(t, source))
+  t.deepEqual(target.data.values.get(key), move)
+})
+
+test('a final backup has all that a process acknowledges until it finds the halt note', async (t) => {
+  const source = new VirtualCluster({ fragments: 1 })
+  await source.node(1)
+  const { client } = await source.gatewayTo([1])
+  const begun = source
+    .machine('10.0.9.2')
+    .sleep(100)
+    .then(() => client.request({ type: 1, timeout: 60_000, transactionName: 'late' }))
+  const [state] = await statesIn(await backupOf(t, source, { isFinal: true }))
+  const { xid } = await source.settle(begun)
+  t.truthy(state!.live(xid))
+})
+
+test('a file that is replaced after its check is not restored', async (t) => {
+  const { source, path } = await withOneTransaction(t)
+  const checked = await checkBackup(path)
+  await source.advance(10)
+  writeFileSync(path, readFileSync(await backupOf(t, source)))
+  const options = {
+    cluster: 'test',
+    first: openMemory(new MemoryData()),
+    further: [],
+    clock: source.machine('10.0.9.1'),
+    progress() {}
+  }
+  await t.throwsAsync(source.settle(restore(checked, options)), { message: /has changed meanwhile/ })
+})
+
+test('a store with only the snapshot of a fragment is not empty', async (t) => {
+  const { path } = await withOneTransaction(t)
+  const target = new VirtualCluster()
+  target.data.values.set(new Keys('test', 0).manifest(1), Buffer.of(1))
+  await t.throwsAsync(restoreTo(target, path), { message: /is not empty/ })
+})
+
+test('one store cannot take the places of two', async (t) => {
+  const source = new VirtualCluster({ fragments: 2 })
+  const stores = [openMemory(new MemoryData())]
+  await source.node(1, { stores })
+  await source.gatewayTo([1])
+  const path = await backupOf(t, source, { further: async () => stores })
+  const target = new VirtualCluster()
+  await t.throwsAsync(restoreTo(target, path, { further: [openMemory(target.data)] }), { message: /is given twice/ })
+})
+
+test('each restore is a later generation, also by a clock that is behind', async (t) => {
+  const { path } = await withOneTransaction(t)
+  const [ahead, behind] = [new VirtualCluster(), new VirtualCluster()]
+  ahead.time.now += 3_600_000
+  await restoreTo(ahead, path)
+  await restoreTo(behind, await backupOf(t, ahead))
+  const generationOf = async (cluster: VirtualCluster) => (await cluster.node(1)).log.state.stores.generation
+  t.true((await generationOf(behind)) > (await generationOf(ahead)))
 })

@@ -141,3 +141,32 @@ atTest(
   },
   'postgres'
 )
+
+atTest('a row that gets another key is locked under both', async (t, { migrate, service }) => {
+  await migrate(STOCK)
+  const { rollBack, pool } = await service({ lockConstraints: false })
+  const other = await service({ lockRetries: 1 })
+  await rollBack(async () => {
+    await pool.query('UPDATE stock SET id = 9 WHERE id = 1')
+    for (const sql of ['INSERT INTO stock VALUES (1, 0)', take(9)])
+      await t.throwsAsync(
+        other.commit(() => other.pool.query(sql)),
+        { code: 'SEATA_LOCK_CONFLICT' }
+      )
+  })
+})
+
+atTest(
+  'the undo log of a stuck rollback is kept, however old it is',
+  async (t, { migrate, service, sql, undoLogs }) => {
+    await migrate(STOCK)
+    const { rollBack, pool, pools } = await service()
+    t.is(await rollBack(() => pool.query(take(1)).then(() => sql(take(1)))), 'needsOperator')
+    // An old guard of an earlier branch goes alone.
+    await sql(`INSERT INTO undo_log (xid, branch_id, context, rollback_info, log_status, log_created, log_modified)
+    SELECT xid, 1, context, rollback_info, 1, log_created, log_modified FROM undo_log WHERE branch_id > 0;
+    UPDATE undo_log SET log_created = '2020-01-01' WHERE branch_id > 0`)
+    await pools.maintain()
+    t.is(await undoLogs(), 1)
+  }
+)

@@ -263,3 +263,44 @@ databaseTest(
     t.deepEqual(await seata.transaction({}, async () => [await call(), await call()]), [500, 409])
   }
 )
+
+databaseTest('a key belongs to one route and one URL, and to no caller without a name', async (t, database) => {
+  const { app, idempotency, post } = await start(t, database)
+  for (const url of ['/pay/:id', '/refund/:id'])
+    app.post(url, { config: { transaction: { idempotency } } }, async ({ url }) => url)
+  const call = async (url: string, user = 'a') => {
+    const { statusCode, body } = await post('one', {}, { user }, url)
+    return statusCode === 200 ? body : statusCode
+  }
+  t.deepEqual(
+    [await call('/pay/1'), await call('/pay/2'), await call('/refund/1'), await call('/pay/3', '')],
+    ['/pay/1', 422, '/refund/1', 500]
+  )
+})
+
+databaseTest('a key gives no response to others before its transaction is decided', async (t, database) => {
+  const { app, seata, idempotency, post } = await start(t, database)
+  app.post('/', { config: { transaction: { idempotency } } }, async () => 'paid')
+  await app.ready()
+  const call = async () => (await post('one', {}, { user: 'a', ...seata.headers() })).statusCode
+  await seata.transaction({}, async () => {
+    t.deepEqual([await call(), await seata.transaction({ propagation: 'requiresNew' }, call)], [200, 409])
+  })
+})
+
+databaseTest('a key is freed if commitIf refuses, and outlasts the clean-up after a commit', async (t, database) => {
+  const { app, idempotency, post, pool } = await start(t, database)
+  let attempts = 0
+  app.post(
+    '/',
+    { config: { transaction: { idempotency, commitIf: () => attempts > 1 } } },
+    async () => `attempt ${++attempts}`
+  )
+  const call = async () => (await post('one')).body
+  t.deepEqual([await call(), await call()], ['attempt 1', 'attempt 2'])
+  await database.sql(
+    `UPDATE ${sqlFor(database.dialect, 'idempotency').table} SET expires = expires - ${23 * 3_600_000}`
+  )
+  await deleteExpired(databaseOf(pool), 'idempotency')
+  t.is(await call(), 'attempt 2')
+})

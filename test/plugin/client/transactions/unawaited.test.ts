@@ -1,8 +1,9 @@
 // Work that nobody awaits is wholly inside its transaction, or wholly outside.
+
 import test, { type ExecutionContext } from 'ava'
 import type { ClientOptions } from '../../../../plugin/client/index.ts'
 import { startApp } from '../../../support/app.ts'
-import { turns } from '../../../support/eventually.ts'
+import { eventually, turns } from '../../../support/eventually.ts'
 import { startClient } from '../../../support/node-client.ts'
 
 async function start(t: ExecutionContext, options: Partial<ClientOptions> = {}) {
@@ -110,4 +111,32 @@ test('a nested transaction rejects if the outer one is aborted just as it begins
   })
   await t.throwsAsync(outer, { code: 'SEATA_ROLLED_BACK' })
   t.is(await nested, 'SEATA_ROLLBACK_ONLY')
+})
+
+test('a commit waits for the phase one of a participant that its launcher has given up', async (t) => {
+  const { seata, transactions } = await start(t)
+  const [started, mayEnd] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+  const steps: string[] = []
+  const late = seata.tcc('late', {
+    fence: false,
+    async prepare() {
+      started.resolve()
+      await mayEnd.promise
+      steps.push('prepared')
+    },
+    commit: () => void steps.push('committed'),
+    rollback: () => void steps.push('rolled back')
+  })
+  await seata.transaction({}, ({ xid }) => {
+    void transactions.outside(() => seata.join(xid, () => late()))
+    return started.promise
+  })
+  mayEnd.resolve()
+  await eventually(() => steps.length === 2, 'phase two')
+  t.deepEqual(steps, ['prepared', 'committed'])
+})
+
+test('join takes the given XID also inside another transaction', async (t) => {
+  const { seata } = await start(t)
+  t.is(await seata.transaction({}, () => seata.join('a:1:2', ({ xid }) => xid)), 'a:1:2')
 })

@@ -113,6 +113,13 @@ test('other sites cannot act with the cookie of a user', async (t) => {
   t.regex(String(answer.headers['set-cookie']), /; HttpOnly; SameSite=Strict$/)
   t.is(await statusOf(app, { ...ACT, headers: { cookie } }), 403)
   t.not(await statusOf(app, { ...ACT, headers: { cookie, 'x-seata-page': '1' } }), 403)
+  for (const [method, action] of [
+    ['PUT', 'stopGlobalSession'],
+    ['DELETE', 'deleteGlobalSession']
+  ] as const) {
+    const url = `/api/v1/console/globalSession/${action}?xid=a:1:2`
+    t.is(await statusOf(app, { method, url, headers: { cookie } }), 403, method)
+  }
   const https = await app.inject({
     method: 'POST',
     url: '/api/v1/auth/session',

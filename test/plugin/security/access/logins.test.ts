@@ -130,3 +130,18 @@ test('equal logins at the same time count for each of their addresses', async (t
   await Promise.all(Array.from({ length: MAX_OF_USER }, (_, i) => check(vera.name, `guess ${i}`, `10.1.0.${i}`)))
   t.like(await check(vera.name, PASSWORD, '10.0.0.3'), { user: vera }, 'the address is known')
 })
+
+test('a remembered password ends when it is changed', async (t) => {
+  const users = [vera]
+  const { check } = open(users)
+  t.like(await check(vera.name, PASSWORD), { user: vera })
+  users[0] = { ...vera, password: vera.password.replace(/.{4}$/, 'AAAA') }
+  t.true('wrong' in (await check(vera.name, PASSWORD)))
+})
+
+test('the usual address of a user has few attempts too', (t) => {
+  const attempts = new Attempts(() => 0)
+  attempts.know('vera', '10.0.0.1')
+  for (let i = 0; i < MAX_OF_ADDRESS; i++) t.is(guess(attempts, 'vera', '10.0.0.1'), 0)
+  t.is(guess(attempts, 'vera', '10.0.0.1'), 60_000)
+})

@@ -80,3 +80,11 @@ test('an outage pauses the confirmation of logins, and a wrong code does not', a
   clock.pass(PAUSE_MS)
   t.is(await askedAfterThreeLogins(), 5)
 })
+
+test('an access token needs our issuer, and an end that has not passed', async (t) => {
+  const { accepts } = await start(t, 'urn:seata')
+  const results = []
+  for (const claims of [{}, { iss: 'another tenant' }, { exp: 1 }, { exp: undefined }])
+    results.push(await accepts(claims))
+  t.deepEqual(results, [true, false, false, false])
+})

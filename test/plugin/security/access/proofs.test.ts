@@ -1,7 +1,13 @@
 // A signature or a token proves only what it was made for, and only for its time.
+
 import test from 'ava'
 import { authorization, isAuthorized } from '../../../../gateway/http/signature.ts'
+import { Identities } from '../../../../plugin/security/access/identity.ts'
+import { signJwt } from '../../../../plugin/security/access/jwt.ts'
+import { acceptedKeys } from '../../../../plugin/security/access/key-access.ts'
+import type { HttpRules } from '../../../../plugin/security/access/schema.ts'
 import { Sessions } from '../../../../plugin/security/access/sessions.ts'
+import { RULES } from '../access-files.ts'
 
 test('a signed request expires, and cannot be dated ahead', (t) => {
   const isAccepted = (ms: number) => isAuthorized('key', '/path', authorization('key', '/path', Date.now() + ms))
@@ -13,4 +19,53 @@ test('a token serves only its purpose', (t) => {
   const token = sessions.issue('state', { sub: 'someone' })
   t.like(sessions.read('state', token), { sub: 'someone' })
   t.is(sessions.read('session', token), null)
+})
+
+test('an old signature cannot be given a new time', (t) => {
+  const renewed = authorization('key', '/path', 1).replace('1:', `${Date.now()}:`)
+  t.false(isAuthorized('key', '/path', renewed))
+})
+
+test('a login expires', (t) => {
+  const sessions = new Sessions(['key'], 'default')
+  t.is(sessions.read('session', sessions.issue('session', {}, -60_000)), null)
+})
+
+test('a token needs its whole signature', (t) => {
+  const sessions = new Sessions(['key'], 'default')
+  const token = sessions.issue('session', {})
+  for (const cut of [token.slice(0, -3), token.replace(/[^.]+$/, '')]) t.is(sessions.read('session', cut), null)
+})
+
+test('without a key, a login is valid only in its process', (t) => {
+  const token = new Sessions([], 'default').issue('session', {})
+  t.is(new Sessions([], 'default').read('session', token), null)
+})
+
+test('a second key that is not set signs no logins', (t) => {
+  const keys = acceptedKeys({ clusterKey: 'key', acceptedClusterKey: '' } as Parameters<typeof acceptedKeys>[0])
+  t.is(new Sessions(keys, 'default').read('session', new Sessions([''], 'default').issue('session', {})), null)
+})
+
+test('the user of the naming server is an operator, and no admin', async (t) => {
+  const secret = Buffer.alloc(32, 7)
+  const identities = new Identities(() => ({}), [secret.toString('base64')], 'default')
+  const headers = { authorization: `Bearer ${signJwt(secret, { sub: 'nina', exp: 2 ** 32 })}` }
+  t.deepEqual(await identities.find({ headers } as never), { name: 'nina', role: 'operator' })
+})
+
+const OIDC = { issuer: 'https://login.test', clientId: 'seata', roles: { staff: 'viewer' } } as const
+
+test('nobody at the provider passes for a user of the file', (t) => {
+  const identities = new Identities(() => ({ ...RULES, oidc: OIDC }), [], 'default')
+  t.deepEqual(identities.ofGroups('ada', ['staff']), { name: 'ada at login.test', role: 'viewer' })
+})
+
+test('a provider that was replaced in the file is no longer asked', (t) => {
+  let rules: HttpRules = { oidc: OIDC }
+  const identities = new Identities(() => rules, [], 'default')
+  const former = identities.provider
+  t.is(identities.provider, former)
+  rules = { oidc: { ...OIDC, issuer: 'https://other.test' } }
+  t.not(identities.provider, former)
 })

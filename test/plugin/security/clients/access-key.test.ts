@@ -56,3 +56,8 @@ test('clients that do not sign are told so', (t) => {
   for (const text of ['', '\n', '=', '=\n=', 'ak', '__proto__=x\n', 'ak=a=b\n'])
     t.regex(refuteSignature(key, readSigned(text), GROUP, '10.0.0.7', NOW)!, /does not sign/, text)
 })
+
+test('a signature for the loopback address is of no use from another machine', (t) => {
+  const local = { ip: '127.0.0.1', digest: sign(SECRET, GROUP, '127.0.0.1', String(NOW)).toString('base64') }
+  t.deepEqual([refute(local, '::1'), refute(local)], [null, 'the signature is for the address 127.0.0.1'])
+})

@@ -311,3 +311,10 @@ test('when the rules change, connections that are no longer allowed are closed, 
   t.is(upstream.requests.length, 2)
   t.like(await stays.request(rm('db-pay'), { id: 1 }), { identified: false })
 })
+
+test('an RM cannot serve the sagas of another application', async (t) => {
+  const { from } = await startWith(t, { allow: [{ resources: ['db'] }] })
+  const serves = async (name: string) =>
+    (await (await from()).request(rm(`${name}#default_tx_group`), { id: 1 })).identified
+  t.deepEqual([await serves('orders'), await serves('other')], [true, false])
+})

@@ -1,7 +1,10 @@
 // Stores of different generations and ages, and losses that outlast a restart.
+
 import test, { type ExecutionContext } from 'ava'
 import { acceptLoss } from '../../../../tc-core/backup/accept-loss.ts'
+import { StoreCalls } from '../../../../tc-core/backup/store-calls.ts'
 import { bootstrap } from '../../../../tc-core/cluster/metadata/bootstrap.ts'
+import { SettingChanged } from '../../../../tc-core/cluster/metadata/cluster-state.ts'
 import { addReport, MAX_REPORTS, reportsIn } from '../../../../tc-core/cluster/metadata/halt.ts'
 import { MoveBegun } from '../../../../tc-core/cluster/metadata/table-placement.ts'
 import { MAX_XIDS } from '../../../../tc-core/node/loss-recorder.ts'
@@ -325,4 +328,21 @@ test("a report about other data with a running node's name does not halt the oth
     nodes.map(({ troubles }) => LOST.test(troubles.join())),
     [true, false]
   )
+})
+
+test('a final backup does not hide a loss either', async (t) => {
+  const { cluster } = await halted()
+  await t.throwsAsync(backupOf(t, cluster, { ...storesOf(cluster, 'A'), isFinal: true }), { message: LOST })
+})
+
+test('accept-loss removes nothing from a cluster log that grows while it asks', async (t) => {
+  const { cluster } = await halted()
+  const stores = storesOf(cluster, 'A')
+  const open = () => new StoreCalls('test', cluster.machine('10.0.9.2')).clusterLog(stores.first, 'other')
+  const [other, later] = [open(), open()]
+  const agree = async () =>
+    void (await other.change(() => [{ type: SettingChanged.code, name: 'closeAfter', value: 7 }]))
+  await accept(cluster, { ...stores, agree })
+  await cluster.settle(later.readToEnd())
+  t.is(later.version, other.version + 1)
 })
