@@ -6,10 +6,12 @@ import { excerpt } from '../../tc-core/base/one-line.ts'
 import { V1_5_0, V2_5_0 } from '../../tc-core/wire/messages/version.ts'
 import { outsideFetch } from '../http/outside-fetch.ts'
 import type { JavaUpstream } from './java-upstream.ts'
+import { keepsInMemory } from './java-url.ts'
 
 /** By default the HTTP port is this far below the Seata port; since Seata 2.5 it is the same port. */
 const HTTP_BELOW = 1_000
 const REQUEST_TIMEOUT_MS = 8_000
+const MAX_ATTEMPTS = 3
 /** How much of a refusal is shown. */
 const MAX_REASON = 300
 
@@ -85,7 +87,7 @@ export class ConsoleClient {
     let Failure = Error as new (message: string) => Error
     for (const base of this.#bases()) {
       try {
-        const page = pageOf<Item>(await this.#get(base, `/api/v1/console/${list}/query?${query.join('&')}`))
+        const page = await this.#read<Item>(base, `/api/v1/console/${list}/query?${query.join('&')}`)
         this.#base = base
         return page
       } catch (error) {
@@ -96,6 +98,18 @@ export class ConsoleClient {
     throw new Failure(
       `the Java servers do not tell which transactions are open: ${troubles.join('; ') || 'none can be reached'}`
     )
+  }
+
+  /** A busy server that keeps its sessions in memory fails now and then to list them. */
+  async #read<Item>(base: string, path: string): Promise<Page<Item>> {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return pageOf<Item>(await this.#get(base, path))
+      } catch (error) {
+        const mayPass = error instanceof ConsoleFailure && keepsInMemory(this.#upstream.url.mode)
+        if (!mayPass || attempt === MAX_ATTEMPTS) throw error
+      }
+    }
   }
 
   /** Logs in only if the server asks for it: from Seata 2.4 on, it has no login. */

@@ -76,6 +76,16 @@ test('redis: the statuses of Seata 2.4 are asked for where they exist, and a fai
   t.false(fake.requests.some(({ pathname }) => pathname.endsWith('/login')))
 })
 
+test('a server in file mode that fails to list its sessions is asked three times', async (t) => {
+  const fake = new FakeConsole('file')
+  const { console } = await fake.start(t)
+  fake.sessions = [session(Begin, ORDERS)]
+  let failures = 5
+  fake.answer = () => (failures-- > 0 ? [500, {}] : undefined)
+  await t.throwsAsync(console.open(['orders']), { message: /HTTP 500/ })
+  t.is((await console.open(['orders'])).open, 1)
+})
+
 test('what is not a page does not pass for an empty one', async (t) => {
   const fake = new FakeConsole('file')
   const { console } = await fake.start(t)
