@@ -1,16 +1,17 @@
 // The trace of a begin whose XID comes with the answer. Until then nobody knows to which trace it belongs, so its steps are only written down.
+// Every begin pays for that, so the clock is read only once for all that arrive together.
 import { Reader } from '../../tc-core/base/bytes.ts'
 import type { Dialect } from '../../tc-core/base/fields.ts'
+import { unixTurn } from '../../tc-core/base/runtime.ts'
 import type { MessageOf } from '../../tc-core/base/schema.ts'
 import type { BeginWait, Refusal } from '../../tc-core/link/contract.ts'
-import { traceTime } from '../../tc-core/telemetry/tracing.ts'
 import { type GlobalBeginResult, readBody } from '../../tc-core/wire/messages/index.ts'
 import type { RequestSteps } from '../clients/pending.ts'
 import type { RequestTrace } from './request-trace.ts'
 
 export class BeginTrace implements RequestSteps {
   readonly traceparent = ''
-  readonly #since = traceTime()
+  readonly #since = unixTurn()
   readonly #dialect: Dialect
   readonly #start: (xid: string, since: number) => RequestTrace | null
   readonly #steps: ((trace: RequestTrace) => void)[] = []
@@ -30,23 +31,23 @@ export class BeginTrace implements RequestSteps {
     return this.#trace?.clientTraceparent
   }
 
-  sent(now = traceTime()): void {
+  sent(now = unixTurn()): void {
     this.#steps.push((trace) => trace.sent(now))
   }
 
-  hop(node: string, fragment: number, now = traceTime()): void {
+  hop(node: string, fragment: number, now = unixTurn()): void {
     this.#steps.push((trace) => trace.hop(node, fragment, now))
   }
 
-  refused(reason: Refusal, now = traceTime()): void {
+  refused(reason: Refusal, now = unixTurn()): void {
     this.#steps.push((trace) => trace.refused(reason, now))
   }
 
-  delayed(wait: BeginWait, fragment: number, now = traceTime()): void {
+  delayed(wait: BeginWait, fragment: number, now = unixTurn()): void {
     this.#steps.push((trace) => trace.delayed(wait, fragment, now))
   }
 
-  parked(fragment: number, now = traceTime()): void {
+  parked(fragment: number, now = unixTurn()): void {
     this.#steps.push((trace) => trace.parked(fragment, now))
   }
 

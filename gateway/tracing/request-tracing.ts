@@ -2,6 +2,7 @@
 
 import type { SpanContext } from '@opentelemetry/api'
 import { RecentMap } from '../../tc-core/base/collections.ts'
+import { unixTurn } from '../../tc-core/base/runtime.ts'
 import { isSampled, parseTraceparent } from '../../tc-core/base/traceparent.ts'
 import type { BranchCall, CallDone, Upstream } from '../../tc-core/link/contract.ts'
 import { shownMessage, shownResource } from '../../tc-core/link/shown-resource.ts'
@@ -128,9 +129,9 @@ export class GatewayTracing {
     // The closure must not hold the call itself: the answer may take minutes, and the call's application data may be large.
     const { node = '', kind, xid, branchId, resourceId, clientId } = call
     const { tracing } = this
-    const start = traceTime()
+    const start = parent ? traceTime() : unixTurn()
     return (outcome, text) => {
-      if (parent || this.#servers.outline(xid, traceTime() - start, !isRmDone(outcome))) {
+      if (parent || this.#servers.outline(xid, unixTurn() - start, !isRmDone(outcome))) {
         const shown = { xid, kind, branchId, clientId, resourceId: shownResource(resourceId) }
         const span = tracing.startRmCall(shown, parent ?? tracing.localContextOf(xid), start, links)
         endRmCall(span.setAttribute(Attribute.Node, node), outcome, shownMessage(text ?? ''))

@@ -4,7 +4,6 @@ import type { SpanContext } from '@opentelemetry/api'
 import { RecentMap } from '../../tc-core/base/collections.ts'
 import { systemRuntime } from '../../tc-core/base/runtime.ts'
 import { isSampled, parseTraceparent } from '../../tc-core/base/traceparent.ts'
-import type { Client } from '../../tc-core/link/contract.ts'
 import { Attribute } from '../../tc-core/telemetry/span-names.ts'
 import { isFailure, MAX_NAME, shortened } from '../../tc-core/telemetry/trace-head.ts'
 import { type Tracing, traceTime } from '../../tc-core/telemetry/tracing.ts'
@@ -14,27 +13,18 @@ import type { Pending } from '../clients/pending.ts'
 import { BeginTrace } from './begin-trace.ts'
 import { subjectOf } from './request-body.ts'
 import { hasOutcome, RequestTrace } from './request-trace.ts'
+import { type Begun, Unsampled } from './unsampled.ts'
 
 /** Maximum number of transactions whose decision is remembered; the oldest are forgotten first. */
 const REMEMBERED = 20_000
-/** The same for open transactions that may still get an outline. */
-const MAX_OPEN = 2_000
 /** As the parent of a span: it has none. */
 const NO_PARENT: SpanContext = { traceId: '', spanId: '', traceFlags: 0 }
 
-interface Begun {
-  readonly name: string
-  readonly client: Client
-  readonly since: number
-  hasOutline: boolean
-}
-
 export class ServerTracing {
   readonly #tracing: Tracing
-  /** By XID: the traceparent of the client that began the transaction, which may be empty. Null if the transaction is not traced. */
+  /** By XID: the traceparent of the client that began the transaction, which may be empty. Null if that client has not sampled it. */
   readonly #origins = new RecentMap<string, string | null>(REMEMBERED)
-  /** Open transactions that began here and are not sampled. */
-  readonly #open = new RecentMap<string, Begun>(MAX_OPEN)
+  readonly #unsampled = new Unsampled()
   /** Of the transaction that was decided on last. */
   #weight = 0
 
@@ -50,10 +40,10 @@ export class ServerTracing {
       const { client, traceparent } = pending
       if (!parent) {
         if (this.#tracing.buffer)
-          this.#open.set(xid, { name: shortened(name, MAX_NAME), client, since, hasOutline: false })
+          this.#unsampled.began({ xid, name: shortened(name, MAX_NAME), client, since, hasOutline: false })
         return null
       }
-      this.#addTransaction(xid, traceparent, { name, client, since, hasOutline: false })
+      this.#addTransaction(traceparent, { xid, name, client, since, hasOutline: false })
       return new RequestTrace(this.#tracing, pending, xid, parent, since, {
         subject: name,
         weight: this.#weight,
@@ -74,20 +64,20 @@ export class ServerTracing {
   /** Whether this request of a transaction that was not sampled gets a span after all. */
   answered({ xid, type }: Pending, ms: number, failure: Failure | null, answer: Buffer): boolean {
     if (!hasOutcome(type)) return this.outline(xid, ms, failure !== null)
-    const begun = this.#open.get(xid)
+    const begun = this.#unsampled.beginOf(xid)
     const hasFailed = failure !== null || isFailure(statusName(answer.at(-1)!))
     const isWanted = begun?.hasOutline || this.outline(xid, begun ? systemRuntime.now() - begun.since : ms, hasFailed)
-    this.#open.delete(xid)
+    this.#unsampled.ended(xid)
     return isWanted
   }
 
   /** Returns whether something of a transaction that was not sampled stands out. If so, the transaction gets an outline. */
   outline(xid: string, ms: number, hasFailed: boolean): boolean {
     if (!this.#tracing.wantsOutline(ms, hasFailed)) return false
-    const begun = this.#open.get(xid)
+    const begun = this.#unsampled.beginOf(xid)
     if (begun && !begun.hasOutline) {
       begun.hasOutline = true
-      this.#addTransaction(xid, '', begun)
+      this.#addTransaction('', begun)
     }
     return true
   }
@@ -118,14 +108,16 @@ export class ServerTracing {
 
   #contextOf(xid: string, traceparent: string, isBegin: boolean): SpanContext | null {
     // The lock query of a local transaction has no XID.
-    if (xid === '' || xid.length > MAX_NAME) return null
+    if (xid === '' || xid.length > MAX_NAME || this.#unsampled.has(xid)) return null
     let origin = this.#origins.get(xid)
     if (origin === undefined) {
       const client = this.#followed(traceparent)
       this.#weight = client
         ? this.#tracing.follow(client)
         : this.#tracing.sampleByXid(xid, isBegin, systemRuntime.now())
-      this.#origins.set(xid, (origin = this.#weight > 0 ? traceparent : null))
+      origin = this.#weight > 0 ? traceparent : null
+      if (client || origin !== null) this.#origins.set(xid, origin)
+      else this.#unsampled.add(xid)
     }
     return origin === null ? null : this.#tracing.contextOf(xid, origin, true)
   }
@@ -134,7 +126,7 @@ export class ServerTracing {
    * The transaction's own span, the parent of all others. It covers only the begin: nobody sees the end of every transaction, and now no other gateway
    * can know the XID yet. So there is exactly one such span, and it is sent before any span that needs it.
    */
-  #addTransaction(xid: string, traceparent: string, { name, client, since, hasOutline }: Begun): void {
+  #addTransaction(traceparent: string, { xid, name, client, since, hasOutline }: Begun): void {
     const span = this.#tracing
       .transactionSpan(xid, traceparent, since, hasOutline)
       .setAttribute(Attribute.Name, name)

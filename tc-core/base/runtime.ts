@@ -89,8 +89,13 @@ export function unixNow(): number {
   return wallClock.at(performance.now())
 }
 
+/** Like `systemRuntime.now`, but with a fraction. */
+export function unixTurn(): number {
+  return wallClock.at(exactNow())
+}
+
 export const systemRuntime: Runtime = {
-  now: () => Math.floor(wallClock.at(exactNow())),
+  now: () => Math.floor(unixTurn()),
   steady: () => LONG_AGO_MS + Math.floor(exactNow()),
   sleep: (ms) => new Promise((resolve) => setTimeout(resolve, ms)),
   timer(ms, then) {
