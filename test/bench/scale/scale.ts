@@ -13,6 +13,7 @@ const OPTIONS = {
   seed: { type: 'string', default: '1' },
   'lock-wait': { type: 'string' },
   grown: { type: 'boolean', default: false },
+  uneven: { type: 'boolean', default: false },
   events: { type: 'boolean', default: false },
   prices: { type: 'boolean', default: false }
 } as const
@@ -42,6 +43,7 @@ export async function measureScale(args: string[]): Promise<boolean> {
         window: isRow ? 30 : 10,
         fragments: values.grown ? 1 : 8,
         ...(values['lock-wait'] && { settings: { lockWait: Number(values['lock-wait']) } }),
+        isUneven: values.uneven,
         seed: Number(values.seed),
         ...(values.events && { tell: console.log })
       })

@@ -21,6 +21,8 @@ export interface Scenario {
   /** Those that the cluster is created with: 8 by default, 1 if it grew from a single process. */
   readonly fragments: number
   readonly seed: number
+  /** All clients use the first gateway. */
+  readonly isUneven?: boolean
   /** Transactions of each caller in the measured window. */
   readonly window: number
   readonly settings?: Partial<Settings>
@@ -129,7 +131,8 @@ class Simulation {
         (resolve) => void time.after(-Math.log(1 - random.next()) * THINK_MS, () => application.enter(resolve))
       )
     const load = new Load(application, random, think)
-    application.enter(() => void load.connect(gateways.map(({ host }) => ({ host, port: SEATA_PORT }))))
+    const used = this.#scenario.isUneven ? gateways.slice(0, 1) : gateways
+    application.enter(() => void load.connect(used.map(({ host }) => ({ host, port: SEATA_PORT }))))
     await world.runFor(50)
     for (let step = 1; step <= 8; step++) {
       application.enter(() => load.set(workload, (callers * step) / 8))
