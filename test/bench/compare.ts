@@ -2,7 +2,7 @@
 import { parseArgs } from 'node:util'
 import { namesOf, positive } from './arguments.ts'
 import { javaVersion } from './java-server/peer.ts'
-import { describeMachine } from './proc.ts'
+import { describeMachine, sampleProcesses } from './proc.ts'
 import { table } from './report.ts'
 import { type WorkloadResult, writeResult } from './results.ts'
 import { type Round, runRound } from './round.ts'
@@ -15,6 +15,10 @@ import { WORKLOADS } from './workloads.ts'
 const LEAD_SECONDS = 0.7
 /** Whole seconds, because Seata's server does phase two of AT once a second. */
 const PERIOD_SECONDS = 2
+/** A JVM's cost falls in steps, and looks level between them. So its first warm-up takes at least this long. */
+const NEW_JVM_SECONDS = 120
+
+const warmed = new WeakSet<Server['pids']>()
 
 function readOptions(args: string[]) {
   const { values, positionals } = parseArgs({
@@ -59,7 +63,9 @@ export async function warmServer(server: Server, workload: string, maxSeconds: n
     const { transactions, serverCpuSeconds, compilerSeconds } = await run(server, workload, callers, PERIOD_SECONDS)
     return { transactions, cpuSeconds: serverCpuSeconds!, compilerSeconds: compilerSeconds ?? 0 }
   }
-  return { name: server.name, ...(await warmUp(server.name, maxSeconds, period)) }
+  const isNewJvm = !warmed.has(server.pids) && sampleProcesses(server.pids)!.compilerSeconds > 0
+  warmed.add(server.pids)
+  return { name: server.name, ...(await warmUp(server.name, maxSeconds, period, isNewJvm ? NEW_JVM_SECONDS : 0)) }
 }
 
 export async function compare(args: string[]): Promise<void> {

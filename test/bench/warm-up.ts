@@ -27,17 +27,23 @@ export function isWarm(periods: readonly Period[]): boolean {
   return isCompiled && Number.isFinite(costOf(last)) && costOf(last) >= (1 - TOLERANCE) * costOf(before)
 }
 
-export async function warmUp(name: string, maxSeconds: number, run: () => Promise<Period>): Promise<WarmUp> {
+export async function warmUp(
+  name: string,
+  maxSeconds: number,
+  run: () => Promise<Period>,
+  minSeconds = 0
+): Promise<WarmUp> {
   const start = performance.now()
   const seconds = () => Math.round((performance.now() - start) / 1000)
   const periods: Period[] = []
   process.stdout.write(`  warming ${name}, µs per transaction:`)
-  while (!isWarm(periods) && seconds() < maxSeconds) {
+  const isDone = () => seconds() >= minSeconds && isWarm(periods)
+  while (!isDone() && seconds() < maxSeconds) {
     periods.push(await run())
     process.stdout.write(` ${Math.round(1e6 * costOf(periods.slice(-1)))}`)
   }
-  console.log(`; ${isWarm(periods) ? 'warm' : 'NOT WARM'} after ${seconds()} s`)
-  return { seconds: seconds(), isWarm: isWarm(periods) }
+  console.log(`; ${isDone() ? 'warm' : 'NOT WARM'} after ${seconds()} s`)
+  return { seconds: seconds(), isWarm: isDone() }
 }
 
 /** Throws unless these figures may be published. */
