@@ -1,5 +1,5 @@
 // `npm run bench:gate`: this checkout against the last release or `--base COMMIT`, in short alternating rounds. A loss of more than 15 % fails.
-// With `--traces`, it runs against itself without the traces of the console. Both then run at once: rounds in turn differ by far more than traces cost.
+// With `--traces`, it measures what the traces of the console cost instead; `--java` does that in front of Seata's server.
 // The last line is `N passed, N failed`.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -9,6 +9,7 @@ import { checkout, RELEASED } from '../upgrade/released.ts'
 import { isLoss, ratioOf, ratiosOf, spread } from './report.ts'
 import { type Round, runRound } from './round.ts'
 import { ours, type Server } from './servers.ts'
+import { checkTraceCost } from './trace-cost.ts'
 
 const { values } = parseArgs({
   options: {
@@ -16,12 +17,13 @@ const { values } = parseArgs({
     rounds: { type: 'string', default: '8' },
     seconds: { type: 'string', default: '2' },
     traces: { type: 'boolean', default: false },
+    java: { type: 'boolean', default: false },
     base: { type: 'string', default: RELEASED.at(-1)! }
   }
 })
 
 const LEAST = 0.85
-const FIRST_WARMUP = values.traces ? 20 : 4
+const FIRST_WARMUP = 4
 const WARMUP = 0.3
 
 function end(passed: boolean): never {
@@ -36,7 +38,7 @@ async function series(servers: readonly Server[]): Promise<number[]> {
   const common = { callers: null, connections: null, merge: true, rate: null }
   for (let i = 0; i < Number(values.rounds); i++) {
     const number = rounds.length / servers.length + 1
-    const measure = async (server: Server) => {
+    for (const server of number % 2 === 1 ? servers : servers.toReversed()) {
       const times = { warmup: number === 1 ? FIRST_WARMUP : WARMUP, seconds: Number(values.seconds) }
       const round = await runRound(server, { workload: values.workload, ...common, ...times }, number)
       if (round.errors > 0) {
@@ -45,9 +47,6 @@ async function series(servers: readonly Server[]): Promise<number[]> {
       }
       rounds.push(round)
     }
-    const ordered = number % 2 === 1 ? servers : servers.toReversed()
-    if (values.traces) await Promise.all(ordered.map(measure))
-    else for (const server of ordered) await measure(server)
     const [now, before] = servers.map(({ name }) => rounds.findLast((round) => round.server === name)!.txPerSecond)
     console.log(
       `  round ${number}: ${Math.round(now!)} and before ${Math.round(before!)} tx/s: ${(now! / before!).toFixed(2)}`
@@ -58,10 +57,10 @@ async function series(servers: readonly Server[]): Promise<number[]> {
 
 const folder = mkdtempSync(join(tmpdir(), 'seata-gate-'))
 process.on('exit', () => rmSync(folder, { recursive: true, force: true }))
-const base = values.traces ? 'the same without traces' : values.base
+if (values.traces) end(await checkTraceCost(folder, values.workload, Number(values.rounds), values.java))
+const { base } = values
 console.log(`${values.workload}: ours as it is here beside ${base}`)
-const other = values.traces ? { options: ['--console-traces=false'] } : { cwd: checkout(base) }
-const servers = [await ours(folder).start(), await ours(folder, { name: 'before', ...other }).start()]
+const servers = [await ours(folder).start(), await ours(folder, { name: 'before', cwd: checkout(base) }).start()]
 let ratios = await series(servers)
 // On a busy machine one series may say anything: a loss is believed when more rounds show it too.
 if (spread(ratios)!.median < LEAST) {
