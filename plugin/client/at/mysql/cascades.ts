@@ -22,7 +22,7 @@ function childOf({ tables }: Catalog, { child, parent, onDelete }: ForeignKey): 
 
 /** The SQL condition that no trigger of the application runs between ours and the delete. It would find the children gone. New triggers run last. */
 export function cascadesLast({ lockName }: MysqlTable): string {
-  return `(SELECT LEFT(trigger_name, 6) = 'seata_' FROM information_schema.triggers
+  return `(SELECT INSTR(action_statement, ${textLiteral(WHILE_CASCADING)}) > 0 FROM information_schema.triggers
     WHERE event_object_schema = DATABASE() AND event_object_table = ${textLiteral(lockName)}
     AND action_timing = 'BEFORE' AND event_manipulation = 'DELETE' ORDER BY action_order DESC LIMIT 1)`
 }

@@ -58,8 +58,9 @@ export const REACHABLE = `SELECT table_schema, table_name, IF(table_type = 'VIEW
   UNION ALL SELECT routine_schema, routine_name, 'routine' FROM information_schema.routines
     WHERE routine_schema NOT IN ${SYSTEM} AND routine_schema <> DATABASE()`
 
-/** Not among CATALOG_QUERIES, because the procedure of 0.3.0 does not have it. */
+/** Not among CATALOG_QUERIES, because the procedure of 0.3.0 does not have it. The last column rules an index out as the key: FORCE INDEX fails for an invisible one. */
 export const UNIQUE_INDEXES = `SELECT table_name, index_name, column_name, nullable = 'YES' OR sub_part IS NOT NULL OR index_type <> 'BTREE'
+    /*!80000 OR is_visible = 'NO' */ /*M!100600 OR ignored = 'YES' */
   FROM information_schema.statistics WHERE table_schema = DATABASE() AND non_unique = 0 ORDER BY index_name <> 'PRIMARY', index_name, seq_in_index`
 
 /** A dump of the schema alone, or a seed that empties all tables, leaves this table without its row. */

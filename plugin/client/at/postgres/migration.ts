@@ -4,15 +4,14 @@ import type { PgPool } from '../../databases/postgres.ts'
 import type { MigrationOptions } from '../common/engine.ts'
 import { FIRES_IN_UNDO, keyOf, TRIGGER, UNDOING } from './describe.ts'
 import { type PgClient, select } from './images.ts'
-import { OBJECTS, REMOVAL } from './objects.ts'
+import { isWatched, OBJECTS, REMOVAL } from './objects.ts'
 
 /** The tables of the application, without partitions, those of extensions, and Seata's own. */
 export const TABLES = `SELECT c.oid, format('%I.%I', nspname, relname) AS name,
     ${keyOf('c.oid')} IS NOT NULL AS has_key,
     EXISTS (SELECT FROM pg_trigger WHERE tgrelid = c.oid AND tgname = '${TRIGGER}') AS has_trigger,
     nspname = ANY (current_schemas(false)) AS is_in_path,
-    (SELECT bool_and(tgenabled = 'A') FROM pg_trigger
-      WHERE tgname = '${TRIGGER}' AND tgrelid = ANY (c.oid || ARRAY(SELECT relid::oid FROM pg_partition_tree(c.oid)))) AS is_watched,
+    ${isWatched('c.oid')} AS is_watched,
     format('CALL seata.watch(%L)', format('%I.%I', nspname, relname)) AS migration
   FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
   WHERE relkind IN ('r', 'p') AND NOT relispartition AND relpersistence <> 't' AND relname NOT IN ('undo_log', 'tcc_fence_log')
@@ -43,7 +42,7 @@ export async function postgresMigration(
     chosen.push(table)
   }
   const own = options.adaptTriggers ? await select(client, OWN_TRIGGERS, [`{${chosen.map(([oid]) => oid)}}`]) : []
-  const watched = chosen.filter(([, , , , , isWatched]) => !options.changedOnly || isWatched !== 't')
+  const watched = chosen.filter(([, , , , , isCurrent]) => !options.changedOnly || isCurrent !== 't')
   return [
     ...(options.changedOnly ? [] : OBJECTS),
     ...watched.map((table) => table.at(-1)!),

@@ -153,12 +153,17 @@ END $$`
  */
 const WATCH = `CREATE OR REPLACE PROCEDURE seata.watch(target regclass) LANGUAGE plpgsql AS $$
 BEGIN
-  IF (SELECT bool_and(tgenabled = 'A') FROM pg_trigger
-      WHERE tgname = '${TRIGGER}' AND tgrelid = ANY (target || ARRAY(SELECT relid FROM pg_partition_tree(target)))) THEN RETURN; END IF;
+  IF ${isWatched('target::oid')} THEN RETURN; END IF;
   EXECUTE format('CREATE OR REPLACE TRIGGER ${TRIGGER} AFTER INSERT OR UPDATE OR DELETE ON %s FOR EACH ROW
     WHEN (current_setting(''seata.capture'', true) = ''on'') EXECUTE FUNCTION seata.capture()', target);
   EXECUTE format('ALTER TABLE %s ENABLE ALWAYS TRIGGER ${TRIGGER}', target);
 END $$`
+
+/** The SQL condition that a table and its partitions have our trigger. A partition may have its own from before it was attached. */
+export function isWatched(oid: string): string {
+  return `(SELECT bool_and(tgenabled = 'A') AND bool_or(tgrelid = ${oid}) FROM pg_trigger
+      WHERE tgname = '${TRIGGER}' AND tgrelid = ANY (${oid} || ARRAY(SELECT relid::oid FROM pg_partition_tree(${oid}))))`
+}
 
 /** Each statement may be repeated. */
 export const OBJECTS: readonly string[] = [

@@ -161,9 +161,9 @@ atTest(
   'a trigger of the application sees the children of a deleted row, also if it is newer than ours',
   async (t, database) => {
     const count =
-      'CREATE TRIGGER tally BEFORE DELETE ON cart FOR EACH ROW IF @seata_undoing IS NULL THEN INSERT INTO audit (note) SELECT COUNT(*) FROM line; END IF'
+      'CREATE TRIGGER seata_tally BEFORE DELETE ON cart FOR EACH ROW IF @seata_undoing IS NULL THEN INSERT INTO audit (note) SELECT COUNT(*) FROM line; END IF'
     await database.migrate(`${TABLES} ${CASCADES}; ${count}`)
-    await database.sql(`DROP TRIGGER tally; ${count}`)
+    await database.sql(`DROP TRIGGER seata_tally; ${count}`)
     const { commit, pool, plain } = await database.service()
     const remove = () => commit(() => pool.query(DELETE))
     await t.throwsAsync(remove, { ...CANNOT_UNDO, message: /at-sql again/ })
@@ -206,6 +206,38 @@ atTest(
     await database.migrate(TABLES)
     await database.sql('ALTER TABLE item DISABLE TRIGGER ALL; ALTER TABLE item ENABLE TRIGGER ALL')
     t.deepEqual(await atSql(database.pool(1), undefined, { changedOnly: true }), ["CALL seata.watch('public.item')"])
+  },
+  'postgres'
+)
+
+atTest(
+  'a table without a primary key is rolled back although one of its unique indexes is invisible',
+  async (t, database) => {
+    await database.migrate(
+      'CREATE TABLE link (z INT NOT NULL UNIQUE, a INT NOT NULL UNIQUE, n INT); INSERT INTO link VALUES (1, 2, 3)'
+    )
+    const { rollBack, pool } = await database.service()
+    const update = () => pool.query('UPDATE link SET n = 4')
+    const hide = () => database.sql('ALTER TABLE link ALTER INDEX a /*!80000 INVISIBLE */ /*M! IGNORED */')
+    t.is(await rollBack(() => update().then(hide)), 'rolledBack')
+    t.is(await rollBack(update), 'rolledBack')
+    t.deepEqual(await database.sql('SELECT n FROM link'), [{ n: 3 }])
+  },
+  'mysql'
+)
+
+atTest(
+  'the migration covers a new partitioned table to which a migrated table was attached',
+  async (t, database) => {
+    await database.migrate(TABLES)
+    await database.sql(`ALTER TABLE item RENAME TO old_item; CREATE TABLE item (LIKE old_item INCLUDING ALL) PARTITION BY RANGE (id);
+      ALTER TABLE item ATTACH PARTITION old_item FOR VALUES FROM (0) TO (10); CREATE TABLE new_item PARTITION OF item DEFAULT;
+      INSERT INTO item VALUES (11, 10, 0)`)
+    const owner = database.pool(1)
+    for (const sql of await atSql(owner, undefined, { changedOnly: true })) await owner.query(sql)
+    const { rollBack, pool } = await database.service()
+    t.is(await rollBack(() => pool.query(TAKE)), 'rolledBack')
+    t.deepEqual(await database.sql('SELECT stock FROM item'), [{ stock: 10 }, { stock: 10 }])
   },
   'postgres'
 )
