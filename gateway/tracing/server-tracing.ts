@@ -8,7 +8,7 @@ import { Attribute } from '../../tc-core/telemetry/span-names.ts'
 import { isFailure, MAX_NAME, shortened } from '../../tc-core/telemetry/trace-head.ts'
 import { type Tracing, traceTime } from '../../tc-core/telemetry/tracing.ts'
 import type { Failure } from '../../tc-core/wire/failure.ts'
-import { statusName } from '../../tc-core/wire/messages/codes.ts'
+import { GlobalStatus, statusName } from '../../tc-core/wire/messages/codes.ts'
 import type { Pending } from '../clients/pending.ts'
 import { BeginTrace } from './begin-trace.ts'
 import { subjectOf } from './request-body.ts'
@@ -65,9 +65,10 @@ export class ServerTracing {
   answered({ xid, type }: Pending, ms: number, failure: Failure | null, answer: Buffer): boolean {
     if (!hasOutcome(type)) return this.outline(xid, ms, failure !== null)
     const begun = this.#unsampled.beginOf(xid)
-    const hasFailed = failure !== null || isFailure(statusName(answer.at(-1)!))
+    const status = answer[answer.length - 1]!
+    const hasFailed = failure !== null || (status !== GlobalStatus.Committed && isFailure(statusName(status)))
     const isWanted = begun?.hasOutline || this.outline(xid, begun ? systemRuntime.now() - begun.since : ms, hasFailed)
-    this.#unsampled.ended(xid)
+    if (begun) this.#unsampled.ended(begun)
     return isWanted
   }
 
@@ -108,8 +109,8 @@ export class ServerTracing {
 
   #contextOf(xid: string, traceparent: string, isBegin: boolean): SpanContext | null {
     // The lock query of a local transaction has no XID.
-    if (xid === '' || xid.length > MAX_NAME || this.#unsampled.has(xid)) return null
-    let origin = this.#origins.get(xid)
+    if (xid === '' || xid.length > MAX_NAME || (!isBegin && this.#unsampled.has(xid))) return null
+    let origin = isBegin ? undefined : this.#origins.get(xid)
     if (origin === undefined) {
       const client = this.#followed(traceparent)
       this.#weight = client

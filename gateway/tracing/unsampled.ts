@@ -7,8 +7,9 @@ import type { Client } from '../../tc-core/link/contract.ts'
 const DIGITS = 9
 /** A transaction is forgotten when another one needs its slot. Its XID then decides once more whether it is traced. */
 const SLOTS = 2 ** 16
-/** Open transactions that may still get an outline. */
-const MAX_OPEN = 2_000
+/** Open transactions may still get an outline. Most end before their slot is needed; the others move to a map. */
+const OPEN_SLOTS = 512
+const MAX_SLOW = 2_000
 
 export interface Begun {
   readonly xid: string
@@ -26,7 +27,8 @@ function keyOf(xid: string): number {
 
 export class Unsampled {
   readonly #keys = new Int32Array(SLOTS)
-  readonly #open = new RecentMap<number, Begun>(MAX_OPEN)
+  readonly #open = new Array<Begun | undefined>(OPEN_SLOTS).fill(undefined)
+  readonly #slow = new RecentMap<string, Begun>(MAX_SLOW)
 
   add(xid: string): void {
     const key = keyOf(xid)
@@ -39,16 +41,21 @@ export class Unsampled {
   }
 
   began(begun: Begun): void {
-    this.#open.set(keyOf(begun.xid), begun)
+    const slot = keyOf(begun.xid) % OPEN_SLOTS
+    const older = this.#open[slot]
+    if (older) this.#slow.set(older.xid, older)
+    this.#open[slot] = begun
   }
 
   /** Undefined unless the transaction began here and is open. */
   beginOf(xid: string): Begun | undefined {
-    const begun = this.#open.get(keyOf(xid))
-    return begun?.xid === xid ? begun : undefined
+    const begun = this.#open[keyOf(xid) % OPEN_SLOTS]
+    return begun?.xid === xid ? begun : this.#slow.get(xid)
   }
 
-  ended(xid: string): void {
-    this.#open.delete(keyOf(xid))
+  ended(begun: Begun): void {
+    const slot = keyOf(begun.xid) % OPEN_SLOTS
+    if (this.#open[slot] === begun) this.#open[slot] = undefined
+    else this.#slow.delete(begun.xid)
   }
 }

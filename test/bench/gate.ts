@@ -1,5 +1,5 @@
 // `npm run bench:gate`: this checkout against the last release or `--base COMMIT`, in short alternating rounds. A loss of more than 15 % fails.
-// With `--traces`, it measures what the traces of the console cost instead; `--java` does that in front of Seata's server.
+// With `--traces`, it measures what the traces of the console cost instead; `--java` does that for a gateway for Java servers.
 // The last line is `N passed, N failed`.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -1,9 +1,7 @@
 // The CPU time that the console's traces add at peak load. That is less than the noise of a usual comparison, so both sides run at the same time, and
 // each round has new processes: two equal ones differ by several percent for as long as they live.
-import { warmServer } from './compare.ts'
-import { seata } from './peer-side.ts'
 import { runRound } from './round.ts'
-import { ours, type Server, startGateway } from './servers.ts'
+import { ours, type Server, startGateway, startNode } from './servers.ts'
 import { WORKLOADS } from './workloads.ts'
 
 const MAX_PERCENT = 3
@@ -26,8 +24,8 @@ export async function checkTraceCost(
   rounds: number,
   isJava: boolean
 ): Promise<boolean> {
-  const java = isJava ? await seata(folder, 'file').start() : null
-  if (java) await warmServer(java, workload, 60)
+  // A real server on the same cores is at its limit while the gateway is still mostly idle.
+  const java = isJava ? await startNode('stub', ['test/bench/stub.ts'], null) : null
   const start = (option: string) =>
     java
       ? startGateway(['--upstream', `java:file://${java.host}:${java.port}`, option])

@@ -15,11 +15,19 @@ test('limit: the last 65,536 ids of a server are told apart', (t) => {
   )
 })
 
-test('a transaction never gets the name of another one with the same digits', (t) => {
+test('open transactions are found until they end, also if their XIDs end alike', (t) => {
   const unsampled = new Unsampled()
-  unsampled.began({ xid: xidOf(1), name: 'pay', client: {} as Client, since: 0, hasOutline: false })
-  t.is(unsampled.beginOf(xidOf(1, '10.0.0.2')), undefined)
-  t.is(unsampled.beginOf(xidOf(1))?.name, 'pay')
-  unsampled.ended(xidOf(1))
-  t.is(unsampled.beginOf(xidOf(1)), undefined)
+  const all = [xidOf(1), xidOf(1, '10.0.0.2')].map((xid) => ({
+    xid,
+    name: 'pay',
+    client: {} as Client,
+    since: 0,
+    hasOutline: false
+  }))
+  for (const begun of all) unsampled.began(begun)
+  for (const begun of all) {
+    t.is(unsampled.beginOf(begun.xid), begun)
+    unsampled.ended(begun)
+    t.is(unsampled.beginOf(begun.xid), undefined)
+  }
 })
