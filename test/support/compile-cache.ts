@@ -3,4 +3,6 @@
 import { enableCompileCache } from 'node:module'
 import { join } from 'node:path'
 
-enableCompileCache(join(import.meta.dirname, '../../node_modules/.cache/compiled'))
+export const COMPILE_CACHE = join(import.meta.dirname, '../../node_modules/.cache/compiled')
+
+enableCompileCache(COMPILE_CACHE)

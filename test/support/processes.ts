@@ -2,6 +2,7 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { join } from 'node:path'
 import { type ClientOptions, SeataClient } from '../client/client.ts'
+import { COMPILE_CACHE } from './compile-cache.ts'
 import type { TestContext } from './context.ts'
 
 export interface Exit {
@@ -21,7 +22,7 @@ export class NodeProgram {
   constructor(t: TestContext, args: readonly string[], env: NodeJS.ProcessEnv = {}, cwd = root) {
     this.child = spawn(process.execPath, args, {
       cwd,
-      env: { ...process.env, ...env },
+      env: { NODE_COMPILE_CACHE: COMPILE_CACHE, ...process.env, ...env },
       stdio: ['ignore', 'pipe', 'pipe']
     })
     this.child.stdout!.on('data', (chunk: Buffer) => (this.stdout += chunk))
@@ -54,7 +55,8 @@ export class NodeProgram {
 export class ServerProcess extends NodeProgram {
   /** Runs `fastify-seata ARGS` with additional environment variables. `checkout` is the folder of the version to run. */
   constructor(t: TestContext, args: readonly string[], env: NodeJS.ProcessEnv = {}, cwd = root, checkout = root) {
-    super(t, [join(checkout, 'plugin/cli.ts'), ...args], env, cwd)
+    // The command has a cache of its own.
+    super(t, [join(checkout, 'plugin/cli.ts'), ...args], { NODE_COMPILE_CACHE: undefined, ...env }, cwd)
   }
 
   /** Resolves with the ports when the coordinator is ready. Rejects if the process ends before. */

@@ -7,6 +7,7 @@ import * as ourArguments from '../../plugin/commands/common/arguments.ts'
 import * as ourConfig from '../../plugin/config/config.ts'
 import type * as ourOptions from '../../plugin/config/options/options.ts'
 import { temporaryDirectory } from '../support/directory.ts'
+import { runs } from '../support/runs.ts'
 import { checkout, internalsOf, TESTED } from './released.ts'
 
 type Options = typeof ourOptions
@@ -15,7 +16,7 @@ type Option = ourOptions.Option
 const root = join(import.meta.dirname, '../..')
 const COMMANDS = ['start', 'node', 'gateway'] as const
 /** Texts that are drawn for an option, out of all that its pattern allows. */
-const DRAWN = 60
+const DRAWN = runs(15, 60)
 
 /** What a released version took and this one takes for something else, or not at all, and why that is right. */
 const CORRECTED: readonly { readonly key: string; readonly is: RegExp; readonly why: string }[] = [
@@ -57,7 +58,8 @@ function same(t: ExecutionContext, theirs: () => object, ours: () => object, opt
   }
   if (CORRECTED.some(({ key, is }) => key === option.key && is.test(String(value)))) return
   const said = `${option.key} ${JSON.stringify(value)}`
-  const now = t.notThrows(ours, said) ? (ours() as Record<string, unknown>) : {}
+  const now: Record<string, unknown> = {}
+  t.notThrows(() => Object.assign(now, ours()), said)
   t.deepEqual(Object.fromEntries(Object.keys(before).map((key) => [key, now[key]])), before, said)
 }
 
