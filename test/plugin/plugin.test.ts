@@ -132,6 +132,7 @@ function sample(key: string): string {
   const file = '/etc/seata/a file'
   return {
     peerLink: '10.0.0.1:9091',
+    loadControl: 'purchase(java.lang.String, int),POST /orders',
     tlsCert: file,
     tlsKey: file,
     tlsCa: file,
