@@ -57,7 +57,7 @@ function makeTables(db: DatabaseSync): void {
     // The migration was one commit, and the write-ahead log does not shrink by itself.
     db.exec('PRAGMA wal_checkpoint(TRUNCATE)')
   } catch (error) {
-    if (db.isTransaction) db.exec('ROLLBACK')
+    // This rolls back.
     db.close()
     throw error
   }
@@ -120,7 +120,12 @@ export class Tables {
   rollback(): void {
     // Numbers assigned in the failed transaction are free again, and another process may assign them to other logs.
     this.#logs.clear()
-    if (this.#db.isTransaction) this.#db.exec('ROLLBACK')
+    // Node.js 22.15 has no `isTransaction`. A transaction that stayed open would take later writes, and never commit them.
+    try {
+      this.#db.exec('ROLLBACK')
+    } catch (error) {
+      if (!/no transaction is active/.test((error as Error).message)) throw error
+    }
   }
 
   /** Returns false if the key has a value. */

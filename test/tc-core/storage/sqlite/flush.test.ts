@@ -45,7 +45,7 @@ test('after a failed flush, the log is rewritten and flushed before anything els
   utimesSync(log, 0, 0)
   t.throws(() => commits.flush(), { message: 'EIO' })
   t.throws(() => commits.repair(), { message: 'EIO' })
-  t.false(db.isTransaction)
+  t.throws(() => db.exec('ROLLBACK'), { message: /no transaction is active/ })
   t.is(flushes, 2)
   utimesSync(log, 0, 0)
   commits.repair()

@@ -97,6 +97,7 @@ test('the number of a log is assigned in the same transaction, or not at all', (
   a.begin()
   a.setIfAbsent(record('a', 1), bytes('a'))
   a.rollback()
+  t.notThrows(() => a.rollback(), 'SQLite ends some failed transactions by itself')
   t.true(b.setIfAbsent(record('b', 1), bytes('b')))
   t.is(a.get(record('a', 1)), null)
   t.true(a.setIfAbsent(record('a', 1), bytes('a')))
