@@ -12,8 +12,8 @@ export interface App {
 }
 
 /** Starts a coordinator in this process, with an in-memory store. It is closed at the end of the test. */
-export async function startApp(t: TestContext, options: SeataOptions = {}): Promise<App> {
-  const app = Fastify({ forceCloseConnections: true, pluginTimeout: PATIENCE_MS })
+export async function startApp(t: TestContext, options: SeataOptions = {}, pluginTimeout = PATIENCE_MS): Promise<App> {
+  const app = Fastify({ forceCloseConnections: true, pluginTimeout })
   t.teardown(() => app.close())
   await app.register(seata, { port: 0, kv: 'memory:', ...options })
   await app.ready()

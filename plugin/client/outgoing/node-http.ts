@@ -104,10 +104,24 @@ function listedOrigin(
   const symbol = Object.getOwnPropertySymbols(request).find(({ description }) => description === 'kAuthority')
   const url = URL.parse(`${protocol}//${symbol ? Reflect.get(request, symbol) : request.getHeader('host')}`)
   const hostname = URL.parse(`${protocol}//${host.includes(':') ? `[${host}]` : host}`)?.hostname
-  if (url && url.hostname === hostname) return origins.has(url.origin) ? url.origin : undefined
-  if ([...origins].some((origin) => new URL(origin).hostname === hostname))
-    throw refuse(transaction, `a call to ${host} has a Host header that hides its port`)
+  const namesHost = url !== null && url.hostname === hostname
+  if (namesHost && origins.has(url.origin)) return url.origin
+  if ((namesHost && symbol) || ![...origins].some((origin) => new URL(origin).hostname === hostname)) return undefined
+  const refusal = () => refuse(transaction, `a call to ${host} has a Host header that hides its port`)
+  if (!namesHost) throw refusal()
+  // Host may still name another port than the call uses.
+  beforeSending(request, (port) => {
+    url.port = String(port)
+    if (origins.has(url.origin)) request.destroy(refusal())
+  })
   return undefined
+}
+
+function beforeSending(request: ClientRequest, check: (port: number | undefined) => void): void {
+  request.once('socket', (socket) => {
+    if (socket.connecting) socket.prependOnceListener('connect', () => check(socket.remotePort))
+    else check(socket.remotePort)
+  })
 }
 
 function refuse(transaction: ManagedTransaction, reason: string): SeataError {

@@ -129,6 +129,9 @@ const text = (value: unknown) => JSON.stringify(value, (_, v) => (typeof v === '
 /** Conversations in HTTP are repeated in metadata.test.ts and seata-port-http.test.ts. */
 const HTTP = /^probes\/(http|raft-metadata|raft-watch)/
 
+/** Virtual time runs on while the plugin loads its modules. */
+const NO_TIMEOUT = 0
+
 // The conversations keep their pauses and wait for timeouts, so they run on virtual time.
 let restoreClock = () => {}
 test.before(() => void (restoreClock = replaceGlobalClock(TestClock.automatic())))
@@ -137,7 +140,7 @@ test.after.always(() => restoreClock())
 for (const capture of captures().filter(({ name }) => !HTTP.test(name))) {
   test.serial(`${capture.name}: the gateway answers as the Java server did`, async (t) => {
     // Shorter than Java's: a silent RM is called again after four times this timeout, and the captured client must not be idle for 15 s.
-    const { port } = await startApp(t, { rpcTcRequestTimeout: 3_500 })
+    const { port } = await startApp(t, { rpcTcRequestTimeout: 3_500 }, NO_TIMEOUT)
     const replay = new Replay(capture, port)
     const differences = await replay.run()
     t.true(replay.compared > 0 || capture.client === 'probes', 'nothing was compared')

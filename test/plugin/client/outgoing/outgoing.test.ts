@@ -8,6 +8,7 @@ import test, { type ExecutionContext } from 'ava'
 import { Agent, getGlobalDispatcher, interceptors, Pool, RetryAgent, request, setGlobalDispatcher } from 'undici'
 import { createClient } from '../../../../plugin/client/index.ts'
 import { turns } from '../../../support/eventually.ts'
+import { IS_NODE_22, newerNodeTest } from '../../../support/newer-node.ts'
 import { startClient } from '../../../support/node-client.ts'
 import { createCertificate } from '../../security/tls/certificates.ts'
 import { sharedCoordinator, startCallee, xidsIn } from '../routes/service.ts'
@@ -136,6 +137,8 @@ test.serial('200 calls over 2 sockets each carry their own XID or none, with two
 })
 
 test.serial('a redirect to an unlisted origin gets no XID', async (t) => {
+  // The dispatcher of Node.js 22 is too old for the interceptors of the package.
+  useDispatcher(t, new Agent())
   const unlisted = await startCallee(t)
   const listed = await startCallee(t, (_, response) => response.writeHead(307, { location: unlisted.origin }).end())
   const seata = await start(t, listed.origin)
@@ -166,23 +169,40 @@ test.serial('undici: headers of each form are kept, and a call without an origin
   })
 })
 
-test.serial(
-  'node:http: a call whose headers cannot be changed is not sent; Host does not choose the origin',
-  async (t) => {
-    const [listed, unlisted] = [await startCallee(t), await startCallee(t)]
-    const seata = await start(t, listed.origin)
-    for (const headers of [['host', 'a'], { expect: '100-continue' }]) {
-      const work = () => t.throwsAsync(nodeHttp(listed.origin, { headers }), { code: 'SEATA_CALL_FAILED' })
-      await t.throwsAsync(seata.transaction({}, work), ROLLED_BACK)
-    }
-    t.is(listed.requests.length, 0)
-    await seata.transaction({}, async ({ xid }) => {
-      await nodeHttp(listed.origin, { headers: { host: 'shop.example' } })
-      await nodeHttp(unlisted.origin, { headers: { host: new URL(listed.origin).host } })
-      t.deepEqual([listed.requests[0]!.headers.tx_xid, unlisted.requests[0]!.headers.tx_xid], [xid, undefined])
-    })
+test.serial('node:http: a call whose headers cannot be changed is not sent', async (t) => {
+  const listed = await startCallee(t)
+  const seata = await start(t, listed.origin)
+  for (const headers of [['host', 'a'], { expect: '100-continue' }]) {
+    const work = () => t.throwsAsync(nodeHttp(listed.origin, { headers }), { code: 'SEATA_CALL_FAILED' })
+    await t.throwsAsync(seata.transaction({}, work), ROLLED_BACK)
   }
-)
+  t.is(listed.requests.length, 0)
+})
+
+newerNodeTest('node:http: Host does not choose the origin', async (t) => {
+  const [listed, unlisted] = [await startCallee(t), await startCallee(t)]
+  const seata = await start(t, listed.origin)
+  await seata.transaction({}, async ({ xid }) => {
+    await nodeHttp(listed.origin, { headers: { host: 'shop.example' } })
+    await nodeHttp(unlisted.origin, { headers: { host: new URL(listed.origin).host } })
+    t.deepEqual([listed.requests[0]!.headers.tx_xid, unlisted.requests[0]!.headers.tx_xid], [xid, undefined])
+  })
+})
+
+if (IS_NODE_22)
+  test.serial(
+    'node:http: a call whose Host hides the port is not sent, on a new connection or a used one',
+    async (t) => {
+      const listed = await startCallee(t)
+      const seata = await start(t, listed.origin)
+      for (const host of ['127.0.0.1', '127.0.0.1', 'shop.example']) {
+        const work = () => t.throwsAsync(nodeHttp(listed.origin, { headers: { host } }), { code: 'SEATA_CALL_FAILED' })
+        await t.throwsAsync(seata.transaction({}, work), ROLLED_BACK)
+        await nodeHttp(listed.origin, {})
+      }
+      t.is(listed.requests.length, 3)
+    }
+  )
 
 test.serial('node:http: behind a forward proxy, as axios uses one, the origin of the target counts', async (t) => {
   const [proxy, listed, unlisted] = [await startCallee(t), await startCallee(t), await startCallee(t)]

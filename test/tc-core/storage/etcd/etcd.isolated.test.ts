@@ -1,6 +1,6 @@
 // The etcd engine against fake members: which member it uses, when it gives up, and what it repeats or never repeats.
 import { createServer, connect as dial, type Socket } from 'node:net'
-import { getCACertificates, setDefaultCACertificates } from 'node:tls'
+import * as nodeTls from 'node:tls'
 import { ServerCredentials, status } from '@grpc/grpc-js'
 import test, { type ExecutionContext } from 'ava'
 import { StorageError, ValueTooLarge } from '../../../../tc-core/storage/common/port.ts'
@@ -12,6 +12,7 @@ import { createCertificate } from '../../../plugin/security/tls/certificates.ts'
 import { TestClock } from '../../../support/clock.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { replaceGlobalClock } from '../../../support/global-clock.ts'
+import { newerNodeTest } from '../../../support/newer-node.ts'
 import { cluster, type Fate, holding, open, reached, StandIn, StandInData } from './server.ts'
 
 // The engine gives a member a second to answer. On this clock, a busy machine makes no member late.
@@ -313,15 +314,15 @@ test.serial('only the connection to the chosen member stays open, and closing en
   await eventually(() => good.inside.size === 0)
 })
 
-test.serial('etcds uses TLS: an untrusted certificate is refused, a trusted one is accepted', async (t) => {
+newerNodeTest('etcds uses TLS: an untrusted certificate is refused, a trusted one is accepted', async (t) => {
   const { key, cert } = createCertificate()
   const pair = { private_key: Buffer.from(key), cert_chain: Buffer.from(cert) }
   const member = await StandIn.start(t, new StandInData(), ServerCredentials.createSsl(null, [pair]))
   const url = `etcds://localhost:${member.port}`
   await t.throwsAsync(openEtcd(url), { code: 'SEATA_STORE_OPEN_FAILED', message: /self-signed certificate/ })
-  const roots = getCACertificates('default')
-  setDefaultCACertificates([...roots, cert])
-  t.teardown(() => setDefaultCACertificates(roots))
+  const roots = nodeTls.getCACertificates('default')
+  nodeTls.setDefaultCACertificates([...roots, cert])
+  t.teardown(() => nodeTls.setDefaultCACertificates(roots))
   t.true(await (await open(t, url)).lane('0').setIfAbsent('k', bytes('v')))
 })
 

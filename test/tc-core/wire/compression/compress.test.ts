@@ -9,6 +9,7 @@ import { MAX_FRAME_BYTES } from '../../../../tc-core/wire/frame.ts'
 import { readHeadMap, writeHeadMap } from '../../../../tc-core/wire/head-map.ts'
 import { javaCompressors } from '../../../golden/golden.ts'
 import { measurement } from '../../../support/measuring.ts'
+import { newerNodeTest } from '../../../support/newer-node.ts'
 import { hex } from '../frames.ts'
 
 const { Gzip, Zip, SevenZ, Bzip2, Lz4, Deflater, Zstd } = Compressor
@@ -52,7 +53,9 @@ for (const compressor of packers) {
     }
   })
 
-  test(`compressor ${compressor}: incomplete, damaged or foreign data throws`, (t) => {
+  // Node.js 22.15 unpacks incomplete zstd data to a shorter body, which a client could also send unpacked.
+  const declare = compressor === Compressor.Zstd ? newerNodeTest : test
+  declare(`compressor ${compressor}: incomplete, damaged or foreign data throws`, (t) => {
     const packed = Buffer.from(compress(compressor, body))
     for (let n = 0; n < packed.length; n++) {
       t.throws(() => decompress(compressor, packed.subarray(0, n), 1000), undefined, `${n} bytes of ${packed.length}`)
