@@ -71,9 +71,10 @@ function moveFromFirstLayout(db: DatabaseSync): void {
   const isThere = db.prepare("SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name = 'kv'").get() !== undefined
   if (isThere) {
     const tables = new Tables(db)
-    for (const { k, v } of db.prepare('SELECT k, v FROM kv').iterate() as Iterable<Value & { k: string }>) {
-      tables.setIfAbsent(k, v)
-    }
+    // Not with `iterate`: Node.js 22.15 frees a statement while its iterator still needs it.
+    const next = db.prepare('SELECT k, v FROM kv WHERE k > ? ORDER BY k LIMIT 1')
+    let row = db.prepare('SELECT k, v FROM kv ORDER BY k LIMIT 1').get()
+    for (; row; row = next.get(row.k as string)) tables.setIfAbsent(row.k as string, row.v as Uint8Array)
     db.exec('DROP TABLE kv')
   }
   db.exec("CREATE VIEW kv AS SELECT 'made by a later version' AS unreadable")

@@ -111,6 +111,17 @@ test('the number of a log is assigned in the same transaction, or not at all', (
 const FIRST = 'CREATE TABLE IF NOT EXISTS kv (k TEXT PRIMARY KEY, v BLOB NOT NULL)'
 const INSERT = 'INSERT INTO kv (k, v) VALUES (?, ?) ON CONFLICT DO NOTHING'
 
+test('a migration outlasts garbage collections', (t) => {
+  const path = newPath()
+  const old = new DatabaseSync(path)
+  old.exec(`${FIRST}; WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 10000)
+    INSERT INTO kv SELECT 'key ' || i, zeroblob(2048) FROM n`)
+  old.close()
+  const db = openDatabase(path)
+  t.is(db.prepare('SELECT count(*) AS n FROM named').get()!.n, 10_000)
+  db.close()
+})
+
 test('a database in the first layout is migrated completely, and older programs can no longer open it', (t) => {
   const path = newPath()
   const old = new DatabaseSync(path)
