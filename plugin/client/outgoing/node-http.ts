@@ -106,6 +106,8 @@ function listedOrigin(
   const hostname = URL.parse(`${protocol}//${host.includes(':') ? `[${host}]` : host}`)?.hostname
   const namesHost = url !== null && url.hostname === hostname
   if (namesHost && origins.has(url.origin)) return url.origin
+  if (target && origins.has(target.origin) && URL.parse(`http://${request.getHeader('host')}`)?.hostname !== hostname)
+    throw refuse(transaction, `a call to ${target.host} through a proxy has another name in its Host header`)
   if ((namesHost && symbol) || ![...origins].some((origin) => new URL(origin).hostname === hostname)) return undefined
   const refusal = () => refuse(transaction, `a call to ${host} has a Host header that hides its port`)
   if (!namesHost) throw refusal()

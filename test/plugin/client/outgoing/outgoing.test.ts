@@ -218,6 +218,9 @@ test.serial('node:http: behind a forward proxy, as axios uses one, the origin of
       [xid, undefined, undefined, xid]
     )
   })
+  const options = { path: `${listed.origin}/`, headers: { host: 'shop.example' } }
+  const work = () => t.throwsAsync(nodeHttp(proxy.origin, options), { message: /another name in its Host header/ })
+  await t.throwsAsync(seata.transaction({}, work), ROLLED_BACK)
 })
 
 test.serial('node:https carries the XID', async (t) => {
