@@ -30,6 +30,8 @@ export const MUTATIONS: Readonly<Record<Mutation, string>> = { ...ofCore, ...ofL
 const TWO_OWNERS = /both own|held all the time were lockable/
 /** A client or RM was told something that is not in the log. */
 const LOST = /in no log|, and the log says/
+/** A node looks for a log in the wrong store. Other stores have noted how far that log had got, so it reports a loss where there was none. */
+const WRONG_STORE = /says: the store has lost data.* is missing/
 /** A record does not fit the state after the previous record. */
 const MISPLACED = /the log (changes|removes)|was added|carried out twice|is not the same on/
 /** A node led or read with a state that differs from the log. Either breach may follow. */
@@ -97,8 +99,8 @@ export const BREACHES: Readonly<Record<Mutation, RegExp>> = {
   'take-in': /there is left: .*is replaced/,
   'first-homes': TWO_OWNERS,
   'empty-goes': /there is left: .*transaction|the TM was told 15, and the log says/,
-  'store-identity': LOST,
-  'store-stays': LOST,
+  'store-identity': WRONG_STORE,
+  'store-stays': WRONG_STORE,
   'packed-rows': /both own|is owned by/,
   'packed-deadline': /there is left: .*transaction|belong to nobody/,
   'packed-needed': /is not the same on|the fragment is stopped/,
