@@ -106,8 +106,7 @@ export const en = {
   ranking: 'Lock conflicts',
   'ranking.total': '{number} {count|refusal|refusals} in the last {span}',
   'ranking.incomplete': 'Not complete:',
-  'ranking.hint':
-    'If many transactions of one name fail on one row, start the coordinator with {flag}: they then take turns.',
+  'ranking.hint': 'If many transactions of one name fail on one row, {flag} lets them take turns.',
   'ranking.row': 'Hot row',
   'ranking.rows': 'Hot rows',
   'ranking.holder': 'Blocking transaction',
