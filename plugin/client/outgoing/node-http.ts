@@ -1,7 +1,7 @@
 // The XID on calls of node:http and node:https, and so of libraries such as axios and got.
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { errorMonitor } from 'node:events'
-import type { ClientRequest, IncomingMessage } from 'node:http'
+import type { Agent, ClientRequest, IncomingMessage } from 'node:http'
 import { SeataError } from '../common/errors.ts'
 import type { ManagedTransaction } from '../transactions/transaction.ts'
 import { type Call, type Calls, IS_ROLLBACK_ONLY } from './calls.ts'
@@ -121,7 +121,11 @@ function listedOrigin(
 
 function beforeSending(request: ClientRequest, check: (port: number | undefined) => void): void {
   request.once('socket', (socket) => {
-    if (socket.connecting) socket.prependOnceListener('connect', () => check(socket.remotePort))
+    // The socket of a tunnel has the port of the proxy, but its agent lists it under HOST:PORT of the target.
+    const pools = Object.entries((request as { agent?: Agent }).agent?.sockets ?? {})
+    const [name = ''] = pools.find(([, sockets]) => sockets?.includes(socket)) ?? []
+    if (name.startsWith(`${request.host}:`)) check(Number.parseInt(name.slice(request.host.length + 1), 10))
+    else if (socket.connecting) socket.prependOnceListener('connect', () => check(socket.remotePort))
     else check(socket.remotePort)
   })
 }

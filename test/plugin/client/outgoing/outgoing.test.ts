@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { Agent as HttpAgent, request as httpRequest, type IncomingMessage, type RequestOptions } from 'node:http'
 import { createServer as createHttpsServer, get as httpsGet } from 'node:https'
-import type { AddressInfo } from 'node:net'
+import { type AddressInfo, connect } from 'node:net'
 import { text } from 'node:stream/consumers'
 import test, { type ExecutionContext } from 'ava'
 import { Agent, getGlobalDispatcher, interceptors, Pool, RetryAgent, request, setGlobalDispatcher } from 'undici'
@@ -203,6 +203,19 @@ if (IS_NODE_22)
       t.is(listed.requests.length, 3)
     }
   )
+
+if (IS_NODE_22)
+  test.serial('node:http: nor is it sent through a tunnel, while calls to other ports are', async (t) => {
+    const [listed, tunnel] = [await startCallee(t), await startCallee(t)]
+    const seata = await start(t, listed.origin)
+    const agent = new HttpAgent()
+    agent.createConnection = () => connect(Number(new URL(tunnel.origin).port), '127.0.0.1')
+    const options = { agent, headers: { host: '127.0.0.1' } }
+    const work = () => t.throwsAsync(nodeHttp(listed.origin, options), { code: 'SEATA_CALL_FAILED' })
+    await t.throwsAsync(seata.transaction({}, work), ROLLED_BACK)
+    await seata.transaction({}, () => nodeHttp('http://127.0.0.1', { agent }))
+    t.is(tunnel.requests.length, 1)
+  })
 
 test.serial('node:http: behind a forward proxy, as axios uses one, the origin of the target counts', async (t) => {
   const [proxy, listed, unlisted] = [await startCallee(t), await startCallee(t), await startCallee(t)]
