@@ -125,8 +125,7 @@ export function limitsText({ limits = [] }: Ranking): string[] {
 
 export function rankingText(ranking: Ranking, now: number): string[] {
   const limits = limitsText(ranking)
-  const hint =
-    'If many transactions of one name fail on one row, start the coordinator with --load-control NAME: they then take turns.'
+  const hint = 'If many transactions of one name fail on one row, --load-control NAME lets them take turns.'
   return [...limits, ...refusalsText(ranking, now), ...(ranking.refusals > 0 && limits.length === 0 ? ['', hint] : [])]
 }
 
