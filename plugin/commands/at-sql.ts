@@ -2,7 +2,7 @@
 import { createRequire } from 'node:module'
 import { redacted } from '../../tc-core/base/secrets.ts'
 import type { MigrationOptions } from '../client/at/common/engine.ts'
-import { atRemovalSql, atSql, checkTables } from '../client/at/migration.ts'
+import { atRemovalSql, atSql, checkDatabase } from '../client/at/migration.ts'
 import type { DatabasePool } from '../client/databases/database.ts'
 import { invalid } from '../system/invalid.ts'
 import type { Command, Context } from './common/command.ts'
@@ -47,7 +47,7 @@ export function defineAtCheck(command: Command, { terminal }: Context): void {
     .argument('<url>', 'the URL of the database')
     .argument('[tables...]')
     .action(async (url: string, names: string[]) => {
-      const all = await withPool(url, checkTables)
+      const { tables: all, warnings } = await withPool(url, checkDatabase)
       const isNamed = (name: string, given: string) =>
         `.${name.replace(/["`]/g, '')}`.endsWith(`.${given}`) || name === given
       // Several schemas may have a table of that name.
@@ -60,6 +60,7 @@ export function defineAtCheck(command: Command, { terminal }: Context): void {
       const tables = names.length > 0 ? named : all
       for (const { name, problem } of tables)
         terminal.print((problem ? `NOT READY  ${name}: ${problem}` : `ready      ${name}`).replace(/\p{Cc}/gu, '?'))
+      for (const warning of warnings) terminal.print(`WARNING    ${warning}`)
       const ready = tables.filter(({ problem }) => !problem).length
       terminal.print(`${ready} of ${tables.length} tables are ready`)
       if (ready < tables.length) terminal.fail?.(1)

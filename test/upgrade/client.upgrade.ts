@@ -7,6 +7,7 @@ import { blocksOf } from '../docs/markdown.ts'
 import { atTest } from '../plugin/client/at/harness.ts'
 import { openBank } from '../plugin/client/programs/bank.ts'
 import { generate } from '../plugin/client/programs/program.ts'
+import { runCommand } from '../support/command.ts'
 import { eventually, PATIENCE_MS } from '../support/eventually.ts'
 import { silentLog } from '../support/log.ts'
 import { longTest } from '../support/long-test.ts'
@@ -118,6 +119,8 @@ atTest(
     const [{ isMysql }] = await database.sql("SELECT VERSION() NOT LIKE '%MariaDB%' AS isMysql")
     const isReported = async () => (await database.service()).lines.some(({ text }) => text.includes('triggers of 0.3'))
     t.is(await isReported(), Boolean(isMysql))
+    const check = (await runCommand(['at-check', database.url])).join('\n')
+    t.is(/^WARNING .*triggers of 0\.3/m.test(check), Boolean(isMysql))
 
     const changes = () => ours.atSql(plain, undefined, { changedOnly: true })
     for (const sql of await changes()) await plain.query(sql)

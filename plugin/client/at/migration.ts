@@ -3,7 +3,7 @@
 import { invalidOption } from '../common/errors.ts'
 import { checkKeys } from '../common/options.ts'
 import type { DatabasePool } from '../databases/database.ts'
-import type { MigrationOptions, Table } from './common/engine.ts'
+import type { Installation, MigrationOptions, Table } from './common/engine.ts'
 import { UndoLog } from './common/undo-log.ts'
 import { driverOf } from './engines.ts'
 
@@ -27,14 +27,19 @@ export async function atRemovalSql(pool: DatabasePool): Promise<string[]> {
   return driverOf(pool).removal()
 }
 
-/** Each table, and why the user of the pool cannot write it in global transactions. Rejects with SEATA_AT_UNAVAILABLE if that holds for all. */
-export async function checkTables(pool: DatabasePool): Promise<Pick<Table, 'name' | 'problem'>[]> {
+interface Findings extends Pick<Installation, 'warnings'> {
+  /** Each table, and why the user of the pool cannot write it in global transactions. */
+  readonly tables: readonly Pick<Table, 'name' | 'problem'>[]
+}
+
+/** Rejects with SEATA_AT_UNAVAILABLE if no table can be written. */
+export async function checkDatabase(pool: DatabasePool): Promise<Findings> {
   const engine = driverOf(pool).engine()
   const { database } = engine
   try {
-    const { tables, otherTables, undoLog } = await engine.inspect()
+    const { tables, otherTables, undoLog, warnings } = await engine.inspect()
     await database.transaction((session) => new UndoLog(undoLog, database.dialect).checkPrivileges(session))
-    return [...tables, ...otherTables].sort((a, b) => (a.name < b.name ? -1 : 1))
+    return { tables: [...tables, ...otherTables].sort((a, b) => (a.name < b.name ? -1 : 1)), warnings }
   } finally {
     await database.close()
   }

@@ -37,17 +37,7 @@ export class Schema {
 
   /** Rejects if the migration is missing. Writes to tables that cannot be undone are refused when they happen. */
   async check(): Promise<void> {
-    const { isLogExposed, hasUnsafeTriggers, undoLog } = await this.installation()
-    if (hasUnsafeTriggers)
-      this.#log.warn(
-        {},
-        'on MySQL without a binary log, the triggers of 0.3 can make plain writes fail or skip your triggers: apply the SQL from at-sql again, and then reopen all connections to the database'
-      )
-    if (isLogExposed)
-      this.#log.warn(
-        { table: undoLog },
-        'other roles can read rows in undo_log that row-level security hides: move it to the schema seata, as docs/upgrading.md shows'
-      )
+    for (const warning of (await this.installation()).warnings) this.#log.warn({}, warning)
   }
 
   /** Notices migrations that ran since the start. */

@@ -83,10 +83,8 @@ export interface Installation {
   readonly id: string
   /** The name of `undo_log` in SQL. */
   readonly undoLog: string
-  /** The log shows rows that row-level security hides, to whoever may read it. */
-  readonly isLogExposed?: boolean
-  /** Plain writes could fail, or skip the triggers of the application. */
-  readonly hasUnsafeTriggers?: boolean
+  /** Risks that keep no table from being written, each with its remedy. */
+  readonly warnings: readonly string[]
   /** The tables that have our triggers. */
   readonly tables: readonly Table[]
   /** The others, each with its problem. */

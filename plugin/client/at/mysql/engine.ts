@@ -16,6 +16,9 @@ import { CatalogWatch } from './watch.ts'
 /** READ COMMITTED locks no gaps, in which rollbacks that insert rows would wait for each other. */
 const OWN_SESSION = ['SET autocommit = 1', 'SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED']
 
+const UNSAFE_TRIGGERS =
+  'on MySQL without a binary log, the triggers of 0.3 can make plain writes fail or skip your triggers: apply the SQL from at-sql again, and then reopen all connections to the database'
+
 export class MysqlEngine implements Engine {
   readonly resourceId: string
   readonly database: Database
@@ -58,7 +61,7 @@ export class MysqlEngine implements Engine {
     return {
       id,
       undoLog: 'undo_log',
-      hasUnsafeTriggers: catalog.unsafeTriggers.size > 0,
+      warnings: catalog.unsafeTriggers.size > 0 ? [UNSAFE_TRIGGERS] : [],
       tables: own.filter(({ triggers }) => triggers.length > 0),
       otherTables: own.filter(({ triggers }) => triggers.length === 0),
       constraints: constraintsOf(catalog)

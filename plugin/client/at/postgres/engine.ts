@@ -26,6 +26,8 @@ import { PgRestorer } from './restorer.ts'
 const EXPOSED = `SELECT FROM pg_class log, aclexplode(log.relacl) LEFT JOIN pg_roles ON pg_roles.oid = grantee
   WHERE log.oid = $1::regclass AND privilege_type = 'SELECT' AND grantee <> log.relowner AND rolbypassrls IS NOT TRUE AND EXISTS (
     SELECT FROM pg_trigger JOIN pg_class c ON c.oid = tgrelid WHERE tgname = '${TRIGGER}' AND c.relrowsecurity AND c.relowner <> grantee)`
+const LOG_IS_EXPOSED =
+  'other roles can read rows in undo_log that row-level security hides: move it to the schema seata, as docs/upgrading.md shows'
 
 const INSPECT = `SELECT json_build_object(
     'tables', coalesce(json_agg(seata.describe(oid)) FILTER (WHERE has_trigger), '[]'),
@@ -81,7 +83,7 @@ export class PostgresEngine implements Engine {
       return {
         id: `${id} ${undoLog.stored}`,
         undoLog: undoLog.usable,
-        isLogExposed,
+        warnings: isLogExposed ? [LOG_IS_EXPOSED] : [],
         tables: judged,
         otherTables,
         constraints

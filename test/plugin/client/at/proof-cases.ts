@@ -1,5 +1,6 @@
 // "Rolled back" is said only with proof, and the undo log is out of the application's way.
 import { atSql, fenceSql, tablesSql } from '../../../../plugin/client/index.ts'
+import { runCommand } from '../../../support/command.ts'
 import { runSql } from '../../../support/databases.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { atTest } from './harness.ts'
@@ -110,6 +111,7 @@ atTest(
     t.false(lines.some(isWarning))
     await migrate('DROP VIEW undo_log; CREATE TABLE undo_log (LIKE seata.undo_log INCLUDING ALL)')
     t.true((await service()).lines.some(isWarning), 'a table as in 0.3.0')
+    t.regex((await runCommand(['at-check', url])).join('\n'), /\nWARNING .*row-level security hides.*\n1 of 1 .*$/)
   },
   'postgres'
 )
