@@ -14,7 +14,8 @@ export function watchNodeHttp(calls: Calls): () => void {
   function onRequest(message: unknown): void {
     const { request } = message as { request: ClientRequest }
     const transaction = calls.transactions.current()
-    if (!transaction) return
+    // CONNECT only opens a tunnel for another request, although its Host names the same target.
+    if (!transaction || request.method === 'CONNECT') return
     try {
       const origin = listedOrigin(request, transaction, calls.origins)
       if (origin === undefined) return
@@ -114,21 +115,29 @@ function listedOrigin(
   const refusal = () => refuse(transaction, `a call to ${host} has a Host header that hides its port`)
   if (!namesHost) throw refusal()
   // Host may still name another port than the call uses.
-  beforeSending(request, (port) => {
+  const named = url.origin
+  const isHostGiven = hasGivenHost(request)
+  beforeSending(request, (port, isCertain) => {
     url.port = String(port)
-    if (origins.has(url.origin)) request.destroy(refusal())
+    if (origins.has(url.origin) || (isHostGiven && !isCertain && url.origin !== named)) request.destroy(refusal())
   })
   return undefined
 }
 
-function beforeSending(request: ClientRequest, check: (port: number | undefined) => void): void {
+/** Whether the caller has surely set Host: Node.js adds its own after the caller's headers, followed only by Authorization. */
+function hasGivenHost(request: ClientRequest): boolean {
+  return request.getRawHeaderNames().findLast((name) => name !== 'Authorization') !== 'Host'
+}
+
+/** The socket of a tunnel has the port of the proxy, so only an agent that lists it under HOST:PORT of the target gives certainty. */
+function beforeSending(request: ClientRequest, check: (port: number | undefined, isCertain: boolean) => void): void {
   request.once('socket', (socket) => {
-    // The socket of a tunnel has the port of the proxy, but its agent lists it under HOST:PORT of the target.
+    // Agents of other packages keep other things in `sockets`.
     const pools = Object.entries((request as { agent?: Agent }).agent?.sockets ?? {})
-    const [name = ''] = pools.find(([, sockets]) => sockets?.includes(socket)) ?? []
-    if (name.startsWith(`${request.host}:`)) check(Number.parseInt(name.slice(request.host.length + 1), 10))
-    else if (socket.connecting) socket.prependOnceListener('connect', () => check(socket.remotePort))
-    else check(socket.remotePort)
+    const [name = ''] = pools.find(([, sockets]) => Array.isArray(sockets) && sockets.includes(socket)) ?? []
+    if (name.startsWith(`${request.host}:`)) check(Number.parseInt(name.slice(request.host.length + 1), 10), true)
+    else if (socket.connecting) socket.prependOnceListener('connect', () => check(socket.remotePort, false))
+    else check(socket.remotePort, false)
   })
 }
 

@@ -1,8 +1,15 @@
 // The XID on outgoing calls, without Fastify.
 import { once } from 'node:events'
-import { Agent as HttpAgent, request as httpRequest, type IncomingMessage, type RequestOptions } from 'node:http'
+import {
+  type ClientRequest,
+  createServer,
+  Agent as HttpAgent,
+  request as httpRequest,
+  type IncomingMessage,
+  type RequestOptions
+} from 'node:http'
 import { createServer as createHttpsServer, get as httpsGet } from 'node:https'
-import { type AddressInfo, connect } from 'node:net'
+import { type AddressInfo, connect, type Socket } from 'node:net'
 import { text } from 'node:stream/consumers'
 import test, { type ExecutionContext } from 'ava'
 import { Agent, getGlobalDispatcher, interceptors, Pool, RetryAgent, request, setGlobalDispatcher } from 'undici'
@@ -216,6 +223,42 @@ if (IS_NODE_22)
     await seata.transaction({}, () => nodeHttp('http://127.0.0.1', { agent }))
     t.is(tunnel.requests.length, 1)
   })
+
+if (IS_NODE_22)
+  test.serial('node:http: nor through a tunnel whose agent does not tell the port', async (t) => {
+    const [listed, tunnel] = [await startCallee(t), await startCallee(t)]
+    const seata = await start(t, listed.origin)
+    // The packages tunnel and tunnel-agent keep a plain list of sockets, and https-proxy-agent 5 none.
+    const sockets: Socket[] = []
+    const addRequest = (request: ClientRequest) => {
+      sockets.push(connect(Number(new URL(tunnel.origin).port), '127.0.0.1'))
+      request.onSocket(sockets.at(-1)!)
+    }
+    const agent = { sockets, addRequest } as unknown as HttpAgent
+    const options = { agent, headers: { host: '127.0.0.1' } }
+    const work = () => t.throwsAsync(nodeHttp(listed.origin, options), { code: 'SEATA_CALL_FAILED' })
+    await t.throwsAsync(seata.transaction({}, work), ROLLED_BACK)
+    await seata.transaction({}, () => nodeHttp('http://127.0.0.1', { agent, auth: 'a:b', headers: { accept: '*/*' } }))
+    await seata.transaction({}, () =>
+      nodeHttp(tunnel.origin, { agent, headers: { host: new URL(tunnel.origin).host } })
+    )
+    t.is(tunnel.requests.length, 2)
+  })
+
+test.serial('node:http: the CONNECT that opens a tunnel is no call', async (t) => {
+  const proxy = createServer().on('connect', ({ headers }, socket) => {
+    t.deepEqual(xidsIn(headers), [])
+    socket.end('HTTP/1.1 200 OK\r\n\r\n')
+  })
+  t.teardown(() => proxy.close())
+  await once(proxy.listen(0, '127.0.0.1'), 'listening')
+  const origin = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`
+  const seata = await start(t, origin)
+  await seata.transaction({}, async () => {
+    const [, socket] = await once(httpRequest(origin, { method: 'CONNECT', path: 'shop.example:80' }).end(), 'connect')
+    socket.destroy()
+  })
+})
 
 test.serial('node:http: behind a forward proxy, as axios uses one, the origin of the target counts', async (t) => {
   const [proxy, listed, unlisted] = [await startCallee(t), await startCallee(t), await startCallee(t)]
