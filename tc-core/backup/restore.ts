@@ -74,7 +74,8 @@ export function restore(backup: CheckedBackup, options: RestoreOptions): Promise
     const isRepeated = await isMarked(meta, head)
     for (const { access, key } of markers) {
       const logs = [access, groups, ...fragments].filter(({ storage }) => storage === access.storage)
-      if (!isRepeated || !(await isMarked(access, key))) for (const log of logs) await checkEmpty(log, cluster, marker)
+      if (!isRepeated || !(await isMarked(access, key)))
+        for (const log of logs) await checkEmpty(log, cluster, log === meta ? marker : null)
     }
     for (const { access, key } of markers)
       if ((await writeSlot(access, key, marker)).kind !== 'written') throw notEmpty(access, cluster)
@@ -139,11 +140,11 @@ function withoutMembers(state: ClusterState): ClusterEffect[] {
   ]
 }
 
-/** Every log that was ever used has its first record or its first manifest. The marker of a killed attempt may have arrived only now. */
-async function checkEmpty(access: Access, cluster: string, marker: Buffer): Promise<void> {
+/** Every log that was ever used has its first record or its first manifest. The `marker` of a killed attempt may have arrived in the first store only now. */
+async function checkEmpty(access: Access, cluster: string, marker: Buffer | null): Promise<void> {
   const { keys } = access
   const values = await readAll(access, [keys.entry(1), keys.manifest(1), keys.history(1), keys.storeOwner])
-  if (values.some((value) => value !== null && !value.equals(marker))) throw notEmpty(access, cluster)
+  if (values.some((value) => value !== null && !marker?.equals(value))) throw notEmpty(access, cluster)
 }
 
 function notEmpty({ storage }: Access, cluster: string): SeataError {

@@ -109,6 +109,23 @@ test('a restore that is repeated with another further store checks that this one
   t.false(fresh.values.has('{test:meta}:restoring'))
 })
 
+test('the first store of an interrupted restore cannot become a further one', async (t) => {
+  const source = new VirtualCluster({ fragments: 2 })
+  const used = new MemoryData()
+  await source.node(1, { stores: [openMemory(used)] })
+  await source.gatewayTo([1])
+  const path = await backupOf(t, source, { further: async () => [openMemory(used)] })
+  const [a, b] = [new VirtualCluster(), new VirtualCluster()]
+  const full = controlled(b.data, {
+    before(kind) {
+      if (kind.startsWith('set')) throw new StorageError('the disk is full')
+    }
+  })
+  await t.throwsAsync(restoreTo(a, path, { further: [full] }), { message: /disk is full/ })
+  await t.throwsAsync(restoreTo(b, path, { further: [openMemory(a.data)] }), { message: /is not empty/ })
+  await restoreTo(a, path, { further: [openMemory(b.data)] })
+})
+
 test('a marker that a finished restore could not delete does not let another one overwrite that store', async (t) => {
   const source = new VirtualCluster({ fragments: 2 })
   const [original, restored] = [new MemoryData(), new MemoryData()]
