@@ -120,7 +120,7 @@ atTest(
     const isReported = async () => (await database.service()).lines.some(({ text }) => text.includes('triggers of 0.3'))
     t.is(await isReported(), Boolean(isMysql))
     const check = (await runCommand(['at-check', database.url])).join('\n')
-    t.is(/^WARNING .*triggers of 0\.3/m.test(check), Boolean(isMysql))
+    t.is(/^WARNING .*triggers of 0\.3.* for `stock`,/m.test(check), Boolean(isMysql))
 
     const changes = () => ours.atSql(plain, undefined, { changedOnly: true })
     for (const sql of await changes()) await plain.query(sql)

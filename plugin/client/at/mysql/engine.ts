@@ -6,7 +6,7 @@ import type { Branches } from '../common/connection.ts'
 import { type Engine, type Installation, type Limits, notInstalled, type Restorer } from '../common/engine.ts'
 import { MysqlCapture } from './capture.ts'
 import { problemOfDeletes } from './cascades.ts'
-import { constraintsOf } from './catalog.ts'
+import { type Catalog, constraintsOf } from './catalog.ts'
 import type { Pool, Queryable } from './driver.ts'
 import { OWN_TABLES } from './objects.ts'
 import { poolMembers } from './pool.ts'
@@ -16,8 +16,14 @@ import { CatalogWatch } from './watch.ts'
 /** READ COMMITTED locks no gaps, in which rollbacks that insert rows would wait for each other. */
 const OWN_SESSION = ['SET autocommit = 1', 'SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED']
 
-const UNSAFE_TRIGGERS =
-  'on MySQL without a binary log, the triggers of 0.3 can make plain writes fail or skip your triggers: apply the SQL from at-sql again, and then reopen all connections to the database'
+/** It names the tables, because `at-sql` without names leaves out those that cannot be undone. */
+function warningsOf({ tables, unsafeTriggers }: Catalog): string[] {
+  const unsafe = [...tables.values()].filter(({ triggers }) => triggers.some((name) => unsafeTriggers.has(name)))
+  if (unsafe.length === 0) return []
+  return [
+    `on MySQL without a binary log, the triggers of 0.3 can make plain writes fail or skip your triggers: apply the SQL from at-sql again for ${unsafe.map(({ name }) => name).join(', ')}, and then reopen all connections to the database`
+  ]
+}
 
 export class MysqlEngine implements Engine {
   readonly resourceId: string
@@ -61,7 +67,7 @@ export class MysqlEngine implements Engine {
     return {
       id,
       undoLog: 'undo_log',
-      warnings: catalog.unsafeTriggers.size > 0 ? [UNSAFE_TRIGGERS] : [],
+      warnings: warningsOf(catalog),
       tables: own.filter(({ triggers }) => triggers.length > 0),
       otherTables: own.filter(({ triggers }) => triggers.length === 0),
       constraints: constraintsOf(catalog)

@@ -26,8 +26,13 @@ import { PgRestorer } from './restorer.ts'
 const EXPOSED = `SELECT FROM pg_class log, aclexplode(log.relacl) LEFT JOIN pg_roles ON pg_roles.oid = grantee
   WHERE log.oid = $1::regclass AND privilege_type = 'SELECT' AND grantee <> log.relowner AND rolbypassrls IS NOT TRUE AND EXISTS (
     SELECT FROM pg_trigger JOIN pg_class c ON c.oid = tgrelid WHERE tgname = '${TRIGGER}' AND c.relrowsecurity AND c.relowner <> grantee)`
-const LOG_IS_EXPOSED =
-  'other roles can read rows in undo_log that row-level security hides: move it to the schema seata, as docs/upgrading.md shows'
+
+function exposureOf(undoLog: string): string {
+  const remedy = undoLog.startsWith('seata.')
+    ? 'revoke their privileges on it'
+    : 'move it to the schema seata, as docs/upgrading.md shows'
+  return `other roles can read rows in ${undoLog} that row-level security hides: ${remedy}`
+}
 
 const INSPECT = `SELECT json_build_object(
     'tables', coalesce(json_agg(seata.describe(oid)) FILTER (WHERE has_trigger), '[]'),
@@ -83,7 +88,7 @@ export class PostgresEngine implements Engine {
       return {
         id: `${id} ${undoLog.stored}`,
         undoLog: undoLog.usable,
-        warnings: isLogExposed ? [LOG_IS_EXPOSED] : [],
+        warnings: isLogExposed ? [exposureOf(undoLog.stored)] : [],
         tables: judged,
         otherTables,
         constraints

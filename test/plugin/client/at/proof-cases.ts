@@ -109,9 +109,12 @@ atTest(
     await eventually(async () => (await database.undoLogs()) === 0, 'the deletion')
     const isWarning = ({ text }: { text: string }) => text.includes('row-level security hides')
     t.false(lines.some(isWarning))
+    const check = async () => (await runCommand(['at-check', url])).join('\n')
+    await runSql(url, 'GRANT SELECT ON seata.undo_log TO visitor')
+    t.regex(await check(), /\nWARNING .* in seata\.undo_log .*: revoke .*\n1 of 1 .*$/)
     await migrate('DROP VIEW undo_log; CREATE TABLE undo_log (LIKE seata.undo_log INCLUDING ALL)')
     t.true((await service()).lines.some(isWarning), 'a table as in 0.3.0')
-    t.regex((await runCommand(['at-check', url])).join('\n'), /\nWARNING .*row-level security hides.*\n1 of 1 .*$/)
+    t.regex(await check(), /\nWARNING .* in public\.undo_log .*: move it /)
   },
   'postgres'
 )
