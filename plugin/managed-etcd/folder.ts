@@ -1,7 +1,16 @@
 // The folder of `--kv etcd:DIR`: etcd's data, its log, and what the node remembers about its member.
 
 import { createHash } from 'node:crypto'
-import { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  accessSync,
+  constants,
+  existsSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync
+} from 'node:fs'
 import { join, resolve } from 'node:path'
 import { SeataError } from '../../tc-core/base/errors.ts'
 import { makePrivateDirectory, PRIVATE_FILE } from '../../tc-core/storage/common/directory.ts'
@@ -60,8 +69,14 @@ export class Folder {
     }
   }
 
-  /** For tools: changes nothing. */
+  /** For tools: changes nothing. Throws SEATA_STORE_OPEN_FAILED if the notes cannot be read, as those of another user: the folder would seem unused. */
   static look(directory: string): Pick<Folder, 'notes' | 'hasData' | 'isInUse'> {
+    try {
+      accessSync(join(directory, 'node.json'), constants.R_OK)
+    } catch (error) {
+      const { code, message } = error as NodeJS.ErrnoException
+      if (code !== 'ENOENT') throw new SeataError('SEATA_STORE_OPEN_FAILED', [`etcd:${directory}`, message], error)
+    }
     return new Folder(resolve(directory))
   }
 

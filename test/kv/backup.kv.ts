@@ -217,6 +217,7 @@ test.serial('mistakes are refused before anything is created', async (t) => {
   await refuses(/data has no store/, 'backup', file, '--kv', kv)
   await refuses(/has no data of etcd/, 'backup', file, '--kv', `etcd:${folder}/data`)
   await refuses(/its etcd does not run/, 'kv-check', `etcd:${folder}/data`)
+  await refuses(/ENOTDIR/, 'kv-check', `etcd:${import.meta.filename}`)
   await refuses(/no such file/, 'restore', file, '--kv', kv)
   await refuses(/cannot be restored: it is a folder/, 'restore', folder, '--kv', kv)
   await refuses(/none\/backup cannot be written: ENOENT/, 'backup', join(folder, 'none/backup'), '--kv', kv)
