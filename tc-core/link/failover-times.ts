@@ -43,6 +43,8 @@ export const LINK_UP_MS = 10 * HEARTBEAT_MS
 export const CONNECT_MS = LINK_UP_MS - 500
 /** A connection without a complete handshake is closed after this time. */
 export const HELLO_MS = LINK_SILENT_MS
+/** How long a node that has started waits to hear how far the others have read, before it claims a lead. */
+export const MEET_MS = CONNECT_MS
 /** Time for two living nodes to link to each other. They read the cluster log every second. */
 export const DIAL_MS = REDIAL_MAX_MS + LINK_UP_MS
 

@@ -3,7 +3,7 @@
 import { errorText } from '../../base/errors.ts'
 import type { Clock } from '../../base/runtime.ts'
 import type { LinkRequest } from '../../link/contract.ts'
-import { CLAIM_MS, RESERVATION_MS } from '../../link/failover-times.ts'
+import { CLAIM_MS, MEET_MS, RESERVATION_MS } from '../../link/failover-times.ts'
 import * as f from '../../link/link-frames.ts'
 import type { FragmentHealth } from '../../replica/common/fragment-health.ts'
 import type { Replica } from '../../replica/replica.ts'
@@ -25,9 +25,8 @@ export interface ReplicasOptions extends Omit<HoldersOptions, 'own'> {
 
 /** How often a follower without news reads the log, and a leader checks whether it still leads (ms). */
 const POLL_MS = 1_000
+/** Time for the store to confirm what is in flight when a lead is transferred (ms). */
 const TRANSFER_MS = 1_000
-/** How long a node that has started waits to hear how far the others have read, before it claims a lead (ms). */
-const MEET_MS = 1_000
 /** The preferred leader must be connected and caught up for this long before it gets a fragment back (ms), so that a flapping node moves nothing. */
 const SETTLED_MS = 500
 /** Time between two fragments that a node gets back (ms): a new process is slow at first, and this way only one fragment's clients wait for it. */

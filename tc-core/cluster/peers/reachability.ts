@@ -4,13 +4,11 @@
 
 import type { Logger } from '../../base/logger.ts'
 import type { Clock } from '../../base/runtime.ts'
-import { DIAL_MS, LINK_SILENT_MS } from '../../link/failover-times.ts'
+import { DIAL_MS, LINK_SILENT_MS, LINK_UP_MS } from '../../link/failover-times.ts'
 import type { ClusterState } from '../metadata/cluster-state.ts'
 import type { Peer, Peers } from './peers.ts'
 import type { StoreHeartbeat } from './store-heartbeat.ts'
 
-/** Time for the nodes of a cluster to answer one that wants to join (ms). */
-const REPLY_TIMEOUT_MS = 1_500
 const POLL_MS = 10
 
 const UNREACHABLE =
@@ -65,7 +63,7 @@ export class Reachability {
     const { peers, clock, logger } = this.#options
     const all = [...peers.all]
     const isUp = () => all.some((peer) => peer.isUp)
-    const until = clock.steady() + REPLY_TIMEOUT_MS
+    const until = clock.steady() + LINK_UP_MS
     while (!isUp() && all.some((peer) => !peer.dead && !peer.refusesKey) && clock.steady() < until)
       await clock.sleep(POLL_MS)
     const refusing = isUp() ? undefined : all.find((peer) => peer.refusesKey)
