@@ -66,7 +66,10 @@ test('docs/on-call.md resolves stuck transactions, and sends an alert', async (t
 
 longTest('docs/production.md leads to a coordinator with alerts, a pinned store and a backup', async (t) => {
   const receiver = await startReceiver(t)
-  const guide = new Guide(t, { 'https://alerts.example.com/seata': receiver.url })
+  const guide = new Guide(t, {
+    'https://alerts.example.com/seata': receiver.url,
+    '/var/lib/fastify-seata/start': './start'
+  })
   let output = ''
   for (const command of commandsOf('docs/production.md')) {
     output += await guide.run(command)
