@@ -70,10 +70,13 @@ for (const [scheme, commandOf] of Object.entries(STORES)) {
     let child = await restarted(t, commandOf(port), folder)
     const url = `${scheme}://127.0.0.1:${port}?ca=${join(folder, 'ca.pem')}`
     const own = `&cert=${join(folder, 'client.pem')}&key=${join(folder, 'client.key')}`
+    let warnings = ''
+    process.on('warning', ({ message }) => (warnings += message))
     const storage = await openStorage(url + own)
     t.teardown(() => storage.close())
     const lane = storage.lane('0')
     t.true(await lane.setIfAbsent('k', Buffer.from('v')))
+    t.notRegex(warnings, /ServerName to an IP address/, 'that is an error from Node.js 25 on')
     await t.throwsAsync(
       openStorage(url),
       { code: 'SEATA_STORE_OPEN_FAILED', message: REFUSED },

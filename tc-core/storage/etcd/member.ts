@@ -1,6 +1,7 @@
 // One member of an etcd cluster over one gRPC connection, and the meaning of its errors.
 import { connect } from 'node:http2'
-import { createSecureContext, type SecureContext } from 'node:tls'
+import { isIP } from 'node:net'
+import { checkServerIdentity, createSecureContext, type SecureContext } from 'node:tls'
 import { Channel, type ChannelOptions, credentials, type Metadata, status } from '@grpc/grpc-js'
 import { readTlsFiles, type TlsFiles } from '../common/tls-files.ts'
 import type { EtcdAddress } from './address.ts'
@@ -111,8 +112,7 @@ export class EtcdMember {
       throw this.#failure(code, error.message || error.code || 'no connection', ms)
     })
     if (this.#closed) throw this.#failure(status.CANCELLED, 'it was not needed', ms)
-    const trust = context ? credentials.createFromSecureContext(context) : credentials.createInsecure()
-    this.#channel = new Channel(this.address, trust, OPTIONS)
+    this.#channel = channelTo(this.address, context)
   }
 
   /** Throws if the URL names another cluster. */
@@ -215,6 +215,16 @@ export class EtcdMember {
     this.#closed = true
     this.#channel?.close()
   }
+}
+
+function channelTo(address: string, context: SecureContext | null): Channel {
+  if (!context) return new Channel(address, credentials.createInsecure(), OPTIONS)
+  const host = new URL(`https://${address}`).hostname.replace(/^\[|\]$/g, '')
+  const trust = credentials.createFromSecureContext(context, {
+    checkServerIdentity: (_, certificate) => checkServerIdentity(host, certificate)
+  })
+  // gRPC always sends a server name, and Node.js 25 refuses an IP address there. The certificate must still name the address.
+  return new Channel(address, trust, isIP(host) ? { ...OPTIONS, 'grpc.ssl_target_name_override': 'etcd' } : OPTIONS)
 }
 
 /**
