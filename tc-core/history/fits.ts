@@ -27,9 +27,14 @@ export function fits(filter: TransactionFilter, after: Cursor | undefined, detai
     (group === undefined || detail.group.includes(group)) &&
     (name === undefined || detail.name.includes(name)) &&
     (resource === undefined || branchList.some((branch) => branch.resource.includes(resource))) &&
-    (row === undefined ||
-      branchList.some(({ rows }) => rows.some(({ table, key }) => key === row || `${table}:${key}` === row)))
+    (row === undefined || concernsRow(detail, row))
   )
+}
+
+/** A transaction that was rolled back because of a locked row never got a branch with it. */
+function concernsRow({ branchList, cause }: TransactionDetail, row: string): boolean {
+  if (cause?.row !== undefined && [cause.row, cause.row.slice(cause.row.indexOf(':') + 1)].includes(row)) return true
+  return branchList.some(({ rows }) => rows.some(({ table, key }) => key === row || `${table}:${key}` === row))
 }
 
 const NEWLINE = 0x0a

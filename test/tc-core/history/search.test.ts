@@ -45,6 +45,15 @@ test('by XID, name, application, resource, row, status, time and duration', asyn
   t.true(world.keys.length > 0)
 })
 
+test('a row also finds the transactions that failed to lock it', async (t) => {
+  const world = new HistoryWorld(1)
+  world.end(0, 1, { cause: { kind: 'lock-conflict', row: 'stock:a:7' } }, GlobalStatus.Rollbacked)
+  await world.pass(20_000)
+  const counts: number[] = []
+  for (const row of ['stock:a:7', 'a:7', '7', 'stock']) counts.push((await world.all({ row })).items.length)
+  t.deepEqual(counts, [1, 1, 0, 0])
+})
+
 test('a search for an XID that runs out of time does not say that the transaction is unknown', async (t) => {
   const world = new HistoryWorld(1)
   for (let segment = 0; segment < 7; segment++) {

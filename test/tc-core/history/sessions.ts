@@ -1,11 +1,13 @@
 // Makes sessions that have ended, as a fragment would pass them to the history.
 
 import type { LeaderView } from '../../../tc-core/core/inspect/leader-view.ts'
-import { branchOf, Session } from '../../../tc-core/core/model/global-session.ts'
+import { type Branch, branchOf, Session } from '../../../tc-core/core/model/global-session.ts'
+import { Notes } from '../../../tc-core/core/model/notes.ts'
 import { StringPool } from '../../../tc-core/core/model/string-pool.ts'
 import { State } from '../../../tc-core/core/state/state.ts'
 import { Conflicts } from '../../../tc-core/core/step/conflicts.ts'
 import { DEFAULT_SETTINGS } from '../../../tc-core/core/step/settings.ts'
+import type { Cause } from '../../../tc-core/link/operator.ts'
 import { BranchStatus, BranchType, GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
 import { transactionId } from '../../../tc-core/wire/xid.ts'
 
@@ -19,6 +21,7 @@ export interface Wanted {
   readonly resource?: string
   readonly lockKey?: string
   readonly applicationData?: string
+  readonly cause?: Cause
 }
 
 export function xidOf(n: number, begun: number): string {
@@ -51,6 +54,7 @@ export function session(wanted: Wanted): Session {
     homes: []
   }
   made.add(branchOf(branch, BranchStatus.PhaseOne_Done, texts))
+  if (wanted.cause) made.notes = Object.assign(new Notes<Branch>(), { cause: wanted.cause })
   made.status = GlobalStatus.AsyncCommitting
   return made
 }
