@@ -103,6 +103,24 @@ tests:
       - { eval_time: 5m, alertname: SeataUnavailable }
       - { eval_time: 5m, alertname: SeataAtRisk }
 
+  - name: lost Java servers and split locks are critical
+    interval: 1m
+    input_series:
+      - { series: 'seata_open_problems{job="seata",instance="g1",kind="upstream"}', values: 1x4 }
+      - { series: 'seata_open_problems{job="seata",instance="g1",kind="split-locks"}', values: 1x4 }
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: SeataUnavailable
+        exp_alerts:
+          - exp_labels: { job: seata, kind: upstream, severity: critical }
+            exp_annotations: { summary: "Transactions cannot begin or end: upstream. Run fastify-seata status" }
+      - eval_time: 3m
+        alertname: SeataLocksSplit
+        exp_alerts:
+          - exp_labels: { job: seata, severity: critical }
+            exp_annotations: { summary: "A database has two resource ids, so a rollback can undo committed changes. Run fastify-seata status" }
+      - { eval_time: 3m, alertname: SeataAtRisk }
+
   - name: failures count over all gateways
     interval: 1m
     input_series:

@@ -19,15 +19,21 @@ groups:
           summary: No process of {{ $labels.job }} answers
 
       - alert: SeataUnavailable
-        expr: max by (namespace, job, kind) (seata_open_problems{kind=~"store-outage|no-leader|no-nodes"}) > 0
+        expr: max by (namespace, job, kind) (seata_open_problems{kind=~"store-outage|no-leader|no-nodes|upstream"}) > 0
         for: 30s
         labels: { severity: critical }
         annotations:
           summary: "Transactions cannot begin or end: {{ $labels.kind }}. Run fastify-seata status"
 
+      - alert: SeataLocksSplit
+        expr: max by (namespace, job) (seata_open_problems{kind="split-locks"}) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: A database has two resource ids, so a rollback can undo committed changes. Run fastify-seata status
+
       # All other kinds, such as missing replicas and lost members of the store. Transactions have their own rules.
       - alert: SeataAtRisk
-        expr: max by (namespace, job, kind) (seata_open_problems{kind!~"store-outage|no-leader|no-nodes|transactions"}) > 0
+        expr: max by (namespace, job, kind) (seata_open_problems{kind!~"store-outage|no-leader|no-nodes|upstream|split-locks|transactions"}) > 0
         for: 2m
         labels: { severity: warning }
         annotations:
