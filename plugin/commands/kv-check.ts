@@ -53,7 +53,8 @@ export async function kvCheck(
   const words = [linearizableReads ? LINEARIZABLE : STALE, shown.startsWith('memory:') ? MEMORY : BEYOND]
   for (const line of words.join('\n').split('\n')) out(line)
   if (!isClean) out('The keys of this check, {kv-check:…}, could not be deleted: delete them by hand.')
-  if (failed > 0) out(`NOT SAFE: ${failed} of ${kept + failed} promises are broken. Do not use this store.`)
+  if (failed > 0)
+    out(`NOT SAFE: ${failed} of ${kept + failed} promises are broken. Do not use this store until that is repaired.`)
   else out(`All ${kept} promises are kept.`)
   return failed === 0
 }

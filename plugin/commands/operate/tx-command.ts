@@ -74,7 +74,7 @@ export function defineLocks(command: Command, context: Context): void {
     .option('--xid <XID>', 'rows of this transaction')
     .option('--resource <TEXT>', 'part of the id of the resource')
     .option('--table <TEXT>', 'part of the name of the table')
-    .option('--key <KEY>', 'the whole primary key')
+    .option('--key <KEY>', 'the whole primary key, without the table')
     .option(...LIMIT_OPTION)
     .option('--hot', 'instead: the rows and transactions that block others most')
     .option('--last <TIME>', 'with --hot: how far back (default 5m, at most 1h)')
