@@ -2,6 +2,7 @@
 export const FAILED_SEEDS: Readonly<Record<number, string>> = {
   18: 'an RM that never answers was not counted, so the call to it was reported as a leftover',
   81: 'the second of two appends in flight arrived first, and a stale read of that state was taken for a loss',
+  514: 'a starting node waited 2 s for a lost answer, and rows had to be free before its fragment had to serve',
   500153:
     'a late write brought the last record back into a store that had lost it, and a follower took the lead behind it',
   600023: 'a fault placed its new fragment on all five nodes, and the extra replicas were reported as a leftover',

@@ -23,7 +23,7 @@ interface Known {
   refused: boolean
 }
 
-/** A row must be lockable at most this long after the last transaction that needed it, or after the last fault (ms). */
+/** A row must be lockable at most this long after the last transaction that needed it, or after the cluster has recovered (ms). */
 export const FREE_MS = 2_000
 
 /** An RM that does not answer is not called again before this time (ms): four times the timeout of a call, less what its answer may take. */
@@ -59,8 +59,8 @@ export class Judges {
   /** The reasons of acknowledged actions, by transaction. */
   readonly #acted = new Map<string, Set<string>>()
   readonly #called = new Map<bigint, Set<Decision>>()
-  /** When the last fault ended (ms). Infinity while there are faults. */
-  faultsEndedAt = Number.POSITIVE_INFINITY
+  /** When every fragment had served again after the last fault (ms); until then, Infinity. Rows stay locked while a fragment has no leader. */
+  recoveredAt = Number.POSITIVE_INFINITY
   readonly count = {
     begun: 0,
     registered: 0,
@@ -129,7 +129,7 @@ export class Judges {
   /** A registration that was sent at `since` was refused because of a lock conflict. */
   conflict(rows: readonly string[], since: number): void {
     this.count.conflicts++
-    const free = Math.max(this.faultsEndedAt, ...rows.map((row) => this.history.freeSince(row)))
+    const free = Math.max(this.recoveredAt, ...rows.map((row) => this.history.freeSince(row)))
     if (since < free + FREE_MS) return
     throw new Breach(`${rows} belong to nobody since ${Math.round(free)}, and were not free at ${Math.round(since)}`)
   }

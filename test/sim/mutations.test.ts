@@ -17,10 +17,10 @@ test('judges: an answer that is not in a log is a breach', (t) => {
   t.throws(() => judges.status('x:1:1', 1, 0), { message: /was said to be 1/ })
 })
 
-test('judges: an unused row that is still locked two seconds after the last fault is a breach', (t) => {
+test('judges: an unused row that is still locked two seconds after the recovery is a breach', (t) => {
   const judges = new Judges(() => 0)
   t.notThrows(() => judges.conflict(['r^t:1'], 5_000))
-  judges.faultsEndedAt = 3_000
+  judges.recoveredAt = 3_000
   t.notThrows(() => judges.conflict(['r^t:1'], 4_999))
   t.throws(() => judges.conflict(['r^t:1'], 5_001), { message: /belong to nobody/ })
 })

@@ -361,7 +361,7 @@ class World implements Stage {
 
   /** Ends all faults and starts the final checks. */
   #endFaults(): void {
-    const { cluster, kv, time, judges } = this
+    const { cluster, kv, time } = this
     this.trace('all faults have ended')
     kv.conditions = NORMAL
     for (const slot of [...cluster.nodes, ...cluster.gateways]) {
@@ -371,7 +371,6 @@ class World implements Stage {
     this.operator.repair()
     for (const shuffle of this.#shuffles) shuffle.isStopped = true
     if (this.#repairs) this.#repairs.finishing = true
-    judges.faultsEndedAt = time.now
     for (const app of [...this.apps, this.#probe]) app.reliable = true
     time.after(100, () => {
       for (const app of this.apps) app.stopping = true
@@ -406,6 +405,7 @@ class World implements Stage {
         if (xid && (await probe.end(xid, 'commit'))) this.#live.add(fragmentOf(xid))
         await this.#pause(5)
       }
+      this.judges.recoveredAt = Math.min(this.judges.recoveredAt, this.time.now)
       probe.busy--
     }
     await Promise.all(this.#atGateways.map(run))
