@@ -124,9 +124,9 @@ function listedOrigin(
   return undefined
 }
 
-/** Whether the caller has surely set Host: Node.js adds its own after the caller's headers, followed only by Authorization. */
+/** Whether the caller has surely set Host: Node.js adds its own after the caller's headers, and only logins follow. */
 function hasGivenHost(request: ClientRequest): boolean {
-  return request.getRawHeaderNames().findLast((name) => name !== 'Authorization') !== 'Host'
+  return request.getRawHeaderNames().findLast((name) => !name.endsWith('Authorization')) !== 'Host'
 }
 
 /** The socket of a tunnel has the port of the proxy, so only an agent that lists it under HOST:PORT of the target gives certainty. */

@@ -231,6 +231,7 @@ if (IS_NODE_22)
     // The packages tunnel and tunnel-agent keep a plain list of sockets, and https-proxy-agent 5 none.
     const sockets: Socket[] = []
     const addRequest = (request: ClientRequest) => {
+      request.setHeader('Proxy-Authorization', 'Basic YTpi')
       sockets.push(connect(Number(new URL(tunnel.origin).port), '127.0.0.1'))
       request.onSocket(sockets.at(-1)!)
     }
