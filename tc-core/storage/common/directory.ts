@@ -18,6 +18,8 @@ const OTHERS = 0o007
  * of other users, which earlier versions gave them. Their group keeps its own, for backups.
  */
 export function makePrivateDirectory(directory: string, files: readonly string[]): void {
+  // New parents stay open: the directory may be handed to the user of a service, as systemd does.
+  mkdirSync(dirname(directory), { recursive: true })
   mkdirSync(directory, { recursive: true, mode: PRIVATE_DIRECTORY })
   for (const path of files.map((file) => join(directory, file))) {
     try {

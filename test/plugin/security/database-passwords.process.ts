@@ -77,13 +77,14 @@ const modeOf = (path: string) => statSync(path).mode & 0o777
 
 for (const engine of ['sqlite', 'lmdb']) {
   test(`${engine}: other users can read neither a new store nor one of an earlier version`, async (t) => {
-    const folder = join(temporaryDirectory(t), 'data')
+    const parent = join(temporaryDirectory(t), 'parent')
+    const folder = join(parent, 'data')
     const url = `${engine}:${folder}`
     const files = () => readdirSync(folder).map((name) => join(folder, name))
     const created = await openStorage(url)
     await created.lane('0').setIfAbsent('key', Buffer.from(DATABASE))
     lockFolder(url)()
-    t.is(modeOf(folder), 0o700)
+    t.deepEqual([parent, folder].map(modeOf), [0o777 & ~process.umask(), 0o700])
     t.deepEqual(new Set(files().map(modeOf)), new Set([0o600]))
     await created.close()
     const data = files().filter((file) => !file.endsWith('workers.lock'))
