@@ -304,7 +304,7 @@ export const TRANSACTION_FILTER = object({}, 'A transaction has to fit all field
   stage: oneOf(STAGES, 'Where it is on its way'),
   status: text("Seata's name of the status, for example RollbackFailed"),
   resource: text('Part of the id of a resource of its branches'),
-  row: text('A locked row: the whole primary key, or table:key. Also finds ended transactions that failed to lock it'),
+  row: text('A locked row: the whole primary key, or table:key. Also finds ended transactions whose cause names it'),
   from: time('Begun at this time or later', SAFE),
   to: time('Begun before this time', SAFE),
   olderThan: whole('Open or undecided for at least this long (ms)', SAFE)
