@@ -58,9 +58,9 @@ export function defineAtCheck(command: Command, { terminal }: Context): void {
           : { name: given, problem: 'it does not exist, or has no triggers and is not in the search path' }
       })
       const tables = names.length > 0 ? named : all
-      for (const { name, problem } of tables)
-        terminal.print((problem ? `NOT READY  ${name}: ${problem}` : `ready      ${name}`).replace(/\p{Cc}/gu, '?'))
-      for (const warning of warnings) terminal.print(`WARNING    ${warning}`)
+      const print = (line: string) => terminal.print(line.replace(/\p{Cc}/gu, '?'))
+      for (const { name, problem } of tables) print(problem ? `NOT READY  ${name}: ${problem}` : `ready      ${name}`)
+      for (const warning of warnings) print(`WARNING    ${warning}`)
       const ready = tables.filter(({ problem }) => !problem).length
       terminal.print(`${ready} of ${tables.length} tables are ready`)
       if (ready < tables.length) terminal.fail?.(1)
