@@ -19,7 +19,7 @@ const OTHERS = 0o007
  */
 export function makePrivateDirectory(directory: string, files: readonly string[]): void {
   // New parents stay open: the directory may be handed to the user of a service, as systemd does.
-  mkdirSync(dirname(directory), { recursive: true })
+  mkdirSync(dirname(resolve(directory)), { recursive: true })
   mkdirSync(directory, { recursive: true, mode: PRIVATE_DIRECTORY })
   for (const path of files.map((file) => join(directory, file))) {
     try {
