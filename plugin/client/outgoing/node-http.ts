@@ -5,6 +5,7 @@ import type { Agent, ClientRequest, IncomingMessage } from 'node:http'
 import { SeataError } from '../common/errors.ts'
 import type { ManagedTransaction } from '../transactions/transaction.ts'
 import { type Call, type Calls, IS_ROLLBACK_ONLY } from './calls.ts'
+import { AUTHORITY, hasGivenHost, watchGivenHosts } from './given-host.ts'
 import { ROLLBACK_ONLY_HEADER, traceHeaders, XID_SPELLINGS, xidHeaders } from './headers.ts'
 
 /** Returns a function that undoes it. */
@@ -47,6 +48,7 @@ export function watchNodeHttp(calls: Calls): () => void {
     call?.end(response.statusCode!)
   }
 
+  watchGivenHosts()
   subscribe('http.client.request.created', onRequest)
   subscribe('http.client.response.finish', onResponse)
   return () => {
@@ -104,29 +106,26 @@ function listedOrigin(
   const isProxied = target !== null && origins.has(target.origin)
   if (isProxied && URL.parse(`${target.protocol}//${request.getHeader('host')}`)?.host === target.host)
     return target.origin
-  const symbol = Object.getOwnPropertySymbols(request).find(({ description }) => description === 'kAuthority')
+  const symbol = Object.getOwnPropertySymbols(request).find(({ description }) => description === AUTHORITY)
   const url = URL.parse(`${protocol}//${symbol ? Reflect.get(request, symbol) : request.getHeader('host')}`)
   const hostname = URL.parse(`${protocol}//${host.includes(':') ? `[${host}]` : host}`)?.hostname
   const namesHost = url !== null && url.hostname === hostname
   if (namesHost && origins.has(url.origin)) return url.origin
   if (isProxied)
     throw refuse(transaction, `a call to ${target.host} through a proxy has another name in its Host header`)
-  if ((namesHost && symbol) || ![...origins].some((origin) => new URL(origin).hostname === hostname)) return undefined
+  if ((namesHost && symbol && url.port !== '') || ![...origins].some((origin) => new URL(origin).hostname === hostname))
+    return undefined
   const refusal = () => refuse(transaction, `a call to ${host} has a Host header that hides its port`)
   if (!namesHost) throw refusal()
-  // Host may still name another port than the call uses.
+  // The call may still use another port: the caller may have set Host, or a `defaultPort`, which Node.js leaves out.
   const named = url.origin
-  const isHostGiven = hasGivenHost(request)
+  const { defaultPort = 80 } = (request as { agent?: { defaultPort?: number } }).agent ?? {}
+  const isDoubtful = hasGivenHost(request) || ![80, 443].includes(defaultPort)
   beforeSending(request, (port, isCertain) => {
     url.port = String(port)
-    if (origins.has(url.origin) || (isHostGiven && !isCertain && url.origin !== named)) request.destroy(refusal())
+    if (origins.has(url.origin) || (isDoubtful && !isCertain && url.origin !== named)) request.destroy(refusal())
   })
   return undefined
-}
-
-/** Whether the caller has surely set Host: Node.js adds its own after the caller's headers, and only logins follow. */
-function hasGivenHost(request: ClientRequest): boolean {
-  return request.getRawHeaderNames().findLast((name) => !name.endsWith('Authorization')) !== 'Host'
 }
 
 /** The socket of a tunnel has the port of the proxy, so only an agent that lists it under HOST:PORT of the target gives certainty. */

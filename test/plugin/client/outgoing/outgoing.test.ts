@@ -231,20 +231,39 @@ if (IS_NODE_22)
     // The packages tunnel and tunnel-agent keep a plain list of sockets, and https-proxy-agent 5 none.
     const sockets: Socket[] = []
     const addRequest = (request: ClientRequest) => {
-      request.setHeader('Proxy-Authorization', 'Basic YTpi')
+      request.setHeader('Proxy-Authorization', 'Basic YTpi').setHeader('Proxy-Connection', 'close')
       sockets.push(connect(Number(new URL(tunnel.origin).port), '127.0.0.1'))
       request.onSocket(sockets.at(-1)!)
     }
     const agent = { sockets, addRequest } as unknown as HttpAgent
-    const options = { agent, headers: { host: '127.0.0.1' } }
-    const work = () => t.throwsAsync(nodeHttp(listed.origin, options), { code: 'SEATA_CALL_FAILED' })
-    await t.throwsAsync(seata.transaction({}, work), ROLLED_BACK)
+    for (const name of ['host', 'Host']) {
+      const options = { agent, headers: { [name]: '127.0.0.1' } }
+      const work = () => t.throwsAsync(nodeHttp(listed.origin, options), { code: 'SEATA_CALL_FAILED' })
+      await t.throwsAsync(seata.transaction({}, work), ROLLED_BACK)
+    }
     await seata.transaction({}, () => nodeHttp('http://127.0.0.1', { agent, auth: 'a:b', headers: { accept: '*/*' } }))
     await seata.transaction({}, () =>
       nodeHttp(tunnel.origin, { agent, headers: { host: new URL(tunnel.origin).host } })
     )
     t.is(tunnel.requests.length, 2)
   })
+
+test.serial('node:http: a call whose defaultPort hides the port is not sent', async (t) => {
+  const [listed, tunnel] = [await startCallee(t), await startCallee(t)]
+  const seata = await start(t, listed.origin)
+  const defaultPort = Number(new URL(listed.origin).port)
+  const addRequest = (request: ClientRequest) =>
+    request.onSocket(connect(Number(new URL(tunnel.origin).port), '127.0.0.1'))
+  for (const options of [
+    { defaultPort },
+    { agent: Object.assign(new HttpAgent(), { defaultPort }) },
+    { agent: { defaultPort, addRequest } as unknown as HttpAgent }
+  ]) {
+    const work = () => t.throwsAsync(nodeHttp(listed.origin, options), { code: 'SEATA_CALL_FAILED' })
+    await t.throwsAsync(seata.transaction({}, work), ROLLED_BACK)
+  }
+  t.deepEqual([listed.requests, tunnel.requests], [[], []])
+})
 
 test.serial('node:http: the CONNECT that opens a tunnel is no call', async (t) => {
   const proxy = createServer().on('connect', ({ headers }, socket) => {
