@@ -6,6 +6,7 @@ import { atRemovalSql, atSql, checkDatabase } from '../client/at/migration.ts'
 import type { DatabasePool } from '../client/databases/database.ts'
 import { invalid } from '../system/invalid.ts'
 import type { Command, Context } from './common/command.ts'
+import { plain } from './common/terminal.ts'
 
 const HELP = `fastify-seata at-sql URL [TABLE…]     prints the SQL for automatic rollback: undo_log and the triggers
 
@@ -58,9 +59,9 @@ export function defineAtCheck(command: Command, { terminal }: Context): void {
           : { name: given, problem: 'it does not exist, or has no triggers and is not in the search path' }
       })
       const tables = names.length > 0 ? named : all
-      const print = (line: string) => terminal.print(line.replace(/\p{Cc}/gu, '?'))
-      for (const { name, problem } of tables) print(problem ? `NOT READY  ${name}: ${problem}` : `ready      ${name}`)
-      for (const warning of warnings) print(`WARNING    ${warning}`)
+      for (const { name, problem } of tables)
+        terminal.print(plain(problem ? `NOT READY  ${name}: ${problem}` : `ready      ${name}`))
+      for (const warning of warnings) terminal.print(plain(`WARNING    ${warning}`))
       const ready = tables.filter(({ problem }) => !problem).length
       terminal.print(`${ready} of ${tables.length} tables are ready`)
       if (ready < tables.length) terminal.fail?.(1)

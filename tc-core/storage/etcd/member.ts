@@ -3,6 +3,7 @@ import { connect } from 'node:http2'
 import { isIP } from 'node:net'
 import { checkServerIdentity, createSecureContext, type SecureContext } from 'node:tls'
 import { Channel, type ChannelOptions, credentials, type Metadata, status } from '@grpc/grpc-js'
+import { parseAddress } from '../../base/address.ts'
 import { readTlsFiles, type TlsFiles } from '../common/tls-files.ts'
 import type { EtcdAddress } from './address.ts'
 import { headerIn, type Method, RPC, rangeRequest, statusIn, statusRequest } from './messages.ts'
@@ -219,7 +220,7 @@ export class EtcdMember {
 
 function channelTo(address: string, context: SecureContext | null): Channel {
   if (!context) return new Channel(address, credentials.createInsecure(), OPTIONS)
-  const host = new URL(`https://${address}`).hostname.replace(/^\[|\]$/g, '')
+  const host = parseAddress(address)?.host ?? address
   const trust = credentials.createFromSecureContext(context, {
     checkServerIdentity: (_, certificate) => checkServerIdentity(host, certificate)
   })
