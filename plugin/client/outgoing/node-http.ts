@@ -120,7 +120,7 @@ function listedOrigin(
   // The call may still use another port: the caller may have set Host, or a `defaultPort`, which Node.js leaves out.
   const named = url.origin
   const { defaultPort = 80 } = (request as { agent?: { defaultPort?: number } }).agent ?? {}
-  const isDoubtful = hasGivenHost(request) || ![80, 443].includes(defaultPort)
+  const isDoubtful = (!symbol && hasGivenHost(request)) || (url.port === '' && ![80, 443].includes(defaultPort))
   beforeSending(request, (port, isCertain) => {
     url.port = String(port)
     if (origins.has(url.origin) || (isDoubtful && !isCertain && url.origin !== named)) request.destroy(refusal())

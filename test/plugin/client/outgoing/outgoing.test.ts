@@ -254,15 +254,14 @@ test.serial('node:http: a call whose defaultPort hides the port is not sent', as
   const defaultPort = Number(new URL(listed.origin).port)
   const addRequest = (request: ClientRequest) =>
     request.onSocket(connect(Number(new URL(tunnel.origin).port), '127.0.0.1'))
-  for (const options of [
-    { defaultPort },
-    { agent: Object.assign(new HttpAgent(), { defaultPort }) },
-    { agent: { defaultPort, addRequest } as unknown as HttpAgent }
-  ]) {
+  const opaque = { agent: { defaultPort, addRequest } as unknown as HttpAgent }
+  for (const options of [{ defaultPort }, { agent: Object.assign(new HttpAgent(), { defaultPort }) }, opaque]) {
     const work = () => t.throwsAsync(nodeHttp(listed.origin, options), { code: 'SEATA_CALL_FAILED' })
     await t.throwsAsync(seata.transaction({}, work), ROLLED_BACK)
   }
   t.deepEqual([listed.requests, tunnel.requests], [[], []])
+  const other = await startCallee(t)
+  t.is(await seata.transaction({}, () => nodeHttp(other.origin, opaque)), 200, 'another port is in Host')
 })
 
 test.serial('node:http: the CONNECT that opens a tunnel is no call', async (t) => {
