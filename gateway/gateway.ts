@@ -197,6 +197,11 @@ export class Gateway implements Downstream, IntakeTarget {
     })
   }
 
+  /** Null without Java servers. */
+  get serverCounts(): GatewayTracing['counts'] {
+    return this.#tracing.counts
+  }
+
   get traces(): boolean {
     return this.#tracing.tracing.exports
   }
@@ -326,7 +331,7 @@ export class Gateway implements Downstream, IntakeTarget {
     if (failure) this.#overload.requestFailed(failure)
     else this.#park.answered(pending.fragment)
     this.metrics.answered(pending.type, failure, seconds, pending.spans?.traceId)
-    if (this.#tracing.enabled && !pending.spans) this.#tracing.answered(pending, seconds * 1000, failure, answer)
+    if (this.#tracing.enabled) this.#tracing.answered(pending, seconds * 1000, failure, answer)
   }
 
   refused(pending: Pending, reason: Refusal): void {

@@ -33,8 +33,6 @@ export interface ClusterOperationsOptions extends AdminQueriesOptions {
 const TEMPORARY = ['busy', 'no-answer']
 /** Pause before an action is tried again (ms). */
 const PAUSE_MS = 100
-/** A transaction that has ended is looked up in the history only if it blocked others for this long (ms): at a hot row, the brief ones change all the time. */
-const LONG_BLOCK_MS = 1_000
 
 export class ClusterOperations implements Operations {
   readonly #options: ClusterOperationsOptions
@@ -98,11 +96,11 @@ export class ClusterOperations implements Operations {
     return { ...ranking, holders: await Promise.all(holders), ...rest }
   }
 
-  async #summaryOf({ xid, first, last }: Ranking['holders'][number]): Promise<TransactionSummary | null> {
+  async #summaryOf({ xid }: Ranking['holders'][number]): Promise<TransactionSummary | null> {
     const known = this.#ended.get(xid)
     if (known !== undefined) return known
     const { items } = await this.#queries.ask(fragmentOf(xid), { ask: 'transactions', filter: { xid }, limit: 1 })
-    if (items[0] || last - first < LONG_BLOCK_MS) return items[0] ?? null
+    if (items[0]) return items[0]
     const detail = await this.transaction(xid)
     const summary = detail && summaryIn(detail)
     this.#ended.set(xid, summary)

@@ -8,6 +8,17 @@ import type { Pending } from '../clients/pending.ts'
 const reader = new Reader(Buffer.alloc(0))
 const NOTHING = reader.bytes
 
+/** The timeout of a begin (ms). */
+export const timeoutOf = ({ bytes, start, end }: Pending): number =>
+  start + 6 <= end ? bytes.readInt32BE(start + 2) : 0
+
+/** The type of the branch in a BranchRegister. */
+export function branchTypeOf({ type, bytes, start, end }: Pending): number | undefined {
+  if (type !== BranchRegister.code || start + 4 > end) return undefined
+  const at = start + 4 + bytes.readUInt16BE(start + 2)
+  return at < end ? bytes[at] : undefined
+}
+
 /** The name in a begin, or the resource in a request for rows; otherwise empty. Call it before the request is sent: its bytes are used again. */
 export function subjectOf({ type, bytes, start, end, dialect }: Pending): string {
   if (type !== GlobalBegin.code && type !== BranchRegister.code && type !== GlobalLockQuery.code) return ''

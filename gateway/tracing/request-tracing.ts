@@ -14,8 +14,9 @@ import type { Failure } from '../../tc-core/wire/failure.ts'
 import { isTraced, timeOf } from '../../tc-core/wire/xid.ts'
 import type { Pending } from '../clients/pending.ts'
 import { BeginTrace } from './begin-trace.ts'
-import { subjectOf } from './request-body.ts'
+import { branchTypeOf, subjectOf } from './request-body.ts'
 import { RequestTrace } from './request-trace.ts'
+import type { ServerCounts } from './server-counts.ts'
 import { ServerTracing } from './server-tracing.ts'
 
 /** Transactions whose begin is remembered with the client's trace: at least so many, at most twice as many. */
@@ -37,7 +38,12 @@ export class GatewayTracing {
   }
 
   get enabled(): boolean {
-    return this.tracing.enabled
+    return this.tracing.enabled || this.counts !== null
+  }
+
+  /** Our own leaders count their transactions themselves. */
+  get counts(): ServerCounts | null {
+    return this.tracing.names && this.#upstream.javaServers ? this.#servers.counts : null
   }
 
   #xidsBy(fragment: number): 'gateway' | 'server' | 'unknown' {
@@ -46,7 +52,7 @@ export class GatewayTracing {
 
   /** Whether the XID for this begin says that it is traced. The client's decision counts if we follow clients, otherwise it is sampled. */
   isTraced({ traceparent, fragment, arrivedAt: since }: Pending): boolean {
-    if (this.#xidsBy(fragment) !== 'gateway') return false
+    if (!this.tracing.enabled || this.#xidsBy(fragment) !== 'gateway') return false
     const client = this.tracing.followsClients ? parseTraceparent(traceparent) : null
     this.#weight = client ? this.tracing.follow(client) : this.tracing.sample(since)
     return this.#weight > 0
@@ -66,6 +72,7 @@ export class GatewayTracing {
       else if (!(spans instanceof BeginTrace)) pending.spans = this.#servers.begins(pending)
       return
     }
+    if (!this.tracing.enabled) return
     // Nearly all requests at a high load.
     if (spans === null && traceparent === '' && !isTraced(xid)) return
     const client = parseTraceparent(traceparent)
@@ -78,7 +85,10 @@ export class GatewayTracing {
     else if (!parent) pending.spans = null
     else if (isBegin) pending.spans = this.#begin(pending, xid, parent)
     else
-      pending.spans = new RequestTrace(this.tracing, pending, xid, parent, traceTime(), { subject: subjectOf(pending) })
+      pending.spans = new RequestTrace(this.tracing, pending, xid, parent, traceTime(), {
+        subject: subjectOf(pending),
+        branchType: branchTypeOf(pending)
+      })
     if (isBegin) pending.origin = traceparent
   }
 
@@ -93,15 +103,15 @@ export class GatewayTracing {
     return trace
   }
 
-  /** A request without spans was answered after so many ms. If it stands out, it gets one now. */
+  /** A request was answered after so many ms. If it has no span and stands out, it gets one now. */
   answered(pending: Pending, ms: number, failure: Failure | null, answer: Buffer): void {
     const { tracing } = this
     const { xid, fragment } = pending
     const isJava = this.#xidsBy(fragment) === 'server'
-    // Our own leaders make outlines themselves, but do not know how long a request has waited for them.
+    // The history has the times of our own transactions, but not how long a request has waited for a leader.
     const isWanted = isJava
       ? this.#servers.answered(pending, ms, failure, answer)
-      : ms >= SLOW_MS && pending.wasParked && tracing.wantsOutline(ms, failure !== null)
+      : ms >= SLOW_MS && pending.wasParked && !pending.spans && tracing.wantsOutline(ms, failure !== null)
     if (!isWanted || xid === '') return
     const start = traceTime() - ms
     const trace = new RequestTrace(tracing, pending, xid, tracing.localContextOf(xid), start, { isJava })
@@ -115,7 +125,8 @@ export class GatewayTracing {
    * none, because the leader's own span says the same.
    */
   called(call: BranchCall, done: CallDone): CallDone {
-    if (!this.enabled || call.node === undefined) return done
+    if (call.trace === undefined) this.counts?.called(call.xid, call.kind)
+    if (!this.tracing.enabled || call.node === undefined) return done
     if (call.trace === undefined) return this.#timed(call, done, this.#servers.contextOf(call.xid))
     const caller = parseTraceparent(call.trace)
     if (caller) return this.#timed(call, done, this.#parentFor(caller, call.xid), [caller])

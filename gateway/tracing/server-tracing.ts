@@ -1,19 +1,23 @@
 // Traces transactions whose XIDs are chosen by the server that serves them. Such servers do not trace, and the gateways on the way of a transaction do
 // not talk to each other, so everything that they have to agree on follows from the XID.
+
 import type { SpanContext } from '@opentelemetry/api'
 import { RecentMap } from '../../tc-core/base/collections.ts'
 import { systemRuntime } from '../../tc-core/base/runtime.ts'
 import { isSampled, parseTraceparent } from '../../tc-core/base/traceparent.ts'
+import { addService } from '../../tc-core/counts/tally.ts'
 import { Attribute } from '../../tc-core/telemetry/span-names.ts'
 import { isFailure, MAX_NAME, shortened } from '../../tc-core/telemetry/trace-head.ts'
 import { type Tracing, traceTime } from '../../tc-core/telemetry/tracing.ts'
 import type { Failure } from '../../tc-core/wire/failure.ts'
 import { GlobalStatus, statusName } from '../../tc-core/wire/messages/codes.ts'
+import { BranchRegister } from '../../tc-core/wire/messages/index.ts'
 import type { Pending } from '../clients/pending.ts'
 import { BeginTrace } from './begin-trace.ts'
-import { subjectOf } from './request-body.ts'
+import { branchTypeOf, subjectOf, timeoutOf } from './request-body.ts'
 import { hasOutcome, RequestTrace } from './request-trace.ts'
-import { type Begun, Unsampled } from './unsampled.ts'
+import { type Begun, ServerCounts } from './server-counts.ts'
+import { Unsampled } from './unsampled.ts'
 
 /** Maximum number of transactions whose decision is remembered; the oldest are forgotten first. */
 const REMEMBERED = 20_000
@@ -21,6 +25,7 @@ const REMEMBERED = 20_000
 const NO_PARENT: SpanContext = { traceId: '', spanId: '', traceFlags: 0 }
 
 export class ServerTracing {
+  readonly counts: ServerCounts
   readonly #tracing: Tracing
   /** By XID: the traceparent of the client that began the transaction, which may be empty. Null if that client has not sampled it. */
   readonly #origins = new RecentMap<string, string | null>(REMEMBERED)
@@ -30,20 +35,31 @@ export class ServerTracing {
 
   constructor(tracing: Tracing) {
     this.#tracing = tracing
+    this.counts = new ServerCounts(tracing.names, systemRuntime)
   }
 
   begins(pending: Pending): BeginTrace {
     const name = subjectOf(pending)
+    const timeout = timeoutOf(pending)
     return new BeginTrace(pending.dialect, (xid, since) => {
       if (xid === '') return this.#failed(pending, name, since)
       const parent = this.#parentOf(pending, xid, true)
       const { client, traceparent } = pending
-      if (!parent) {
-        if (this.#tracing.buffer)
-          this.#unsampled.began({ xid, name: shortened(name, MAX_NAME), client, since, hasOutline: false })
-        return null
+      const begun: Begun = {
+        xid,
+        application: client.applicationId,
+        group: client.transactionServiceGroup,
+        name: shortened(name, MAX_NAME),
+        since,
+        timeout,
+        services: [],
+        called: null,
+        calledAt: 0,
+        hasOutline: false
       }
-      this.#addTransaction(traceparent, { xid, name, client, since, hasOutline: false })
+      this.counts.began(begun)
+      if (!parent) return null
+      this.#addTransaction(traceparent, { ...begun, name })
       return new RequestTrace(this.#tracing, pending, xid, parent, since, {
         subject: name,
         weight: this.#weight,
@@ -57,25 +73,30 @@ export class ServerTracing {
     if (!parent) return null
     return new RequestTrace(this.#tracing, pending, xid, parent, traceTime(), {
       subject: subjectOf(pending),
+      branchType: branchTypeOf(pending),
       isJava: true
     })
   }
 
-  /** Whether this request of a transaction that was not sampled gets a span after all. */
-  answered({ xid, type }: Pending, ms: number, failure: Failure | null, answer: Buffer): boolean {
-    if (!hasOutcome(type)) return this.outline(xid, ms, failure !== null)
-    const begun = this.#unsampled.beginOf(xid)
+  /** Counts what an answer says. Returns whether a request without spans gets one after all. */
+  answered({ xid, type, client, spans }: Pending, ms: number, failure: Failure | null, answer: Buffer): boolean {
+    const begun = type === BranchRegister.code || hasOutcome(type) ? this.counts.find(xid) : undefined
+    if (!hasOutcome(type)) {
+      if (begun) addService(begun, shortened(client.applicationId, MAX_NAME))
+      return !spans && this.outline(xid, ms, failure !== null)
+    }
     const status = answer[answer.length - 1]!
     const hasFailed = failure !== null || (status !== GlobalStatus.Committed && isFailure(statusName(status)))
-    const isWanted = begun?.hasOutline || this.outline(xid, begun ? systemRuntime.now() - begun.since : ms, hasFailed)
-    if (begun) this.#unsampled.ended(begun)
+    const total = begun ? systemRuntime.now() - begun.since : ms
+    const isWanted = !spans && (begun?.hasOutline || this.outline(xid, total, hasFailed))
+    if (begun && !failure) this.counts.told(begun, status)
     return isWanted
   }
 
   /** Returns whether something of a transaction that was not sampled stands out. If so, the transaction gets an outline. */
   outline(xid: string, ms: number, hasFailed: boolean): boolean {
     if (!this.#tracing.wantsOutline(ms, hasFailed)) return false
-    const begun = this.#unsampled.beginOf(xid)
+    const begun = this.counts.find(xid)
     if (begun && !begun.hasOutline) {
       begun.hasOutline = true
       this.#addTransaction('', begun)
@@ -90,6 +111,7 @@ export class ServerTracing {
 
   /** A begin without a transaction is a trace of its own, unless the client has one. */
   #failed(pending: Pending, subject: string, since: number): RequestTrace | null {
+    if (!this.#tracing.enabled) return null
     const client = this.#followed(pending.traceparent)
     const weight = client ? this.#tracing.follow(client) : this.#tracing.sample(pending.arrivedAt)
     if (weight === 0) return null
@@ -102,6 +124,7 @@ export class ServerTracing {
   }
 
   #parentOf({ traceparent }: Pending, xid: string, isBegin: boolean): SpanContext | null {
+    if (!this.#tracing.enabled) return null
     const context = this.#contextOf(xid, traceparent, isBegin)
     const client = this.#followed(traceparent)
     return client ? (isSampled(client) ? client : null) : context
@@ -127,12 +150,12 @@ export class ServerTracing {
    * The transaction's own span, the parent of all others. It covers only the begin: nobody sees the end of every transaction, and now no other gateway
    * can know the XID yet. So there is exactly one such span, and it is sent before any span that needs it.
    */
-  #addTransaction(traceparent: string, { xid, name, client, since, hasOutline }: Begun): void {
+  #addTransaction(traceparent: string, { xid, name, application, group, since, hasOutline }: Begun): void {
     const span = this.#tracing
       .transactionSpan(xid, traceparent, since, hasOutline)
       .setAttribute(Attribute.Name, name)
-      .setAttribute(Attribute.Application, client.applicationId)
-      .setAttribute(Attribute.Group, client.transactionServiceGroup)
+      .setAttribute(Attribute.Application, application)
+      .setAttribute(Attribute.Group, group)
       .setAttribute(Attribute.Upstream, 'java')
     if (hasOutline) span.setAttribute(Attribute.Outline, true)
     span.end(traceTime())

@@ -78,6 +78,8 @@ export type PluginOptions = {
   beginAffinity?: Choice<'rows' | 'none'>
   /** Keeps recent spans in memory for the page Traces (docs/tracing.md) of the console. A gateway does so only if it serves the console. Default: `true`. */
   consoleTraces?: Switch
+  /** Transaction names that a process counts separately, for the page Traces (docs/tracing.md) and for metrics. Further names are counted together. 0: nothing is counted. Allowed: a whole number, 0 to 250. Default: `100`. */
+  countedNames?: Integer
   /** Transactions that are traced even if sampling leaves them out, from the moment at which they roll back, time out or turn out to be slow. Allowed: none, or some of rollback,timeout,slow. Default: `rollback,timeout,slow`. */
   traceKeep?: Choices<'none' | 'rollback' | 'timeout' | 'slow'>
   /** Maximum number of traced transactions for each second and process. The same limit applies separately to traceKeep. Allowed: a whole number, 0 or more. Default: `100`. */

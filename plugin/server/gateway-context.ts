@@ -60,6 +60,7 @@ export async function openGateway(app: FastifyInstance, common: Context, prefix:
 
   worker.setAdmission(security.admission)
   common.families.push(...gateway.families, ...backend.families)
+  common.families.push(...(tracing.names?.families(backend.local ? 'local' : 'java') ?? []))
   shutdown.add('drain', () => Promise.all([gateway.stop(DRAIN_TIMEOUT_MS), http?.close(logger)]))
   shutdown.addLimited('store', 'closing the store', DRAIN_TIMEOUT_MS + CLOSE_TIMEOUT_MS, () =>
     backend.stop(DRAIN_TIMEOUT_MS)

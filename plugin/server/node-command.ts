@@ -145,6 +145,7 @@ export async function openNode(given: Config, app: FastifyInstance, worker: Work
   }
   families.push(
     ...metrics.families(name, () => node.health.fragments),
+    ...(tracing.names?.families(name) ?? []),
     ...clusterFamilies(name, () => node.health, node.automation)
   )
   const led: LedFragments = {

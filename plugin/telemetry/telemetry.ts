@@ -1,6 +1,8 @@
 // Sets up tracing: starts an SDK if OpenTelemetry's variables ask for it, or joins the SDK that the process already has.
+
 import { hasTracerProvider } from '../../tc-core/base/app-sdk.ts'
 import { type Logger, RateLimited } from '../../tc-core/base/logger.ts'
+import { CountedNames } from '../../tc-core/telemetry/counted-names.ts'
 import { BUFFER_BYTES, SpanBuffer } from '../../tc-core/telemetry/span-buffer.ts'
 import { KEEPS, type Keep, openTelemetry, startWithIds, Tracing } from '../../tc-core/telemetry/tracing.ts'
 import type { Config } from '../config/config.ts'
@@ -87,11 +89,12 @@ export function spanBufferOf({ consoleTraces }: Pick<Config, 'consoleTraces'>, i
 
 /** Returns the tracing by the SDK of this process, which is the command's or the host app's. Without an SDK, spans go only to the buffer. */
 export function joinTracing(
-  config: Pick<Config, 'traceKeep' | 'traceSlow' | 'traceLimit'> & { readonly consoleUrl?: string },
+  config: Pick<Config, 'traceKeep' | 'traceSlow' | 'traceLimit'> & Partial<Pick<Config, 'consoleUrl' | 'countedNames'>>,
   env: Env,
   buffer: SpanBuffer | null = null
 ): Tracing {
-  const withoutSdk = () => new Tracing({ provider: null, buffer, perSecond: config.traceLimit })
+  const names = config.countedNames ? new CountedNames(config.countedNames) : null
+  const withoutSdk = () => new Tracing({ provider: null, buffer, names, perSecond: config.traceLimit })
   const { sampling } = new OtelEnv(env)
   if (!sampling || !hasTracerProvider()) return withoutSdk()
   const { isSpanContextValid, ROOT_CONTEXT, trace } = openTelemetry()
@@ -104,6 +107,7 @@ export function joinTracing(
   return new Tracing({
     provider: trace.getTracerProvider(),
     buffer,
+    names,
     ...sampling,
     perSecond: config.traceLimit,
     keep,

@@ -1,8 +1,10 @@
 // Copies the log of a fragment while its leader appends and trims. It reads as a follower does, so everything is checked, and a snapshot takes the
 // place of records that are gone. The copy is a log of its own: one full snapshot, and the records after it.
+
 import { crc32 } from 'node:zlib'
 import { SeataError } from '../base/errors.ts'
 import { CHUNK_BYTES } from '../base/limits.ts'
+import { CHAINS } from '../history/segments.ts'
 import {
   type LogAccess,
   type LogContext,
@@ -32,7 +34,7 @@ export class FragmentCopy implements Machine {
   readonly #file: BackupWriter
   readonly #keys: Keys
   readonly #log: LogContext
-  readonly #history: HistoryCopy
+  readonly #chains: readonly HistoryCopy[]
   #part: number
   #snapshots = 0
   #largeSnapshots = 0
@@ -44,7 +46,7 @@ export class FragmentCopy implements Machine {
     this.#file = file
     this.#keys = keysInFile(fragment)
     this.#part = file.newPart()
-    this.#history = new HistoryCopy(fragment, access, file, options)
+    this.#chains = CHAINS.map((chain) => new HistoryCopy(fragment, chain, access, file, options))
     this.#log = { ...access, node: '', writer: 0n, window: 1, inflight: 1, machine: this, position: startPosition() }
   }
 
@@ -58,7 +60,7 @@ export class FragmentCopy implements Machine {
     await this.readOn()
     while (this.isRestarted) {
       this.isRestarted = false
-      await this.#history.update()
+      for (const chain of this.#chains) await chain.update()
       await this.readOn()
     }
   }

@@ -1,7 +1,7 @@
-// Copies the history of a fragment while its leader merges and deletes segments. Segments never change, so each is copied once.
+// Copies the history or the counts of a fragment while its leader merges and deletes segments. Segments never change, so each is copied once.
 import { type Packer, threadPoolPacker } from '../history/packer.ts'
 import { TAKEN, Unreadable } from '../history/segment.ts'
-import { Segments } from '../history/segments.ts'
+import { type Chain, Segments } from '../history/segments.ts'
 import type { LogAccess } from '../replication/context.ts'
 import { type BackupWriter, keysInFile } from './file.ts'
 
@@ -15,6 +15,7 @@ export interface HistoryCopyOptions {
 
 export class HistoryCopy {
   readonly #fragment: number
+  readonly #chain: Chain
   readonly #segments: Segments
   readonly #file: BackupWriter
   readonly #warn: (text: string) => void
@@ -23,12 +24,14 @@ export class HistoryCopy {
 
   constructor(
     fragment: number,
+    chain: Chain,
     access: LogAccess,
     file: BackupWriter,
     { warn, packer = threadPoolPacker }: HistoryCopyOptions
   ) {
     this.#fragment = fragment
-    this.#segments = new Segments(access, access.keys, packer)
+    this.#chain = chain
+    this.#segments = new Segments(access, access.keys, packer, chain)
     this.#file = file
     this.#warn = warn
   }
@@ -36,6 +39,7 @@ export class HistoryCopy {
   /** Afterwards the file has the segments of a catalog that was the newest one during this call. No transaction needs them, so damage is only reported. */
   async update(): Promise<void> {
     const segments = this.#segments
+    const what = `the ${this.#chain === 'counts' ? 'count of transactions' : 'history'} of fragment ${this.#fragment}`
     try {
       await segments.find()
       // A segment is deleted only when a newer catalog does without it.
@@ -44,10 +48,10 @@ export class HistoryCopy {
         if (await this.#copyCatalog()) return
         await segments.find()
       }
-      this.#warn(`the history of fragment ${this.#fragment} lacks segments`)
+      this.#warn(`${what} lacks segments`)
     } catch (error) {
       if (!(error instanceof Unreadable)) throw error
-      this.#warn(`the history of fragment ${this.#fragment} is left out: ${error.message}`)
+      this.#warn(`${what} is left out: ${error.message}`)
     }
   }
 
@@ -68,11 +72,11 @@ export class HistoryCopy {
       const numbers = missing.splice(-BATCH)
       for (const [i, value] of (await this.#segments.read(numbers)).entries()) {
         if (!value || value.equals(TAKEN)) isComplete = false
-        else this.#file.put(keys.history(numbers[i]!), value, this.#newPart(numbers[i]!))
+        else this.#file.put(keys[this.#chain](numbers[i]!), value, this.#newPart(numbers[i]!))
       }
     }
     const taken = this.#newPart('taken')
-    for (const n of posts) if (!this.#parts.has(n)) this.#file.put(keys.history(n), TAKEN, taken)
+    for (const n of posts) if (!this.#parts.has(n)) this.#file.put(keys[this.#chain](n), TAKEN, taken)
     return isComplete
   }
 

@@ -17,6 +17,8 @@ export interface Row {
   /** All its transactions began in this range (Unix ms). It also contains the times in XIDs that are far from their begin. */
   readonly from: number
   readonly to: number
+  /** The times in its XIDs are within seconds of that range. Versions before 0.5 allowed ten minutes. */
+  readonly isTight?: boolean
   /** Its size in the store, and unpacked, in bytes. */
   readonly bytes: number
   readonly unpacked: number
@@ -33,6 +35,10 @@ export interface Catalog {
   readonly deleted: readonly number[]
   /** Below this number, no number is taken that has no segment, except a few that stay forever; see segments.ts. */
   readonly swept: number
+  /** See `reachOf`. */
+  readonly forgotten?: readonly [number, number]
+  /** Only for counts: the ids of the last writes. */
+  readonly writes?: readonly string[]
 }
 
 export const NOTHING: Catalog = { upTo: 0, rows: [], dead: [], deleted: [], swept: 0 }
@@ -56,16 +62,18 @@ export function withSegment(catalog: Catalog, row: Row, replaced: readonly Row[]
   const before = catalog.rows.filter((one) => !replaced.includes(one))
   const left = [0, 0]
   const kept: Row[] = []
+  const forgotten = reachOf(catalog)
   for (const one of [...before, row].reverse()) {
     left[one.kind]! += one.bytes
     const fits = left[one.kind]! <= limits.bytes[one.kind] && one.to >= limits.since && kept.length < MAX_ROWS
     // The new segment stays in any case, because it holds the catalog.
     if (one === row || fits) kept.push(one)
+    else forgotten[one.kind] = Math.max(forgotten[one.kind], one.to)
   }
   kept.reverse()
   const stays = new Set(kept)
   const dead = [...catalog.dead, ...catalog.rows.filter((one) => !stays.has(one)).map(({ n }) => n)]
-  return { ...catalog, rows: kept, dead }
+  return { ...catalog, rows: kept, dead, forgotten }
 }
 
 /** The small segments to merge next, the oldest first; null if there are not enough. */
@@ -78,4 +86,11 @@ export function dueMerge({ rows }: Catalog): readonly Row[] | null {
       return last
   }
   return null
+}
+
+/** For each kind, the time since which no transaction was deleted (Unix ms); 0 if none ever was. */
+export function reachOf({ rows, forgotten }: Catalog): [number, number] {
+  // Versions before 0.5 did not note what they deleted.
+  const of = (kind: Kind) => forgotten?.[kind] ?? rows.find((row) => row.kind === kind)?.from ?? 0
+  return [of(ORDINARY), of(NOTABLE)]
 }

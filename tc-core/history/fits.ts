@@ -4,11 +4,11 @@ import { compareNewest } from '../link/operator-lists.ts'
 import { namesXid } from '../wire/xid.ts'
 
 /** A part of a transaction's line that has to be there if the transaction fits. */
-export function needleOf({ xid, row, name, resource, application, group }: TransactionFilter): Buffer | null {
+export function needleOf({ xid, row, name, resource, application, group, status }: TransactionFilter): Buffer | null {
   // Tables and keys are separate in the line. A key may contain colons, and its last part is in it in any case.
   const key = row?.slice(row.lastIndexOf(':') + 1)
   // The most specific one first.
-  const text = [xid, key, name, resource, application, group].find((one) => one !== undefined && one !== '')
+  const text = [xid, key, name, resource, application, group, status].find((one) => one !== undefined && one !== '')
   return text === undefined ? null : Buffer.from(JSON.stringify(text).slice(1, -1))
 }
 

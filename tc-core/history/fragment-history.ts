@@ -21,6 +21,9 @@ import type { HistorySettings } from './settings.ts'
 const KEEP_MS = 60_000
 const MAX_PAUSE_MS = 10_000
 
+/** Whether the counts name a slow transaction as an example, and of which period. The history then has to keep it. */
+export type ExampleOf = 'minute' | 'hour' | null
+
 export interface FragmentHistoryOptions {
   readonly settings: HistorySettings
   readonly fragment: number
@@ -148,14 +151,14 @@ export class FragmentHistory {
    * @param index the record that is being applied; ignored on a leader
    * @param ago when that record arrived (ms)
    */
-  ended(session: Session, status: number, index: number, ago = 0): void {
+  ended(session: Session, status: number, index: number, ago = 0, example: ExampleOf = null): void {
     const { settings, clock } = this.#options
     const recorder = this.#recorder
     // Another node leads, so all that is known here is what the log says.
     if (!recorder) recall(session)
     const at = this.#endOf(session.beginTime, ago)
-    const kind = kindOf(session.notes, status, at - session.beginTime > settings.slow)
-    if (!this.#rateOf(kind).pass(this.#isReplaying ? at : clock.steady())) {
+    const kind = kindOf(session.notes, status, example === 'hour' || at - session.beginTime > settings.slow)
+    if (!this.#rateOf(example ? NOTABLE : kind).pass(this.#isReplaying ? at : clock.steady())) {
       if (!recorder) return
       this.#options.metrics?.historyLeftOut()
       if (settings.leftOut === 1) this.#tellLimit()

@@ -4,12 +4,12 @@ import type { Logger } from '../base/logger.ts'
 import type { Clock } from '../base/runtime.ts'
 import type { LeaderView } from '../core/inspect/leader-view.ts'
 import type { Cursor, FragmentRequest, TransactionDetail, TransactionFilter } from '../link/operator.ts'
-import { MAX_ITEMS, summaryIn } from '../link/operator-lists.ts'
+import { MAX_ITEMS, summaryIn, timelineIn } from '../link/operator-lists.ts'
 import type { LogContext } from '../replication/context.ts'
 import { Abandoned, type SlotOptions } from '../replication/slot.ts'
 import type { Lane, StorageError } from '../storage/common/port.ts'
 import { namesXid } from '../wire/xid.ts'
-import type { Row } from './catalog.ts'
+import { type Row, reachOf } from './catalog.ts'
 import type { EndedList } from './ended.ts'
 import { fits } from './fits.ts'
 import { type Found, search } from './search.ts'
@@ -28,6 +28,8 @@ const SNAPSHOT_MS = 5_000
 const SEARCH_MS = 1_500
 /** A search that cannot read the store ends so much later (ms). */
 const LATE_MS = 500
+/** The page Traces repeats its searches, so each ends after reading about so much of the store (bytes). */
+const TIMELINE_BYTES = 1024 * 1024
 const MAX_SEARCHES = 20
 const BUSY = 'too many searches at the same time: try again'
 const SLOW = 'the search in the history ran out of time: try again'
@@ -200,9 +202,18 @@ export class Recorder {
   async list({
     filter,
     limit,
-    after
+    after,
+    timelines
   }: Omit<Extract<FragmentRequest, { ask: 'history' }>, 'ask'>): Promise<Found<ReturnType<typeof summaryIn>>> {
-    return this.#search(filter, Math.max(1, Math.min(limit, MAX_ITEMS)), after, summaryIn)
+    const most = Math.max(1, Math.min(limit, MAX_ITEMS))
+    if (timelines) return this.#search(filter, most, after, timelineIn, TIMELINE_BYTES)
+    return this.#search(filter, most, after, summaryIn)
+  }
+
+  /** Since when the history has ordinary and notable transactions (Unix ms); 0 if it has deleted none. */
+  async reach(): Promise<readonly [number, number]> {
+    await this.#find()
+    return reachOf(this.#segments.catalog)
   }
 
   async transaction(xid: string): Promise<TransactionDetail | null> {
@@ -217,7 +228,8 @@ export class Recorder {
     filter: TransactionFilter,
     limit: number,
     after: Cursor | undefined,
-    view: (detail: TransactionDetail) => T
+    view: (detail: TransactionDetail) => T,
+    maxBytes = Number.POSITIVE_INFINITY
   ): Promise<Found<T>> {
     const { clock, log } = this.#options
     const until = clock.steady() + SEARCH_MS
@@ -239,7 +251,7 @@ export class Recorder {
           isGone ||= lines.includes(null)
           return lines
         }
-        const result = await search({ filter, limit, after, until, clock, rows, recent, view, read })
+        const result = await search({ filter, limit, after, until, clock, rows, recent, view, read, maxBytes })
         // Segments may have been merged and deleted meanwhile. Then a newer one has their transactions.
         if (isAgain || !isGone || rows === this.#segments.catalog.rows) return result
       }

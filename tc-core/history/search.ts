@@ -2,8 +2,8 @@
 import type { Clock } from '../base/runtime.ts'
 import type { Cursor, TransactionDetail, TransactionFilter } from '../link/operator.ts'
 import { compareNewest } from '../link/operator-lists.ts'
-import { timeOf, XID_SLACK_MS } from '../wire/xid.ts'
-import type { Row } from './catalog.ts'
+import { isNumber, timeOf, XID_SLACK_MS } from '../wire/xid.ts'
+import { NOTABLE, type Row } from './catalog.ts'
 import { fits, lineRangesOf, needleOf } from './fits.ts'
 import { detailIn } from './lines.ts'
 
@@ -11,6 +11,8 @@ import { detailIn } from './lines.ts'
 const AT_ONCE = 4
 /** Transactions that are read from JSON without a pause: less than a millisecond. */
 const SLICE = 64
+/** A begin usually reaches its leader within this time after its XID was made (ms). */
+const NEAR_MS = 5_000
 /** Comes before every XID of the same millisecond. */
 const BEFORE_ALL = '\uffff'
 
@@ -20,6 +22,8 @@ export interface SearchOptions<T> {
   readonly after?: Cursor | undefined
   /** When the search ends, complete or not (ms of the steady clock). */
   readonly until: number
+  /** It also ends when it has read so much. */
+  readonly maxBytes?: number
   readonly clock: Clock
   readonly rows: readonly Row[]
   /** The lines of segments; null for what is gone. */
@@ -39,8 +43,11 @@ export interface Found<T> {
 }
 
 export async function search<T extends Cursor>(options: SearchOptions<T>): Promise<Found<T>> {
-  const { limit, after, until, clock, read, recent, view } = options
+  const { limit, after, until, clock, read, recent, view, filter, maxBytes = Number.POSITIVE_INFINITY } = options
   const rows = relevant(options)
+  const hit = filter.xid !== undefined && (await lookUp(filter.xid, rows, options))
+  if (hit) return { items: hit, more: false, next: null }
+  let bytes = 0
   let found = new Map<string, T>(recent.map((detail) => [detail.xid, view(detail)]))
   const first = after?.begun ?? rows[0]?.to ?? 0
   let next = 0
@@ -48,13 +55,14 @@ export async function search<T extends Cursor>(options: SearchOptions<T>): Promi
   let border = rows[0]?.to ?? Number.NEGATIVE_INFINITY
   while (next < rows.length && [...found.values()].filter(({ begun }) => begun > border).length <= limit) {
     // Each search has to get further than the one before, however little time there is.
-    if (clock.steady() >= until && border < first) break
+    if ((clock.steady() >= until || bytes >= maxBytes) && border < first) break
     const some = rows.slice(next, next + AT_ONCE)
     for (const lines of await read(some)) if (lines) await scan(lines, options, found)
     // No more than these can be in the answer, whatever comes.
     const newest = [...found.values()].sort(compareNewest).slice(0, limit + 1)
     found = new Map(newest.map((one) => [one.xid, one]))
     next += some.length
+    for (const row of some) bytes += row.bytes
     border = rows[next]?.to ?? Number.NEGATIVE_INFINITY
   }
   const all = [...found.values()].filter(({ begun }) => begun > border).sort(compareNewest)
@@ -64,22 +72,47 @@ export async function search<T extends Cursor>(options: SearchOptions<T>): Promi
   return { items, more, next: more ? { begun: last?.begun ?? border, xid: last?.xid ?? BEFORE_ALL } : null }
 }
 
+const distanceOf = ({ from, to }: Row, time: number) => Math.max(0, from - time, time - to)
+
+/** Reads only the segments around the time in the XID, which have the transaction unless a clock was wrong. */
+async function lookUp<T extends Cursor>(
+  xid: string,
+  rows: readonly Row[],
+  options: SearchOptions<T>
+): Promise<T[] | null> {
+  const { recent, view, read, limit, clock, until } = options
+  const found = new Map(recent.map((detail) => [detail.xid, view(detail)]))
+  const time = timeOf(xid)
+  const distance = (row: Row) => distanceOf(row, time)
+  const near = rows.filter((row) => distance(row) <= NEAR_MS)
+  // A long transaction widens the range of a later segment, so the one that ends first is the likeliest.
+  for (const row of near.sort((a, b) => distance(a) - distance(b) || a.to - b.to)) {
+    // Two gateways can choose the same number.
+    if (found.size > 0 && !isNumber(xid)) break
+    if (clock.steady() >= until) return null
+    const [lines] = await read([row])
+    if (lines) await scan(lines, options, found)
+  }
+  const isCertain = found.size > 0 || near.length === rows.length
+  return isCertain && found.size <= limit ? [...found.values()].sort(compareNewest) : null
+}
+
 /** The times that the range of a segment must contain for this transaction. If a clock was wrong, its XID has another time than its begin. */
 export function timesOf({ xid, beginTime }: { readonly xid: string; readonly beginTime: number }): number[] {
   const time = timeOf(xid)
-  return time === 0 || Math.abs(time - beginTime) <= XID_SLACK_MS ? [beginTime] : [beginTime, time]
+  return time === 0 || Math.abs(time - beginTime) <= NEAR_MS ? [beginTime] : [beginTime, time]
 }
 
 /** The segments that may have what is searched, those with the newest transactions first. */
 function relevant({ filter, after, rows }: Pick<SearchOptions<unknown>, 'filter' | 'after' | 'rows'>): Row[] {
   const time = filter.xid === undefined ? 0 : timeOf(filter.xid)
-  const from = Math.max(filter.from ?? 0, time - XID_SLACK_MS)
-  const to = Math.min(
-    filter.to ?? Number.POSITIVE_INFINITY,
-    after?.begun ?? Number.POSITIVE_INFINITY,
-    time === 0 ? Number.POSITIVE_INFINITY : time + XID_SLACK_MS
-  )
-  return rows.filter((row) => row.to >= from && row.from <= to).sort((a, b) => b.to - a.to)
+  const from = filter.from ?? 0
+  const to = Math.min(filter.to ?? Number.POSITIVE_INFINITY, after?.begun ?? Number.POSITIVE_INFINITY)
+  const isNotable = filter.status?.includes('Rollback')
+  return rows
+    .filter((row) => row.to >= from && row.from <= to && (!isNotable || row.kind === NOTABLE))
+    .filter((row) => time === 0 || distanceOf(row, time) <= (row.isTight ? NEAR_MS : XID_SLACK_MS))
+    .sort((a, b) => b.to - a.to)
 }
 
 /** Adds what fits. Of each segment, no more than `limit` can be in the answer. */
@@ -88,10 +121,12 @@ async function scan<T>(lines: Buffer, options: SearchOptions<T>, found: Map<stri
   /** A transaction may be there twice, if its leader died while it wrote. */
   const fitting = new Set<string>()
   let begun = Number.POSITIVE_INFINITY
+  const latest = Math.min(after?.begun ?? begun, filter.to ?? begun)
   const pause = () => new Promise<void>((resolve) => clock.defer(resolve))
   const ranges = await lineRangesOf(lines, needleOf(filter), pause)
   for (const [i, range] of ranges.entries()) {
-    if (after && range.begun > after.begun) continue
+    if (range.begun > latest) continue
+    if (range.begun < (filter.from ?? 0)) break
     if (fitting.size > limit && range.begun < begun) break
     const detail = detailIn(lines.toString('utf8', range.start, range.end))
     if (fits(filter, after, detail)) {

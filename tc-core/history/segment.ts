@@ -65,11 +65,11 @@ function endOfCatalog(bytes: Buffer): number {
   return end
 }
 
-function numbersOf({ n, kind, level, count, from, to, bytes, unpacked }: Row): Numbers {
-  return [n, kind, level, count, from, to - from, bytes, unpacked]
+function numbersOf({ n, kind, level, count, from, to, bytes, unpacked, isTight }: Row): Numbers {
+  return [n, kind, level, count, from, to - from, bytes, unpacked, isTight ? 1 : 0]
 }
 
-function rowOf([n, kind, level, count, from, length, bytes, unpacked]: Numbers): Row {
+function rowOf([n, kind, level, count, from, length, bytes, unpacked, tight]: Numbers): Row {
   return {
     n: n!,
     kind: kind as Kind,
@@ -78,6 +78,7 @@ function rowOf([n, kind, level, count, from, length, bytes, unpacked]: Numbers):
     from: from!,
     to: from! + length!,
     bytes: bytes!,
-    unpacked: unpacked!
+    unpacked: unpacked!,
+    ...(tight === 1 && { isTight: true })
   }
 }

@@ -18,17 +18,21 @@ const SWEEP = 8
 const PAUSE_MS = 100
 const MAX_SEARCHES = 5
 
+/** A fragment has a chain of segments for its ended transactions, and one for their counts. */
+export const CHAINS = ['history', 'counts'] as const
+export type Chain = (typeof CHAINS)[number]
+
 export class Segments {
   readonly #slot: SlotOptions
-  readonly #keys: Keys
+  readonly #key: (n: number) => string
   readonly #packer: Packer
   /** The newest segment that this process knows; 0: none. */
   #newest = 0
   catalog: Catalog = NOTHING
 
-  constructor(slot: SlotOptions, keys: Keys, packer: Packer) {
+  constructor(slot: SlotOptions, keys: Keys, packer: Packer, chain: Chain = 'history') {
     this.#slot = slot
-    this.#keys = keys
+    this.#key = (n) => keys[chain](n)
     this.#packer = packer
   }
 
@@ -60,7 +64,7 @@ export class Segments {
 
   async #search(): Promise<{ n: number; catalog: Catalog } | null> {
     const slot = this.#slot
-    const key = (n: number) => this.#keys.history(n)
+    const key = this.#key
     let first = 0
     let bytes: Buffer | null = null
     for (const step of STEPS) {
@@ -90,7 +94,7 @@ export class Segments {
     const n = this.#newest + 1
     const catalog = change(this.catalog, n)
     const bytes = await encodeSegment(catalog, lines, this.#packer)
-    const outcome = await writeSlot(this.#slot, this.#keys.history(n), bytes)
+    const outcome = await writeSlot(this.#slot, this.#key(n), bytes)
     if (outcome.kind === 'written') {
       this.#newest = n
       this.catalog = catalog
@@ -104,13 +108,13 @@ export class Segments {
   read(numbers: readonly number[], slot = this.#slot): Promise<(Buffer | null)[]> {
     return readAll(
       slot,
-      numbers.map((n) => this.#keys.history(n))
+      numbers.map((n) => this.#key(n))
     )
   }
 
   /** Whether a segment that a read has missed is really gone. Reads may be stale, so only a write can tell. */
   async isGone(n: number): Promise<boolean> {
-    return (await writeSlot(this.#slot, this.#keys.history(n), TAKEN)).kind === 'written'
+    return (await writeSlot(this.#slot, this.#key(n), TAKEN)).kind === 'written'
   }
 
   /**
@@ -124,12 +128,12 @@ export class Segments {
     if (due.length < SWEEP) return
     const slot = this.#slot
     const stays = (n: number) => n % BLOCK === 0 || (n % POST === 0 && n >= block)
-    for (const n of due) if (stays(n)) await retry(slot, () => slot.lane.set(this.#keys.history(n), TAKEN))
+    for (const n of due) if (stays(n)) await retry(slot, () => slot.lane.set(this.#key(n), TAKEN))
     const gone = due.filter((n) => !stays(n))
     // Numbers that stayed taken for the search in earlier blocks.
     const live = new Set(rows.map(({ n }) => n))
     for (let n = swept; n < block; n += POST) if (!stays(n) && !live.has(n)) gone.push(n)
-    await retry(slot, () => slot.lane.delete([...deleted, ...gone].map((n) => this.#keys.history(n))))
+    await retry(slot, () => slot.lane.delete([...deleted, ...gone].map((n) => this.#key(n))))
     // The next segment stores this. Until then, another leader would delete them again, which is harmless.
     this.catalog = { ...this.catalog, dead: dead.filter((n) => !due.includes(n)), deleted: gone, swept: block }
   }

@@ -32,6 +32,8 @@ const ORDINARY_PER_SECOND = 200
 const NOTABLE_PER_SECOND = 2_000
 /** The share of ordinary transactions in the space. There are far more of them, so all others last longer in theirs. */
 const ORDINARY_SHARE = 0.5
+/** Counts get this much on top, so that an upgrade does not shorten the history. */
+const COUNTS_SHARE = 0.25
 /** Ended transactions that wait for their place in the history, and as much for those that this process follows (bytes of memory). */
 const MAX_HELD_BYTES = 64 * 1024 * 1024
 /** A node may follow several leaders at once, and each of them may record as many as its own rate allows. */
@@ -46,6 +48,8 @@ export class HistorySettings {
   followedBytes = 0
   /** For each kind. */
   bytes: readonly [number, number] = [0, 0]
+  /** For the counts by the minute of one fragment. */
+  countBytes = 0
   readonly ms: number
   readonly perSecond: readonly [number, number]
   /** For the fragments that this process leads, and for those that it follows. */
@@ -81,6 +85,7 @@ export class HistorySettings {
   share(fragments: number): void {
     this.followedBytes = MAX_HELD_BYTES / fragments
     const own = this.#total / fragments
+    this.countBytes = own * COUNTS_SHARE
     this.bytes = [own * ORDINARY_SHARE, own * (1 - ORDINARY_SHARE)]
   }
 }

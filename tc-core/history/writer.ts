@@ -81,7 +81,7 @@ export class Writer {
         parts.push({ kind, pieces: pieces.slice(half) }, { kind, pieces: pieces.slice(0, half) })
         continue
       }
-      const row = { kind, level: 0, bytes: packed.length, unpacked: text.length, ...extent(pieces) }
+      const row = { kind, level: 0, isTight: true, bytes: packed.length, unpacked: text.length, ...extent(pieces) }
       // Only with the last part is everything up to that record in the history. If this leader dies before, the next one writes all parts again.
       const upTo = parts.length === 0 ? some.at(-1)!.index : 0
       if (!(await this.#put(packed, row, [], upTo))) return
@@ -145,7 +145,7 @@ export class Writer {
     const text = Buffer.concat(parts.filter((lines) => lines !== null))
     const packed = await packer.pack(text)
     const row = { ...rows[0]!, level: rows[0]!.level + 1, bytes: packed.length, unpacked: text.length, ...extent(rows) }
-    await this.#put(packed, row, rows)
+    await this.#put(packed, { ...row, isTight: rows.every(({ isTight }) => isTight) }, rows)
     return true
   }
 }

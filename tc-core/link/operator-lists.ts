@@ -1,5 +1,5 @@
 // The order and the length of the lists that operators get. Leaders, the history and gateways share them, so that no page leaves out a transaction.
-import type { Cursor, TransactionDetail, TransactionSummary } from './operator.ts'
+import type { Cursor, Timeline, TransactionDetail, TransactionSummary } from './operator.ts'
 
 /** Items of one answer, whatever limit was asked for: with the longest texts, they still fit into one frame of a link. */
 export const MAX_ITEMS = 500
@@ -15,4 +15,14 @@ export function compareNewest(a: Cursor, b: Cursor): number {
 export function summaryIn(detail: TransactionDetail): TransactionSummary {
   const { trace, branchList, events, nextAttempt, missing, actions, ...summary } = detail
   return summary
+}
+
+const MAX_TIMELINE_BRANCHES = 16
+const MAX_TIMELINE_EVENTS = 48
+
+export function timelineIn(detail: TransactionDetail): Timeline {
+  const { branchList, events } = detail
+  if (branchList.length > MAX_TIMELINE_BRANCHES || events.length > MAX_TIMELINE_EVENTS) return summaryIn(detail)
+  const bare = branchList.map((branch) => ({ ...branch, rows: [], applicationData: '', lastAnswer: null }))
+  return { ...summaryIn(detail), branchList: bare, events }
 }

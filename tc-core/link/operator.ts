@@ -1,6 +1,8 @@
 // What operators ask the leader of a fragment, and what they can do to a transaction. Gateways send it as JSON in the message Operate, because it is
 // sent rarely, and fields can be added later. The HTTP API returns the same objects, and OpenAPI shows their schemas.
+
 import { flag, list, object, oneOf, orNull, type TypeOf, text, time, whole } from '../base/json-schema.ts'
+import type { CountQuery, CountReport } from '../counts/report.ts'
 import { GlobalStatus } from '../wire/messages/codes.ts'
 
 /** Where a transaction is on its way. `failed`: phase two was given up, and somebody has to act. */
@@ -179,6 +181,9 @@ export const TRANSACTION = object(
 )
 export type TransactionDetail = TypeOf<typeof TRANSACTION>
 
+/** A transaction with the times of its branches, unless it has too many for a list. */
+export type Timeline = TransactionSummary & Partial<Pick<TransactionDetail, 'branchList' | 'events' | 'trace'>>
+
 export const LOCK = object(
   {
     ...row,
@@ -231,7 +236,7 @@ export const CONFLICTS = object(
       object(
         { xid: XID, ...refusals, first: time('When the first one was'), row: ROW },
         'A transaction that blocked others, with the row of the last refusal',
-        { transaction: { ...SUMMARY, description: 'Missing if it has ended, and is not remembered or was brief' } }
+        { transaction: { ...SUMMARY, description: 'Missing if it has ended, and the history does not have it' } }
       ),
       'The transactions that caused the most refusals, at most 10'
     )
@@ -338,7 +343,15 @@ export type FragmentRequest =
   | { readonly ask: 'locks'; readonly filter: LockFilter; readonly limit: number }
   /** `range`: how far back (ms). */
   | { readonly ask: 'conflicts'; readonly range: number }
-  | { readonly ask: 'history'; readonly filter: TransactionFilter; readonly limit: number; readonly after?: Cursor }
+  | {
+      readonly ask: 'history'
+      readonly filter: TransactionFilter
+      readonly limit: number
+      readonly after?: Cursor
+      /** For the page Traces: items have their timelines, and the search reads only a few segments. Since 0.5. */
+      readonly timelines?: boolean
+    }
+  | ({ readonly ask: 'counts' } & CountQuery)
   | { readonly ask: 'plan'; readonly action: Action }
   | { readonly ask: 'act'; readonly action: Action; readonly actor: Actor }
 
@@ -351,6 +364,8 @@ export interface FragmentAnswers {
   readonly conflicts: ConflictReport
   /** `more`: there may be further ones after the last item. */
   readonly history: { readonly items: readonly TransactionSummary[]; readonly more: boolean }
+  /** Null for what is turned off. `reach`: since when the history has ordinary and unusual transactions (Unix ms). */
+  readonly counts: { readonly counts: CountReport | null; readonly reach: readonly [number, number] | null }
   readonly plan: ActionPlan
   /** The plan that was carried out, or refused. */
   readonly act: ActionPlan

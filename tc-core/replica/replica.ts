@@ -5,6 +5,7 @@ import { Fragment } from '../core/fragment.ts'
 import type { Input } from '../core/model/inputs.ts'
 import type { HomeMessage } from '../core/model/lock-messages.ts'
 import type { State } from '../core/state/state.ts'
+import { LeaderCounts } from '../history/counts/leader-counts.ts'
 import { FragmentHistory } from '../history/fragment-history.ts'
 import type { LinkRequest } from '../link/contract.ts'
 import { isNearlyFull } from '../link/room.ts'
@@ -42,12 +43,16 @@ const STALL_MS = 400
 const RESTART_MS = 1000
 /** How long a stop waits for the history, which the next leader can complete (ms). */
 const SAVE_MS = 1_000
+/** How long a leader that is about to hand over goes on serving while it writes its history (ms). */
+const EARLY_SAVE_MS = 500
 /** A decision to claim the lead is outdated when reading the log takes longer than this (ms). The limit doubles after each such reading. */
 const MAX_DECISION_AGE_MS = 500
 
 export class Replica {
   readonly #options: ReplicaOptions
   readonly #history: FragmentHistory | null
+  /** Of the current or last lead. */
+  #counts: LeaderCounts | undefined
   #phase: Phase
   /** The store's current error. */
   #trouble: string | null = null
@@ -281,6 +286,7 @@ export class Replica {
     const leader = new Leader({
       ...this.#options,
       ...(recorder && { recorder, history: recorder }),
+      counts: this.#count(view),
       fragment,
       log: view.log,
       admission,
@@ -297,11 +303,24 @@ export class Replica {
     if (this.#closure) leader.input(this.#closure)
   }
 
+  #count({ log, state }: LogView): LeaderCounts | undefined {
+    const names = this.#options.tracing?.names
+    if (!names) return undefined
+    const counts = new LeaderCounts(names, log, this.#options)
+    state.onEnded = (session, status) => {
+      const example = counts.ended(session, status)
+      this.#history?.ended(session, status, 0, 0, example)
+    }
+    return (this.#counts = counts)
+  }
+
   /**
    * Transfers the lead within `ms`: accepts no more requests, waits until everything in flight is confirmed, and writes a record that names the
    * target. Resolves with the index of that record. 0: there is none, and any node may claim the lead.
    */
   async transferLead(ms: number, target: TransferTarget | null, thenFollow = true): Promise<number> {
+    // The next leader would record the examples of the counts without the times of their branches.
+    if (this.#counts && target && this.leading) await this.#history?.save(this.index, EARLY_SAVE_MS)
     const previous = this.#phase
     if (previous.name !== 'leader') return 0
     const { clock, fragment, logger } = this.#options
@@ -314,6 +333,7 @@ export class Replica {
     let isTransferred = false
     try {
       const idle = await waitUntilDrained(leader, clock, until, isLeading)
+      if (isLeading()) this.#counts?.finish()
       // From here on this leader appends nothing.
       if (isLeading()) leader.stop()
       isTransferred = idle && isLeading() && target !== null && (await writeTransfer(view.log, target, clock, until))
@@ -335,6 +355,7 @@ export class Replica {
   /** Everything that this leader decided is in the log. So its state is that of a follower, and the log need not be read again. */
   #followAfterTransfer(previous: LogView): void {
     previous.state.forget()
+    previous.state.onEnded = null
     // The store has just answered, and it may be a while until it is called again.
     this.#onTrouble(null)
     this.#enter({ name: 'follower', view: this.#view(previous), reading: null })
@@ -410,6 +431,7 @@ export class Replica {
     const until = clock.steady() + ms
     while (leaderOf(this.#phase)?.idle === false && clock.steady() < until) await clock.sleep(5)
     if (this.#history) await this.#history.save(this.index, Math.min(until - clock.steady(), SAVE_MS))
+    if (this.#counts && ms > 0) await this.#counts.close(Math.max(0, Math.min(until - clock.steady(), SAVE_MS)))
     this.#enter({ name: 'closed', view: this.#phase.view })
   }
 

@@ -7,6 +7,7 @@
 //   {cluster:fragment}:terms           the indexes of the newest lead records; may be outdated
 //   {cluster:fragment}:alive           a liveness probe for the leader, or its answer
 //   {cluster:fragment}:h:<n>           a segment of the history of ended transactions
+//   {cluster:fragment}:n:<n>           a segment of their counts
 // Numbers are padded, so that an ordered store keeps neighbours together.
 
 export class Keys {
@@ -75,6 +76,10 @@ export class Keys {
 
   chunk(index: number, chunk: number): string {
     return `${this.#prefix}:c:${pad(index)}:${pad(chunk)}`
+  }
+
+  counts(n: number): string {
+    return `${this.#prefix}:n:${pad(n)}`
   }
 
   history(n: number): string {

@@ -1,5 +1,6 @@
 // Tracing: the choice of traced transactions, and the only functions that start spans. Spans go to the buffer of the console, and through
 // OpenTelemetry's API to the given provider. See docs/tracing.md.
+
 import type { Context, Span as SdkSpan, SpanContext, Tracer, TracerProvider } from '@opentelemetry/api'
 import { lazy } from '../base/lazy.ts'
 import { systemRuntime, unixNow } from '../base/runtime.ts'
@@ -7,6 +8,7 @@ import { isSampled, parseTraceparent } from '../base/traceparent.ts'
 import { parseClientId } from '../wire/client-id.ts'
 import { BranchStatus, branchStatusName, GlobalStatus } from '../wire/messages/codes.ts'
 import { isTraced } from '../wire/xid.ts'
+import type { CountedNames } from './counted-names.ts'
 import { consoleRate, Load, RateLimit, SLOW_MS, Slowest } from './sampling.ts'
 import { SharedLimit } from './shared-limit.ts'
 import { type Parent, Span } from './span.ts'
@@ -30,6 +32,8 @@ export interface TracingOptions {
   /** Where spans are exported, and where the console finds them. Without either, nothing is traced. */
   readonly provider: TracerProvider | null
   readonly buffer?: SpanBuffer | null
+  /** Counts all transactions, also if none is traced. */
+  readonly names?: CountedNames | null
   /** Sampling ratio for transactions without a client's traceparent, 0 to 1. */
   readonly ratio?: number
   /** Whether a client's own sampling decision is followed (the default). If false, the ratio applies to all transactions. */
@@ -115,6 +119,7 @@ export class Tracing {
   /** Spans leave the process. Only then do clients, logs and metrics learn of traces. */
   readonly exports: boolean
   readonly buffer: SpanBuffer | null
+  readonly names: CountedNames | null
   /** The requests of clients, which the gateway counts. */
   readonly requests = new Load()
   readonly slowMs: number
@@ -138,6 +143,7 @@ export class Tracing {
     const { provider, ratio = 1, perSecond = Number.POSITIVE_INFINITY, keep = [], ids = null } = options
     const { slowMs = Number.POSITIVE_INFINITY } = options
     this.buffer = options.buffer ?? null
+    this.names = options.names ?? null
     this.exports = provider !== null
     this.enabled = this.exports || this.buffer !== null
     this.#perSecond = perSecond

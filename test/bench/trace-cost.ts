@@ -1,10 +1,11 @@
-// The CPU time that the console's traces add at peak load. That is less than the noise of a usual comparison, so both sides run at the same time, and
+// The CPU time that the console's counts and traces add at peak load. That is less than the noise of a usual comparison, so both sides run at the same time, and
 // each round has new processes: two equal ones differ by several percent for as long as they live.
 import { runRound } from './round.ts'
 import { ours, type Server, startGateway, startNode } from './servers.ts'
 import { WORKLOADS } from './workloads.ts'
 
 const MAX_PERCENT = 3
+const OFF = ['--console-traces=false', '--counted-names=0']
 const TIMES = { warmup: 20, seconds: 10 }
 
 const meanOf = (values: readonly number[]) => values.reduce((a, b) => a + b) / values.length
@@ -26,23 +27,25 @@ export async function checkTraceCost(
 ): Promise<boolean> {
   // A real server on the same cores is at its limit while the gateway is still mostly idle.
   const java = isJava ? await startNode('stub', ['test/bench/stub.ts'], null) : null
-  const start = (option: string) =>
+  const start = (options: string[]) =>
     java
-      ? startGateway(['--upstream', `java:file://${java.host}:${java.port}`, option])
-      : ours(folder, { options: [option] }).start()
+      ? startGateway(['--upstream', `java:file://${java.host}:${java.port}`, ...options])
+      : ours(folder, { options }).start()
   const percents: number[] = []
   for (let round = 1; round <= rounds; round++) {
     const order = round % 2 === 1 ? [true, false] : [false, true]
-    const servers = await Promise.all(order.map((isOn) => start(`--console-traces=${isOn}`)))
+    const servers = await Promise.all(order.map((isOn) => start(isOn ? [] : OFF)))
     const costs = await Promise.all(servers.map((server) => costOf(server, workload)))
     await Promise.all(servers.map((server) => server.stop()))
     const [on, off] = [costs[order.indexOf(true)]!, costs[order.indexOf(false)]!]
-    console.log(`  round ${round}: ${on.toFixed(1)} µs with traces, ${off.toFixed(1)} without`)
+    console.log(`  round ${round}: ${on.toFixed(1)} µs with counts and traces, ${off.toFixed(1)} without`)
     percents.push(100 * (on / off - 1))
   }
   await java?.stop()
   const mean = meanOf(percents)
   const error = Math.sqrt(meanOf(percents.map((one) => (one - mean) ** 2)) / (rounds - 1))
-  console.log(`traces add ${mean.toFixed(1)} % to the CPU time, with a standard error of ${error.toFixed(1)}`)
+  console.log(
+    `counts and traces add ${mean.toFixed(1)} % to the CPU time, with a standard error of ${error.toFixed(1)}`
+  )
   return mean <= MAX_PERCENT
 }

@@ -4,7 +4,7 @@ import test from 'ava'
 import manifest from '../../package.json' with { type: 'json' }
 import { importedFiles, importedPackages, root, shipped, sources, textOf } from './sources.ts'
 
-const CORE = ['tc-core/base', 'tc-core/wire', 'tc-core/link']
+const CORE = ['tc-core/base', 'tc-core/wire', 'tc-core/counts', 'tc-core/link']
 const REPLICA = [
   ...CORE,
   'tc-core/core',
@@ -19,13 +19,20 @@ const REPLICA = [
 const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   'tc-core/base': [],
   'tc-core/wire': ['tc-core/base'],
-  'tc-core/telemetry': ['tc-core/base', 'tc-core/wire'],
-  'tc-core/link': ['tc-core/base', 'tc-core/wire'],
+  'tc-core/counts': ['tc-core/base', 'tc-core/wire'],
+  'tc-core/telemetry': ['tc-core/base', 'tc-core/wire', 'tc-core/counts'],
+  'tc-core/link': ['tc-core/base', 'tc-core/wire', 'tc-core/counts'],
   'tc-core/storage': ['tc-core/base'],
   'tc-core/core': CORE,
   'tc-core/load-control': [...CORE, 'tc-core/telemetry'],
   'tc-core/replication': ['tc-core/base', 'tc-core/storage/common/port.ts'],
-  'tc-core/history': [...CORE, 'tc-core/core', 'tc-core/replication', 'tc-core/storage/common/port.ts'],
+  'tc-core/history': [
+    ...CORE,
+    'tc-core/telemetry',
+    'tc-core/core',
+    'tc-core/replication',
+    'tc-core/storage/common/port.ts'
+  ],
   'tc-core/replica': REPLICA,
   'tc-core/cluster': [...REPLICA, 'tc-core/replica', 'tc-core/storage'],
   'tc-core/backup': [...REPLICA, 'tc-core/cluster', 'tc-core/storage'],

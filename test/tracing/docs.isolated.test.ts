@@ -10,6 +10,7 @@ import type { Automation } from '../../tc-core/cluster/automation/automation.ts'
 import { clusterFamilies } from '../../tc-core/node/cluster-metrics.ts'
 import type { ClusterNodeHealth } from '../../tc-core/node/cluster-node.ts'
 import { NodeMetrics } from '../../tc-core/replica/common/metrics.ts'
+import { CountedNames } from '../../tc-core/telemetry/counted-names.ts'
 import { memory } from '../../tc-core/telemetry/memory.ts'
 import { Attribute, EventName, SpanName } from '../../tc-core/telemetry/span-names.ts'
 
@@ -28,6 +29,7 @@ test('the docs name every metric, and no others', (t) => {
   const families = [
     ...new NodeMetrics().families('n', () => []),
     ...new GatewayMetrics().families({ connections: zero, waiting: zero, parked: zero, calls: zero }),
+    ...new CountedNames().families('n'),
     routeFamily(zero),
     registeredFamily(() => []),
     ...clusterFamilies('n', () => ({}) as ClusterNodeHealth, {} as Automation),

@@ -1,9 +1,8 @@
 // What a gateway remembers of the transactions of Java servers that it does not trace.
 import test from 'ava'
 import { Unsampled } from '../../gateway/tracing/unsampled.ts'
-import type { Client } from '../../tc-core/link/contract.ts'
 
-const xidOf = (n: number, host = '10.0.0.1') => `${host}:8091:${9867394842858844n + BigInt(n)}`
+const xidOf = (n: number) => `10.0.0.1:8091:${9867394842858844n + BigInt(n)}`
 
 test('limit: the last 65,536 ids of a server are told apart', (t) => {
   const unsampled = new Unsampled()
@@ -13,21 +12,4 @@ test('limit: the last 65,536 ids of a server are told apart', (t) => {
     [0, 1, 2, 65_535, 65_536, 65_538].filter((n) => unsampled.has(xidOf(n))),
     [2, 65_536]
   )
-})
-
-test('open transactions are found until they end, also if their XIDs end alike', (t) => {
-  const unsampled = new Unsampled()
-  const all = [xidOf(1), xidOf(1, '10.0.0.2')].map((xid) => ({
-    xid,
-    name: 'pay',
-    client: {} as Client,
-    since: 0,
-    hasOutline: false
-  }))
-  for (const begun of all) unsampled.began(begun)
-  for (const begun of all) {
-    t.is(unsampled.beginOf(begun.xid), begun)
-    unsampled.ended(begun)
-    t.is(unsampled.beginOf(begun.xid), undefined)
-  }
 })

@@ -5,6 +5,7 @@ import { DEFAULT_POLICY, DEFAULT_SNAPSHOTS } from '../../../tc-core/base/default
 import { DEFAULT_LIMITS, MAX_LOCK_PARTS } from '../../../tc-core/base/limits.ts'
 import { STORE_FORMS, storePattern } from '../../../tc-core/base/store-kinds.ts'
 import { DEFAULT_HISTORY } from '../../../tc-core/history/settings.ts'
+import { DEFAULT_NAMES, MAX_NAMES } from '../../../tc-core/telemetry/counted-names.ts'
 import { MAX_XID_BYTES } from '../../../tc-core/wire/xid.ts'
 import { type Command, hasOption, type Option } from './option.ts'
 import { ROUTES_OPTION } from './routes.ts'
@@ -387,6 +388,13 @@ const TABLE = [
     default: true,
     doc: 'Keeps recent spans in memory for the page [Traces](tracing.md) of the console. A gateway does so only if it serves the console.'
   },
+  integer(
+    'countedNames',
+    DEFAULT_NAMES,
+    0,
+    MAX_NAMES,
+    'Transaction names that a process counts separately, for the page [Traces](tracing.md) and for metrics. Further names are counted together. 0: nothing is counted.'
+  ),
   {
     key: 'traceKeep',
     type: 'string',

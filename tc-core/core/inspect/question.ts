@@ -29,6 +29,10 @@ export function readQuestion(json: string): FragmentRequest {
     case 'conflicts':
       if (!Number.isFinite(request.range)) throw new BadQuestion('the range is not a time')
       break
+    case 'counts':
+      if (![request.from, request.to, request.step].every(Number.isFinite))
+        throw new BadQuestion('the period is missing')
+      break
     case 'overview':
     case 'plan':
     case 'act':

@@ -1,14 +1,17 @@
 // Answers what operators ask a leader: from its state, without a log record, or from the history. Actions go to the fragment like any request.
+
 import type { Clock } from '../../base/runtime.ts'
 import type { Fragment } from '../../core/fragment.ts'
 import type { LeaderView, Sliced } from '../../core/inspect/leader-view.ts'
 import { answerQuestion, BadQuestion, type Live, readQuestion } from '../../core/inspect/question.ts'
+import type { LeaderCounts } from '../../history/counts/leader-counts.ts'
 import type { BeginLimit, FragmentAnswers, FragmentRequest } from '../../link/operator.ts'
 import { SliceScheduler } from './slice-scheduler.ts'
 
 /** The ended transactions of a fragment. */
 export interface History {
   list(question: Extract<FragmentRequest, { ask: 'history' }>): Promise<FragmentAnswers['history']>
+  reach?(): Promise<FragmentAnswers['counts']['reach']>
   /** Null if the transaction is not known. */
   transaction(xid: string): Promise<FragmentAnswers['transaction']['transaction']>
 }
@@ -17,6 +20,7 @@ export interface AdminQueriesOptions {
   readonly fragment: Fragment
   readonly clock: Clock
   readonly history?: History | undefined
+  readonly counts?: Pick<LeaderCounts, 'report'> | undefined
   readonly limits?: () => readonly BeginLimit[]
   /** This leader has ended. */
   readonly isOver: () => boolean
@@ -54,6 +58,11 @@ export class AdminQueries {
       case 'history':
         if (history) history.list(question).then(tell).catch(fail)
         else tell({ items: [], more: false } satisfies FragmentAnswers['history'])
+        return true
+      case 'counts':
+        Promise.all([this.#options.counts?.report(question) ?? null, history?.reach?.() ?? null])
+          .then(([counts, reach]) => tell({ counts, reach } satisfies FragmentAnswers['counts']))
+          .catch(fail)
         return true
       case 'conflicts': {
         const limits = this.#options.limits?.() ?? []

@@ -1,4 +1,5 @@
 // Leads a fragment: turns requests into steps and effects into records, and holds back all output until its record is confirmed.
+
 import { performance } from 'node:perf_hooks'
 import { Reader, Writer } from '../../base/bytes.ts'
 import { clearList } from '../../base/collections.ts'
@@ -9,6 +10,7 @@ import type { Input } from '../../core/model/inputs.ts'
 import { failure, NOT_NOW } from '../../core/step/answers.ts'
 import { Outputs, type Reply, type Send } from '../../core/step/outputs.ts'
 import { XID_TAKEN } from '../../core/transactions/tm.ts'
+import type { LeaderCounts } from '../../history/counts/leader-counts.ts'
 import type { Recorder } from '../../history/recorder.ts'
 import type { BranchCall, CallOutcome, LinkRequest, Refusal } from '../../link/contract.ts'
 import { LoadControl } from '../../load-control/load-control.ts'
@@ -50,6 +52,7 @@ export interface LeaderOptions extends Omit<ReplicaOptions, 'fragment' | 'tracin
   readonly recorder?: Recorder | undefined
   /** Answers queries about ended transactions. */
   readonly history?: History
+  readonly counts?: LeaderCounts | undefined
   /** Called after each step, when nobody is changing the state. */
   changedState(): void
   onDeposed(): void
@@ -315,6 +318,7 @@ export class Leader {
     this.#unconfirmedBytes += payload.length
     const { next: index } = this.#appender
     this.#options.recorder?.appended(index, !this.#outbox.hasEffects)
+    this.#options.counts?.appended(index, !this.#outbox.hasEffects)
     const storeCall = this.#tracing?.startStoreCall(batch.steps, index, payload.length, false)
     const start = performance.now()
     const round = this.#rounds.begin()

@@ -1,4 +1,5 @@
 // Searches the history by every field, in pages, with little time, and while it is written.
+import { mock } from 'node:test'
 import test from 'ava'
 import type { Row } from '../../../tc-core/history/catalog.ts'
 import { lineOf } from '../../../tc-core/history/lines.ts'
@@ -6,6 +7,7 @@ import { search } from '../../../tc-core/history/search.ts'
 import type { Cursor, TransactionDetail, TransactionFilter } from '../../../tc-core/link/operator.ts'
 import { compareNewest } from '../../../tc-core/link/operator-lists.ts'
 import { GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
+import { syncPacker } from '../../support/sync-packer.ts'
 import { random } from '../core/random.ts'
 import { xidOf } from './sessions.ts'
 import { HistoryWorld } from './world.ts'
@@ -54,13 +56,29 @@ test('a row also finds the transactions that failed to lock it', async (t) => {
   t.deepEqual(counts, [1, 1, 0, 0])
 })
 
-test('a search for an XID that runs out of time does not say that the transaction is unknown', async (t) => {
-  const world = new HistoryWorld(1)
+test('a look-up by XID reads only the segment of its time, also if the transaction is not there', async (t) => {
+  const unpack = mock.fn(syncPacker.unpack)
+  const world = new HistoryWorld(1, { packer: { ...syncPacker, unpack } })
+  const times: number[] = []
   for (let segment = 0; segment < 7; segment++) {
-    world.end(0, 1)
+    times.push(world.replicas[0]!.machine.now())
+    world.end(0, 1, { begun: times[segment]! })
     await world.pass(20_000)
   }
-  const xid = world.expected[0]!
+  t.truthy(await world.answer(world.recorder.transaction(world.expected[2]!)))
+  t.is(await world.answer(world.recorder.transaction(xidOf(99, times[2]!))), null)
+  t.is(unpack.mock.callCount(), 2)
+})
+
+test('a search for an XID that runs out of time does not say that the transaction is unknown', async (t) => {
+  const world = new HistoryWorld(1)
+  const begun = world.replicas[0]!.machine.now()
+  for (let segment = 0; segment < 7; segment++) {
+    world.end(0, 1, { begun: begun + segment })
+    world.end(0, 1, { begun })
+    await world.pass(20_000)
+  }
+  const xid = world.expected[3]!
   t.like(await world.answer(world.recorder.transaction(xid)), { xid })
 
   // The first read of the store takes all the time that a search has.

@@ -1,0 +1,106 @@
+// Counts every transaction that a leader ends. This is on the path of each transaction, so it usually allocates nothing.
+
+import type { Logger } from '../../base/logger.ts'
+import type { Clock } from '../../base/runtime.ts'
+import { withDeadline } from '../../base/timing.ts'
+import type { Branch, Session } from '../../core/model/global-session.ts'
+import { MemoryCounts } from '../../counts/memory-counts.ts'
+import type { CountQuery, CountReport } from '../../counts/report.ts'
+import { addService, countIn, outcomeOf, type Tally } from '../../counts/tally.ts'
+import type { Storage } from '../../storage/common/port.ts'
+import { type CountedNames, noteLongest } from '../../telemetry/counted-names.ts'
+import { SLOW_MS } from '../../telemetry/sampling.ts'
+import { MAX_NAME, shortened } from '../../telemetry/trace-head.ts'
+import { parseClientId } from '../../wire/client-id.ts'
+import { BranchType, GlobalStatus } from '../../wire/messages/codes.ts'
+import type { ExampleOf } from '../fragment-history.ts'
+import type { Log } from '../recorder.ts'
+import type { HistorySettings } from '../settings.ts'
+import { StoredCounts } from './stored-counts.ts'
+
+export interface LeaderCountsOptions {
+  /** Without a history, the counts stay in memory. */
+  readonly historySettings?: HistorySettings | undefined
+  readonly fragment: number
+  readonly storage: Pick<Storage, 'lane'>
+  readonly clock: Clock
+  readonly logger: Logger
+}
+
+const NO_BRANCHES: readonly Branch[] = []
+const MAX_CLIENTS = 2_000
+
+export class LeaderCounts {
+  readonly #counts: StoredCounts | MemoryCounts
+  readonly #stored: StoredCounts | undefined
+  readonly #clock: Clock
+  #finished: Promise<void> | undefined
+  readonly #names: CountedNames
+  /** By client id. */
+  readonly #applications = new Map<string, string>()
+
+  constructor(names: CountedNames, log: Log, options: LeaderCountsOptions) {
+    const { historySettings: settings, storage, fragment, clock } = options
+    this.#names = names
+    this.#clock = clock
+    this.#stored = settings && new StoredCounts({ ...options, settings, log, lane: storage.lane(String(fragment)) })
+    this.#counts = this.#stored ?? new MemoryCounts(clock)
+  }
+
+  report(query: CountQuery): Promise<CountReport> {
+    return this.#counts.report(query)
+  }
+
+  /** See Recorder.appended. */
+  appended(index: number, isAll: boolean): void {
+    this.#stored?.appended(index, isAll)
+  }
+
+  /** The leader is about to end in order: begins to write its last counts. */
+  finish(): void {
+    this.#finished ??= this.#stored?.finish()
+  }
+
+  /** Waits for the last counts, at most `ms`. */
+  async close(ms: number): Promise<void> {
+    this.finish()
+    if (this.#finished) await withDeadline(this.#clock, ms, this.#finished)
+    this.#stored?.close()
+  }
+
+  ended(session: Session, status: number): ExampleOf {
+    const now = this.#clock.now()
+    const { applicationId, transactionName, beginTime, xid, branches, notes } = session
+    const ms = Math.max(0, durationOf(session, status, now))
+    const series = this.#names.count(applicationId, transactionName, outcomeOf(status), ms, now)
+    const tally = this.#counts.tallyOf(series, now)
+    this.#addServices(tally, branches)
+    if (notes?.done) this.#addServices(tally, notes.done)
+    if (!countIn(tally, ms, beginTime, xid) || ms < SLOW_MS) return null
+    return noteLongest(series, ms) ? 'hour' : 'minute'
+  }
+
+  #addServices(tally: Tally, branches: readonly Branch[]): void {
+    for (const { clientId } of branches) {
+      let application = this.#applications.get(clientId)
+      if (application === undefined) {
+        if (this.#applications.size >= MAX_CLIENTS) this.#applications.clear()
+        application = shortened(parseClientId(clientId).applicationId, MAX_NAME)
+        this.#applications.set(clientId, application)
+      }
+      addService(tally, application)
+    }
+  }
+}
+
+/** The caller of a commit does not wait for AT branches, which only delete their undo logs. */
+function durationOf({ beginTime, branches, notes }: Session, status: number, now: number): number {
+  if (status !== GlobalStatus.Committed || !notes?.decidedAt) return now - beginTime
+  return Math.max(notes.decidedAt - beginTime, awaitedUntil(branches), awaitedUntil(notes.done ?? NO_BRANCHES))
+}
+
+function awaitedUntil(branches: readonly Branch[]): number {
+  let last = 0
+  for (const { branchType, until } of branches) if (branchType !== BranchType.AT && until > last) last = until
+  return last
+}

@@ -1,0 +1,176 @@
+// Writes the counts of a leader to the store every few seconds, beside the log. It writes only transactions whose end
+// is in the log, because the next leader ends and counts all others.
+import type { Logger } from '../../base/logger.ts'
+import type { Clock } from '../../base/runtime.ts'
+import { Batch } from '../../counts/batch.ts'
+import { type CountQuery, type CountReport, reportOf } from '../../counts/report.ts'
+import type { Key, Tally } from '../../counts/tally.ts'
+import { Abandoned, type SlotOptions } from '../../replication/slot.ts'
+import type { Lane } from '../../storage/common/port.ts'
+import type { Log } from '../recorder.ts'
+import { Segments } from '../segments.ts'
+import type { HistorySettings } from '../settings.ts'
+import { Pages } from './pages.ts'
+
+/** A killed process loses the counts of about this time (ms). */
+const WRITE_MS = 3_000
+/** The pause before another attempt, and before a look at whether the log has confirmed a batch (ms). */
+const PAUSE_MS = 100
+/** How long a leader that has handed over tries to write its last counts (ms). */
+const LAST_WRITE_MS = 3_000
+/** Batches that wait for the store. While a write hangs, each has a minute. */
+const MAX_WAITING = 60
+const MAX_QUERIES = 20
+const UNSENT = Number.POSITIVE_INFINITY
+
+export interface StoredCountsOptions {
+  readonly log: Log
+  readonly lane: Lane
+  readonly fragment: number
+  readonly settings: HistorySettings
+  readonly clock: Clock
+  readonly logger: Logger
+}
+
+interface Waiting {
+  readonly batch: Batch
+  /** Its transactions ended in this record or before. */
+  index: number
+}
+
+export class StoredCounts {
+  readonly #options: StoredCountsOptions
+  readonly #slot: SlotOptions
+  readonly #segments: Segments
+  readonly #pages: Pages
+  #waiting: Waiting[] = []
+  /** The last of them, while it takes further transactions. */
+  #open: Waiting | null = null
+  #work: Promise<unknown> = Promise.resolve()
+  #queries = 0
+  #isFound = false
+  #isWriting = false
+  #hasFailed = false
+  /** The last record that was sent to the store, and the one when the last segment was written. */
+  #sent = 0
+  #sentBefore = UNSENT
+  /** Until then, the last counts are written although the lead has ended (steady ms). */
+  #lastUntil = Number.NEGATIVE_INFINITY
+
+  constructor(options: StoredCountsOptions) {
+    const { log, lane, settings, clock } = (this.#options = options)
+    this.#slot = {
+      lane,
+      sleep: () => (log.abandoned() ? clock.sleep(PAUSE_MS) : log.sleep(5 * PAUSE_MS)),
+      // The log and the history report a store that fails.
+      onTrouble: () => {},
+      abandoned: () => log.abandoned() && clock.steady() >= this.#lastUntil
+    }
+    this.#segments = new Segments(this.#slot, log.keys, settings.packer, 'counts')
+    this.#pages = new Pages(this.#segments, settings, clock)
+  }
+
+  /** Where a transaction that ends now is counted. */
+  tallyOf(key: Key, now: number): Tally {
+    if (!this.#open?.batch.covers(now)) {
+      this.#open = { batch: new Batch(now), index: UNSENT }
+      if (this.#waiting.push(this.#open) > MAX_WAITING) this.#waiting.shift()
+      if (!this.#isWriting) void this.#keepWriting()
+    }
+    this.#open.index = UNSENT
+    return this.#open.batch.tallyOf(key)
+  }
+
+  /** See Recorder.appended. */
+  appended(index: number, isAll: boolean): void {
+    this.#sent = index
+    if (isAll) for (const one of this.#waiting) if (one.index === UNSENT) one.index = index
+  }
+
+  async #keepWriting(): Promise<void> {
+    const { log } = this.#options
+    this.#isWriting = true
+    while (this.#waiting.length > 0) {
+      await log.sleep(WRITE_MS)
+      const due = [...this.#waiting]
+      this.#open = null
+      while (!log.abandoned() && due.some(({ index }) => index > log.position.index)) await log.sleep(PAUSE_MS)
+      if (log.abandoned()) return
+      await this.#inTurn(async () => {
+        // See Segments.sweep.
+        if (!log.abandoned() && log.position.index > this.#sentBefore) await this.#segments.sweep()
+        await this.#write(due)
+        if (!log.abandoned()) await this.#pages.fold()
+        this.#sentBefore = this.#sent
+      }).catch((error) => this.#failed(error))
+    }
+    this.#isWriting = false
+  }
+
+  /** Writes what the log has confirmed. Call it while this node leads; the next leader need not wait for it. */
+  async finish(): Promise<void> {
+    const { log, clock } = this.#options
+    const due = this.#waiting.filter(({ index }) => index <= log.position.index)
+    if (due.length === 0 || log.abandoned()) return
+    this.#open = null
+    this.#lastUntil = clock.steady() + LAST_WRITE_MS
+    await this.#inTurn(() => this.#write(due)).catch((error) => this.#failed(error))
+  }
+
+  /** The process closes its store. */
+  close(): void {
+    this.#lastUntil = Number.NEGATIVE_INFINITY
+  }
+
+  async #write(due: readonly Waiting[]): Promise<void> {
+    for (const one of due.filter((one) => this.#waiting.includes(one))) {
+      const { line, at } = one.batch
+      while (!(await this.#pages.add(line, `${one.index} ${at}`))) {
+        await this.#options.clock.sleep(PAUSE_MS)
+        if (this.#slot.abandoned()) throw new Abandoned()
+      }
+      this.#waiting = this.#waiting.filter((other) => other !== one)
+    }
+  }
+
+  #failed(error: unknown): void {
+    if (error instanceof Abandoned || this.#hasFailed) return
+    this.#hasFailed = true
+    const { logger, fragment } = this.#options
+    logger.error({ fragment, err: error }, 'the counts of transactions cannot be written')
+  }
+
+  /** Reads and writes take turns, so that a query sees each batch once: in memory, or in the store. */
+  #inTurn<T>(job: () => Promise<T>): Promise<T> {
+    const result = this.#work.then(async () => {
+      if (this.#slot.abandoned()) throw new Abandoned('its leader has changed: try again')
+      if (!this.#isFound) await this.#segments.find()
+      this.#isFound = true
+      return job()
+    })
+    this.#work = result.catch(() => {})
+    return result
+  }
+
+  async report(query: CountQuery): Promise<CountReport> {
+    if (this.#queries >= MAX_QUERIES) throw new Error('too many questions at the same time: try again')
+    this.#queries++
+    try {
+      const lines = await this.#inTurn(() => this.#linesOf(query))
+      const { since, minutesSince } = this.#pages.reach
+      const first = since ?? this.#waiting[0]?.batch.at ?? null
+      return { ...(await reportOf(lines, query, this.#options.clock)), since: first, minutesSince, inMemory: false }
+    } finally {
+      this.#queries--
+    }
+  }
+
+  async #linesOf(query: CountQuery): Promise<string[]> {
+    const segments = this.#segments
+    // The previous leader writes its last counts after it has handed over.
+    if ((await segments.read([segments.newest + 1]))[0]) await segments.find()
+    const stored = await this.#pages.linesOf(query)
+    if (!stored) throw new Error('the store does not have the newest counts yet: try again')
+    return [...stored, ...this.#waiting.map(({ batch }) => batch.line)]
+  }
+}

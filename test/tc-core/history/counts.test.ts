@@ -1,0 +1,172 @@
+// The counts of a fragment on virtual time: through changes of leader, a failing store, and more than a week.
+import test from 'ava'
+import { DAY_MS, HOUR_MS, MINUTE_MS, percentileOf, startOf } from '../../../tc-core/counts/tally.ts'
+import { LeaderCounts } from '../../../tc-core/history/counts/leader-counts.ts'
+import { DEFAULT_HISTORY, HistorySettings } from '../../../tc-core/history/settings.ts'
+import { CountedNames } from '../../../tc-core/telemetry/counted-names.ts'
+import { GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
+import { NORMAL } from '../../sim/kv.ts'
+import { syncPacker } from '../../support/sync-packer.ts'
+import { session } from './sessions.ts'
+import { HistoryWorld, KEYS } from './world.ts'
+
+function fragment(seed = 1, bytes = DEFAULT_HISTORY.bytes) {
+  const world = new HistoryWorld(seed)
+  const clock = world.replicas[0]!.machine
+  const historySettings = HistorySettings.of({ days: 30, bytes, fragments: 1, packer: syncPacker })
+  const write = (_: object, text: string) => void world.lines.push(text)
+  const logger = { debug: write, info: write, warn: write, error: write }
+  const read: string[] = []
+  const storage = {
+    lane(name: string) {
+      const lane = world.kv.storage(clock).lane(name)
+      const getMany = lane.getMany.bind(lane)
+      return Object.assign(lane, {
+        getMany: (keys: readonly string[]) => {
+          read.push(...keys)
+          return getMany(keys)
+        }
+      })
+    }
+  }
+  const answer = async <T>(promise: Promise<T>) => {
+    let isOver = false
+    void promise.finally(() => (isOver = true)).catch(() => {})
+    while (!isOver) await world.pass(100)
+    return promise
+  }
+  let index = 0
+  const lead = () => {
+    let isOver = false
+    const log = { keys: KEYS, position: { index }, sleep: (ms: number) => clock.sleep(ms), abandoned: () => isOver }
+    const counts = new LeaderCounts(new CountedNames(), log, { historySettings, fragment: 0, storage, clock, logger })
+    const report = (step = HOUR_MS, from = 0) => answer(counts.report({ from, to: clock.now() + step, step }))
+    return {
+      report,
+      total: async (step?: number, from?: number) =>
+        (await report(step, from)).names.reduce((sum, { count }) => sum + count, 0),
+      end(ms = 10, isConfirmed = true) {
+        const example = counts.ended(
+          session({ n: ++index, begun: clock.now() - ms, name: 'pay' }),
+          GlobalStatus.Rollbacked
+        )
+        counts.appended(index, true)
+        if (isConfirmed) log.position.index = index
+        return example
+      },
+      kill: () => void (isOver = true),
+      handOver() {
+        counts.finish()
+        isOver = true
+      }
+    }
+  }
+  const stored = () => [...world.kv.values].filter(([key, value]) => key.includes(':n:') && value.length > 1)
+  return { world, clock, lead, read, stored }
+}
+
+test('counts are exact far above the rate of the history, and percentiles are within 10 %', async (t) => {
+  const { world, lead } = fragment()
+  const leader = lead()
+  const durations = Array.from({ length: 10_000 }, () => Math.round(10 ** (world.r.next() * 5)))
+  const examples = durations.map((ms) => leader.end(ms)).filter(Boolean)
+  t.true(examples.length < 100)
+  t.is(leader.end(200_000), 'hour', 'the history is told to keep the slowest')
+  leader.handOver()
+  await world.pass(1_000)
+  const { names, examples: slowest } = await lead().report()
+  t.like(names, [{ outcome: 'rolled-back', count: 10_001 }])
+  t.is(slowest[0]!.ms, 200_000)
+  durations.sort((a, b) => a - b)
+  for (const share of [0.1, 0.5, 0.9, 0.99])
+    t.true(Math.abs(percentileOf(names, share) / durations[share * 10_000]! - 1) < 0.1, `${share}`)
+})
+
+test('a kill loses only the last seconds, and an end that is not in the log is never written', async (t) => {
+  const { world, lead } = fragment()
+  const first = lead()
+  first.end()
+  await world.pass(4_000)
+  first.end()
+  first.kill()
+  const second = lead()
+  second.end(10, false)
+  await world.pass(10_000)
+  second.handOver()
+  await world.pass(10_000)
+  t.is(await lead().total(), 1)
+})
+
+for (const seed of [1, 2, 3]) {
+  test(`nothing is lost or repeated while leaders hand over and the store loses answers, seed ${seed}`, async (t) => {
+    const { world, lead } = fragment(seed)
+    world.kv.conditions = { lost: 0.05, applied: 0.05, late: 0.05, slow: 5, silent: false }
+    let leader = lead()
+    for (let i = 0; i < 300; i++) {
+      leader.end()
+      if (world.r.next() < 0.1) {
+        leader.handOver()
+        leader = lead()
+      }
+      await world.pass(world.r.below(20_000))
+    }
+    world.kv.conditions = NORMAL
+    await world.pass(20_000)
+    t.deepEqual([await leader.total(HOUR_MS), await leader.total(MINUTE_MS), world.lines], [300, 300, []])
+  })
+}
+
+test('a week is read from a few segments, and older counts are deleted', async (t) => {
+  const { world, clock, lead, read, stored } = fragment()
+  const leader = lead()
+  const ends: number[] = []
+  for (let i = 0; i < 11 * 24; i++) {
+    ends.push(clock.now())
+    leader.end()
+    await world.pass(HOUR_MS)
+  }
+  const from = startOf(clock.now() - 7 * DAY_MS, HOUR_MS)
+  const expected = ends.filter((at) => at >= from).length
+  read.length = 0
+  t.is(await leader.total(HOUR_MS, from), expected)
+  t.true(read.length <= 8 + 24 + 1, `${read.length} segments`)
+  t.is(await leader.total(MINUTE_MS, from), expected)
+  t.true((await leader.total()) <= 9 * 24)
+  t.true(stored().length < 8 * 24 + 80, `${stored().length} segments`)
+})
+
+test('limit: without space, the oldest minutes go and their hours stay', async (t) => {
+  const { world, lead } = fragment(1, 4_000)
+  const leader = lead()
+  for (let i = 0; i < 30; i++) {
+    leader.end()
+    await world.pass(HOUR_MS)
+  }
+  const { since, minutesSince } = await leader.report()
+  t.true(minutesSince > since! + 10 * HOUR_MS)
+  t.true((await leader.total(MINUTE_MS)) < 20)
+  t.is(await leader.total(), 30)
+})
+
+test('without a history, a leader counts in memory and says so', async (t) => {
+  const { world, clock, lead, stored } = fragment(1, 0)
+  const [since, leader] = [clock.now(), lead()]
+  for (let i = 0; i < 5; i++) {
+    leader.end()
+    await world.pass(20 * MINUTE_MS)
+  }
+  for (const step of [MINUTE_MS, HOUR_MS])
+    t.like(await leader.report(step), { since, inMemory: true, names: [{ count: 5 }] })
+  t.deepEqual(stored(), [])
+})
+
+test('limit: an application with an id in each name leaves places for others, and gives its own back', (t) => {
+  const names = new CountedNames(100)
+  const count = (application: string, name: string, now = 0) => names.count(application, name, 'committed', 1, now)
+  const all = Array.from({ length: 1_000 }, (_, i) => count('careless', `order-${i}`))
+  t.is(new Set(all).size, 81)
+  t.like(all.at(-1), { name: '(other)', total: 920 })
+  t.is(count('shop', 'checkout').name, 'checkout')
+  t.is(count('careless', 'mended', HOUR_MS).name, '(other)')
+  t.is(count('careless', 'mended', 2 * HOUR_MS).name, 'mended')
+})
