@@ -31,7 +31,7 @@ export async function brokenLogin(
     let isBroken = false
     way.connections++
     sockets.add(near)
-    near.on('error', () => {}).on('close', () => void (sockets.delete(near), far.destroy()))
+    near.on('error', () => {}).on('close', () => sockets.delete(near) && far.destroy())
     far.on('error', () => {}).on('close', () => isBroken || near.end())
     near.on('data', (bytes) => {
       isAsked = true
@@ -63,6 +63,9 @@ export async function brokenLogin(
       for (const socket of sockets) socket.destroy()
     }
   }
-  t.teardown(() => void (server.close(), way.cut()))
+  t.teardown(() => {
+    server.close()
+    way.cut()
+  })
   return way
 }

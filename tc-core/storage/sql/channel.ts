@@ -1,10 +1,12 @@
 // One connection to the server that accepts writes, and the calls that wait for it. After any failure it is destroyed, so that the next call resolves the
 // name again. A statement is never cancelled: PostgreSQL would then show a commit that its standby does not have.
+
 import { Socket } from 'node:net'
 import { systemRuntime } from '../../base/runtime.ts'
 import { withDeadline } from '../../base/timing.ts'
 import { StorageError } from '../common/port.ts'
 import type { Connection, Dialect } from './dialect.ts'
+import type { Logins } from './logins.ts'
 import type { Server, SqlAddress } from './url.ts'
 
 const CONNECT_MS = 5_000
@@ -24,6 +26,7 @@ export class Channel {
   server: Server
   readonly #dialect: Dialect
   readonly #address: SqlAddress
+  readonly #logins: Logins
   #socket: Socket | null = null
   #connection: Connection | null = null
   #queue: Promise<unknown> = Promise.resolve()
@@ -32,7 +35,8 @@ export class Channel {
   #connectedAt = 0
   #isClosed = false
 
-  constructor(dialect: Dialect, address: SqlAddress) {
+  constructor(dialect: Dialect, address: SqlAddress, logins: Logins) {
+    this.#logins = logins
     this.#dialect = dialect
     this.#address = address
     this.server = address.servers[0]!
@@ -50,7 +54,8 @@ export class Channel {
 
   async #run<T>(work: (connection: Connection) => Promise<T>, ms = this.#callMs): Promise<T> {
     try {
-      if (!this.#connection || this.#socket!.destroyed) this.#connection = await this.#connect()
+      if (!this.#connection || this.#socket!.destroyed)
+        this.#connection = await this.#logins.attempt(() => this.#connect())
       const result = await withDeadline(systemRuntime, ms, work(this.#connection), () => {
         this.#callMs = Math.min(2 * ms, MAX_CALL_MS)
         throw new Error(`the database did not answer within ${ms} ms`)

@@ -1,7 +1,9 @@
 // The SQL store on MySQL and MariaDB. It avoids INSERT IGNORE, which cuts values, and the row count of ON DUPLICATE KEY, which depends on the driver.
+import { once } from 'node:events'
 import type { Connection as Client, QueryError, ResultSetHeader } from 'mysql2/promise'
 import { readTlsFiles } from '../common/tls-files.ts'
 import { type Connection, type Dialect, missingDriver, type Row, SetupError, TABLE } from './dialect.ts'
+import { offersTls } from './mysql-greeting.ts'
 
 /** Keys are binary, because collations take `Prod` and `prod` for the same. */
 const CREATE = `CREATE TABLE IF NOT EXISTS ${TABLE} (k VARBINARY(255) PRIMARY KEY, v MEDIUMBLOB NOT NULL) ENGINE=InnoDB`
@@ -25,7 +27,7 @@ const MISTAKES = [1045, 1049, 1130, 1251, 1698, 1820, 1862, 3159, 1665, NO_LOGIN
 const hex = (value: string | Buffer) => `x'${(typeof value === 'string' ? Buffer.from(value) : value).toString('hex')}'`
 
 export async function mysql(): Promise<Dialect> {
-  const { createConnection } = await import('mysql2/promise').catch(missingDriver('mysql2'))
+  const { default: driver } = await import('mysql2').catch(missingDriver('mysql2'))
   return {
     port: 3306,
     async connect(socket, { host, port }, { user, password, database, tlsMode, tlsFiles }, isEncrypted) {
@@ -33,20 +35,18 @@ export async function mysql(): Promise<Dialect> {
       // For an IP address, the driver gives TLS no name, and the certificate would be compared with `localhost`.
       Object.assign(stream, { _host: host })
       const checks = { rejectUnauthorized: tlsMode.startsWith('verify'), verifyIdentity: tlsMode === 'verify-full' }
-      const tls = isEncrypted && { ssl: { ...readTlsFiles(tlsFiles), ...checks } }
-      const client = await createConnection({
-        stream,
-        host,
-        user,
-        password: password || process.env.MYSQL_PWD || '',
-        database,
-        ...tls
-      }).catch((error: QueryError) => {
+      const usesTls = isEncrypted && (tlsMode !== 'prefer' || (await offersTls(stream)))
+      const tls = usesTls && { ssl: { ...readTlsFiles(tlsFiles), ...checks } }
+      const login = { user, password: password || process.env.MYSQL_PWD || '', database }
+      // A failed login can emit several errors, and mysql2/promise listens only for the first.
+      const core = driver.createConnection({ stream, host, ...login, ...tls }).on('error', () => {})
+      stream.resume()
+      await once(core, 'connect').catch((error: QueryError) => {
         if (error.errno === NO_LOGIN_PLUGIN)
           error.message = `the user ${user} does not exist, or cannot log in: ${error.message}`
         throw error
       })
-      client.on('error', () => {})
+      const client = core.promise()
       await client.query(
         "SET SESSION autocommit = 1, sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION', sql_select_limit = 1000000, innodb_lock_wait_timeout = 1, lock_wait_timeout = 1"
       )

@@ -2,6 +2,7 @@
 
 import { formatAddress } from '../../base/address.ts'
 import { SeataError } from '../../base/errors.ts'
+import { systemRuntime } from '../../base/runtime.ts'
 import { withoutLogin } from '../../base/secrets.ts'
 import { type Kind, LaneQueue } from '../common/lane-queue.ts'
 import { checkSize, chunked, type Lane, type Storage, type StoreMember, StoreUnavailable } from '../common/port.ts'
@@ -9,6 +10,7 @@ import { Appends, MAX_BYTES } from './appends.ts'
 import { Channel, refuseReadOnly } from './channel.ts'
 import { ConfirmedKeys, confirmVisible } from './confirmed.ts'
 import { type Dialect, type Settings, SetupError, type Write } from './dialect.ts'
+import { Logins } from './logins.ts'
 import { mysql } from './mysql.ts'
 import { postgres } from './postgres.ts'
 import { parseSqlUrl, type SqlAddress } from './url.ts'
@@ -38,14 +40,16 @@ export async function openSql(kind: 'mysql' | 'postgres', url: string, signal?: 
   } catch (error) {
     await close()
     const { message, cause } = error as Error & { cause: Error }
-    const fault = dialect.kindOf(cause)
-    if (fault === 'privilege')
+    if (dialect.kindOf(cause) === 'privilege')
       throw failure(`${message}. "fastify-seata store-sql ${kind}" prints the table and the privileges that are needed`)
-    const isFinal = fault !== null || cause instanceof SetupError || message.includes('certificate')
-    throw failure(message, isFinal ? undefined : new StoreUnavailable(message))
+    throw failure(message, needsPerson(dialect, cause) ? undefined : new StoreUnavailable(message))
   } finally {
     signal?.removeEventListener('abort', close)
   }
+}
+
+function needsPerson(dialect: Dialect, error: Error): boolean {
+  return dialect.kindOf(error) !== null || error instanceof SetupError || error.message.includes('certificate')
 }
 
 class SqlStorage implements Storage {
@@ -60,7 +64,8 @@ class SqlStorage implements Storage {
   #settings: Settings = { unsafe: [], hasStandby: true }
 
   constructor(dialect: Dialect, address: SqlAddress) {
-    const channel = () => new Channel(dialect, address)
+    const logins = new Logins(systemRuntime, (error) => needsPerson(dialect, error))
+    const channel = () => new Channel(dialect, address, logins)
     this.url = address.shown
     this.linearizableReads = address.linearizableReads
     this.#channels = { appends: channel(), writes: channel(), reads: channel() }
@@ -73,6 +78,7 @@ class SqlStorage implements Storage {
       await connection.prepare()
       await confirmVisible(connection)
       await connection.delete([''])
+      this.#settings = await connection.settings()
     }, PREPARE_MS)
   }
 

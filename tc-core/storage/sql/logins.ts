@@ -1,0 +1,34 @@
+// Slows down logins that only a person can repair. Servers count them, and lock the account or the whole host.
+import type { Clock } from '../../base/runtime.ts'
+import { backoff } from '../../base/timing.ts'
+
+const FIRST_PAUSE_MS = 500
+const MAX_PAUSE_MS = 5_000
+
+/** Shared by the connections of a store. */
+export class Logins {
+  readonly #clock: Pick<Clock, 'steady'>
+  readonly #needsPerson: (error: Error) => boolean
+  #refusal: { readonly error: Error; readonly count: number; readonly until: number } | null = null
+
+  constructor(clock: Pick<Clock, 'steady'>, needsPerson: (error: Error) => boolean) {
+    this.#clock = clock
+    this.#needsPerson = needsPerson
+  }
+
+  /** During a pause, this rejects with the last refusal, and does not call `login`. */
+  async attempt<T>(login: () => Promise<T>): Promise<T> {
+    const last = this.#refusal
+    if (last && this.#clock.steady() < last.until) throw last.error
+    try {
+      const connection = await login()
+      this.#refusal = null
+      return connection
+    } catch (error) {
+      const count = (last?.count ?? 0) + 1
+      const until = this.#clock.steady() + backoff(count, FIRST_PAUSE_MS, MAX_PAUSE_MS)
+      if (this.#needsPerson(error as Error)) this.#refusal = { error: error as Error, count, until }
+      throw error
+    }
+  }
+}
