@@ -62,7 +62,7 @@ export class GroupAssignments {
     const isFirst = this.#self === null
     this.#self = gateway
     await this.#changeUntilKnown({ kind: 'gateway-started', gateway })
-    if (isFirst && !this.#isClosed) this.#stopReading = every(runtime, READ_MS, () => void this.#read())
+    if (isFirst && !this.#isClosed) this.#stopReading = every(runtime, READ_MS, () => this.#read())
   }
 
   /** Reads the record, because an update may have been missed. It also registers this gateway again, in case a move has removed it as dead. */

@@ -134,10 +134,9 @@ export class GroupMoves {
   }
 
   /** A gateway that does not hear it has others to ask, or learns it from the next transaction. */
-  #tell(): void {
+  async #tell(): Promise<void> {
     const news = this.#options.upstreams.resources.takeNews()
-    if (!news) return
-    for (const other of this.#others) void other.tell(news).catch(() => {})
+    if (news) await Promise.allSettled(this.#others.map((other) => other.tell(news)))
   }
 
   /** This gateway sends nothing any more, so nobody has to ask it before a move. */

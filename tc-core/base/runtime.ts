@@ -120,12 +120,20 @@ export const systemRuntime: Runtime = {
   }
 }
 
-/** Calls `then` every `ms`. Returns a function that stops it. */
-export function every(clock: Clock, ms: number, then: () => void): () => void {
+/**
+ * Calls `then` every `ms`. If it returns a promise, rounds are skipped until that has settled, so that slow work does
+ * not pile up. Returns a function that stops it.
+ */
+export function every(clock: Clock, ms: number, then: () => unknown): () => void {
   let stop = clock.timer(ms, tick)
+  let isRunning = false
   function tick(): void {
     stop = clock.timer(ms, tick)
-    then()
+    if (isRunning) return
+    const round = then()
+    if (!(round instanceof Promise)) return
+    isRunning = true
+    void round.finally(() => (isRunning = false))
   }
   return () => stop()
 }

@@ -20,20 +20,15 @@ const isQuestion = (number: number) => number % 2 === 0
 
 /** Answers questions until the returned function is called. */
 export function answerProbes(lane: Lane, key: string, clock: Clock): () => void {
-  let isLooking = false
   const look = async () => {
-    if (isLooking) return
-    isLooking = true
     try {
       const number = await read(lane, key)
       if (isQuestion(number)) await lane.set(key, Buffer.from(`${number + 1}`))
     } catch {
       // While the store fails, nobody can ask or read an answer. The next look is soon enough.
-    } finally {
-      isLooking = false
     }
   }
-  return every(clock, POLL_INTERVAL_MS, () => void look())
+  return every(clock, POLL_INTERVAL_MS, look)
 }
 
 /** Asks, unless a question is open. Resolves with the number of the open question: a new number means that the previous question was answered. */

@@ -1,7 +1,9 @@
 // Asks for a login on all HTTP routes of this process, and refuses what the role of the caller does not allow.
 
+import { finished } from 'node:stream'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { Audit } from '../../../tc-core/base/audit.ts'
+import { every, systemRuntime } from '../../../tc-core/base/runtime.ts'
 import { type Caller, PAGE_HEADER, ROLES, SERVICE, setCaller } from '../../http/caller.ts'
 import { refusedRequest, routeOf } from '../../http/route-name.ts'
 import { type Need, needOf, type Openable } from '../../http/route-options.ts'
@@ -68,10 +70,11 @@ export class HttpAccess {
   #watch(reply: FastifyReply, { name, role }: Caller, identify: () => Promise<Identity | null>): void {
     // A signature is only valid for a minute, but the key stays.
     if (name === '') return
-    const timer = setInterval(async () => {
+    const stop = every(systemRuntime, RECHECK_MS, async () => {
       if ((await identify())?.role !== role) reply.raw.destroy()
-    }, RECHECK_MS).unref()
-    reply.raw.once('close', () => clearInterval(timer))
+    })
+    // The caller may have left while the login was checked.
+    finished(reply.raw, stop)
   }
 }
 

@@ -62,7 +62,7 @@ export class LayoutWatch {
 
   start(): void {
     void this.#poll(this.#log.readOn())
-    this.#cancel = every(this.#options.clock, POLL_INTERVAL_MS, () => void this.#poll(this.#log.readOn()))
+    this.#cancel = every(this.#options.clock, POLL_INTERVAL_MS, () => this.#poll(this.#log.readOn()))
   }
 
   stop(): void {
