@@ -9,6 +9,9 @@ type Accept = (stream: ByteStream) => void
 export function connectingInProcess(runtime: Runtime): Runtime {
   /** By `host:port`. */
   const servers = new Map<string, Accept>()
+  // The dot lets every version tell it from the application in a client id.
+  const process = `process.${BigInt.asUintN(40, runtime.id()).toString(16)}`
+  let connections = 0
   return {
     ...runtime,
     connect(address) {
@@ -16,6 +19,7 @@ export function connectingInProcess(runtime: Runtime): Runtime {
       const accept = servers.get(name)
       if (!accept) return runtime.connect(address)
       const [near, far] = pair(runtime)
+      far.origin = { ip: process, port: ++connections }
       runtime.defer(() => {
         if (near.isClosed) return
         if (servers.get(name) !== accept) return near.destroy()
@@ -47,6 +51,14 @@ export function isInProcess(stream: ByteStream): boolean {
   return stream instanceof End
 }
 
+/**
+ * What takes the place of the address in the id of a client in this process; undefined for a socket. Its real address
+ * is the same in all replicas of an app, and phase two has to tell them apart.
+ */
+export function originOf(stream: ByteStream): End['origin'] {
+  return stream instanceof End ? stream.origin : undefined
+}
+
 function pair(clock: Clock): [End, End] {
   const near = new End(clock)
   const far = new End(clock)
@@ -61,6 +73,7 @@ type Listener = (value?: never) => void
 class End implements ByteStream {
   readonly remoteAddress = '127.0.0.1'
   readonly remotePort = 0
+  origin: { readonly ip: string; readonly port: number } | undefined
   other!: End
   isClosed = false
   readonly #clock: Clock

@@ -5,6 +5,8 @@ import type { BranchCall } from './contract.ts'
 
 export interface Rm {
   readonly clientId: string
+  /** For a node: its link to the gateway that has the connection. */
+  readonly gateway?: unknown
   /** Changed only by RmSearch. */
   readonly resources: ResourceList
   /** The connection can take a call now. */
@@ -18,7 +20,10 @@ export function earlierResourcesOf(clientId: string): string {
 }
 
 export class RmSearch<T extends Rm> {
-  /** After a client has reconnected, several connections have the same client id. The last one counts. */
+  /**
+   * After a client has reconnected, several connections have the same client id. The last one at each gateway counts:
+   * at two gateways, a loopback address may mean two clients.
+   */
   readonly #byClientId = new Map<string, T[]>()
   readonly #byResource = new Map<string, Ring<T>>()
   /** Keys: the application alone, and the application with its IP address. */
@@ -89,10 +94,10 @@ export class RmSearch<T extends Rm> {
   }
 
   #find(clientId: string, resourceId: string, anyApplication: boolean): T | undefined {
-    const serves = (rm: T) =>
-      rm.usable && rm.resources.has(resourceId) && this.#byClientId.get(rm.clientId)!.at(-1) === rm
-    const exact = this.#byClientId.get(clientId)?.at(-1)
-    if (exact && serves(exact)) return exact
+    const isCurrent = (rm: T) => this.#byClientId.get(rm.clientId)!.findLast((one) => one.gateway === rm.gateway) === rm
+    const serves = (rm: T) => rm.usable && rm.resources.has(resourceId) && isCurrent(rm)
+    const exact = this.#byClientId.get(clientId)?.findLast(serves)
+    if (exact) return exact
     const serving = this.#byResource.get(resourceId) ?? this.#byResource.get(splitResourceIds(resourceId).at(-1) ?? '')
     if (!serving) return undefined
     for (const group of groupsOf(clientId)) {
