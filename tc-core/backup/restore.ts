@@ -115,7 +115,8 @@ async function newClusterLog(
 ) {
   const data = new MemoryData()
   for (const [key, value] of clusterLog) data.values.set(keyInStore(key, cluster), value)
-  const log = calls.clusterLog(openMemory(data), 'restore')
+  // With a checkpoint, so that the first start is quick.
+  const log = calls.clusterLog(openMemory(data), 'restore', 0n, false)
   await log.change((state) => {
     // A group of a managed etcd may have been about to become a store.
     const isMerged = further.length === 0 && (state.stores.count > 1 || state.stores.groups.length > 0)

@@ -42,7 +42,7 @@ export class StoreCalls {
     }
   }
 
-  clusterLog(storage: Storage, node: string, writer = 0n): ClusterLog {
+  clusterLog(storage: Storage, node: string, writer = 0n, ignoresCheckpoint = true): ClusterLog {
     const now = () => this.#clock.steady()
     return new ClusterLog({
       ...this.access(storage, 'meta'),
@@ -50,7 +50,8 @@ export class StoreCalls {
       node,
       writer,
       now,
-      ignoresHalt: true
+      ignoresHalt: true,
+      ignoresCheckpoint
     })
   }
 

@@ -47,6 +47,11 @@ export class Keys {
     return `${this.#prefix}:store-owner`
   }
 
+  /** Only beside the cluster log: see cluster/metadata/checkpoint.ts. */
+  checkpoint(format: string): string {
+    return `${this.#prefix}:checkpoint:${format}`
+  }
+
   /** Why no process may use this store: see cluster/metadata/halt.ts. */
   get halt(): string {
     return `${this.#prefix}:halt`

@@ -49,7 +49,7 @@ export async function bootstrap(
   protocol = new Protocol(newest),
   workers: LocalWorkers | null = null
 ): Promise<StoredLayout> {
-  const until = systemRuntime.steady() + STORE_TIMEOUT_MS
+  let until = systemRuntime.steady() + STORE_TIMEOUT_MS
   let trouble = ''
   const log = new ClusterLog({
     lane: storage.lane('meta'),
@@ -62,6 +62,10 @@ export async function bootstrap(
     sleep: systemRuntime.sleep,
     onTrouble: (error) => {
       trouble = error?.message ?? ''
+    },
+    // A long log may take longer than a silent store is waited for.
+    changed: () => {
+      until = systemRuntime.steady() + STORE_TIMEOUT_MS
     },
     abandoned: () => systemRuntime.steady() > until
   })

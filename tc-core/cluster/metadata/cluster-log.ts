@@ -1,6 +1,6 @@
 // The cluster's own log: members, fragments, placement. Every node reads it, and any node may write the next record. A record is decided on the state
 // just before it and written only if its index is free, so the log needs no leader: a node that is too late reads on and decides again. There is one
-// record for each change of the cluster, and records are never trimmed.
+// record for each change of the cluster, and records are never trimmed. A start skips most of them: see checkpoint.ts.
 
 import { Writer } from '../../base/bytes.ts'
 import { SeataError } from '../../base/errors.ts'
@@ -10,9 +10,10 @@ import { type Anchor, explainMissing, recordAnchor, writeAnchored } from '../../
 import type { LogAccess } from '../../replication/context.ts'
 import { Keys } from '../../replication/keys.ts'
 import { confirmRecords } from '../../replication/late-writes.ts'
-import { decodeRecord, encodeRecord, RecordKind } from '../../replication/record.ts'
+import { decodeRecord, encodeRecord, type Header, RecordKind } from '../../replication/record.ts'
 import { Abandoned, retry } from '../../replication/slot.ts'
 import { isExpected } from '../../storage/common/port.ts'
+import { CHECKPOINT_FORMAT, decodeCheckpoint, digestOf, encodeCheckpoint, loadCheckpoint } from './checkpoint.ts'
 import {
   type ClusterEffect,
   ClusterState,
@@ -35,6 +36,9 @@ const LAG_PAUSE_MS = 20
 /** The least time between two such writes (ms): they stay in the log, and any client can cause them. */
 const END_WRITE_MS = 10_000
 
+/** Records between two checkpoints: at the end of the log, and while a long log is read for the first time. */
+const CHECKPOINT_RECORDS = { atEnd: 120, onTheWay: 3_000 }
+
 const NOT_FIRST = 'it is a further store of a cluster, which belongs in the option stores'
 
 /** While a backup is restored, a text that begins like this has the place of the first record. */
@@ -50,6 +54,8 @@ export interface ClusterLogOptions extends Omit<LogAccess, 'keys' | 'position'> 
   readonly storeId?: string | undefined
   /** For tools, which also work on a halted store. */
   readonly ignoresHalt?: boolean
+  /** For tools, which check every record and change no store by reading it. */
+  readonly ignoresCheckpoint?: boolean
   /** Is told which protocol the cluster uses. */
   readonly protocol?: Protocol
   /** Called whenever records were read, whatever the reason for the reading and even if it fails later. Must not throw. */
@@ -68,6 +74,9 @@ export class ClusterLog {
   #index = 0
   /** The newest record that was read. */
   #anchor: Anchor | undefined
+  #record: Buffer = Buffer.alloc(0)
+  /** The index of the last checkpoint that this process has read or written. */
+  #checkpointAt = 0
   #clusterId = ''
   #fullId = ''
   #probes = 0
@@ -153,7 +162,33 @@ export class ClusterLog {
       this.#takeAll(first, (end < 0 ? values : values.slice(0, end)) as Buffer[])
       more = end < 0
       if (!more) this.#obey(note)
+      if (options.ignoresCheckpoint) continue
+      if (more && first === 1) await this.#skipToCheckpoint()
+      const isDue = this.#index - this.#checkpointAt >= CHECKPOINT_RECORDS[more ? 'onTheWay' : 'atEnd']
+      if (isDue && !note && this.#isWanted) await this.#saveCheckpoint()
     }
+  }
+
+  async #skipToCheckpoint(): Promise<void> {
+    const read = (key: string) => retry(this.#options, () => this.#options.lane.get(key))
+    const saved = await read(this.#keys.checkpoint(CHECKPOINT_FORMAT))
+    const checkpoint = saved && decodeCheckpoint(saved)
+    if (!checkpoint || this.#protocol.refusal(checkpoint.state.protocol) !== null) return
+    const { index, digest } = checkpoint
+    const key = this.#keys.entry(index)
+    const bytes = await read(key)
+    if (!bytes || digestOf(bytes) !== digest || index <= this.#index) return
+    loadCheckpoint(this.state, checkpoint)
+    this.#advance(decodeRecord(bytes, index, key), bytes)
+    this.#checkpointAt = index
+    this.#options.changed?.()
+  }
+
+  async #saveCheckpoint(): Promise<void> {
+    const index = (this.#checkpointAt = this.#index)
+    const bytes = encodeCheckpoint({ index, digest: digestOf(this.#record), state: this.state })
+    // The next process that starts tries it again.
+    await this.#options.lane.set(this.#keys.checkpoint(CHECKPOINT_FORMAT), bytes).catch(() => {})
   }
 
   /** A process that can report a loss stays up to do so, and keeps its etcd running. Others do not start. */
@@ -177,10 +212,14 @@ export class ClusterLog {
     await retry(this.#options, () => lane.set(key, Buffer.from(`${writer}:${probe}`)))
     for (const since = now(); !abandoned(); ) {
       const index = this.#index + 1
-      const [seen, next] = await retry(this.#options, () => lane.getMany([key, this.#keys.entry(index)]))
+      const anchor = this.#anchor
+      const names = [key, this.#keys.entry(index), anchor?.key ?? key]
+      const [seen, next, last] = await retry(this.#options, () => lane.getMany(names))
       const [seenWriter, seenProbe] = String(seen).split(':')
       const isCurrent = seenWriter === String(writer) && Number(seenProbe) >= probe
-      if (next) this.#takeAll(index, [next])
+      // A store that has gone back in time looks like a copy of itself to the peers that start on it, so tell them.
+      if (isCurrent && anchor && !isExpected(anchor, last)) await explainMissing(this.#options, anchor)
+      else if (next) this.#takeAll(index, [next])
       else if (isCurrent) return
       else if (now() - since < LAG_MS || now() - this.#endWrittenAt < END_WRITE_MS) await sleep(LAG_PAUSE_MS)
       else if (await this.#append([])) {
@@ -213,6 +252,13 @@ export class ClusterLog {
       effects.push(effect)
     })
     for (const effect of effects) this.state.apply(effect)
+    this.#advance(record, bytes)
+  }
+
+  /** The state is now that after this record. */
+  #advance(record: Header, bytes: Buffer): void {
+    const { index } = record
+    this.#record = bytes
     this.#protocol.inUse = this.state.protocol
     if (index === 1) this.#clusterId = record.writer.toString(16)
     this.#fullId = withGeneration(this.storeId, this.state.stores.generation)
@@ -234,11 +280,15 @@ export class ClusterLog {
     }
   }
 
+  get #isWanted(): boolean {
+    const { storeId } = this.#options
+    return !storeId || isWanted(this.fullId, storeId)
+  }
+
   #checkStoreId(): void {
-    const { storeId: wanted } = this.#options
-    if (!wanted || isWanted(this.fullId, wanted)) return
+    if (this.#isWanted) return
     const found = this.storeId === '' ? 'it is empty' : `it has the id ${this.fullId}`
-    throw new SeataError('SEATA_STORE_WRONG', [wanted, this.#options.cluster, found])
+    throw new SeataError('SEATA_STORE_WRONG', [this.#options.storeId, this.#options.cluster, found])
   }
 
   /** Writes the next record. False: another node was faster. */

@@ -73,6 +73,7 @@ const effects = new Registry([
   MoveBegun,
   MoveEnded
 ])
+export const EFFECT_NAMES: readonly string[] = effects.schemas.map(({ name }) => name)
 export type ClusterEffect = MessageOf<(typeof effects.schemas)[number]>
 
 export interface Member {
@@ -86,6 +87,7 @@ export interface Member {
 
 export type ClusterEvent = Omit<MessageOf<typeof EventNoted>, 'type'>
 
+/** It has no private fields, nor have its parts: checkpoint.ts saves the public ones. */
 export class ClusterState {
   /** In the order in which they joined. */
   readonly members = new Map<string, Member>()
@@ -97,7 +99,7 @@ export class ClusterState {
   readonly closed = new Set<number>()
   /** The number of the newest decision about each added fragment: that it is added, closed or opened. No number is used twice. */
   readonly decisions = new Map<number, number>()
-  #lastDecision = 0
+  lastDecision = 0
   /** The settings that are in the log. */
   readonly settings: { -readonly [name in SettingName]?: ClusterSettings[name] } = {}
   /** What was done and why, the newest last. */
@@ -151,12 +153,12 @@ export class ClusterState {
         this.total = effect.fragment + 1
         this.stores.known = Math.max(this.stores.known, this.total)
         this.closed.delete(effect.fragment)
-        this.decisions.set(effect.fragment, ++this.#lastDecision)
+        this.decisions.set(effect.fragment, ++this.lastDecision)
         return
       case FragmentClosed.code:
         if (effect.closed) this.closed.add(effect.fragment)
         else this.closed.delete(effect.fragment)
-        this.decisions.set(effect.fragment, ++this.#lastDecision)
+        this.decisions.set(effect.fragment, ++this.lastDecision)
         return
       case FragmentRemoved.code:
         this.total = effect.fragment

@@ -64,8 +64,8 @@ export class StoreLayout {
   /** The number of fragments that have ever existed. Each may have a log. */
   known = 0
   /** The same when the last store was added. */
-  #knownBefore = 0
-  readonly #stores = new Map<number, number>()
+  knownBefore = 0
+  readonly byFragment = new Map<number, number>()
 
   apply(effect: StoreEffect): void {
     switch (effect.type) {
@@ -74,14 +74,14 @@ export class StoreLayout {
         return
       case StoreAdded.code:
         this.added.push({ id: effect.id, url: effect.url })
-        this.#knownBefore = this.known
+        this.knownBefore = this.known
         return
       case FragmentStored.code:
-        this.#stores.set(effect.fragment, effect.store)
+        this.byFragment.set(effect.fragment, effect.store)
         return
       case StoresMerged.code:
         this.added.length = 0
-        this.#stores.clear()
+        this.byFragment.clear()
         this.groups = this.groups.map(({ group }) => ({ group, cluster: '', nodes: [], clients: [] }))
         return
       case EtcdGroupChanged.code: {
@@ -98,7 +98,7 @@ export class StoreLayout {
 
   /** The number of the store that has the log of a fragment. */
   of(fragment: number): number {
-    return this.#stores.get(fragment) ?? 0
+    return this.byFragment.get(fragment) ?? 0
   }
 
   /** By store: how many of the fragments below `total` it has. */
@@ -114,7 +114,7 @@ export class StoreLayout {
    */
   evenCount(atLeast: number, nodes = 1): number {
     if (this.count === 1) return atLeast
-    let total = this.count * Math.max(...this.counts(this.#knownBefore), Math.ceil(atLeast / this.count))
+    let total = this.count * Math.max(...this.counts(this.knownBefore), Math.ceil(atLeast / this.count))
     while (total > MAX_SHARE * (total - (total % nodes))) total += this.count
     return total
   }

@@ -20,6 +20,8 @@ import { SLICE_BYTES, SnapshotPace } from './snapshot-pace.ts'
 const TIDY_MS = 2_000
 /** A delta is little work, so it ends long before the next snapshot is due. */
 const DELTA_HASTE = 8
+/** Each change of leader adds records, and restarts the timer of snapshots. So one is due after so many changes. */
+const MAX_TERMS = 20
 const POLL_MS = 5
 
 export interface SnapshotterOptions {
@@ -54,7 +56,14 @@ export class Snapshotter {
   get isDue(): boolean {
     const { clock, policy } = this.#options
     const now = clock.steady()
-    return !this.#busy && now >= this.#notBefore && (this.#growth >= 1 || now - this.#at >= policy.ms)
+    return (
+      !this.#busy && now >= this.#notBefore && (this.#growth >= 1 || now - this.#at >= policy.ms || this.#hasManyTerms)
+    )
+  }
+
+  get #hasManyTerms(): boolean {
+    const { terms, index, records } = this.#options.log.position
+    return (terms.at(-MAX_TERMS)?.index ?? 0) > index - records
   }
 
   /** The log since the last barrier, as a share of the length at which a snapshot is due. */
@@ -138,6 +147,8 @@ export class Snapshotter {
       await log.sleep(TIDY_MS)
       if (stopped()) return
       if (!this.#busy && !this.#tidied) await this.#trimAlone()
+      // Without transactions, no record would begin the snapshot.
+      if (this.#hasManyTerms && !stopped()) this.#options.requestRecord()
       await searchLeftovers(log)
     } catch (error) {
       onFailure(error)
