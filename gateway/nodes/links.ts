@@ -80,6 +80,7 @@ export class Links implements Upstream, NodeLinkOwner {
   readonly #added: AddedFragments
   readonly #shares = new LoadShares()
   #closed = false
+  #hasWithdrawn = false
   /** When a node first reported its cluster (steady ms). */
   #firstViewAt: number | null = null
   #isTied = false
@@ -183,6 +184,7 @@ export class Links implements Upstream, NodeLinkOwner {
   /** This gateway stops: clients are no longer sent to it. */
   withdraw(): void {
     this.#ownAddress = null
+    this.#hasWithdrawn = true
     this.#broadcast({ type: f.GatewayAt.code, transaction: '', control: '', direct: '' })
   }
 
@@ -213,10 +215,16 @@ export class Links implements Upstream, NodeLinkOwner {
     return this.#view.members.find(({ name }) => name === node)?.http
   }
 
+  memberNeededAt(node: string): string | undefined {
+    const { ownNode } = this.#options
+    return ownNode?.isTransient && ownNode.name !== node ? ownNode.name : undefined
+  }
+
   up(link: NodeLink): void {
     this.reachedAt = this.runtime.steady()
     this.#refusals.delete(link.address)
     if (this.#ownAddress) link.send({ type: f.GatewayAt.code, direct: '', ...this.#ownAddress })
+    else if (this.#hasWithdrawn) this.withdraw()
     this.#options.logger.info({ node: link.node, address: link.address }, 'the link to a node is up')
     for (const frame of this.#rms.frames()) link.send(frame)
     this.#prune()

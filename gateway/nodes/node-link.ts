@@ -19,6 +19,11 @@ import { type ClusterView, parseView } from './cluster-view.ts'
 export interface NodeLinkOwner {
   readonly identity: LinkIdentity
   readonly runtime: Runtime
+  /**
+   * The name that a node must have among its members before this gateway uses it; undefined if any node will do. A
+   * peer on a copy of a store has the key and the addresses of the original's peers, but only its own store names it.
+   */
+  memberNeededAt(node: string): string | undefined
   /** The link is up. The node knows nothing of this gateway yet. */
   up(link: NodeLink): void
   down(link: NodeLink, reason: string): void
@@ -64,18 +69,18 @@ export class NodeLink {
   #lastClient = 0
   /** How often the link came up. */
   #connects = 0
+  /** Set while the node has not named the needed member. It has the node's last frame of each type. */
+  #unproven: { readonly node: string; readonly frames: Map<number, f.LinkFrame> } | null = null
 
   constructor(address: string, owner: NodeLinkOwner) {
     this.#owner = owner
     const handler: DialHandler = {
       up: ({ name }) => {
-        this.#connects++
-        this.node = name
-        this.isRefused = false
-        owner.up(this)
+        this.#unproven = { node: name, frames: new Map() }
+        if (owner.memberNeededAt(name) === undefined) this.#up()
       },
-      frame: (frame) => this.#frame(frame),
-      down: (reason) => this.#down(reason),
+      frame: (frame) => (this.#unproven ? this.#lookForProof(frame) : this.#frame(frame)),
+      down: (reason) => this.#unproven || this.#down(reason),
       refused: () => this.#refused(),
       foreign: (reason) => {
         owner.foreign(this, reason)
@@ -107,7 +112,7 @@ export class NodeLink {
   }
 
   get isUp(): boolean {
-    return this.#link.isUp
+    return this.#link.isUp && !this.#unproven
   }
 
   /** The link is up, but nothing arrives. */
@@ -118,6 +123,23 @@ export class NodeLink {
   /** The node that relays this link; undefined if it is direct. */
   get relay(): string | undefined {
     return this.#link.relay
+  }
+
+  #lookForProof(frame: f.LinkFrame): void {
+    const { node, frames } = this.#unproven!
+    frames.set(frame.type, frame)
+    const needed = this.#owner.memberNeededAt(node)
+    if (frame.type === f.View.code && parseView(frame.json).members.some(({ name }) => name === needed)) this.#up()
+  }
+
+  #up(): void {
+    const { node, frames } = this.#unproven!
+    this.#unproven = null
+    this.#connects++
+    this.node = node
+    this.isRefused = false
+    this.#owner.up(this)
+    for (const frame of frames.values()) if (this.isUp) this.#frame(frame)
   }
 
   #refused(): void {

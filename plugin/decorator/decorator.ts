@@ -16,7 +16,9 @@ declare module 'fastify' {
 export interface LocalCoordinator {
   /** A connection without a socket, and therefore without TLS. Rules for clients see the address 127.0.0.1. */
   connect(): ByteStream
-  /** The coordinator serves until the step has ended. */
+  /** Other apps on the same store share this coordinator. */
+  readonly hasPeers?: boolean
+  /** The step runs when the app has answered its last request. The coordinator serves until it has ended. */
   beforeStop(step: () => Promise<void>): void
 }
 

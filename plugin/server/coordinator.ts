@@ -3,6 +3,7 @@
 
 import type { FastifyBaseLogger, FastifyInstance, RegisterOptions } from 'fastify'
 import { parseAddress } from '../../tc-core/base/address.ts'
+import { memory } from '../../tc-core/telemetry/memory.ts'
 import { gatewayAlerts } from '../alerts/open.ts'
 import type { Config } from '../config/config.ts'
 import { announceOnStart } from './announcement.ts'
@@ -10,6 +11,7 @@ import { decorate } from './decorator.ts'
 import { openContext, registerFeatures, warnIfOpen } from './features.ts'
 import { type GatewayContext, openGateway } from './gateway-context.ts'
 import type { Security } from './security.ts'
+import { stopWithApp } from './stop-with-app.ts'
 import { WorkerContext } from './worker-context.ts'
 
 export interface MountOptions extends RegisterOptions {
@@ -52,10 +54,12 @@ export async function mount(
 ): Promise<Coordinator> {
   const { log = app.log, isCommand = false, ...registerOptions } = options
   const context = await openGateway(app, await openContext(config, log, worker, isCommand), options.prefix ?? '')
-  const { server, served, security, shutdown, backend } = context
-  app.addHook('preClose', () => shutdown.run('drain'))
-  app.addHook('onClose', () => shutdown.run())
-  decorate(app, context)
+  const { server, served, security, backend } = context
+  decorate(app, context, stopWithApp(app, context.shutdown))
+  if (!isCommand) {
+    memory.guests++
+    context.shutdown.add('store', () => memory.guests--)
+  }
   const start = await announceOnStart(context)
   registerFeatures(server, context, await featuresOf(context), registerOptions)
   const ownHost = server === app ? null : await listenOnOwnPort(context)

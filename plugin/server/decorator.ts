@@ -5,7 +5,7 @@ import type { FastifyInstance } from 'fastify'
 import type { NodeHealth } from '../../tc-core/node/single-node.ts'
 import type { ClusterHealth, JavaHealth } from '../backend/backend-port.ts'
 import '../decorator/decorator.ts'
-import { extendSeata, offerCoordinator } from '../decorator/decorator.ts'
+import { extendSeata, type LocalCoordinator, offerCoordinator } from '../decorator/decorator.ts'
 import type { GatewayContext } from './gateway-context.ts'
 import type { ClientsHealth } from './worker-messages.ts'
 
@@ -36,7 +36,8 @@ declare module 'fastify' {
 
 export function decorate(
   app: FastifyInstance,
-  { address, served, routesAddress, backend, state, shutdown, connectLocally }: GatewayContext
+  { address, served, routesAddress, backend, state, config, connectLocally }: GatewayContext,
+  beforeStop: LocalCoordinator['beforeStop']
 ): void {
   let isReady = false
   app.addHook('onReady', async () => {
@@ -54,5 +55,5 @@ export function decorate(
     },
     health: state
   } satisfies Seata)
-  offerCoordinator(app, { connect: connectLocally, beforeStop: (step) => shutdown.add('background', step) })
+  offerCoordinator(app, { connect: connectLocally, beforeStop, hasPeers: config.peers })
 }

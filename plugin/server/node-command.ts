@@ -7,6 +7,7 @@ import type { Logger } from '../../tc-core/base/logger.ts'
 import { systemRuntime } from '../../tc-core/base/runtime.ts'
 import { withDeadline } from '../../tc-core/base/timing.ts'
 import { nameWithPort } from '../../tc-core/cluster/metadata/default-name.ts'
+import { isTransient } from '../../tc-core/cluster/metadata/transient.ts'
 import { HistorySettings } from '../../tc-core/history/settings.ts'
 import { clusterFamilies } from '../../tc-core/node/cluster-metrics.ts'
 import { ClusterNode } from '../../tc-core/node/cluster-node.ts'
@@ -94,6 +95,7 @@ export async function openNode(given: Config, app: FastifyInstance, worker: Work
     port,
     key: worker.localCluster?.linkKey ?? config.clusterKey,
     acceptedKey: config.acceptedClusterKey,
+    hasStoredKey: isTransient(name) && config.clusterKey === '',
     learner: config.learner,
     rules: {
       fragments: config.fragments,

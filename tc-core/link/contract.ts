@@ -166,6 +166,8 @@ export interface JavaServerRouting {
 
 /** A node in the process of a gateway. Their link is needed for all but the ordinary requests, which need not be encoded. */
 export interface OwnNode {
+  /** It is the node of a peer, and has a new name at each start. */
+  readonly isTransient?: boolean
   readonly name: string
   /** False: the request has to go over the link, where its answer is in order with news of leaders and fragments. */
   takes(request: LinkRequest): boolean

@@ -19,9 +19,9 @@ import { Replicas } from '../cluster/leadership/replicas.ts'
 import { ClusterFollower } from '../cluster/metadata/cluster-follower.ts'
 import type { ClusterLog } from '../cluster/metadata/cluster-log.ts'
 import { sharedLimits } from '../cluster/metadata/cluster-settings.ts'
-import type { ClusterEvent, ClusterState, Member } from '../cluster/metadata/cluster-state.ts'
+import { type ClusterEvent, type ClusterState, type Member, NodeLeft } from '../cluster/metadata/cluster-state.ts'
 import { leave, type PlacementRules } from '../cluster/metadata/placement.ts'
-import { gatewayOf, isTransient } from '../cluster/metadata/transient.ts'
+import { isTransient, leftoversIn, transientName } from '../cluster/metadata/transient.ts'
 import { readView, viewFrame } from '../cluster/metadata/view-frame.ts'
 import { Announcement } from '../cluster/peers/announcement.ts'
 import type { GatewaysSeen } from '../cluster/peers/departures.ts'
@@ -29,10 +29,11 @@ import { Gateways } from '../cluster/peers/gateways.ts'
 import type { NodeParts } from '../cluster/peers/node-parts.ts'
 import { Notices } from '../cluster/peers/notices.ts'
 import { OtherData } from '../cluster/peers/other-data.ts'
-import { Peers } from '../cluster/peers/peers.ts'
+import { isAboutSender, Peers } from '../cluster/peers/peers.ts'
 import { Reachability } from '../cluster/peers/reachability.ts'
 import { RmDirectory } from '../cluster/peers/rm-directory.ts'
 import { StoreHeartbeat } from '../cluster/peers/store-heartbeat.ts'
+import { Strangers } from '../cluster/peers/strangers.ts'
 import type { StoreHealth } from '../cluster/stores/store-health.ts'
 import { Stores } from '../cluster/stores/stores.ts'
 import { type HomeMessage, readHomeMessage, writeHomeMessage } from '../core/model/lock-messages.ts'
@@ -46,7 +47,8 @@ import type { ReplicaOptions } from '../replica/common/replica-options.ts'
 import { Replica } from '../replica/replica.ts'
 import { Keys } from '../replication/keys.ts'
 import { keeps } from '../replication/rules.ts'
-import type { Storage } from '../storage/common/port.ts'
+import { chunked, type Storage } from '../storage/common/port.ts'
+import { type Crowding, memory } from '../telemetry/memory.ts'
 import { deferredCalls } from './deferred-calls.ts'
 import { GroupKeeper } from './group-keeper.ts'
 import { delayOf } from './lock-delay.ts'
@@ -72,8 +74,12 @@ export interface ClusterNodeOptions extends NodeOptions, Pick<ReplicaOptions, 'h
   readonly key?: Secret
   /** Another key that is accepted too, while the cluster changes its key. */
   readonly acceptedKey?: string
+  /** The key comes from the store, so only peers have it. */
+  readonly hasStoredKey?: boolean
   /** How much of the time since the last call this process was at work (percent). Default: nothing is known about it. */
   readonly busy?: () => number
+  /** Default: that of this process. */
+  readonly crowding?: () => Crowding
   /** Only for tests: the newest protocol that this node supports. */
   readonly newestProtocol?: number
   /** Only for tests: instead of all rules of the automation. */
@@ -106,6 +112,8 @@ const TICK_MS = 50
 const CLUSTER_LOG_POLL_MS = 1_000
 /** How long a transient node that stops tries to leave the cluster (ms). */
 const LEAVE_MS = 1_000
+/** The most members that one record removes. */
+const MAX_REMOVED = 500
 /** See SnapshotPolicy. A node reads ten times as much, but for several fragments at once, and then their logs. */
 const READ_RATE = 10_000
 
@@ -120,6 +128,7 @@ export class ClusterNode {
   readonly #factory: ReplicaFactory
   readonly #reachability: Reachability
   readonly #otherData: OtherData
+  readonly #strangers: Strangers
   readonly #protocol: Protocol
   readonly #directory: RmDirectory
   readonly #server: LinkServer
@@ -173,6 +182,8 @@ export class ClusterNode {
     this.#heartbeats = new StoreHeartbeat({ lane: storage.lane('pulse'), clock: runtime, cluster, name, writer })
     const identity = { cluster, name, writer, key, acceptedKey, protocol }
     this.#otherData = new OtherData(this.log, storeId)
+    const hasOnlyPeers = options.hasStoredKey === true
+    this.#strangers = new Strangers({ name, cluster: this.#cluster, clock: runtime, logger, hasOnlyPeers })
     this.#peers = new Peers({
       identity: { role: f.LinkRole.Node, ...identity },
       logger,
@@ -205,6 +216,7 @@ export class ClusterNode {
       clock: runtime,
       logger,
       gateways: () => this.#gateways.all.size,
+      leads: () => this.#replicas.ledFragments(true).length > 0,
       objection: () => this.stores.mixedGenerations?.message ?? this.#otherData.objection
     })
     this.#replicas = new Replicas({
@@ -229,6 +241,7 @@ export class ClusterNode {
       clock: runtime,
       logger,
       directory: this.#directory,
+      addressOfPeer: (gateway) => state.members.get(transientName(gateway))?.link,
       request: (request) => {
         if (this.log.isUnused) {
           this.log.isUnused = false
@@ -257,8 +270,9 @@ export class ClusterNode {
       logger,
       led: () => this.#replicas.all().flatMap(([, one]) => (one.role === 'leader' ? countersOf(one) : [])),
       busy: options.busy ?? (() => 0),
+      crowding: options.crowding ?? (() => memory.crowding),
       missing: () => this.#replicas.holders.missing,
-      isUnreachable: () => this.#reachability.isUnreachable,
+      isUnreachable: () => this.#reachability.isInDoubt,
       announce: (frame) => {
         this.#peers.sendAll(frame)
         this.#gateways.sendAll(frame)
@@ -271,7 +285,8 @@ export class ClusterNode {
       audit: options.audit,
       runtime,
       isMember: (link) => [...state.members.values()].some((member) => member.link === link),
-      gateway: (connection, hello) => this.#gateways.add(connection, hello),
+      gateway: (connection, hello) =>
+        this.#strangers.admit(hello.name, connection, () => this.#gateways.add(connection, hello)),
       node: (connection, hello) => this.#addNode(connection, hello.name, hello.writer)
     })
   }
@@ -316,11 +331,13 @@ export class ClusterNode {
   #addNode(connection: LinkConnection, name: string, writer: bigint): LinkEnd {
     const { log } = this.#cluster
     if (!log.state.members.has(name)) this.#clusterReadAt = 0
+    this.#strangers.dialledBy(name)
     const closed = this.#peers.onLink(name, writer)
     return {
       frame: (frame) => {
         if (frame.type === f.View.code) this.#onView(connection, name, frame.json)
-        else if (!this.#otherData.isOther(connection)) this.#onFrame(name, frame)
+        else if (this.#otherData.isOther(connection)) return
+        else if (isAboutSender(frame) || !this.#strangers.has(name)) this.#onFrame(name, frame)
       },
       closed: () => {
         this.#otherData.set(connection, name, null)
@@ -336,6 +353,10 @@ export class ClusterNode {
     this.#checkGeneration()
     // This node may never dial the other one: its log has other members, or it reads no new names and addresses after a loss.
     if (this.#otherData.isOther(connection)) return void connection.send(viewFrame(log))
+    if (this.#strangers.has(name)) {
+      if (data.members?.some((member) => member.name === name)) void this.#strangers.check(name)
+      return
+    }
     connection.send(this.#replicas.followsFrame())
     if (data.version <= log.version) return
     // A node that has just joined steps aside if nobody dials it, so this cannot wait for stale reads to catch up.
@@ -439,7 +460,8 @@ export class ClusterNode {
     await log.readOn()
     const { members } = log.state
     if (members.has(this.#options.name) || this.#closed) return true
-    this.#peers.set(members.values())
+    const leftovers = new Set(leftoversIn(log.state))
+    this.#peers.set([...members.values()].filter(({ name }) => !leftovers.has(name)))
     return this.#reachability.isWelcome()
   }
 
@@ -455,9 +477,21 @@ export class ClusterNode {
     const { address, port } = this.#address!
     const link = advertise ?? formatAddress({ address: reachable(address), port })
     const founding = this.#protocol.newest >= STORES_PROTOCOL ? await this.stores.prepare() : []
+    await this.#removeLeftovers()
     await this.#cluster.join({ name, link, http }, rules, learner, hasDefaultName, founding)
     this.#tick()
     await this.#replicas.read
+  }
+
+  /** Unless a member runs, which removes them when it has proof. */
+  async #removeLeftovers(): Promise<void> {
+    if ([...this.#peers.all].some(({ isUp }) => isUp)) return
+    for (const names of chunked(leftoversIn(this.log.state), MAX_REMOVED)) {
+      await this.log.change((state) =>
+        leftoversIn(state).flatMap((name) => (names.includes(name) ? ({ type: NodeLeft.code, name } as const) : []))
+      )
+      await this.#forget(names)
+    }
   }
 
   /** Adapts this node to the cluster log; see ClusterFollower. */
@@ -466,11 +500,14 @@ export class ClusterNode {
     const members = [...state.members.values()]
     const list = members.map(({ name, role }) => (role === 'member' ? name : `${name} (${role})`))
     this.#options.logger.info({ members: list, version }, 'the cluster has changed')
-    for (const { name } of this.#peers.all) if (isTransient(name) && !state.members.has(name)) void this.#forget(name)
+    void this.#forget(
+      [...this.#peers.all].flatMap(({ name }) => (isTransient(name) && !state.members.has(name) ? name : []))
+    )
     this.#peers.set(members)
     const view = viewFrame(this.#cluster.log)
     this.#gateways.sendAll(view)
     this.#peers.sendAll(view)
+    this.#strangers.membersChanged()
     for (const link of this.#otherData.links) link.send(view)
     this.#options.historySettings?.share(state.total)
     if (this.#factory.layout.adopt(state.layout))
@@ -490,7 +527,7 @@ export class ClusterNode {
     if (now - this.#clusterReadAt >= CLUSTER_LOG_POLL_MS) {
       this.#clusterReadAt = now
       for (const announcement of Object.values(this.#announcements)) announcement.expire()
-      void this.#cluster.look()
+      this.#cluster.poll()
       this.#checkGeneration()
       this.#tellOtherSide()
     }
@@ -550,13 +587,14 @@ export class ClusterNode {
     this.#ticking?.()
     this.#heartbeats.stop()
     await this.log.change((state) => leave(state, name, rules)).catch(() => {})
-    await this.#forget(name)
+    await this.#forget([name])
   }
 
-  /** Forgets the gateway of a transient node, and deletes the keys that it has left in the store. */
-  async #forget(name: string): Promise<void> {
-    this.#gateways.forget(gatewayOf(name))
-    const keys = [this.#heartbeats.forget(name), new Keys(this.#options.cluster, 'meta').probe(name)]
+  /** Deletes the keys that transient nodes have left in the store. */
+  async #forget(names: readonly string[]): Promise<void> {
+    if (names.length === 0) return
+    const meta = new Keys(this.#options.cluster, 'meta')
+    const keys = names.flatMap((name) => [this.#heartbeats.forget(name), meta.probe(name)])
     await this.#factory.shared.storage
       .lane('pulse')
       .delete(keys)

@@ -15,6 +15,13 @@ const GROWTH_LIMIT = 0.75 / HEAP_LIMIT
 /** The log says that memory is available again below this saturation, so that it does not flap. */
 const RESUME_BELOW = 0.93
 const MIB = 1024 * 1024
+/** Inside an app, transactions may always take this much: refusing them would not free the app's own memory. */
+const GUEST_BYTES = 16 * MIB
+/** The app's own share of the limit above which a peer gives up its replicas, and below which it takes them again. */
+const CROWDED = { above: 0.9, until: 0.8 }
+
+/** How much room the app leaves for transactions. `severe`: they will soon be refused because of the app. */
+export type Crowding = 'none' | 'some' | 'severe'
 
 /** Sizes in bytes after a garbage collection. */
 export interface MemoryReading {
@@ -58,6 +65,8 @@ export interface MemoryUse {
 export class Memory {
   /** The number of processes that share the memory of the machine. */
   sharedBy = 1
+  /** The number of coordinators that run inside an app, whose memory they share. */
+  guests = 0
   /** Begins that were refused. */
   refused = 0
   /** The sums of all accounts. */
@@ -107,21 +116,36 @@ export class Memory {
     return this.#needed / this.#limit
   }
 
+  get #own(): number {
+    return this.#total.objects + this.#total.reserved
+  }
+
+  #isGranted(bytes: number): boolean {
+    return this.guests > 0 && bytes < GUEST_BYTES
+  }
+
+  get crowding(): Crowding {
+    const share = this.guests > 0 ? this.#other / this.#limit : 0
+    if (share < CROWDED.until) return 'none'
+    return share >= CROWDED.above && this.#own >= GUEST_BYTES / 4 ? 'severe' : 'some'
+  }
+
   /** Null while transactions may begin. */
   get full(): MemoryUse | null {
-    if (this.saturation < 1) return null
+    // Live transactions need room to grow.
+    if (this.saturation < 1 || this.#isGranted(this.#own * GROWTH_LIMIT)) return null
     const level = this.hasRoomFor(0) ? MemoryLevel.Full : MemoryLevel.Exhausted
     return { level, usedMiB: mib(this.#needed), limitMiB: mib(this.#heapLimit) }
   }
 
   /** Whether live transactions may grow by this many bytes. */
   hasRoomFor(bytes: number): boolean {
-    return this.#needed + bytes < this.#limit * GROWTH_LIMIT
+    return this.#needed + bytes < this.#limit * GROWTH_LIMIT || this.#isGranted(this.#own + bytes)
   }
 
   /** The heap itself is nearly full. This happens if the transactions were admitted with more memory, or by a version that reserved too little. */
   get isShort(): boolean {
-    return this.#heap >= this.#limit * GROWTH_LIMIT
+    return this.#heap >= this.#limit * GROWTH_LIMIT && !this.#isGranted(this.#total.objects)
   }
 
   /** Evaluates a measurement taken after a full garbage collection. */
@@ -137,7 +161,9 @@ export class Memory {
   }
 
   #logChange(): void {
-    const isFull = this.saturation >= (this.#isLoggedFull ? RESUME_BELOW : 1)
+    const isFull = this.#isLoggedFull
+      ? this.saturation >= RESUME_BELOW && !this.#isGranted(2 * this.#own)
+      : this.full !== null
     if (isFull === this.#isLoggedFull) return
     this.#isLoggedFull = isFull
     const fields = {

@@ -13,6 +13,9 @@ declare module 'fastify' {
 /** Beside the coordinator plugin, `applicationId` is `app` by default. */
 export type AttachOptions = Omit<ClientOptions, 'applicationId'> & { readonly applicationId?: string | undefined }
 
+const UNNAMED =
+  'set the option applicationId: all apps on this store without one count as replicas of one app, and finish the branches of each other'
+
 /** Puts the client's functions on `app.seata`. It connects when the app gets ready, and closes with the app. */
 export function attachClient(app: FastifyInstance, options: AttachOptions, environment: Environment = {}): ClientParts {
   const isLocal = options.servers === undefined && options.registry === undefined
@@ -26,6 +29,7 @@ export function attachClient(app: FastifyInstance, options: AttachOptions, envir
   app.addHook('onReady', async () => {
     const coordinator = coordinatorOf(app)
     if (isLocal && !coordinator) throw invalidOption('servers or registry', 'given, unless the app has the coordinator')
+    if (isLocal && coordinator?.hasPeers && options.applicationId === undefined) client.log.warn({}, UNNAMED)
     coordinator?.beforeStop(client.close)
     client.resources.seal()
     await client.start()

@@ -6,6 +6,7 @@ import type { Runtime } from '../../base/runtime.ts'
 import { type FragmentLoad, type LinkFrame, Loads, type MissingReplicas } from '../../link/link-frames.ts'
 import { AUTOMATION_PROTOCOL } from '../../link/protocol.ts'
 import { Abandoned } from '../../replication/slot.ts'
+import type { Crowding } from '../../telemetry/memory.ts'
 import { settingsOf } from '../metadata/cluster-settings.ts'
 import { type ClusterEffect, EventNoted } from '../metadata/cluster-state.ts'
 import type { NodeParts } from '../peers/node-parts.ts'
@@ -35,6 +36,7 @@ export interface AutomationOptions extends NodeParts {
   /** The fragments of the cluster that have too few replicas. */
   missing(): readonly MissingReplicas[]
   isUnreachable(): boolean
+  crowding(): Crowding
   /** Sends a frame to all nodes and gateways. */
   announce(frame: LinkFrame): void
   /** Only for tests. */
@@ -143,7 +145,17 @@ export class Automation {
     const { settings } = cluster.log.state
     const crashing = [...peers.all].flatMap(({ name, lives }) => (lives.isCrashLoop(now, settings) ? name : []))
     const uptime = now - this.#joinedAt!
-    return { me, now, silent, lost: this.#silence.proven, crashing, uptime, isUnreachable: isUnreachable(), loads }
+    return {
+      me,
+      now,
+      silent,
+      lost: this.#silence.proven,
+      crashing,
+      uptime,
+      isUnreachable: isUnreachable(),
+      crowding: this.#options.crowding(),
+      loads
+    }
   }
 
   async #act(asked: readonly AutomationRule[]): Promise<void> {

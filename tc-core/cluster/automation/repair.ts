@@ -47,6 +47,8 @@ export class Repair implements AutomationRule {
     if (role === 'replaced') return mayReturn(sample, state) ? takeIn(sample.me, state, rules) : null
     // Members that do not hear each other let their counters move. For other nodes they need not do that.
     if (role !== 'member') return null
+    if (sample.crowding === 'severe' && hasOtherMember(sample, state))
+      return replace([sample.me], 'its app leaves too little memory', state, rules)
     if (settingsOf(state.settings).replaceAfter === 0) {
       // Only nodes with lasting names can be waited for.
       const lost = new Map([...sample.lost].filter(([name]) => isTransient(name)))
@@ -61,8 +63,14 @@ export class Repair implements AutomationRule {
   }
 }
 
+function hasOtherMember({ me, silent }: Sample, state: ClusterState): boolean {
+  return state.named('member').some((name) => name !== me && !silent.has(name))
+}
+
 /** A probation ends early if a member is missing: an unreliable node is better than none. */
-function mayReturn({ me, uptime = 0, silent }: Sample, state: ClusterState): boolean {
+function mayReturn(sample: Sample, state: ClusterState): boolean {
+  const { me, uptime = 0, silent, crowding = 'none' } = sample
+  if (crowding !== 'none') return !hasOtherMember(sample, state)
   if (!isOnProbation(state, me) || uptime >= probationMs(state.settings)) return true
   return state.named('member').some((name) => silent.has(name))
 }

@@ -1,5 +1,7 @@
 // What a rule of the automation gets and returns. Every node applies the same rules, and the cluster log decides who was first.
+
 import type { FragmentLoad } from '../../link/link-frames.ts'
+import type { Crowding } from '../../telemetry/memory.ts'
 import type { ClusterEffect, ClusterEvent, ClusterState } from '../metadata/cluster-state.ts'
 import type { PlacementRules } from '../metadata/placement.ts'
 
@@ -16,7 +18,9 @@ export interface Sample {
   readonly crashing?: readonly string[]
   /** How long this node has been a member (ms). */
   readonly uptime?: number
-  /** No other node can link to this one. */
+  /** By the app in which this node runs. */
+  readonly crowding?: Crowding
+  /** No other node can link to this one, or that is not known yet. */
   readonly isUnreachable?: boolean
   /** By fragment, as its leader reports it. Fragments without a leader are missing. */
   readonly loads: ReadonlyMap<number, FragmentLoad & { readonly leader: string }>

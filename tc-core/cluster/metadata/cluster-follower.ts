@@ -28,6 +28,7 @@ export class ClusterFollower {
   #phase: Phase = { kind: 'joining' }
   /** The version of the log that the node has acted on. */
   #applied = 0
+  #isPolling = false
   /** Why the last call of the first store failed; null if it did not. */
   storeFailure: string | null = null
   /** The log can be read but not understood, or the node cannot act on it. */
@@ -81,7 +82,14 @@ export class ClusterFollower {
     this.#apply()
   }
 
-  /** Reads new records, and retries what failed. To be called regularly. `toEnd`: see ClusterLog.readToEnd. */
+  /** For a timer: like `look`, unless the last such call still waits for the store. */
+  poll(): void {
+    if (this.#isPolling) return
+    this.#isPolling = true
+    void this.look().finally(() => (this.#isPolling = false))
+  }
+
+  /** Reads new records, and retries what failed. `toEnd`: see ClusterLog.readToEnd. */
   async look(toEnd = false): Promise<void> {
     try {
       await (toEnd ? this.log.readToEnd() : this.log.readOn())

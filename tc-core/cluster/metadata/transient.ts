@@ -1,4 +1,5 @@
 // The nodes of peers are transient: each has a new name at every start. So it leaves the cluster when it stops, and is removed when it is gone.
+import type { ClusterState } from './cluster-state.ts'
 
 /** Names of nodes that people choose have no colon. */
 const PREFIX = 'peer:'
@@ -9,3 +10,15 @@ export const isTransient = (name: string) => name.startsWith(PREFIX)
 
 /** The name of the gateway in the process of a transient node. */
 export const gatewayOf = (name: string) => name.slice(PREFIX.length)
+
+/** The most transient members without replicas that a new peer leaves in the cluster if it finds none of them running. */
+export const MAX_LEFTOVERS = 16
+
+/**
+ * The oldest members beyond that number. In a crash loop, no peer lives long enough to prove that another is gone.
+ * These can be removed without proof: they hold nothing, and one that runs after all joins again.
+ */
+export function leftoversIn(state: ClusterState): string[] {
+  const holders = new Set([...state.placement.values()].flat())
+  return [...state.members.keys()].filter((name) => isTransient(name) && !holders.has(name)).slice(0, -MAX_LEFTOVERS)
+}

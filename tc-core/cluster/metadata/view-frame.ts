@@ -30,15 +30,19 @@ export interface NodeData {
   /** The full id; empty if the node has no data yet. */
   readonly id: string
   readonly version: number
+  readonly members?: readonly { readonly name: string }[] | undefined
   readonly isPinned?: boolean | undefined
   readonly hasMoved?: boolean | undefined
   readonly isUnused?: boolean | undefined
 }
 
 export function readView(json: string): NodeData {
-  const { born, generation, version, isPinned, hasMoved, isUnused } = JSON.parse(json) as Omit<NodeData, 'id'> & {
+  const { born, generation, version, members, isPinned, hasMoved, isUnused } = JSON.parse(json) as Omit<
+    NodeData,
+    'id'
+  > & {
     born: string
     generation?: number
   }
-  return { id: withGeneration(storeIdOf(born), generation), version, isPinned, hasMoved, isUnused }
+  return { id: withGeneration(storeIdOf(born), generation), version, members, isPinned, hasMoved, isUnused }
 }

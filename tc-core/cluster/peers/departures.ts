@@ -4,7 +4,7 @@ import type { GatewayAddress } from '../../link/contract.ts'
 
 export interface GatewaysSeen {
   /** Their links have ended while they served clients. */
-  readonly lost: readonly { readonly name: string; readonly address: string }[]
+  readonly lost: readonly { readonly name: string; readonly address: string; readonly isPeer?: boolean }[]
   /** The names of those that have a link, have stopped in order, or were replaced. */
   readonly fine: readonly string[]
 }
@@ -16,6 +16,7 @@ export const MAX_DEPARTURES = 200
 interface Departure {
   readonly address: string
   readonly at: number
+  readonly isPeer: boolean
   isLost: boolean
 }
 
@@ -29,9 +30,9 @@ export class Departures {
   }
 
   /** @param isLost it has not said that it stops */
-  left(name: string, place: GatewayAddress, isLost: boolean): void {
+  left(name: string, place: GatewayAddress, isLost: boolean, isPeer = false): void {
     this.#gone.delete(name)
-    this.#gone.set(name, { address: addressOf(place), isLost, at: this.#clock.steady() })
+    this.#gone.set(name, { address: addressOf(place), isLost, isPeer, at: this.#clock.steady() })
     if (this.#gone.size > MAX_DEPARTURES) this.#gone.delete(this.#gone.keys().next().value!)
   }
 
@@ -46,19 +47,19 @@ export class Departures {
     if (replaced) replaced.isLost = false
   }
 
-  /** Nobody expects it back. */
-  forget(name: string): void {
-    const departure = this.#gone.get(name)
-    if (departure) departure.isLost = false
-  }
-
   seen(linked: readonly string[]): GatewaysSeen {
     const now = this.#clock.steady()
-    // A node that has missed an orderly stop may notice it much later, and must be contradicted until it forgets it.
-    for (const [name, { isLost, at }] of this.#gone) if (now - at >= LOST_MS * (isLost ? 1 : 2)) this.#gone.delete(name)
+    for (const [name, { isLost, isPeer, at }] of this.#gone) {
+      // Time does not solve this: the next failure is an outage.
+      if (isLost && isPeer && linked.length <= 1) continue
+      // A node that has missed an orderly stop may notice it much later, and must be contradicted until it forgets it.
+      if (now - at >= LOST_MS * (isLost ? 1 : 2)) this.#gone.delete(name)
+    }
     const gone = [...this.#gone]
     return {
-      lost: gone.flatMap(([name, { address, isLost }]) => (isLost ? { name, address } : [])),
+      lost: gone.flatMap(([name, { address, isLost, isPeer }]) =>
+        isLost ? { name, address, ...(isPeer && { isPeer }) } : []
+      ),
       fine: [...linked, ...gone.flatMap(([name, { isLost }]) => (isLost ? [] : name))]
     }
   }

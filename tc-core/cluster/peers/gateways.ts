@@ -11,6 +11,8 @@ import { GatewayLink, type GatewayLinkOwner } from './gateway-link.ts'
 export interface GatewaysOptions extends Omit<GatewayLinkOwner, 'placeChanged' | 'used'> {
   readonly logger: Logger
   readonly clock: Clock
+  /** Undefined unless the gateway is that of a peer. */
+  addressOfPeer(gateway: string): string | undefined
   /** A gateway has connected. */
   up(gateway: GatewayLink): void
 }
@@ -29,26 +31,30 @@ export class Gateways {
     return this.#departures.seen([...this.all].map(({ name }) => name))
   }
 
-  forget(name: string): void {
-    this.#departures.forget(name)
-  }
-
   add(connection: LinkConnection, hello: Pick<LinkIdentity, 'name' | 'writer'>): LinkEnd {
-    const { logger, up, ...owner } = this.#options
-    let servedAt: GatewayLink['place'] = null
+    const { logger, up, addressOfPeer, ...owner } = this.#options
+    const { name } = hello
+    const address = addressOfPeer(name)
+    const isPeer = address !== undefined
+    // A peer counts even if it never announces an address, as in an app without HTTP.
+    let servedAt: GatewayLink['place'] = isPeer ? { name, transaction: address, control: address } : null
+    let isStopping = false
     // A gateway may have several links for a moment, and some only test a path.
-    const isOnlyLink = () => ![...this.all].some((other) => other !== gateway && other.place?.name === hello.name)
+    const isOnlyLink = () =>
+      ![...this.all].some((other) => other !== gateway && other.name === name && (isPeer || other.place))
     const gateway: GatewayLink = new GatewayLink(hello, connection, {
       ...owner,
       placeChanged: () => {
         if (gateway.place && !servedAt && isOnlyLink()) this.#departures.arrived(gateway.place)
         servedAt ??= gateway.place
+        isStopping = gateway.place === null
         this.#sendAddresses()
       },
       used: () => {
         for (const other of this.all) if (other !== gateway && other.writer === gateway.writer) other.replaced()
       }
     })
+    if (servedAt && isOnlyLink()) this.#departures.arrived(servedAt)
     this.all.add(gateway)
     logger.info({ gateway: gateway.name }, 'a gateway connected')
     up(gateway)
@@ -56,7 +62,7 @@ export class Gateways {
       frame: (frame) => gateway.frame(frame),
       closed: () => {
         this.all.delete(gateway)
-        if (servedAt && isOnlyLink()) this.#departures.left(gateway.name, servedAt, gateway.place !== null)
+        if (servedAt && isOnlyLink()) this.#departures.left(name, servedAt, !isStopping, isPeer)
         gateway.closed()
         this.#sendAddresses()
         logger.info({ gateway: gateway.name }, 'a gateway disconnected')

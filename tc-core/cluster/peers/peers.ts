@@ -13,6 +13,7 @@ import { furthest, type LogEnd, NO_RECORDS } from '../../replication/log-end.ts'
 import type { MemoryUse } from '../../telemetry/memory.ts'
 import type { Member } from '../metadata/cluster-state.ts'
 import { Lives } from '../metadata/crashes.ts'
+import { isTransient } from '../metadata/transient.ts'
 
 export interface PeersOptions {
   readonly identity: LinkIdentity
@@ -47,6 +48,7 @@ class AnnouncedEnds extends Map<number, LogEnd> {
 interface PeerState {
   /** The link that the peer dialled last; null if it is down. */
   link: unknown
+  hasEverDialled: boolean
   readonly lives: Lives
   /** The peer has announced what it leads since its link came up. Before that, nothing is known about it. */
   introduced: boolean
@@ -59,10 +61,16 @@ interface PeerState {
   fullMemory?: MemoryUse | null
 }
 
+const ABOUT_SENDER: readonly number[] = [f.View.code, f.Follows.code, f.Leads.code, f.Loads.code, f.Stores.code]
+
+/** Such a frame has no effect unless its sender is a member. */
+export const isAboutSender = ({ type }: f.LinkFrame): boolean => ABOUT_SENDER.includes(type)
+
 export class Peer {
   readonly name: string
   readonly #link: DialledLink
   readonly #state: PeerState
+  readonly #needsProof: boolean
   /** Identifies the peer's process, from its hello; see TransferTarget. */
   writer = 0n
   /** The process has ended: its link broke, and its port refuses connections. */
@@ -73,6 +81,7 @@ export class Peer {
   constructor(name: string, address: string, state: PeerState, options: PeersOptions) {
     this.name = name
     this.#state = state
+    this.#needsProof = isTransient(options.identity.name)
     const { logger } = options
     const handler: DialHandler = {
       up: (hello) => {
@@ -84,7 +93,7 @@ export class Peer {
         options.changed()
       },
       frame: (frame) => {
-        if (frame.type === f.Follows.code) state.reached.add(frame)
+        if (frame.type === f.Follows.code && this.sharesStore) state.reached.add(frame)
         if (frame.type === f.View.code) options.answered(this, frame.json)
       },
       down: (reason) => {
@@ -125,6 +134,11 @@ export class Peer {
   /** The peer's own link to this node is up. */
   get hasDialled(): boolean {
     return this.#state.link !== null
+  }
+
+  /** It has found the new name of this node in its store. See strangers.ts, which version 0.4 does not have. */
+  get sharesStore(): boolean {
+    return !this.#needsProof || this.#state.hasEverDialled
   }
 
   get refusesKey(): boolean {
@@ -186,7 +200,7 @@ export class Peer {
 
   /** @param waitMs see LinkConnection.send */
   send(frame: f.LinkFrame, waitMs = 0): void {
-    this.#link.send(frame, waitMs)
+    if (this.sharesStore || isAboutSender(frame)) this.#link.send(frame, waitMs)
   }
 
   close(): void {
@@ -228,7 +242,8 @@ export class Peers {
       if (names.has(name)) continue
       this.#drop(peer)
       this.#peers.delete(name)
-      this.#states.delete(name)
+      // A peer that was only paused joins again, and may still have its link.
+      if (!isTransient(name) || !peer.hasDialled) this.#states.delete(name)
     }
   }
 
@@ -256,12 +271,14 @@ export class Peers {
     const state = this.#stateOf(name)
     const link = {}
     state.link = link
+    state.hasEverDialled = true
     state.stores = undefined
     state.reached.setProcess(writer)
     state.lives.connected(writer, runtime.steady())
     return () => {
       if (state.link !== link) return
       state.link = null
+      if (isTransient(name) && !this.#peers.has(name)) this.#states.delete(name)
       state.lives.disconnected(runtime.steady())
       state.introduced = false
       this.#options.changed()
@@ -298,6 +315,7 @@ export class Peers {
     if (state) return state
     state = {
       link: null,
+      hasEverDialled: false,
       lives: new Lives(),
       introduced: false,
       ready: false,

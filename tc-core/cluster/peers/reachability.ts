@@ -6,7 +6,9 @@ import type { Logger } from '../../base/logger.ts'
 import type { Clock } from '../../base/runtime.ts'
 import { DIAL_MS, LINK_SILENT_MS, LINK_UP_MS } from '../../link/failover-times.ts'
 import type { ClusterState } from '../metadata/cluster-state.ts'
+import { isTransient } from '../metadata/transient.ts'
 import type { Peer, Peers } from './peers.ts'
+import { Seniority } from './seniority.ts'
 import type { StoreHeartbeat } from './store-heartbeat.ts'
 
 const POLL_MS = 10
@@ -16,6 +18,11 @@ const UNREACHABLE =
 
 /** Compared in this order: linked gateways, linked nodes, and the start of the process (Unix ms, negated), so that the newer process yields. */
 type Rank = readonly number[]
+/**
+ * Among peers, seniority counts before the gateways, and leading before the start. Version 0.4 compares exactly three
+ * numbers, so both are added to those.
+ */
+const WEIGHTS = { seniority: 1e6, leading: 1e14 }
 /** Nodes before version 0.3 publish none. Such a node counts as the older process, unless this one has seen it restart. */
 const unknownRank = (hasRestarted: boolean): Rank => [1, 0, hasRestarted ? Number.NEGATIVE_INFINITY : 0]
 
@@ -28,6 +35,8 @@ export interface ReachabilityOptions {
   readonly logger: Logger
   /** The number of gateways that have a link to this node. */
   gateways(): number
+  /** Whether this node leads a fragment. */
+  leads(): boolean
   /** Another reason for this node to step aside; null if there is none. */
   objection(): string | null
 }
@@ -39,6 +48,8 @@ export class Reachability {
   mayLead = false
   readonly #options: ReachabilityOptions
   readonly #startedAt: number
+  /** Null for a node with a lasting name. */
+  readonly #seniority: Seniority | null
   /** The process of each node that this one has had lasting links with, in both directions. */
   readonly #linked = new Map<string, bigint>()
   /** Since when the current links are up (ms). At first a node may still be dialled at its previous address. */
@@ -52,6 +63,12 @@ export class Reachability {
   constructor(options: ReachabilityOptions) {
     this.#options = options
     this.#startedAt = options.clock.now()
+    this.#seniority = isTransient(options.name) ? new Seniority(options) : null
+  }
+
+  /** This node must not take the silence of others for their end. */
+  get isInDoubt(): boolean {
+    return this.isUnreachable || this.#seniority?.awaitsAnswers === true
   }
 
   get trouble(): string | null {
@@ -77,13 +94,15 @@ export class Reachability {
   look(): void {
     const { peers, heartbeats, clock } = this.#options
     const now = clock.steady()
+    for (const name of this.#linked.keys()) if (isTransient(name) && !peers.get(name)) this.#linked.delete(name)
     const gateways = this.#options.gateways()
     const linked = [...peers.all].filter((peer) => peer.isUp && peer.hasDialled)
     this.#linkedSince = new Map(linked.map((peer) => [peer, this.#linkedSince.get(peer) ?? now]))
     for (const [{ name, writer }, since] of this.#linkedSince)
       if (now - since >= DIAL_MS) this.#linked.set(name, writer)
-    const rank = (heartbeats.rank = [gateways, linked.length, -this.#startedAt])
-    const isIsolated = gateways + linked.length === 0
+    const rank = (heartbeats.rank = this.#rank(linked, now))
+    // A peer always has its own gateway.
+    const isIsolated = linked.length === 0 && gateways <= (this.#seniority ? 1 : 0)
     const rivals = [...peers.all].filter((peer) => !linked.includes(peer) && this.#isRival(peer, isIsolated))
     for (const name of this.#superiors.keys())
       if (!rivals.some((peer) => peer.name === name)) this.#superiors.delete(name)
@@ -92,8 +111,25 @@ export class Reachability {
     this.#set(
       this.#options.objection() ?? (times.some(({ first, last }) => last - first >= DIAL_MS) ? UNREACHABLE : null)
     )
-    const isUndecided = isIsolated && rivals.some(({ name }) => heartbeats.state(name) === 'unknown')
-    this.mayLead = times.length === 0 && !isUndecided && !this.isUnreachable
+    const isUndecided = isIsolated && gateways === 0 && rivals.some(({ name }) => heartbeats.state(name) === 'unknown')
+    this.mayLead = times.length === 0 && !isUndecided && !this.isInDoubt
+  }
+
+  #rank(linked: readonly Peer[], now: number): Rank {
+    const gateways = this.#options.gateways()
+    const seniority = this.#seniority
+    if (!seniority) return [gateways, linked.length, -this.#startedAt]
+    const leads = this.#options.leads()
+    seniority.observe(linked, leads || linked.some((peer) => peer.leads.size > 0))
+    // Stepping aside for a peer that it was linked to shows only that the network is split.
+    const superiors = this.isUnreachable ? [...this.#superiors.keys()] : []
+    if (superiors.length > 0 && !superiors.some((name) => this.#linked.has(name))) seniority.steppedAside(now)
+    if (linked.some(({ name }) => this.#superiors.has(name))) seniority.reunited()
+    return [
+      WEIGHTS.seniority * seniority.level(now) + gateways,
+      linked.length,
+      WEIGHTS.leading * Number(leads) - this.#startedAt
+    ]
   }
 
   /** Processes that were linked before are set up correctly. While the network is split they all go on, unless nobody at all reaches them. */
@@ -117,7 +153,7 @@ export class Reachability {
     }
     // The other one may only be paused. Without a gateway, this node could not serve in its place anyway.
     const isOver = this.isUnreachable
-      ? rank[0]! > 0 && now - (known?.last ?? 0) >= LINK_SILENT_MS
+      ? this.#options.gateways() > 0 && heartbeats.unchangedFor(name) >= LINK_SILENT_MS
       : heartbeats.state(name) === 'still'
     if (isOver) this.#superiors.delete(name)
   }

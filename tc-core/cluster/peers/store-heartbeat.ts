@@ -11,6 +11,8 @@ import { isTransient } from '../metadata/transient.ts'
 const MUTED_BEAT_MS = 4_000
 /** How long the counter is incremented after the last reason for it (ms). */
 const KEEP_MS = 5_000
+/** A slow store answers less often than in COUNTER_STILL_MS. There, a counter is still after five equal answers. */
+const SLOW_STILL_MS = 5 * COUNTER_STILL_MS
 
 /** `unknown`: the counter was not watched for long enough, or the store does not answer. */
 export type HeartbeatState = 'moving' | 'still' | 'unknown'
@@ -24,7 +26,10 @@ interface WatchedCounter {
   movedAt: number
   /** When the store last confirmed the current value. */
   stillAt: number
-  lookedAt: number
+  /** See `unchangedFor`. */
+  unchangedMs: number
+  /** When somebody last wanted to know. */
+  wantedAt: number
 }
 
 /** A value that the store has returned again and again. */
@@ -51,6 +56,8 @@ export class StoreHeartbeat {
   #beats = 0
   #beatAt = 0
   #busy = false
+  #lookedAt = 0
+  #isLooking = false
   #until = 0
   #timer: (() => void) | null = null
 
@@ -91,7 +98,7 @@ export class StoreHeartbeat {
     this.#timer?.()
   }
 
-  /** The name will not be used again. Returns its key in the store. */
+  /** Drops what was seen of a node. Returns its key in the store. */
   forget(name: string): string {
     this.#watched.delete(name)
     this.#standing.delete(name)
@@ -101,13 +108,12 @@ export class StoreHeartbeat {
   /** Reads the node's counter if it is time to. Call this several times in {@link COUNTER_STILL_MS} for as long as the result matters. */
   watch(name: string): void {
     const now = this.#clock.steady()
-    let counter = this.#watched.get(name)
+    const counter = this.#watched.get(name)
     // A counter that was not watched for a while may have stopped and moved again since.
-    if (!counter || now - counter.lookedAt > COUNTER_STILL_MS) {
-      counter = { value: null, moved: false, movedAt: now, stillAt: now, lookedAt: 0 }
-      this.#watched.set(name, counter)
-    }
-    if (now - counter.lookedAt >= COUNTER_LOOK_MS) void this.#look(name, counter, now)
+    if (counter && now - counter.wantedAt <= COUNTER_STILL_MS) counter.wantedAt = now
+    else
+      this.#watched.set(name, { value: null, moved: false, movedAt: now, stillAt: now, unchangedMs: 0, wantedAt: now })
+    if (!this.#isLooking && now - this.#lookedAt >= COUNTER_LOOK_MS) void this.#look(now)
   }
 
   /** The state of a watched counter. */
@@ -115,8 +121,13 @@ export class StoreHeartbeat {
     const counter = this.#watched.get(name)
     // A node without access to the store sees no counter move: only answers of the store count.
     if (!counter || this.#clock.steady() - counter.stillAt >= COUNTER_STILL_MS) return 'unknown'
-    if (counter.stillAt - counter.movedAt >= COUNTER_STILL_MS) return 'still'
+    if (counter.stillAt - counter.movedAt >= COUNTER_STILL_MS || counter.unchangedMs >= SLOW_STILL_MS) return 'still'
     return counter.moved ? 'moving' : 'unknown'
+  }
+
+  /** For how long the store has returned the same value (ms). Its outages and the pauses of this node count little. */
+  unchangedFor(name: string): number {
+    return this.#watched.get(name)?.unchangedMs ?? 0
   }
 
   /**
@@ -159,23 +170,39 @@ export class StoreHeartbeat {
     }
   }
 
-  async #look(name: string, counter: WatchedCounter, now: number): Promise<void> {
-    counter.lookedAt = now
+  /** One read for all counters, and one at a time: otherwise many silent nodes would jam a slow store. */
+  async #look(now: number): Promise<void> {
+    this.#lookedAt = now
+    this.#isLooking = true
+    // The caller is about to name the other nodes.
+    await null
+    const wanted = [...this.#watched].filter(([, { wantedAt }]) => now - wantedAt < COUNTER_LOOK_MS)
     try {
-      const [own, theirs] = await this.#lane.getMany([this.#key(this.#name), this.#key(name)])
-      const value = String(theirs)
+      const names = [this.#name, ...wanted.map(([name]) => name)]
+      const [own, ...values] = await this.#lane.getMany(names.map((name) => this.#key(name)))
       const [writer, beats] = String(own).split(':')
-      this.#measure(name, value, writer === String(this.#writer) ? Number(beats) : 0)
-      const before = counter.stillAt
-      counter.stillAt = this.#clock.steady()
-      // While the store was down, no counter could move.
-      if (value === counter.value && counter.stillAt - before < COUNTER_STILL_MS) return
-      counter.moved = counter.value !== null && value !== counter.value
-      counter.value = value
-      counter.movedAt = counter.stillAt
+      for (const [i, [name, counter]] of wanted.entries()) {
+        if (!this.#watched.has(name)) continue
+        this.#measure(name, String(values[i]), writer === String(this.#writer) ? Number(beats) : 0)
+        this.#note(counter, String(values[i]))
+      }
     } catch {
-      // A failure of the store says nothing about the node.
-      counter.movedAt = counter.stillAt = this.#clock.steady()
+      // A failure of the store says nothing about the nodes.
+      const at = this.#clock.steady()
+      for (const [, counter] of wanted) Object.assign(counter, { movedAt: at, stillAt: at, unchangedMs: 0 })
+    } finally {
+      this.#isLooking = false
     }
+  }
+
+  #note(counter: WatchedCounter, value: string): void {
+    const gap = this.#clock.steady() - counter.stillAt
+    counter.stillAt += gap
+    counter.unchangedMs = value === counter.value ? counter.unchangedMs + Math.min(gap, COUNTER_STILL_MS) : 0
+    // While the store was down, no counter could move.
+    if (value === counter.value && gap < COUNTER_STILL_MS) return
+    counter.moved = counter.value !== null && value !== counter.value
+    counter.value = value
+    counter.movedAt = counter.stillAt
   }
 }

@@ -26,7 +26,8 @@ export const STORE = object(
     usedBytes: orNull(whole('Of the member that is closest to its quota')),
     quotaBytes: orNull(whole('Of the same member'))
   },
-  'A store'
+  'A store',
+  { lostBy: list(text('Name of a node'), 'Only if other nodes can use it: those that have the `trouble`') }
 )
 export type StoreHealth = TypeOf<typeof STORE>
 

@@ -65,7 +65,7 @@ for (const replaceAfter of [60, 0])
     t.deepEqual([[...last.log.state.members.keys()], last.leads() + other.leads()], [['peer:3', 'peer:4'], 1])
   })
 
-test('the gateway of a killed peer is forgotten with its node', async (t) => {
+test('a killed peer stays lost after its node is removed, until another one arrives', async (t) => {
   const cluster = new VirtualCluster({ fragments: 1 })
   const [first, second] = [await peerIn(cluster, 1), await peerIn(cluster, 2)]
   for (const name of ['2', 'separate']) {
@@ -76,5 +76,15 @@ test('the gateway of a killed peer is forgotten with its node', async (t) => {
   }
   second.kill()
   const lostAfter = (ms: number) => cluster.advance(ms).then(() => first.gatewaysSeen.lost.map(({ name }) => name))
-  t.deepEqual([await lostAfter(5_000), await lostAfter(10_000)], [['2', 'separate'], ['separate']])
+  t.deepEqual(
+    [await lostAfter(5_000), await lostAfter(10_000)],
+    [
+      ['2', 'separate'],
+      ['2', 'separate']
+    ]
+  )
+  t.is(first.health.members.length, 1)
+  await peerIn(cluster, 3)
+  await cluster.gatewayTo([1], { name: '3' })
+  t.deepEqual(await lostAfter(1_000), ['separate'])
 })

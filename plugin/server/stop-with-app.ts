@@ -1,0 +1,29 @@
+// When `app.close()` stops the coordinator. If the app has a client, its requests in flight still need both.
+import type { FastifyInstance } from 'fastify'
+import type { LocalCoordinator } from '../decorator/decorator.ts'
+import type { Shutdown } from '../system/shutdown.ts'
+
+/** Fastify has this from its plugin loader. Unlike `addHook`, it also works after the start. */
+interface Closing {
+  onClose(hook: () => Promise<void>): unknown
+}
+
+/** Returns the function with which a client adds its own stop. */
+export function stopWithApp(app: FastifyInstance, shutdown: Shutdown): LocalCoordinator['beforeStop'] {
+  const clients: (() => Promise<void>)[] = []
+  const closing = app as unknown as Closing
+  app.addHook('preClose', async () => {
+    if (clients.length === 0) return shutdown.run('drain')
+    // Node.js would keep the connections of those requests for 72 s, and the process be killed before its handover.
+    app.server.keepAliveTimeout = 1
+    // The newest hook runs first: right after the server has closed, and before the app's own hooks end its pools.
+    closing.onClose(async () => {
+      await Promise.all(clients.map((close) => close()))
+      await shutdown.run('drain')
+    })
+    // This ends our own streams and long polls, for which the server would wait.
+    await shutdown.run('withdraw')
+  })
+  app.addHook('onClose', () => shutdown.run())
+  return (close) => void clients.push(close)
+}
