@@ -1,6 +1,7 @@
 // The problems of a cluster, as one of its nodes sees them. Nodes share their findings, so that one of them can report all.
 
 import { fieldsOf } from '../../tc-core/base/http-client.ts'
+import { unixNow } from '../../tc-core/base/runtime.ts'
 import type { ClusterStatus } from '../../tc-core/cluster/admin/cluster-status.ts'
 import type { GatewaysSeen } from '../../tc-core/cluster/peers/departures.ts'
 import type { ClusterNode, ClusterNodeHealth } from '../../tc-core/node/cluster-node.ts'
@@ -17,7 +18,7 @@ import { withLastingTrouble } from './store-state.ts'
 const START_MS = 5_000
 
 export interface NodeSourceOptions extends Watched {
-  readonly node: Pick<ClusterNode, 'health' | 'status' | 'notices' | 'gatewaysSeen'>
+  readonly node: Pick<ClusterNode, 'health' | 'status' | 'notices' | 'gatewaysSeen' | 'linkTrouble'>
   /** Whether this node can send alerts. A node that cannot becomes the reporter only if no node can. */
   readonly sends: boolean
   /** Only for tests. Default: START_MS. */
@@ -27,6 +28,8 @@ export interface NodeSourceOptions extends Watched {
 /** What a node sends to the others, as JSON. Released versions read these names. */
 interface Shared {
   readonly sends: boolean
+  /** When it was sent (Unix ms). Nodes before version 0.5 send none. */
+  readonly at?: number
   readonly findings: readonly Finding[]
   readonly told: readonly ReportedProblem[]
   /** These can be judged only together with those of the other nodes. */
@@ -55,12 +58,16 @@ export class NodeSource implements AlertSource {
     const { name, trouble, fragments: replicas } = health
     const stores = { where: `node ${name}`, stores: withLastingTrouble(health.stores, store) }
     const nodes = [{ name, up: true, trouble, replicas, disks: resources.disks }]
+    const heard = new Map([...node.notices.heard].map(([other, json]) => [other, read(json)]))
+    const clocks = [...heard].map(([other, { at = 0 }]) => ({ name: other, aheadMs: at - unixNow() }))
     this.#own = {
-      findings: [...findProblems({ ...stores, nodes, loads: [{ name, ...resources.load }] }), ...transactions.findings],
+      findings: [
+        ...findProblems({ ...stores, nodes, clocks, loads: [{ name, ...resources.load }] }),
+        ...transactions.findings
+      ],
       gateways: node.gatewaysSeen,
       databases: databases.recent(performance.now())
     }
-    const heard = new Map([...node.notices.heard].map(([other, json]) => [other, read(json)]))
     const told = [...heard.values()].flatMap((shared) => shared.told)
     const known = [...this.#told, ...told].filter(({ kind }) => kind === 'transactions')
     transactions.reported = new Set(known.flatMap(({ subjects }) => subjects))
@@ -96,7 +103,7 @@ export class NodeSource implements AlertSource {
   share(told: readonly ReportedProblem[]): void {
     const { node, sends } = this.#options
     this.#told = told
-    node.notices.send(JSON.stringify({ ...this.#own, sends, told } satisfies Shared))
+    node.notices.send(JSON.stringify({ ...this.#own, sends, told, at: unixNow() } satisfies Shared))
   }
 }
 
@@ -110,9 +117,10 @@ function itemsOf<Item>(list: readonly Item[] | undefined): Item[] {
 
 /** Another version may send something else: what is not understood is left out. */
 function read(json: string): Shared {
-  const { sends, findings, told, gateways, databases } = fieldsOf<Shared>(json)
+  const { sends, at, findings, told, gateways, databases } = fieldsOf<Shared>(json)
   return {
     sends: sends === true,
+    at: Number(at) || 0,
     findings: readFindings(findings),
     gateways: { lost: itemsOf(gateways?.lost), fine: itemsOf(gateways?.fine) },
     databases: itemsOf(databases),

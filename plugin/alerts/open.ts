@@ -46,7 +46,9 @@ interface GatewayContext extends AlertsContext {
 export async function nodeAlerts(_scope: FastifyInstance, context: NodeContext): Promise<void> {
   const { name, node, storeAnswers: answers, databases, config } = context
   const { NodeSource } = await import('./node-source.ts')
-  const starting = () => (node.health.members.some((member) => member.name === name) ? null : node.health.trouble)
+  // A node whose key is refused has read the store.
+  const starting = () =>
+    node.linkTrouble !== null || node.health.members.some((member) => member.name === name) ? null : node.health.trouble
   const store = { answers, starting, since: performance.now() }
   const source = new NodeSource({
     node,

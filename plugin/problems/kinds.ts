@@ -146,6 +146,16 @@ const KINDS = {
     detail: ({ fragment }) => `the leader of fragment ${fragment} does not act`,
     advice: 'Compare the clocks of the machines, and read the log of that leader. `tx rollback` ends the transaction.'
   },
+  clocks: {
+    ...WARNING,
+    openMs: 3_000,
+    // A busy process takes the times in late notices for right.
+    resolveMs: 10_000,
+    title: (subjects) => `The clock of ${list(subjects)} is ahead`,
+    detail: ({ seconds, other }) => `${seconds} s ahead of ${other}`,
+    advice:
+      'After a change of leader, transactions time out too early or too late. Synchronize the clocks of the machines. Then restart a process whose clock was set back, because it follows only slowly.'
+  },
   'node-lost': {
     ...WARNING,
     openMs: RESTART_MS,

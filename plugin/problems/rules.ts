@@ -41,6 +41,8 @@ export interface Facts {
   readonly fragments?: readonly { fragment: number; leader: string | null; nodes?: readonly string[] }[]
   readonly missingReplicas?: readonly MissingReplicas[]
   readonly loads?: readonly Load[]
+  /** By how much the clocks of other nodes are at least ahead of the one `where` names. */
+  readonly clocks?: readonly { readonly name: string; readonly aheadMs: number }[]
   /** From each node. */
   readonly gateways?: readonly GatewaysSeen[]
   readonly databases?: readonly DatabaseUse[]
@@ -69,9 +71,10 @@ export const BLOCKING_MS = 10_000
 export const CONFLICTS_MS = 60_000
 /** Leaders roll a transaction back within a second of its timeout (ms). */
 const OVERDUE_MS = 60_000
+const MAX_CLOCK_DIFFERENCE_MS = 1_000
 const MAX_RESOURCES = 5
 
-const RULES = [ofStores, ofNodes, ofFragments, ofRoom, ofGateways, ofDatabases, ofTransactions]
+const RULES = [ofStores, ofNodes, ofClocks, ofFragments, ofRoom, ofGateways, ofDatabases, ofTransactions]
 
 export function findProblems(facts: Facts): Finding[] {
   return distinct(RULES.flatMap((rule) => [...rule(facts)]))
@@ -85,10 +88,11 @@ export function unlessRoom(findings: readonly Finding[], openFragments: number):
 
 function* ofStores({ stores = [], where = '' }: Facts): Iterable<Finding> {
   for (const store of stores) {
-    const { trouble, members, spare, usedBytes, quotaBytes } = store
+    const { trouble, lostBy, members, spare, usedBytes, quotaBytes } = store
     const subject = stores.length === 1 ? 'store' : `store ${store.store}`
     const reason = memberTrouble(store)
-    if (trouble !== null) yield found('store-outage', subject, { where, reason: trouble })
+    if (trouble !== null)
+      yield found('store-outage', subject, { where: lostBy ? `only for ${lostBy.join(', ')}` : where, reason: trouble })
     else if (reason !== null) {
       const lost = members.flatMap((member) => (member.trouble === null ? [] : member.name)).join(', ')
       yield found(spare === 0 ? 'store-at-risk' : 'store-member', subject, { members: lost, reason })
@@ -123,6 +127,13 @@ function* ofNodes(facts: Facts): Iterable<Finding> {
     if (reason) yield found('node-failing', `node ${node.name}`, { reason })
     else if (!node.up) yield found('node-lost', `node ${node.name}`)
   }
+}
+
+/** A delay makes a clock look slow, but never fast. So the node that is behind reports the other one. */
+function* ofClocks({ clocks = [], where: other = '' }: Facts): Iterable<Finding> {
+  for (const { name, aheadMs } of clocks)
+    if (aheadMs > MAX_CLOCK_DIFFERENCE_MS)
+      yield found('clocks', `node ${name}`, { seconds: Math.ceil(aheadMs / 1000), other })
 }
 
 function* ofFragments(facts: Facts): Iterable<Finding> {
@@ -161,8 +172,8 @@ function* ofGateways({ gateways = [], cutOff, upstreams }: Facts): Iterable<Find
   if (cutOff) yield found('no-nodes', `gateway ${cutOff.name}`, { reason: cutOff.reason })
   // A node that was frozen has lost all gateways, and may have missed that one has left.
   const fine = new Set(gateways.flatMap((seen) => seen.fine))
-  for (const { name, address } of gateways.flatMap(({ lost }) => lost))
-    if (!fine.has(name)) yield found('gateway-lost', `gateway ${name}`, { address })
+  for (const { name, address, isPeer } of gateways.flatMap(({ lost }) => lost))
+    if (!fine.has(name)) yield found('gateway-lost', `${isPeer ? 'peer' : 'gateway'} ${name}`, { address })
 }
 
 function* ofDatabases({ databases = [] }: Facts): Iterable<Finding> {

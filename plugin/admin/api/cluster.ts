@@ -43,7 +43,19 @@ export async function reportCluster(backend: ClusterReport, key = '', logRefusal
   const store = answers.find((answer) => answer !== null)?.store ?? backend.store
   // Nodes before version 0.3 report neither tables nor stores.
   const tables = answers.find((answer) => answer?.tables)?.tables ?? []
-  return { ...common, store, stores: worstViews(answers.flatMap((answer) => answer?.stores ?? [])), tables, members }
+  return { ...common, store, stores: storesOf(answers.filter((answer) => answer !== null)), tables, members }
+}
+
+/** A store that only some nodes have lost names them, and has its members as the others see them. */
+export function storesOf(nodes: readonly Pick<ClusterNodeHealth, 'name' | 'stores'>[]): StoreHealth[] {
+  const views = nodes.flatMap(({ stores = [] }) => stores)
+  const working = worstViews(views.filter(({ trouble }) => trouble === null))
+  return worstViews(views).map((view) => {
+    const { store, trouble } = view
+    const other = working.find((one) => one.store === store)
+    const lostBy = nodes.flatMap(({ name, stores }) => (stores?.[store]?.trouble ? name : []))
+    return trouble !== null && other ? { ...other, trouble, lostBy } : view
+  })
 }
 
 /** One view of each store: that of the node that finds the most wrong with it. */

@@ -1,7 +1,9 @@
 // GET /api/v1/status: the open alerts of the cluster, and how much more load its processes can take.
+
 import type { FastifyInstance } from 'fastify'
 import type { RefusalLog } from '../../../gateway/http/refusal-log.ts'
 import { askGateways, type OtherGateway } from '../../../gateway/operations/clients.ts'
+import { transientName } from '../../../tc-core/cluster/metadata/transient.ts'
 import type { FragmentHealth } from '../../../tc-core/replica/common/fragment-health.ts'
 import { mergedAlerts, type OpenAlerts } from '../../alerts/open-alerts.ts'
 import { about, needs } from '../../http/route-options.ts'
@@ -50,7 +52,9 @@ function fullness(fragments: readonly FragmentHealth[]): number | null {
 }
 
 export function statusOf(items: readonly ProcessStatus[], unavailable: readonly string[]): Status {
-  const used = items.flatMap((one) =>
+  // The gateway of a peer is the same process as its node.
+  const processes = items.filter((one) => !items.some(({ name }) => name === transientName(one.name)))
+  const used = processes.flatMap((one) =>
     RESOURCES.map((resource) => ({ process: one.name, resource, percent: one[resource] ?? 0 }))
   )
   const most = used.sort((a, b) => b.percent - a.percent)[0]!

@@ -1,4 +1,5 @@
 // The screen of `fastify-seata status`.
+import { isTransient } from '../../../tc-core/cluster/metadata/transient.ts'
 import { mebibytes } from '../../../tc-core/cluster/stores/store-health.ts'
 import { STAGES, type TransactionSummary } from '../../../tc-core/link/operator.ts'
 import type { Answers } from '../../admin/api/problems-view.ts'
@@ -55,15 +56,16 @@ function nameOf({ xid, name, application }: TransactionSummary): string {
 function nodesText({ members, fragments }: Report['cluster']): string {
   const led = fragments.filter(({ leader }) => leader !== null).length
   const up = members.filter(({ up }) => up).length
-  return `${up} of ${members.length} answer; ${led} of ${fragments.length} fragments have a leader`
+  const alone = members.length === 1 && isTransient(members[0]!.name) ? '; no other peer could take over' : ''
+  return `${up} of ${members.length} answer; ${led} of ${fragments.length} fragments have a leader${alone}`
 }
 
 /** Gateways and nodes before 0.3 know only the address. */
 function storeText({ store, stores = [] }: Report['cluster']): string[] {
-  const lines = stores.map(({ url, trouble, members, spare, usedBytes, quotaBytes }) => {
+  const lines = stores.map(({ url, trouble, lostBy, members, spare, usedBytes, quotaBytes }) => {
     const well = members.filter((member) => member.trouble === null).length
     const facts = [
-      trouble === null ? 'works' : 'does not work',
+      trouble === null ? 'works' : lostBy ? `works, but not for ${plain(lostBy.join(', '))}` : 'does not work',
       members.length > 0 && `${well} of ${members.length} members are well`,
       spare !== null && `${spare} more may fail`,
       usedBytes !== null && `${mebibytes(usedBytes)}${quotaBytes === null ? '' : ` of ${mebibytes(quotaBytes)}`} used`

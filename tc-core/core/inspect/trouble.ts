@@ -42,9 +42,9 @@ function nameOf(resourceId: string): string {
 }
 
 /** The application that registered the branch, and the machine that it ran on. */
-function serviceOf({ branches }: Session, resourceId: string): string {
+function serviceOf({ branches }: Session, resourceId: string, known?: Branch): string {
   // The engine of a saga is called for the transaction as a whole.
-  const branch = branches.find((one) => one.resourceId === resourceId)
+  const branch = known ?? branches.find((one) => one.resourceId === resourceId)
   const { applicationId, ip } = parseClientId(branch?.clientId ?? anyClientOf(resourceId.replace(/#[^#]*$/, '')))
   return `${inline(applicationId, NAME)}${ip && ` (${inline(ip, NAME)})`}`
 }
@@ -59,7 +59,10 @@ function failure(session: Session): string {
 function describe(session: Session, { kind, text, status }: Note, branch: Branch | undefined): string {
   const resource = branch?.resourceId ?? `${session.applicationId}#${session.transactionServiceGroup}`
   const rm = `The RM of ${nameOf(resource)}`
-  if (kind === 'no-answer') return text === 'not-connected' ? `${rm} was not connected.` : `${rm} did not answer.`
+  if (kind === 'no-answer')
+    return text === 'not-connected'
+      ? `${rm} was not connected.`
+      : `${rm} did not answer: check ${serviceOf(session, resource, branch)}.`
   const message = inline(firstLine(text), MESSAGE)
   const failed = FAILURES[status] ?? `answered ${branchStatusName(status)}`
   if (message !== '') return `${rm} ${failed}: ${message}`

@@ -1,5 +1,7 @@
 // Nodes, fragments with their leaders and replicas, gateways, and the store.
+
 import { useState } from 'preact/hooks'
+import { isPeer, peerNameOf } from '../model/processes.js'
 import { Name, Notice, Trouble } from '../parts/basic.js'
 import { Capacity } from '../parts/capacity.js'
 import { html } from '../parts/html.js'
@@ -34,7 +36,9 @@ export function ClusterPage() {
     return html`<div class="title"><h1>${t('page.cluster')}</h1></div>
       <${Trouble} of=${live} />${live.error === null && html`<p class="quiet" aria-busy="true">${t('loading')}</p>`}`
   }
-  const { members, fragments, gateways, store, stores } = data
+  const { members, fragments, store, stores } = data
+  const gateways = data.gateways.filter((gateway) => !members.some(({ name }) => name === peerNameOf(gateway.name)))
+  const heading = t(members.some(isPeer) && gateways.length === 0 ? 'peers' : 'nodes')
   return html`
     <div class="title"><h1>${t('page.cluster')}</h1></div>
     <${Trouble} of=${live} />
@@ -42,9 +46,9 @@ export function ClusterPage() {
     <${Problems} of=${problems.filter(({ page }) => page === 'cluster')} />
     ${stores.length === 0 && html`<dl class="facts"><div><dt>${t('store')}</dt><dd><${Name} text=${store} mono whole /></dd></div></dl>`}
     <section>
-      <h2>${t('nodes')} <span class="quiet">${count(members.length)}</span></h2>
+      <h2>${heading} <span class="quiet">${count(members.length)}</span></h2>
       <${Table}
-        label=${t('nodes')}
+        label=${heading}
         columns=${memberColumns(data, (node, action) => setWanted({ node, action }))}
         rows=${members}
         keyOf=${(/** @type {MemberView} */ { name }) => name}
@@ -64,7 +68,7 @@ export function ClusterPage() {
       />
     </section>
     <${MovedTables} tables=${data.tables} />
-    <section>
+    <section hidden=${gateways.length === 0}>
       <h2>${t('gateways')} <span class="quiet">${count(gateways.length)}</span></h2>
       <${Table}
         label=${t('gateways')}
@@ -94,7 +98,9 @@ export function ClusterPage() {
  * @param {(node: MemberView, action: MemberAction) => void} act
  * @returns {import('../parts/table.js').Column<MemberView>[]}
  */
-function memberColumns({ fragments }, act) {
+function memberColumns({ fragments, gateways }, act) {
+  const addressOf = (/** @type {MemberView} */ { name, address }) =>
+    gateways.find((gateway) => peerNameOf(gateway.name) === name)?.transaction ?? address
   return [
     { key: 'name', label: t('column.node'), cell: ({ name }) => html`<${Name} text=${name} />` },
     {
@@ -106,7 +112,7 @@ function memberColumns({ fragments }, act) {
           ? html`<span class=${`badge ${role === 'member' ? 'good' : 'held'}`}>${named('role', role)}</span>`
           : html`<span class="badge bad">${t('node.down')}</span>`
     },
-    { key: 'address', label: t('column.address'), cell: ({ address }) => html`<${Name} text=${address} mono />` },
+    { key: 'address', label: t('column.address'), cell: (node) => html`<${Name} text=${addressOf(node)} mono />` },
     { key: 'version', label: t('column.version'), kind: 'tight', cell: ({ version }) => version ?? '–' },
     {
       key: 'leads',

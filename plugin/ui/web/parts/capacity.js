@@ -1,4 +1,5 @@
 // How close each process is to its limits.
+import { processesOf } from '../model/processes.js'
 import { useData } from '../server/live.js'
 import { named, t, visible } from '../texts/text.js'
 import { Name } from './basic.js'
@@ -37,7 +38,7 @@ export function Capacity() {
     <div class="spaced">
       <p class=${`notice ${TONES[tightest.level]}`}>${capacityText(tightest)}</p>
       ${unavailable.length > 0 && html`<p class="quiet">${t('capacity.incomplete', { processes: unavailable.map(visible).join(', ') })}</p>`}
-      <${Table} label=${t('capacity')} columns=${columns} rows=${items} keyOf=${(/** @type {ProcessStatus} */ { role, name }) => `${role} ${name}`} />
+      <${Table} label=${t('capacity')} columns=${columns} rows=${processesOf(items)} keyOf=${(/** @type {ProcessStatus} */ { role, name }) => `${role} ${name}`} />
     </div>
   </section>`
 }

@@ -108,7 +108,7 @@ test('what keeps a transaction from its end, in one sentence', (t) => {
   w.pass(w.fragment.settings.retryPeriod)
   t.is(w.detail(rolling).nextAttempt, null, 'it is being tried')
   w.fail('no-answer')
-  t.is(w.detail(rolling).trouble, 'The RM of db name did not answer.')
+  t.regex(w.detail(rolling).trouble, /^The RM of db name did not answer: check app \([\d.]+\)\.$/)
   t.is(w.detail(rolling).branchList[0]!.calls, 2)
   w.pass(w.fragment.settings.retryPeriod)
   w.fail('not-connected')
