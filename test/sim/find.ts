@@ -1,5 +1,7 @@
 // Mutation testing: runs each injected bug with one seed after the other until the judges find it.
+
 import { BREACHES, MUTATIONS, type Mutation } from './mutations.ts'
+import { PEER_BUGS } from './peers/bugs.ts'
 import { type Job, runAll, seeds } from './pool.ts'
 import type { Outcome } from './world.ts'
 
@@ -23,14 +25,20 @@ export async function find(mutation: Mutation, first: number, runs: number, work
 }
 
 /** Prints the result for each mutation. Returns whether every bug was found, and the same runs find nothing without the bug. */
-export async function findMutations(first: number, runs: number, workers?: number): Promise<boolean> {
+export async function findMutations(
+  first: number,
+  runs: number,
+  workers?: number,
+  onlyPeers = false
+): Promise<boolean> {
+  const mutations = Object.keys(onlyPeers ? PEER_BUGS : MUTATIONS) as Mutation[]
   let missed = 0
   const sound: Job[] = []
   const say = (isGood: boolean, text: string) => {
     if (!isGood) missed++
     console.log(`${isGood ? '✔' : '✘'} ${text}`)
   }
-  for (const mutation of Object.keys(MUTATIONS) as Mutation[]) {
+  for (const mutation of mutations) {
     const found = await find(mutation, first, runs, workers)
     say(
       found !== null,
@@ -47,7 +55,7 @@ export async function findMutations(first: number, runs: number, workers?: numbe
     },
     workers
   )
-  const all = Object.keys(MUTATIONS).length
+  const all = mutations.length
   console.log(`${all - missed} passed, ${missed} failed`)
   return missed === 0
 }

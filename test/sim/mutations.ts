@@ -1,4 +1,5 @@
 // Mutations: each disables one rule of the product or injects a bug of an earlier version. The judges must find exactly this bug.
+
 import {
   RULES as CORE,
   MOVE_RULES,
@@ -8,13 +9,14 @@ import {
   type Rule
 } from '../../tc-core/core/step/rules.ts'
 import { RULES as LOG, type Rule as LogRule, MORE_RULES } from '../../tc-core/replication/rules.ts'
+import { PEER_BUGS, type PeerBug } from './peers/bugs.ts'
 import { PLANTED, type Planted } from './planted.ts'
 import type { Situation } from './situation.ts'
 
 /** Only the random walks in test/tc-core/replication can disable this rule. The product has no switch for it. */
 const NOT_HERE = 'last-word'
 
-export type Mutation = Rule | Exclude<LogRule, typeof NOT_HERE> | Planted
+export type Mutation = Rule | Exclude<LogRule, typeof NOT_HERE> | Planted | PeerBug
 
 const ofCore: Readonly<Record<Rule, string>> = {
   ...CORE,
@@ -25,7 +27,15 @@ const ofCore: Readonly<Record<Rule, string>> = {
 }
 const { [NOT_HERE]: _, ...ofLog } = { ...LOG, ...MORE_RULES }
 
-export const MUTATIONS: Readonly<Record<Mutation, string>> = { ...ofCore, ...ofLog, ...PLANTED }
+const ofPeers = <T>(part: (bug: (typeof PEER_BUGS)[PeerBug]) => T) =>
+  Object.fromEntries(Object.entries(PEER_BUGS).map(([name, bug]) => [name, part(bug)])) as Record<PeerBug, T>
+
+export const MUTATIONS: Readonly<Record<Mutation, string>> = {
+  ...ofCore,
+  ...ofLog,
+  ...PLANTED,
+  ...ofPeers(({ rule }) => rule)
+}
 
 const TWO_OWNERS = /both own|held all the time were lockable/
 /** A client or RM was told something that is not in the log. */
@@ -42,6 +52,7 @@ const FINISHED = /the TM was told 15, and the log says null|was said to be 15/
 
 /** The expected breach for each mutation. Other breaches do not count, because they would be other bugs. */
 export const BREACHES: Readonly<Record<Mutation, RegExp>> = {
+  ...ofPeers(({ breach }) => breach),
   'linear-answers': TWO_OWNERS,
   'ask-again': TWO_OWNERS,
   'never-guess': TWO_OWNERS,

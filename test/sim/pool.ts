@@ -3,7 +3,7 @@ import { type ChildProcess, fork } from 'node:child_process'
 import { availableParallelism } from 'node:os'
 import type { Outcome, RunOptions } from './world.ts'
 
-export type Job = Pick<RunOptions, 'seed' | 'without' | 'aim' | 'faults'>
+export type Job = Pick<RunOptions, 'seed' | 'without' | 'aim' | 'faults' | 'peers'>
 
 /** Runs jobs until there are none left. `take` gets every outcome, and returns whether to continue. */
 export async function runAll(

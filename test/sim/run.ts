@@ -1,4 +1,4 @@
-// npm run sim -- [--seed N] [--runs M | --hours H] [--without BUG] [--aim BUG] [--workers W] [--calm] [--trace] [--mutations]
+// npm run sim -- [--seed N] [--runs M | --hours H] [--without BUG] [--aim BUG] [--workers W] [--peers] [--calm] [--trace] [--mutations]
 // Prints totals, the seed and breach of each failed run, and the last trace lines of the first ones. The last line is `N passed, N failed`.
 import { parseArgs } from 'node:util'
 import { findMutations } from './find.ts'
@@ -15,6 +15,7 @@ const { values } = parseArgs({
     without: { type: 'string' },
     aim: { type: 'string' },
     workers: { type: 'string' },
+    peers: { type: 'boolean', default: false },
     calm: { type: 'boolean', default: false },
     trace: { type: 'boolean', default: false },
     mutations: { type: 'boolean', default: false }
@@ -29,13 +30,19 @@ if ((without !== undefined && !isMutation(without)) || (aim !== undefined && !is
   console.error(`--without and --aim are one of ${Object.keys(MUTATIONS).join(', ')}`)
   process.exit(2)
 }
-const job: Omit<Job, 'seed'> = { faults: !values.calm, ...(without && { without }), ...(aim && { aim }) }
+const job: Omit<Job, 'seed'> = {
+  faults: !values.calm,
+  peers: values.peers,
+  ...(without && { without }),
+  ...(aim && { aim })
+}
 /** Maximum number of runs to find a mutation. */
 const MUTATION_RUNS = 500
 /** Number of trace lines that are shown for a failed run. */
 const SHOWN = 40
 
-if (values.mutations) process.exitCode = (await findMutations(first, runs > 1 ? runs : MUTATION_RUNS, workers)) ? 0 : 1
+if (values.mutations)
+  process.exitCode = (await findMutations(first, runs > 1 ? runs : MUTATION_RUNS, workers, values.peers)) ? 0 : 1
 else if (values.trace) await traced(first, Number.POSITIVE_INFINITY)
 else await all()
 
@@ -70,7 +77,7 @@ async function traced(seed: number, shown: number): Promise<void> {
   }
   const outcome = await simulate({ ...job, seed, trace })
   const bug = `${without ? ` --without ${without}` : ''}${aim ? ` --aim ${aim}` : ''}`
-  console.log(`\nnpm run sim -- --seed ${seed}${bug} --trace`)
+  console.log(`\nnpm run sim -- --seed ${seed}${bug}${values.peers ? ' --peers' : ''} --trace`)
   for (const line of lines) console.log(line)
   console.log(`${outcome.breach ?? 'no breach'} (${outcome.events} events, hash ${outcome.hash})`)
 }

@@ -42,6 +42,10 @@ export interface WorkloadOptions {
   readonly longTransactions: boolean
   /** RMs are slow, and some refuse phase two for good. */
   readonly operated: boolean
+  /** A further pause between two transactions (ms). */
+  readonly thinkMs?: number
+  /** For replicas: sees each phase-two call. They run no sagas, because the engine keeps its state in the process. */
+  called?(call: Message): void
   /** An injected bug. */
   readonly planted?: Planted | undefined
   readonly numbers?: CallNumbers | undefined
@@ -89,6 +93,7 @@ export class App {
     if (message.branchType === BranchType.SAGA) return this.#engine.called(message, answer)
     const { random, judges, trace } = this.#options
     const kind = message.type === 3 ? 'commit' : 'rollback'
+    this.#options.called?.(message)
     judges.arrived(kind, message.xid, message.branchId)
     const chance = this.reliable ? 1 : random.next()
     const isNever = this.#options.operated && chance > 0.06 && chance <= 0.1
@@ -138,9 +143,9 @@ export class App {
   /** Runs one transaction after the other until `stopping` is set. */
   async loop(): Promise<void> {
     this.busy++
-    const { random } = this.#options
+    const { random, thinkMs = 0 } = this.#options
     while (!this.stopping) {
-      await this.#machine.sleep(random.below(random.next() < 0.7 ? 20 : 120))
+      await this.#machine.sleep(thinkMs + random.below(random.next() < 0.7 ? 20 : 120))
       await this.#transaction()
     }
     this.busy--
@@ -148,7 +153,7 @@ export class App {
 
   async #transaction(): Promise<void> {
     const { random, longTransactions } = this.#options
-    const isSaga = random.next() < 0.04
+    const isSaga = random.next() < 0.04 && !this.#options.called
     const xid = await this.begin((longTransactions ? 3_000 : 600) + random.below(2_400), isSaga ? SAGA : '')
     if (!xid) return
     if (isSaga) return this.#engine.run(xid)

@@ -22,6 +22,8 @@ import { type Names, ODD, PLAIN } from './names.ts'
 import { Network } from './network.ts'
 import { isRemoved, Operator } from './operator.ts'
 import { packOften } from './packing.ts'
+import { isPeerBug } from './peers/bugs.ts'
+import { PeersWorld } from './peers/world.ts'
 import { AnyIndexKv, CallNumbers, ChainKv, forgetAddresses, forgetSkipped, operateWrongly } from './planted.ts'
 import { findRecorded } from './recorded.ts'
 import { Repairs } from './repairs.ts'
@@ -36,6 +38,8 @@ import { App, CROWD_MS } from './workload.ts'
 export interface RunOptions {
   readonly seed: number
   readonly faults?: boolean
+  /** The processes are peers inside the replicas of an app: see peers/world.ts. */
+  readonly peers?: boolean
   /** An injected bug. */
   readonly without?: Mutation | undefined
   /** The bug for which the situation and the faults are chosen. The bug itself is only there with `without`. */
@@ -74,7 +78,8 @@ const NEED_STALE_READS: readonly string[] = ['read-to-end', 'fence', 'fence-own'
 const CHANGED = 'the cluster was changed automatically'
 
 export function simulate(options: RunOptions): Promise<Outcome> {
-  return new World(options).run()
+  const hasPeers = options.peers || isPeerBug(options.aim ?? options.without)
+  return new (hasPeers ? PeersWorld : World)(options).run()
 }
 
 class World implements Stage {

@@ -1,0 +1,117 @@
+// Planted bugs for the rules of peers and of store generations, each with the episode that reveals it.
+
+import { every } from '../../../tc-core/base/runtime.ts'
+import { Repair } from '../../../tc-core/cluster/automation/repair.ts'
+import { ClusterLog } from '../../../tc-core/cluster/metadata/cluster-log.ts'
+import { NodeLeft } from '../../../tc-core/cluster/metadata/cluster-state.ts'
+import { StoreLayout } from '../../../tc-core/cluster/metadata/store-layout.ts'
+import { OtherData } from '../../../tc-core/cluster/peers/other-data.ts'
+import { Seniority } from '../../../tc-core/cluster/peers/seniority.ts'
+import { StoreHeartbeat } from '../../../tc-core/cluster/peers/store-heartbeat.ts'
+import { Strangers } from '../../../tc-core/cluster/peers/strangers.ts'
+import type { Storage } from '../../../tc-core/storage/common/port.ts'
+import type { Machine } from '../machine.ts'
+
+const bug = (rule: string, episode: string, breach: RegExp) => ({ rule, episode, breach })
+const MIXED = /another store has decided|in no log/
+
+export const PEER_BUGS = {
+  'own-client-id': bug('the client in each process has an id of its own', 'losses', /which \w+ has registered/),
+  'accepts-members': bug('a node ignores peers that its own cluster log does not name', 'copy', MIXED),
+  'dials-members': bug('the gateway of a peer uses only nodes whose cluster log names that peer', 'copy', MIXED),
+  'awaits-answers': bug('a new peer gives the earlier members time to show that they run', 'strays', /stray \w+ leads/),
+  seniority: bug('peers that have served outrank new ones, and those the ones that stepped aside', 'strays', /stray/),
+  'cut-off-yields': bug('a peer that has lost all links steps aside for a larger side', 'cutOff', /that is cut off/),
+  'one-read': bug('all counters are watched with one read, and one at a time', 'crashLoop', /wait for the store/),
+  'few-leftovers': bug('a crash loop leaves a limited number of members', 'crashLoop', /has left \d+ members/),
+  'forgets-dead': bug('a peer that is gone is removed', 'losses', /misses peer/),
+  'joins-again': bug('a peer that was removed during a pause joins again', 'freeze', /after freeze/),
+  'makes-room': bug('a peer whose app fills the heap gives up its replicas', 'crowded', /keeps its replicas/),
+  checkpoint: bug('a start begins at the checkpoint of the cluster log', 'age', /a start takes/),
+  generation: bug('the id of a restored store differs from that of the former one', 'outdatedStore', /new store id/),
+  outvoted: bug('of two generations that meet, the smaller side leads nothing', 'outdatedStore', /serves beside/),
+  'outdated-halts': bug('a store that the cluster has left is closed for good', 'outdatedStore', /has gone on/)
+} as const
+export type PeerBug = keyof typeof PEER_BUGS
+
+export const isPeerBug = (name: string | undefined): name is PeerBug => name !== undefined && name in PEER_BUGS
+
+/** Nodes accept peers whose names have this word, as version 0.4 accepts all. */
+export const TRUSTED = 'trusted'
+
+const { change } = ClusterLog.prototype
+const { has } = Strangers.prototype
+const { propose } = Repair.prototype
+
+type Patch = readonly [object, object]
+const patch = <T extends object>(prototype: T, members: Partial<T> & ThisType<T>): Patch => [prototype, members]
+
+const neverProposes = (event: string) =>
+  patch(Repair.prototype, {
+    propose(state, rules) {
+      const proposal = propose.call(this, state, rules)
+      return proposal?.event.event === event ? null : proposal
+    }
+  })
+
+const PATCHES: Partial<Record<PeerBug, Patch>> = {
+  'awaits-answers': patch(Seniority.prototype, { awaitsAnswers: false }),
+  seniority: patch(Seniority.prototype, { level: () => 0 }),
+  'cut-off-yields': patch(StoreHeartbeat.prototype, { rankOf: () => [0, 0, 0] }),
+  'forgets-dead': neverProposes('leave'),
+  'joins-again': neverProposes('return'),
+  'few-leftovers': patch(ClusterLog.prototype, {
+    change(decide, expired) {
+      const isRemoval = ({ type }: { type: number }) => type === NodeLeft.code
+      return change.call(this, (state) => (decide(state).every(isRemoval) ? [] : decide(state)), expired)
+    }
+  }),
+  generation: patch(StoreLayout.prototype, { apply: () => {} }),
+  outvoted: patch(OtherData.prototype, { objection: null }),
+  'outdated-halts': patch(OtherData.prototype, { checkOutdated: () => null })
+}
+
+const TRUSTING = patch(Strangers.prototype, {
+  has(node) {
+    return !node.includes(TRUSTED) && has.call(this, node)
+  }
+})
+
+/** Returns the function that removes the bug. */
+export function plant(name: PeerBug | undefined): () => void {
+  const patches = [TRUSTING, name && PATCHES[name]].filter((one) => one !== undefined)
+  const originals = patches.map(([prototype]) => [prototype, Object.getOwnPropertyDescriptors(prototype)] as const)
+  for (const [prototype, members] of patches)
+    Object.defineProperties(prototype, Object.getOwnPropertyDescriptors(members))
+  return () => {
+    for (const [prototype, descriptors] of originals) Object.defineProperties(prototype, descriptors)
+  }
+}
+
+/** The bugs at the border between a process and its store. */
+export function storageWith(name: PeerBug | undefined, storage: Storage, machine: Machine): Storage {
+  let watched: readonly string[] = []
+  if (name === 'one-read')
+    every(machine, 100, () =>
+      watched.map((key) =>
+        storage
+          .lane('pulse')
+          .get(key)
+          .catch(() => {})
+      )
+    )
+  return {
+    ...storage,
+    lane(purpose) {
+      const lane = storage.lane(purpose)
+      return {
+        ...lane,
+        get: async (key) => (name === 'checkpoint' && key.includes(':checkpoint:') ? null : lane.get(key)),
+        getMany(keys) {
+          if (purpose === 'pulse') watched = keys.slice(1)
+          return lane.getMany(keys)
+        }
+      }
+    }
+  }
+}
