@@ -1,6 +1,7 @@
 // Chooses the code for a pool's kind of database.
 
 import { invalidOption } from '../common/errors.ts'
+import type { Pools } from '../databases/databases.ts'
 import { mysqlPoolOf } from '../databases/mysql.ts'
 import { plainPoolOf } from '../databases/plain-pool.ts'
 import { isPgPool } from '../databases/postgres.ts'
@@ -15,7 +16,7 @@ export function driverOf(given: unknown) {
   const pool = plainPoolOf(given)
   if (typeof pool === 'object' && pool !== null && isPgPool(pool)) {
     return {
-      engine: () => new PostgresEngine(pool),
+      engine: (pools: Pools) => new PostgresEngine(pool, pools),
       migration: (tables?: readonly string[], options: MigrationOptions = {}) =>
         postgresMigration(pool, tables, options),
       removal: postgresRemoval
@@ -24,7 +25,7 @@ export function driverOf(given: unknown) {
   const inner = typeof pool === 'object' && pool !== null && (mysqlPoolOf(pool) as Pool | undefined)
   if (inner) {
     return {
-      engine: () => new MysqlEngine(pool, inner),
+      engine: (pools: Pools) => new MysqlEngine(pool, inner, pools),
       migration: (tables?: readonly string[], options: MigrationOptions = {}) => mysqlMigration(inner, tables, options),
       removal: () => mysqlRemoval(inner)
     }

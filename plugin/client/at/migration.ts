@@ -3,6 +3,7 @@
 import { invalidOption } from '../common/errors.ts'
 import { checkKeys } from '../common/options.ts'
 import type { DatabasePool } from '../databases/database.ts'
+import { Databases } from '../databases/databases.ts'
 import type { Installation, MigrationOptions, Table } from './common/engine.ts'
 import { UndoLog } from './common/undo-log.ts'
 import { driverOf } from './engines.ts'
@@ -34,13 +35,14 @@ interface Findings extends Pick<Installation, 'warnings'> {
 
 /** Rejects with SEATA_AT_UNAVAILABLE if no table can be written. */
 export async function checkDatabase(pool: DatabasePool): Promise<Findings> {
-  const engine = driverOf(pool).engine()
-  const { database } = engine
+  const databases = new Databases()
+  const engine = driverOf(pool).engine(databases.of(pool))
+  const database = engine.pools.own
   try {
     const { tables, otherTables, undoLog, warnings } = await engine.inspect()
     await database.transaction((session) => new UndoLog(undoLog, database.dialect).checkPrivileges(session))
     return { tables: [...tables, ...otherTables].sort((a, b) => (a.name < b.name ? -1 : 1)), warnings }
   } finally {
-    await database.close()
+    await databases.close()
   }
 }

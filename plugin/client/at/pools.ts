@@ -1,13 +1,14 @@
 // `at` of a client: makes a resource of each pool, and looks after it in the background.
+
 import type { EventEmitter } from 'node:events'
 import type { Logger } from '../../../tc-core/base/logger.ts'
 import { invalidOption } from '../common/errors.ts'
 import type { Resources } from '../connection/resource.ts'
+import type { Databases } from '../databases/databases.ts'
 import { mysqlPoolOf } from '../databases/mysql.ts'
 import { PLAIN_POOL, plainPoolOf, watchUse } from '../databases/plain-pool.ts'
 import { withMembers } from '../databases/wrap.ts'
 import type { Transactions } from '../transactions/transaction.ts'
-import type { Engine } from './common/engine.ts'
 import { type AtApi, readAtOptions } from './definitions.ts'
 import { driverOf } from './engines.ts'
 import { PhaseOne } from './phase-one.ts'
@@ -18,7 +19,6 @@ import { Schema } from './schema.ts'
 export const MAINTENANCE_INTERVAL_MS = 60_000
 
 interface Wrapped {
-  readonly engine: Engine
   readonly schema: Schema
   readonly phaseOne: PhaseOne
   readonly phaseTwo: PhaseTwo
@@ -29,13 +29,15 @@ export class AtPools {
   readonly #transactions: Transactions
   readonly #resources: Resources
   readonly #log: Logger
+  readonly #databases: Databases
   readonly #prisma: Prisma
   readonly #wrapped = new Map<object, Wrapped>()
   #timer: NodeJS.Timeout | undefined
   #maintaining: Promise<void> | undefined
   #isClosed = false
 
-  constructor(transactions: Transactions, resources: Resources, log: Logger) {
+  constructor(transactions: Transactions, resources: Resources, databases: Databases, log: Logger) {
+    this.#databases = databases
     this.#transactions = transactions
     this.#resources = resources
     this.#log = log
@@ -46,7 +48,7 @@ export class AtPools {
     at: (given, options) => {
       const settings = readAtOptions(options)
       const pool = plainPoolOf(given)
-      const engine = driverOf(pool).engine()
+      const engine = driverOf(pool).engine(this.#databases.of(pool))
       const schema = new Schema(engine, this.#log)
       const resourceId = settings.resourceId ?? engine.resourceId
       const parts = {
@@ -61,7 +63,7 @@ export class AtPools {
       this.#resources.declare(phaseTwo)
       const on = this.#prisma.watch(pool as unknown as EventEmitter, (): unknown => wrapper)
       const wrapper = withMembers(pool, { ...engine.membersOfPool(phaseOne, settings), on, [PLAIN_POOL]: pool })
-      this.#wrapped.set(wrapper, { engine, schema, phaseOne, phaseTwo, unwatch: this.#warnOfUse(pool, resourceId) })
+      this.#wrapped.set(wrapper, { schema, phaseOne, phaseTwo, unwatch: this.#warnOfUse(pool, resourceId) })
       this.#timer ??= this.#transactions.outside(() =>
         setInterval(() => this.maintain(), MAINTENANCE_INTERVAL_MS).unref()
       )
@@ -120,6 +122,5 @@ export class AtPools {
     clearInterval(this.#timer)
     for (const { unwatch } of this.#wrapped.values()) unwatch()
     await this.#maintaining
-    await Promise.allSettled([...this.#wrapped.values()].map(({ engine }) => engine.database.close()))
   }
 }

@@ -24,7 +24,7 @@ export class Schema {
   }
 
   get dialect(): Dialect {
-    return this.#engine.database.dialect
+    return this.#engine.pools.own.dialect
   }
 
   /** The result of the last inspection. Rejects with SEATA_AT_UNAVAILABLE, and then tries again at the next call. */
@@ -55,18 +55,14 @@ export class Schema {
     return this.#logIds.includes(id as string)
   }
 
-  /** Runs a local transaction on the undo log. Like a rollback, it does not take a role that the application sets on its connections. */
-  async withLog<T>(work: (log: UndoLog, session: Session) => Promise<T>): Promise<T> {
+  /** Runs a local transaction on the undo log. */
+  async withLog<T>(work: (log: UndoLog, session: Session) => Promise<T>, pool: 'own' | 'reserve' = 'own'): Promise<T> {
     const log = new UndoLog((await this.installation()).undoLog, this.dialect)
-    return this.#engine.database.transaction(async (session) => {
-      if (this.dialect === 'postgres')
-        await session.query('SET TRANSACTION ISOLATION LEVEL READ COMMITTED; SET LOCAL ROLE NONE')
-      return work(log, session)
-    })
+    return this.#engine.transaction((session) => work(log, session), this.#engine.pools[pool])
   }
 
   async #readLogId(): Promise<string> {
-    const id = await this.withLog((log, session) => log.id(session))
+    const id = await this.withLog((log, session) => log.id(session), 'reserve')
     this.#logIds = [...new Set([id, ...this.#logIds])].slice(0, MAX_LOG_IDS)
     return id
   }

@@ -1,8 +1,10 @@
 // `tcc`, `step` and `afterCommit` of a client: checks what users declare, and makes resources of it.
+
 import { invalidOption } from '../common/errors.ts'
 import { checkKeys, checkNested, checkPositive, type Settings } from '../common/options.ts'
 import type { Resources } from '../connection/resource.ts'
-import { plainPoolOf } from '../databases/plain-pool.ts'
+import type { Database } from '../databases/database.ts'
+import type { Databases } from '../databases/databases.ts'
 import type { Transactions } from '../transactions/transaction.ts'
 import type { Action, ActionOptions, AfterCommit, AfterCommitDefinition, Declarations } from './definitions.ts'
 import { Fences } from './fence/fences.ts'
@@ -30,14 +32,14 @@ export class Actions {
   readonly #fences: Fences
   readonly #actions: TccAction[] = []
   readonly #relays: Relay[] = []
-  #keys: { readonly pool: unknown; readonly table: RequestKeys } | undefined
+  #keys: { readonly database: Database; readonly table: RequestKeys } | undefined
   #isRelaying = false
 
-  constructor(transactions: Transactions, resources: Resources, settings: Settings) {
+  constructor(transactions: Transactions, resources: Resources, databases: Databases, settings: Settings) {
     this.#transactions = transactions
     this.#resources = resources
     this.#settings = settings
-    this.#fences = new Fences(settings.log)
+    this.#fences = new Fences(databases, settings.log)
   }
 
   readonly api: Declarations = {
@@ -55,6 +57,7 @@ export class Actions {
       return this.#declare(name, definition, {
         prepare: bound(definition, 'run'),
         commit() {},
+        repeatableCommit: async () => {},
         rollback: bound(definition, 'compensate')
       })
     },
@@ -67,7 +70,7 @@ export class Actions {
     const { log, applicationId } = this.#settings
     const { timeout = MESSAGE_TIMEOUT_MS, retention = DEFAULT_RETENTION_MS } = definition
     checkPositive(`timeout of ${name}`, timeout)
-    const { database } = this.#fences.of(definition.outbox, `outbox of ${name}`)
+    const { database } = this.#fences.of(definition.outbox ?? this.#settings.pool, `outbox of ${name}`)
     const outbox = new Outbox(database, applicationId, name)
     const relay = this.#transactions.outside(
       () => new Relay(outbox, { name, timeout, retention, log, run: bound(definition, 'run') })
@@ -91,17 +94,16 @@ export class Actions {
     })
   }
 
-  requestKeys(given: unknown): RequestKeys {
-    const pool = plainPoolOf(given)
+  requestKeys(pool: unknown = this.#settings.pool): RequestKeys {
+    const { database } = this.#fences.of(pool, 'idempotency.pool')
     if (!this.#keys) {
-      const { database } = this.#fences.of(pool, 'idempotency.pool')
       this.#keys = {
-        pool,
+        database,
         table: new RequestKeys(database, (handlers) => this.#declare(KEYS_ACTION, { fence: pool }, handlers))
       }
       this.#fences.keepClean(KEYS_ACTION, () => deleteExpired(database, 'idempotency'))
     }
-    if (this.#keys.pool !== pool) throw invalidOption('idempotency.pool', 'the same for all routes')
+    if (this.#keys.database !== database) throw invalidOption('idempotency.pool', 'the same for all routes')
     return this.#keys.table
   }
 
@@ -128,7 +130,7 @@ export class Actions {
 
   #declare<Input, Result>(name: string, options: ActionOptions<unknown>, handlers: Handlers): Action<Input, Result> {
     const nested = checkNested(`nested of ${name}`, options.nested) ?? this.#settings.nested
-    const fence = options.fence === false ? undefined : this.#fences.of(options.fence)
+    const fence = options.fence === false ? undefined : this.#fences.of(options.fence ?? this.#settings.pool, 'fence')
     if (options.keepResult && !fence) throw invalidOption(`fence of ${name}`, 'a pool, because of keepResult')
     const isExternal = options.effects === 'external'
     const action = new TccAction(name, {

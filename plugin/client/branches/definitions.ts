@@ -4,13 +4,18 @@ import type { DatabasePool } from '../databases/database.ts'
 import type { AfterJson } from './input.ts'
 
 /** The connection that handlers get from a pool. With `mysql2` it has promises, even if the pool has callbacks. */
-export type ClientOf<Pool> = Pool extends { promise(): infer Promises }
-  ? ClientOf<Promises>
-  : Pool extends { getConnection(): Promise<infer Connection> }
-    ? Connection
-    : Pool extends { connect(callback: (error: never, client: infer Client, done: never) => void): void }
-      ? NonNullable<Client>
-      : undefined
+export type ClientOf<Pool> = unknown extends Pool
+  ? Pool
+  : Pool extends { promise(): infer Promises }
+    ? ClientOf<Promises>
+    : Pool extends { getConnection(): Promise<infer Connection> }
+      ? Connection
+      : Pool extends { connect(callback: (error: never, client: infer Client, done: never) => void): void }
+        ? NonNullable<Client>
+        : undefined
+
+// biome-ignore lint/suspicious/noExplicitAny: the driver of the client's own option `pool` is not known here
+type PoolOfClient = any
 
 export interface BranchContext<Client> {
   /** A connection in the local transaction of the fence. Do not commit it. It works only until the handler has ended. */
@@ -27,8 +32,11 @@ export interface PrepareContext<Client> extends BranchContext<Client> {
 }
 
 export interface ActionOptions<Pool> {
-  /** The database of the fence. With `false`, handlers must cope themselves with repeated calls, and with a rollback before or without phase one. */
-  readonly fence: Pool
+  /**
+   * The database of the fence. Default: the client's `pool`. With `false`, handlers must cope themselves with repeated
+   * calls, and with a rollback before or without phase one.
+   */
+  readonly fence?: Pool
   /** `external` if phase one changes anything outside the local transaction of `client`. Default: `local`. */
   readonly effects?: 'local' | 'external' | undefined
   /**
@@ -84,8 +92,8 @@ export interface MessageContext {
 }
 
 export interface AfterCommitDefinition<Input> {
-  /** A database with the tables of `tablesSql`. */
-  readonly outbox: DatabasePool
+  /** A database that `migrate` has prepared. Default: the client's `pool`. */
+  readonly outbox?: DatabasePool | undefined
   /** Gets the input after JSON. If it throws, it is called again later, unless it throws NeedsOperator. */
   readonly run: (input: Input, context: MessageContext) => unknown
   /** For each attempt, in ms. Default: 30,000. */
@@ -116,12 +124,12 @@ export interface Declarations {
   /** Declares work that runs at least once if the transaction of its caller commits, and never otherwise. */
   afterCommit<Input = void>(name: string, definition: AfterCommitDefinition<Input>): AfterCommit<Input>
   /** Declares a TCC action. Every instance of the application must declare it at its start, under the same name. */
-  tcc<Input = void, Result = void, Pool extends DatabasePool | false = false>(
+  tcc<Input = void, Result = void, Pool extends DatabasePool | false = PoolOfClient>(
     name: string,
     definition: TccDefinition<Input, Result, Pool>
   ): Action<Input, Result>
   /** Declares a saga step: it takes effect at once, and is compensated if the transaction is rolled back. */
-  step<Input = void, Result = void, Pool extends DatabasePool | false = false>(
+  step<Input = void, Result = void, Pool extends DatabasePool | false = PoolOfClient>(
     name: string,
     definition: StepDefinition<Input, Result, Pool>
   ): Action<Input, Result>

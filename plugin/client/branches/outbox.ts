@@ -28,29 +28,22 @@ export class Outbox {
   /** A repeated commit adds nothing, because sent messages are kept for a while. */
   async add(key: string, input: unknown): Promise<void> {
     const { table, now, ifAbsent } = this.#sql
-    await this.#query(
+    await this.#database.query(
       `INSERT INTO ${table} (application, name, id, input, created, due) VALUES (?, ?, ?, ?, ${now}, ${now}) ${ifAbsent}`,
       [...this.#owner, key, asciiJson(JSON.stringify({ input }))]
     )
   }
 
-  /** Rows are locked by their ids: MySQL would lock the gaps of a range, and delay commits. */
-  lease(count: number, ms: number): Promise<Message[]> {
+  /** Of several processes that find a message, only one can raise its count of attempts. */
+  async lease(count: number, ms: number): Promise<Message[]> {
     const { table, now } = this.#sql
-    return this.#database.transaction(async (session) => {
+    const due = `SELECT id, input, attempts FROM ${table} WHERE ${IS_OWN} AND due <= ${now} ORDER BY due LIMIT ${count}`
+    const take = `UPDATE ${table} SET attempts = attempts + 1, due = ${now} + ? WHERE id = ? AND attempts = ? AND due <= ${now}`
+    return this.#database.briefly(async (session) => {
       const messages: Message[] = []
-      for (const [id] of await session.query(
-        `SELECT id FROM ${table} WHERE ${IS_OWN} AND due <= ${now} ORDER BY due LIMIT ${count}`,
-        this.#owner
-      )) {
-        const key = String(id)
-        const [row] = await session.query(
-          `SELECT input, attempts FROM ${table} WHERE id = ? AND due <= ${now} FOR UPDATE SKIP LOCKED`,
-          [key]
-        )
-        if (!row) continue
-        await session.query(`UPDATE ${table} SET attempts = attempts + 1, due = ${now} + ? WHERE id = ?`, [ms, key])
-        messages.push({ key, input: JSON.parse(String(row[0])).input, attempts: Number(row[1]) + 1 })
+      for (const [id, input, attempts] of await session.query(due, this.#owner)) {
+        if (await session.change(take, [ms, String(id), Number(attempts)]))
+          messages.push({ key: String(id), input: JSON.parse(String(input)).input, attempts: Number(attempts) + 1 })
       }
       return messages
     })
@@ -58,7 +51,7 @@ export class Outbox {
 
   async markSent({ key }: Message, retention: number): Promise<void> {
     const { table, now } = this.#sql
-    await this.#query(`UPDATE ${table} SET due = NULL, error = NULL, expires = ${now} + ? WHERE id = ?`, [
+    await this.#database.query(`UPDATE ${table} SET due = NULL, error = NULL, expires = ${now} + ? WHERE id = ?`, [
       retention,
       key
     ])
@@ -69,16 +62,15 @@ export class Outbox {
     const { table, now } = this.#sql
     const text = asciiJson(JSON.stringify(error.slice(0, MAX_ERROR_LENGTH)))
     const due = pause === undefined ? 'NULL' : `${now} + ${pause}`
-    await this.#query(`UPDATE ${table} SET due = ${due}, error = ? WHERE id = ? AND attempts = ? AND expires IS NULL`, [
-      text,
-      key,
-      attempts
-    ])
+    await this.#database.query(
+      `UPDATE ${table} SET due = ${due}, error = ? WHERE id = ? AND attempts = ? AND expires IS NULL`,
+      [text, key, attempts]
+    )
   }
 
   async pending(): Promise<PendingMessage<never>[]> {
     const { table } = this.#sql
-    const rows = await this.#query(
+    const rows = await this.#database.query(
       `SELECT id, input, created, attempts, error, due FROM ${table} WHERE ${IS_OWN} AND expires IS NULL ORDER BY created LIMIT ${MAX_LISTED}`,
       this.#owner
     )
@@ -95,10 +87,8 @@ export class Outbox {
   async retry(key?: string): Promise<void> {
     const { table, now } = this.#sql
     const sql = `UPDATE ${table} SET due = ${now} WHERE ${IS_OWN} AND expires IS NULL AND error IS NOT NULL`
-    await (key === undefined ? this.#query(sql, this.#owner) : this.#query(`${sql} AND id = ?`, [...this.#owner, key]))
-  }
-
-  #query(sql: string, values: readonly (string | number)[]): Promise<unknown[][]> {
-    return this.#database.transaction((session) => session.query(sql, values))
+    await (key === undefined
+      ? this.#database.query(sql, this.#owner)
+      : this.#database.query(`${sql} AND id = ?`, [...this.#owner, key]))
   }
 }

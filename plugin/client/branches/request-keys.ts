@@ -1,6 +1,6 @@
 // The table of idempotency keys. A key is the first branch of its transaction: it is kept if that commits, and freed last if that rolls back.
 import { SeataError } from '../common/errors.ts'
-import type { Database } from '../databases/database.ts'
+import type { Database, Queries } from '../databases/database.ts'
 import { isDuplicateKey } from '../databases/own-tables.ts'
 import { asciiJson, checkTable, sqlFor } from './tables.ts'
 import type { Handlers } from './tcc-action.ts'
@@ -35,6 +35,8 @@ export class RequestKeys {
     this.#database = database
     this.#sql = sqlFor(database.dialect, 'idempotency')
     const { table, now } = this.#sql
+    const keep = (queries: Queries, { id, retention }: Claim, xid: string) =>
+      queries.change(`UPDATE ${table} SET expires = ${now} + ? WHERE id = ? AND xid = ?`, [retention, id, xid])
     this.claim = declare({
       check: () => checkTable(database, 'idempotency'),
       prepare: ({ id, fingerprint }: Claim, { xid }, session) =>
@@ -43,8 +45,8 @@ export class RequestKeys {
           .catch((error) => {
             throw isDuplicateKey(error) ? keyInUse() : error
           }),
-      commit: ({ id, retention }: Claim, { xid }, session) =>
-        session!.query(`UPDATE ${table} SET expires = ${now} + ? WHERE id = ? AND xid = ?`, [retention, id, xid]),
+      commit: (claim: Claim, { xid }, session) => keep(session!, claim, xid),
+      repeatableCommit: (claim: Claim, { xid }) => keep(database, claim, xid),
       rollback: ({ id }: Claim, { xid }, session) =>
         session!.query(`DELETE FROM ${table} WHERE id = ? AND xid = ?`, [id, xid])
     })
@@ -52,7 +54,7 @@ export class RequestKeys {
 
   async find(id: string): Promise<KeyRow | undefined> {
     const sql = `SELECT xid, fingerprint, response, expires FROM ${this.#sql.table} WHERE id = ?`
-    const [row] = await this.#database.transaction((session) => session.query(sql, [id]))
+    const [row] = await this.#database.query(sql, [id])
     return (
       row && {
         xid: String(row[0]),
@@ -64,12 +66,9 @@ export class RequestKeys {
   }
 
   /** To be called before the commit. Rejects if the transaction no longer has the key. */
-  save(id: string, xid: string, response: string): Promise<void> {
-    const { table } = this.#sql
-    return this.#database.transaction(async (session) => {
-      await session.query(`UPDATE ${table} SET response = ? WHERE id = ? AND xid = ?`, [asciiJson(response), id, xid])
-      const rows = await session.query(`SELECT 1 FROM ${table} WHERE id = ? AND xid = ?`, [id, xid])
-      if (rows.length === 0) throw new Error('its Idempotency-Key has been freed')
-    })
+  async save(id: string, xid: string, response: string): Promise<void> {
+    const sql = `UPDATE ${this.#sql.table} SET response = ? WHERE id = ? AND xid = ?`
+    if ((await this.#database.change(sql, [asciiJson(response), id, xid])) === 0)
+      throw new Error('its Idempotency-Key has been freed')
   }
 }

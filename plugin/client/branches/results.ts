@@ -1,4 +1,4 @@
-// `keepResult`: the result of phase one commits together with its work, and phase two takes it out again.
+// `keepResult`: the result of phase one is stored before its branch counts as prepared, until that has ended.
 import type { Database } from '../databases/database.ts'
 import { encode } from './input.ts'
 import { asciiJson, checkTable, sqlFor } from './tables.ts'
@@ -10,10 +10,12 @@ export function keepingResult(action: string, handlers: Handlers, database: Data
     (handler: Handlers['commit']): Handlers['commit'] =>
     async (input, context, session) => {
       const [row] = await session!.query(`SELECT result FROM ${table} WHERE id = ?`, [context.key])
-      if (row) await session!.query(`DELETE FROM ${table} WHERE id = ?`, [context.key])
+
       return handler(input, { ...context, ...(row && JSON.parse(String(row[0]))) })
     }
   return {
+    ...handlers,
+    cleanUp: (key) => database.change(`DELETE FROM ${table} WHERE id = ?`, [key]),
     check: () => checkTable(database, 'results'),
     async prepare(input, context, session) {
       const result = await handlers.prepare(input, context)

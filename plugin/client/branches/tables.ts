@@ -2,7 +2,7 @@
 import { SeataError } from '../common/errors.ts'
 import type { Database, Dialect } from '../databases/database.ts'
 import { isMissingTable, SCHEMA_WOULD_HIDE_TABLES } from '../databases/own-tables.ts'
-import { CLEAN_BATCH } from './fence/fence.ts'
+import { CLEAN_BATCH } from './fence/statements.ts'
 import { fenceSql } from './fence/table.ts'
 
 /** Each also has the primary key `id`. Times are milliseconds since 1970, by the clock of the database. */
@@ -88,15 +88,13 @@ export function asciiJson(json: string): string {
 export async function checkTable(database: Database, name: TableName): Promise<void> {
   const { dialect } = database
   const { table } = sqlFor(dialect, name)
-  await database
-    .transaction((session) => session.query(`SELECT id FROM ${table} WHERE 1 = 0`))
-    .catch((cause) => {
-      const remedy = `create it with the SQL from "fastify-seata fence-sql ${dialect} --all" or tablesSql('${dialect}')`
-      const text = isMissingTable(cause)
-        ? `the database has no table ${table}: ${remedy}`
-        : `the table ${table} cannot be read: ${cause.message || cause.code}`
-      throw new SeataError('SEATA_FENCE_UNAVAILABLE', text, { cause })
-    })
+  await database.query(`SELECT id FROM ${table} WHERE 1 = 0`).catch((cause) => {
+    const remedy = `create it with the SQL from "fastify-seata fence-sql ${dialect} --all" or tablesSql('${dialect}')`
+    const text = isMissingTable(cause)
+      ? `the database has no table ${table}: ${remedy}`
+      : `the table ${table} cannot be read: ${cause.message || cause.code}`
+    throw new SeataError('SEATA_FENCE_UNAVAILABLE', text, { cause })
+  })
 }
 
 /** Deletes some expired rows, one by one so that MySQL locks no gaps. Resolves with whether there may be more. */

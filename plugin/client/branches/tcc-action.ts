@@ -5,7 +5,7 @@ import { hasCode, NeedsOperator } from '../common/errors.ts'
 import type { Nested } from '../common/options.ts'
 import { Running } from '../common/running.ts'
 import type { Branch, PhaseTwoResult, Resource, Resources } from '../connection/resource.ts'
-import type { Session } from '../databases/database.ts'
+import type { Queries } from '../databases/database.ts'
 import type { ManagedTransaction, Transactions } from '../transactions/transaction.ts'
 import type { BranchContext, PrepareContext } from './definitions.ts'
 import type { Fence } from './fence/fence.ts'
@@ -13,9 +13,13 @@ import { decodeInput, encodeInput, type Progress, progressOf, withProgress } fro
 
 /** With a fence, they also get its local transaction, for the client's own tables. */
 export interface Handlers {
-  prepare(input: unknown, context: PrepareContext<unknown>, session?: Session): unknown
-  commit(input: unknown, context: BranchContext<unknown>, session?: Session): unknown
-  rollback(input: unknown, context: BranchContext<unknown>, session?: Session): unknown
+  prepare(input: unknown, context: PrepareContext<unknown>, session?: Queries): unknown
+  commit(input: unknown, context: BranchContext<unknown>, session?: Queries): unknown
+  rollback(input: unknown, context: BranchContext<unknown>, session?: Queries): unknown
+  /** Does the work of `commit` in a way that may be repeated, and so needs no local transaction. */
+  repeatableCommit?(input: unknown, context: BranchContext<unknown>): Promise<unknown>
+  /** Called at least once after the branch has ended. */
+  cleanUp?(key: string): Promise<unknown>
   /** Rejects if a table of the handlers is missing. */
   check?(): Promise<void>
 }
@@ -36,6 +40,8 @@ interface Attempt {
   readonly branch: Branch
   progress: Progress
   hasNested: boolean
+  hasRun: boolean
+  readonly ended: PromiseWithResolvers<void>
   /** Set when a handler without external effects has written beside its client. */
   strayWrite?: Promise<unknown>
 }
@@ -72,7 +78,14 @@ export class TccAction implements Resource {
     await this.ready()
     transactions.extending(transaction.xid)
     const branch = await this.#register(transaction, (fence && withProgress(encoded, { fenced: false })) ?? encoded)
-    const attempt: Attempt = { transaction, branch, progress: {}, hasNested: false }
+    const attempt: Attempt = {
+      transaction,
+      branch,
+      progress: {},
+      hasNested: false,
+      hasRun: false,
+      ended: Promise.withResolvers()
+    }
     this.#attempts.set(keyOf(branch), attempt)
     try {
       // The rollback may have run already, and without a fence nothing would undo the prepare.
@@ -82,9 +95,11 @@ export class TccAction implements Resource {
       return result
     } catch (error) {
       await this.#preventCommit(attempt, error)
+      if (fence && this.#parts.isExternal && attempt.hasRun) await this.#repeatEarlyRollback(fence, branch)
       throw error
     } finally {
       this.#attempts.delete(keyOf(branch))
+      attempt.ended.resolve()
     }
   }
 
@@ -111,18 +126,23 @@ export class TccAction implements Resource {
   /** The coordinator learns that the fence has a row, so that phase two can tell a lost row from a prepare that never ran. */
   async #prepare(attempt: Attempt, input: unknown): Promise<unknown> {
     const { fence, isExternal } = this.#parts
-    const run = (client?: unknown, session?: Session) => this.#runPrepare(attempt, input, client, session)
+    const run = (client?: unknown, session?: Queries) => this.#runPrepare(attempt, input, client, session)
     const reportRow = () => this.#report(attempt, { fenced: true })
     if (!fence) return run()
-    if (isExternal) return fence.prepareExternal(attempt.branch, run, reportRow)
+    if (isExternal)
+      return fence.prepareExternal(attempt.branch, run, async () => {
+        await reportRow()
+        if (attempt.transaction.signal.aborted) attempt.transaction.assertOpen()
+      })
     const result = await fence.prepare(attempt.branch, run)
     await reportRow()
     return result
   }
 
-  #runPrepare(attempt: Attempt, input: unknown, client: unknown, session?: Session): Promise<unknown> {
+  #runPrepare(attempt: Attempt, input: unknown, client: unknown, session?: Queries): Promise<unknown> {
     const { handlers, nested, transactions } = this.#parts
     const { xid, signal } = attempt.transaction
+    attempt.hasRun = true
     // The queries of ORMs start only when they are awaited.
     const run = async () => await handlers.prepare(input, { ...contextOf(attempt.branch, client), signal }, session)
     if (nested === 'outside') return transactions.outsideWatched(() => this.#noteStrayWrite(attempt), run)
@@ -135,6 +155,20 @@ export class TccAction implements Resource {
         )
     }
     return transactions.inPhaseOne(xid, onNested, run)
+  }
+
+  /** The coordinator may have forgotten the branch, so nobody else would try again. */
+  async #repeatEarlyRollback(fence: Fence, branch: Branch): Promise<void> {
+    const { handlers, transactions, log } = this.#parts
+    const about = { xid: branch.xid, key: keyOf(branch), action: this.id }
+    try {
+      if (!(await transactions.outside(() => fence.repeatEarlyRollback(branch, this.#handler('rollback', branch)))))
+        return
+      log.warn(about, 'a rollback had run before phase one ended, so it was repeated')
+      await handlers.cleanUp?.(about.key)
+    } catch (err) {
+      log.error({ ...about, err }, 'a rollback may have run before phase one ended: check that its effect is undone')
+    }
   }
 
   /** The write stays if the handler fails. So the branch reports a row at once, and phase two asks for a person if it finds none. */
@@ -200,6 +234,7 @@ export class TccAction implements Resource {
     try {
       await this.ready()
       const result = await (decision === 'commit' ? this.#commit(branch) : this.#rollback(branch))
+      if (result === 'done') await this.#parts.handlers.cleanUp?.(keyOf(branch))
       if (result === 'again')
         this.#waitLog.pass(performance.now(), (held) =>
           log.warn({ ...about, held }, `the ${decision} of a branch waits, because its phase one has not succeeded`)
@@ -216,25 +251,33 @@ export class TccAction implements Resource {
 
   /** A launcher that tolerates a failed call commits whatever the callee has left. A branch whose phase one did not succeed is rolled back then. */
   async #commit(branch: Branch): Promise<PhaseTwoResult> {
-    const { fence } = this.#parts
+    const { fence, handlers, isExternal } = this.#parts
     if (this.#attempts.get(keyOf(branch))) return 'again'
     const { failed, fenced } = progressOf(branch.applicationData)
     if (failed) return this.#rollback(branch)
     const commit = this.#handler('commit', branch)
     if (!fence) return commit().then(() => 'done')
+    if (handlers.repeatableCommit) {
+      await handlers.repeatableCommit(inputOf(branch), contextOf(branch, undefined))
+      if (await fence.markCommitted(branch)) return 'done'
+    } else if (isExternal && (await fence.finishExternal(branch, 'commit', commit))) return 'done'
     const result = await fence.commit(branch, commit)
     return result === 'unprepared' ? fence.cancel(branch, this.#handler('rollback', branch), fenced) : result
   }
 
-  #rollback(branch: Branch): Promise<PhaseTwoResult> {
+  async #rollback(branch: Branch): Promise<PhaseTwoResult> {
     const rollback = this.#handler('rollback', branch)
-    const { fence } = this.#parts
+    const { fence, isExternal } = this.#parts
+    if (fence && isExternal) {
+      await this.#attempts.get(keyOf(branch))?.ended.promise
+      if (await fence.finishExternal(branch, 'rollback', rollback)) return 'done'
+    }
     return fence
       ? fence.rollback(branch, rollback, progressOf(branch.applicationData).fenced)
       : rollback().then(() => 'done')
   }
 
-  #handler(name: 'commit' | 'rollback', branch: Branch): (client?: unknown, session?: Session) => Promise<unknown> {
+  #handler(name: 'commit' | 'rollback', branch: Branch): (client?: unknown, session?: Queries) => Promise<unknown> {
     return async (client, session) => this.#parts.handlers[name](inputOf(branch), contextOf(branch, client), session)
   }
 }

@@ -16,6 +16,11 @@ export interface RegistryOptions {
 /** Whether SQL, actions and calls in phase one of an action run outside the global transaction, or join it as further branches. */
 export type Nested = 'outside' | 'join'
 
+/** A pool of `pg`, of `mysql2` or of `mysql2/promise`. The drivers are optional, so their types cannot be imported. */
+export type DatabasePool =
+  | { readonly totalCount: number; connect(): Promise<unknown> }
+  | { getConnection(...args: never[]): unknown }
+
 /** See docs/node-client.md. All times are in ms. */
 export interface ClientOptions {
   /** Phase two goes to the processes with this name, so it has to stay the same across releases. */
@@ -46,6 +51,8 @@ export interface ClientOptions {
   readonly maxPhaseTwo?: number | undefined
   /** The origins whose HTTP calls carry the XID, such as `http://payment:8080`. Default: none. */
   readonly propagateTo?: readonly string[] | undefined
+  /** The database for fences, messages and idempotency keys, unless they name another. */
+  readonly pool?: DatabasePool | undefined
   /** The default for the option `nested` of actions. */
   readonly nested?: Nested | undefined
   /** Such as pino. Default: warnings and errors go to the console. */
@@ -63,7 +70,7 @@ const NUMBERS = {
 
 export const CLIENT_OPTIONS: readonly string[] = [
   ...['applicationId', 'servers', 'registry', 'transactionGroup', 'tls', 'accessKey', 'secretKey'],
-  ...['failFast', 'propagateTo', 'nested', 'logger', ...Object.keys(NUMBERS)]
+  ...['failFast', 'propagateTo', 'pool', 'nested', 'logger', ...Object.keys(NUMBERS)]
 ]
 
 /** The checked options, with their defaults. */
@@ -76,6 +83,7 @@ export interface Settings extends Readonly<typeof NUMBERS> {
   readonly key: { readonly name: string; readonly secret: string } | undefined
   readonly failFast: boolean
   readonly nested: Nested | undefined
+  readonly pool: DatabasePool | undefined
   readonly log: Logger
 }
 
@@ -126,6 +134,7 @@ export function readOptions(options: ClientOptions): Settings {
     key: key && { name: key[0], secret: key[1] },
     failFast,
     nested: checkNested('nested', options.nested),
+    pool: options.pool,
     log: logger
   }
 }

@@ -1,25 +1,108 @@
 // What the fence and automatic rollback need from a database, whatever its driver.
+import { systemRuntime } from '../../../tc-core/base/runtime.ts'
+import { withDeadline } from '../../../tc-core/base/timing.ts'
+import { Slots } from '../common/slots.ts'
 
-/** A pool of `pg`, of `mysql2` or of `mysql2/promise`. The drivers are optional, so their types cannot be imported. */
-export type DatabasePool =
-  | { readonly totalCount: number; connect(): Promise<unknown> }
-  | { getConnection(...args: never[]): unknown }
+export type { DatabasePool } from '../common/options.ts'
 
 export type Dialect = 'postgres' | 'mysql'
 
-/** A connection in a local transaction. */
-export interface Session {
-  /** The driver's own object, for the handlers of the user. */
-  readonly client: unknown
-  /** Resolves with the rows as arrays. Parameters are written as `?`. */
-  query(sql: string, values?: readonly (string | number)[]): Promise<unknown[][]>
+export type Values = readonly (string | number)[]
+
+/** Parameters are written as `?`. */
+export interface Queries {
+  /** Resolves with the rows as arrays. */
+  query(sql: string, values?: Values): Promise<unknown[][]>
+  /** Resolves with the number of changed rows. */
+  change(sql: string, values?: Values): Promise<number>
 }
 
-export interface Database {
+/** A connection in use. */
+export interface Session extends Queries {
+  /** The driver's own object, for the handlers of the user. */
+  readonly client: unknown
+}
+
+export interface Connection extends Session {
+  transaction<T>(work: () => Promise<T>): Promise<T>
+  /** Closes the socket, without waiting for the server. */
+  destroy(): void
+  release(): void
+}
+
+/** The pool of a driver. */
+export interface Connections {
   readonly dialect: Dialect
-  /** Resolves only if everything that `work` did is committed. If it rejects, the commit may have happened nevertheless. */
-  transaction<T>(work: (session: Session) => Promise<T>): Promise<T>
-  /** Opens a second pool with the settings of this one. */
-  duplicate(): Database
+  readonly size: number
+  take(): Promise<Connection>
+  /** Opens a second pool with the settings of this one. Its logins have a deadline, and it commits each statement. */
+  copy(size: number): Connections
   close(): Promise<void>
+}
+
+/** For a login of the client's own connections, unless the application's pool has a limit (ms). */
+export const LOGIN_TIMEOUT_MS = 10_000
+/** For a free connection among the client's own, and for a single statement on the client's tables (ms). */
+export const WAIT_TIMEOUT_MS = 30_000
+
+/** Gives up the connection if the work takes longer than `ms`. */
+export function answeredWithin<T>(ms: number, connection: Pick<Connection, 'destroy'>, work: Promise<T>): Promise<T> {
+  return withDeadline(systemRuntime, ms, work, () => {
+    connection.destroy()
+    throw new Error(`the database did not answer within ${ms} ms`)
+  })
+}
+
+/** Its own `query` and `change` commit at once, in one round trip. */
+export class Database implements Queries {
+  readonly dialect: Dialect
+  readonly size: number
+  readonly #connections: Connections
+  readonly #slots: Slots | undefined
+
+  constructor(connections: Connections, slots?: Slots) {
+    this.dialect = connections.dialect
+    this.size = connections.size
+    this.#connections = connections
+    this.#slots = slots
+  }
+
+  withConnection<T>(work: (connection: Connection) => Promise<T>): Promise<T> {
+    const run = async () => {
+      const connection = await this.#connections.take()
+      try {
+        return await work(connection)
+      } finally {
+        connection.release()
+      }
+    }
+    return this.#slots ? this.#slots.run(run) : run()
+  }
+
+  /** For work that waits for nothing but the database. */
+  briefly<T>(work: (session: Session) => Promise<T>): Promise<T> {
+    return this.withConnection((connection) => answeredWithin(WAIT_TIMEOUT_MS, connection, work(connection)))
+  }
+
+  /** Resolves only if all that `work` did is committed. If it rejects, the commit may have happened nevertheless. */
+  transaction<T>(work: (session: Session) => Promise<T>): Promise<T> {
+    return this.withConnection((connection) => connection.transaction(() => work(connection)))
+  }
+
+  query(sql: string, values?: Values): Promise<unknown[][]> {
+    return this.briefly((session) => session.query(sql, values))
+  }
+
+  change(sql: string, values?: Values): Promise<number> {
+    return this.briefly((session) => session.change(sql, values))
+  }
+
+  /** Callers wait here and not in the driver, whose limits for its queue were chosen for a larger pool. */
+  copy(size: number): Database {
+    return new Database(this.#connections.copy(size), new Slots(size, WAIT_TIMEOUT_MS))
+  }
+
+  close(): Promise<void> {
+    return this.#connections.close()
+  }
 }

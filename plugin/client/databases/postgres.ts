@@ -1,16 +1,16 @@
 // Local transactions on a pool of `pg`. The driver is never imported: these types describe the part of it that is used.
 import type { EventEmitter } from 'node:events'
 import { SeataError } from '../common/errors.ts'
-import type { Database, Session } from './database.ts'
+import { answeredWithin, type Connection, type Connections, LOGIN_TIMEOUT_MS, type Values } from './database.ts'
 import { ownUse } from './plain-pool.ts'
 
 interface PgClient extends EventEmitter {
-  query(query: string | object): Promise<{ rows: unknown[][] }>
+  query(query: string | object): Promise<{ rows: unknown[][]; rowCount: number | null }>
   release(destroy?: boolean): void
 }
 
 export interface PgPool extends EventEmitter {
-  readonly options: { readonly password?: unknown }
+  readonly options: { readonly password?: unknown; readonly max?: number; readonly connectionTimeoutMillis?: number }
   connect(): Promise<PgClient>
   end(): Promise<void>
 }
@@ -21,44 +21,47 @@ export function isPgPool(pool: object): pool is PgPool {
 
 const ignore = () => {}
 
-export class PostgresDatabase implements Database {
+export class PgConnections implements Connections {
   readonly dialect = 'postgres'
+  readonly size: number
   readonly #pool: PgPool
+  /** Only in a copy: the clients that have answered a first statement. */
+  #tested: WeakSet<object> | undefined
 
   constructor(pool: PgPool) {
     this.#pool = pool
+    this.size = pool.options.max ?? 10
   }
 
-  async transaction<T>(work: (session: Session) => Promise<T>): Promise<T> {
+  async take(): Promise<Connection> {
     const client = await ownUse(() => this.#pool.connect())
-    // Without a listener, a connection that breaks while it is in use ends the process. The next query reports the error.
-    client.on('error', ignore)
-    let isBroken = false
-    try {
-      await client.query('BEGIN')
-      const result = await work(sessionOf(client))
-      // COMMIT alone reports no error if the transaction has failed or ended. SAVEPOINT does.
-      await client.query('SAVEPOINT seata_fence; COMMIT').catch(explainLostTransaction)
-      return result
-    } catch (error) {
-      await client.query('ROLLBACK').catch(() => (isBroken = true))
+    const connection = connectionOf(client)
+    if (!this.#tested || this.#tested.has(client)) return connection
+    // A proxy may accept a login although it has no server.
+    await answeredWithin(this.#loginTimeout, connection, client.query('SELECT 1')).catch((error) => {
+      connection.destroy()
       throw error
-    } finally {
-      client.release(isBroken)
-      client.off('error', ignore)
-    }
+    })
+    this.#tested.add(client)
+    return connection
   }
 
-  duplicate(): Database {
+  get #loginTimeout(): number {
+    return this.#pool.options.connectionTimeoutMillis || LOGIN_TIMEOUT_MS
+  }
+
+  copy(max: number): Connections {
     const { options } = this.#pool
     const Pool = this.#pool.constructor as new (options: object) => PgPool
     // The password is not enumerable.
-    const copy = new Pool({ ...options, password: options.password })
+    const pool = new Pool({ ...options, password: options.password, max, connectionTimeoutMillis: this.#loginTimeout })
     // Users prepare their connections in this event, for example with SET search_path.
-    copy.on('connect', (client) => this.#pool.emit('connect', client))
+    pool.on('connect', (client) => this.#pool.emit('connect', client.on('error', ignore)))
     // An idle connection has broken, and the pool has dropped it.
-    copy.on('error', ignore)
-    return new PostgresDatabase(copy)
+    pool.on('error', ignore)
+    const copy = new PgConnections(pool)
+    copy.#tested = new WeakSet()
+    return copy
   }
 
   close(): Promise<void> {
@@ -76,13 +79,43 @@ function explainLostTransaction(cause: { code?: string }): never {
   )
 }
 
-function sessionOf(client: PgClient): Session {
+function connectionOf(client: PgClient): Connection {
+  // Without a listener, a connection that breaks while it is in use ends the process. The next query reports the error.
+  client.on('error', ignore)
+  let isReleased = false
+  function release(isBroken: boolean): void {
+    if (isReleased) return
+    isReleased = true
+    client.release(isBroken)
+    client.off('error', ignore)
+  }
+  function send(sql: string, values: Values = []) {
+    let number = 0
+    return client
+      .query({ text: sql.replaceAll('?', () => `$${++number}`), values, rowMode: 'array' })
+      .catch((error) => {
+        // The server closes the connection next, and the pool must not hand it out meanwhile.
+        if (error.severity === 'FATAL') release(true)
+        throw error
+      })
+  }
   return {
     client,
-    async query(sql, values = []) {
-      let number = 0
-      const text = sql.replaceAll('?', () => `$${++number}`)
-      return (await client.query({ text, values, rowMode: 'array' })).rows
-    }
+    query: async (sql, values) => (await send(sql, values)).rows,
+    change: async (sql, values) => (await send(sql, values)).rowCount ?? 0,
+    async transaction(work) {
+      try {
+        await client.query('BEGIN')
+        const result = await work()
+        // COMMIT alone reports no error if the transaction has failed or ended. SAVEPOINT does.
+        await client.query('SAVEPOINT seata_fence; COMMIT').catch(explainLostTransaction)
+        return result
+      } catch (error) {
+        await client.query('ROLLBACK').catch(() => release(true))
+        throw error
+      }
+    },
+    destroy: () => release(true),
+    release: () => release(false)
   }
 }

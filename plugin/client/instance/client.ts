@@ -15,6 +15,7 @@ import type { Resources } from '../connection/resource.ts'
 import { ResourceManager } from '../connection/resource-manager.ts'
 import { tmRole } from '../connection/roles.ts'
 import { type Cluster, Servers } from '../connection/servers.ts'
+import { Databases } from '../databases/databases.ts'
 import { xidHeaders } from '../outgoing/headers.ts'
 import { Outgoing, type OutgoingApi } from '../outgoing/outgoing.ts'
 import type { Transaction, TransactionOptions, Transactions, Work } from '../transactions/transaction.ts'
@@ -88,8 +89,10 @@ export function openClient(options: ClientOptions, environment: Environment = {}
   const servers = new Servers(tmRole(settings, runtime), network)
   const transactions = new TransactionManager(servers)
   const resources = new ResourceManager(network, () => transactions.traceparent())
-  const actions = new Actions(transactions, resources, settings)
-  const pools = new AtPools(transactions, resources, log)
+  const databases = new Databases()
+  if (settings.pool !== undefined) databases.of(settings.pool, 'pool')
+  const actions = new Actions(transactions, resources, databases, settings)
+  const pools = new AtPools(transactions, resources, databases, log)
   const outgoing = new Outgoing(transactions, log, options.propagateTo)
   let discovery: Discovery | undefined
   let closing: Promise<void> | undefined
@@ -138,7 +141,7 @@ export function openClient(options: ClientOptions, environment: Environment = {}
     servers.close()
     resources.servers.close()
     // A handler that never ends keeps its database connection.
-    await withDeadline(runtime, LAST_ROLLBACKS_MS, Promise.all([actions.close(), pools.close()]))
+    await withDeadline(runtime, LAST_ROLLBACKS_MS, Promise.all([actions.close(), pools.close(), databases.close()]))
   }
 
   const close = () => (closing ??= stop())

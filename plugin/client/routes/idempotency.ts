@@ -12,8 +12,8 @@ import { type AnswerOptions, DEFAULT_BUFFER_LIMIT, readBody, type UpstreamAnswer
 import { discard, removeHeader, withStatus } from './response.ts'
 
 export interface IdempotencyOptions {
-  /** A database with the tables of `tablesSql`. All routes of an app use the same pool. */
-  readonly pool: DatabasePool
+  /** A database that `migrate` has prepared, the same for all routes. Default: the client's `pool`. */
+  readonly pool?: DatabasePool | undefined
   /** Names the caller, such as the id of the user. Callers with the same scope can get each other's responses. It runs after all `preHandler` hooks. */
   readonly scope: (request: FastifyRequest) => string | number | bigint | Promise<string | number | bigint>
   /** Refuses requests without a key. Default: false. */

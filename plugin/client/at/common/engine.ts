@@ -2,6 +2,7 @@
 
 import { SeataError } from '../../common/errors.ts'
 import type { Database, Session } from '../../databases/database.ts'
+import type { Pools } from '../../databases/databases.ts'
 import type { Change, Row } from './changes.ts'
 
 export interface Table {
@@ -105,11 +106,12 @@ export interface Restorer {
 export interface Engine {
   /** The one that a Java service would have. */
   readonly resourceId: string
-  /** Connections for phase two, which requests cannot use up. */
-  readonly database: Database
+  readonly pools: Pools
+  /** Runs a local transaction with READ COMMITTED, and without a role that the application sets on its connections. */
+  transaction<T>(work: (session: Session) => Promise<T>, database?: Database): Promise<T>
   /** Rejects with SEATA_AT_UNAVAILABLE if the migration is missing or outdated. */
   inspect(): Promise<Installation>
-  /** To be called first in a local transaction of `database`. */
+  /** To be called first in the work of `transaction`. */
   restorer(session: Session): Promise<Restorer>
 }
 

@@ -1,5 +1,7 @@
 // The part of `mysql2` that automatic rollback uses, and how it sends its own statements. The driver is never imported.
+
 import type { EventEmitter } from 'node:events'
+import type { Session } from '../../databases/database.ts'
 
 export type Callback = (error: unknown, ...results: unknown[]) => void
 
@@ -68,4 +70,9 @@ export function quoted(name: string): string {
 /** A literal that means the same in every character set and SQL mode. */
 export function textLiteral(text: string): string {
   return `_utf8mb4 X'${Buffer.from(text).toString('hex')}'`
+}
+
+/** The connection with callbacks. */
+export function queryableOf({ client }: Session): Queryable {
+  return (client as { connection: Queryable }).connection
 }

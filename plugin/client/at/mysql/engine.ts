@@ -1,20 +1,18 @@
 // Automatic rollback for MySQL and MariaDB, with the driver `mysql2`.
+
 import { formatAddress } from '../../../../tc-core/base/address.ts'
-import type { Database, Session } from '../../databases/database.ts'
-import { duplicatePool, MysqlDatabase } from '../../databases/mysql.ts'
+import type { Session } from '../../databases/database.ts'
+import type { Pools } from '../../databases/databases.ts'
 import type { Branches } from '../common/connection.ts'
 import { type Engine, type Installation, type Limits, notInstalled, type Restorer } from '../common/engine.ts'
 import { MysqlCapture } from './capture.ts'
 import { problemOfDeletes } from './cascades.ts'
 import { type Catalog, constraintsOf } from './catalog.ts'
-import type { Pool, Queryable } from './driver.ts'
+import { type Pool, query, queryableOf } from './driver.ts'
 import { OWN_TABLES } from './objects.ts'
 import { poolMembers } from './pool.ts'
-import { MysqlRestorer } from './restorer.ts'
+import { END_UNDO, MysqlRestorer } from './restorer.ts'
 import { CatalogWatch } from './watch.ts'
-
-/** READ COMMITTED locks no gaps, in which rollbacks that insert rows would wait for each other. */
-const OWN_SESSION = ['SET autocommit = 1', 'SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED']
 
 /** It names the tables, because `at-sql` without names leaves out those that cannot be undone. */
 function warningsOf({ tables, unsafeTriggers }: Catalog): string[] {
@@ -27,24 +25,19 @@ function warningsOf({ tables, unsafeTriggers }: Catalog): string[] {
 
 export class MysqlEngine implements Engine {
   readonly resourceId: string
-  readonly database: Database
+  readonly pools: Pools
+  /** Those whose settings a rollback has changed. */
+  readonly #restoring = new WeakSet<Session>()
   readonly #given: object
   readonly #pool: Pool
   readonly #watch: CatalogWatch
 
   /** @param given `pool`, or its form with promises */
-  constructor(given: object, pool: Pool) {
+  constructor(given: object, pool: Pool, pools: Pools) {
     this.#given = given
     this.#pool = pool
-    const [forPhaseTwo, forWatch] = [ownPool(pool), ownPool(pool)]
-    const database = new MysqlDatabase(forPhaseTwo as never)
-    this.database = {
-      dialect: 'mysql',
-      transaction: (work) => database.transaction(work),
-      duplicate: () => database.duplicate(),
-      close: async () => void (await Promise.all([database.close(), forWatch.promise().end()]))
-    }
-    this.#watch = new CatalogWatch(forWatch)
+    this.pools = pools
+    this.#watch = new CatalogWatch(pools.reserve)
     const { host, port, database: name = '' } = pool.config.connectionConfig
     this.resourceId = `jdbc:mysql://${formatAddress({ host, port })}/${name}`
   }
@@ -74,13 +67,28 @@ export class MysqlEngine implements Engine {
     }
   }
 
-  restorer(session: Session): Promise<Restorer> {
-    return MysqlRestorer.open((session.client as { connection: Queryable }).connection, this.#watch)
+  /** READ COMMITTED locks no gaps, in which rollbacks that insert rows would wait for each other. */
+  transaction<T>(work: (session: Session) => Promise<T>, database = this.pools.own): Promise<T> {
+    return database.withConnection(async (connection) => {
+      const send = (sql: string) => query(queryableOf(connection), sql)
+      try {
+        await send('SET TRANSACTION ISOLATION LEVEL READ COMMITTED')
+        await send('START TRANSACTION')
+        const result = await work(connection)
+        await send('COMMIT')
+        return result
+      } catch (error) {
+        await send('ROLLBACK').catch(connection.destroy)
+        throw error
+      } finally {
+        // A handler of the application may get this connection next.
+        if (this.#restoring.has(connection)) await send(END_UNDO).catch(connection.destroy)
+      }
+    })
   }
-}
 
-function ownPool(pool: Pool): Pool {
-  return (duplicatePool(pool as never) as Pool).on('connection', (connection) => {
-    for (const sql of OWN_SESSION) connection.query(sql, (error: unknown) => error && connection.destroy())
-  })
+  restorer(session: Session): Promise<Restorer> {
+    this.#restoring.add(session)
+    return MysqlRestorer.open(queryableOf(session), this.#watch)
+  }
 }

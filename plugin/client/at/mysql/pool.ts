@@ -1,4 +1,5 @@
 // A pool of `mysql2` whose statements take part in the global transaction of the code that sends them.
+import { READ_ONLY } from '../../databases/mysql.ts'
 
 import { ownUse, PLAIN_POOL } from '../../databases/plain-pool.ts'
 import { inCallerContext, withMembers } from '../../databases/wrap.ts'
@@ -38,9 +39,6 @@ interface Prepared {
 }
 
 type CaptureOf = (connection: CapturedConnection) => Capture
-
-/** Errors after which the driver's pool drops the connection, because its server is no longer the primary. */
-const READ_ONLY = [1290, 1792, 1836]
 
 /** @returns the members that replace those of `given`, which is `pool` or its form with promises */
 export function poolMembers(given: object, pool: Pool, branches: Branches, captureOf: CaptureOf) {

@@ -16,10 +16,20 @@ const LOCK_TIMEOUT = 10
  * Every value that a table can hold must be accepted again: zero dates, and 0 in an AUTO_INCREMENT column. Foreign keys are checked afterwards,
  * because their cascades would change the rows of others unnoticed.
  */
-const SETTINGS = `SET @seata_zone = IFNULL(@seata_zone, CONCAT(@@time_zone)),
-  SESSION sql_mode = 'NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES', time_zone = '+00:00', foreign_key_checks = 0, unique_checks = 1,
-  sql_auto_is_null = 0, sql_safe_updates = 0, sql_select_limit = 18446744073709551615,
-  innodb_lock_wait_timeout = ${LOCK_TIMEOUT}, lock_wait_timeout = ${LOCK_TIMEOUT}, ${START_UNDO}`
+const SETTINGS = Object.entries({
+  sql_mode: "'NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES'",
+  time_zone: "'+00:00'",
+  foreign_key_checks: 0,
+  unique_checks: 1,
+  sql_auto_is_null: 0,
+  sql_safe_updates: 0,
+  sql_select_limit: '18446744073709551615',
+  innodb_lock_wait_timeout: LOCK_TIMEOUT,
+  lock_wait_timeout: LOCK_TIMEOUT
+})
+const BEGIN_UNDO = `SET ${SETTINGS.map(([name, value]) => `@seata_${name} = @@${name}, SESSION ${name} = ${value}`)}, ${START_UNDO}`
+/** Gives the connection its settings back. */
+export const END_UNDO = `SET ${SETTINGS.map(([name]) => `SESSION ${name} = @seata_${name}`)}, ${UNDOING} = NULL`
 
 const NO_SUCH_TABLE = 1146
 /** Bad values, violated constraints, or an error that a trigger raised. */
@@ -45,7 +55,7 @@ export class MysqlRestorer implements Restorer {
   }
 
   static async open(connection: Queryable, watch: CatalogWatch): Promise<MysqlRestorer> {
-    await query(connection, SETTINGS)
+    await query(connection, BEGIN_UNDO)
     return new MysqlRestorer(connection, watch)
   }
 
@@ -89,7 +99,7 @@ export class MysqlRestorer implements Restorer {
     await this.#restore(changes).catch(async (error) => {
       if (!hasCode(error, 'SEATA_CANNOT_UNDO')) throw error
       await query(this.#connection, 'ROLLBACK TO seata_undo')
-      await query(this.#connection, `SET time_zone = @seata_zone, ${START_UNDO}`)
+      await query(this.#connection, `SET time_zone = @seata_time_zone, ${START_UNDO}`)
       await this.#restore(changes)
     })
   }

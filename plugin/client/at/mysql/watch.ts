@@ -1,7 +1,8 @@
 // Keeps the catalog current. Triggers name their columns, so each local commit has to know that no migration has outdated them.
+import { answeredWithin, type Database } from '../../databases/database.ts'
 import { notInstalled } from '../common/engine.ts'
 import { type Catalog, catalogOf } from './catalog.ts'
-import { errnoOf, type Queryable, query, type Rows } from './driver.ts'
+import { errnoOf, type Queryable, query, queryableOf, type Rows } from './driver.ts'
 import { DESCRIBE, NEW_ID, REACHABLE, UNIQUE_INDEXES, VERSION } from './objects.ts'
 import { deniedTables } from './privileges.ts'
 
@@ -18,20 +19,21 @@ const COUNTERS = `SHOW GLOBAL STATUS WHERE Variable_name IN
 
 /** No database is selected, or a table or procedure does not exist. */
 const MISSING = [1046, 1146, 1305]
+const CATALOG_TIMEOUT_MS = 120_000
 
 export class CatalogWatch {
   /** The result of the last `inspect`: why the user could not undo changes, by table. */
   denied: ReadonlyMap<string, string> = new Map()
-  readonly #pool: Queryable
+  readonly #database: Database
   #catalog: InstalledCatalog | undefined
   #counters: string | undefined
   #isForced = false
   #running: Promise<unknown> = Promise.resolve()
   #next: Promise<InstalledCatalog> | undefined
 
-  /** @param pool one for this purpose alone, because the callers hold rows for which other connections may wait */
-  constructor(pool: Queryable) {
-    this.#pool = pool
+  /** @param database one that never waits for rows, because the callers hold some */
+  constructor(database: Database) {
+    this.#database = database
   }
 
   /** It may be outdated, and is there only after `current` has resolved once. */
@@ -42,7 +44,7 @@ export class CatalogWatch {
   /** Also reads the privileges, whose changes no counter shows. */
   async inspect(): Promise<InstalledCatalog> {
     const catalog = await this.refresh()
-    this.denied = await deniedTables(this.#pool, catalog)
+    this.denied = await this.#connected((connection) => deniedTables(connection, catalog))
     return catalog
   }
 
@@ -59,31 +61,35 @@ export class CatalogWatch {
         this.#next = undefined
         if (this.#isForced) this.#counters = undefined
         this.#isForced = false
-        return this.#look()
+        return this.#connected((connection) => this.#look(connection))
       })
       this.#running = this.#next.catch(() => {})
     }
     return this.#next
   }
 
-  async #look(): Promise<InstalledCatalog> {
-    const counters = String(await query(this.#pool, COUNTERS))
+  #connected<T>(work: (connection: Queryable) => Promise<T>): Promise<T> {
+    return this.#database.withConnection((one) => answeredWithin(CATALOG_TIMEOUT_MS, one, work(queryableOf(one))))
+  }
+
+  async #look(connection: Queryable): Promise<InstalledCatalog> {
+    const counters = String(await query(connection, COUNTERS))
     if (counters === this.#counters) return this.last
-    const [installation, ...results] = await query<Rows[]>(this.#pool, `CALL ${DESCRIBE}()`).catch((error) => {
+    const [installation, ...results] = await query<Rows[]>(connection, `CALL ${DESCRIBE}()`).catch((error) => {
       if (!MISSING.includes(errnoOf(error))) throw error
       throw notInstalled(`the database is not prepared for version ${VERSION} of automatic rollback`)
     })
-    const catalog = catalogOf(results, await query(this.#pool, UNIQUE_INDEXES), await query(this.#pool, REACHABLE))
-    const id = installation?.[0]?.[0] ?? (await this.#newId())
+    const catalog = catalogOf(results, await query(connection, UNIQUE_INDEXES), await query(connection, REACHABLE))
+    const id = installation?.[0]?.[0] ?? (await this.#newId(connection))
     if (!id || !catalog.tables.has('`undo_log`'))
       throw notInstalled('the database is not prepared for automatic rollback')
     this.#counters = counters
     return (this.#catalog = { ...catalog, id })
   }
 
-  async #newId(): Promise<string | null | undefined> {
-    const rows = await query(this.#pool, NEW_ID).then(
-      () => query(this.#pool, 'SELECT id FROM seata_installation'),
+  async #newId(connection: Queryable): Promise<string | null | undefined> {
+    const rows = await query(connection, NEW_ID).then(
+      () => query(connection, 'SELECT id FROM seata_installation'),
       () => []
     )
     return rows[0]?.[0]

@@ -1,9 +1,10 @@
 // Automatic rollback for PostgreSQL and the driver `pg`.
 
 import { formatAddress } from '../../../../tc-core/base/address.ts'
-import type { Database, Session } from '../../databases/database.ts'
+import type { Session } from '../../databases/database.ts'
+import type { Pools } from '../../databases/databases.ts'
 import { type FoundTable, findOwnTable } from '../../databases/own-tables.ts'
-import { type PgPool, PostgresDatabase } from '../../databases/postgres.ts'
+import type { PgPool } from '../../databases/postgres.ts'
 import type { Branches } from '../common/connection.ts'
 import {
   ADAPT_TRIGGERS,
@@ -45,14 +46,14 @@ const UNDO_TIMEOUT_MS = 600_000
 
 export class PostgresEngine implements Engine {
   readonly resourceId: string
-  readonly database: Database
+  readonly pools: Pools
   readonly #pool: PgPool
   #undoLog: FoundTable | undefined
   #mayTurnOffTriggers = false
 
-  constructor(pool: PgPool) {
+  constructor(pool: PgPool, pools: Pools) {
     this.#pool = pool
-    this.database = new PostgresDatabase(pool).duplicate()
+    this.pools = pools
     // A client that is not connected knows the address, whether it is in a URL, the options or the environment.
     const { Client } = pool as unknown as { Client: new (options: object) => Record<string, string> }
     const { host = '', port, database } = new Client(pool.options)
@@ -64,8 +65,15 @@ export class PostgresEngine implements Engine {
     return poolMembers(this.#pool as unknown as Pool, branches, { limits, undoLog: () => this.#undoLog!, judge })
   }
 
+  transaction<T>(work: (session: Session) => Promise<T>, database = this.pools.own): Promise<T> {
+    return database.transaction(async (session) => {
+      await session.query('SET TRANSACTION ISOLATION LEVEL READ COMMITTED; SET LOCAL ROLE NONE')
+      return work(session)
+    })
+  }
+
   inspect(): Promise<Installation> {
-    return this.database.transaction(async (session) => {
+    return this.pools.own.transaction(async (session) => {
       const client = session.client as PgClient
       const undoLog = await findOwnTable(session, 'undo_log', 'session_user')
       const [[installation] = []] = await select(client, "SELECT to_regclass('seata.installation')")

@@ -1,64 +1,48 @@
 // The fence: a row for each branch, written in the local transaction of its handlers. It makes repeated, early and late calls harmless.
-
+import { AsyncLocalStorage } from 'node:async_hooks'
 import { NeedsOperator, SeataError } from '../../common/errors.ts'
+import { Slots } from '../../common/slots.ts'
 import type { Branch, PhaseTwoResult } from '../../connection/resource.ts'
-import type { Database, Dialect, Session } from '../../databases/database.ts'
+import { type Database, type Session, WAIT_TIMEOUT_MS } from '../../databases/database.ts'
+import type { Pools } from '../../databases/databases.ts'
 import { findOwnTable, isDuplicateKey, isMissingTable } from '../../databases/own-tables.ts'
-import { runHandler } from './handler-client.ts'
+import { type Handler, runHandler } from './handler-client.ts'
+import { Lease } from './lease.ts'
+import { CLEAN_BATCH, type Statements, statementsOf } from './statements.ts'
 import { FENCE_TABLE, FenceStatus } from './table.ts'
 
 const { Tried, Committed, RolledBack, Suspended, Started, Cancelled } = FenceStatus
 
 export type FencedBranch = Pick<Branch, 'xid' | 'branchId' | 'resourceId'>
-/** Gets the connection of the local transaction. */
-export type Handler<T> = (client: unknown, session: Session) => T | PromiseLike<T>
+/** In place of the status of a row whose handler is running. */
+const LEASED = -1
 
-/** How many old rows one local transaction deletes. */
-export const CLEAN_BATCH = 200
-
-const NOW = 'LOCALTIMESTAMP(3)'
-const FINAL = `status IN (${Committed}, ${RolledBack}, ${Suspended}, ${Cancelled})`
-
-function statementsOf(dialect: Dialect, table: string) {
-  const isMysql = dialect === 'mysql'
-  // MySQL may compare a text with a number as floating-point numbers, which cannot tell neighbouring ids apart.
-  const id = `CAST(? AS ${isMysql ? 'SIGNED' : 'BIGINT'})`
-  const row = `xid = ? AND branch_id = ${id}`
-  const insert = `INSERT INTO ${table} (xid, branch_id, action_name, status, gmt_create, gmt_modified) VALUES (?, ${id}, ?, ?, ${NOW}, ${NOW})`
-  const age = isMysql ? 'INTERVAL ? SECOND' : 'make_interval(secs => ?)'
-  return {
-    check: `SELECT xid, branch_id, action_name, status, gmt_create, gmt_modified FROM ${table} WHERE 1 = 0`,
-    insert,
-    insertIfAbsent: `${insert} ${isMysql ? 'ON DUPLICATE KEY UPDATE status = status' : 'ON CONFLICT DO NOTHING'}`,
-    lock: `SELECT status FROM ${table} WHERE ${row} FOR UPDATE`,
-    update: `UPDATE ${table} SET status = ?, gmt_modified = ${NOW} WHERE ${row}`,
-    old: `SELECT xid, CONCAT(branch_id, '') FROM ${table} WHERE gmt_modified < ${NOW} - ${age} AND action_name = ? AND ${FINAL} ORDER BY gmt_modified LIMIT ${CLEAN_BATCH}`,
-    delete: `DELETE FROM ${table} WHERE ${row} AND ${FINAL}`
-  }
-}
+const inPhaseOne = new AsyncLocalStorage<true>()
 
 export class Fence {
-  readonly #phaseOne: Database
-  readonly #phaseTwo: Database
-  #sql: ReturnType<typeof statementsOf>
+  readonly #pools: Pools
+  readonly #phaseOneSlots: Slots
+  readonly #phaseTwoSlots: Slots
+  #sql: Statements
 
-  /** @param phaseTwo other connections to the same database. Requests may hold all of the first ones while they wait for phase two */
-  constructor(phaseOne: Database, phaseTwo: Database) {
-    this.#phaseOne = phaseOne
-    this.#phaseTwo = phaseTwo
-    this.#sql = statementsOf(phaseOne.dialect, FENCE_TABLE)
+  /** Handlers never get all connections of a pool: they may query it themselves, and others need it meanwhile. */
+  constructor(pools: Pools) {
+    this.#pools = pools
+    this.#phaseOneSlots = new Slots(Math.max(1, Math.floor(pools.app.size * 0.8)))
+    this.#phaseTwoSlots = new Slots(pools.own.size - 1, WAIT_TIMEOUT_MS)
+    this.#sql = statementsOf(pools.own.dialect, FENCE_TABLE)
   }
 
   /** The connections that requests cannot use up. */
   get database(): Database {
-    return this.#phaseTwo
+    return this.#pools.own
   }
 
   /** Finds the table. Rejects with SEATA_FENCE_UNAVAILABLE if it cannot be read. */
   async check(): Promise<void> {
-    const { dialect } = this.#phaseTwo
+    const { dialect } = this.database
     try {
-      await this.#phaseTwo.transaction(async (session) => {
+      await this.database.briefly(async (session) => {
         const table = dialect === 'postgres' ? await findOwnTable(session, FENCE_TABLE, 'current_user') : undefined
         this.#sql = statementsOf(dialect, table?.usable ?? FENCE_TABLE)
         await session.query(this.#sql.check)
@@ -74,36 +58,78 @@ export class Fence {
 
   /** Runs the handler, unless the rollback came first. If it fails, neither its work nor the row remains. */
   prepare<T>(branch: FencedBranch, handler: Handler<T>): Promise<T> {
-    return this.#phaseOne.transaction(async (session) => {
-      await this.#insert(session, branch, Tried)
-      return this.#run(session, handler)
+    return this.#phaseOne(async (session) => {
+      await this.#insert(session, this.#sql.insert, branch, Tried)
+      return inPhaseOne.run(true, () => this.#run(session, handler))
     })
   }
 
   /** For a handler that the database cannot undo. The row is committed first, so the rollback runs even if the handler fails or the process dies. */
   async prepareExternal<T>(branch: FencedBranch, handler: Handler<T>, onRow?: () => Promise<unknown>): Promise<T> {
-    await this.#phaseOne.transaction((session) => this.#insert(session, branch, Started))
-    await onRow?.()
-    return this.#phaseOne.transaction(async (session) => {
-      // The lock makes a rollback wait until the handler has ended.
-      if ((await this.#lock(session, branch)) !== Started) throw tooLate(branch)
-      await this.#update(session, branch, Tried)
-      return this.#run(session, handler)
+    const sample = await this.database.briefly(async (session) => {
+      await this.#insert(session, this.#sql.insertLeased, branch, Started)
+      return session.client
     })
+    return this.#lease(branch, Started, Tried, sample).run(async (client, queries) => {
+      await onRow?.()
+      return inPhaseOne.run(true, handler, client, queries)
+    })
+  }
+
+  /** Phase two for such a handler. False if the row is not in the usual state, so `commit` or `rollback` must judge. */
+  async finishExternal(
+    branch: FencedBranch,
+    decision: 'commit' | 'rollback',
+    handler: Handler<unknown>
+  ): Promise<boolean> {
+    const [sources, to] = decision === 'commit' ? [[Tried], Committed] : [[Started, Tried], RolledBack]
+    const leased = await this.database
+      .briefly(async (session) => {
+        for (const from of sources)
+          if (await session.change(this.#sql.lease, [...keyOf(branch), from])) return { from, sample: session.client }
+      })
+      .catch(explainMissingTable)
+    if (leased) await this.#lease(branch, leased.from, to, leased.sample).run(handler)
+    return leased !== undefined
+  }
+
+  /** Commits a branch that needs no handler. False if the row is not in the usual state. */
+  async markCommitted(branch: FencedBranch): Promise<boolean> {
+    return (
+      (await this.database.change(this.#sql.update, [Committed, ...keyOf(branch), Tried]).catch(explainMissingTable)) >
+      0
+    )
+  }
+
+  /**
+   * Runs the rollback again if it has overtaken phase one, which it can if the lease has run out, or in version 0.4.
+   * Only its external effects count, because its work on the client was committed the first time.
+   */
+  async repeatEarlyRollback(branch: FencedBranch, rollback: Handler<unknown>): Promise<boolean> {
+    const status = await this.database.briefly((session) => this.#lock(session, branch))
+    if (status !== RolledBack && status !== Cancelled) return false
+    await this.#phaseTwo(async (session) => {
+      const client = session.client as { query(sql: string): Promise<unknown> }
+      await client.query('SAVEPOINT seata_repeat')
+      await this.#run(session, rollback)
+      await client.query('ROLLBACK TO SAVEPOINT seata_repeat')
+    })
+    return true
   }
 
   /** After a failed prepare: true if it has certainly left nothing, and never will. An error alone does not show that, because a COMMIT may lose only its answer. */
   suspend(branch: FencedBranch): Promise<boolean> {
-    return this.#phaseOne.transaction(async (session) => (await this.#lockOrSuspend(session, branch)) === Suspended)
+    return this.database.transaction(async (session) => (await this.#lockOrSuspend(session, branch)) === Suspended)
   }
 
   commit(branch: FencedBranch, handler: Handler<unknown>): Promise<PhaseTwoResult | 'unprepared'> {
-    return this.#phaseTwo.transaction(async (session) => {
+    return this.#phaseTwo(async (session) => {
       const status = await this.#lock(session, branch).catch(explainMissingTable)
+      if (status === LEASED) return 'again'
       if (status === Committed || status === Cancelled) return 'done'
       if (status === undefined || status === Started || status === Suspended) return 'unprepared'
       if (status !== Tried) return 'needsOperator'
-      await this.#update(session, branch, Committed)
+      await this.#update(session, branch, status, Committed)
       await this.#run(session, handler)
       return 'done'
     })
@@ -114,26 +140,27 @@ export class Fence {
    * @param hadRow whether phase one has reported its row. Undefined if it would not have
    */
   cancel(branch: FencedBranch, rollback: Handler<unknown>, hadRow: boolean | undefined): Promise<PhaseTwoResult> {
-    return this.#phaseTwo.transaction(async (session) => {
+    return this.#phaseTwo(async (session) => {
       const status = await (hadRow === undefined
         ? this.#lock(session, branch)
         : this.#lockToUndo(session, branch, hadRow))
       if (status === Suspended) return 'done'
       if (status !== Started) return 'again'
-      await this.#update(session, branch, Cancelled)
+      await this.#update(session, branch, status, Cancelled)
       await this.#run(session, rollback)
       return 'done'
     })
   }
 
   rollback(branch: FencedBranch, handler: Handler<unknown>, hadRow = false): Promise<PhaseTwoResult> {
-    return this.#phaseTwo.transaction(async (session) => {
+    return this.#phaseTwo(async (session) => {
       const status = await this.#lockToUndo(session, branch, hadRow)
       if (status === RolledBack || status === Suspended || status === Cancelled) return 'done'
+      if (status === LEASED) return 'again'
       // The clean-up has deleted the row just now.
       if (status === undefined) return 'again'
       if (status !== Tried && status !== Started) return 'needsOperator'
-      await this.#update(session, branch, RolledBack)
+      await this.#update(session, branch, status, RolledBack)
       await this.#run(session, handler)
       return 'done'
     })
@@ -141,7 +168,7 @@ export class Fence {
 
   /** Deletes some rows of an action whose branches ended at least `age` ms ago. Resolves with whether there may be more. */
   clean(action: string, age: number): Promise<boolean> {
-    return this.#phaseTwo.transaction(async (session) => {
+    return this.#phaseTwo(async (session) => {
       const keys = await session.query(this.#sql.old, [Math.ceil(age / 1000), action])
       // One by one: a DELETE of a range would lock the gaps between the rows, and wait for running branches.
       for (const key of keys) await session.query(this.#sql.delete, key.map(String))
@@ -149,8 +176,32 @@ export class Fence {
     })
   }
 
+  /** An action that a handler calls must not wait for the slot of that handler. */
+  #phaseOne<T>(work: (session: Session) => Promise<T>, isNested = inPhaseOne.getStore() === true): Promise<T> {
+    const run = () => this.#pools.app.transaction(work)
+    return isNested ? run() : this.#phaseOneSlots.run(run)
+  }
+
+  #phaseTwo<T>(work: (session: Session) => Promise<T>): Promise<T> {
+    return this.#phaseTwoSlots.run(() => this.database.transaction(work))
+  }
+
+  #lease(branch: FencedBranch, from: number, to: number, sample: unknown): Lease {
+    const isNested = inPhaseOne.getStore() === true
+    return new Lease({
+      pools: this.#pools,
+      sql: this.#sql,
+      key: keyOf(branch),
+      from,
+      to,
+      sample,
+      transaction: (work) => (to === Tried ? this.#phaseOne(work, isNested) : this.#phaseTwo(work)),
+      overtaken: () => (to === Tried ? tooLate(branch) : new Error('another process has changed the row in the fence'))
+    })
+  }
+
   #run<T>(session: Session, handler: Handler<T>): Promise<T> {
-    return runHandler((client) => handler(client, session), session.client, this.#phaseOne.dialect)
+    return runHandler((client) => handler(client, session), session.client, this.database.dialect)
   }
 
   async #lockToUndo(session: Session, branch: FencedBranch, hadRow: boolean): Promise<number | undefined> {
@@ -161,9 +212,9 @@ export class Fence {
     )
   }
 
-  async #insert(session: Session, branch: FencedBranch, status: number): Promise<void> {
+  async #insert(session: Session, sql: string, branch: FencedBranch, status: number): Promise<void> {
     try {
-      await session.query(this.#sql.insert, [...keyOf(branch), branch.resourceId, status])
+      await session.query(sql, [...keyOf(branch), branch.resourceId, status])
     } catch (error) {
       throw isDuplicateKey(error) ? tooLate(branch) : error
     }
@@ -177,11 +228,11 @@ export class Fence {
 
   async #lock(session: Session, branch: FencedBranch): Promise<number | undefined> {
     const [row] = await session.query(this.#sql.lock, keyOf(branch))
-    return row && Number(row[0])
+    return row && (Number(row[1]) ? LEASED : Number(row[0]))
   }
 
-  async #update(session: Session, branch: FencedBranch, status: number): Promise<void> {
-    await session.query(this.#sql.update, [status, ...keyOf(branch)])
+  async #update(session: Session, branch: FencedBranch, from: number, to: number): Promise<void> {
+    await session.query(this.#sql.update, [to, ...keyOf(branch), from])
   }
 }
 

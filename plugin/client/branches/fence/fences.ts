@@ -1,48 +1,30 @@
-// The fences of one client, one for each pool: opens their connections for phase two, checks their tables, and deletes old rows.
+// The fences of one client, one for each pool: finds them, and deletes old rows.
 
 import type { Logger } from '../../../../tc-core/base/logger.ts'
-import { invalidOption } from '../../common/errors.ts'
-import type { Database } from '../../databases/database.ts'
-import { MysqlDatabase, mysqlPoolOf } from '../../databases/mysql.ts'
-import { plainPoolOf } from '../../databases/plain-pool.ts'
-import { isPgPool, PostgresDatabase } from '../../databases/postgres.ts'
+import type { Databases } from '../../databases/databases.ts'
 import { Fence } from './fence.ts'
 
 export const CLEAN_INTERVAL_MS = 60_000
 
-export function databaseOf(pool: unknown, option = 'fence'): Database {
-  if (typeof pool === 'object' && pool !== null) {
-    if (isPgPool(pool)) return new PostgresDatabase(pool)
-    const mysqlPool = mysqlPoolOf(pool)
-    if (mysqlPool) return new MysqlDatabase(mysqlPool)
-  }
-  throw invalidOption(option, `a pool of pg or mysql2${option === 'fence' ? ', or false' : ''}`)
-}
-
 export class Fences {
   readonly #log: Logger
   readonly #byPool = new Map<unknown, Fence>()
-  readonly #ownPools: Database[] = []
+  readonly #databases: Databases
   readonly #cleaned: { action: string; clean(): Promise<boolean> }[] = []
   #timer: NodeJS.Timeout | undefined
   #cleaning: Promise<void> | undefined
   #isClosed = false
 
-  constructor(log: Logger) {
+  constructor(databases: Databases, log: Logger) {
+    this.#databases = databases
     this.#log = log
   }
 
   /** Connects to nothing yet. */
   of(pool: unknown, option?: string): Fence {
-    let fence = this.#byPool.get(pool)
-    if (!fence) {
-      const database = databaseOf(plainPoolOf(pool), option)
-      const own = database.duplicate()
-      this.#ownPools.push(own)
-      fence = new Fence(database, own)
-      this.#byPool.set(pool, fence)
-    }
-    return fence
+    const pools = this.#databases.of(pool, option)
+    if (!this.#byPool.has(pools)) this.#byPool.set(pools, new Fence(pools))
+    return this.#byPool.get(pools)!
   }
 
   /** @param clean deletes some old rows, and resolves with whether there may be more */
@@ -53,12 +35,10 @@ export class Fences {
     }, CLEAN_INTERVAL_MS).unref()
   }
 
-  /** The pools of the user stay open. */
   async close(): Promise<void> {
     this.#isClosed = true
     clearInterval(this.#timer)
     await this.#cleaning
-    await Promise.allSettled(this.#ownPools.splice(0).map((pool) => pool.close()))
   }
 
   async #clean(): Promise<void> {
@@ -66,7 +46,7 @@ export class Fences {
       try {
         while (!this.#isClosed && (await clean()));
       } catch (error) {
-        this.#log.warn({ err: error, action }, 'old rows of an action could not be deleted')
+        if (!this.#isClosed) this.#log.warn({ err: error, action }, 'old rows of an action could not be deleted')
       }
     }
   }

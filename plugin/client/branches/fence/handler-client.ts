@@ -2,9 +2,12 @@
 import { Activity } from '../../common/activity.ts'
 import { SeataError } from '../../common/errors.ts'
 
-import type { Dialect } from '../../databases/database.ts'
+import type { Dialect, Queries } from '../../databases/database.ts'
 import { kindsOf } from '../../databases/statements.ts'
 import { deliver, inCallerContext, withMembers } from '../../databases/wrap.ts'
+
+/** Gets the connection of its local transaction, and a way to the client's own tables. */
+export type Handler<T> = (client: unknown, queries: Queries) => T | PromiseLike<T>
 
 type Statement = string | { readonly text?: string; readonly sql?: string } | undefined
 type Method = (...args: unknown[]) => unknown

@@ -1,11 +1,11 @@
 // The fence on real databases, called directly in each order that a coordinator can cause. branches.kv.ts runs these tests.
 
 import type { ExecutionContext } from 'ava'
-import { CLEAN_BATCH } from '../../../../plugin/client/branches/fence/fence.ts'
-import { Fences } from '../../../../plugin/client/branches/fence/fences.ts'
+import { Fence } from '../../../../plugin/client/branches/fence/fence.ts'
+import { CLEAN_BATCH } from '../../../../plugin/client/branches/fence/statements.ts'
 import { FenceStatus, fenceSql } from '../../../../plugin/client/branches/fence/table.ts'
+import { Databases } from '../../../../plugin/client/databases/databases.ts'
 import { eventually } from '../../../support/eventually.ts'
-import { silentLog } from '../../../support/log.ts'
 import { databaseTest, dropFence, note, type Queryable, type TestDatabase, unguarded } from './drivers.ts'
 
 const { Tried, Committed, RolledBack, Suspended, Started } = FenceStatus
@@ -23,9 +23,9 @@ const ENDED = { code: 'SEATA_TRANSACTION_ENDED' }
 
 /** The fence of one instance of a service. */
 function fenceOf(t: ExecutionContext, database: TestDatabase, pool = database.pool()) {
-  const fences = new Fences(silentLog)
-  t.teardown(() => fences.close())
-  return fences.of(pool)
+  const databases = new Databases()
+  t.teardown(() => databases.close())
+  return new Fence(databases.of(pool))
 }
 
 /** A handler that writes, and then waits until the test lets it go on. */
@@ -84,7 +84,9 @@ databaseTest(
       await eventually(database.isBlocked, 'the wait of the rollback')
       prepare[end]()
       await prepared
-      t.is(await rolledBack, 'done')
+      // A failed prepare ends its lease only after its local rollback, and until then the coordinator must ask again.
+      await rolledBack
+      t.is(await otherInstance.rollback(branchOf(number), writes('rollback')), 'done')
       t.deepEqual(await database.notes(), [...expected], `${method}, ${end}`)
       await database.sql('DELETE FROM notes')
     }

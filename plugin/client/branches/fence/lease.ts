@@ -1,0 +1,104 @@
+// Runs a handler with external effects without holding a connection. A lease on its row in the fence keeps other
+// handlers of the branch out. If the handler uses its client, a local transaction begins, and locks the row instead.
+import { setImmediate } from 'node:timers/promises'
+import type { Queries, Session } from '../../databases/database.ts'
+import type { Pools } from '../../databases/databases.ts'
+import { type Handler, runHandler } from './handler-client.ts'
+import { lazyClient } from './lazy-client.ts'
+import { LEASE_SECONDS, type Statements } from './statements.ts'
+
+export const RENEWAL_MS = (LEASE_SECONDS * 1000) / 5
+
+export interface LeaseParts {
+  readonly pools: Pools
+  readonly sql: Statements
+  /** The key of the row, whose lease the caller has taken. */
+  readonly key: readonly string[]
+  /** The status of the row now, and after the handler has succeeded. */
+  readonly from: number
+  readonly to: number
+  /** See `lazyClient`. */
+  readonly sample: unknown
+  transaction(work: (session: Session) => Promise<void>): Promise<void>
+  /** The error for a row whose status somebody else has changed. */
+  overtaken(): Error
+}
+
+export class Lease {
+  readonly #parts: LeaseParts
+  readonly #timer: NodeJS.Timeout
+  /** Decides the local transaction. */
+  readonly #handled = Promise.withResolvers<void>()
+  #renewing: Promise<unknown> | undefined
+  #session: Promise<Session> | undefined
+  #committed: Promise<void> | undefined
+  #isLocked = false
+
+  constructor(parts: LeaseParts) {
+    this.#parts = parts
+    this.#timer = setInterval(() => this.#renew(), RENEWAL_MS).unref()
+    this.#handled.promise.catch(() => {})
+  }
+
+  /** Runs the handler, and ends the lease. The status changes only if the handler succeeds. */
+  async run<T>(handler: Handler<T>): Promise<T> {
+    const { pools, sample, from, to } = this.#parts
+    const client = lazyClient(sample as object, async () => (await this.#begin()).client as object)
+    const queries: Queries = {
+      query: async (sql, values) => ((await this.#session) ?? pools.own).query(sql, values),
+      change: async (sql, values) => ((await this.#session) ?? pools.own).change(sql, values)
+    }
+    try {
+      const result = await runHandler((guarded) => handler(guarded, queries), client, pools.own.dialect)
+      await this.#stopRenewing()
+      this.#handled.resolve()
+      await (this.#committed ?? this.#setStatus(pools.own, to))
+      return result
+    } catch (error) {
+      await this.#stopRenewing()
+      this.#handled.reject(error)
+      await this.#committed?.catch(() => {})
+      // If this fails too, the lease runs out.
+      await this.#setStatus(pools.own, from).catch(() => {})
+      throw error
+    }
+  }
+
+  #begin(): Promise<Session> {
+    return (this.#session ??= new Promise((resolve, reject) => {
+      this.#committed = this.#parts.transaction(async (session) => {
+        this.#isLocked = true
+        await this.#renewing
+        await this.#setStatus(session, this.#parts.to)
+        resolve(session)
+        // Statements that have waited for the connection must be sent before a rollback.
+        await setImmediate()
+        await this.#handled.promise
+      })
+      this.#committed.catch((error) => {
+        this.#isLocked = false
+        reject(error)
+      })
+    }))
+  }
+
+  async #setStatus(queries: Queries, status: number): Promise<void> {
+    const { sql, key, from, overtaken } = this.#parts
+    if ((await queries.change(sql.update, [status, ...key, from])) === 0) throw overtaken()
+  }
+
+  /** A renewal would wait for the lock of our own local transaction. One that fails is repeated in time. */
+  #renew(): void {
+    const { pools, sql, key, from } = this.#parts
+    if (this.#isLocked) return
+    this.#renewing ??= pools.reserve
+      .change(sql.renew, [...key, from])
+      .catch(() => {})
+      .finally(() => (this.#renewing = undefined))
+  }
+
+  async #stopRenewing(): Promise<void> {
+    clearInterval(this.#timer)
+    await this.#renewing
+  }
+}

@@ -1,0 +1,45 @@
+// The SQL for the rows of the fence.
+import type { Dialect } from '../../databases/database.ts'
+import { FenceStatus } from './table.ts'
+
+const { Committed, RolledBack, Suspended, Cancelled } = FenceStatus
+
+/** After a crash, phase two waits this long for a handler with external effects. */
+export const LEASE_SECONDS = 15
+/** How many old rows one local transaction deletes. */
+export const CLEAN_BATCH = 200
+
+const NOW = 'LOCALTIMESTAMP(3)'
+const FINAL = `status IN (${Committed}, ${RolledBack}, ${Suspended}, ${Cancelled})`
+
+export function statementsOf(dialect: Dialect, table: string) {
+  const isMysql = dialect === 'mysql'
+  // MySQL may compare a text with a number as floating-point numbers, which cannot tell neighbouring ids apart.
+  const id = `CAST(? AS ${isMysql ? 'SIGNED' : 'BIGINT'})`
+  const row = `xid = ? AND branch_id = ${id}`
+  const insertAt = (time: string) =>
+    `INSERT INTO ${table} (xid, branch_id, action_name, status, gmt_create, gmt_modified) VALUES (?, ${id}, ?, ?, ${NOW}, ${time})`
+  const insert = insertAt(NOW)
+  // Java's table has no column for a lease, so gmt_modified holds its end. That is in UTC and two days ahead, so that
+  // no ordinary time of any zone looks like a lease.
+  const leaseNow = `${isMysql ? 'UTC_TIMESTAMP(3)' : "(statement_timestamp() AT TIME ZONE 'UTC')"} + INTERVAL '2' DAY`
+  const leaseEnd = `${leaseNow} + INTERVAL '${LEASE_SECONDS}' SECOND`
+  const isFree = `gmt_modified < ${leaseNow}`
+  const renew = `UPDATE ${table} SET gmt_modified = ${leaseEnd} WHERE ${row} AND status = ?`
+  const age = isMysql ? 'INTERVAL ? SECOND' : 'make_interval(secs => ?)'
+  return {
+    check: `SELECT xid, branch_id, action_name, status, gmt_create, gmt_modified FROM ${table} WHERE 1 = 0`,
+    insert,
+    insertIfAbsent: `${insert} ${isMysql ? 'ON DUPLICATE KEY UPDATE status = status' : 'ON CONFLICT DO NOTHING'}`,
+    insertLeased: insertAt(leaseEnd),
+    lease: `${renew} AND ${isFree}`,
+    renew,
+    lock: `SELECT status, CASE WHEN ${isFree} THEN 0 ELSE 1 END FROM ${table} WHERE ${row} FOR UPDATE`,
+    /** Also ends a lease. */
+    update: `UPDATE ${table} SET status = ?, gmt_modified = ${NOW} WHERE ${row} AND status = ?`,
+    old: `SELECT xid, CONCAT(branch_id, '') FROM ${table} WHERE gmt_modified < ${NOW} - ${age} AND action_name = ? AND ${FINAL} ORDER BY gmt_modified LIMIT ${CLEAN_BATCH}`,
+    delete: `DELETE FROM ${table} WHERE ${row} AND ${FINAL}`
+  }
+}
+
+export type Statements = ReturnType<typeof statementsOf>

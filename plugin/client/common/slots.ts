@@ -1,0 +1,42 @@
+// Lets a limited number of jobs run at once. The others wait in the order of their arrival.
+import { systemRuntime } from '../../../tc-core/base/runtime.ts'
+
+export class Slots {
+  #free: number
+  readonly #maxWait: number | undefined
+  readonly #waiting = new Set<() => void>()
+
+  /** @param maxWait after this many ms, a job that still waits fails */
+  constructor(count: number, maxWait?: number) {
+    this.#free = count
+    this.#maxWait = maxWait
+  }
+
+  async run<T>(job: () => Promise<T>): Promise<T> {
+    if (this.#free > 0) this.#free--
+    else await this.#turn()
+    try {
+      return await job()
+    } finally {
+      const [next] = this.#waiting
+      if (next) next()
+      else this.#free++
+    }
+  }
+
+  #turn(): Promise<void> {
+    const { promise, resolve, reject } = Promise.withResolvers<void>()
+    const giveUp = () => {
+      this.#waiting.delete(start)
+      reject(new Error(`no connection to the database became free within ${this.#maxWait} ms`))
+    }
+    const cancel = this.#maxWait === undefined ? undefined : systemRuntime.timer(this.#maxWait, giveUp)
+    const start = () => {
+      this.#waiting.delete(start)
+      cancel?.()
+      resolve()
+    }
+    this.#waiting.add(start)
+    return promise
+  }
+}

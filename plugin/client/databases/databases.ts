@@ -1,0 +1,51 @@
+// The connections of one client. Automatic rollback, fences, messages and keys share them, for each pool of the app.
+import { invalidOption } from '../common/errors.ts'
+import { Database } from './database.ts'
+import { MysqlConnections, mysqlPoolOf } from './mysql.ts'
+import { plainPoolOf } from './plain-pool.ts'
+import { isPgPool, PgConnections } from './postgres.ts'
+
+/** Three ways to one database. */
+export interface Pools {
+  /** The application's pool. Requests may hold all of it while they wait for phase two. */
+  readonly app: Database
+  /** For phase two, and for the client's tables. */
+  readonly own: Database
+  /** One connection that never waits for a row of the application, so callers that hold such rows may wait for it. */
+  readonly reserve: Database
+}
+
+const MAX_OWN_CONNECTIONS = 32
+
+export function databaseOf(given: unknown, option = 'the pool'): Database {
+  const pool = plainPoolOf(given)
+  if (typeof pool === 'object' && pool !== null) {
+    if (isPgPool(pool)) return new Database(new PgConnections(pool))
+    const mysqlPool = mysqlPoolOf(pool)
+    if (mysqlPool) return new Database(new MysqlConnections(mysqlPool))
+  }
+  throw invalidOption(option, `a pool of pg or mysql2${option === 'fence' ? ', or false' : ''}`)
+}
+
+export class Databases {
+  readonly #byPool = new Map<unknown, Pools>()
+
+  /** The same for a pool and all its wrappers. Connects to nothing yet. */
+  of(pool: unknown, option?: string): Pools {
+    const app = databaseOf(pool, option)
+    const original = mysqlPoolOf(pool as object) ?? plainPoolOf(pool)
+    if (!this.#byPool.has(original))
+      this.#byPool.set(original, { app, own: app.copy(ownSize(app.size)), reserve: app.copy(1) })
+    return this.#byPool.get(original)!
+  }
+
+  /** The pools of the application stay open. */
+  async close(): Promise<void> {
+    await Promise.allSettled([...this.#byPool.values()].flatMap(({ own, reserve }) => [own.close(), reserve.close()]))
+  }
+}
+
+/** From a pool of 10 on, this and the reserve add half as many connections. */
+function ownSize(size: number): number {
+  return Math.min(Math.max(2, Math.min(size, 4), Math.floor(size / 2) - 1), MAX_OWN_CONNECTIONS)
+}
