@@ -7,13 +7,19 @@ import type { DatabasePool } from '../databases/database.ts'
 export interface AtOptions {
   /** Equal in all services that write to this database, and different for each database. Default: its JDBC URL without parameters. */
   readonly resourceId?: string | undefined
+  /** Writes outside global transactions also wait for undecided rows. Recommended. Default: false. */
+  readonly respectLocks?: boolean | undefined
   /** Java services write to the same tables. Keys that they would lock under another text are then refused. Default: false. */
   readonly sharedWithJava?: boolean | undefined
   /** Columns that every writer sets. A rollback keeps a later value in them. Default: usual names such as `updated_at`. */
   readonly sharedColumns?: readonly string[] | undefined
+  /** Counters for optimistic locking, which a rollback raises. Default: usual names such as `version`. */
+  readonly versionColumns?: readonly string[] | undefined
   /** Also lock the unique values and parent rows on which a rollback depends. Default: true. */
   readonly lockConstraints?: boolean | undefined
-  /** How often a conflict about a row is retried. Default: 30. */
+  /** How long a single statement waits for a row, in ms. Default: 10,000, or 0 if one of the next two is set. */
+  readonly lockTimeout?: number | undefined
+  /** How often a conflict is retried where that wait is 0 or not possible. Default: 30. */
   readonly lockRetries?: number | undefined
   /** The pause before each retry, in ms. Default: 10. */
   readonly lockRetryInterval?: number | undefined
@@ -65,7 +71,10 @@ const SHARED_COLUMNS = [
   'gmt_modified'
 ]
 
+const VERSION_COLUMNS = ['version', '_version', '__v', 'lock_version', 'lockVersion', 'row_version', 'rowVersion']
+
 const NUMBERS = {
+  lockTimeout: { initial: 10_000, min: 0, max: 3_600_000 },
   lockRetries: { initial: 30, min: 0, max: 10_000 },
   lockRetryInterval: { initial: 10, min: 1, max: 60_000 },
   maxRows: { initial: 10_000, min: 1, max: 1_000_000 },
@@ -76,6 +85,8 @@ const NUMBERS = {
 
 export type AtSettings = Record<keyof typeof NUMBERS, number> &
   Pick<AtOptions, 'resourceId'> & {
+    respectLocks: boolean
+    versionColumns: readonly string[]
     sharedWithJava: boolean
     lockConstraints: boolean
     sharedColumns: readonly string[]
@@ -84,21 +95,34 @@ export type AtSettings = Record<keyof typeof NUMBERS, number> &
 export function readAtOptions(options: AtOptions = {}): AtSettings {
   checkKeys('the options of at', options, [
     'resourceId',
+    'respectLocks',
+    'versionColumns',
     'sharedWithJava',
     'sharedColumns',
     'lockConstraints',
     ...Object.keys(NUMBERS)
   ])
   const { resourceId, sharedWithJava = false, lockConstraints = true, sharedColumns = SHARED_COLUMNS } = options
-  for (const [name, value] of Object.entries({ sharedWithJava, lockConstraints }))
+  const { respectLocks = false, versionColumns = VERSION_COLUMNS } = options
+  for (const [name, value] of Object.entries({ respectLocks, sharedWithJava, lockConstraints }))
     if (typeof value !== 'boolean') throw invalidOption(name, 'true or false')
-  if (!Array.isArray(sharedColumns) || sharedColumns.some((name) => typeof name !== 'string'))
-    throw invalidOption('sharedColumns', 'an array of names')
+  for (const [name, value] of Object.entries({ sharedColumns, versionColumns }))
+    if (!Array.isArray(value) || value.some((column) => typeof column !== 'string'))
+      throw invalidOption(name, 'an array of names')
+  const hasRetries = (options.lockRetries ?? options.lockRetryInterval) !== undefined
   const numbers = Object.entries(NUMBERS).map(([name, { initial, min, max }]) => {
-    const value = options[name as keyof typeof NUMBERS] ?? initial
+    const value = options[name as keyof typeof NUMBERS] ?? (name === 'lockTimeout' && hasRetries ? 0 : initial)
     if (!Number.isInteger(value) || value < min || value > max)
       throw invalidOption(name, `a whole number from ${min} to ${max}`)
     return [name, value]
   })
-  return { ...Object.fromEntries(numbers), resourceId, sharedWithJava, lockConstraints, sharedColumns }
+  return {
+    ...Object.fromEntries(numbers),
+    resourceId,
+    respectLocks,
+    versionColumns,
+    sharedWithJava,
+    lockConstraints,
+    sharedColumns
+  }
 }

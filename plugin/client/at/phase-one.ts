@@ -1,23 +1,26 @@
 // Phase one of a database with automatic rollback: turns the changes of a local transaction into a branch that locks their rows.
-
-import { setTimeout as sleep } from 'node:timers/promises'
-import { crc32 } from 'node:zlib'
+import type { Logger } from '../../../tc-core/base/logger.ts'
 import { BranchType } from '../../../tc-core/wire/messages/codes.ts'
 import { hasCode, invalidOption, SeataError } from '../common/errors.ts'
 import type { NewBranch, Resources } from '../connection/resource.ts'
-import { isWriting } from '../databases/statements.ts'
-import type { ManagedTransaction, Transactions } from '../transactions/transaction.ts'
-import { encodeChanges, netOf, type Row } from './common/changes.ts'
-import type { Branches } from './common/connection.ts'
-import { type ConstraintLocks, constraintLocksOf } from './common/constraint-locks.ts'
+import type { LocalTransactions } from '../databases/local-transactions.ts'
+import { isWriting, kindsOf, mayWriteRows } from '../databases/statements.ts'
+import { isLockCheck, type ManagedTransaction, type Transactions } from '../transactions/transaction.ts'
+import { encodeChanges, type LoggedChanges, netOf, type Row } from './common/changes.ts'
+import type { Branches, Held } from './common/connection.ts'
+import { type ConstraintLocks, constraintLocksOf, keysAbout, spell } from './common/constraint-locks.ts'
 import { type Captured, cannotUndo, type Table, type UndoRecord } from './common/engine.ts'
 import { lockKeysOf } from './common/lock-keys.ts'
 import type { AtSettings, RowKey } from './definitions.ts'
+import { LockQueries } from './lock-queries.ts'
 import type { Prisma } from './prisma.ts'
+import { RowWaits } from './row-waits.ts'
 import type { Schema } from './schema.ts'
 
 /** Our coordinator accepts 512 KiB of lock keys for a branch. */
 const MAX_LOCK_BYTES = 500_000
+
+type Registered = { readonly branchId: bigint } & Pick<LoggedChanges, 'needs'>
 
 export interface AtParts {
   readonly resourceId: string
@@ -26,21 +29,58 @@ export interface AtParts {
   readonly transactions: Transactions
   readonly resources: Resources
   readonly prisma: Prisma
+  readonly locals: LocalTransactions
+  readonly poolSize: number
+  readonly log: Logger
 }
 
 export class PhaseOne implements Branches {
   readonly #parts: AtParts
   /** The transactions for which a check of locks has failed. */
   readonly #blocked = new WeakSet<ManagedTransaction>()
-  readonly #stripeChanges = new WeakMap<ManagedTransaction, number>()
+  /** Those that have called `waitForRows`. */
+  readonly #careful = new WeakSet<ManagedTransaction>()
+  readonly #waits: RowWaits
+  readonly #locks: LockQueries
+  #hasWarned = false
 
   constructor(parts: AtParts) {
     this.#parts = parts
+    this.#waits = new RowWaits(parts.settings, parts.poolSize)
+    this.#locks = new LockQueries(parts.resources, parts.resourceId)
+  }
+
+  get locals(): LocalTransactions {
+    return this.#parts.locals
   }
 
   current(): ManagedTransaction | undefined {
-    const { transactions } = this.#parts
-    return transactions.current() ?? transactions.lockCheck()
+    const { transactions, settings } = this.#parts
+    return transactions.current() ?? (settings.respectLocks ? undefined : transactions.lockCheck())
+  }
+
+  lockCheckFor(sql: string): ManagedTransaction | undefined {
+    const { transactions, settings, schema } = this.#parts
+    const isNeeded =
+      settings.respectLocks && (mayWriteRows(sql, schema.dialect) || kindsOf(sql, schema.dialect).includes('begin'))
+    return isNeeded ? transactions.standingLockCheck : undefined
+  }
+
+  async beforeConnecting(transaction: ManagedTransaction, sql: string): Promise<void> {
+    if (isLockCheck(transaction) && isWriting(sql, this.#parts.schema.dialect)) await this.#locks.reachable()
+  }
+
+  /** Changing the rows checks their locks. Which rows a query has read is not known, so its tables must do. */
+  noteLockingRead(transaction: ManagedTransaction, sql: string, { changes, tables }: Captured): void {
+    if (this.#hasWarned || this.#careful.has(transaction)) return
+    const words = sql.toLowerCase().split(/[^\p{L}\w$]+/u)
+    const named = tables.filter(({ lockName }) => words.includes(lockName.toLowerCase().split('.').at(-1)!))
+    if (named.some(({ name }) => changes.some(({ table, before }) => before && table === name))) return
+    this.#hasWarned = true
+    this.#parts.log.warn(
+      { xid: transaction.xid, resourceId: this.#parts.resourceId, table: /\bfrom\s+([\w."`]+)/i.exec(sql)?.[1] },
+      'a locking read such as SELECT … FOR UPDATE commits without a check of global locks, so it may have read values that a rollback undoes: call waitForRows after it'
+    )
   }
 
   noteOutside(sql: unknown): void {
@@ -60,13 +100,17 @@ export class PhaseOne implements Branches {
   ): Promise<UndoRecord | undefined> {
     const { resourceId, schema, transactions } = this.#parts
     const { xid } = transaction
+    const isFinal = isLockCheck(transaction)
+    if (!isFinal) for (const { name, problem } of captured.tables) if (problem) throw cannotUndo(name, problem)
+    if (captured.changes.length === 0) return undefined
+    const lockKeys = this.#lockKeysOf(captured)
+    const locks = await this.#constraintLocksOf(captured)
     try {
-      for (const { name, problem } of captured.tables) if (problem) throw cannotUndo(name, problem)
-      if (captured.changes.length === 0) return undefined
-      const lockKeys = this.#lockKeysOf(captured)
-      const locks = await this.#constraintLocksOf(captured)
-      if (xid === '')
-        return void (await this.#check(xid, joinKeys(lockKeys, locks.checked), 'a row that this change needs'))
+      if (isFinal) {
+        await this.#check(xid, joinKeys(lockKeys, locks.checked), 'a row that this change needs')
+        transactions.onWrite?.()
+        return undefined
+      }
       const changes = this.#encode(captured)
       // With `autoCommit: false` the coordinator fails fast if the holder of a row is rolling back, for which it needs our database locks.
       // The console chooses the SQL of its repair guide by `undoLog`.
@@ -78,49 +122,53 @@ export class PhaseOne implements Branches {
         log: await schema.logId()
       })
       const branch = { xid, branchType: BranchType.AT, resourceId, lockKeys, applicationData }
-      const branchId = await this.#checkAndRegister(transaction, branch, locks)
+      const { branchId, needs } = await this.#checkAndRegister(transaction, branch, locks)
       transactions.extending(xid)
       transaction.noteBranch()
-      return { xid, branchId, changes }
+      return { xid, branchId, changes: needs ? encodeChanges(captured.changes, needs) : changes }
     } catch (error) {
+      if (hasCode(error, 'SEATA_LOCK_CONFLICT'))
+        this.#waits.note(error, {
+          lockKeys,
+          areFree: () => this.#areFree(xid, joinKeys(lockKeys, locks.checked, locks.held))
+        })
       if (hasCode(error, 'SEATA_NO_ANSWER')) transaction.setRollbackOnly(error)
       throw error
     }
   }
 
   /** Both requests share a round trip. If the check fails, the branch stays without an undo log, so the retries check first. */
-  async #checkAndRegister(transaction: ManagedTransaction, branch: NewBranch, locks: ConstraintLocks): Promise<bigint> {
-    const checking = this.#check(branch.xid, locks.checked, 'a unique value or a parent row that this change needs')
-    if (this.#blocked.has(transaction)) await checking
-    const registering = this.#registerWith(transaction, branch, locks)
-    const [checked] = await Promise.allSettled([checking, registering])
-    if (checked.status === 'rejected') this.#blocked.add(transaction)
-    return registering.then((branchId) => checking.then(() => branchId))
-  }
-
-  /** A transaction keeps to one stripe, so that it leaves the rest to others. After a conflict, it tries another at once. */
-  async #registerWith(
+  async #checkAndRegister(
     transaction: ManagedTransaction,
     branch: NewBranch,
-    { held, needed }: ConstraintLocks
-  ): Promise<bigint> {
-    const { resources } = this.#parts
-    for (let isFirst = true; ; isFirst = false) {
-      const shared = needed(crc32(branch.xid) + (this.#stripeChanges.get(transaction) ?? 0))
-      try {
-        return await resources.register({ ...branch, lockKeys: joinKeys(branch.lockKeys!, held, shared) })
-      } catch (error) {
-        if (shared === '' || !hasCode(error, 'SEATA_LOCK_CONFLICT')) throw error
-        this.#stripeChanges.set(transaction, (this.#stripeChanges.get(transaction) ?? 0) + 1)
-        if (!isFirst) throw error
-      }
+    locks: ConstraintLocks
+  ): Promise<Registered> {
+    const checking = this.#check(branch.xid, locks.checked, 'a unique value or a parent row that this change needs')
+    if (this.#blocked.has(transaction)) await checking
+    const registering = this.#registerWith(branch, locks)
+    const [checked] = await Promise.allSettled([checking, registering])
+    if (checked.status === 'rejected') this.#blocked.add(transaction)
+    return registering.then((registered) => checking.then(() => registered))
+  }
+
+  async #registerWith(branch: NewBranch, { held, needed }: ConstraintLocks): Promise<Registered> {
+    const { striped, own } = needed(branch.xid)
+    const register = (parents: string) =>
+      this.#parts.resources.register({ ...branch, lockKeys: joinKeys(branch.lockKeys!, held, parents) })
+    try {
+      return { branchId: await register(spell(striped)) }
+    } catch (error) {
+      if (own.length === 0 || !hasCode(error, 'SEATA_LOCK_CONFLICT')) throw error
+      return { branchId: await register(spell(own)), needs: own }
     }
   }
 
+  #areFree(xid: string, lockKeys: string): Promise<boolean> {
+    return this.#locks.areFree(xid || this.#parts.transactions.servedXid, lockKeys)
+  }
+
   async #check(xid: string, lockKeys: string, what: string): Promise<void> {
-    const { resources, resourceId } = this.#parts
-    if (lockKeys === '' || (await resources.isLockable({ xid, branchType: BranchType.AT, resourceId, lockKeys })))
-      return
+    if (lockKeys === '' || (await this.#areFree(xid, lockKeys))) return
     throw new SeataError('SEATA_LOCK_CONFLICT', `another global transaction holds ${what}`, { xid: xid || undefined })
   }
 
@@ -129,7 +177,10 @@ export class PhaseOne implements Branches {
     const byName = new Map(tables.map((table) => [table.name, table]))
     const net = netOf(settings.lockConstraints ? changes : [], (name) => byName.get(name)!.key)
     const named = Array.from(net.values(), (change) => ({ ...change, table: byName.get(change.table)!.lockName }))
-    return constraintLocksOf(named, (await schema.installation()).constraints)
+    const locks = constraintLocksOf(named, (await schema.installation()).constraints)
+    if (locks.removed.length === 0) return locks
+    // The database lets a parent go only after the removal of its children is committed, with their undo logs.
+    return { ...locks, checked: joinKeys(locks.checked, spell(keysAbout(locks.removed, await schema.ownParentKeys()))) }
   }
 
   async reportStayed(transaction: ManagedTransaction, error: SeataError): Promise<void> {
@@ -162,19 +213,8 @@ export class PhaseOne implements Branches {
     return lockKeysOf(rowsOf, this.#parts.settings.sharedWithJava)
   }
 
-  async retry<T>(transaction: ManagedTransaction | undefined, work: () => Promise<T>): Promise<T> {
-    const { lockRetries, lockRetryInterval } = this.#parts.settings
-    for (let retries = 0; ; retries++) {
-      try {
-        return await work()
-      } catch (error) {
-        const mayPass =
-          hasCode(error, 'SEATA_LOCK_CONFLICT') &&
-          (error.cause as { code?: string })?.code !== 'LockKeyConflictFailFast'
-        if (!mayPass || retries === lockRetries || transaction?.signal.aborted) throw error
-        await sleep(lockRetryInterval)
-      }
-    }
+  retry<T>(transaction: ManagedTransaction | undefined, held: Held, work: () => Promise<T>): Promise<T> {
+    return this.#waits.retry(transaction, held, work)
   }
 
   async waitForRows(name: string, keys: readonly RowKey[]): Promise<void> {
@@ -186,9 +226,10 @@ export class PhaseOne implements Branches {
       throw invalidOption('keys', 'an array of at most maxRows keys')
     const table = (await schema.installation()).tables.find((one) => one.lockName === name || one.name === name)
     if (!table) throw invalidOption(String(name), 'the name of a table with the triggers for automatic rollback')
+    this.#careful.add(transaction ?? this.#parts.transactions.standingLockCheck)
     if (keys.length === 0) return
     const lockKeys = lockKeysOf([[table, keys.map((key) => rowOf(table, key))]], settings.sharedWithJava)
-    await this.retry(transaction, () => this.#check(transaction?.xid ?? '', lockKeys, `a row of ${name}`))
+    await this.retry(transaction, 'rows', () => this.#check(transaction?.xid ?? '', lockKeys, `a row of ${name}`))
   }
 }
 

@@ -1,15 +1,21 @@
 // Phase two of a database with automatic rollback: a commit deletes the undo log, and a rollback carries it out.
+
 import { fieldsOf } from '../../../tc-core/base/http-client.ts'
 import type { Logger } from '../../../tc-core/base/logger.ts'
 import { BranchType } from '../../../tc-core/wire/messages/codes.ts'
 import { hasCode, SeataError } from '../common/errors.ts'
 import type { Branch, PhaseTwoResult, Resource } from '../connection/resource.ts'
+import type { Session } from '../databases/database.ts'
 import { isMissingTable } from '../databases/own-tables.ts'
-import { decodeChanges, UNDO_CONTEXT } from './common/changes.ts'
+import { decodeChanges, encodeChanges, UNDO_CONTEXT } from './common/changes.ts'
 import type { Engine } from './common/engine.ts'
-import { BATCH, type LoggedBranch, UndoStatus } from './common/undo-log.ts'
+import { BATCH, type LoggedBranch, type UndoLog, UndoStatus } from './common/undo-log.ts'
 import type { AtParts } from './phase-one.ts'
 import { undo } from './undo.ts'
+import { type Raise, withRaised } from './versions.ts'
+
+/** A log line names no more rows. */
+const MAX_NAMED = 20
 
 export class PhaseTwo implements Resource {
   readonly id: string
@@ -67,7 +73,18 @@ export class PhaseTwo implements Resource {
       }
       // A Java service or a later release has written it, and gets the call when it is back.
       if (row?.context !== UNDO_CONTEXT) return 'again'
-      await undo(restorer, decodeChanges(row.changes), this.#parts.settings.sharedColumns)
+      const kept = await undo(restorer, decodeChanges(row.changes).changes, {
+        ...this.#parts.settings,
+        constraints: (await this.#parts.schema.installation()).constraints,
+        passOn: (raises) => passOn(undoLog, session, branch, raises)
+      })
+      if (kept.size > 0) {
+        const rows = [...kept].slice(0, MAX_NAMED).map(([row, values]) => ({ row, columns: Object.keys(values) }))
+        this.#log.warn(
+          { xid: branch.xid, rows, count: kept.size },
+          'a rollback keeps what another writer has changed in its rows: use respectLocks to make that writer wait'
+        )
+      }
       await undoLog.delete(session, [branch])
       return 'done'
     })
@@ -110,4 +127,17 @@ export class PhaseTwo implements Resource {
   #delete(branches: readonly LoggedBranch[]): Promise<void> {
     return this.#parts.schema.withLog((undoLog, session) => undoLog.delete(session, branches))
   }
+}
+
+/** Earlier branches compare the rows with their own images, so those get the new versions too. Java's logs cannot. */
+async function passOn(undoLog: UndoLog, session: Session, branch: Branch, raises: readonly Raise[]): Promise<boolean> {
+  const others = await undoLog.lockOthers(session, branch)
+  if (others.some(({ context }) => context !== UNDO_CONTEXT)) return false
+  for (const other of others) {
+    const { changes, needs } = decodeChanges(other.changes)
+    const raised = withRaised(changes, raises)
+    if (raised.some((change, i) => change !== changes[i]))
+      await undoLog.replace(session, { xid: branch.xid, branchId: other.branchId }, encodeChanges(raised, needs))
+  }
+  return true
 }

@@ -57,7 +57,10 @@ export class AtPools {
         schema,
         transactions: this.#transactions,
         resources: this.#resources,
-        prisma: this.#prisma
+        prisma: this.#prisma,
+        locals: this.#databases.locals,
+        poolSize: engine.pools.app.size,
+        log: this.#log
       }
       const [phaseOne, phaseTwo] = [new PhaseOne(parts), new PhaseTwo(parts, engine, this.#log)]
       this.#resources.declare(phaseTwo)

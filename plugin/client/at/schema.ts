@@ -1,7 +1,10 @@
 // What the client knows of a database: whether its migration is there, and which tables can be undone.
+
 import type { Logger } from '../../../tc-core/base/logger.ts'
 import { SeataError } from '../common/errors.ts'
 import type { Dialect, Session } from '../databases/database.ts'
+import { decodeChanges } from './common/changes.ts'
+import type { Key } from './common/constraint-locks.ts'
 import type { Engine, Installation } from './common/engine.ts'
 import { UndoLog } from './common/undo-log.ts'
 
@@ -59,6 +62,13 @@ export class Schema {
   async withLog<T>(work: (log: UndoLog, session: Session) => Promise<T>, pool: 'own' | 'reserve' = 'own'): Promise<T> {
     const log = new UndoLog((await this.installation()).undoLog, this.dialect)
     return this.#engine.transaction((session) => work(log, session), this.#engine.pools[pool])
+  }
+
+  /** The keys that branches hold in place of a stripe. The caller holds rows, so it must not wait for phase two. */
+  async ownParentKeys(): Promise<Key[]> {
+    const log = new UndoLog((await this.installation()).undoLog, this.dialect)
+    const rows = await this.#engine.pools.reserve.briefly((session) => log.withNeeds(session))
+    return rows.flatMap(({ changes }) => decodeChanges(changes).needs ?? [])
   }
 
   async #readLogId(): Promise<string> {

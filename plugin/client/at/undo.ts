@@ -1,35 +1,65 @@
 // Undoes the changes of one branch, unless somebody else has written the same values.
+
 import { type Change, idOf, type NetChange, netOf, type Row } from './common/changes.ts'
-import { cannotUndo, type Restorer, type Table } from './common/engine.ts'
+import { type Constraints, cannotUndo, type Restorer, type Table } from './common/engine.ts'
+import type { AtSettings } from './definitions.ts'
+import { type Raise, raisesOf, withRaised } from './versions.ts'
+
+export interface UndoOptions extends Pick<AtSettings, 'sharedColumns' | 'versionColumns'> {
+  readonly constraints: Constraints
+  /** Tells the earlier branches of the transaction which versions they will find. False if one cannot be told. */
+  passOn(raises: readonly Raise[]): Promise<boolean>
+}
+
+/** The values that others have written since, by the ids of their rows. The undo keeps them. */
+type Kept = Map<string, Row>
 
 /** Rejects with SEATA_CANNOT_UNDO if only a person can help. The caller must then roll its local transaction back. */
-export async function undo(
-  restorer: Restorer,
-  changes: readonly Change[],
-  sharedColumns: readonly string[]
-): Promise<void> {
+export async function undo(restorer: Restorer, changes: readonly Change[], options: UndoOptions): Promise<Kept> {
+  const { sharedColumns, versionColumns, constraints, passOn } = options
   const byTable = Map.groupBy(changes, ({ table }) => table)
   const tables = new Map<string, Table>()
   for (const [name, own] of byTable) tables.set(name, await tableOf(restorer, own[0]!))
-  const merges = new Map<string, Merge>()
-  for (const [name, own] of byTable) merges.set(name, await lockRows(restorer, tables.get(name)!, own, sharedColumns))
+  const kept: Kept = new Map()
+  const raises: Raise[] = []
+  const altered = new Set<string>()
+  for (const [name, own] of byTable) {
+    const later = await lockRows(restorer, tables.get(name)!, own, sharedColumns)
+    const raised = raisesOf(
+      tables.get(name)!,
+      own,
+      versionColumns.filter((one) => !sharedColumns.includes(one)),
+      constraints
+    )
+    for (const [id, values] of later) kept.set(id, values)
+    raises.push(...raised)
+    if (later.size + raised.length > 0) altered.add(name)
+  }
+  function merged(name: string, image: Row | null): Row | null {
+    if (!image || !altered.has(name)) return image
+    const table = tables.get(name)!
+    // What the database computes from restored and later values is in no image.
+    const computed = computedColumns(table)
+    const values = Object.entries({ ...image, ...kept.get(idOf(name, image, () => table.key)) })
+    return Object.fromEntries(values.filter(([column]) => !computed.includes(column)))
+  }
+  const wanted = raises.length > 0 && (await passOn(raises)) ? withRaised(changes, raises) : changes
   await restorer.restore(
-    changes.map((change) => {
-      const merge = merges.get(change.table)!
-      return { ...change, before: change.before && merge(change.before), after: change.after && merge(change.after) }
-    })
+    wanted.map((one) => ({ ...one, before: merged(one.table, one.before), after: merged(one.table, one.after) }))
   )
+  return kept
 }
 
-/** Puts the values that others have written since into an image, so that the undo keeps them. */
-type Merge = (image: Row) => Row
+function computedColumns({ columns, key }: Table): string[] {
+  return columns.flatMap(({ name, isGenerated }) => (isGenerated && !key.includes(name) ? name : []))
+}
 
 async function lockRows(
   restorer: Restorer,
   table: Table,
   changes: readonly Change[],
   sharedColumns: readonly string[]
-): Promise<Merge> {
+): Promise<Kept> {
   const name = changes[0]!.table
   const keyOf = () => table.key
   const net = netOf(changes, keyOf)
@@ -38,12 +68,9 @@ async function lockRows(
     Array.from(net.values(), ({ before, after }) => (after ?? before)!)
   )
   const current = new Map(rows.map((row) => [idOf(name, row, keyOf), row]))
-  const isComputed = new Set(
-    table.columns.flatMap((column) => (column.isGenerated && !table.key.includes(column.name) ? column.name : []))
-  )
   const mayDiffer = new Set([
     ...sharedColumns,
-    ...isComputed,
+    ...computedColumns(table),
     ...table.columns.flatMap((column) => (column.isUpdatedAutomatically ? column.name : []))
   ])
   // If keys have changed, the images with one key may be those of different rows.
@@ -59,12 +86,20 @@ async function lockRows(
     if (!later || hasNewKeys) throw cannotUndo(name, `the row ${id} was written outside of global transactions`)
     kept.set(id, later)
   }
-  if (kept.size === 0) return (image) => image
-  // What the database computes from restored and later values is in no image.
-  return (image) =>
-    Object.fromEntries(
-      Object.entries({ ...image, ...kept.get(idOf(name, image, keyOf)) }).filter(([column]) => !isComputed.has(column))
-    )
+  if (kept.size === 0) return kept
+  // Triggers do not fire in a rollback, so none would see the mix of restored and later values.
+  const used = (await restorer.triggerColumns(name, mayDiffer)).filter((column) => !mayDiffer.has(column))
+  for (const [id, later] of kept) {
+    const { before, after } = net.get(id)!
+    const ours = used.find((column) => before?.[column] !== after?.[column])
+    const theirs = used.find((column) => Object.hasOwn(later, column))
+    if (ours && theirs)
+      throw cannotUndo(
+        name,
+        `${theirs} of the row ${id} was written outside of global transactions, and a trigger uses it together with ${ours}`
+      )
+  }
+  return kept
 }
 
 /** Undefined if the row is dirty. That includes an old value that is back: somebody may have spent what the branch had added. */

@@ -30,6 +30,7 @@ export class Actions {
   readonly #resources: Resources
   readonly #settings: Settings
   readonly #fences: Fences
+  readonly #databases: Databases
   readonly #actions: TccAction[] = []
   readonly #relays: Relay[] = []
   #keys: { readonly database: Database; readonly table: RequestKeys } | undefined
@@ -39,6 +40,7 @@ export class Actions {
     this.#transactions = transactions
     this.#resources = resources
     this.#settings = settings
+    this.#databases = databases
     this.#fences = new Fences(databases, settings.log)
   }
 
@@ -88,7 +90,12 @@ export class Actions {
     this.#fences.keepClean(name, () => deleteExpired(database, 'outbox'))
     this.#relays.push(relay)
     if (this.#isRelaying) relay.start()
-    return Object.assign(action, {
+    const call = async (input: Input) => {
+      this.#databases.locals.noteMessage(this.#transactions.required().xid, name)
+      return action(input)
+    }
+    return Object.assign(call, {
+      ready: action.ready,
       pending: () => outbox.pending(),
       retry: (key?: string) => outbox.retry(key).then(() => relay.wake())
     })

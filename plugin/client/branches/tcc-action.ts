@@ -145,7 +145,11 @@ export class TccAction implements Resource {
     attempt.hasRun = true
     // The queries of ORMs start only when they are awaited.
     const run = async () => await handlers.prepare(input, { ...contextOf(attempt.branch, client), signal }, session)
-    if (nested === 'outside') return transactions.outsideWatched(() => this.#noteStrayWrite(attempt), run)
+    if (nested === 'outside')
+      return transactions.outsideWatched(
+        () => this.#noteStrayWrite(attempt),
+        () => transactions.onBehalfOf(xid, run)
+      )
     const onNested = () => {
       attempt.hasNested = true
       if (!nested)
@@ -278,7 +282,12 @@ export class TccAction implements Resource {
   }
 
   #handler(name: 'commit' | 'rollback', branch: Branch): (client?: unknown, session?: Queries) => Promise<unknown> {
-    return async (client, session) => this.#parts.handlers[name](inputOf(branch), contextOf(branch, client), session)
+    const { handlers, transactions } = this.#parts
+    return (client, session) =>
+      transactions.onBehalfOf(
+        branch.xid,
+        async () => await handlers[name](inputOf(branch), contextOf(branch, client), session)
+      )
   }
 }
 

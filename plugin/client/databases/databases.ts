@@ -1,6 +1,8 @@
 // The connections of one client. Automatic rollback, fences, messages and keys share them, for each pool of the app.
+
 import { invalidOption } from '../common/errors.ts'
 import { Database } from './database.ts'
+import { LocalTransactions } from './local-transactions.ts'
 import { MysqlConnections, mysqlPoolOf } from './mysql.ts'
 import { plainPoolOf } from './plain-pool.ts'
 import { isPgPool, PgConnections } from './postgres.ts'
@@ -28,6 +30,7 @@ export function databaseOf(given: unknown, option = 'the pool'): Database {
 }
 
 export class Databases {
+  readonly locals = new LocalTransactions()
   readonly #byPool = new Map<unknown, Pools>()
 
   /** The same for a pool and all its wrappers. Connects to nothing yet. */

@@ -101,7 +101,7 @@ function connectionOf(client: PgClient): Connection {
   }
   return {
     client,
-    query: async (sql, values) => (await send(sql, values)).rows,
+    query: async (sql, values) => [await send(sql, values)].flat().at(-1)!.rows,
     change: async (sql, values) => (await send(sql, values)).rowCount ?? 0,
     async transaction(work) {
       try {

@@ -1,4 +1,4 @@
-// Finds the statements that begin or end a local transaction, or plainly write. No other SQL is ever parsed.
+// Finds the statements that begin or end a local transaction, write or lock, by their keywords. No SQL is parsed.
 import type { Dialect } from './database.ts'
 
 /** `unsupported` controls transactions in a way that would get past the wrapper. A `setting` is for the next transaction, so it needs none of its own. */
@@ -50,6 +50,44 @@ export function kindsOf(sql: string, dialect: Dialect): Kind[] {
 
 export function isWriting(sql: string, dialect: Dialect): boolean {
   return /(^|[;()])\s*(insert|update|delete|replace|merge|truncate)\s+[^\s(]/i.test(bare(sql, SYNTAX[dialect].skipped))
+}
+
+const LOCKING = /\bfor\s+((no\s+key\s+)?update|(key\s+)?share)\b|\block\s+in\s+share\s+mode\b/i
+/** Words before a parenthesis that are syntax, or built-in functions that write nothing. */
+const HARMLESS = new Set(
+  `select from join on using where and or not in exists any all some as by having when then else case over filter values
+  union except intersect distinct lateral limit offset between like ilike row array index cast count sum min max avg
+  coalesce nullif ifnull if greatest least lower upper length concat substring trim round abs extract now date date_trunc
+  row_number rank unnest string_agg group_concat array_agg json_agg jsonb_agg json_arrayagg json_array json_object
+  json_build_array json_build_object jsonb_build_object row_to_json to_json json_extract version database
+  current_database current_schema last_insert_id found_rows row_count`.split(/\s+/)
+)
+
+export function isLockingRead(sql: string, dialect: Dialect): boolean {
+  return LOCKING.test(sql) && LOCKING.test(bare(sql, SYNTAX[dialect].skipped))
+}
+
+export function isDdl(sql: string, dialect: Dialect): boolean {
+  return /^(create|alter|drop|rename|truncate|grant|revoke)\b(?! temp)/i.test(statementsOf(sql, dialect)[0] ?? '')
+}
+
+/** By its text. In doubt it may, as with any unknown function. Only a view or an operator can hide a write. */
+export function mayWriteRows(sql: string, dialect: Dialect): boolean {
+  const statements = bare(sql, SYNTAX[dialect].skipped).split(';')
+  // The body of a trigger or routine of MySQL has semicolons, and no quotes around it.
+  if (dialect === 'mysql' && isDdl(sql, dialect)) return false
+  return statements.some((text) => {
+    if (/^\s*(insert|update|delete|replace|merge|call|do|execute|begin\s+not)\b/i.test(text)) return true
+    if (!/^[\s(]*(select|with|values)\b/i.test(text)) return false
+    const calls = text.matchAll(/(?<![\p{L}\w$?.])([\p{L}\w$?.]+)\s*\(/gu)
+    return isWriting(text, dialect) || calls.some(([, name]) => !HARMLESS.has(name!.toLowerCase()))
+  })
+}
+
+/** One query that, by its text, neither writes nor locks. */
+export function isPlainRead(sql: string, dialect: Dialect): boolean {
+  const [first = '', second] = statementsOf(sql, dialect)
+  return /^(select|with)\b/i.test(first) && !second && !isLockingRead(sql, dialect) && !mayWriteRows(sql, dialect)
 }
 
 /** The statements in the text, far enough to tell their kinds. */

@@ -1,9 +1,11 @@
 // One request in a transaction: holds its response back until the transaction is decided, and decides once.
+
 import { AsyncLocalStorage } from 'node:async_hooks'
 import type { FastifyError, FastifyReply } from 'fastify'
 import { hasCode, SeataError } from '../common/errors.ts'
 import { ROLLBACK_ONLY_HEADER } from '../outgoing/headers.ts'
 import type { ManagedTransaction, Transactions } from '../transactions/transaction.ts'
+import { inviteRetry } from './busy.ts'
 import { Checkpoint } from './checkpoint.ts'
 import { type AnswerOptions, readBody, type UpstreamAnswer } from './commit-if.ts'
 import {
@@ -26,11 +28,16 @@ type Done = (error: Error | null, payload?: unknown) => void
 const answering = new AsyncLocalStorage<Exchange>()
 const END_EVENTS: readonly unknown[] = ['finish', 'error', 'close']
 
+export interface ExchangeOptions extends AnswerOptions {
+  /** The response is stored, so a caller that hangs up gets it with its next attempt. */
+  readonly outlivesCaller?: boolean
+}
+
 export class Exchange {
   readonly transaction: ManagedTransaction
   readonly #reply: FastifyReply
   readonly #transactions: Transactions
-  readonly #options: AnswerOptions
+  readonly #options: ExchangeOptions
   readonly #checkpoint: Checkpoint
   #phase: 'working' | 'deciding' | 'decided' = 'working'
   #wasSent = false
@@ -49,7 +56,7 @@ export class Exchange {
     reply: FastifyReply,
     transaction: ManagedTransaction,
     transactions: Transactions,
-    options: AnswerOptions
+    options: ExchangeOptions
   ) {
     this.transaction = transaction
     this.#reply = reply
@@ -122,6 +129,7 @@ export class Exchange {
     )
     // The hooks onRequestAbort and onResponse miss some callers that hang up.
     reply.raw.once('close', () => {
+      if (this.#options.outlivesCaller && !reply.raw.headersSent) return
       if (this.#phase !== 'decided') void transaction.rollback(this.#closedEarly())
     })
   }
@@ -150,6 +158,11 @@ export class Exchange {
     return this.#wasSent || this.#isAbandoned
   }
 
+  /** Nobody will ever read the response. */
+  get isUnwanted(): boolean {
+    return !this.#options.outlivesCaller && isCallerGone(this.#reply)
+  }
+
   fail(cause: unknown): void {
     if (!this.#failure && cause && cause === this.#commitError) this.#checkpoint.restore(this.#commitError.statusCode)
     this.#failure ??= { cause }
@@ -160,6 +173,9 @@ export class Exchange {
     const reply = this.#reply
     return Promise.resolve(result).then(
       (payload) => {
+        // Fastify sends no empty response to a caller that has gone.
+        if (payload === undefined && !this.isAnswered && this.#options.outlivesCaller && isCallerGone(reply))
+          reply.send()
         if (!this.isAnswered) return payload
         discard(payload)
         return reply
@@ -280,7 +296,7 @@ export class Exchange {
       return undefined
     }
     if (status >= 400) this.fail(new Error(`the route answered ${status}`))
-    else if (isCallerGone(this.#reply)) this.fail(this.#closedEarly())
+    else if (this.isUnwanted) this.fail(this.#closedEarly())
     const failure = this.#failure
     if (failure) void transaction.rollback(failure.cause)
     try {
@@ -305,6 +321,7 @@ export class Exchange {
       if (statusCode === 503 && (outcome !== 'rolledBack' || isStuck)) this.#reply.code(500)
       // The handler still runs, and may set a status of its own.
       if (statusCode < 400 && this.#isAbandoned) this.#reply.code(this.#error?.statusCode ?? 503)
+      if (this.#reply.statusCode === 503) inviteRetry(this.#reply)
     } else if ((statusCode < 400 && this.#failure) || (statusCode < 500 && isRollbackOnly)) {
       // A launcher in Java reads only the status.
       this.#reply.code(500)

@@ -1,4 +1,5 @@
 // The header Idempotency-Key, with the statuses of its IETF draft: a repeated request is never committed twice, and gets the first response.
+
 import { createHash, hash } from 'node:crypto'
 import { Readable } from 'node:stream'
 import type { FastifyReply, FastifyRequest, preValidationHookHandler } from 'fastify'
@@ -9,6 +10,7 @@ import { checkKeys } from '../common/options.ts'
 import type { DatabasePool } from '../databases/database.ts'
 import type { ManagedTransaction } from '../transactions/transaction.ts'
 import { type AnswerOptions, DEFAULT_BUFFER_LIMIT, readBody, type UpstreamAnswer } from './commit-if.ts'
+import type { ExchangeOptions } from './exchange.ts'
 import { discard, removeHeader, withStatus } from './response.ts'
 
 export interface IdempotencyOptions {
@@ -115,7 +117,7 @@ export class Idempotency {
     transaction: ManagedTransaction,
     claim: Claim,
     { commitIf, bufferLimit = DEFAULT_BUFFER_LIMIT }: AnswerOptions
-  ): Promise<AnswerOptions> {
+  ): Promise<ExchangeOptions> {
     try {
       await Promise.race([
         transaction.run(() => this.#keys.claim(claim)),
@@ -136,6 +138,7 @@ export class Idempotency {
       !NOT_STORED.includes(name) && (value !== earlier[name] || ABOUT_BODY.includes(name))
     return {
       bufferLimit,
+      outlivesCaller: transaction.isLauncher,
       commitIf: async (answer, request) => {
         if (commitIf && (await commitIf(answer, request)) !== true) return false
         if (answer.body.length > bufferLimit)

@@ -5,7 +5,7 @@ import { SeataError } from '../common/errors.ts'
 import { traceHeadersForUndici } from '../outgoing/attempts.ts'
 import { XID_SPELLINGS, xidHeaders } from '../outgoing/headers.ts'
 import { type AnswerOptions, readBody } from './commit-if.ts'
-import { type Exchange, isCallerGone } from './exchange.ts'
+import type { Exchange } from './exchange.ts'
 import { discard, type Head, headOf, removeHeader, restoreHead, withStatus } from './response.ts'
 
 type Headers = Record<string, string | string[] | undefined>
@@ -77,7 +77,7 @@ async function relay(
   const { statusCode, headers } = response
   let { stream } = response
   try {
-    if (exchange.isAnswered || isCallerGone(reply)) return discard(stream)
+    if (exchange.isAnswered || exchange.isUnwanted) return discard(stream)
     if (statusCode >= 400) {
       const failure = new Error(`the upstream answered ${statusCode}`)
       if (statusCode >= 500) exchange.transaction.setRollbackOnly(failure)

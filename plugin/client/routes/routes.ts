@@ -1,4 +1,5 @@
 // Gives hooks to the routes that ask for a transaction, and to no others.
+
 import { context, propagation, trace } from '@opentelemetry/api'
 import type { FastifyInstance, FastifyReply, FastifyRequest, HookHandlerDoneFunction, RouteOptions } from 'fastify'
 import { hasCode, invalidOption, SeataError, type SeataErrorCode } from '../common/errors.ts'
@@ -6,8 +7,9 @@ import { checkKeys } from '../common/options.ts'
 import type { ClientParts } from '../instance/client.ts'
 import type { ManagedTransaction, TransactionOptions } from '../transactions/transaction.ts'
 import { checkTransactionOptions } from '../transactions/transaction-manager.ts'
+import { inviteRetry, markIfBusy } from './busy.ts'
 import { type AnswerOptions, checkAnswerOptions } from './commit-if.ts'
-import { Exchange, isCallerGone } from './exchange.ts'
+import { Exchange, type ExchangeOptions, isCallerGone } from './exchange.ts'
 import { Idempotency, type IdempotencyOptions } from './idempotency.ts'
 import { hideXid, type Trust, trustedXid } from './incoming.ts'
 import { forwardInTransaction } from './proxy.ts'
@@ -54,6 +56,11 @@ export function addTransactionalRoutes(app: FastifyInstance, services: RouteServ
     if (asked === undefined || served.has(route)) return
     served.add(route)
     addHooks(this, route, optionsOf(asked), services)
+  })
+  // Routes without a transaction meet locks too, on a pool that respects them.
+  app.addHook('onError', (_request, reply, error, done) => {
+    markIfBusy(reply, error)
+    done()
   })
   // On the root, because a proxy outside the plugin's scope must not forward an XID either.
   rootOf(app).addHook('onRequest', (request, _reply, done) => {
@@ -119,7 +126,7 @@ function addHooks(
     const name = options.name ?? `${request.method} ${url}`.slice(0, MAX_NAME_LENGTH)
     let transaction: ManagedTransaction | undefined
     // A proxy asks commitIf about the answer of its upstream.
-    let answerOptions: AnswerOptions = isProxy ? { bufferLimit: options.bufferLimit } : options
+    let answerOptions: ExchangeOptions = isProxy ? { bufferLimit: options.bufferLimit } : options
     try {
       outgoing.install()
       const xid = await trustedXid(request, trust)
@@ -128,11 +135,12 @@ function addHooks(
       transaction = await transactions.open({ name, timeout: options.timeout, propagation: options.propagation }, xid)
       if (claim) answerOptions = await idempotency.claim(reply, transaction!, claim, answerOptions)
     } catch (error) {
-      if (hasCode(error, 'SEATA_KEY_IN_USE')) reply.header('retry-after', '1')
+      if (hasCode(error, 'SEATA_KEY_IN_USE')) inviteRetry(reply)
       return done(error instanceof SeataError ? withStatus(error, STATUSES[error.code] ?? 503) : (error as Error))
     }
     if (!transaction) return transactions.outside(done)
-    if (reply.sent || isCallerGone(reply)) return void transaction.rollback(new Error('the request ended early'))
+    if (reply.sent || (isCallerGone(reply) && !answerOptions.outlivesCaller))
+      return void transaction.rollback(new Error('the request ended early'))
     const exchange = new Exchange(reply, transaction, transactions, answerOptions)
     exchanges.set(request, exchange)
     if (isProxy) forwardInTransaction(reply, exchange, options)

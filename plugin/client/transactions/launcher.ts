@@ -28,6 +28,10 @@ export class Launcher extends Scope {
     this.#stopTimer = shared.clock.timer(left, () => void this.abandon(this.#timedOut()))
   }
 
+  override get timeLeft(): number {
+    return this.#deadline - this.shared.clock.steady()
+  }
+
   #timedOut(): SeataError {
     return new SeataError('SEATA_TIMEOUT', `its timeout of ${this.#timeout} ms has passed`, { xid: this.xid })
   }

@@ -46,6 +46,10 @@ export class NestedParticipant extends Participant {
     return super.isEnded || this.#outer.isEnded
   }
 
+  override get timeLeft(): number {
+    return this.#outer.timeLeft
+  }
+
   override get isRollbackOnly(): boolean {
     return this.#outer.isRollbackOnly
   }

@@ -72,6 +72,10 @@ export abstract class Scope implements ManagedTransaction {
     return this.isLauncher && this.isEnded && !this.#doom && !this.outcome ? this.#decision : undefined
   }
 
+  get timeLeft(): number {
+    return Infinity
+  }
+
   get forbidsCommit(): boolean {
     return this.#isMarked && this.#hasBranches
   }

@@ -22,11 +22,13 @@ const IGNORE_OUTER: readonly unknown[] = ['requiresNew', 'notSupported']
 
 export class TransactionManager implements Transactions {
   readonly requests: Requests
+  readonly standingLockCheck: Scope
   readonly #shared: Shared
   readonly #beginning = new Running<object>()
   readonly #phaseOne = new AsyncLocalStorage<{ readonly xid: string; onNested(): void }>()
   readonly #lockChecks = new AsyncLocalStorage<Scope>()
   readonly #onWrite = new AsyncLocalStorage<() => void>()
+  readonly #served = new AsyncLocalStorage<string>()
   #isClosing = false
   #isAbandoned = false
 
@@ -35,6 +37,8 @@ export class TransactionManager implements Transactions {
     const { runtime: clock, settings } = servers
     const { requests } = this
     this.#shared = { storage: new AsyncLocalStorage(), open: new Running(), requests, clock, log: settings.log }
+    // Closing the client must not wait for it.
+    this.standingLockCheck = new LockCheck({ ...this.#shared, open: new Running() })
   }
 
   current(): Scope | undefined {
@@ -70,6 +74,14 @@ export class TransactionManager implements Transactions {
   lockCheck(): Scope | undefined {
     const scope = this.#lockChecks.getStore()
     return scope?.isEnded ? undefined : scope
+  }
+
+  onBehalfOf<T>(xid: string, callback: () => T): T {
+    return this.#served.run(xid, callback)
+  }
+
+  get servedXid(): string {
+    return this.#served.getStore() ?? ''
   }
 
   inPhaseOne<T>(xid: string, onNested: () => void, callback: () => T): T {

@@ -38,6 +38,8 @@ export interface ManagedTransaction extends Transaction {
   /** It was made rollback-only, and may have branches. The launcher must learn that, even if it tolerates a failed call. */
   readonly forbidsCommit: boolean
   readonly isRollbackOnly: boolean
+  /** Until its timeout, in ms. Infinite if another process has begun it. */
+  readonly timeLeft: number
   /** It is inside another scope of this process. */
   readonly isNested: boolean
   /** Set before `commit`, `complete` or `rollback` settle. */
@@ -72,6 +74,9 @@ export interface ManagedTransaction extends Transaction {
    */
   rollback(cause?: unknown): Promise<Outcome>
 }
+
+/** It only stands in for a transaction: its writes respect global locks, and are never undone. */
+export const isLockCheck = ({ xid }: Transaction): boolean => xid === ''
 
 /** What the coordinator says about a transaction. */
 export interface Verdict {
@@ -111,6 +116,12 @@ export interface Transactions {
   checkingLocks<T>(work: () => T | PromiseLike<T>): Promise<T>
   /** Stands in for a transaction in such work. Its XID is empty. */
   lockCheck(): ManagedTransaction | undefined
+  /** The same for pools that always respect locks. It never ends. */
+  readonly standingLockCheck: ManagedTransaction
+  /** Calls a handler of this transaction. Its writes must not wait for the transaction's own rows. */
+  onBehalfOf<T>(xid: string, callback: () => T): T
+  /** That XID for the calling code, or an empty text. */
+  readonly servedXid: string
   /** Calls phase one of an action. The listener is told whenever that adds a further branch to the transaction, or passes its XID on. */
   inPhaseOne<T>(xid: string, onNested: () => void, callback: () => T): T
   readonly isInPhaseOne: boolean

@@ -14,6 +14,8 @@ export interface Change {
   readonly before: Row | null
   /** Null for a delete. */
   readonly after: Row | null
+  /** The version columns that the rollback of a later branch has raised in these images. */
+  readonly raised?: readonly string[]
 }
 
 export type NetChange = Omit<Change, 'statement'>
@@ -27,12 +29,21 @@ export type KeyOf = (table: string) => readonly string[]
  */
 export const UNDO_CONTEXT = 'serializer=fastify-seata-1&compressorType=NONE'
 
-export function encodeChanges(changes: readonly Change[]): Buffer {
-  return Buffer.from(JSON.stringify({ changes }))
+export interface LoggedChanges {
+  /** The branch's own lock keys for the parents that its rollback needs: see constraint-locks.ts. */
+  readonly needs?: readonly (readonly [table: string, key: string])[] | undefined
+  readonly changes: readonly Change[]
 }
 
-export function decodeChanges(bytes: Buffer): Change[] {
-  return JSON.parse(bytes.toString()).changes
+/** How a record with `needs` begins. */
+export const WITH_NEEDS = '{"needs":'
+
+export function encodeChanges(changes: readonly Change[], needs?: LoggedChanges['needs']): Buffer {
+  return Buffer.from(JSON.stringify({ needs, changes }))
+}
+
+export function decodeChanges(bytes: Buffer): LoggedChanges {
+  return JSON.parse(bytes.toString())
 }
 
 export function valuesOf(row: Row, columns: readonly string[]): (string | null)[] {

@@ -2,13 +2,23 @@
 
 import { hasCode, SeataError } from '../../common/errors.ts'
 import type { Dialect } from '../../databases/database.ts'
-import { type Kind, kindsOf } from '../../databases/statements.ts'
-import type { ManagedTransaction } from '../../transactions/transaction.ts'
+import type { LocalTransaction, LocalTransactions } from '../../databases/local-transactions.ts'
+import { isDdl, isLockingRead, isPlainRead, isWriting, type Kind, kindsOf } from '../../databases/statements.ts'
+import { isLockCheck, type ManagedTransaction } from '../../transactions/transaction.ts'
 import type { Capture, Captured, Send, UndoRecord } from './engine.ts'
+
+/** What a caller keeps while it waits for a row: a connection of the pool, or also locks in the database. */
+export type Held = 'nothing' | 'connection' | 'rows'
 
 /** What a connection needs from its resource. */
 export interface Branches {
+  readonly locals: LocalTransactions
   current(): ManagedTransaction | undefined
+  /** Outside global transactions: their stand-in, if this statement has to respect their locks. */
+  lockCheckFor(sql: string): ManagedTransaction | undefined
+  beforeConnecting(transaction: ManagedTransaction, sql: string): Promise<void>
+  /** A local transaction with this locking read is about to commit these changes. */
+  noteLockingRead(transaction: ManagedTransaction, sql: string, captured: Captured): void
   /** The calling code sends this outside of any global transaction. */
   noteOutside(sql: unknown): void
   /** Resolves when the migration is known to be there. */
@@ -18,7 +28,7 @@ export interface Branches {
   /** Adds a branch whose rollback needs a person, because a change has stayed without an undo log. Never rejects. */
   reportStayed(transaction: ManagedTransaction, error: SeataError): Promise<void>
   /** Repeats the work after a conflict about a row, as often as the options allow. */
-  retry<T>(transaction: ManagedTransaction | undefined, work: () => Promise<T>): Promise<T>
+  retry<T>(transaction: ManagedTransaction | undefined, held: Held, work: () => Promise<T>): Promise<T>
 }
 
 const ignore = () => {}
@@ -27,8 +37,10 @@ export class AtConnection {
   readonly #capture: Capture
   readonly #branches: Branches
   readonly #dialect: Dialect
-  /** The open local transaction: the global one that it belongs to, or `plain`. */
-  #local: ManagedTransaction | 'plain' | undefined
+  /** The open local transaction. A `plain` one is not recorded. */
+  #local: LocalTransaction | 'plain' | undefined
+  /** Its first one. */
+  #lockingRead: string | undefined
   /** A statement takes several steps, and those of the next one must not come between them. */
   #last: Promise<unknown> = Promise.resolve()
   #queued = 0
@@ -41,12 +53,13 @@ export class AtConnection {
 
   /** The global transaction of the open local one. */
   get owner(): ManagedTransaction | undefined {
-    return this.#local === 'plain' ? undefined : this.#local
+    return this.#local === 'plain' ? undefined : this.#local?.owner
   }
 
   /** True if the statement has nothing to do with a global transaction. The caller must then send it as it is, and at once. */
-  passes(sql: string): boolean {
+  passes(sql: string, isStream = false): boolean {
     if (this.#queued > 0 || this.owner || this.#branches.current()) return false
+    if (this.#branches.lockCheckFor(sql) && (!isStream || isWriting(sql, this.#dialect))) return false
     this.#branches.noteOutside(sql)
     this.#notePlain(kindsOf(sql, this.#dialect))
     return true
@@ -60,19 +73,20 @@ export class AtConnection {
   /** Throws unless a cursor or a stream may be sent now. Its end is not known, so it cannot get a local transaction of its own. */
   checkStream(sql: string): void {
     const transaction = this.#branches.current() ?? this.owner
-    if (this.#queued > 0 || transaction !== this.owner || this.#kindOf(sql) !== 'other')
+    if (this.#queued > 0 || !transaction || transaction !== this.owner || this.#kindOf(sql) !== 'other')
       throw unsupported(
         'a cursor or a stream needs an explicit local transaction, and no running statement',
         transaction
       )
-    transaction!.assertOpen()
+    transaction.assertOpen()
   }
 
   /** Runs a statement for the transaction of the calling code. */
   run(sql: string, send: Send): Promise<unknown> {
-    const transaction = this.#branches.current() ?? this.owner
+    // A lock check is chosen only at the statement's turn, when the open local transaction may have ended.
+    const transaction = this.#branches.current() ?? (this.owner?.xid ? this.owner : undefined)
     const kind = this.#kindOf(sql)
-    const run = () => this.runTracked(transaction, sql, send, kind)
+    const run = () => this.#runStep(transaction, sql, send, kind)
     if (!transaction || kind === 'rollback') return run()
     if (this.isBehindCommit) {
       return this.#enqueue(async () => {
@@ -90,15 +104,25 @@ export class AtConnection {
     })
   }
 
-  /** Like `run`, for a caller whose transaction waits for the statement already. */
-  runTracked(transaction: ManagedTransaction | undefined, sql: string, send: Send, kind = this.#kindOf(sql)) {
+  /** For a statement of the pool. Its transaction waits for it already, and the caller repeats it after a conflict. */
+  runOnce(transaction: ManagedTransaction | undefined, sql: string, send: Send): Promise<unknown> {
+    return this.#runStep(transaction, sql, send, this.#kindOf(sql), false)
+  }
+
+  #runStep(
+    transaction: ManagedTransaction | undefined,
+    sql: string,
+    send: Send,
+    kind: Kind,
+    retries = true
+  ): Promise<unknown> {
     return this.#enqueue(() =>
-      this.#step(transaction, sql, send, kind).catch((error) => this.#rethrow(error, transaction))
+      this.#step(transaction, sql, send, kind, retries).catch((error) => this.#rethrow(error, transaction))
     )
   }
 
   async #rethrow(error: unknown, transaction: ManagedTransaction | undefined): Promise<never> {
-    if (!transaction || !(error instanceof SeataError)) throw error
+    if (!transaction || isLockCheck(transaction) || !(error instanceof SeataError)) throw error
     if (error.code === 'SEATA_NEEDS_OPERATOR') await this.#branches.reportStayed(transaction, error)
     throw error.xid
       ? error
@@ -112,7 +136,7 @@ export class AtConnection {
     const owner = this.owner
     if (owner) {
       owner.setRollbackOnly(unsupported('a connection was released in the middle of a local transaction', owner))
-      this.#local = undefined
+      this.#abandonLocal()
     }
     release(owner !== undefined)
   }
@@ -124,9 +148,15 @@ export class AtConnection {
     return result
   }
 
-  async #step(caller: ManagedTransaction | undefined, sql: string, send: Send, kind: Kind): Promise<unknown> {
+  async #step(
+    caller: ManagedTransaction | undefined,
+    sql: string,
+    send: Send,
+    kind: Kind,
+    retries = true
+  ): Promise<unknown> {
     const owner = this.owner
-    const transaction = caller ?? owner
+    const transaction = caller ?? owner ?? this.#branches.lockCheckFor(sql)
     if (!transaction || (!owner && (kind === 'commit' || kind === 'rollback'))) {
       this.#notePlain(kindsOf(sql, this.#dialect))
       return send()
@@ -135,33 +165,63 @@ export class AtConnection {
     if (kind === 'setting') return send()
     if (kind === 'unsupported' || kind === 'prepare' || (owner && kind === 'begin'))
       throw unsupported('send BEGIN, COMMIT and ROLLBACK alone and in their simple forms, and do not nest them', caller)
-    if (this.#local && this.#local !== transaction)
+    if (owner && isLockCheck(owner) && kind === 'commit') return this.#commitExplicit(owner)
+    if (this.#local && owner !== transaction)
       throw unsupported('the local transaction of this connection began outside of this global transaction', caller)
-    if (owner) return kind === 'commit' ? this.#commitExplicit(owner) : this.#capture.send(send, sql)
+    if (owner) return kind === 'commit' ? this.#commitExplicit(owner) : this.#inLocal(owner, sql, send)
     await this.#branches.ready()
-    if (kind === 'other') return this.#branches.retry(transaction, () => this.#alone(transaction, sql, send))
-    const result = await this.#orRollback(() => this.#capture.begin(sql))
-    this.#local = transaction
+    if (kind === 'other') {
+      const alone = () => this.#alone(transaction, sql, send)
+      return retries ? this.#branches.retry(transaction, 'connection', alone) : alone()
+    }
+    const result = await this.#orRollback(() => this.#capture.begin(isLockCheck(transaction), sql))
+    this.#local = this.#branches.locals.begin(transaction)
     return result
+  }
+
+  async #inLocal(owner: ManagedTransaction, sql: string, send: Send): Promise<unknown> {
+    // Migration tools send DDL after BEGIN, and MySQL commits before it.
+    if (isLockCheck(owner) && this.#dialect === 'mysql' && isDdl(sql, 'mysql')) {
+      await this.#commitExplicit(owner)
+      return send()
+    }
+    if (typeof this.#local === 'object') this.#local.noteStatement(sql)
+    if (isLockingRead(sql, this.#dialect)) this.#lockingRead ??= sql
+    return this.#capture.send(send, sql)
   }
 
   /** After a conflict the statement is rolled back and repeated, so it holds no row that a rollback of the other transaction would need. */
   #alone(transaction: ManagedTransaction, sql: string, send: Send): Promise<unknown> {
     return this.#orRollback(async () => {
-      await this.#capture.begin()
+      const read = isPlainRead(sql, this.#dialect) && (await this.#capture.read(send, sql))
+      if (read) return read.result
+      await this.#capture.begin(isLockCheck(transaction))
       const result = await this.#capture.send(send, sql)
-      await this.#commit(transaction, await this.#branches.register(transaction, await this.#capture.take(), false))
+      const captured = await this.#capture.take()
+      if (isLockingRead(sql, this.#dialect)) this.#branches.noteLockingRead(transaction, sql, captured)
+      await this.#commit(transaction, await this.#branches.register(transaction, captured, false))
       return result
     })
   }
 
   #commitExplicit(transaction: ManagedTransaction): Promise<unknown> {
-    this.#local = undefined
+    // Statements that arrive from now on are no part of it.
+    const [local, lockingRead] = [this.#local as LocalTransaction, this.#lockingRead]
+    this.#local = this.#lockingRead = undefined
+    let isCommitted = false
     return this.#orRollback(async () => {
       const captured = await this.#capture.take()
+      if (lockingRead) this.#branches.noteLockingRead(transaction, lockingRead, captured)
       const register = () => this.#branches.register(transaction, captured, true)
-      return this.#commit(transaction, await this.#branches.retry(transaction, register))
-    })
+      const result = await this.#commit(transaction, await this.#branches.retry(transaction, 'rows', register))
+      isCommitted = true
+      return result
+    }).finally(() => local.end(isCommitted))
+  }
+
+  #abandonLocal(): void {
+    if (typeof this.#local === 'object') this.#local.end(false)
+    this.#local = this.#lockingRead = undefined
   }
 
   async #commit(transaction: ManagedTransaction, record: UndoRecord | undefined): Promise<unknown> {
@@ -187,7 +247,7 @@ export class AtConnection {
   }
 
   #rollback(): Promise<unknown> {
-    this.#local = undefined
+    this.#abandonLocal()
     return this.#capture.rollback()
   }
 
@@ -204,15 +264,23 @@ export class AtConnection {
   }
 }
 
-/** Runs a statement of a pool in the transaction of the calling code, or outside if that has been committed meanwhile. */
+/**
+ * Runs a statement of a pool in the transaction of the calling code, or outside if that has been committed meanwhile.
+ * Each attempt takes a connection, so none is held while the statement waits for a row.
+ */
 export async function trackStatement<T>(
   branches: Branches,
+  sql: string,
   run: (transaction?: ManagedTransaction) => Promise<T>
 ): Promise<T> {
   const committing = branches.current()?.committing
   if (committing) await committing
-  const transaction = branches.current()
-  return transaction ? transaction.track(() => run(transaction)) : run()
+  const transaction = branches.current() ?? branches.lockCheckFor(sql)
+  if (!transaction) return run()
+  return transaction.track(async () => {
+    await branches.beforeConnecting(transaction, sql)
+    return branches.retry(transaction, 'nothing', () => run(transaction))
+  })
 }
 
 export function unsupported(message: string, transaction?: { readonly xid: string }): SeataError {

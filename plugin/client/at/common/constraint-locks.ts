@@ -4,22 +4,29 @@
 //   freed a unique value       `value`   takes that value
 //   added a possible parent    `parent`  refers to it
 //   removed a reference        `needed`  removes that parent
+
 import { hash } from 'node:crypto'
+import { crc32 } from 'node:zlib'
 import type { NetChange, Row } from './changes.ts'
 import type { Columns, Constraints } from './engine.ts'
 import { tableInLockKeys } from './lock-keys.ts'
 
-/** Many branches may need one parent, but locks are exclusive. So each holds one of these keys, and whoever removes the parent checks all. */
+/**
+ * Many branches may need one parent, but locks are exclusive. So each holds one of these keys, and whoever removes the
+ * parent checks all. A branch whose stripe is taken holds a key of its own instead, and names that in its undo log.
+ */
 const STRIPES = 32
 /** For each list of keys. Further values of a bulk change are not protected. */
 const MAX_KEYS = 10_000
 
-type Key = readonly [table: string, key: string]
+export type Key = readonly [table: string, key: string]
 
 export interface ConstraintLocks {
   readonly held: string
   readonly checked: string
-  needed(stripe: number): string
+  /** The `needed` keys of the parents that the change removes, without stripes. */
+  readonly removed: readonly Key[]
+  needed(xid: string): { readonly striped: readonly Key[]; readonly own: readonly Key[] }
 }
 
 /** @param net with the `lockName` of each table */
@@ -66,7 +73,11 @@ export function constraintLocksOf(net: readonly NetChange[], { uniques, foreignK
   return {
     held: spell(held),
     checked: spell(checked),
-    needed: (stripe) => spell(needed.map((key) => inStripe(stripe, key)))
+    removed,
+    needed: (xid) => ({
+      striped: needed.map((key) => inStripe(crc32(xid), key)),
+      own: needed.map(([table, key]) => [table, `${key}-${hash('sha1', xid).slice(0, 10)}`])
+    })
   }
 }
 
@@ -82,7 +93,13 @@ function digestOf(parts: unknown): string {
   return `%00${hash('sha1', JSON.stringify(parts)).slice(0, 12)}`
 }
 
-function spell(keys: readonly Key[]): string {
+/** Those of the branches' own keys that are about one of the removed parents. */
+export function keysAbout(removed: readonly Key[], ownKeys: readonly Key[]): Key[] {
+  const parents = new Set(removed.map(String))
+  return ownKeys.filter(([table, key]) => parents.has(String([table, key.split('-')[0]])))
+}
+
+export function spell(keys: readonly Key[]): string {
   const byTable = Map.groupBy(keys, ([table]) => table)
   return Array.from(
     byTable,

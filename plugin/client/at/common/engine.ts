@@ -66,8 +66,14 @@ export type Send = () => Promise<unknown>
 
 /** The local transactions of one connection. Each method resolves with what the user's statement would have. */
 export interface Capture {
-  /** Begins a local transaction whose changes are recorded. @param sql the user's own statement for that, if there is one */
-  begin(sql?: string): Promise<unknown>
+  /**
+   * Begins a local transaction whose changes are recorded.
+   * @param isFinal they are never undone, so those that cannot be recorded are left out instead of refused
+   * @param sql the user's own statement for that, if there is one
+   */
+  begin(isFinal: boolean, sql?: string): Promise<unknown>
+  /** Sends a query in fewer round trips. Undefined if it turns out to write: nothing of it has stayed then. */
+  read(send: Send, sql: string): Promise<{ result: unknown } | undefined>
   /** Sends a statement in that transaction, and explains the errors of our triggers. */
   send(send: Send, sql: string): Promise<unknown>
   /** Returns the changes, and removes them from the database. Rejects if the transaction cannot be committed. */
@@ -99,6 +105,8 @@ export interface Restorer {
   describe(table: string): Promise<Table | null>
   /** Locks and returns the rows that have the keys of these. */
   lock(table: string, rows: readonly Row[]): Promise<Row[]>
+  /** The columns that the application's triggers may compute, or compute from. */
+  triggerColumns(table: string, sharedColumns: ReadonlySet<string>): Promise<string[]>
   /** Undoes exactly these changes, and changes no other row. */
   restore(changes: readonly Change[]): Promise<void>
 }

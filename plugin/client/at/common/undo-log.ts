@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto'
 import { SeataError } from '../../common/errors.ts'
 import type { Dialect, Session } from '../../databases/database.ts'
-import { UNDO_CONTEXT } from './changes.ts'
+import { UNDO_CONTEXT, WITH_NEEDS } from './changes.ts'
 
 export const UndoStatus = {
   Changes: 0,
@@ -17,6 +17,7 @@ export interface LoggedBranch {
 }
 
 export interface UndoRow {
+  readonly branchId: bigint
   readonly status: number
   readonly context: string
   readonly changes: Buffer
@@ -85,18 +86,41 @@ export class UndoLog {
   /** Inserts a guard before it locks: that waits for a local commit that is under way, and locks no gap in MySQL. */
   async lockOrGuard(session: Session, branch: LoggedBranch): Promise<UndoRow | undefined> {
     await this.#insertGuard(session, branch, UNDO_CONTEXT, 'LOCALTIMESTAMP')
-    // The application may have replaced the parser of pg for bytea.
-    const changes = this.#isMysql ? 'rollback_info' : "encode(rollback_info, 'base64')"
-    const [row] = await session.query(
-      `SELECT log_status, context, ${changes} FROM ${this.#table} WHERE xid = ? AND branch_id = ${this.#id} FOR UPDATE`,
+    return (await this.#read(session, `xid = ? AND branch_id = ${this.#id} FOR UPDATE`, keyOf(branch)))[0]
+  }
+
+  /** The records of the transaction's other branches that are not undone yet. */
+  lockOthers(session: Session, branch: LoggedBranch): Promise<UndoRow[]> {
+    return this.#read(
+      session,
+      `xid = ? AND branch_id <> ${this.#id} AND log_status = ${UndoStatus.Changes} FOR UPDATE`,
       keyOf(branch)
     )
-    return (
-      row && {
-        status: Number(row[0]),
-        context: String(row[1]),
-        changes: this.#isMysql ? (row[2] as Buffer) : Buffer.from(String(row[2]), 'base64')
-      }
+  }
+
+  /** One round trip. On PostgreSQL, both statements share a transaction, in which no role hides records. */
+  withNeeds(session: Session): Promise<UndoRow[]> {
+    const condition = `log_status = ${UndoStatus.Changes} AND SUBSTR(rollback_info, 1, ${WITH_NEEDS.length}) = '${WITH_NEEDS}'`
+    return this.#read(session, condition, [], this.#isMysql ? '' : 'SET LOCAL ROLE NONE; ')
+  }
+
+  async #read(session: Session, condition: string, values: string[], first = ''): Promise<UndoRow[]> {
+    // The application may have replaced the parser of pg for bytea.
+    const changes = this.#isMysql ? 'rollback_info' : "encode(rollback_info, 'base64')"
+    const sql = `${first}SELECT CONCAT(branch_id, ''), log_status, context, ${changes} FROM ${this.#table} WHERE ${condition}`
+    return (await session.query(sql, values)).map(([id, status, context, bytes]) => ({
+      branchId: BigInt(String(id)),
+      status: Number(status),
+      context: String(context),
+      changes: this.#isMysql ? (bytes as Buffer) : Buffer.from(String(bytes), 'base64')
+    }))
+  }
+
+  async replace(session: Session, branch: LoggedBranch, changes: Buffer): Promise<void> {
+    const bytes = this.#isMysql ? 'FROM_BASE64(?)' : "decode(?, 'base64')"
+    await session.query(
+      `UPDATE ${this.#table} SET rollback_info = ${bytes} WHERE xid = ? AND branch_id = ${this.#id}`,
+      [changes.toString('base64'), ...keyOf(branch)]
     )
   }
 

@@ -46,6 +46,8 @@ const NO_SUCH_XA = 1397
 const WRONG_XA_STATE = 1399
 const OTHER_TRANSACTION_OPEN = 1400
 const TABLE_IN_USE = 1442
+const TRANSACTION_IN_PROGRESS = 1568
+const READ_ONLY_TRANSACTION = 1792
 /** XA_RBROLLBACK, XA_RBTIMEOUT and XA_RBDEADLOCK. */
 const XA_ROLLED_BACK = [1402, 1613, 1614]
 /** Room in a packet for the SQL around the images. */
@@ -54,6 +56,7 @@ const PACKET_RESERVE = 65_536
 interface Local {
   /** A random number. It names the XA transaction, and its rows in seata_images. */
   readonly id: string
+  readonly isFinal: boolean
   /** Those of all its statements. */
   readonly names: Names
   /** The error with which the server has rolled it back. */
@@ -73,11 +76,11 @@ export class MysqlCapture implements Capture {
     this.#limits = limits
   }
 
-  async begin(sql = ''): Promise<unknown> {
+  async begin(isFinal: boolean, sql = ''): Promise<unknown> {
     const id = String(BigInt(`0x${randomUUID().replaceAll('-', '').slice(-15)}`))
     const access = /\bread\s+(only|write)\b/i.exec(sql)
     if (access) await this.#run(`SET TRANSACTION ${access[0]}`)
-    this.#local = { id, names: noNames() }
+    this.#local = { id, isFinal, names: noNames() }
     const header = await this.#run(
       `XA START 'seata${id}'`,
       startCapture(id, this.#limits.maxRows, this.#maxBytes)
@@ -94,13 +97,32 @@ export class MysqlCapture implements Capture {
     return [header]
   }
 
+  /** The server refuses a write before it runs. START TRANSACTION would commit one that is open from outside. */
+  async read(send: Send): Promise<{ result: unknown } | undefined> {
+    const header = await this.#run('SET TRANSACTION READ ONLY').catch((error) => {
+      if (errnoOf(error) !== TRANSACTION_IN_PROGRESS) throw error
+    })
+    if (!header) return undefined
+    try {
+      return header.serverStatus & AUTOCOMMIT ? { result: await send() } : undefined
+    } catch (error) {
+      if (errnoOf(error) !== READ_ONLY_TRANSACTION) throw error
+      return undefined
+    } finally {
+      // A query without tables would leave the setting to the next statement.
+      await this.#run('COMMIT AND NO CHAIN NO RELEASE').catch(() => this.#connection.destroy())
+    }
+  }
+
   async send(send: Send, sql: string): Promise<unknown> {
     const local = this.#alive()
     const status = this.#connection.serverStatus ?? this.#statusAtBegin
     const names = namesIn(sql, status & NO_BACKSLASH_ESCAPES ? 'standard' : 'backslash')
-    await this.#checkBefore(sql, names)
-    for (const name of names.all) local.names.all.add(name)
-    for (const name of names.targets) local.names.targets.add(name)
+    if (!local.isFinal) {
+      await this.#checkBefore(sql, names)
+      for (const name of names.all) local.names.all.add(name)
+      for (const name of names.targets) local.names.targets.add(name)
+    }
     try {
       return await send()
     } catch (error) {
@@ -110,15 +132,21 @@ export class MysqlCapture implements Capture {
   }
 
   async take(): Promise<Captured> {
-    const { id, names } = this.#alive()
+    const { id, names, isFinal } = this.#alive()
     const call = `CALL ${TAKE}(${id}, ${textLiteral(this.#watch.last.database)})`
     const taken = query<Rows[] | object>(this.#connection, call).catch(async (error) => {
       throw await this.#explained(error, names)
     })
     // The transaction holds the metadata locks of its tables, so they stay as this catalog describes them.
     const [results, catalog] = await Promise.all([taken, this.#watch.current()])
+    const images: Rows = Array.isArray(results) ? results[0] : []
+    if (isFinal)
+      return capturedOf(
+        images.filter(([signature]) => catalog.signed.get(signature!)?.problem === null),
+        catalog
+      )
     checkNames(catalog, names)
-    const captured = capturedOf(Array.isArray(results) ? results[0] : [], catalog)
+    const captured = capturedOf(images, catalog)
     checkChanges(catalog, captured.changes)
     for (const { name } of captured.tables) {
       const denial = this.#watch.denied.get(name)

@@ -56,13 +56,14 @@ export function poolMembers(given: object, pool: Pool, branches: Branches, captu
   }
 
   function send(method: Method, args: Arguments): Command {
-    const transaction = branches.current()
+    const text = String((args[0] as Command)?.sql ?? args[0])
+    const transaction = branches.current() ?? branches.lockCheckFor(text)
     if (!transaction) {
-      branches.noteOutside((args[0] as Command)?.sql ?? args[0])
+      branches.noteOutside(text)
       return callPlainly((...args) => (pool as unknown as Sender)[method](...args), args)
     }
     const statement = new Statement(commandOf(pool, args), callbackOf(args), transaction)
-    const outcome = trackStatement(branches, async (transaction) => {
+    const outcome = trackStatement(branches, text, async (transaction) => {
       const wrapped = await new Promise<WrappedConnection>((resolve, reject) =>
         getConnection((error, wrapped) => (error ? reject(error) : resolve(wrapped!)))
       )
@@ -70,7 +71,7 @@ export function poolMembers(given: object, pool: Pool, branches: Branches, captu
       try {
         const start: Start = (callback) => connection[method](...withCallback(args, callback))
         const sql = sqlOf(connection, method, args)
-        return await wrapped.at.runTracked(transaction, sql, () => statement.send(connection, start))
+        return await wrapped.at.runOnce(transaction, sql, () => statement.send(connection, start))
       } catch (error) {
         if (READ_ONLY.includes((error as { errno: number }).errno)) connection.destroy()
         throw error

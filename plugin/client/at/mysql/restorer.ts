@@ -2,7 +2,7 @@
 import { hasCode } from '../../common/errors.ts'
 import { type Change, idOf, isSameRow, type KeyOf, type NetChange, netOf, type Row } from '../common/changes.ts'
 import { cannotUndo, type Restorer } from '../common/engine.ts'
-import { type Catalog, columnsNamed, type KeySide, type MysqlTable } from './catalog.ts'
+import { type Catalog, columnsNamed, type KeySide, type MysqlTable, pathOf } from './catalog.ts'
 import { errnoOf, type Queryable, query, quoted, type Rows, textLiteral } from './driver.ts'
 import { START_UNDO, UNDOING } from './objects.ts'
 import { batchesOf, matching, undoStatements } from './undo-statements.ts'
@@ -71,6 +71,19 @@ export class MysqlRestorer implements Restorer {
     const table = this.#catalog.tables.get(name)
     // The undo needs no current triggers.
     return table ? { ...table, problem: table.defect } : null
+  }
+
+  /** A trigger computes values with SET, or in a procedure. One that only inserts rows, as for an audit, is left out. */
+  async triggerColumns(name: string): Promise<string[]> {
+    const { lockName, columns } = this.#table(name)
+    const programs = this.#catalog.programs.get(pathOf(this.#catalog.database, lockName)) ?? []
+    const texts = programs.filter(({ kind }) => kind === 'trigger').map((trigger) => trigger.names()?.all)
+    const uses = (column: string) =>
+      texts.some(
+        (words) =>
+          !words || ((words.has('set') || words.has('call')) && [column, `new.${column}`].some((one) => words.has(one)))
+      )
+    return columns.map((column) => column.name).filter((column) => uses(column.toLowerCase()))
   }
 
   async lock(name: string, rows: readonly Row[]): Promise<Row[]> {

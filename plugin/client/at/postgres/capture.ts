@@ -29,10 +29,19 @@ const ROLLED_BACK = /^(23|40(?!003)|SEATA_CANNOT_UNDO)/
 /** `seata.take` finds DDL by its locks. Functions, types and privileges are changed without one. */
 const DDL = /^(create(?! (or replace |global |local )?temp)|alter|drop|grant|revoke|comment)\b/i
 
+/** Fails before the COMMIT if a table was written. */
+const COMMIT_READ = `SELECT 1 / (coalesce(json_array_length(seata.take() -> 'tables'), 0) = 0)::int; COMMIT`
+const DIVISION_BY_ZERO = '22012'
+/** Like `seata.take`, without its search for changes that were not recorded. */
+const TAKE_RECORDED = `SET CONSTRAINTS ALL IMMEDIATE; SELECT json_build_object('images', images, 'tables', ARRAY(
+    SELECT seata.describe(id) FROM (SELECT DISTINCT (image ->> 0)::oid FROM json_array_elements(images) image) AS written (id)))
+  FROM seata.take_images() AS images`
+
 export class PgCapture implements Capture {
   readonly #client: CapturedClient
   readonly #options: CaptureOptions
   #hasSentDdl = false
+  #isFinal = false
   /** The name under which the current role may write the undo log. The application may change roles in each local transaction. */
   #undoLog = ''
 
@@ -41,11 +50,26 @@ export class PgCapture implements Capture {
     this.#options = options
   }
 
-  async begin(sql = 'BEGIN'): Promise<unknown> {
+  async begin(isFinal: boolean, sql = 'BEGIN'): Promise<unknown> {
     const { maxRows, maxBytes } = this.#options.limits
     this.#hasSentDdl = false
+    this.#isFinal = isFinal
+    const unguarded = isFinal ? '; SET LOCAL seata.committing = on' : ''
     // The line break ends a comment.
-    return [await this.#client.query(`${sql}\n; ${startCapture(maxRows, maxBytes)}`)].flat()[0]
+    return [await this.#client.query(`${sql}\n; ${startCapture(maxRows, maxBytes)}${unguarded}`)].flat()[0]
+  }
+
+  async read(send: Send, sql: string): Promise<{ result: unknown } | undefined> {
+    await this.begin(false)
+    const result = await this.send(send, sql)
+    try {
+      await this.#client.query(COMMIT_READ)
+      return { result }
+    } catch (error) {
+      if (codeOf(error) !== DIVISION_BY_ZERO) explain(error)
+      await this.rollback()
+      return undefined
+    }
   }
 
   send(send: Send, sql: string): Promise<unknown> {
@@ -56,13 +80,14 @@ export class PgCapture implements Capture {
   async take(): Promise<Captured> {
     const { stored, view = stored } = this.#options.undoLog()
     const sql = `SELECT seata.take(), has_table_privilege(to_regclass(${this.#client.escapeLiteral(stored)}), 'INSERT')`
-    const [[json, mayInsert] = []] = await select(this.#client, sql).catch((cause) => {
+    const [[json, mayInsert] = []] = await select(this.#client, this.#isFinal ? TAKE_RECORDED : sql).catch((cause) => {
       if (codeOf(cause) !== IN_FAILED_TRANSACTION) return explain(cause)
       const text = 'the local transaction is rolled back, because a statement in it had failed'
       throw new SeataError('SEATA_LOCAL_TRANSACTION_LOST', text, { cause })
     })
     if (!json) return NOTHING
     const taken: { tables: PgTable[]; images: Image[] } = JSON.parse(json)
+    if (this.#isFinal) return recordedIn(taken.tables, taken.images)
     this.#undoLog = mayInsert === 't' ? stored : view
     if (this.#hasSentDdl) throw cannotUndo('the schema', 'DDL is not recorded')
     const tables = this.#options.judge(taken.tables.map(tableOf))
@@ -93,5 +118,18 @@ export class PgCapture implements Capture {
       void this.#client.end()
       throw error
     })
+  }
+}
+
+/** A migration may have dropped a table, or its key, after it has written to it. */
+function recordedIn(described: readonly (PgTable | null)[], images: readonly Image[]): Captured {
+  const tables = described.flatMap((table) => (table?.key.length ? tableOf(table) : []))
+  const relations = new Set(tables.map(({ relation }) => relation))
+  return {
+    tables,
+    changes: changesOf(
+      images.filter(([relation]) => relations.has(relation)),
+      tables
+    )
   }
 }

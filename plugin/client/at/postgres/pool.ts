@@ -56,18 +56,19 @@ export function poolMembers(pool: Pool, branches: Branches, options: CaptureOpti
     },
 
     query(...args: Arguments) {
-      if (!branches.current()) {
-        branches.noteOutside((args[0] as Config)?.text ?? args[0])
+      const text = String((args[0] as Config)?.text ?? args[0])
+      if (!branches.current() && !branches.lockCheckFor(text)) {
+        branches.noteOutside(text)
         return pool.query(...withBoundCallback(args))
       }
       const { sql, callback, send, isStream } = queryOf(args)
-      const result = trackStatement(branches, async (transaction) => {
+      const result = trackStatement(branches, sql, async (transaction) => {
         if (isStream) throw unsupported('a cursor or a stream needs a client of its own', transaction)
         const client = await ownUse(() => pool.connect())
         const { connection, wrapper } = wrapped(client)
         // Without a listener, a connection that breaks ends the process. The statement reports the error.
         client.on('error', ignore)
-        return connection.runTracked(transaction, sql, send(client)).finally(() => {
+        return connection.runOnce(transaction, sql, send(client)).finally(() => {
           wrapper.release()
           client.off('error', ignore)
         })
@@ -81,7 +82,7 @@ function clientMembers(client: Client, connection: AtConnection) {
   return {
     query(...args: Arguments) {
       const { sql, callback, send, isStream } = queryOf(args)
-      if (connection.passes(sql)) return client.query(...withBoundCallback(args))
+      if (connection.passes(sql, isStream)) return client.query(...withBoundCallback(args))
       if (!isStream) return deliver(connection.run(sql, send(client)), callback)
       const bound = withBoundCallback(args)
       if (!connection.isBehindCommit) {

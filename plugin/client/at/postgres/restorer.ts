@@ -29,6 +29,16 @@ const UNRECORDED_CHANGES = `SELECT DISTINCT conrelid::regclass, pg_stat_get_xact
   FROM pg_constraint WHERE contype = 'f' AND NOT ARRAY[confdeltype, confupdtype] <@ '{a,r}'
     AND NOT EXISTS (SELECT FROM pg_trigger WHERE tgrelid = conrelid AND tgname = '${TRIGGER}' AND tgenabled = 'A')`
 
+/** The triggers for updates of $1 that can compute values: those that run before the row is stored, or update others. */
+const COMPUTING_TRIGGERS = `SELECT prosrc || ' ' || replace(encode(tgargs, 'escape'), chr(92) || '000', ' ') || ' '
+    || coalesce(substring(pg_get_triggerdef(t.oid) FROM ' WHEN (.*) EXECUTE '), '')
+  FROM pg_trigger t JOIN pg_proc p ON p.oid = tgfoid
+  WHERE coalesce(pg_partition_root(tgrelid), tgrelid) = $1::oid AND NOT tgisinternal AND tgname <> '${TRIGGER}' AND tgenabled <> 'D'
+    AND tgtype & 16 <> 0 AND (tgtype & 2 <> 0 OR prosrc ~* '[[:<:]](update[[:space:]]|perform[[:space:]]+(?![[:space:]]|pg_notify))')`
+/** The row as a whole is given to a function, or is replaced. */
+const PASSES_ROW = /[(,]\s*new(\.\*)?\s*[,)]|\bnew::/
+const REPLACES_ROW = /\bnew\s*:=|\breturn\s+[\w.]+\s*\(/
+
 export class PgRestorer implements Restorer {
   readonly #client: PgClient
   /** Roots, by name. */
@@ -68,6 +78,16 @@ export class PgRestorer implements Restorer {
     const keys = JSON.stringify(rows.map((row) => valuesOf(row, table.key)))
     const read = rowReader(table)
     return (await select(this.#client, lockStatement(table), [keys])).map(([record]) => read(record!))
+  }
+
+  async triggerColumns(name: string, sharedColumns: ReadonlySet<string>): Promise<string[]> {
+    const { relation, columns } = this.#tables.get(name)!
+    const text = String(await select(this.#client, COMPUTING_TRIGGERS, [relation])).toLowerCase()
+    const words = new Set(text.split(/[^\p{L}\w$]+/u))
+    const all = columns.map((column) => column.name)
+    const named = all.filter((column) => words.has(column.toLowerCase()) || text.includes(`"${column.toLowerCase()}"`))
+    const usesAll = REPLACES_ROW.test(text) || (PASSES_ROW.test(text) && named.some((one) => !sharedColumns.has(one)))
+    return usesAll ? all : named
   }
 
   async restore(changes: readonly Change[]): Promise<void> {

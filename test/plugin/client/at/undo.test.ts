@@ -29,8 +29,18 @@ test('a later value of a shared column is not merged into a row whose key has ch
   await t.throwsAsync(undoOn([row(2, 50)], [[row(1, 10), row(2, 10)]], ['amount']), { code: 'SEATA_CANNOT_UNDO' })
 })
 
-function undoOn(now: Row[], ours: [Row | null, Row][], sharedColumns: string[] = []): Promise<void> {
-  const restorer: Restorer = { describe: async () => TABLE, lock: async () => now, restore: async () => {} }
+function undoOn(now: Row[], ours: [Row | null, Row][], sharedColumns: string[] = []): Promise<unknown> {
+  const restorer: Restorer = {
+    describe: async () => TABLE,
+    lock: async () => now,
+    triggerColumns: async () => [],
+    restore: async () => {}
+  }
   const changes = ours.map(([before, after]) => ({ table: TABLE.name, statement: 0, before, after }))
-  return undo(restorer, changes, sharedColumns)
+  return undo(restorer, changes, {
+    sharedColumns,
+    versionColumns: [],
+    constraints: { uniques: [], foreignKeys: [] },
+    passOn: async () => true
+  })
 }

@@ -1,0 +1,116 @@
+// Repeats work that has met a row of another global transaction. How long depends on what the caller holds meanwhile.
+import { setTimeout as sleep } from 'node:timers/promises'
+import { backoff } from '../../../tc-core/base/timing.ts'
+import { hasCode, type SeataError } from '../common/errors.ts'
+import type { ManagedTransaction } from '../transactions/transaction.ts'
+import type { Held } from './common/connection.ts'
+import type { AtSettings } from './definitions.ts'
+
+/** Further callers get only the short retries. */
+export const MAX_WAITERS = 1_000
+const TICK_MS = 10
+const MAX_POLL_MS = 80
+/** A waiter repeats its statement this often even if the rows are not free, to learn who has them now. */
+const REPEAT_MS = 1_000
+
+/** The rows that a conflict was about. */
+export interface Wanted {
+  readonly lockKeys: string
+  areFree(): Promise<boolean>
+}
+
+export class RowWaits {
+  readonly #settings: AtSettings
+  readonly #wanted = new WeakMap<SeataError, Wanted>()
+  /** By lock keys. Only the first of each queue asks the coordinator. */
+  readonly #queues = new Map<string, object[]>()
+  /** How many more callers may wait long. The holder's rollback needs the rows of a waiter, so that one never may. */
+  readonly #room: Record<Held, number>
+
+  constructor(settings: AtSettings, poolSize: number) {
+    this.#settings = settings
+    this.#room = { nothing: MAX_WAITERS, connection: Math.min(Math.floor(poolSize / 2), MAX_WAITERS), rows: 0 }
+  }
+
+  note(conflict: SeataError, wanted: Wanted): void {
+    this.#wanted.set(conflict, wanted)
+  }
+
+  async retry<T>(transaction: ManagedTransaction | undefined, held: Held, work: () => Promise<T>): Promise<T> {
+    const { lockTimeout, lockRetries, lockRetryInterval } = this.#settings
+    for (let retries = 0; ; retries++) {
+      try {
+        return await work()
+      } catch (error) {
+        if (!mayPass(error) || transaction?.signal.aborted) throw error
+        if (transaction && lockTimeout > 0 && this.#room[held] > 0 && this.#wanted.has(error))
+          return this.#inQueue(error, held, (isFirst) => this.#wait(transaction, error, isFirst, work))
+        if (retries === lockRetries) throw error
+        await sleep(lockRetryInterval)
+      }
+    }
+  }
+
+  async #inQueue<T>(conflict: SeataError, held: Held, wait: (isFirst: () => boolean) => Promise<T>): Promise<T> {
+    const { lockKeys } = this.#wanted.get(conflict)!
+    const queue = this.#queues.get(lockKeys) ?? []
+    this.#queues.set(lockKeys, queue)
+    queue.push(conflict)
+    this.#room[held]--
+    try {
+      return await wait(() => queue[0] === conflict)
+    } finally {
+      this.#room[held]++
+      queue.splice(queue.indexOf(conflict), 1)
+      if (queue.length === 0) this.#queues.delete(lockKeys)
+    }
+  }
+
+  async #wait<T>(
+    transaction: ManagedTransaction,
+    first: SeataError,
+    isFirst: () => boolean,
+    work: () => Promise<T>
+  ): Promise<T> {
+    const deadlineAfter = deadlinesOf(transaction, this.#settings.lockTimeout)
+    for (let conflict = first; ; ) {
+      const deadline = deadlineAfter(conflict)
+      if (performance.now() >= deadline) throw conflict
+      const until = Math.min(deadline, performance.now() + REPEAT_MS)
+      for (let polls = 1; performance.now() < until; ) {
+        await sleep(isFirst() ? backoff(polls++, TICK_MS, MAX_POLL_MS) : TICK_MS)
+        if (transaction.signal.aborted) throw conflict
+        if (isFirst() && (await this.#wanted.get(conflict)?.areFree())) break
+      }
+      try {
+        return await work()
+      } catch (error) {
+        if (!mayPass(error)) throw error
+        conflict = error
+      }
+    }
+  }
+}
+
+function mayPass(error: unknown): error is SeataError {
+  return hasCode(error, 'SEATA_LOCK_CONFLICT') && (error.cause as { code?: string })?.code !== 'LockKeyConflictFailFast'
+}
+
+/**
+ * Gives the end of a wait after each conflict. Half of the transaction's time is left for its further work.
+ * Among transactions that wait for each other, one waits for a higher id. That one gives up after half of the time, so
+ * the others can go on. If the coordinator does not name the holder, chance decides.
+ */
+function deadlinesOf({ xid, timeLeft }: ManagedTransaction, lockTimeout: number): (conflict: SeataError) => number {
+  const limit = Math.min(lockTimeout, timeLeft / 2)
+  const end = performance.now() + limit
+  const byChance = end - (Math.random() * limit) / 2
+  let last = { holder: '', since: 0 }
+  return ({ message }) => {
+    if (xid === '') return end
+    const holder = /holding by xid \S+:(\d+) branchId/.exec(message)?.[1]
+    if (!holder) return byChance
+    if (holder !== last.holder) last = { holder, since: performance.now() }
+    return BigInt(holder) > BigInt(xid.split(':').at(-1)!) ? Math.min(end, last.since + limit / 2) : end
+  }
+}

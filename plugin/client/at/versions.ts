@@ -1,0 +1,55 @@
+// Version columns in a rollback. Others may have read the undecided version, so it must never come back for another
+// state of the row: the rollback writes the next number instead of the old one.
+import { type Change, idOf, netOf, type Row } from './common/changes.ts'
+import type { Constraints, Table } from './common/engine.ts'
+
+/** In the rows of one table, by their ids: the version that the rollback would restore, and the one that it writes. */
+export interface Raise {
+  readonly table: Table
+  readonly column: string
+  readonly rows: ReadonlyMap<string, { readonly old: string; readonly next: string }>
+}
+
+/** A column in a key or a reference is data, whatever its name. So is one that the branch has not counted up by one. */
+export function raisesOf(
+  table: Table,
+  changes: readonly Change[],
+  names: readonly string[],
+  { uniques, foreignKeys }: Constraints
+): Raise[] {
+  const keys = [...uniques, ...foreignKeys.map(({ child }) => child)].filter((one) => one.table === table.lockName)
+  const bound = [...table.key, ...keys.flatMap(({ columns }) => columns)]
+  const keyOf = () => table.key
+  return table.columns.flatMap(({ name: column, isGenerated }) => {
+    if (!names.includes(column) || bound.includes(column) || isGenerated) return []
+    const counted = changes.filter((change) => stepOf(change, column) === 1n || change.raised?.includes(column))
+    const ids = new Set(counted.map(({ before, after }) => idOf(table.name, (after ?? before)!, keyOf)))
+    const rows = new Map<string, { old: string; next: string }>()
+    for (const [id, change] of netOf(changes, keyOf)) {
+      if (ids.has(id) && stepOf(change, column) > 0n)
+        rows.set(id, { old: change.before![column]!, next: String(BigInt(change.after![column]!) + 1n) })
+    }
+    return rows.size > 0 ? { table, column, rows } : []
+  })
+}
+
+/** The changes with the new versions in place of the old ones. A change without an old one stays the same object. */
+export function withRaised(changes: readonly Change[], raises: readonly Raise[]): Change[] {
+  return changes.map((change) => raises.reduce(raise, change))
+}
+
+function raise(change: Change, { table, column, rows }: Raise): Change {
+  if (change.table !== table.name) return change
+  function raised(image: Row | null): Row | null {
+    const version = image && rows.get(idOf(table.name, image, () => table.key))
+    return version && image[column] === version.old ? { ...image, [column]: version.next } : image
+  }
+  const [before, after] = [raised(change.before), raised(change.after)]
+  if (before === change.before && after === change.after) return change
+  return { ...change, before, after, raised: [...new Set([...(change.raised ?? []), column])] }
+}
+
+function stepOf({ before, after }: Pick<Change, 'before' | 'after'>, column: string): bigint {
+  const [old, next] = [before?.[column], after?.[column]]
+  return [old, next].every((text) => /^-?\d+$/.test(text ?? '')) ? BigInt(next!) - BigInt(old!) : 0n
+}

@@ -1,0 +1,61 @@
+// The explicit local transactions that are open on wrapped pools. A message that is added during one of them may
+// announce its work. So if that work is rolled back, the global transaction must not commit. Dropping the message
+// instead could lose one that concurrent code has added.
+import { SeataError } from '../common/errors.ts'
+import type { ManagedTransaction } from '../transactions/transaction.ts'
+
+export class LocalTransactions {
+  readonly #open = new Set<LocalTransaction>()
+
+  begin(owner: ManagedTransaction): LocalTransaction {
+    const local: LocalTransaction = new LocalTransaction(owner, () => this.#open.delete(local))
+    this.#open.add(local)
+    return local
+  }
+
+  noteMessage(xid: string, name: string): void {
+    for (const local of this.#open) if (local.owner.xid === xid) local.noteMessage(name)
+  }
+}
+
+export class LocalTransaction {
+  readonly owner: ManagedTransaction
+  readonly #onEnd: () => void
+  /** The last message, and the savepoints that came after it. */
+  #message: { readonly name: string; readonly savepoints: Set<string> } | undefined
+  #releaseOwner: (() => void) | undefined
+
+  constructor(owner: ManagedTransaction, onEnd: () => void) {
+    this.owner = owner
+    this.#onEnd = onEnd
+  }
+
+  noteMessage(name: string): void {
+    this.#message = { name, savepoints: new Set() }
+    if (!this.owner.isEnded) this.#releaseOwner ??= this.owner.hold()
+  }
+
+  noteStatement(sql: string): void {
+    if (!this.#message) return
+    const { savepoints } = this.#message
+    for (const [, verb, name] of sql
+      .toLowerCase()
+      .matchAll(/(?:^|;|\*\/)\s*(savepoint|release|rollback)\b[^;]*\s([^\s;]+)/g)) {
+      if (verb === 'savepoint') savepoints.add(name!)
+      else if (verb === 'release') savepoints.delete(name!)
+      else if (!savepoints.has(name!)) this.#forbidCommit()
+    }
+  }
+
+  end(isCommitted: boolean): void {
+    if (!isCommitted) this.#forbidCommit()
+    this.#releaseOwner?.()
+    this.#onEnd()
+  }
+
+  #forbidCommit(): void {
+    if (!this.#message) return
+    const text = `${this.#message.name} was called during local work that was rolled back: call it after the local commit`
+    this.owner.setRollbackOnly(new SeataError('SEATA_LOCAL_TRANSACTION_LOST', text, { xid: this.owner.xid }))
+  }
+}

@@ -1,0 +1,27 @@
+// Answers 503 with Retry-After if a request has failed only because a row was taken, or no coordinator answered.
+import type { FastifyReply } from 'fastify'
+import { withStatus } from './response.ts'
+
+const TEMPORARY: readonly unknown[] = ['SEATA_LOCK_CONFLICT', 'SEATA_UNAVAILABLE']
+/** Where ORMs keep the error of the driver. */
+const WRAPPED = ['cause', 'driverError', 'original', 'originalError', 'nativeError']
+
+/** For an `onError` hook. A status that the application has chosen stays. */
+export function markIfBusy(reply: FastifyReply, error: Error & { statusCode?: number }): void {
+  if (!isTemporary(error) || !Object.isExtensible(error) || (error.statusCode ?? 503) !== 503) return
+  withStatus(error, 503)
+  inviteRetry(reply)
+}
+
+export function inviteRetry(reply: FastifyReply): void {
+  if (!reply.hasHeader('retry-after')) reply.header('retry-after', '1')
+}
+
+/** The limit on the depth ends cycles. */
+function isTemporary(error: unknown, depth = 4): boolean {
+  if (typeof error !== 'object' || error === null || depth < 0) return false
+  const { code, outcome } = error as { code?: unknown; outcome?: unknown }
+  // The work may have been committed, or is stuck.
+  if (outcome !== undefined && code !== 'SEATA_ROLLED_BACK') return false
+  return TEMPORARY.includes(code) || WRAPPED.some((name) => isTemporary(Reflect.get(error, name), depth - 1))
+}
