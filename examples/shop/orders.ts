@@ -1,7 +1,7 @@
 // The shop's order service: takes stock with automatic rollback, records the order with a TCC action, and calls the payment and shipping services.
 import Fastify from 'fastify'
 import pg from 'pg'
-import seataClient, { atSql, tablesSql } from '../../plugin/client/index.ts'
+import seataClient, { migrate } from '../../plugin/client/index.ts'
 import { startTracing } from './tracing.ts'
 
 export interface Order {
@@ -17,16 +17,17 @@ const PRICE = 7
 const RISKY_QUANTITY = 10
 startTracing('orders')
 
+const pool = new pg.Pool({ connectionString: DATABASE_URL })
 const app = Fastify({ logger: { level: 'warn' } })
 await app.register(seataClient, {
   servers: [COORDINATOR!],
   applicationId: 'orders',
+  pool,
   propagateTo: [PAYMENT_URL!, SHIPPING_URL!],
   // Only the gateway is meant to reach this service. In production, check a token or a client certificate here.
   trust: (request) => request.ip === '127.0.0.1'
 })
 
-const pool = new pg.Pool({ connectionString: DATABASE_URL })
 pool.on('error', (error) => app.log.warn(error, 'a connection to PostgreSQL broke'))
 await pool.query(`
   CREATE TABLE IF NOT EXISTS stock (item int PRIMARY KEY, available int NOT NULL, updated_at timestamptz);
@@ -35,14 +36,12 @@ await pool.query(`
   CREATE TABLE IF NOT EXISTS mails (key text PRIMARY KEY, "order" text NOT NULL);
   CREATE TABLE IF NOT EXISTS orders (id text PRIMARY KEY, quantity int NOT NULL, confirmed boolean NOT NULL);
   INSERT INTO stock SELECT item, 10000 FROM generate_series(1, 20) item ON CONFLICT DO NOTHING`)
-// In production, these statements belong in a migration.
-for (const statement of [...tablesSql('postgres'), ...(await atSql(pool, undefined, { adaptTriggers: true }))])
-  await pool.query(statement)
+await migrate(pool, { adaptTriggers: true })
 
 const refusal = (statusCode: number, message: string) => Object.assign(new Error(message), { statusCode })
 
 /** Whatever a global transaction changes through this pool is undone with it. */
-const db = app.seata.at(pool)
+const db = app.seata.at(pool, { respectLocks: true })
 
 async function takeStock({ item, quantity }: Order): Promise<void> {
   const sql = 'UPDATE stock SET available = available - $2 WHERE item = $1 AND available >= $2'
@@ -51,7 +50,6 @@ async function takeStock({ item, quantity }: Order): Promise<void> {
 
 /** A TCC action, because an order must not look confirmed before the decision. */
 const record = app.seata.tcc('order', {
-  fence: pool,
   nested: 'outside',
   async prepare({ order, quantity }: Order, { client }) {
     const sql = 'INSERT INTO orders VALUES ($1, $2, false) ON CONFLICT DO NOTHING'
@@ -67,7 +65,6 @@ const record = app.seata.tcc('order', {
 
 /** A table stands in for the mail server. The key makes a second delivery harmless. */
 const confirm = app.seata.afterCommit('confirmation', {
-  outbox: pool,
   run: (order: string, { key }) => pool.query('INSERT INTO mails VALUES ($1, $2) ON CONFLICT DO NOTHING', [key, order])
 })
 

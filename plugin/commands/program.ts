@@ -14,6 +14,7 @@ const move = async () => (await import('./operate/move-command.ts')).defineMove
 const testAlert = async () => (await import('./test-alert.ts')).defineTestAlert
 const storeSql = async () => (await import('./store-sql.ts')).defineStoreSql
 const fenceSql = async () => (await import('./fence-sql.ts')).defineFenceSql
+const migrate = async () => (await import('./migrate.ts')).defineMigrate
 const atCheck = async () => (await import('./at-sql.ts')).defineAtCheck
 const atSql = async () => (await import('./at-sql.ts')).defineAtSql
 const backups = () => import('./backup/commands.ts')
@@ -48,6 +49,7 @@ const COMMANDS: readonly (readonly [usage: string, summary: string, load: () => 
   ['accept-loss', 'show what a store has lost, and go on without it', acceptLoss],
   ['test-alert', 'send a test alert, and show what the receiver answers', testAlert],
   ['store-sql DATABASE', 'the table of a store in postgres or mysql, for a user who may not create it', storeSql],
+  ['migrate URL', 'create and update the tables and triggers of the client for Node.js', migrate],
   ['fence-sql DATABASE', 'the table that TCC actions and saga steps need, for postgres or mysql', fenceSql],
   ['at-sql URL', 'the table and the triggers that automatic rollback needs in a database', atSql],
   ['at-check URL', 'which tables of a database are ready for automatic rollback', atCheck],

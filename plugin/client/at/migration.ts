@@ -28,7 +28,7 @@ export async function atRemovalSql(pool: DatabasePool): Promise<string[]> {
   return driverOf(pool).removal()
 }
 
-interface Findings extends Pick<Installation, 'warnings'> {
+export interface Findings extends Pick<Installation, 'warnings'> {
   /** Each table, and why the user of the pool cannot write it in global transactions. */
   readonly tables: readonly Pick<Table, 'name' | 'problem'>[]
 }

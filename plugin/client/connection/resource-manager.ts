@@ -34,6 +34,10 @@ const CERTAIN_FAILURES: Partial<Record<ExceptionName, SeataErrorCode>> = {
 /** Java's server sends FailedToAddBranch with this text when its store has thrown, which may have written the branch nevertheless. */
 const STORE_FAILED = /Failed to store branch xid = \S+ branchId = /
 
+/** A coordinator answers the same for a transaction that has ended, and for one that it has never had. */
+const OTHER_COORDINATOR =
+  ' Unless the transaction has just ended, its XID belongs to another coordinator. All services must use the same one: give their coordinator plugins the same kv, or their clients the same servers'
+
 export class ResourceManager implements Resources {
   readonly servers: Servers
   readonly phaseTwo: PhaseTwo
@@ -118,7 +122,8 @@ export class ResourceManager implements Resources {
     if (exception === undefined) return answer
     const code = (!STORE_FAILED.test(msg) && CERTAIN_FAILURES[exception]) || 'SEATA_NO_ANSWER'
     const cause = Object.assign(new Error(msg), { code: exception })
-    throw new SeataError(code, `the coordinator answered ${exception}: ${msg}`, { xid: request.xid, cause })
+    const hint = exception === 'GlobalTransactionNotExist' ? OTHER_COORDINATOR : ''
+    throw new SeataError(code, `the coordinator answered ${exception}: ${msg}${hint}`, { xid: request.xid, cause })
   }
 }
 

@@ -2,6 +2,21 @@
 // the schema `seata`. A view has the usual name, for Java, for 0.3.0, and for grants. A table that has this name already stays in use.
 import type { Session } from './database.ts'
 
+/**
+ * All our tables that can be beside those of the application, also the coordinator's. They get no triggers, and
+ * migration tools must ignore them.
+ */
+export const OWN_TABLES: readonly string[] = [
+  'undo_log',
+  'tcc_fence_log',
+  'seata_images',
+  'seata_installation',
+  'seata_outbox',
+  'seata_results',
+  'seata_idempotency',
+  'fastify_seata_log'
+]
+
 interface OwnTable {
   readonly name: string
   readonly columns: string

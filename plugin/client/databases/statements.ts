@@ -80,7 +80,7 @@ export function mayWriteRows(sql: string, dialect: Dialect): boolean {
     if (/^\s*(insert|update|delete|replace|merge|call|do|execute|begin\s+not)\b/i.test(text)) return true
     if (!/^[\s(]*(select|with|values)\b/i.test(text)) return false
     const calls = text.matchAll(/(?<![\p{L}\w$?.])([\p{L}\w$?.]+)\s*\(/gu)
-    return isWriting(text, dialect) || calls.some(([, name]) => !HARMLESS.has(name!.toLowerCase()))
+    return isWriting(text, dialect) || [...calls].some(([, name]) => !HARMLESS.has(name!.toLowerCase()))
   })
 }
 

@@ -41,6 +41,8 @@ export class Exchange {
   readonly #checkpoint: Checkpoint
   #phase: 'working' | 'deciding' | 'decided' = 'working'
   #wasSent = false
+  /** The handler returns or awaits its reply, so it answers in some other way. */
+  #awaitsReply = false
   /** The transaction was rolled back while the handler still ran, and the caller is answered in its place. */
   #isAbandoned = false
   /** The error that has replaced the response. */
@@ -68,6 +70,7 @@ export class Exchange {
     this.#watchReply()
     this.#bindBodyEvents()
     this.#unbindEndEvents()
+    if (options.outlivesCaller) this.#hideHangUp()
     const stopListening = transaction.onAbort(() => this.#abandonHandler())
     const { commit } = transaction
     transaction.commit = () => {
@@ -110,6 +113,7 @@ export class Exchange {
     }
     // biome-ignore lint/suspicious/noThenProperty: a reply can be awaited, and ends only after the decision
     reply.then = (...args) => {
+      this.#awaitsReply = true
       transaction.endNestedCallers()
       then.apply(reply, args)
     }
@@ -129,9 +133,16 @@ export class Exchange {
     )
     // The hooks onRequestAbort and onResponse miss some callers that hang up.
     reply.raw.once('close', () => {
-      if (this.#options.outlivesCaller && !reply.raw.headersSent) return
+      if (this.#options.outlivesCaller && !reply.raw.headersSent) return this.#hideHangUp()
       if (this.#phase !== 'decided') void transaction.rollback(this.#closedEarly())
     })
+  }
+
+  /** The proxy would drop the upstream's answer to a request that counts as aborted. */
+  #hideHangUp(): void {
+    const { raw } = this.#reply.request
+    if (raw.aborted && !(raw.complete && Reflect.set(raw, 'aborted', false)))
+      void this.transaction.rollback(this.#closedEarly())
   }
 
   /** The events of a body that is still arriving come from the socket. Their listeners, such as a parser of uploads, would work without the transaction. */
@@ -174,8 +185,8 @@ export class Exchange {
     return Promise.resolve(result).then(
       (payload) => {
         // Fastify sends no empty response to a caller that has gone.
-        if (payload === undefined && !this.isAnswered && this.#options.outlivesCaller && isCallerGone(reply))
-          reply.send()
+        const isEmpty = payload === undefined && !this.isAnswered && !this.#awaitsReply
+        if (isEmpty && this.#options.outlivesCaller && isCallerGone(reply)) reply.send()
         if (!this.isAnswered) return payload
         discard(payload)
         return reply

@@ -44,7 +44,7 @@ export interface MigrationOptions {
 }
 
 export const NO_KEY = 'it has no primary key, and no unique index on NOT NULL columns: add one'
-export const ADAPT_TRIGGERS = 'apply the SQL from at-sql --adapt-triggers'
+export const ADAPT_TRIGGERS = 'run migrate --adapt-triggers, or apply the SQL from at-sql --adapt-triggers'
 
 export interface Captured {
   /** In the order in which they were made, as far as the database tells it. */
@@ -138,6 +138,6 @@ export function cannotUndo(table: string, reason: string, cause?: unknown): Seat
 export function notInstalled(reason: string): SeataError {
   return new SeataError(
     'SEATA_AT_UNAVAILABLE',
-    `${reason}: apply the SQL from "fastify-seata at-sql URL" or atSql(pool)`
+    `${reason}: run "fastify-seata migrate URL", or apply the SQL from "fastify-seata at-sql URL"`
   )
 }

@@ -1,10 +1,10 @@
 // The schema of a database at one moment, and which of its tables can be undone.
+import { OWN_TABLES } from '../../databases/own-tables.ts'
 import { ADAPT_TRIGGERS, type Constraints, NO_KEY, type Table } from '../common/engine.ts'
 import { quoted, type Rows } from './driver.ts'
 import { type Names, namesIn, noNames, type Quoting } from './names.ts'
 import {
   asText,
-  OWN_TABLES,
   OWN_TRIGGER,
   signatureOf,
   triggerNamesOf,
@@ -77,7 +77,7 @@ type Texts = string[][]
 
 /** Connector/J reads TINYINT(1) as a boolean, and Java cannot update a row by MariaDB's UUID. With more than six decimal places, Java writes small numbers with an exponent. */
 const JAVA_KEY_TYPE = /^(?!tinyint\(1\))(((tiny|small|medium|big)?int|(var)?char)\b|decimal\(\d+,[0-6]\))/
-export const NO_TRIGGERS = 'it has no triggers for automatic rollback: apply the SQL from at-sql'
+export const NO_TRIGGERS = 'it has no triggers for automatic rollback: run migrate, or apply the SQL from at-sql'
 
 export function pathOf(schema: string, name: string): string {
   return `${schema}.${name}`.toLowerCase()
@@ -215,7 +215,8 @@ function tableOf(
 
   const defect = defectOf()
   const isCurrent = triggerNamesOf({ signature, index }).every((name) => triggers.includes(name))
-  const outdated = triggers.length > 0 ? 'its triggers are outdated: apply the SQL from at-sql again' : NO_TRIGGERS
+  const outdated =
+    triggers.length > 0 ? 'its triggers are outdated: run migrate, or apply the SQL from at-sql again' : NO_TRIGGERS
   return {
     name: quoted(name!),
     lockName: name!,

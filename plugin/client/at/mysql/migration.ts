@@ -1,5 +1,7 @@
 // The SQL that prepares a MySQL or MariaDB database for automatic rollback, and the SQL that removes that again.
+
 import { invalidOption } from '../../common/errors.ts'
+import { OWN_TABLES } from '../../databases/own-tables.ts'
 import { cannotUndo, type MigrationOptions } from '../common/engine.ts'
 import { adaptTrigger } from './adapt-triggers.ts'
 import { cascadesLast, cascadeTriggerOf } from './cascades.ts'
@@ -41,7 +43,10 @@ export async function mysqlMigration(
   const wanted = new Set(chosen.flatMap((table) => [...wantedOn(catalog, table).keys()]))
   // A table that was renamed has taken its triggers along, and a new one may need their names.
   const outdated = [...tables.values()].flatMap((table) => {
-    const current = [...triggerNamesOf(table), cascadeTriggerOf(catalog, table)?.name]
+    // Version 0.4 put triggers on the coordinator's table.
+    const current = OWN_TABLES.includes(table.lockName)
+      ? []
+      : [...triggerNamesOf(table), cascadeTriggerOf(catalog, table)?.name]
     const old = presentOn(table).filter((name) => !current.includes(name))
     return !named || chosen.includes(table) ? old : old.filter((name) => wanted.has(name))
   })

@@ -22,15 +22,6 @@ export const UNDOING = '@seata_undoing'
  */
 export const asText = (sql: string) => `CONCAT(${sql})`
 
-export const OWN_TABLES = [
-  'undo_log',
-  'tcc_fence_log',
-  'seata_images',
-  'seata_installation',
-  'seata_outbox',
-  'seata_results',
-  'seata_idempotency'
-]
 /** The group is the signature. A `u` hides the triggers of a table without a primary key from 0.3.0, which would not start. */
 export const OWN_TRIGGER = /^seata_u?([0-9a-f]{16})_(?:insert|update|delete)$/
 

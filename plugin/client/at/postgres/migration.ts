@@ -1,5 +1,7 @@
 // The SQL that prepares a PostgreSQL database for automatic rollback, and the SQL that removes that again.
+
 import { invalidOption } from '../../common/errors.ts'
+import { OWN_TABLES } from '../../databases/own-tables.ts'
 import type { PgPool } from '../../databases/postgres.ts'
 import type { MigrationOptions } from '../common/engine.ts'
 import { FIRES_IN_UNDO, keyOf, TRIGGER, UNDOING } from './describe.ts'
@@ -14,7 +16,7 @@ export const TABLES = `SELECT c.oid, format('%I.%I', nspname, relname) AS name,
     ${isWatched('c.oid')} AS is_watched,
     format('CALL seata.watch(%L)', format('%I.%I', nspname, relname)) AS migration
   FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
-  WHERE relkind IN ('r', 'p') AND NOT relispartition AND relpersistence <> 't' AND relname NOT IN ('undo_log', 'tcc_fence_log')
+  WHERE relkind IN ('r', 'p') AND NOT relispartition AND relpersistence <> 't' AND relname NOT IN (${OWN_TABLES.map((name) => `'${name}'`)})
     AND nspname NOT IN ('seata', 'pg_catalog', 'information_schema')
     AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = c.oid AND deptype = 'e')
   ORDER BY name`

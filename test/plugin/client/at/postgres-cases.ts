@@ -330,7 +330,7 @@ pgTest('a write takes 4 round trips, and 1 outside a global transaction', async 
   await database.migrate(FAMILY)
   const service = await database.service({ size: 1 })
   let trips = 0
-  service.plain.on('connect', (client: any) => client.connection.on('readyForQuery', () => trips++))
+  service.plain.once('connect', (client: any) => client.connection.on('readyForQuery', () => trips++))
   const write = () => service.pool.query('UPDATE parent SET total = $1 WHERE id = 1 RETURNING code', [trips])
   await write()
   trips = 0

@@ -1,4 +1,5 @@
 // Kept results, messages after the commit, and idempotency keys on real databases. branches.kv.ts runs these tests.
+import { once } from 'node:events'
 import { text } from 'node:stream/consumers'
 import proxy from '@fastify/http-proxy'
 import type { ExecutionContext } from 'ava'
@@ -200,7 +201,7 @@ databaseTest('through the proxy, a retry after an unknown outcome reaches the up
   )
 })
 
-databaseTest('the examples of node-checkout.md, in a participant that is called twice', async (t, database) => {
+databaseTest('the examples of node-messages.md, in a participant that is called twice', async (t, database) => {
   const { app, seata, pool, post } = await start(t, database)
   const sent: unknown[] = []
   let orders = 0
@@ -211,7 +212,7 @@ databaseTest('the examples of node-checkout.md, in a participant that is called 
     mailer: { send: (order: unknown) => sent.push(order) },
     placeOrder: () => ({ id: ++orders })
   }
-  new Function(...Object.keys(given), blocksOf('docs/node-checkout.md', 'js').join('\n'))(...Object.values(given))
+  new Function(...Object.keys(given), blocksOf('docs/node-messages.md', 'js').join('\n'))(...Object.values(given))
   await app.ready()
   const call = async () => (await post('one', {}, seata.headers(), '/orders')).json()
   t.deepEqual(await seata.transaction({}, async () => [await call(), await call()]), [{ id: 1 }, { id: 1 }])
@@ -304,3 +305,32 @@ databaseTest('a key is freed if commitIf refuses, and outlasts the clean-up afte
   await deleteExpired(databaseOf(pool), 'idempotency')
   t.is(await call(), 'attempt 2')
 })
+
+databaseTest(
+  'a request with a key finishes although its caller has gone',
+  async (t, database) => {
+    const { app, seata, idempotency } = await start(t, database)
+    let [caller, runs] = [new AbortController(), 0]
+    let closed: Promise<unknown>
+    app.addHook('onRequest', async (_, { raw }) => void (closed = once(raw, 'close')))
+    async function pay(): Promise<void> {
+      if (++runs > 1) return
+      caller.abort()
+      await closed
+    }
+    app.post('/text', { config: { transaction: { idempotency } } }, () => pay().then(() => 'paid'))
+    app.post('/empty', { config: { transaction: { idempotency } } }, pay)
+    const upstream = await startCallee(t, (_, response) => pay().then(() => response.end('paid')))
+    await app.register(proxy, seata.proxied({ upstream: upstream.origin, prefix: '/proxy' }, { idempotency }))
+    const origin = await app.listen({ host: '127.0.0.1', port: 0 })
+    for (const path of ['/text', '/empty', '/proxy']) {
+      ;[caller, runs] = [new AbortController(), 0]
+      const post = (signal?: AbortSignal) =>
+        fetch(origin + path, { method: 'POST', headers: { user: 'a', 'idempotency-key': 'one' }, signal })
+      await t.throwsAsync(post(caller.signal), { any: true, name: 'AbortError' })
+      await eventually(async () => (await post()).ok, 'the commit')
+      t.is(runs, 1, path)
+    }
+  },
+  'postgres'
+)

@@ -42,7 +42,7 @@ export async function openBank(t: TestContext, released?: string) {
   const plain = new pg.Pool({ connectionString: await server.createDatabase(), max: 40 }).on('error', () => {})
   t.teardown(() => plain.end())
   await plain.query(
-    'CREATE TABLE account (seed int, id int, balance int DEFAULT 0, held int DEFAULT 0, views int DEFAULT 0, PRIMARY KEY (seed, id))'
+    'CREATE TABLE account (seed int, id int, balance int DEFAULT 0, held int DEFAULT 0, views int DEFAULT 0, version int DEFAULT 0, PRIMARY KEY (seed, id))'
   )
   for (const sql of [...(tablesSql?.('postgres') ?? [fenceSql('postgres')]), ...(await atSql(plain))])
     await plain.query(sql)
@@ -142,21 +142,28 @@ export async function openBank(t: TestContext, released?: string) {
       { committed: 'committed', SEATA_NEEDS_OPERATOR: 'stuck', SEATA_OUTCOME_UNKNOWN: 'unknown' }[code!] ?? 'rolledBack'
     if (told !== end && !(isPending && end === 'stuck')) run.faults.push(`told ${told}, but it is ${end}`)
     if (!released) await checkKeyAndMessages(end)
-    const { rows } = await plain.query('SELECT balance, held, views FROM account WHERE seed = $1 ORDER BY id', [
-      program.seed
-    ])
+    const { rows } = await plain.query(
+      'SELECT balance, held, views, version FROM account WHERE seed = $1 ORDER BY id',
+      [program.seed]
+    )
     return { end, faults: [...new Set([...run.faults, ...faultsOf(run, end, rows)])] }
   }
 }
 
 function* faultsOf(
-  { program, payments, spent, succeeded, later, views }: Run,
+  { program, payments, spent, succeeded, later, views, deposits, versions }: Run,
   end: End,
-  rows: { balance: number; held: number; views: number }[]
+  rows: { balance: number; held: number; views: number; version: number }[]
 ) {
   const moved = rows.map(({ balance }) => balance)
   for (const { account, amount } of [...payments.values()].flat()) moved[account]! += amount
   for (const account of spent) moved[account]! += 10
+  for (const account of deposits) moved[account]! -= 1000
+  for (const seen of versions) {
+    const { version, balance } = rows[seen.id]!
+    if (version < seen.version || (version === seen.version && balance !== seen.balance))
+      yield 'a version can name two states'
+  }
   if (rows.reduce((sum, row) => sum + row.views, 0) !== views) yield 'a plain write to another column was lost'
   if (later !== undefined && later !== (end === 'committed'))
     yield `later work ${later ? 'runs' : 'fails'} when it is ${end}`

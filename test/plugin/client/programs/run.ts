@@ -15,6 +15,10 @@ export class Run {
   readonly sent = new Set<number>()
   /** Counted by plain writers, in a column of their own. */
   views = 0
+  /** The accounts to which a plain writer has added 1,000 through the wrapped pool. */
+  readonly deposits: number[] = []
+  /** The undecided states of rows. */
+  readonly versions: { id: number; version: number; balance: number }[] = []
   launches = 0
   readonly retried = new Set<string>()
   readonly faults: string[] = []

@@ -1,7 +1,7 @@
 // A service that runs generated programs, as their launcher or as a callee.
 import Fastify, { type FastifyInstance } from 'fastify'
 import type { Pool } from 'pg'
-import { turns } from '../../../support/eventually.ts'
+import { PATIENCE_MS, turns } from '../../../support/eventually.ts'
 import { HOUR_MS } from '../routes/service.ts'
 import type { Entry, Node, Write } from './program.ts'
 import type { Run } from './run.ts'
@@ -10,7 +10,7 @@ export interface Surroundings {
   run(): Run
   readonly plain: Pool
   readonly callee: string
-  /** The client has the features of 0.4.0. */
+  /** The client is that of this version. */
   readonly isCurrent: boolean
   addClient(app: FastifyInstance): void
 }
@@ -23,7 +23,7 @@ export async function createService({ run, plain, callee, isCurrent, addClient }
   addClient(app)
   await app.after()
   const { seata } = app
-  const pool = seata.at(plain)
+  const pool = seata.at(plain, isCurrent ? { respectLocks: true, lockTimeout: PATIENCE_MS } : {})
   const actionOptions = isCurrent ? ({ nested: 'outside' } as const) : {}
   const announce =
     isCurrent && seata.afterCommit('announce', { outbox: pool, run: (account: number) => run().sent.add(account) })
@@ -38,6 +38,16 @@ export async function createService({ run, plain, callee, isCurrent, addClient }
 
   async function addAll(on: Queryable, entries: readonly Entry[], balance: number, held = 0) {
     for (const entry of entries) await add(on, entry, balance, held)
+  }
+
+  async function deposit({ account }: Entry): Promise<void> {
+    const sql = 'UPDATE account SET balance = balance + 1000, version = version + 1 WHERE seed = $1 AND id = $2'
+    await seata
+      .transaction({ propagation: 'notSupported' }, () => pool.query(sql, [run().program.seed, account]))
+      .then(
+        () => run().deposits.push(account),
+        ({ code }) => run().faults.push(`a plain writer got ${code}`)
+      )
   }
 
   async function haveTrouble({ trouble }: Write) {
@@ -95,8 +105,8 @@ export async function createService({ run, plain, callee, isCurrent, addClient }
       const rows = write.entries.map(
         ({ account, amount }) => `(${account}, ${write.trouble === 'fails' ? '1 / 0' : amount})`
       )
-      await pool.query(
-        `UPDATE account SET balance = balance + amount FROM (VALUES ${rows}) AS entry (number, amount) WHERE seed = ${run().program.seed} AND id = number`
+      const { rows: states } = await pool.query(
+        `UPDATE account SET version = version + 1, balance = balance + amount FROM (VALUES ${rows}) AS entry (number, amount) WHERE seed = ${run().program.seed} AND id = number RETURNING id, version, balance`
       )
       if (isCurrent) {
         await plain.query('UPDATE account SET views = views + 1 WHERE seed = $1 AND id = $2', [
@@ -104,9 +114,14 @@ export async function createService({ run, plain, callee, isCurrent, addClient }
           write.entries[0]!.account
         ])
         run().views++
+        run().versions.push(...states)
+        // A stuck transaction would keep this writer waiting.
+        if (run().program.writes.every(({ trouble }) => trouble !== 'spent'))
+          void run().watch(deposit(write.entries.at(-1)!))
       }
       if (write.trouble !== 'spent') return
-      const sql = 'UPDATE account SET balance = balance - 10 WHERE seed = $1 AND id = $2 AND balance = 10 RETURNING id'
+      const sql =
+        'UPDATE account SET version = version + 1, balance = balance - 10 WHERE seed = $1 AND id = $2 AND balance = 10 RETURNING id'
       for (const { id } of (await plain.query(sql, [run().program.seed, write.entries.at(-1)!.account])).rows)
         run().spent.push(id)
     }

@@ -1,4 +1,5 @@
 // Automatic rollback under real ORMs, and the walk-through of docs/node-at.md. The first run installs the ORMs from the npm registry.
+
 import { exec } from 'node:child_process'
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -15,6 +16,7 @@ import { IS_LONG } from '../../../../support/runs.ts'
 import { install } from '../../libraries/install.ts'
 import { type AtDatabase, atTest, longAtTest } from '../harness.ts'
 import { asDocumented, ORMS, type Orm, PAGE, requireIn } from './orms.ts'
+import { WALLETS } from './wallets.ts'
 
 const ROOT = join(import.meta.dirname, '../../../../..')
 const REQUESTS = 200
@@ -51,7 +53,7 @@ async function concurrentRequests(t: ExecutionContext, database: AtDatabase, nam
   const plain = database.pool(2)
   t.teardown(() => app.close())
   await app.register(client, { applicationId: 'shop', servers: [`127.0.0.1:${database.port}`] })
-  const orm = await ORMS[name]!(app.seata.at(plain.pool ?? plain), database.dialect, app.seata)
+  const orm = await ORMS[name]!(app.seata.at(plain.pool ?? plain, { respectLocks: true }), database.dialect, app.seata)
 
   const expected: string[] = []
   const logged: string[] = []
@@ -102,6 +104,58 @@ for (const name of IS_LONG ? Object.keys(ORMS) : ['Drizzle']) {
     (t, database) => concurrentRequests(t, database, name),
     name === 'Prisma' || !IS_LONG ? 'postgres' : undefined
   )
+}
+
+for (const name of IS_LONG ? Object.keys(ORMS) : ['Drizzle']) {
+  atTest(
+    `${name}: a locked row is answered with 503`,
+    async (t, database) => {
+      await database.migrate('CREATE TABLE entry (id INT PRIMARY KEY); INSERT INTO entry VALUES (1)')
+      const [holder, plain, app] = [await database.service(), database.pool(), Fastify({ pluginTimeout: 0 })]
+      t.teardown(() => app.close())
+      await app.register(client, { applicationId: 'shop', servers: [`127.0.0.1:${database.port}`] })
+      const orm = await ORMS[name]!(
+        app.seata.at(plain.pool ?? plain, { respectLocks: true, lockRetries: 0 }),
+        database.dialect,
+        app.seata
+      )
+      for (const transaction of [true, false]) {
+        app.get(`/alone/${transaction}`, { config: { transaction } }, async () => orm.insert(orm.db, 1))
+        app.get(`/local/${transaction}`, { config: { transaction } }, async () =>
+          orm.transaction(async (db) => orm.insert(db, 1))
+        )
+      }
+      await holder.rollBack(async () => {
+        await holder.pool.query('DELETE FROM entry')
+        for (const url of ['/alone/true', '/alone/false', '/local/true', '/local/false']) {
+          const { statusCode, headers, body } = await app.inject(url)
+          t.deepEqual([statusCode, headers['retry-after']], [503, '1'], `${url} ${body}`)
+        }
+      })
+    },
+    name === 'Prisma' || !IS_LONG ? 'postgres' : undefined
+  )
+}
+
+for (const [name, open] of Object.entries(WALLETS)) {
+  longAtTest(`${name}: optimistic locking refuses a write that is based on undone data`, async (t, database) => {
+    await database.migrate(
+      'CREATE TABLE wallet (id INT PRIMARY KEY, balance INT, version INT); INSERT INTO wallet VALUES (1, 100, 1)'
+    )
+    const { pool, commit, rollBack } = await database.service({ respectLocks: true })
+    const read = await open(pool.pool ?? pool, database.dialect)
+    let stale: Awaited<ReturnType<typeof read>>
+    await rollBack(async () => {
+      await (await read())(500)
+      stale = await read()
+    })
+    await commit(async () => (await read())(-20))
+    await t.throwsAsync(
+      commit(() => stale(-10)),
+      { message: /optimistic lock|stale/i }
+    )
+    t.deepEqual(await database.sql('SELECT balance FROM wallet'), [{ balance: 80 }])
+  })
 }
 
 async function prismaWithoutExtension(t: ExecutionContext, database: AtDatabase): Promise<void> {

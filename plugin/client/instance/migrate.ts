@@ -1,0 +1,59 @@
+// Creates and updates all that the client needs in a database: its tables, and the triggers on those of the application.
+import { atSql } from '../at/migration.ts'
+import { query, queryableOf } from '../at/mysql/driver.ts'
+import { tablesSql } from '../branches/tables.ts'
+import { invalidOption } from '../common/errors.ts'
+import { checkKeys } from '../common/options.ts'
+import type { Connection, DatabasePool } from '../databases/database.ts'
+import { databaseOf } from '../databases/databases.ts'
+
+export interface MigrateOptions {
+  /** Those that get triggers. Default: all that can be undone. */
+  readonly tables?: readonly string[] | undefined
+  /** Also change the application's own triggers, so that they do not fire in a rollback. */
+  readonly adaptTriggers?: boolean | undefined
+}
+
+/** A statement that waits for a table makes all later queries of that table wait too. */
+const TABLE_WAIT_SECONDS = 10
+/** For another process that migrates the same database. */
+const TURN_WAIT_SECONDS = 600
+
+/** The statements that `migrate` would send, without semicolons. This only reads the database. */
+export async function migrationSql(pool: DatabasePool, options: MigrateOptions = {}): Promise<string[]> {
+  checkKeys('the options of the migration', options, ['tables', 'adaptTriggers'])
+  const { tables, adaptTriggers = false } = options
+  if (typeof adaptTriggers !== 'boolean') throw invalidOption('adaptTriggers', 'true or false')
+  const own = tablesSql(databaseOf(pool).dialect).map((sql) => sql.replace(/;$/, ''))
+  return [...own, ...(await atSql(pool, tables, { adaptTriggers }))]
+}
+
+/** Call it after the application's own migrations. It may be repeated, also under load and by several processes at once. */
+export async function migrate(pool: DatabasePool, options: MigrateOptions = {}): Promise<void> {
+  // Locks and settings end with this connection, even after a failure.
+  const database = databaseOf(pool).copy(1)
+  const apply = database.dialect === 'mysql' ? applyToMysql : applyToPostgres
+  try {
+    await database.withConnection((connection) => apply(connection, () => migrationSql(pool, options)))
+  } finally {
+    await database.close().catch(() => {})
+  }
+}
+
+/** Each statement is a transaction. One for all would lock several tables, and could deadlock with the application. */
+async function applyToPostgres(connection: Connection, statements: () => Promise<string[]>): Promise<void> {
+  const client = connection.client as { query(sql: string): Promise<unknown> }
+  const inTurn = `SET TRANSACTION ISOLATION LEVEL READ COMMITTED; SET LOCAL lock_timeout = '${TURN_WAIT_SECONDS}s';
+    SELECT pg_advisory_xact_lock(hashtext('fastify-seata migrate')); SET LOCAL lock_timeout = '${TABLE_WAIT_SECONDS}s'`
+  for (const sql of await statements()) await client.query(`${inTurn}; ${sql}`)
+}
+
+async function applyToMysql(connection: Connection, statements: () => Promise<string[]>): Promise<void> {
+  const send = (sql: string) => query(queryableOf(connection), sql)
+  const [[hasTurn] = []] = await send(
+    `SELECT GET_LOCK(LEFT(CONCAT_WS(' ', 'seata migrate', DATABASE()), 64), ${TURN_WAIT_SECONDS})`
+  )
+  if (hasTurn !== '1') throw new Error(`another migration has not ended within ${TURN_WAIT_SECONDS} s`)
+  await send(`SET lock_wait_timeout = ${TABLE_WAIT_SECONDS}`)
+  for (const sql of await statements()) await send(sql)
+}

@@ -1,0 +1,74 @@
+// For the commands that prepare an application's database: connects to it, and prints SQL and findings.
+import { createRequire } from 'node:module'
+import { Option } from 'commander'
+import { redacted } from '../../../tc-core/base/secrets.ts'
+import type { Findings } from '../../client/at/migration.ts'
+import type { DatabasePool } from '../../client/databases/database.ts'
+import { invalid } from '../../system/invalid.ts'
+import { plain, type Terminal } from './terminal.ts'
+
+const FORMATS = ['shell', 'driver', 'drizzle'] as const
+export type Format = (typeof FORMATS)[number]
+
+const ERROR_1419 = `-- Error 1419 means that the server has a binary log, and lets only its administrator create triggers.
+-- Then set log_bin_trust_function_creators = 1; a hosted database has it among its parameters.`
+
+const CONNECT_TIMEOUT_MS = 10_000
+
+export function formatOption(): Option {
+  return new Option(
+    '--format <format>',
+    'SQL for psql or mysql (shell, the default), for a migration tool (driver), or for drizzle-kit'
+  ).choices(FORMATS)
+}
+
+export function scriptOf(url: string, statements: readonly string[], format: Format = 'shell'): string {
+  if (format === 'shell' && !isPostgres(url)) return [ERROR_1419, ...statements.map(forMysqlClient)].join('\n\n')
+  return statements.map((sql) => `${sql};`).join(format === 'drizzle' ? '\n--> statement-breakpoint\n' : '\n\n')
+}
+
+export function printFindings(terminal: Terminal, { tables, warnings }: Findings): void {
+  for (const { name, problem } of tables)
+    terminal.print(plain(problem ? `NOT READY  ${name}: ${problem}` : `ready      ${name}`))
+  for (const warning of warnings) terminal.print(plain(`WARNING    ${warning}`))
+  const ready = tables.filter(({ problem }) => !problem).length
+  terminal.print(`${ready} of ${tables.length} tables are ready`)
+}
+
+export const isPostgres = (url: string) => /^postgres(ql)?:\/\//.test(url)
+
+export async function withPool<T>(url: string, work: (pool: Pool) => Promise<T>): Promise<T> {
+  if (!isPostgres(url) && !/^(mysql|mariadb):\/\//.test(url))
+    throw invalid('the URL must begin with postgres:// or mysql://')
+  let pool: Pool | undefined
+  try {
+    pool = isPostgres(url)
+      ? new (load('pg').Pool)({ connectionString: url, connectionTimeoutMillis: CONNECT_TIMEOUT_MS })
+      : load('mysql2/promise').createPool({ uri: url, connectTimeout: CONNECT_TIMEOUT_MS })
+    return await work(pool)
+  } catch (error) {
+    const { message, code, errno } = error as NodeJS.ErrnoException
+    const remedy = errno === 1419 ? `\n${ERROR_1419.replaceAll('-- ', '')}` : ''
+    throw invalid(redacted((message || String(code)) + remedy, [URL.parse(url)?.password ?? '']))
+  } finally {
+    await pool?.end()
+  }
+}
+
+/** Its command-line client would end a trigger at the first semicolon. */
+function forMysqlClient(sql: string): string {
+  return sql.includes(';') ? `DELIMITER //\n${sql} //\nDELIMITER ;` : `${sql};`
+}
+
+type Pool = DatabasePool & { end(): Promise<void> }
+
+/** The drivers are optional, and this command may be installed elsewhere than the application. */
+function load(name: string): { Pool: new (options: object) => Pool; createPool(options: object): Pool } {
+  const require = createRequire(import.meta.url)
+  try {
+    return require(require.resolve(name, { paths: [process.cwd(), import.meta.dirname] }))
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'MODULE_NOT_FOUND') throw error
+    throw new Error(`the driver is not installed in this folder: npm install ${name.split('/')[0]}`)
+  }
+}

@@ -1,0 +1,32 @@
+// `fastify-seata migrate`: creates and updates the client's tables and triggers in the database of an application.
+import { checkDatabase } from '../client/at/migration.ts'
+import { OWN_TABLES } from '../client/databases/own-tables.ts'
+import { migrate, migrationSql } from '../client/instance/migrate.ts'
+import { type Format, formatOption, isPostgres, printFindings, scriptOf, withPool } from './common/app-database.ts'
+import type { Command, Context } from './common/command.ts'
+
+const HELP = `fastify-seata migrate URL [TABLE…]     creates and updates the tables and triggers of the client for Node.js
+
+Run it after your own migrations, as often as you like. URL is postgres://… or mysql://….
+Without names, all tables that can be undone get triggers.`
+
+type Flags = { print?: boolean; format?: Format; adaptTriggers?: boolean }
+
+export function defineMigrate(command: Command, { terminal }: Context): void {
+  command
+    .description(HELP)
+    .argument('<url>', 'the URL of the database')
+    .argument('[tables...]')
+    .option('--print', 'print the SQL, and change nothing')
+    .addOption(formatOption().implies({ print: true }))
+    .option('--adapt-triggers', 'also change your own triggers, so that they do not fire in a rollback')
+    .action((url: string, names: string[], { print, format, adaptTriggers }: Flags) =>
+      withPool(url, async (pool) => {
+        const options = { tables: names.length > 0 ? names : undefined, adaptTriggers }
+        if (print) return terminal.print(scriptOf(url, await migrationSql(pool, options), format))
+        await migrate(pool, options)
+        printFindings(terminal, await checkDatabase(pool))
+        if (!isPostgres(url)) terminal.print(`Tell your migration tool to ignore: ${OWN_TABLES.join(', ')}`)
+      })
+    )
+}

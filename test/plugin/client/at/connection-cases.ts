@@ -1,0 +1,230 @@
+// The connections of the client: how many it opens, when it holds one, and what it does when their login breaks.
+
+import { mock } from 'node:test'
+import mysql from 'mysql2/promise'
+import pg from 'pg'
+import { Fence } from '../../../../plugin/client/branches/fence/fence.ts'
+import { Database } from '../../../../plugin/client/databases/database.ts'
+import { Databases } from '../../../../plugin/client/databases/databases.ts'
+import { migrate } from '../../../../plugin/client/index.ts'
+import { BREAKS, brokenLogin, REFUSALS } from '../../../support/broken-login.ts'
+import { eventually, turns } from '../../../support/eventually.ts'
+import { startClient } from '../../../support/node-client.ts'
+import { countRoundTrips } from '../round-trips.ts'
+import { type AtDatabase, atTest } from './harness.ts'
+
+const EXTERNAL = { effects: 'external', nested: 'outside' } as const
+const END_LEASES = "UPDATE tcc_fence_log SET gmt_modified = gmt_modified - INTERVAL '1' HOUR"
+
+async function prepare(database: AtDatabase): Promise<void> {
+  await database.sql('CREATE TABLE entry (id INT PRIMARY KEY)')
+  await migrate(database.pool(1))
+}
+
+/** Resolves for all callers when the last has come. */
+function barrier(count: number): () => Promise<void> {
+  const all = Promise.withResolvers<void>()
+  return () => {
+    if (--count === 0) all.resolve()
+    return all.promise
+  }
+}
+
+atTest(
+  '30 payments and refunds run at once, steps may query, and a pool of 10 needs 15 connections',
+  async (t, database) => {
+    await prepare(database)
+    const plain = database.pool(10)
+    let connections = 0
+    plain.on(database.dialect === 'mysql' ? 'connection' : 'connect', () => connections++)
+    const { api } = await startClient(t, database.port, { pool: plain })
+    const pool = api.at(plain, { respectLocks: true })
+    const read = () => pool.query('SELECT * FROM entry')
+    const [charging, refunding] = [barrier(30), barrier(30)]
+    const refunds = new Set<unknown>()
+    const charge = api.step('charge', {
+      ...EXTERNAL,
+      keepResult: true,
+      run: (id: number) =>
+        charging()
+          .then(read)
+          .then(() => id),
+      compensate: (_, { result }) => refunding().then(() => refunds.add(result))
+    })
+    const local = api.step('local', { fence: pool, nested: 'outside', run: read, compensate: read })
+    const announce = api.afterCommit('announce', { run() {} })
+    await Promise.all(
+      Array.from({ length: 30 }, (_, id) =>
+        t.throwsAsync(
+          api.transaction({}, async () => {
+            await pool.query(`INSERT INTO entry VALUES (${id})`)
+            await charge(id)
+            await local()
+            await announce()
+            throw new Error('refused')
+          }),
+          { message: 'refused' }
+        )
+      )
+    )
+    await eventually(async () => (await database.undoLogs()) === 0, 'the rollbacks')
+    t.is(refunds.size, 30)
+    t.true(connections <= 15, `${connections} connections`)
+  }
+)
+
+atTest(
+  'a handler gets none of the settings of a rollback that had its connection',
+  async (t, database) => {
+    await prepare(database)
+    const { api, pool, plain, rollBack } = await database.service()
+    const SETTINGS =
+      'SELECT @@sql_mode, @@time_zone, @@foreign_key_checks, @@sql_select_limit, @@lock_wait_timeout, @seata_undoing'
+    let [seen, connections] = [[], 0]
+    const step = api.step('step', {
+      fence: pool,
+      run() {},
+      compensate: async (_, { client }) => ([seen] = await client.query(SETTINGS))
+    })
+    await rollBack(() =>
+      step()
+        .then(() => pool.query('INSERT INTO entry VALUES (1)'))
+        .then(() => plain.on('connection', () => connections++))
+    )
+    t.deepEqual([seen, connections], [await database.sql(SETTINGS), 0])
+  },
+  'mysql'
+)
+
+atTest('a lease keeps other processes from a running handler, until it is no longer renewed', async (t, database) => {
+  await prepare(database)
+  const databases = new Databases()
+  t.teardown(() => databases.close())
+  const [fence, other] = [1, 2].map(() => new Fence(databases.of(database.pool()))) as [Fence, Fence]
+  const branch = { xid: 'a:1:1', branchId: 1n, resourceId: 'charge' }
+  const never = () => t.fail()
+  const answers = async () => [
+    await other.finishExternal(branch, 'rollback', never),
+    await other.rollback(branch, never),
+    await other.commit(branch, never),
+    await other.cancel(branch, never, true)
+  ]
+  const isLeased = async () => (await other.commit(branch, never)) === 'again'
+  const timers = mock.method(globalThis, 'setInterval')
+  const prepared = fence.prepareExternal(branch, async (client: any) => {
+    timers.mock.restore()
+    const {
+      arguments: [renew],
+      result
+    } = timers.mock.calls.at(-1)! as any
+    t.deepEqual(await answers(), [false, 'again', 'again', 'again'])
+    clearInterval(result)
+    await database.sql(END_LEASES)
+    t.false(await isLeased())
+    renew()
+    await eventually(isLeased, 'the renewal')
+    await database.sql(END_LEASES)
+    t.true(
+      await other.finishExternal(branch, 'rollback', async () =>
+        t.deepEqual(await answers(), [false, 'again', 'again', 'again'])
+      )
+    )
+    await client.query('INSERT INTO entry VALUES (1)')
+  })
+  await t.throwsAsync(prepared, { code: 'SEATA_TRANSACTION_ENDED' })
+  t.deepEqual(await database.sql('SELECT * FROM entry'), [])
+})
+
+atTest('a refund that has overtaken its payment is repeated, without its work on the client', async (t, database) => {
+  await prepare(database)
+  const { api, pool, commit } = await database.service()
+  let refunds = 0
+  const charge = api.step('charge', {
+    ...EXTERNAL,
+    fence: pool,
+    // A process of 0.4.0 knows no leases.
+    run: () => database.sql('UPDATE tcc_fence_log SET status = 3, gmt_modified = gmt_create'),
+    compensate: (_, { client }) => client.query(`INSERT INTO entry VALUES (${++refunds})`)
+  })
+  await t.throwsAsync(commit(charge), { code: 'SEATA_TRANSACTION_ENDED' })
+  t.deepEqual([refunds, await database.sql('SELECT * FROM entry')], [1, []])
+})
+
+atTest('a statement that a failing step has not awaited is rolled back with it', async (t, database) => {
+  await prepare(database)
+  const { api, pool, commit } = await database.service({ size: 1 })
+  const step = api.step('step', {
+    ...EXTERNAL,
+    fence: pool,
+    run(_: undefined, { client }) {
+      void client.query(`INSERT INTO entry VALUES (${client.escape?.(1) ?? client.escapeLiteral('1')})`)
+      throw new Error('refused')
+    },
+    compensate() {}
+  })
+  await t.throwsAsync(
+    commit(() => step(undefined)),
+    { message: 'refused' }
+  )
+  await pool.query('SELECT 1')
+  t.deepEqual(await database.sql('SELECT * FROM entry'), [])
+})
+
+atTest("the client's own pools report a login that breaks at any step, and recover", async (t, { url, dialect }) => {
+  async function attempt(step: number, how: (typeof BREAKS)[number]): Promise<void> {
+    const address = new URL(url)
+    const way = await brokenLogin(t, Number(address.port), REFUSALS[dialect])
+    address.port = String(way.port)
+    const pool =
+      dialect === 'mysql'
+        ? mysql.createPool({ uri: address.href, connectTimeout: 500 })
+        : new pg.Pool({ connectionString: address.href, connectionTimeoutMillis: 500 })
+    const databases = new Databases()
+    const ask = () =>
+      databases
+        .of(pool)
+        .reserve.query('SELECT 1')
+        .then(
+          () => true,
+          () => false
+        )
+    way.fault = { step, how }
+    // The second caller waits for the connection of the first.
+    while (way.broken === 0) t.deepEqual(await Promise.all([ask(), ask()]), [false, false], `${how} at step ${step}`)
+    way.fault = null
+    await eventually(ask, `a login after ${how} at step ${step}`)
+    way.cut()
+    await databases.close()
+  }
+  await Promise.all(
+    (dialect === 'mysql' ? [0, 1, 2] : [0, 1]).flatMap((step) => BREAKS.map((how) => attempt(step, how)))
+  )
+})
+
+atTest('no periodic work starts again while its last round waits for the database', async (t, database) => {
+  await prepare(database)
+  const { api } = await startClient(t, database.port, { pool: database.pool() })
+  const timers = mock.method(globalThis, 'setInterval', () => ({ unref: () => ({}) }))
+  t.teardown(() => mock.restoreAll())
+  api.at(database.pool())
+  api.afterCommit('announce', { run() {} })
+  async function run(): Promise<void> {
+    const silence = Promise.withResolvers<never>()
+    const uses = mock.method(Database.prototype, 'withConnection', () => silence.promise)
+    for (const _ of [1, 2, 3]) {
+      for (const call of timers.mock.calls) (call.arguments as any)[0]()
+      await turns()
+    }
+    // The check of the schema, the outbox, the clean-up, and this step's lease.
+    t.is(uses.mock.callCount(), 4)
+    mock.restoreAll()
+    silence.reject(new Error('no answer'))
+  }
+  const step = api.step('step', { ...EXTERNAL, run, compensate() {} })
+  await api.transaction({}, () => step())
+})
+
+atTest('the round trips of a checkout', async (t, { url, dialect }) => {
+  const [step, message, key] = [5, 4, dialect === 'mysql' ? 12 : 8]
+  t.like(await countRoundTrips(t, url), { select: 3, step, message, key, plainSelect: 1 })
+})
