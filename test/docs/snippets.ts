@@ -37,6 +37,7 @@ export const TESTS_OF: Readonly<Record<string, readonly string[]>> = {
 export const ELSEWHERE: readonly (readonly [start: RegExp, test: string])[] = [
   [/^npm (ci|test)$/, '.ci/run'],
   [/^npm (pack|install --global)/, 'test/upgrade/package.upgrade.ts'],
+  [/^npm install \.\/fastify-seata-/, 'test/upgrade/package.upgrade.ts'],
   [/^cd examples\/first-transaction/, 'test/interop/example.ts'],
   [/^npx node examples\/cluster\//, 'test/kv/example-cluster.kv.ts'],
   [/^npx node examples\/automation\//, 'test/kv/automation-example.kv.ts'],

@@ -108,7 +108,6 @@ export class PhaseOne implements Branches {
     try {
       if (isFinal) {
         await this.#check(xid, joinKeys(lockKeys, locks.checked), 'a row that this change needs')
-        transactions.onWrite?.()
         return undefined
       }
       const changes = this.#encode(captured)

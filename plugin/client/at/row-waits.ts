@@ -1,5 +1,7 @@
 // Repeats work that has met a row of another global transaction. How long depends on what the caller holds meanwhile.
+
 import { setTimeout as sleep } from 'node:timers/promises'
+import { RecentMap } from '../../../tc-core/base/collections.ts'
 import { backoff } from '../../../tc-core/base/timing.ts'
 import { hasCode, type SeataError } from '../common/errors.ts'
 import type { ManagedTransaction } from '../transactions/transaction.ts'
@@ -27,6 +29,9 @@ export class RowWaits {
   /** How many more callers may wait long. The holder's rollback needs the rows of a waiter, so that one never may. */
   readonly #room: Record<Held, number>
 
+  /** When a short wait has last failed, by its row and holder. */
+  readonly #failedAt = new RecentMap<string, number>(MAX_WAITERS)
+
   constructor(settings: AtSettings, poolSize: number) {
     this.#settings = settings
     this.#room = { nothing: MAX_WAITERS, connection: Math.min(Math.floor(poolSize / 2), MAX_WAITERS), rows: 0 }
@@ -45,10 +50,19 @@ export class RowWaits {
         if (!mayPass(error) || transaction?.signal.aborted) throw error
         if (transaction && lockTimeout > 0 && this.#room[held] > 0 && this.#wanted.has(error))
           return this.#inQueue(error, held, (isFirst) => this.#wait(transaction, error, isFirst, work))
-        if (retries === lockRetries) throw error
+        if (this.#givesUp(error, retries === lockRetries)) throw error
         await sleep(lockRetryInterval)
       }
     }
+  }
+
+  /** Short waiters queue up in the database. If each took its full time, they would use up the pool. */
+  #givesUp(conflict: SeataError, isLastTry: boolean): boolean {
+    const key =
+      /lock on \[.* by xid \S+/.exec(conflict.message)?.[0] ?? this.#wanted.get(conflict)?.lockKeys.slice(0, 1_000)
+    if (key === undefined || this.#settings.lockTimeout === 0) return isLastTry
+    if (isLastTry) this.#failedAt.set(key, performance.now())
+    return isLastTry || performance.now() - (this.#failedAt.get(key) ?? -Infinity) < REPEAT_MS
   }
 
   async #inQueue<T>(conflict: SeataError, held: Held, wait: (isFirst: () => boolean) => Promise<T>): Promise<T> {

@@ -106,7 +106,10 @@ export class AtConnection {
 
   /** For a statement of the pool. Its transaction waits for it already, and the caller repeats it after a conflict. */
   runOnce(transaction: ManagedTransaction | undefined, sql: string, send: Send): Promise<unknown> {
-    return this.#runStep(transaction, sql, send, this.#kindOf(sql), false)
+    const kind = this.#kindOf(sql)
+    if (kind === 'begin' && transaction && isLockCheck(transaction))
+      return Promise.reject(unsupported('send BEGIN on a connection, and not on the pool'))
+    return this.#runStep(transaction, sql, send, kind, false)
   }
 
   #runStep(
@@ -161,6 +164,7 @@ export class AtConnection {
       this.#notePlain(kindsOf(sql, this.#dialect))
       return send()
     }
+    if (isLockCheck(transaction)) this.#branches.noteOutside(sql)
     if (kind === 'rollback') return this.#rollback()
     if (kind === 'setting') return send()
     if (kind === 'unsupported' || kind === 'prepare' || (owner && kind === 'begin'))

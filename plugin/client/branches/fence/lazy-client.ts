@@ -30,7 +30,9 @@ export function lazyClient(sample: object, connect: () => Promise<object>): obje
 
   const standIn: object = new Proxy(Object.create(Object.getPrototypeOf(sample)), {
     has: (_, name) => name in sample,
-    get(_, name) {
+    get(assigned, name) {
+      // ORMs mark their connections.
+      if (Object.hasOwn(assigned, name)) return assigned[name]
       const value = Reflect.get(connected ?? sample, name)
       if (name === 'connection' && value && !connected)
         return lazyClient(value, async () => Reflect.get(await connect(), name))

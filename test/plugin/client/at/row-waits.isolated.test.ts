@@ -8,10 +8,15 @@ import { SeataError } from '../../../../plugin/client/common/errors.ts'
 let now = 0
 mock.method(performance, 'now', () => now)
 
-function wait(waits: RowWaits, transaction: object, attempt: () => number): Promise<unknown> {
+function wait(
+  waits: RowWaits,
+  transaction: object,
+  attempt: () => number,
+  held: 'nothing' | 'rows' = 'nothing'
+): Promise<unknown> {
   const scope = { xid: 'a:1:5', timeLeft: Infinity, signal: {}, ...transaction } as never
   return waits
-    .retry(scope, 'nothing', async () => {
+    .retry(scope, held, async () => {
       const conflict = new SeataError(
         'SEATA_LOCK_CONFLICT',
         `Global lock on [stock:1] is holding by xid a:1:${attempt()} branchId 1`
@@ -53,4 +58,11 @@ test.serial('a caller beyond the limit does not wait, and a rollback ends all wa
   t.is(await Promise.race(all), MAX_WAITERS)
   signal.aborted = true
   await Promise.all(all)
+})
+
+test.serial('after a short wait has failed, the next for that holder fails at once', async (t) => {
+  const waits = new RowWaits(readAtOptions({ lockTimeout: 1000, lockRetries: 1 }), 10)
+  const attempts: number[] = []
+  for (const holder of [3, 3, 4]) await wait(waits, {}, () => attempts.push(holder) && holder, 'rows')
+  t.deepEqual(attempts, [3, 3, 3, 4, 4])
 })

@@ -5,7 +5,7 @@ import { eventually, PATIENCE_MS } from '../../../support/eventually.ts'
 import { startClient } from '../../../support/node-client.ts'
 import { freePort } from '../../../support/ports.ts'
 import { createService } from '../routes/service.ts'
-import { type AtDatabase, atTest, type Service } from './harness.ts'
+import { type AtDatabase, atTest, longAtTest, type Service } from './harness.ts'
 
 const CONFLICT = { code: 'SEATA_LOCK_CONFLICT' }
 const STOCK = 'CREATE TABLE stock (id INT PRIMARY KEY, free INT); INSERT INTO stock VALUES (1, 10), (2, 10)'
@@ -131,6 +131,7 @@ atTest('with respectLocks, no kind of write gets past an undecided row', async (
     await holder.pool.query(add(1, -1))
     for (const write of writes) await t.throwsAsync(write, CONFLICT, String(write))
     await writer.pool.query(add(2, 5))
+    await t.throwsAsync(writer.pool.query('BEGIN'), { code: 'SEATA_STATEMENT_UNSUPPORTED' })
   })
   for (const write of writes) await write()
   t.deepEqual(
@@ -242,6 +243,28 @@ atTest('buyers and a restock wait for a row, and leave the pool to others', asyn
     [2, 9]
   ])
 })
+
+longAtTest(
+  'of two transactions that wait for each other, one commits',
+  async (t, database) => {
+    await database.migrate(STOCK)
+    const services = [await database.service(), await database.service()]
+    const taken = services.map(() => Promise.withResolvers<void>())
+    const outcomes = services.map(({ commit, pool }, i) =>
+      commit(async () => {
+        await pool.query(add(1 + i, -1))
+        taken[i]!.resolve()
+        await taken[1 - i]!.promise
+        await pool.query(add(2 - i, -1))
+      }).then(
+        () => 'committed',
+        ({ code }) => code
+      )
+    )
+    t.deepEqual((await Promise.all(outcomes)).sort(), [CONFLICT.code, 'committed'])
+  },
+  'postgres'
+)
 
 async function appOn(t: ExecutionContext, database: AtDatabase) {
   const { app } = await createService(t, `127.0.0.1:${database.port}`)

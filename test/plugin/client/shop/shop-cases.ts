@@ -1,8 +1,10 @@
 // The app of docs/node-checkout.md, as it is printed, in a busy hour with a deployment.
+
 import { exec } from 'node:child_process'
 import { symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import type { ExecutionContext } from 'ava'
 import { blocksOf, commandsOf, ROOT } from '../../../docs/markdown.ts'
 import { runCommand } from '../../../support/command.ts'
 import { runSql } from '../../../support/databases.ts'
@@ -10,7 +12,7 @@ import { temporaryDirectory } from '../../../support/directory.ts'
 import { eventually, realSleep } from '../../../support/eventually.ts'
 import { NodeProgram } from '../../../support/processes.ts'
 import { random } from '../../../tc-core/core/random.ts'
-import { atTest } from '../at/harness.ts'
+import { type AtDatabase, atTest, longAtTest } from '../at/harness.ts'
 import { startBalancer, startProvider } from './surroundings.ts'
 
 const PAGE = 'docs/node-checkout.md'
@@ -19,146 +21,142 @@ const ITEMS = ['tea', ...Array.from({ length: 24 }, (_, i) => `item${i}`)]
 const STOCK = 10_000
 const SERVICES = ['stock', 'orders'] as const
 
-atTest(
-  '50 buyers use the checkout of the manual while all its replicas are replaced',
-  async (t, { url, sql, dialect }) => {
-    const urls = { orders: url, stock: `${url}_stock` }
-    const [stockTable, ordersTable] = blocksOf(PAGE, 'sql')[0]!.split('\n')
-    await sql(`CREATE DATABASE ${urls.stock.split('/').at(-1)}`)
-    await sql(ordersTable!)
-    await runSql(
-      urls.stock,
-      `${stockTable} INSERT INTO stock VALUES ${ITEMS.map((item, i) => `('${item}', ${STOCK}, ${i + 1})`)}`
-    )
+async function busyHour(t: ExecutionContext, { url, sql, dialect }: AtDatabase): Promise<void> {
+  const urls = { orders: url, stock: `${url}_stock` }
+  const [stockTable, ordersTable] = blocksOf(PAGE, 'sql')[0]!.split('\n')
+  await sql(`CREATE DATABASE ${urls.stock.split('/').at(-1)}`)
+  await sql(ordersTable!)
+  await runSql(
+    urls.stock,
+    `${stockTable} INSERT INTO stock VALUES ${ITEMS.map((item, i) => `('${item}', ${STOCK}, ${i + 1})`)}`
+  )
 
-    const balancers = { stock: await startBalancer(t), orders: await startBalancer(t) }
-    const unexpected: string[] = []
-    let repeats = 0
-    /** Repeats a request only if the answer asks for that. */
-    async function post(address: string, body: object, own: object = {}): Promise<any> {
-      for (;;) {
-        const response = await fetch(address, {
-          method: 'POST',
-          body: JSON.stringify(body),
-          headers: { 'content-type': 'application/json', ...own }
-        })
-        const text = await response.text()
-        if (response.ok || response.status === 402) return JSON.parse(text || '{}')
-        if (!response.headers.has('retry-after')) return unexpected.push(`${address}: ${response.status} ${text}`)
-        repeats++
-        await realSleep(1000 * Number(response.headers.get('retry-after')))
-      }
+  const balancers = { stock: await startBalancer(t), orders: await startBalancer(t) }
+  const unexpected: string[] = []
+  let repeats = 0
+  /** Repeats a request only if the answer asks for that. */
+  async function post(address: string, body: object, own: object = {}): Promise<any> {
+    for (;;) {
+      const response = await fetch(address, {
+        method: 'POST',
+        body: JSON.stringify(body),
+        headers: { 'content-type': 'application/json', ...own }
+      })
+      const text = await response.text()
+      if (response.ok || response.status === 402) return JSON.parse(text || '{}')
+      if (!response.headers.has('retry-after')) return unexpected.push(`${address}: ${response.status} ${text}`)
+      repeats++
+      await realSleep(1000 * Number(response.headers.get('retry-after')))
     }
-    const webhooks: Promise<unknown>[] = []
-    const provider = await startProvider(t, (id) =>
-      webhooks.push(post(`${balancers.orders.origin}/webhook`, { id, receipt: id }))
-    )
-
-    const cwd = temporaryDirectory(t)
-    symlinkSync(join(ROOT, 'node_modules'), join(cwd, 'node_modules'))
-    writeFileSync(join(cwd, 'package.json'), '{ "type": "module" }')
-    writeFileSync(join(cwd, 'providers.js'), provider.module)
-    for (const code of blocksOf(PAGE, 'js').slice(0, dialect === 'mysql' ? undefined : -1))
-      writeFileSync(join(cwd, /\w+\.js/.exec(code)![0]), code)
-    const commands = commandsOf(PAGE).map((line) =>
-      line
-        .replaceAll('$STOCK_DATABASE', urls.stock)
-        .replaceAll('$ORDERS_DATABASE', urls.orders)
-        .replace('http://127.0.0.1:3001', balancers.stock.origin)
-        .replace('127.0.0.1:3000', balancers.orders.origin)
-        .replace(/PORT=\d+/, 'PORT=0')
-    )
-
-    async function migrate(): Promise<void> {
-      for (const line of commands.filter((line) => line.startsWith('npx ')))
-        t.true((await runCommand(line.split(' ').slice(2))).includes('1 of 1 tables are ready'))
-    }
-    const programs: NodeProgram[] = []
-    /** Resolves with a function that stops the replica. */
-    async function start(service: (typeof SERVICES)[number]): Promise<() => Promise<void>> {
-      const variables = commands
-        .find((line) => line.endsWith(`${service}.js`))!
-        .split(' ')
-        .slice(0, -2)
-      const env = { SERVICE_TOKEN: 'secret', ...Object.fromEntries(variables.map((word) => word.split('='))) }
-      const program = new NodeProgram(
-        t,
-        ['--import', join(ROOT, 'test/docs/from-source.ts'), `${service}.js`],
-        env,
-        cwd
-      )
-      programs.push(program)
-      const replica = { origin: (await program.line(/Server listening at (http:[^"]+)"/))[1]!, sent: 0 }
-      const { replicas } = balancers[service]
-      replicas.push(replica)
-      return async () => {
-        replicas.splice(replicas.indexOf(replica), 1)
-        await eventually(
-          () => program.stdout.split('"incoming request"').length > replica.sent,
-          'the arrival of its requests'
-        )
-        t.is((await program.kill('SIGTERM')).code, 0, program.stderr)
-      }
-    }
-    await migrate()
-    const rounds = []
-    for (const _ of [1, 2]) rounds.push(await Promise.all(SERVICES.map(start)))
-    t.is((await promisify(exec)(commands.at(-1)!)).stdout, blocksOf(PAGE, 'json')[0]!.trim())
-
-    const { below, pick } = random(1)
-    const confirmed: string[] = []
-    const restocked: string[] = []
-    let isDeployed = false
-    async function buy(customer: number): Promise<void> {
-      for (let key = 0; !isDeployed; key++) {
-        const [item, card] = [pick(ITEMS), `${below(4) === 0 ? 'expired' : 'valid'} ${pick([0, 100, 500, 2000])}`]
-        const { id } = await post(
-          `${balancers.orders.origin}/orders`,
-          { item, card },
-          { customer, 'idempotency-key': key }
-        )
-        if (id) confirmed.push(id)
-        if (below(5) === 0)
-          await post(`${balancers.stock.origin}/restock/${item}`, { count: 1 }).then(() => restocked.push(item))
-      }
-    }
-    const buyers = Promise.all(Array.from({ length: BUYERS }, (_, customer) => buy(customer)))
-    try {
-      await eventually(() => confirmed.length >= 10, 'the first orders')
-      await migrate()
-      for (const stops of rounds) await Promise.all(SERVICES.map((service, i) => start(service).then(stops[i])))
-    } finally {
-      isDeployed = true
-      await buyers
-      await Promise.all(webhooks)
-    }
-    t.log(
-      `${confirmed.length} orders of ${webhooks.length} payments, ${restocked.length} restocks, ${repeats} repeated requests`
-    )
-    t.deepEqual(unexpected, [])
-    for (const one of Object.values(urls))
-      await eventually(
-        async () => (await runSql(one, 'SELECT xid FROM undo_log WHERE log_status = 0')).length === 0,
-        'phase two'
-      )
-    await eventually(() => provider.mails.size >= confirmed.length, 'the mails')
-
-    const orders = await sql('SELECT * FROM orders')
-    const money = (rows: Iterable<any>) => Array.from(rows, ({ id, price }) => `${id} ${price}`).sort()
-    t.deepEqual(money(provider.charges.values()), money(orders))
-    for (const ids of [orders.map(({ id }) => id), orders.map(({ receipt }) => receipt), [...provider.mails.values()]])
-      t.deepEqual(ids.sort(), confirmed.sort())
-    for (const { item, free } of await runSql(urls.stock, 'SELECT * FROM stock'))
-      t.is(
-        free,
-        STOCK + restocked.filter((one) => one === item).length - orders.filter((one) => one.item === item).length,
-        item
-      )
-    t.deepEqual(
-      programs.flatMap(
-        ({ stdout }) => stdout.match(/^.*(needs a person|needs an operator|another writer|"statusCode":500).*$/gm) ?? []
-      ),
-      []
-    )
   }
-)
+  const webhooks: Promise<unknown>[] = []
+  const provider = await startProvider(t, (id) =>
+    webhooks.push(post(`${balancers.orders.origin}/webhook`, { id, receipt: id }))
+  )
+
+  const cwd = temporaryDirectory(t)
+  symlinkSync(join(ROOT, 'node_modules'), join(cwd, 'node_modules'))
+  writeFileSync(join(cwd, 'package.json'), '{ "type": "module" }')
+  writeFileSync(join(cwd, 'providers.js'), provider.module)
+  for (const code of blocksOf(PAGE, 'js').slice(0, dialect === 'mysql' ? undefined : -1))
+    writeFileSync(join(cwd, /\w+\.js/.exec(code)![0]), code)
+  const commands = commandsOf(PAGE).map((line) =>
+    line
+      .replaceAll('$STOCK_DATABASE', urls.stock)
+      .replaceAll('$ORDERS_DATABASE', urls.orders)
+      .replace('http://127.0.0.1:3001', balancers.stock.origin)
+      .replace('127.0.0.1:3000', balancers.orders.origin)
+      .replace(/PORT=\d+/, 'PORT=0')
+  )
+
+  async function migrate(): Promise<void> {
+    for (const line of commands.filter((line) => line.startsWith('npx ')))
+      t.true((await runCommand(line.split(' ').slice(2))).includes('1 of 1 tables are ready'))
+  }
+  const programs: NodeProgram[] = []
+  /** Resolves with a function that stops the replica. */
+  async function start(service: (typeof SERVICES)[number]): Promise<() => Promise<void>> {
+    const variables = commands
+      .find((line) => line.endsWith(`${service}.js`))!
+      .split(' ')
+      .slice(0, -2)
+    const env = { SERVICE_TOKEN: 'secret', ...Object.fromEntries(variables.map((word) => word.split('='))) }
+    const program = new NodeProgram(t, ['--import', join(ROOT, 'test/docs/from-source.ts'), `${service}.js`], env, cwd)
+    programs.push(program)
+    const replica = { origin: (await program.line(/Server listening at (http:[^"]+)"/))[1]!, sent: 0 }
+    const { replicas } = balancers[service]
+    replicas.push(replica)
+    return async () => {
+      replicas.splice(replicas.indexOf(replica), 1)
+      await eventually(
+        () => program.stdout.split('"incoming request"').length > replica.sent,
+        'the arrival of its requests'
+      )
+      t.is((await program.kill('SIGTERM')).code, 0, program.stderr)
+    }
+  }
+  await migrate()
+  const rounds = []
+  for (const _ of [1, 2]) rounds.push(await Promise.all(SERVICES.map(start)))
+  t.is((await promisify(exec)(commands.at(-1)!)).stdout, blocksOf(PAGE, 'json')[0]!.trim())
+
+  const { below, pick } = random(1)
+  const confirmed: string[] = []
+  const restocked: string[] = []
+  let isDeployed = false
+  async function buy(customer: number): Promise<void> {
+    for (let key = 0; !isDeployed; key++) {
+      const [item, card] = [pick(ITEMS), `${below(4) === 0 ? 'expired' : 'valid'} ${pick([0, 100, 500, 2000])}`]
+      const { id } = await post(
+        `${balancers.orders.origin}/orders`,
+        { item, card },
+        { customer, 'idempotency-key': key }
+      )
+      if (id) confirmed.push(id)
+      if (below(5) === 0)
+        await post(`${balancers.stock.origin}/restock/${item}`, { count: 1 }).then(() => restocked.push(item))
+    }
+  }
+  const buyers = Promise.all(Array.from({ length: BUYERS }, (_, customer) => buy(customer)))
+  try {
+    await eventually(() => confirmed.length >= 10, 'the first orders')
+    await migrate()
+    for (const stops of rounds) await Promise.all(SERVICES.map((service, i) => start(service).then(stops[i])))
+  } finally {
+    isDeployed = true
+    await buyers
+    await Promise.all(webhooks)
+  }
+  t.log(
+    `${confirmed.length} orders of ${webhooks.length} payments, ${restocked.length} restocks, ${repeats} repeated requests`
+  )
+  t.deepEqual(unexpected, [])
+  for (const one of Object.values(urls))
+    await eventually(
+      async () => (await runSql(one, 'SELECT xid FROM undo_log WHERE log_status = 0')).length === 0,
+      'phase two'
+    )
+  await eventually(() => provider.mails.size >= confirmed.length, 'the mails')
+
+  const orders = await sql('SELECT * FROM orders')
+  const money = (rows: Iterable<any>) => Array.from(rows, ({ id, price }) => `${id} ${price}`).sort()
+  t.deepEqual(money(provider.charges.values()), money(orders))
+  for (const ids of [orders.map(({ id }) => id), orders.map(({ receipt }) => receipt), [...provider.mails.values()]])
+    t.deepEqual(ids.sort(), confirmed.sort())
+  for (const { item, free } of await runSql(urls.stock, 'SELECT * FROM stock'))
+    t.is(
+      free,
+      STOCK + restocked.filter((one) => one === item).length - orders.filter((one) => one.item === item).length,
+      item
+    )
+  t.deepEqual(
+    programs.flatMap(
+      ({ stdout }) => stdout.match(/^.*(needs a person|needs an operator|another writer|"statusCode":500).*$/gm) ?? []
+    ),
+    []
+  )
+}
+
+const TITLE = '50 buyers use the checkout of the manual while all its replicas are replaced'
+atTest(TITLE, busyHour, 'postgres')
+longAtTest(TITLE, busyHour, 'mysql')

@@ -1,0 +1,113 @@
+// Replicas of 0.4.0 and of this version serve one database that 0.4.0 has prepared, and meet in single branches.
+import { join } from 'node:path'
+import type { ExecutionContext } from 'ava'
+import type { Branch, Resource } from '../../plugin/client/connection/resource.ts'
+import { migrate } from '../../plugin/client/index.ts'
+import * as ours from '../../plugin/client/instance/client.ts'
+import { type AtDatabase, atTest } from '../plugin/client/at/harness.ts'
+import { eventually, PATIENCE_MS } from '../support/eventually.ts'
+import { silentLog } from '../support/log.ts'
+import { checkout } from './released.ts'
+
+const released = join(checkout('7acf17e'), 'plugin/client')
+const theirs: typeof ours = await import(join(released, 'instance/client.ts'))
+const { atSql, tablesSql } = await import(join(released, 'index.ts'))
+
+/** The test itself chooses which replica gets phase two. */
+async function startReplicas(t: ExecutionContext, database: AtDatabase, pay = async () => {}) {
+  const plain = database.pool()
+  await database.sql(
+    'CREATE TABLE wallet (id INT PRIMARY KEY, balance INT, version INT); INSERT INTO wallet VALUES (1, 100, 1)'
+  )
+  for (const sql of [...tablesSql(database.dialect), ...(await atSql(plain))]) await plain.query(sql)
+  const events: string[] = []
+  const branches: Branch[] = []
+  async function start({ openClient }: typeof ours) {
+    const client = openClient({
+      applicationId: 'shop',
+      servers: [`127.0.0.1:${database.port}`],
+      logger: silentLog,
+      connectTimeout: PATIENCE_MS
+    })
+    t.teardown(client.close)
+    const { api, resources, actions, transactions } = client
+    const { declare, register } = resources
+    const declared = new Map<string, Resource>()
+    resources.declare = (resource) => {
+      declared.set(resource.id, resource)
+      declare.call(resources, resource)
+    }
+    resources.register = async (branch) => {
+      const branchId = await register.call(resources, branch)
+      branches.push({ ...(branch as Branch), branchId })
+      return branchId
+    }
+    const replica = {
+      pool: api.at(plain),
+      keys: actions.requestKeys(plain),
+      announce: api.afterCommit('announce', { outbox: plain, run: () => events.push('mail') }),
+      charge: api.step('charge', {
+        fence: plain,
+        effects: 'external',
+        nested: 'outside',
+        keepResult: true,
+        run: () => pay().then(() => events.push('charge') && 'receipt'),
+        compensate: (_, { result }) => events.push(`refund ${result}`)
+      }),
+      open: async (work: () => unknown) => api.join(await transactions.requests.begin('order', 600_000), work),
+      async finishLast(decision: 'commit' | 'rollback') {
+        const branch = branches.pop()!
+        t.is(await declared.get(branch.resourceId)![decision](branch, ''), 'done')
+      }
+    }
+    await client.start()
+    return replica
+  }
+  return { old: await start(theirs), current: await start(ours), events, branches }
+}
+
+atTest('each version ends the steps, messages and keys of the other, before and after migrate', async (t, database) => {
+  const { old, current, events, branches } = await startReplicas(t, database)
+  let count = 0
+  for (const [first, second] of [
+    [old, current],
+    [current, old],
+    [old, current]
+  ] as const) {
+    for (const decision of ['commit', 'rollback'] as const) {
+      const id = String(++count)
+      await first.open(async () => {
+        await first.keys.claim({ id, fingerprint: 'f', retention: 3_600_000 })
+        await first.pool.query(`INSERT INTO wallet VALUES (-${id}, 0, 1)`)
+        await first.charge()
+        await first.announce()
+      })
+      if (count === 4) await migrate(database.pool())
+      while (branches.length > 0) await second.finishLast(decision)
+      await eventually(() => events.length === 2, 'the mail')
+      const seen = [
+        events.splice(0)[1],
+        (await first.keys.find(id))?.isCommitted,
+        (await database.sql(`SELECT id FROM wallet WHERE id = -${id}`)).length
+      ]
+      t.deepEqual(seen, decision === 'commit' ? ['mail', true, 1] : ['refund receipt', undefined, 0])
+    }
+  }
+})
+
+atTest('0.4.0 undoes an earlier branch after this version has raised the version of its row', async (t, database) => {
+  const { old, current } = await startReplicas(t, database)
+  const add = () => old.pool.query('UPDATE wallet SET balance = balance + 5, version = version + 1')
+  await old.open(() => add().then(add))
+  for (const replica of [current, old]) await replica.finishLast('rollback')
+  t.deepEqual(await database.sql('SELECT balance FROM wallet'), [{ balance: 100 }])
+})
+
+atTest('a payment is refunded although 0.4.0 has ignored its lease', async (t, database) => {
+  const { old, current, events } = await startReplicas(t, database, (): Promise<void> => old.finishLast('rollback'))
+  await t.throwsAsync(
+    current.open(() => current.charge()),
+    { code: 'SEATA_TRANSACTION_ENDED' }
+  )
+  t.deepEqual(events, ['refund undefined', 'charge', 'refund receipt'])
+})
