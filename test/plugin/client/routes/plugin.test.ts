@@ -101,14 +101,17 @@ test('the handler does not run for a caller that hung up before the begin', asyn
   await app.close()
 })
 
-test('a route without a transaction has one hook, and sees no XID', async (t) => {
+test('a route without a transaction runs one hook unless it fails, and sees no XID', async (t) => {
   const { app } = await createService(t, server(), { trust: () => t.fail('trust was asked') })
   app.get('/', { config: { transaction: false } }, async (request) => [
     xidsIn(request.headers),
     request.transaction ?? null
   ])
   t.deepEqual((await app.inject({ url: '/', headers: { TX_XID: XID, 'Seata-Xid': XID } })).json(), [[], null])
-  t.deepEqual(app.printRoutes({ method: 'GET', includeHooks: true }).match(/\((on|pre)\w+\)/g), ['(onRequest)'])
+  t.deepEqual(app.printRoutes({ method: 'GET', includeHooks: true }).match(/\((on|pre)\w+\)/g), [
+    '(onRequest)',
+    '(onError)'
+  ])
 })
 
 test('no route sees an XID, also outside the scope of the plugin', async (t) => {
