@@ -1,6 +1,6 @@
 // Reports whether a store is safe for the log: each promise that it has to keep, and how fast it is.
 import { KvCheck, type Opener, openerOf, type Rate } from '../../tc-core/storage/kv-check.ts'
-import { folderOf, isManagedEtcd, urlsOf } from '../config/options/values.ts'
+import { folderOf, isManagedEtcd, storeOf, urlsOf } from '../config/options/values.ts'
 import { servingUrl } from '../managed-etcd/folder-store.ts'
 
 const MEASURE_MS = 2000
@@ -16,7 +16,7 @@ const MEMORY = `This store keeps nothing: every transaction is lost when the pro
 /** Checks each store that the arguments name. */
 export async function checkStores(args: readonly string[], out: (line: string) => void): Promise<boolean> {
   let isSafe = true
-  for (const given of args.flatMap(urlsOf)) {
+  for (const given of args.flatMap(urlsOf).map(storeOf)) {
     const url = isManagedEtcd(given) ? await servingUrl(folderOf(given)!) : given
     isSafe = (await kvCheck(url, out)) && isSafe
   }

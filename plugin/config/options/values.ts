@@ -108,7 +108,7 @@ const PARSERS: Readonly<Record<Holds, (text: string) => string>> = {
   'secret-url': (text: string) => text
 }
 
-function storeOf(text: string): string {
+export function storeOf(text: string): string {
   if (/^(~|\.{1,2})?(\/|$)/.test(text)) return storeOf(`sqlite:${text}`)
   if (/^:?memory:?\/*$/i.test(text)) return 'memory:'
   const [, scheme = '', rest = ''] = /^([a-z]+)(?::(.*))?$/is.exec(text) ?? []

@@ -39,6 +39,15 @@ const MODES: Readonly<Record<TlsMode, readonly string[]>> = {
   'verify-full': ['verifyfull', 'verifyidentity', 'strict', 'true', '1', '{rejectunauthorized:true}']
 }
 const FILES = { ca: ['ca', 'sslca', 'sslrootcert'], cert: ['cert', 'sslcert'], key: ['key', 'sslkey'] }
+/** Those of JDBC drivers that change the mode, or choose what Node.js negotiates by itself. */
+const JDBC_NAMES = [
+  'requiressl',
+  'verifyservercertificate',
+  'trustservercertificate',
+  'sslfactory',
+  'enabledtlsprotocols',
+  'tlsversions'
+]
 /** Parameters whose defaults libpq takes from variables, such as PGSSLMODE. */
 const PG_VARIABLES = ['sslmode', 'sslrootcert', 'sslcert', 'sslkey']
 
@@ -53,7 +62,7 @@ export function parseSqlUrl(url: string, defaultPort: number, env = process.env)
   if (database === '') throw new Error('the URL must name a database: USER:PASSWORD@HOST:PORT/DATABASE')
   const given = new Map([...new URLSearchParams(query)].map(([name, value]) => [plain(name), value]))
   const first = (...names: string[]) => names.map((name) => given.get(name)).find((value) => value !== undefined)
-  const known = [...MODE_NAMES, ...Object.values(FILES).flat()]
+  const known = [...MODE_NAMES, ...JDBC_NAMES, ...Object.values(FILES).flat()]
   const unknown = [...given.keys()].find((name) => /ssl|tls|certificate/.test(name) && !known.includes(name))
   if (unknown) throw new Error(`the parameter ${unknown} is not supported: use sslmode, ca, cert and key`)
   if (scheme!.startsWith('postgres'))
@@ -61,7 +70,7 @@ export function parseSqlUrl(url: string, defaultPort: number, env = process.env)
       const value = names.map((name) => PG_VARIABLES.includes(name) && env[`PG${name.toUpperCase()}`]).find(Boolean)
       if (value && first(...names) === undefined) given.set(names[0]!, value)
     }
-  const mode = modeOf(first(...MODE_NAMES), first(...FILES.ca) !== undefined)
+  const mode = modeOf(writtenMode(scheme!, given), first(...FILES.ca) !== undefined)
   const reads = first('reads') ?? 'stale'
   if (reads !== 'stale' && reads !== 'linearizable') throw new Error('reads must be stale or linearizable')
   const files = new URLSearchParams()
@@ -71,9 +80,11 @@ export function parseSqlUrl(url: string, defaultPort: number, env = process.env)
   }
   const [user = '', ...password] = login.split(':')
   const places = first('socket', 'socketpath', 'host') ?? decoded(hosts)
+  // The name of PostgreSQL's socket contains the port.
+  const ownPort = first('host') === undefined ? undefined : /:(\d+)$/.exec(hosts)?.[1]
   return {
     shown: `${scheme}://${hosts}/${database}`,
-    servers: places.split(',').map((place) => serverOf(place, first('port') ?? String(defaultPort))),
+    servers: places.split(',').map((place) => serverOf(place, first('port') ?? ownPort ?? String(defaultPort))),
     user: first('user') ?? decoded(user),
     password: first('password') ?? decoded(password.join(':')),
     database: decoded(database),
@@ -83,6 +94,22 @@ export function parseSqlUrl(url: string, defaultPort: number, env = process.env)
     options: first('options') ?? '',
     linearizableReads: reads === 'linearizable'
   }
+}
+
+/** JDBC's parameters, such as useSSL, requireSSL and verifyServerCertificate, mean what they do in its drivers. */
+function writtenMode(scheme: string, given: ReadonlyMap<string, string>): string | undefined {
+  const name = MODE_NAMES.find((name) => given.has(name))
+  const written = name && given.get(name)
+  const isOn = (name: string) => /^(true|yes|1)$/i.test(given.get(name) ?? '')
+  const factory = given.get('sslfactory')
+  if (factory && !/^org\.postgresql\.ssl\.(NonValidating|LibPQ|DefaultJavaSSL)Factory$/.test(factory))
+    throw new Error('this sslfactory is not supported: use sslmode, ca, cert and key')
+  if (name !== undefined && !isOn(name)) return written
+  if (name && (isOn('trustservercertificate') || factory?.includes('NonValidating'))) return 'require'
+  if (scheme !== 'mysql' || (name ?? 'usessl') !== 'usessl')
+    return written ?? (isOn('requiressl') ? 'require' : undefined)
+  if (isOn('verifyservercertificate')) return 'verify-ca'
+  return isOn('requiressl') ? 'require' : name && 'prefer'
 }
 
 function modeOf(written: string | undefined, hasCa: boolean): TlsMode {

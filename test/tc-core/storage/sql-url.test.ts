@@ -42,6 +42,12 @@ test('each spelling of TLS has its mode', (t) => {
     'sslMode=VERIFY_IDENTITY': 'verify-full',
     'ssl={"rejectUnauthorized":true}': 'verify-full',
     'sslrootcert=system': 'verify-full',
+    'useSSL=true': 'prefer',
+    'useSSL=true&requireSSL=true&verifyServerCertificate=false&enabledTLSProtocols=TLSv1.2': 'require',
+    'useSSL=true&verifyServerCertificate=true': 'verify-ca',
+    'requireSSL=true': 'require',
+    'sslMode=VERIFY_IDENTITY&useSSL=true&verifyServerCertificate=false': 'verify-full',
+    'useSSL=false&verifyServerCertificate=true': 'disable',
     'useSSL=false': 'disable'
   }
   for (const [query, tlsMode] of Object.entries(modes)) t.like(read(`mysql://me@db/app?${query}`), { tlsMode }, query)
@@ -64,8 +70,21 @@ test('mistakes are named without the password', async (t) => {
     'db:99999/a': /HOST:PORT/,
     'db/a?sslmode=yes': /one of/,
     'db/a?sslmod=require': /sslmod is not/,
+    'db/a?sslfactory=com.example.Pinned': /sslfactory/,
     'db/a?reads=x': /stale/
   }
   for (const [rest, message] of Object.entries(mistakes))
     t.notRegex((await t.throwsAsync(openStorage(`mysql://me:hunter2@${rest}`), { message })).message, /hunter2/)
+})
+
+test('the drivers of MariaDB and PostgreSQL check the certificate unless they are told not to', (t) => {
+  t.is(read('jdbc:mariadb://db/a?useSsl=true').tlsMode, 'verify-full')
+  t.is(read('jdbc:mariadb://db/a?useSsl=true&trustServerCertificate=true').tlsMode, 'require')
+  t.is(read('jdbc:postgresql://db/a?ssl=true').tlsMode, 'verify-full')
+  t.is(read('jdbc:postgresql://db/a?ssl=true&sslfactory=org.postgresql.ssl.NonValidatingFactory').tlsMode, 'require')
+})
+
+test('the port of a URL also counts for the folder of a socket', (t) => {
+  for (const rest of ['localhost:5433/a?host=/run/pg', ':5433/a?host=/run/pg', 'db:2/a?host=/run/pg&port=5433'])
+    t.deepEqual(read(`postgres://me@${rest}`).servers, [{ host: '/run/pg', port: 5433 }], rest)
 })
