@@ -16,9 +16,10 @@ import type { Family } from '../tc-core/telemetry/metrics.ts'
 import { NO_TRACING, type Tracing } from '../tc-core/telemetry/tracing.ts'
 import type { Failure } from '../tc-core/wire/failure.ts'
 import { TELL_COMMITTED } from '../tc-core/wire/messages/codes.ts'
-import { BranchRegister, GlobalStatus, isBadBody, writeBody } from '../tc-core/wire/messages/index.ts'
+import { BranchRegister, GlobalRollback, GlobalStatus, isBadBody, writeBody } from '../tc-core/wire/messages/index.ts'
 import { type Admission, foreignResource, type Overload } from './clients/admission.ts'
 import type { ClientSession } from './clients/client-session.ts'
+import { Door } from './clients/door.ts'
 import { Drain } from './clients/drain.ts'
 import { unregisteredResource } from './clients/go-client.ts'
 import { failedBody, Intake, type IntakeTarget } from './clients/intake.ts'
@@ -28,10 +29,10 @@ import { OverloadGuard } from './clients/overload.ts'
 import type { Pending } from './clients/pending.ts'
 import { RmCalls } from './clients/rm-calls.ts'
 import { forwardStrayAnswer } from './clients/stray-answers.ts'
-import { treatmentOf } from './clients/treatment.ts'
+import { isDecision, treatmentOf } from './clients/treatment.ts'
 import { type BeginContext, Begins, NO_FRAGMENT } from './routing/begins.ts'
 import { Park } from './routing/park.ts'
-import { afterRefusal } from './routing/retry-policy.ts'
+import { afterRefusal, deadlineOf } from './routing/retry-policy.ts'
 import { Ring } from './routing/ring.ts'
 import { allFragments, fragmentOfXid } from './routing/route.ts'
 import { XidSource } from './routing/xid-source.ts'
@@ -83,6 +84,7 @@ export class Gateway implements Downstream, IntakeTarget {
   readonly #listener: Listener
   readonly #tracing: GatewayTracing
   readonly #park: Park
+  readonly #door: Door | undefined
   readonly #reader = new Reader(Buffer.alloc(0))
   readonly #scratch = new Writer(1024)
   /** `host:port` where clients reach the gateway, once it listens. */
@@ -122,6 +124,7 @@ export class Gateway implements Downstream, IntakeTarget {
       expired: (pending) => this.#failUnserved(pending)
     })
     this.#ring = new Ring(allFragments(upstream))
+    this.#door = options.whyNoClients && new Door(options.whyNoClients, runtime)
     const intake = new Intake(this)
     this.#listener = new Listener({
       maxClients: limits.maxClients,
@@ -148,7 +151,7 @@ export class Gateway implements Downstream, IntakeTarget {
     this.#xids = new XidSource(this.advertised, this.#runtime)
     const repeat = (ms: number, then: () => void) => this.#timers.push(every(this.#runtime, ms, then))
     repeat(1000, () => this.phaseTwo.sweep())
-    if (this.#options.whyNoClients) repeat(SEND_AWAY_MS, () => this.#sendAway())
+    if (this.#door) repeat(SEND_AWAY_MS, () => this.#sendAway())
     const deleteUndoLogs = () => this.phaseTwo.deleteUndoLogs(undoLogSaveDays)
     this.#timers.push(
       this.#runtime.timer(UNDO_LOG_DELAY_MS, () => {
@@ -159,15 +162,12 @@ export class Gateway implements Downstream, IntakeTarget {
     return address
   }
 
+  /** Decisions get no answer, so that their clients repeat them at another gateway. */
   #sendAway(): void {
-    const why = this.#options.whyNoClients?.()
-    if (!why) return
-    for (const session of this.sessions) {
-      // It may be about to speak HTTP.
-      if (session.receivedAtExact === 0) continue
-      session.warn('sent away', `clients are sent away: ${why}`)
-      session.end()
-    }
+    this.#door?.sendAway(this.sessions, (leaving) => {
+      for (const pending of this.#park.takeIf(({ session, type }) => leaving.has(session) && !isDecision(type)))
+        this.#failUnserved(pending)
+    })
   }
 
   /** For durations (ms). */
@@ -220,7 +220,12 @@ export class Gateway implements Downstream, IntakeTarget {
   }
 
   refuseRegistration(...registration: Parameters<IntakeTarget['refuseRegistration']>) {
-    return this.#options.whyNoClients?.() ?? this.#options.admission?.refuseRegistration(...registration) ?? null
+    const [session, , again] = registration
+    return (
+      this.#door?.refuseRegistration(session, again) ??
+      this.#options.admission?.refuseRegistration(...registration) ??
+      null
+    )
   }
 
   refuseBegin(session: ClientSession): Overload | null {
@@ -250,6 +255,8 @@ export class Gateway implements Downstream, IntakeTarget {
       if (!isBadBody(error)) throw error
       return this.#fail(pending, 'SEATA_BODY_UNREADABLE', error.message)
     }
+    // Even a leader in this process may lose its store.
+    if (isDecision(pending.type)) pending.keep()
     pending.unknown = NO_FRAGMENT
     const known = this.#options.upstream.javaServers?.fragmentOf(xid, pending.client)
     pending.fragment = known ?? fragmentOfXid(xid, (fragment) => pending.names(fragment), this.#ring)
@@ -309,7 +316,8 @@ export class Gateway implements Downstream, IntakeTarget {
       )
       if (this.#homes && this.#options.upstream.exists(fragment)) this.begins.follow(pending)
     }
-    if (this.#tracing.enabled) this.#tracing.dispatched(pending, isBegin ? pending.proposed : xid, isBegin)
+    if (this.#tracing.enabled && !pending.isUnattended)
+      this.#tracing.dispatched(pending, isBegin ? pending.proposed : xid, isBegin)
     this.#forward(pending)
   }
 
@@ -318,7 +326,7 @@ export class Gateway implements Downstream, IntakeTarget {
     // A request is first sent in the moment of its arrival, so the clock is not read again.
     const isFirst = pending.sentAt === 0
     pending.sentAt = isFirst ? pending.arrivedAt : this.now()
-    if (!isFirst) pending.waited = Math.max(0, Math.min(PARK_MS, pending.sentAt - pending.waitingSince))
+    if (!isFirst) pending.waited = Math.max(0, Math.min(PARK_MS, pending.sentAt + PARK_MS - deadlineOf(pending)))
     this.#options.upstream.request(pending)
   }
 
@@ -337,29 +345,48 @@ export class Gateway implements Downstream, IntakeTarget {
   refused(pending: Pending, reason: Refusal): void {
     this.metrics.refused(reason)
     pending.spans?.refused(reason)
-    if (pending.session.closed) return this.#abandon(pending)
+    if (this.#abandons(pending)) return
     if (reason === 'uncertain') return this.#fail(pending, 'SEATA_BRANCH_UNCERTAIN')
     const step = afterRefusal(pending, reason, this.now())
     if (step === 'give-up') return this.#failUnserved(pending)
     if (step === 'propose') return this.#send(pending, '')
     if (step === 'route' || this.#canMoveBegin(pending)) return this.dispatch(pending)
-    if (pending.waited === 0) this.metrics.parked++
+    if (!pending.wasParked) this.metrics.parked++
     pending.wasParked = true
     pending.spans?.parked(pending.fragment)
     if (!this.#park.add(pending)) this.#fail(pending, 'SEATA_OVERLOADED', this.#park.size)
   }
 
-  /** The client is gone, so nobody would receive the answer. */
-  #abandon(pending: Pending): void {
+  waitForStore(pending: Pending): boolean {
+    if (!isDecision(pending.type)) return false
+    pending.isRetry = true
+    this.refused(pending, 'unavailable')
+    return true
+  }
+
+  /** Ends a request whose client is gone. Returns false if the request goes on. */
+  #abandons(pending: Pending): boolean {
+    if (!pending.session.closed || pending.isUnattended) return false
     pending.spans?.end({ type: 'client-gone', message: 'the client is gone' }, null)
+    return !this.#continuesUnattended(pending)
+  }
+
+  /** A rollback does, because its rows would otherwise stay locked until the timeout of its transaction. */
+  #continuesUnattended(pending: Pending): boolean {
+    if (pending.type !== GlobalRollback.code || pending.isUnattended) return false
+    pending.spans = null
+    pending.isUnattended = true
+    return true
+  }
+
+  dropped({ session, client }: Pending): void {
+    // The request has made its client known to the upstream again.
+    if (session.closed) this.#options.upstream.clientGone(client)
   }
 
   /** Continues with requests that were parked. */
   #unpark(taken: readonly Pending[], then: (pending: Pending) => void): void {
-    for (const pending of taken) {
-      if (pending.session.closed) this.#abandon(pending)
-      else then(pending)
-    }
+    for (const pending of taken) if (!this.#abandons(pending)) then(pending)
   }
 
   /** A begin that was certainly not executed can go to another fragment if its own takes no new transactions now. */
@@ -374,9 +401,11 @@ export class Gateway implements Downstream, IntakeTarget {
   }
 
   #failUnserved(pending: Pending): void {
+    if (pending.hasMoved) return pending.refuse('moved')
     const { fragment } = pending
     const name = fragment === NO_FRAGMENT ? 'any' : this.#options.upstream.javaServers?.nameOf(fragment)
     this.#fail(pending, 'SEATA_UNAVAILABLE', name ?? fragment)
+    if (this.#continuesUnattended(pending)) this.#park.add(pending)
   }
 
   fragmentsChanged(): void {

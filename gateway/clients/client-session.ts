@@ -10,8 +10,8 @@ import { type Frame, FrameError, FrameReader, type Header, writeFrame } from '..
 import { Codec, MessageType } from '../../tc-core/wire/messages/codes.ts'
 import { ResourceList } from '../../tc-core/wire/resource-list.ts'
 import { fromSeata, newContext } from '../../tc-core/wire/serializers/serializer.ts'
-import { misleadsGo } from './go-client.ts'
 import type { Traffic } from './metrics.ts'
+import { misreadingOf } from './misread-answers.ts'
 
 /** The listener, as a session sees it. */
 export interface SessionOwner {
@@ -48,8 +48,6 @@ const NO_BYTES = Buffer.alloc(0)
 const MANY_IN_FLIGHT = 500
 /** A reset discards answers that are still on their way (ms). */
 const BEFORE_RESET_MS = 50
-const UNANSWERED_COMMIT =
-  'a commit of seata-go has failed or has an unknown outcome. It gets no answer, because it takes every answer for a success'
 const OUT_BYTES_KEPT = 64 * 1024
 
 export class ClientSession {
@@ -79,6 +77,9 @@ export class ClientSession {
   client: Client | null = null
   isTm = false
   isRm = false
+  /** See tc-core/wire/own-client.ts. */
+  hearsGoodbye = false
+  goodbye: 'none' | 'sent' | 'heard' = 'none'
   readonly resources = new ResourceList()
   /** Dialect and serializer of the registration. Calls to the client use the same. */
   dialect: Dialect = { version: 1, shortMsg: false }
@@ -262,9 +263,21 @@ export class ClientSession {
 
   /** Sends the response to a request. */
   answer(request: Omit<Header, 'messageType'>, body: Buffer, traceparent = ''): void {
-    if (this.isGo && misleadsGo(body)) return this.warn('commit', UNANSWERED_COMMIT)
+    const told = this.unmistakable(body)
+    if (!told) return
     const { version, codec, compressor, id } = request
-    this.send({ version, messageType: MessageType.Response, codec, compressor, id, traceparent }, body)
+    this.send({ version, messageType: MessageType.Response, codec, compressor, id, traceparent }, told)
+  }
+
+  /** The answer in a form that this client cannot take for a commit that did not happen. Null: it must get none. */
+  unmistakable(answer: Buffer): Buffer | null {
+    const misreading = misreadingOf(answer, this.client?.version ?? 0, this.isGo)
+    if (!misreading) return answer
+    const told = misreading.instead(answer)
+    const what = `a commit of ${misreading.clients} has failed or has an unknown outcome`
+    const how = told ? 'an answer that raises a ClassCastException' : 'no answer'
+    this.warn('commit', `${what}. It gets ${how}, because it would take the usual one for a success`)
+    return told
   }
 
   /**
@@ -336,6 +349,13 @@ export class ClientSession {
   /** Neither side waits for an answer of the other. */
   get idle(): boolean {
     return this.#inFlight === 0 && this.calls.size === 0
+  }
+
+  sayGoodbye(): void {
+    if (this.goodbye !== 'none') return
+    this.goodbye = 'sent'
+    const { codec, dialect } = this
+    this.send({ version: dialect.version, messageType: MessageType.Ping, codec, compressor: 0, id: 0 }, NO_BYTES)
   }
 
   /** Holds back answers, because the connection is about to end. */

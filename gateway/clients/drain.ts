@@ -1,7 +1,9 @@
 // Closes client connections when this gateway stops and others go on.
 // Seata's protocol cannot tell a client to connect elsewhere. A client that gets an answer sends its next request on the same connection, and a
 // request that arrives after the end gets no answer. So the last answers of a connection leave together with its end.
+// Our own client is told to leave first.
 
+import { isInProcess } from '../../tc-core/base/in-process.ts'
 import type { Client } from '../../tc-core/link/contract.ts'
 import type { ClientSession } from './client-session.ts'
 import type { RmCalls } from './rm-calls.ts'
@@ -45,6 +47,8 @@ export class Drain {
   }
 
   #begin(session: ClientSession, now: number): Attempt | null {
+    if (session.hearsGoodbye && !isInProcess(session.stream)) session.sayGoodbye()
+    if (session.goodbye === 'sent') return null
     const quiet = session.idle && now - session.receivedAt >= QUIET_MS
     if (!quiet && now < this.#options.forceAt) return null
     const attempt = { hold: HOLD_MS, since: now - PAUSE_MS }

@@ -1,11 +1,11 @@
-// What seata-go needs that other clients do not. It sends each message over any of its connections, registers its resources only once in its life, and
-// takes every answer to a commit for a success.
+// What seata-go needs that other clients do not. It sends each message over any of its connections, and registers its
+// resources only once in its life. See also misread-answers.ts.
 import { Reader } from '../../tc-core/base/bytes.ts'
 import type { Dialect } from '../../tc-core/base/fields.ts'
 import { MAX_ALL_RESOURCES_BYTES, MAX_RESOURCES_BYTES, MAX_TEXT_BYTES } from '../../tc-core/base/limits.ts'
 import type { MessageOf } from '../../tc-core/base/schema.ts'
-import { BranchType, GlobalStatus, isCommitDecided, ResultCode } from '../../tc-core/wire/messages/codes.ts'
-import { type BranchRegister, GlobalBegin, GlobalCommitResult, readBody } from '../../tc-core/wire/messages/index.ts'
+import { BranchType } from '../../tc-core/wire/messages/codes.ts'
+import { type BranchRegister, GlobalBegin, readBody } from '../../tc-core/wire/messages/index.ts'
 import { parseVersion } from '../../tc-core/wire/messages/version.ts'
 import type { ResourceList } from '../../tc-core/wire/resource-list.ts'
 import { bytesOfList, splitResourceIds } from '../../tc-core/wire/resource-list.ts'
@@ -17,14 +17,6 @@ const RM_VERSION = parseVersion('1.5.2')
 /** Whether a request on a connection that has only seen RegisterRM is from seata-go. Java's RM of that version neither begins nor ends transactions. */
 export function revealsGo(version: number, type: number): boolean {
   return version === RM_VERSION && (type === GlobalBegin.code || endsTransaction(type))
-}
-
-/** Whether seata-go would wrongly take this answer for a successful commit. Without an answer it asks again, and returns an error in the end. */
-export function misleadsGo(answer: Buffer): boolean {
-  if (answer.readUInt16BE(0) !== GlobalCommitResult.code) return false
-  const status = answer.at(-1)!
-  // A failed result proves a decision only if phase two was tried. Other statuses in it may be defaults.
-  return answer[2] === ResultCode.Success ? !isCommitDecided(status) : status !== GlobalStatus.CommitRetrying
 }
 
 /**

@@ -19,6 +19,7 @@ import {
   readBody,
   writeBody
 } from '../../tc-core/wire/messages/index.ts'
+import { HEARS_GOODBYE } from '../../tc-core/wire/own-client.ts'
 import { dialectOf, isKnownCodec, toSeata } from '../../tc-core/wire/serializers/serializer.ts'
 import type { Admission, Overload } from './admission.ts'
 import type { ClientSession } from './client-session.ts'
@@ -82,7 +83,10 @@ export class Intake {
     if (messageType === MessageType.Ping) {
       return session.send({ version, messageType: MessageType.Pong, codec, compressor, id }, NO_BODY)
     }
-    if (messageType === MessageType.Pong) return
+    if (messageType === MessageType.Pong) {
+      if (session.goodbye === 'sent') session.goodbye = 'heard'
+      return
+    }
     const dialect = dialectOf(codec, version, session.dialect.shortMsg)
     const body = this.#body(session, frame, dialect)
     if (!body) return
@@ -192,6 +196,7 @@ export class Intake {
     const why = this.#target.refuseRegistration(session, message, again)
     if (why === LATER) return
     if (why !== null) return this.#error(session, header, dialect, message.type, 'SEATA_CLIENT_REFUSED', why)
+    session.hearsGoodbye ||= (message as ClientIdentity).extraData.includes(HEARS_GOODBYE)
     const result = takeRegistration(session, message, header, this.#target)
     this.#scratch.pos = 0
     writeBody(this.#scratch, result, dialect)

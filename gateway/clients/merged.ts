@@ -68,7 +68,9 @@ export class MergedAnswers implements Envelope {
     return this.#bodies !== null && this.#bodies.length > 1
   }
 
-  answer(part: number, body: Buffer): void {
+  answer(part: number, answer: Buffer): void {
+    const body = this.#session.unmistakable(answer)
+    if (!body) return
     if (!this.#bodies) return this.#session.send({ ...this.#header, id: this.#ids[part]! }, body)
     this.#bodies[part] = Buffer.from(body)
     if (--this.#left === 0) this.#session.send(this.#header, mergeResult(this.#bodies))

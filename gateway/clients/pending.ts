@@ -48,6 +48,10 @@ export interface PendingOwner {
   refused(pending: Pending, reason: Refusal): void
   /** A full fragment has refused the begin. Returns false if no other one is asked. */
   beginElsewhere(pending: Pending): boolean
+  /** The leader's store has not confirmed the request in time. Returns false if it is not sent again. */
+  waitForStore(pending: Pending): boolean
+  /** The end of a request that no client waits for. */
+  dropped(pending: Pending): void
   answered(pending: Pending, failure: Failure | null, answer: Buffer): void
 }
 
@@ -80,6 +84,8 @@ export class Pending implements LinkRequest {
   /** Since when it waits for a leader (ms). The time that a leader spent on ending the transaction does not count. */
   waitingSince: number
   kept = false
+  /** A rollback that goes on although its client is gone, or was told that it has failed. */
+  isUnattended = false
   /** The fragments that were too full for this begin. */
   refusedBy: readonly number[] = NONE
   /** The fragment that the XID names, if the gateway does not know it and asks another one; otherwise -1. */
@@ -157,11 +163,17 @@ export class Pending implements LinkRequest {
     return isKnown
   }
 
+  /** The cluster has just added its fragment. Nodes of version 0.2 then still answer that the transaction has ended. */
+  get hasMoved(): boolean {
+    return this.unknown >= 0 && this.#owner.exists(this.unknown)
+  }
+
   answer(body: Buffer): void {
-    // The cluster has just added the fragment. Nodes of version 0.2 then still answer that its transactions have finished.
-    if (this.unknown >= 0 && this.#owner.exists(this.unknown)) return this.refuse('moved')
+    if (this.hasMoved) return this.refuse('moved')
     const failure = failureIn(body, this.dialect, this.client.version)
     if (failure?.code === 'SEATA_TOO_MANY_TRANSACTIONS' && this.#owner.beginElsewhere(this)) return
+    if (failure?.code === 'SEATA_STORE_UNAVAILABLE' && this.#owner.waitForStore(this)) return
+    if (this.isUnattended) return this.#owner.dropped(this)
     this.session.answered()
     this.spans?.end(failure && { type: failure.exception, message: failure.message }, body)
     this.#owner.answered(this, failure, body)

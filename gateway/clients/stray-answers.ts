@@ -47,6 +47,8 @@ export function forwardStrayAnswer(
     exists: (fragment) => target.exists(fragment),
     refused: (pending, reason) => target.refused(pending, reason),
     beginElsewhere: () => false,
+    waitForStore: () => false,
+    dropped: () => {},
     answered: () => {}
   }
   target.dispatch(new Pending(session, OWN_DIALECT, HEADER, BranchReport.code, body, { envelope, part: 0 }, owner))

@@ -55,3 +55,8 @@ export function treatmentOf(type: number): Treatment | undefined {
 export function endsTransaction(type: number): boolean {
   return type === GlobalCommit.code || type === GlobalRollback.code
 }
+
+/** A commit, a rollback, or the outcome of a saga. Seata's clients never repeat one that has failed. */
+export function isDecision(type: number): boolean {
+  return endsTransaction(type) || type === GlobalReport.code
+}

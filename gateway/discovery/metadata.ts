@@ -15,7 +15,16 @@ const MAX_WATCHES = 10_000
 const FULL_MS = 1_000
 
 export class Metadata {
+  /** A client has asked for the gateways, or for changes. */
+  wasAsked = false
+  /** `host:port` that leads to some gateway even when all have moved; empty if there is none. */
+  fixedAddress = ''
+  /** Those that clients are told. */
   #gateways: readonly GatewayAddress[] = []
+  #reported: readonly GatewayAddress[] = []
+  /** The last report that had more than one. */
+  #lastCompany: readonly GatewayAddress[] = []
+  #avoided: string | null = null
   #learners = 0
   /** Increases with every change. Based on Unix time (ms), so that it also increases across gateways and restarts. */
   #term = 0
@@ -29,8 +38,23 @@ export class Metadata {
 
   /** Sets the gateways, in any order, and the number of learners. */
   set(gateways: readonly GatewayAddress[], learners = 0): void {
-    this.#gateways = [...gateways].sort((a, b) => (a.name < b.name ? -1 : 1))
+    this.#reported = [...gateways].sort((a, b) => (a.name < b.name ? -1 : 1))
+    if (gateways.length > 1) this.#lastCompany = this.#reported
     this.#learners = learners
+    this.#changed()
+  }
+
+  /** While this gateway takes no clients, it names the others that it knows or knew last, if there are any. */
+  avoid(ownName: string | null): void {
+    if (ownName === this.#avoided) return
+    this.#avoided = ownName
+    this.#changed()
+  }
+
+  #changed(): void {
+    const isAlone = this.#avoided !== null && this.#reported.length <= 1
+    const others = (isAlone ? this.#lastCompany : this.#reported).filter(({ name }) => name !== this.#avoided)
+    this.#gateways = others.length > 0 ? others : this.#reported
     this.#term = Math.max(this.#term + 1, Date.now())
     for (const answer of [...this.#watches]) answer()
   }
@@ -56,6 +80,7 @@ export class Metadata {
    * @param overSeataPort whether the client asked over a Seata port. It may reach no other, so it is told to ask there again
    */
   cluster(group: string, client: string, overSeataPort = false): object {
+    this.wasAsked = true
     const leader = leaderFor(client, this.#gateways)!
     const node = ({ transaction, control }: GatewayAddress, role: string) => ({
       control: endpoint(overSeataPort ? transaction : control),
@@ -65,12 +90,16 @@ export class Metadata {
     })
     const nodes = this.#gateways.map((gateway) => node(gateway, gateway === leader ? 'LEADER' : 'FOLLOWER'))
     const learners = Array.from({ length: this.#learners }, () => node(leader, 'LEARNER'))
-    return { nodes: [...nodes, ...learners], storeMode: 'raft', term: this.#term }
+    // Java forgets its configured address, and asks only those in this list. Of entries with the same `transaction`, it
+    // takes the last one's `control`, unless it reaches none of them.
+    const fixed = this.fixedAddress ? [{ ...node(leader, 'LEARNER'), control: endpoint(this.fixedAddress) }] : []
+    return { nodes: [...fixed, ...nodes, ...learners], storeMode: 'raft', term: this.#term }
   }
 
   /** Calls `answer` once: with true as soon as the term is above `known`, or with false after `ms`. Returns a function that cancels the watch. */
   watch(known: number, ms: number, answer: (changed: boolean) => void): () => void {
-    if (this.#term > known || this.#closed) {
+    this.wasAsked = true
+    if ((this.#term > known && this.open) || this.#closed) {
       answer(true)
       return () => {}
     }
@@ -88,7 +117,7 @@ export class Metadata {
       answer(outcome)
     }
     const changed = () => end(true)
-    const timer = setTimeout(() => end(false), size < this.#maxWatches ? ms : Math.min(ms, FULL_MS))
+    const timer = setTimeout(() => end(false), size < this.#maxWatches && this.open ? ms : Math.min(ms, FULL_MS))
     this.#watches.add(changed)
     return cancel
   }

@@ -11,6 +11,10 @@ export class Leaders {
     this.#links = links
   }
 
+  get hasAny(): boolean {
+    return this.#leaders.size > 0
+  }
+
   of(fragment: number): NodeLink | undefined {
     return this.#leaders.get(fragment)?.link
   }

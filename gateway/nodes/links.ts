@@ -165,6 +165,16 @@ export class Links implements Upstream, NodeLinkOwner {
     return leaderless.length === 0 ? [] : [...leaderless, ...this.#refusals.values()]
   }
 
+  /** Whether any fragment has a leader here, and which nodes answer. One that refuses connections is in no list. */
+  get reach(): { hasLeader: boolean; linked: string[]; silent: string[] } {
+    const links = this.#view.members.map(({ name, link }) => ({ name, link: this.#links.get(link) }))
+    return {
+      hasLeader: this.#leaders.hasAny,
+      linked: links.flatMap(({ name, link }) => (link?.isUp ? name : [])),
+      silent: links.flatMap(({ name, link }) => (link?.isUp || link?.isRefused ? [] : name))
+    }
+  }
+
   /** With several stores, some fragments may be without a leader for long. Clients must stay, because the others work, and no gateway could do more. */
   get isDegraded(): boolean {
     return !this.#isTied && (this.#view.stores ?? 1) > 1 && this.leaders.some(({ leader }) => leader !== null)

@@ -4,7 +4,9 @@ import type { Clock } from '../../tc-core/base/runtime.ts'
 import type { Upstream } from '../../tc-core/link/contract.ts'
 import { PARK_MS } from '../../tc-core/link/failover-times.ts'
 import type { Pending } from '../clients/pending.ts'
+import { isDecision } from '../clients/treatment.ts'
 import { Outages } from './outages.ts'
+import { deadlineOf } from './retry-policy.ts'
 
 const MAX_PARKED_BYTES = 64 * 1024 * 1024
 const SWEEP_MS = 20
@@ -42,7 +44,9 @@ export class Park {
   /** Returns false if there is no room. A request may take at most half of what is left, so large requests are refused before small ones. */
   add(pending: Pending): boolean {
     const bytes = pending.end - pending.start
-    if (this.#size >= this.#options.max || 2 * bytes > MAX_PARKED_BYTES - this.#bytes) return false
+    // Half of the room stays free for clients that still wait.
+    const share = pending.isUnattended ? 0.5 : 1
+    if (this.#size >= share * this.#options.max || 2 * bytes > share * MAX_PARKED_BYTES - this.#bytes) return false
     pending.keep()
     let waiting = this.#byFragment.get(pending.fragment)
     if (!waiting) this.#byFragment.set(pending.fragment, (waiting = []))
@@ -97,10 +101,11 @@ export class Park {
 
   /**
    * During a long outage, requests fail at once, unless a node is starting again. A retry always gets its full time: the lost leader may have
-   * executed it, so its client needs the real answer.
+   * executed it, so its client needs the real answer. So does a decision, which its client would not repeat.
    */
-  #isTimeUp({ waitingSince, isRetry, fragment }: Pending, now: number, isStarting: boolean): boolean {
-    return now - waitingSince > PARK_MS || (!isRetry && !isStarting && this.#outages.isLong(fragment, now))
+  #isTimeUp(pending: Pending, now: number, isStarting: boolean): boolean {
+    if (now > deadlineOf(pending)) return true
+    return !pending.isRetry && !isStarting && !isDecision(pending.type) && this.#outages.isLong(pending.fragment, now)
   }
 
   stop(): void {

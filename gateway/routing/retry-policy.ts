@@ -1,12 +1,14 @@
 // Decides what happens to a request that its upstream has not answered.
 
 import type { Refusal } from '../../tc-core/link/contract.ts'
-import { PARK_MS } from '../../tc-core/link/failover-times.ts'
+import { DECISION_MS, PARK_MS } from '../../tc-core/link/failover-times.ts'
 import type { Pending } from '../clients/pending.ts'
-import { endsTransaction } from '../clients/treatment.ts'
+import { endsTransaction, isDecision } from '../clients/treatment.ts'
 
 /** A client that ends a transaction does not wait longer for the answer (ms). */
 const END_MS = 60_000
+/** How long a rollback is tried that no client waits for (ms). Afterwards, the timeout of its transaction ends it. */
+export const UNATTENDED_MS = 3_600_000
 
 /**
  * `route`: find its fragment again. `propose`: send the begin again with another XID. `wait`: until the fragment has a leader. `give-up`: it has waited
@@ -27,5 +29,11 @@ export function afterRefusal(pending: Pending, reason: Exclude<Refusal, 'uncerta
     // The time that the lost leader spent does not count: it was waiting for RMs, and its successor goes on with that.
     if (endsTransaction(pending.type) && now - pending.arrivedAt < END_MS) pending.waitingSince += now - pending.sentAt
   }
-  return now - pending.waitingSince >= PARK_MS ? 'give-up' : 'wait'
+  return now >= deadlineOf(pending) ? 'give-up' : 'wait'
+}
+
+/** Until when a request waits for a leader and its store (ms). */
+export function deadlineOf({ type, arrivedAt, waitingSince, isUnattended }: Pending): number {
+  if (isUnattended) return arrivedAt + UNATTENDED_MS
+  return Math.max(waitingSince + PARK_MS, isDecision(type) ? arrivedAt + DECISION_MS : 0)
 }

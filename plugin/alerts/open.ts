@@ -1,4 +1,5 @@
 // The alerts of a process, as a feature: from its options and what it can see.
+
 import type { FastifyInstance } from 'fastify'
 import type { Logger } from '../../tc-core/base/logger.ts'
 import type { DatabaseUses } from '../../tc-core/replica/common/database-uses.ts'
@@ -8,6 +9,7 @@ import type { Backend } from '../backend/backend-port.ts'
 import type { Change } from '../backend/change.ts'
 import type { LedFragments } from '../backend/led-overviews.ts'
 import type { Config } from '../config/config.ts'
+import { folderOf } from '../config/options/values.ts'
 import type { Shutdown } from '../system/shutdown.ts'
 import { type AlertSource, Alerts } from './alerts.ts'
 import type { GatewaySourceOptions } from './gateway-source.ts'
@@ -65,7 +67,9 @@ export async function gatewayAlerts(_scope: FastifyInstance, context: GatewayCon
   const { name, backend, others, consoleUrl } = context
   const { local, nodes } = backend
   const resources = watchResources(context, () => local?.health.stores ?? [])
+  const unsharedFolder = context.config.needsSharedStore ? folderOf(context.config.kv) : null
   const facts = () => ({
+    unsharedFolder,
     loads: [{ name, ...resources.load }],
     upstreams: { gateway: name, troubles: backend.upstreamTroubles?.() ?? [] }
   })

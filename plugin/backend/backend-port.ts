@@ -7,6 +7,7 @@ import type { LinkState } from '../../gateway/nodes/links.ts'
 import type { ClusterOperationsOptions } from '../../gateway/operations/cluster-operations.ts'
 import type { Operations } from '../../gateway/operations/operations.ts'
 import type { Logger } from '../../tc-core/base/logger.ts'
+import type { Runtime } from '../../tc-core/base/runtime.ts'
 import type { GatewayAddress, Upstream } from '../../tc-core/link/contract.ts'
 import type { GroupRecord } from '../../tc-core/link/group-state.ts'
 import type { MissingReplicas } from '../../tc-core/link/link-frames.ts'
@@ -95,8 +96,10 @@ export interface Backend {
   isDegraded?(): boolean
   /** The troubles would be the same at every other gateway, so clients may as well use this one. */
   servesAnyway?(): boolean
-  /** See GatewayOptions. */
-  readonly whyNoClients?: () => string | null
+  /** See GatewayOptions. It also decides about probes, registries and discovery. */
+  readonly whyNoClients?: (() => string | null) | undefined
+  /** Makes the server of the Seata port, if the backend takes some of its connections. */
+  readonly seataServer?: Runtime['server'] | undefined
   health(): NodeHealth | ClusterHealth
 }
 

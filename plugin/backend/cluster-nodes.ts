@@ -1,4 +1,5 @@
 // The nodes of a cluster, which the gateway reaches over links.
+
 import { randomBytes } from 'node:crypto'
 import { hostname } from 'node:os'
 import { routeFamily } from '../../gateway/clients/metrics.ts'
@@ -7,6 +8,7 @@ import { Links, type LinksOptions } from '../../gateway/nodes/links.ts'
 import type { GatewayAddress } from '../../tc-core/link/contract.ts'
 import { storeIdOf } from '../../tc-core/link/store-id.ts'
 import type { BackendOptions, NodesBackend } from './backend-port.ts'
+import { Readiness } from './readiness.ts'
 
 export interface ClusterOptions extends BackendOptions {
   /** For links that are encrypted, or that stay among the workers of one command. */
@@ -32,6 +34,7 @@ export function clusterBackend({ config, logger, metadata, transport, shown }: C
   })
   links.onGateways = () => metadata.set(shown(links.gateways), links.learners)
   const troubles = () => links.troubles()
+  const readiness = new Readiness(links.runtime, transport.ownNode?.name)
   const nodes = () =>
     links.state.flatMap(({ node, up, leads }) => {
       const http = up && links.httpOf(node)
@@ -56,6 +59,7 @@ export function clusterBackend({ config, logger, metadata, transport, shown }: C
     stop: async () => links.close(),
     troubles,
     servesAnyway: () => links.view.fragments > 0,
+    whyNoClients: () => readiness.whyNot(links.reach),
     isDegraded: () => links.isDegraded,
     health: () => ({
       ok: troubles().length === 0,

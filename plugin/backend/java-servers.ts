@@ -55,6 +55,9 @@ export function withJavaServers(own: NodesBackend | null, { config, logger, meta
     operations: (options) => operationsWithJava(upstreams, options),
     local: own?.local ?? null,
     servesAnyway: () => (own ? (own.servesAnyway?.() ?? false) : true),
+    // The groups of Java servers need no nodes.
+    whyNoClients: () => (upstreams.javaInUse.length > 0 ? null : (own?.whyNoClients?.() ?? null)),
+    seataServer: own?.seataServer,
     nodes: () => own?.nodes() ?? [],
     leaders: () => own?.leaders() ?? [],
     protocol: () => own?.protocol() ?? null,

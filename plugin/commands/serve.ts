@@ -26,14 +26,14 @@ export async function serve(command: Command, args: readonly string[], loaded: A
   app.log.info({ command, version: VERSION, ...given }, 'starts with these options, all others have their defaults')
   for (const name of unknownVariables) app.log.warn(`the variable ${name} is not an option and is ignored`)
   for (const { level, text, keys } of notes) app.log[level]({ keys }, text)
-  const stopping = stopOnSignals(app)
+  const stopping = stopOnSignals(app, config)
   const stopSdk = await startSdk(process.env, command, config.name || `${hostname()}:${process.pid}`, VERSION, app.log)
   app.addHook('onClose', stopSdk)
   saveCompiledCode()
   const workers = workersOf(config.workers)
   const running =
     workers > 1
-      ? runWorkers(command, config, workers, app)
+      ? runWorkers(command, config, workers, app, stopping)
       : command === 'node'
         ? runNode(config, app, given)
         : runCoordinator(config, app)
@@ -71,7 +71,13 @@ async function runCoordinator(config: Config, app: FastifyInstance): Promise<str
   return `Seata on ${formatAddress(app.seata.address!)}, HTTP on ${addressOf(app)}, store ${app.seata.store}`
 }
 
-async function runWorkers(command: Command, config: Config, workers: number, app: FastifyInstance): Promise<string> {
+async function runWorkers(
+  command: Command,
+  config: Config,
+  workers: number,
+  app: FastifyInstance,
+  stopping: AbortSignal
+): Promise<string> {
   // A worker of node:cluster cannot have workers of its own.
   if (cluster.isWorker)
     throw invalid(
@@ -81,7 +87,7 @@ async function runWorkers(command: Command, config: Config, workers: number, app
   // The primary process holds the connection to the store.
   if (command === 'node') keepYoungSmall()
   const primary = new Primary({ command, config, workers, logger: app.log })
-  app.addHook('onClose', () => primary.stop())
+  app.addHook('onClose', () => primary.stop(waitAfter(stopping.reason, config)))
   await app.ready()
   return `${await primary.start()}, ${workers} workers`
 }
@@ -97,17 +103,17 @@ async function runNode(
   return `node, links on ${link}, HTTP on ${http}, store ${store}`
 }
 
-/** The first signal stops the process in order, the second one at once. The result tells whether there was a signal. */
-function stopOnSignals(app: FastifyInstance): AbortSignal {
+/** The first signal stops the process in order, the second one at once. The result has the signal as its reason. */
+function stopOnSignals(app: FastifyInstance, config: Config): AbortSignal {
   const stopping = new AbortController()
   for (const signal of ['SIGTERM', 'SIGINT'] as const) {
     // The process may have started before, under another name.
     process.removeAllListeners(signal)
     process.on(signal, () => {
       if (stopping.signal.aborted) process.exit(1)
-      stopping.abort()
+      stopping.abort(signal)
       app.log.info({ signal }, 'stops')
-      app.close().then(
+      stop(app, waitAfter(signal, config)).then(
         () => process.exit(0),
         (error: unknown) => {
           app.log.error({ err: error }, 'could not stop in order')
@@ -117,4 +123,15 @@ function stopOnSignals(app: FastifyInstance): AbortSignal {
     })
   }
   return stopping.signal
+}
+
+/** How long clients are still served after this signal (ms). Ctrl-C does not wait. */
+function waitAfter(signal: NodeJS.Signals | undefined, { shutdownWait = 0 }: Config): number {
+  return signal === 'SIGTERM' ? shutdownWait * 1_000 : 0
+}
+
+async function stop(app: FastifyInstance, waitMs: number): Promise<void> {
+  // Before the app closes, because its routes for discovery and health answer only until then.
+  if (app.hasDecorator('seata')) await app.seata.withdraw(waitMs)
+  await app.close()
 }

@@ -20,6 +20,10 @@ export type PluginOptions = {
   registry?: List
   /** The groups that clients with `registry.type = "raft"` may ask for, besides `default`. Without this option, every name is served. Allowed: NAME,NAME,…. */
   discoveryGroups?: List
+  /** A fixed address of the HTTP port of all servers, such as a Service of Kubernetes. Java clients with discovery ask there when all servers that they know are gone. Allowed: HOST:PORT. */
+  discoveryAddress?: string
+  /** Seconds for which a stopping peer or gateway still serves Java and Go clients that find it by a registry or by discovery. Ctrl-C does not wait. Allowed: a whole number of seconds, 0 to 3600. Default: `13`. */
+  shutdownWait?: Duration
   /** URL of a trace in your tracing system, with `{trace}` in place of its id. The web pages link to it. Allowed: a URL with {trace}. */
   traceUrl?: string
   /** Address that clients use to reach the coordinator; it is part of every XID. The port 0 stands for the one that it listens on. For a node: the link address that others use. Default: the address on which it listens, or the first address of the machine if it listens on all. Allowed: HOST:PORT of at most 44 characters. */
@@ -28,7 +32,9 @@ export type PluginOptions = {
   kv?: string
   /** Serves together with all processes that have this option and the same store. It is on by default with MySQL and PostgreSQL. See peers (docs/peers.md). Default: `false`. */
   peers?: Switch
-  /** Address at which other peers reach this one. They use the next port too. Default: `host`, with free ports. Allowed: HOST:PORT. */
+  /** Says that other servers must see the same row locks, so that a store in a folder is a problem. Seata's modes db and redis set it unless `kv` is given. Default: `false`. */
+  needsSharedStore?: Switch
+  /** Address at which other peers reach this one. They use the next port too. Default: they use the port for Seata clients. Allowed: HOST:PORT. */
   peerLink?: string
   /** The id that the store must have, as `storeId` in /health/detail shows it. An emptied or wrong store is then refused at the start. Allowed: four groups of four hex digits, such as 3f9a-07c2-e415-b86d, perhaps with a dot and a generation. */
   storeId?: string

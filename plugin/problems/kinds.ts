@@ -163,6 +163,15 @@ const KINDS = {
     detail: () => '',
     advice: 'Start it again, or check its network. If it is gone for good, remove it with `fastify-seata leave`.'
   },
+  'store-unshared': {
+    ...CRITICAL,
+    openMs: 0,
+    isError: true,
+    title: () => 'The store is not shared with the other servers',
+    detail: ({ folder }) => `Seata's settings ask for a shared store, but transactions are in ${folder}`,
+    advice:
+      'Two servers can grant the same row. Let open transactions end, and give all servers the same option kv. If this is the only server, set kv to its folder.'
+  },
   'store-unsafe': {
     ...WARNING,
     openMs: 0,

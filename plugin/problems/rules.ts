@@ -36,6 +36,8 @@ export interface Facts {
   /** Who has looked at the stores: `node n1`. */
   readonly where?: string
   readonly stores?: readonly StoreHealth[]
+  /** The folder of a store that should be shared with other servers. */
+  readonly unsharedFolder?: string | null
   readonly nodes?: readonly NodeFacts[]
   /** `nodes`: those that should hold it. */
   readonly fragments?: readonly { fragment: number; leader: string | null; nodes?: readonly string[] }[]
@@ -86,7 +88,8 @@ export function unlessRoom(findings: readonly Finding[], openFragments: number):
   return full.length >= openFragments ? [...findings] : findings.filter(({ kind }) => kind !== 'saturation')
 }
 
-function* ofStores({ stores = [], where = '' }: Facts): Iterable<Finding> {
+function* ofStores({ stores = [], where = '', unsharedFolder: folder }: Facts): Iterable<Finding> {
+  if (folder) yield found('store-unshared', 'store', { folder })
   for (const store of stores) {
     const { trouble, lostBy, members, spare, usedBytes, quotaBytes } = store
     const subject = stores.length === 1 ? 'store' : `store ${store.store}`

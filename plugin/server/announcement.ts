@@ -1,11 +1,26 @@
-// Tells clients, registries and other gateways where this gateway is, and withdraws that at a stop.
+// Tells clients, registries and other gateways where this gateway is, for as long as it takes clients.
 import { registeredFamily } from '../../gateway/clients/metrics.ts'
+import { isInProcess } from '../../tc-core/base/in-process.ts'
+import { every, systemRuntime } from '../../tc-core/base/runtime.ts'
 import { urlsOf } from '../config/options/values.ts'
+import { hasAlternatives } from './deployment.ts'
 import type { GatewayContext } from './gateway-context.ts'
 
-/** Returns the function that starts the backend. Clients are told the address when it serves and the HTTP server listens, whichever comes last. */
-export async function announceOnStart(context: GatewayContext): Promise<() => Promise<void>> {
-  const { gateway, backend, worker, server, served, routesAddress, shutdown } = context
+const LOOK_MS = 100
+/** Time for a client to follow discovery at another gateway, which tells it at once that this one leaves (ms). */
+const FOLLOW_MS = 1_000
+
+export interface Announcement {
+  /** Starts the backend. Clients are told the address when it serves and the HTTP server listens, whichever is last. */
+  start(): Promise<void>
+  /** See `app.seata.withdraw`. */
+  withdraw(ms?: number): Promise<void>
+  /** Whether a stop would now wait for clients. */
+  mustLinger(): boolean
+}
+
+export async function announcementOf(context: GatewayContext): Promise<Announcement> {
+  const { config, gateway, backend, metadata, worker, server, served, routesAddress, shutdown } = context
   const registries = await registriesOf(context)
   context.families.push(registeredFamily(() => registries?.health ?? []))
   worker.setClientHealth(() => ({
@@ -13,18 +28,23 @@ export async function announceOnStart(context: GatewayContext): Promise<() => Pr
     parked: gateway.parked,
     registries: registries?.health ?? []
   }))
-  shutdown.add('withdraw', () => registries?.withdraw())
-  shutdown.add('withdraw', () => backend.withdraw())
 
   let state: 'waiting' | 'starting' | 'serving' = 'waiting'
   // Fastify runs the hooks of `close` and of `ready` at the same time if an app is closed while it starts.
   let isStopping = false
+  let stopLooking: (() => void) | undefined
   shutdown.add('background', () => (isStopping = true))
   const join = () => {
     // Other gateways ask this worker, and not any.
     const url = worker.control && `http://${worker.control}`
     if (!served.has('api')) backend.join?.({ url: '', localUrl: '' })
     else backend.join?.(url ? { url, localUrl: url } : routesAddress.urls)
+  }
+  const followReadiness = () => {
+    const takesClients = !backend.whyNoClients?.()
+    metadata.avoid(takesClients ? null : backend.name)
+    if (takesClients) registries?.announce(gateway.advertised, routesAddress.control)
+    else registries?.pause()
   }
   const announce = () => {
     if (isStopping || state !== 'serving' || !server.server.listening) return
@@ -33,20 +53,62 @@ export async function announceOnStart(context: GatewayContext): Promise<() => Pr
       worker.control || routesAddress.control,
       worker.control ? '' : routesAddress.direct
     )
-    registries?.announce(gateway.advertised, routesAddress.control)
+    followReadiness()
+    stopLooking ??= every(systemRuntime, LOOK_MS, followReadiness)
   }
   server.addHook('onListen', async () => {
     if (state !== 'waiting') join()
     announce()
   })
-  return async () => {
-    if (isStopping) return
-    state = 'starting'
-    join()
-    await backend.start()
-    state = 'serving'
-    announce()
+
+  const leave = async () => {
+    isStopping = true
+    stopLooking?.()
+    backend.withdraw()
+    await registries?.withdraw()
   }
+  let left: Promise<void> | undefined
+  let lingered: Promise<void> | undefined
+  const withdraw = (ms = config.shutdownWait * 1_000) =>
+    (lingered ??= (left ??= leave()).then(() => linger(context, ms)))
+  shutdown.add('withdraw', () => (left ??= leave()))
+  shutdown.add('linger', () => withdraw())
+  return {
+    withdraw,
+    mustLinger: () => !lingered && hasSuccessor(context) && hasSlowClients(context),
+    async start() {
+      if (isStopping) return
+      state = 'starting'
+      join()
+      await backend.start()
+      state = 'serving'
+      announce()
+    }
+  }
+}
+
+function hasSuccessor({ config, deployment, backend }: GatewayContext): boolean {
+  // A gateway of Java servers does not know the others.
+  return (
+    hasAlternatives(deployment) &&
+    (config.upstream !== '' || backend.gateways().some(({ name }) => name !== backend.name))
+  )
+}
+
+/** Java's clients look for servers only every 10 s, and fail their calls to one that has left sooner. */
+function hasSlowClients({ gateway }: GatewayContext): boolean {
+  return [...gateway.sessions].some(
+    ({ client, hearsGoodbye, stream }) => client && !hearsGoodbye && !isInProcess(stream)
+  )
+}
+
+async function linger(context: GatewayContext, most: number): Promise<void> {
+  const { config, metadata, logger } = context
+  if (most <= 0 || !hasSuccessor(context) || !hasSlowClients(context)) return
+  const ms = config.registry !== '' || metadata.wasAsked ? most : Math.min(most, FOLLOW_MS)
+  logger.info({ ms }, 'serves until its clients have found the other servers: see the option shutdownWait')
+  const until = systemRuntime.steady() + ms
+  while (hasSlowClients(context) && systemRuntime.steady() < until) await systemRuntime.sleep(LOOK_MS)
 }
 
 /** Null if there are none. Several workers have one address, which the first one registers. */

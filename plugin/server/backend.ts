@@ -1,10 +1,15 @@
 // Chooses what the gateway sends requests to, and loads only that: a node in this process, the nodes of a cluster, Java servers.
 import type { Backend, NodesBackend } from '../backend/backend-port.ts'
 import type { LocalOptions } from '../backend/local-node.ts'
+import type { Deployment } from './deployment.ts'
 import type { Tls } from './security.ts'
 import type { WorkerContext } from './worker-context.ts'
 
-type Options = LocalOptions & { readonly tls: Tls | null; readonly worker: WorkerContext }
+type Options = LocalOptions & {
+  readonly deployment: Deployment
+  readonly tls: Tls | null
+  readonly worker: WorkerContext
+}
 
 export async function backendOf(options: Options): Promise<Backend> {
   const own = await ownNodesOf(options)
@@ -14,12 +19,22 @@ export async function backendOf(options: Options): Promise<Backend> {
 }
 
 async function ownNodesOf(options: Options): Promise<NodesBackend | null> {
-  const { config, tls, worker } = options
-  if (config.peers) return (await import('./peer.ts')).peerBackend(options)
-  if (config.nodes === '')
-    return config.kv === '' ? null : (await import('../backend/local-node.ts')).localBackend(options)
+  const { deployment, tls, worker } = options
+  if (deployment.kind === 'java-gateway') return null
+  if (deployment.kind === 'peer') return (await import('./peer.ts')).peerBackend(options)
+  if (deployment.kind === 'single') return (await import('../backend/local-node.ts')).localBackend(options)
   const { clusterBackend } = await import('../backend/cluster-nodes.ts')
-  const local = worker.localCluster
-  const transport = local ? { key: local.linkKey, ...local.links } : { ...(tls && { runtime: tls.links }) }
-  return clusterBackend({ ...options, transport, shown: (gateways) => worker.shown(gateways) })
+  if (deployment.kind !== 'worker')
+    return clusterBackend({
+      ...options,
+      transport: tls ? { runtime: tls.links } : {},
+      shown: (all) => worker.shown(all)
+    })
+  const workers = clusterBackend({
+    ...options,
+    transport: deployment.wiring.links,
+    shown: (all) => worker.shownAsOne(all)
+  })
+  // All workers have one address, so a client that is sent away would only come back.
+  return { ...workers, whyNoClients: undefined }
 }

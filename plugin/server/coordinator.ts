@@ -6,18 +6,22 @@ import { parseAddress } from '../../tc-core/base/address.ts'
 import { memory } from '../../tc-core/telemetry/memory.ts'
 import { gatewayAlerts } from '../alerts/open.ts'
 import type { Config } from '../config/config.ts'
-import { announceOnStart } from './announcement.ts'
+import { announcementOf } from './announcement.ts'
 import { decorate } from './decorator.ts'
+import { deploymentOf } from './deployment.ts'
 import { openContext, registerFeatures, warnIfOpen } from './features.ts'
 import { type GatewayContext, openGateway } from './gateway-context.ts'
 import type { Security } from './security.ts'
 import { stopWithApp } from './stop-with-app.ts'
+import type { Wiring } from './wiring.ts'
 import { WorkerContext } from './worker-context.ts'
 
 export interface MountOptions extends RegisterOptions {
   readonly log?: FastifyBaseLogger
   /** The app is that of a command, and has no routes of its own. */
   readonly isCommand?: boolean
+  /** In a worker of `start`. */
+  readonly wiring?: Wiring | undefined
 }
 
 export interface Coordinator {
@@ -52,15 +56,16 @@ export async function mount(
   options: MountOptions = {},
   worker = new WorkerContext()
 ): Promise<Coordinator> {
-  const { log = app.log, isCommand = false, ...registerOptions } = options
-  const context = await openGateway(app, await openContext(config, log, worker, isCommand), options.prefix ?? '')
+  const { log = app.log, isCommand = false, wiring, ...registerOptions } = options
+  const common = await openContext(config, log, worker, isCommand)
+  const context = await openGateway(app, common, deploymentOf(config, wiring), options.prefix ?? '')
   const { server, served, security, backend } = context
-  decorate(app, context, stopWithApp(app, context.shutdown))
+  const { start, withdraw, mustLinger } = await announcementOf(context)
+  decorate(app, { ...context, withdraw }, stopWithApp(app, context.shutdown, mustLinger))
   if (!isCommand) {
     memory.guests++
     context.shutdown.add('store', () => memory.guests--)
   }
-  const start = await announceOnStart(context)
   registerFeatures(server, context, await featuresOf(context), registerOptions)
   const ownHost = server === app ? null : await listenOnOwnPort(context)
   if (served.has('api')) warnIfOpen(context, isCommand ? config.host : ownHost)

@@ -28,6 +28,12 @@ export interface Seata {
   /** URL of the store; for a gateway, the configured nodes. */
   readonly store: string
   health(): SeataHealth
+  /**
+   * Leaves registries and discovery, and resolves when clients have had the time to notice. `app.close()` does the same,
+   * but the routes for discovery no longer answer then.
+   * @param ms default: the option `shutdownWait`
+   */
+  withdraw(ms?: number): Promise<void>
 }
 
 declare module 'fastify' {
@@ -36,7 +42,16 @@ declare module 'fastify' {
 
 export function decorate(
   app: FastifyInstance,
-  { address, served, routesAddress, backend, state, config, connectLocally }: GatewayContext,
+  {
+    address,
+    served,
+    routesAddress,
+    backend,
+    state,
+    config,
+    connectLocally,
+    withdraw
+  }: GatewayContext & Pick<Seata, 'withdraw'>,
   beforeStop: LocalCoordinator['beforeStop']
 ): void {
   let isReady = false
@@ -53,7 +68,8 @@ export function decorate(
     get store() {
       return backend.store
     },
-    health: state
+    health: state,
+    withdraw
   } satisfies Seata)
   offerCoordinator(app, { connect: connectLocally, beforeStop, hasPeers: config.peers })
 }

@@ -17,32 +17,36 @@ import { CLOSE_TIMEOUT_MS, DRAIN_TIMEOUT_MS } from '../system/shutdown.ts'
 import { VERSION } from '../system/version.ts'
 import { joinTracing, spanBufferOf } from '../telemetry/telemetry.ts'
 import { backendOf } from './backend.ts'
+import { type Deployment, hasAlternatives } from './deployment.ts'
 import type { Context } from './features.ts'
 import { otherGateways } from './other-gateways.ts'
 
-/** How long a stopping gateway of a cluster still serves its clients (ms). Clients that use discovery leave it meanwhile. */
-const LINGER_MS = 1_000
+/** How long a stopping gateway waits for a quiet moment on each connection, if others go on (ms). */
+const DRAIN_MS = 1_000
 
 export type GatewayContext = Awaited<ReturnType<typeof openGateway>>
 
 /** Listens for Seata clients, whose requests are parked until there is a leader. */
-export async function openGateway(app: FastifyInstance, common: Context, prefix: string) {
+export async function openGateway(app: FastifyInstance, common: Context, deployment: Deployment, prefix: string) {
   const { config, logger, worker, security, audit, shutdown } = common
   const { tls } = security
-  if (worker.localCluster?.privateTls) connectPeersWith(worker.localCluster.privateTls.connect)
+  const { kind } = deployment
+  if (kind === 'worker') connectPeersWith(deployment.wiring.privateTls!.connect)
   // Before the log is read: it may contain more than fits.
   memory.watch(logger)
   const metadata = new Metadata()
+  metadata.fixedAddress = config.discoveryAddress
   const served = routeGroupsOf(config.routes)
-  const buffer = served.has('console') ? spanBufferOf(config, config.peers || worker.localCluster !== null) : null
+  const buffer = served.has('console') ? spanBufferOf(config, kind === 'peer' || kind === 'worker') : null
   const tracing = joinTracing(config, process.env, buffer)
-  const backend = await backendOf({ config, logger, metadata, tracing, audit, tls, worker })
+  const backend = await backendOf({ config, deployment, logger, metadata, tracing, audit, tls, worker })
   // With a Fastify instance of their own, nothing of the app applies to the routes.
   const hasOwnServer = served.size > 0 && config.routesAddress !== ''
   const server = hasOwnServer ? (await import('./http.ts')).createServer({ loggerInstance: logger }) : app
   const http = served.size > 0 ? httpOnSeataPort(server) : null
-  const runtime = connectingInProcess(tls?.clients ?? systemRuntime)
-  const gateway = gatewayOf(common, {
+  const { seataServer = systemRuntime.server } = backend
+  const runtime = connectingInProcess(tls?.clientsOver(seataServer) ?? { ...systemRuntime, server: seataServer })
+  const gateway = gatewayOf(common, deployment, {
     upstream: backend.upstream,
     tracing,
     http: http?.accept,
@@ -51,7 +55,7 @@ export async function openGateway(app: FastifyInstance, common: Context, prefix:
   })
   const address = await gateway.listen().catch(async (error: unknown) => {
     // The node of a peer has opened its ports.
-    if (config.peers) await backend.stop(0)
+    if (kind === 'peer') await backend.stop(0)
     throw error
   })
   // For a client in this process. It needs no socket, and so no certificate.
@@ -69,6 +73,7 @@ export async function openGateway(app: FastifyInstance, common: Context, prefix:
   const state = () => ({ ...backend.health(), ...worker.clients })
   const health = {
     troubles: () => [...(backend.isDegraded?.() ? [] : backend.troubles()), ...worker.troubles],
+    whyNoClients: backend.whyNoClients,
     servesAnyway: () => metadata.open && backend.servesAnyway?.() === true,
     detail: () => ({ version: VERSION, ...state(), ...security.health() })
   }
@@ -91,22 +96,34 @@ export async function openGateway(app: FastifyInstance, common: Context, prefix:
   const parts = { name: backend.name, gateway, backend, metadata, groups, led, others, state, health, connectLocally }
   const eventLog = new EventLog(backend.name, systemRuntime)
   const seataPort = address.port
-  return { ...common, ...parts, tracing, eventLog, served, server, address, seataPort, routesAddress, consoleUrl }
+  return {
+    ...common,
+    ...parts,
+    deployment,
+    tracing,
+    eventLog,
+    served,
+    server,
+    address,
+    seataPort,
+    routesAddress,
+    consoleUrl
+  }
 }
 
 function gatewayOf(
   { config, logger, security, worker }: Context,
+  deployment: Deployment,
   more: Pick<GatewayOptions, 'upstream' | 'tracing' | 'http' | 'runtime' | 'whyNoClients'>
 ): Gateway {
-  const isOnlyGateway = (config.nodes === '' && config.kv !== '' && !config.peers) || worker.localCluster !== null
   return new Gateway({
     ...more,
     host: config.host,
     port: config.port,
     nearRows: config.beginAffinity === 'rows',
     limits: { ...config, maxClients: limitClients(config.maxClients, logger) },
-    drain: isOnlyGateway ? 0 : LINGER_MS,
-    ...(worker.localCluster && { mayLeave: () => worker.mayLeave() }),
+    drain: hasAlternatives(deployment) ? DRAIN_MS : 0,
+    ...(deployment.kind === 'worker' && { mayLeave: () => worker.mayLeave() }),
     admission: security.admission,
     logger,
     undoLogSaveDays: config.undoLogSaveDays,

@@ -33,6 +33,7 @@ import { joinTracing, spanBufferOf } from '../telemetry/telemetry.ts'
 import { openContext, registerFeatures, warnIfOpen } from './features.ts'
 import { addressOf, listen } from './http.ts'
 import type { Tls } from './security.ts'
+import type { Wiring } from './wiring.ts'
 import { WorkerContext } from './worker-context.ts'
 
 /** How long a stop waits for its own etcd, which transfers its lead, too (ms). */
@@ -50,6 +51,13 @@ export interface NodeCommand {
   readonly store: string
 }
 
+/** What else runs in the process of a node. */
+export interface Surroundings {
+  readonly worker?: WorkerContext
+  /** Only beside a gateway. */
+  readonly wiring?: Wiring | undefined
+}
+
 /**
  * Starts the node. Resolves when it has joined its cluster. Rejects with SEATA_STORE_OPEN_FAILED, or if a port is in use.
  * @param listening is awaited when all ports of the node are open, and its store is not
@@ -57,10 +65,10 @@ export interface NodeCommand {
 export async function startNode(
   given: Config,
   app: FastifyInstance,
-  worker = new WorkerContext(),
+  surroundings: Surroundings = {},
   listening?: (link: string, tls: Tls | null) => Promise<void>
 ): Promise<NodeCommand> {
-  const { node, link, http, tls, storage, openStores, join } = await openNode(given, app, worker)
+  const { node, link, http, tls, storage, openStores, join } = await openNode(given, app, surroundings)
   await listening?.(link, tls)
   await openStores()
   await join()
@@ -68,7 +76,11 @@ export async function startNode(
 }
 
 /** Builds the node and opens its ports. The other steps of its start are in the result. */
-export async function openNode(given: Config, app: FastifyInstance, worker: WorkerContext) {
+export async function openNode(
+  given: Config,
+  app: FastifyInstance,
+  { worker = new WorkerContext(), wiring }: Surroundings
+) {
   const topology = isManagedEtcd(given.kv) ? await findTopology(given) : null
   const config = topology ? withListenAddress(topology, given) : given
   const storage = new DeferredStorage(config.kv)
@@ -79,8 +91,8 @@ export async function openNode(given: Config, app: FastifyInstance, worker: Work
   const common = await openContext(config, app.log, worker, true)
   const { security, shutdown, families } = common
   const { tls } = security
-  const runtime = worker.localCluster?.links.runtime ?? tls?.links
-  const tracing = joinTracing(config, process.env, spanBufferOf(config, worker.localCluster !== null))
+  const runtime = wiring?.links.runtime ?? tls?.links
+  const tracing = joinTracing(config, process.env, spanBufferOf(config, wiring !== undefined))
   const node = new ClusterNode({
     cluster: config.cluster,
     name,
@@ -93,7 +105,7 @@ export async function openNode(given: Config, app: FastifyInstance, worker: Work
     busy: measureBusy(),
     host,
     port,
-    key: worker.localCluster?.linkKey ?? config.clusterKey,
+    key: wiring?.links.key ?? config.clusterKey,
     acceptedKey: config.acceptedClusterKey,
     hasStoredKey: isTransient(name) && config.clusterKey === '',
     learner: config.learner,
@@ -171,7 +183,7 @@ export async function openNode(given: Config, app: FastifyInstance, worker: Work
     databases: metrics.databases
   }
   registerFeatures(app, context, [healthRoutes, metricsRoutes, nodeApi, nodeAlerts, security.loginRoutes ?? []].flat())
-  if (!worker.localCluster?.privateTls) warnIfOpen(context, config.host)
+  if (!wiring?.privateTls) warnIfOpen(context, config.host)
   shutdown.addLimited('drain', 'transferring the leaderships', DRAIN_TIMEOUT_MS + CLOSE_TIMEOUT_MS, () =>
     node.stop(DRAIN_TIMEOUT_MS)
   )
@@ -183,7 +195,7 @@ export async function openNode(given: Config, app: FastifyInstance, worker: Work
   await warmUp(app.log).catch((error: unknown) => app.log.warn({ err: error }, 'the warm-up failed'))
   // Open both ports first: if another node has them, nothing of it has been touched.
   const links = await node.listen()
-  await listen(app, config.host, config.httpPort, worker.localCluster?.privateTls ?? tls, false)
+  await listen(app, config.host, config.httpPort, wiring?.privateTls ?? tls, false)
   const http = addressOf(app)
   worker.addUrl(`http://${http}`)
   const openStores = async () => {

@@ -1,14 +1,15 @@
 // The backend of a peer: a node in the process of the gateway, as in a worker. The node finds the others in the cluster log, and tells its gateway.
 import { randomBytes } from 'node:crypto'
 import type { FastifyBaseLogger } from 'fastify'
-import { connectSomePeersWith } from '../../gateway/http/peer-fetch.ts'
+import { type Connect, connectSomePeersWith } from '../../gateway/http/peer-fetch.ts'
 import { formatAddress, parseAddress, reachable } from '../../tc-core/base/address.ts'
-import { connectingInProcess } from '../../tc-core/base/in-process.ts'
-import { systemRuntime } from '../../tc-core/base/runtime.ts'
+import { DialledStream } from '../../tc-core/base/dialled-stream.ts'
+import type { Opened } from '../../tc-core/base/open-socket.ts'
+import { type Runtime, systemRuntime } from '../../tc-core/base/runtime.ts'
 import { bootstrap } from '../../tc-core/cluster/metadata/bootstrap.ts'
 import { storedKey } from '../../tc-core/cluster/metadata/stored-key.ts'
 import { transientName } from '../../tc-core/cluster/metadata/transient.ts'
-import { NodeBeside } from '../../tc-core/node/node-beside.ts'
+import type { GatewayAddress } from '../../tc-core/link/contract.ts'
 import { whenStoreAnswers } from '../../tc-core/node/open-store.ts'
 import type { Storage } from '../../tc-core/storage/common/port.ts'
 import type { BackendOptions, NodesBackend } from '../backend/backend-port.ts'
@@ -16,11 +17,12 @@ import { clusterBackend, randomName } from '../backend/cluster-nodes.ts'
 import type { Config } from '../config/config.ts'
 import { warnOfIgnored } from '../config/ignored-options.ts'
 import { nodeConfig, PLAIN } from '../config/node-config.ts'
+import { Tunnels } from '../tunnels/tunnels.ts'
 import { createServer } from './http.ts'
 import { openNode } from './node-command.ts'
 import { PrivateTls } from './private-tls.ts'
 import type { Tls } from './security.ts'
-import { WorkerContext } from './worker-context.ts'
+import { wiringOf } from './wiring.ts'
 
 /** How long a start waits for leaders (ms). Afterwards the health says what is wrong. */
 const LEADERS_MS = 10_000
@@ -36,30 +38,31 @@ export async function peerBackend(options: BackendOptions & { readonly tls: Tls 
   const linkKey = () => key
   // Without a cluster key, nothing else would protect the node's routes.
   const privateTls = config.clusterKey === '' ? new PrivateTls(linkKey) : null
-  const links = {
-    ownNode: new NodeBeside(transientName(name)),
-    runtime: connectingInProcess(tls?.links ?? systemRuntime)
-  }
+  const tunnels = new Tunnels(transientName(name), config, logger)
+  const wiring = wiringOf(transientName(name), linkKey, linksOver(tunnels, tls), privateTls)
+  const { links } = wiring
   const app = createServer({ loggerInstance: logger as FastifyBaseLogger })
   const own = { ...nodeConfig(config), ...(privateTls && PLAIN), ...portsOf(config), name: links.ownNode.name }
-  const opened = await openNode(own, app, new WorkerContext(0, { linkKey, links, privateTls })).catch(
-    async (error: unknown) => {
-      await app.close()
-      throw error
-    }
-  )
+  const opened = await openNode(own, app, { wiring }).catch(async (error: unknown) => {
+    await app.close()
+    throw error
+  })
   const { node, storage } = opened
   links.ownNode.node = node
   const isNode = (address: string) => [...node.log.state.members.values()].some(({ http }) => http === address)
-  const disconnect = privateTls && (await connectSomePeersWith(privateTls.connect, isNode))
-  const transport = { key: linkKey, ...links }
+  const disconnect = await connectSomePeersWith(httpOver(tunnels, tls, privateTls), isNode)
   const cluster = clusterBackend({
     ...options,
     config: { ...config, name, nodes: opened.link },
-    transport,
+    transport: links,
     shown: (all) => all
   })
-  const troubles = () => [...new Set([...node.troubles, ...cluster.troubles()])]
+  const failedLinks = () =>
+    node.health.members.flatMap((one) => (one.up ? [] : `no link to ${one.name} at ${tunnels.tried(one)}`))
+  const troubles = () => {
+    const all = [...new Set([...node.troubles, ...cluster.troubles()])]
+    return all.length > 0 ? [...all, ...failedLinks()] : []
+  }
 
   let opening: Promise<void> | undefined
   const open = async () => {
@@ -72,9 +75,13 @@ export async function peerBackend(options: BackendOptions & { readonly tls: Tls 
     ...cluster,
     store: storage.url,
     families: [...cluster.families, ...opened.families],
+    seataServer: tunnels.seataServer,
+    gateways: () => cluster.gateways().map((gateway) => atHostOfTunnel(gateway, tunnels)),
     open: () => (opening ??= open()),
     async start() {
       await opening
+      if (stopping.signal.aborted) return
+      await tunnels.start(node.log, storage.lane('meta'), app.server)
       if (stopping.signal.aborted) return
       await opened.join()
       warnOfIgnored({ maxTransactions: config.maxTransactions }, node.status, logger)
@@ -85,13 +92,13 @@ export async function peerBackend(options: BackendOptions & { readonly tls: Tls 
     },
     async stop(ms) {
       stopping.abort()
+      tunnels.stop()
       await cluster.stop(ms)
       await app.close()
-      disconnect?.()
+      disconnect()
     },
     troubles,
-    servesAnyway: () => node.linkTrouble === null && cluster.servesAnyway!(),
-    whyNoClients: () => node.linkTrouble,
+    whyNoClients: () => node.linkTrouble ?? cluster.whyNoClients!(),
     health: () => {
       const { store, stores, trouble, members, fragments: replicas } = node.health
       return { ...cluster.health(), ok: troubles().length === 0, store, stores, trouble, members, replicas }
@@ -99,6 +106,23 @@ export async function peerBackend(options: BackendOptions & { readonly tls: Tls 
   }
 }
 
+function linksOver({ linkServer: server, open }: Tunnels, tls: Tls | null): Runtime {
+  return tls?.linksOver(server, open) ?? { ...systemRuntime, server, connect: (to) => new DialledStream(open, to) }
+}
+
+function httpOver({ open }: Tunnels, tls: Tls | null, privateTls: PrivateTls | null): Connect {
+  const plain: Connect = ({ hostname: host, port }, then) => void open({ host, port: Number(port) }, then as Opened)
+  return privateTls?.connectOver(open) ?? tls?.diallerOver(open).connect ?? plain
+}
+
+/** The host at which a peer has answered is a better guess for its HTTP port than its first interface. */
+function atHostOfTunnel(gateway: GatewayAddress, tunnels: Tunnels): GatewayAddress {
+  const host = parseAddress(tunnels.addressOf(transientName(gateway.name)) ?? '')?.host
+  const listens = parseAddress(gateway.direct ?? gateway.control)
+  return host && listens ? { ...gateway, direct: formatAddress({ host, port: listens.port }) } : gateway
+}
+
+/** The node's own ports. Peers reach them through tunnels, unless `peerLink` is set. */
 function portsOf(config: Config): Pick<Config, 'host' | 'link' | 'httpPort'> {
   const given = parseAddress(config.peerLink) ?? { host: config.host, port: 0 }
   const { port } = given

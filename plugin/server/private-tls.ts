@@ -6,6 +6,7 @@ import type { Server } from 'node:http'
 import type { Socket } from 'node:net'
 import { connect, createServer } from 'node:tls'
 import type { Connect } from '../../gateway/http/peer-fetch.ts'
+import { type Opened, type OpenSocket, openTcp, whenReady } from '../../tc-core/base/open-socket.ts'
 import { type Secret, secretOf } from '../../tc-core/base/secrets.ts'
 
 /** No shorter than the time that any request between workers may take (ms). A handshake needs several turns of both processes, which may be busy. */
@@ -39,22 +40,16 @@ export class PrivateTls {
     return () => void secure.removeAllListeners('secureConnection').on('secureConnection', (socket) => socket.destroy())
   }
 
-  readonly connect: Connect = ({ hostname: host, port }, then) => {
-    const socket = connect({
-      ...PROTOCOL,
-      host,
-      port: Number(port),
-      timeout: HANDSHAKE_MS,
-      pskCallback: () => ({ psk: this.#key, identity: 'worker' }),
-      // There is no certificate: the key proves who answers.
-      checkServerIdentity: () => undefined
-    })
-    const fail = (error: Error) => then(error, null)
-    const giveUp = () => socket.destroy(new Error(`no connection within ${HANDSHAKE_MS} ms`))
-    socket.once('error', fail).once('timeout', giveUp)
-    socket.once('secureConnect', () => {
-      socket.off('error', fail).off('timeout', giveUp).setTimeout(0).setNoDelay(true)
-      then(null, socket)
-    })
+  readonly connect: Connect = this.connectOver(openTcp)
+
+  connectOver(open: OpenSocket): Connect {
+    return ({ hostname: host, port }, then) =>
+      void open({ host, port: Number(port) }, (...[error, socket]) => {
+        if (error) return then(error, null)
+        const pskCallback = () => ({ psk: this.#key, identity: 'worker' })
+        // There is no certificate: the key proves who answers.
+        const secure = connect({ ...PROTOCOL, socket, pskCallback, checkServerIdentity: () => undefined })
+        whenReady(secure, 'secureConnect', then as Opened)
+      })
   }
 }

@@ -9,11 +9,16 @@ interface Closing {
 }
 
 /** Returns the function with which a client adds its own stop. */
-export function stopWithApp(app: FastifyInstance, shutdown: Shutdown): LocalCoordinator['beforeStop'] {
+export function stopWithApp(
+  app: FastifyInstance,
+  shutdown: Shutdown,
+  mustLinger: () => boolean
+): LocalCoordinator['beforeStop'] {
   const clients: (() => Promise<void>)[] = []
   const closing = app as unknown as Closing
   app.addHook('preClose', async () => {
-    if (clients.length === 0) return shutdown.run('drain')
+    // Fastify gives this hook only its `pluginTimeout`.
+    if (clients.length === 0 && !mustLinger()) return shutdown.run('drain')
     // Node.js would keep the connections of those requests for 72 s, and the process be killed before its handover.
     app.server.keepAliveTimeout = 1
     // The newest hook runs first: right after the server has closed, and before the app's own hooks end its pools.

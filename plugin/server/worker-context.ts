@@ -1,29 +1,15 @@
 // What this process knows as one of the workers of a command: its own state, and that of the others. A single process is a worker without others.
 
-import type { Runtime } from '../../tc-core/base/runtime.ts'
-import type { Secret } from '../../tc-core/base/secrets.ts'
 import type { GatewayAddress } from '../../tc-core/link/contract.ts'
-import type { NodeBeside } from '../../tc-core/node/node-beside.ts'
 import type { AuditHealth } from '../security/audit/audit-log.ts'
 import type { ClientAdmission } from '../security/clients/client-admission.ts'
-import type { PrivateTls } from './private-tls.ts'
 import type { ClientsHealth, WorkerState } from './worker-messages.ts'
 
 const NO_CLIENTS: ClientsHealth = { connections: 0, parked: 0, registries: [] }
 
-/** What the workers of `start` share: all nodes and gateways of the cluster are among them. The node of a peer has the same. */
-export interface LocalCluster {
-  readonly linkKey: Secret
-  /** For the links of the gateway and the node in this process. */
-  readonly links: { readonly ownNode: NodeBeside; readonly runtime: Runtime }
-  /** For the HTTP ports that only the workers use. */
-  readonly privateTls: PrivateTls | null
-}
-
 export class WorkerContext {
   /** From 1; 0 in a single process. */
   readonly number: number
-  readonly localCluster: LocalCluster | null
   /** The state of the other workers. */
   others: readonly WorkerState[] = []
   /** During a stop: no gateway waits for an answer any more. */
@@ -39,9 +25,8 @@ export class WorkerContext {
   /** `host:port` of the HTTP server with which this worker answers other gateways, and of the one that all workers share. */
   #control = { own: '', shared: '' }
 
-  constructor(number = 0, localCluster: LocalCluster | null = null) {
+  constructor(number = 0) {
     this.number = number
-    this.localCluster = localCluster
   }
 
   /** The gateway here has completed its requests. Those of others may still need its resource managers. */
@@ -90,9 +75,13 @@ export class WorkerContext {
   /** What clients are told that ask where the gateways are: those of this command are reached at the addresses that they share. */
   shown(gateways: readonly GatewayAddress[]): readonly GatewayAddress[] {
     const { own, shared } = this.#control
-    if (this.localCluster) return gateways.slice(0, 1).map((gateway) => ({ ...gateway, control: shared }))
     const transaction = gateways.find(({ control }) => control === own)?.transaction
     return gateways.map((gateway) => (gateway.transaction === transaction ? { ...gateway, control: shared } : gateway))
+  }
+
+  /** The same if all gateways are those of this command. */
+  shownAsOne(gateways: readonly GatewayAddress[]): readonly GatewayAddress[] {
+    return gateways.slice(0, 1).map((gateway) => ({ ...gateway, control: this.#control.shared }))
   }
 
   get state(): WorkerState {

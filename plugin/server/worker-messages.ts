@@ -49,7 +49,7 @@ export type ToWorker =
   /** The primary has opened the store. */
   | { readonly store: true }
   /** All workers stop: each gateway completes the requests that it has. */
-  | { readonly stop: true }
+  | { readonly stop: true; readonly waitMs: number }
   /** All gateways have done so, and may leave their clients. */
   | { readonly leave: true }
   /** No gateway needs the nodes any more. */

@@ -11,6 +11,8 @@ export interface HealthSource {
   troubles(): string[]
   /** Whether it serves clients in spite of its troubles. A gateway of a cluster still serves the fragments that have a leader. */
   servesAnyway?(): boolean
+  /** Null while it takes clients. */
+  readonly whyNoClients?: (() => string | null) | undefined
   /** The state of the process, for people and tools. */
   detail(): object
 }
@@ -42,8 +44,9 @@ export const HEALTH_DETAIL_ROUTE = {
 export async function healthRoutes(scope: FastifyInstance, { health }: { health: HealthSource }): Promise<void> {
   neverCache(scope)
   scope.get<{ Querystring: { probe?: string } }>(HEALTH_ROUTE.url, HEALTH_ROUTE, ({ query: { probe } }, reply) => {
-    const isEnough = probe === 'live' || (probe === 'ready' && health.servesAnyway?.())
-    const reasons = isEnough ? [] : health.troubles()
+    const refusal = probe === 'ready' ? health.whyNoClients?.() : null
+    const isEnough = probe === 'live' || (probe === 'ready' && !refusal && health.servesAnyway?.())
+    const reasons = isEnough ? [] : [...new Set([health.troubles(), refusal ?? []].flat())]
     if (reasons.length === 0) return reply.type('application/json').send('"ok"')
     return reply.code(503).send({ status: 'not_ok', reasons })
   })

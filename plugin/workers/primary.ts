@@ -177,12 +177,12 @@ export class Primary {
   }
 
   /** Stops the gateways first, because they need the nodes to complete their requests. */
-  async stop(): Promise<void> {
+  async stop(waitMs = 0): Promise<void> {
     this.#stopping.abort()
     const workers = [...this.#workers.values()]
     for (const { process, state } of workers) {
       // One that does not serve yet has nothing to complete, and would first have to load its code.
-      if (state) send(process, { stop: true })
+      if (state) send(process, { stop: true, waitMs })
       else process.kill('SIGKILL')
     }
     const { logger } = this.#options
@@ -190,7 +190,7 @@ export class Primary {
       for (const { process } of workers) send(process, { leave: true })
     })
     const quiet = Promise.all(workers.map((worker) => worker.quiet.promise))
-    await withTimeout(GATEWAYS_STOP_MS, 'stopping the gateways of the workers', quiet, logger)
+    await withTimeout(waitMs + GATEWAYS_STOP_MS, 'stopping the gateways of the workers', quiet, logger)
     for (const { process } of workers) send(process, { end: true })
     const ended = Promise.all(workers.map((worker) => worker.ended.promise))
     await withTimeout(NODES_STOP_MS, 'stopping the workers', ended, logger)

@@ -2,11 +2,9 @@
 
 import type { FastifyInstance } from 'fastify'
 import { formatAddress } from '../../tc-core/base/address.ts'
-import { connectingInProcess } from '../../tc-core/base/in-process.ts'
 import { systemRuntime } from '../../tc-core/base/runtime.ts'
 import { workerName } from '../../tc-core/cluster/metadata/local-workers.ts'
 import type { ClusterNode } from '../../tc-core/node/cluster-node.ts'
-import { NodeBeside } from '../../tc-core/node/node-beside.ts'
 import { memory } from '../../tc-core/telemetry/memory.ts'
 import type { Config } from '../config/config.ts'
 import type { Coordinator } from '../server/coordinator.ts'
@@ -14,7 +12,8 @@ import { addressOf, createApp, leadToConsole, listen } from '../server/http.ts'
 import { startNode } from '../server/node-command.ts'
 import { PrivateTls } from '../server/private-tls.ts'
 import type { Tls } from '../server/security.ts'
-import { type LocalCluster, WorkerContext } from '../server/worker-context.ts'
+import { type Wiring, wiringOf } from '../server/wiring.ts'
+import { WorkerContext } from '../server/worker-context.ts'
 import type { Assignment, FromWorker, ToWorker } from '../server/worker-messages.ts'
 import { shareCores } from '../system/heap.ts'
 import { invalid } from '../system/invalid.ts'
@@ -44,14 +43,10 @@ export async function runWorker(): Promise<void> {
 
 const sendToPrimary = (message: FromWorker) => void process.send!(message)
 
-function localClusterOf({ number, linkKey }: Assignment): LocalCluster | null {
-  if (linkKey === '') return null
-  const links = { ownNode: new NodeBeside(workerName(number)), runtime: connectingInProcess(systemRuntime) }
-  return { linkKey, links, privateTls: new PrivateTls(linkKey) }
-}
-
 class Worker {
   readonly #context: WorkerContext
+  /** Only under `start`. */
+  readonly #wiring: Wiring | undefined
   readonly #assignment: Assignment
   /** Holds the gateway, or under `node` the node. */
   readonly #app: FastifyInstance
@@ -63,7 +58,9 @@ class Worker {
 
   constructor(assignment: Assignment) {
     this.#assignment = assignment
-    this.#context = new WorkerContext(assignment.number, localClusterOf(assignment))
+    const { number, linkKey } = assignment
+    if (linkKey !== '') this.#wiring = wiringOf(workerName(number), linkKey, systemRuntime, new PrivateTls(linkKey))
+    this.#context = new WorkerContext(number)
     this.#context.onIdle = () => sendToPrimary({ idle: true })
     this.#app = this.#newApp()
     memory.sharedBy = assignment.workers
@@ -78,7 +75,7 @@ class Worker {
   receive(message: Exclude<ToWorker, { start: unknown }>): void {
     if ('others' in message) this.#context.updatePeers(message.others)
     else if ('store' in message) this.#store.resolve()
-    else if ('stop' in message) void this.#stop()
+    else if ('stop' in message) void this.#stop(message.waitMs)
     else if ('leave' in message) this.#context.areAllIdle = true
     else void this.#end()
   }
@@ -125,8 +122,13 @@ class Worker {
       gateway = await this.#openGateway(gatewayIn(this.#assignment, link))
       await this.#waitForStore()
     }
-    const { node, store } = await startNode(localNode(this.#assignment), app, this.#context, listening)
-    this.#context.localCluster!.links.ownNode.node = node
+    const { node, store } = await startNode(
+      localNode(this.#assignment),
+      app,
+      { worker: this.#context, wiring: this.#wiring },
+      listening
+    )
+    this.#wiring!.links.ownNode.node = node
     await this.#startGateway(gateway!)
     await this.#waitForBalance(node)
     return this.#readyLine(store)
@@ -146,11 +148,11 @@ class Worker {
     const context = this.#context
     const { config: given, number } = this.#assignment
     const { host, httpPort } = given
-    const gateway = await mount(this.#app, config, { isCommand: true }, context)
+    const gateway = await mount(this.#app, config, { isCommand: true, wiring: this.#wiring }, context)
     leadToConsole(this.#app, config)
     await listen(this.#app, host, httpPort, gateway.tls)
-    const own = context.localCluster
-      ? await listenAlso(this.#app, { host: LOOPBACK, port: 0, isShared: false }, context.localCluster.privateTls)
+    const own = this.#wiring
+      ? await listenAlso(this.#app, { host: LOOPBACK, port: 0, isShared: false }, this.#wiring.privateTls)
       : await listenAlso(this.#app, { host, port: ownHttpPort(given, number), isShared: false }, gateway.tls)
     context.setControl(own, addressOf(this.#app))
     context.addUrl(`http://${own}`)
@@ -186,13 +188,14 @@ class Worker {
       await this.#waitForStore()
     }
     const node = clusterNode(this.#assignment)
-    const { link, store } = await startNode(node, this.#app, this.#context, listening)
+    const { link, store } = await startNode(node, this.#app, { worker: this.#context }, listening)
     return `node, links on ${link}, HTTP on ${shared}, store ${store}`
   }
 
   /** The gateway first: requests that other workers still have may need this node. */
-  async #stop(): Promise<void> {
+  async #stop(waitMs: number): Promise<void> {
     this.#isStopping = true
+    if (this.#app.hasDecorator('seata')) await this.#app.seata.withdraw(waitMs)
     // The links between the workers close now. That is expected, so it needs no warnings.
     for (const app of [this.#app, this.#nodeApp]) if (app) app.log.level = 'error'
     if (this.#assignment.command !== 'node') await this.#close(this.#app)

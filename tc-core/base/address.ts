@@ -25,18 +25,28 @@ export function formatAddress(at: Address | { readonly address: string; readonly
 /** They work only within one link. Pods with IPv6 only may have such an IPv4 address for their way out. */
 const LINK_LOCAL = /^(169\.254\.|fe80:)/i
 
-/**
- * An address that others can connect to: `listens` itself, or, if that means all interfaces, the first external IPv4 address of this machine. Without
- * one, `::` gives an IPv6 address.
- */
-export function reachable(listens: string, interfaces = networkInterfaces): string {
-  if (listens !== '0.0.0.0' && listens !== '::') return listens
-  const all = Object.values(interfaces()).flatMap((addresses) => addresses ?? [])
+/** Bridges for containers and virtual machines. They often have the same address on every machine. */
+const BRIDGE = /^(docker|br-[0-9a-f]{12}|virbr|lx[cd]br|podman|cni|flannel|kube-|nodelocaldns)/
+
+/** The addresses that others may be able to connect to, the likeliest first. */
+export function ownAddresses(listens: string, interfaces = networkInterfaces): string[] {
+  if (listens !== '0.0.0.0' && listens !== '::') return [listens]
+  const all = Object.entries(interfaces())
+    .sort(([a], [b]) => Number(BRIDGE.test(a)) - Number(BRIDGE.test(b)))
+    .flatMap(([, addresses]) => addresses ?? [])
   const external = all.flatMap(({ internal, address }) => (internal ? [] : address))
   const v4 = external.filter((address) => !address.includes(':'))
-  const routable = [...v4, ...(listens === '::' ? external : [])].find((address) => !LINK_LOCAL.test(address))
+  const routable = [...new Set([...v4, ...(listens === '::' ? external : [])])].filter((one) => !LINK_LOCAL.test(one))
   const loopback = listens === '::' && !all.some(({ family }) => family === 'IPv4') ? '::1' : '127.0.0.1'
-  return routable ?? v4[0] ?? loopback
+  return routable.length > 0 ? routable : [v4[0] ?? loopback]
+}
+
+/**
+ * An address that others can connect to: `listens` itself, or, if that means all interfaces, the first external IPv4
+ * address of this machine. Without one, `::` gives an IPv6 address.
+ */
+export function reachable(listens: string, interfaces = networkInterfaces): string {
+  return ownAddresses(listens, interfaces)[0]!
 }
 
 /** Decodes a part of a URL. One with a percent sign that is not encoded is returned unchanged. */

@@ -52,3 +52,5 @@ export const DIAL_MS = REDIAL_MAX_MS + LINK_UP_MS
 
 /** How long a request may wait: parked at the gateway and open at the leader together. It is below the timeout of every client. */
 export const PARK_MS = LINK_SILENT_MS + DIAL_MS
+/** The same for a commit or a rollback. Java waits 30 s for their answers, and so does our client. */
+export const DECISION_MS = 25_000

@@ -17,6 +17,9 @@ const CODE_OF_MESSAGE: ReadonlyMap<string, AnswerCode> = new Map(
   (['SEATA_RM_BEHIND', 'SEATA_TOO_MANY_TRANSACTIONS'] as const).map((code) => [errorMessage(code), code])
 )
 
+/** This text ends with a reason and a bracket. */
+const STORE_UNAVAILABLE = errorMessage('SEATA_STORE_UNAVAILABLE', '').slice(0, -1)
+
 /** Returns null if the request succeeded. */
 export function failureIn(result: Buffer, dialect: Dialect, version: number): Failure | null {
   if (result.length < 4 || result[2] !== ResultCode.Failed) return null
@@ -25,5 +28,6 @@ export function failureIn(result: Buffer, dialect: Dialect, version: number): Fa
   const { msg = str16 } = (messages.find(result.readUInt16BE(0))?.fields ?? {}) as { msg?: Field<string> }
   const message = msg.read(r, dialect)
   const exception = exceptionName(r.left > 0 ? r.u8() : 0, version)
+  if (message.startsWith(STORE_UNAVAILABLE)) return { exception, message, code: 'SEATA_STORE_UNAVAILABLE' }
   return { exception, message, code: CODE_OF_MESSAGE.get(message.replace(/\d+/, '')) }
 }

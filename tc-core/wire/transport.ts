@@ -30,6 +30,12 @@ export interface TransportOwner {
   received(frame: Frame): void
   /** An answer has come without its body. */
   headerOnly?(id: number): void
+  /** The server has sent a ping. */
+  pinged?(id: number): void
+  /** Whether an answer is due. A silent server is then pinged at once. */
+  isWaiting?(): boolean
+  /** Called at each tick while a ping has no answer. */
+  unanswered?(ticks: number): void
   /** Called once. */
   closed(reason: Error): void
 }
@@ -42,6 +48,8 @@ export class Transport {
   readonly #stopTicking: () => void
   #ticks = 0
   #receivedAt = 0
+  /** The tick of the first ping after which nothing has come. */
+  #pingedAt: number | null = null
   #isFlushDue = false
   #isClosed = false
 
@@ -57,6 +65,7 @@ export class Transport {
     )
     stream.on('data', (chunk) => {
       this.#receivedAt = this.#ticks
+      this.#pingedAt = null
       try {
         frames.push(chunk)
       } catch (error) {
@@ -69,6 +78,11 @@ export class Transport {
 
   get isClosed(): boolean {
     return this.#isClosed
+  }
+
+  /** For how many ticks a ping has had no answer. */
+  get unansweredTicks(): number {
+    return this.#ticks - (this.#pingedAt ?? this.#ticks)
   }
 
   /** Bytes that the server has not read yet. */
@@ -105,15 +119,20 @@ export class Transport {
   }
 
   #receive(frame: Frame): void {
-    const isHeartbeat = frame.messageType === MessageType.Ping || frame.messageType === MessageType.Pong
-    if (!this.#isClosed && !isHeartbeat) this.#owner.received(frame)
+    if (this.#isClosed || frame.messageType === MessageType.Pong) return
+    if (frame.messageType === MessageType.Ping) this.#owner.pinged?.(frame.id)
+    else this.#owner.received(frame)
   }
 
   #tick(): void {
     const { pingTicks, silentTicks, silentReason } = this.#limits
     const now = ++this.#ticks
-    if (now - this.#receivedAt > silentTicks) this.close(new Error(silentReason))
-    else if (now % pingTicks === 0) this.send(MessageType.Ping, this.#owner.nextId(), NO_BODY)
+    if (now - this.#receivedAt > silentTicks) return this.close(new Error(silentReason))
+    if (this.#pingedAt !== null) this.#owner.unanswered?.(this.unansweredTicks)
+    const isLate = this.#pingedAt === null && now - this.#receivedAt > 1 && this.#owner.isWaiting?.()
+    if (now % pingTicks !== 0 && !isLate) return
+    this.#pingedAt ??= now
+    this.send(MessageType.Ping, this.#owner.nextId(), NO_BODY)
   }
 }
 

@@ -126,7 +126,7 @@ Clients get Seata's exception code and the text, but not our code. Before Seata 
 ${tableOf(['code', 'exception code', 'text'], answerRows())}
 
 Java's TM looks only at the status in a result. For an unknown transaction, a failed commit has \`Finished\`, so the TM raises \`CommitHeuristic\`. A failed rollback or
-status request has \`UnKnown\`.
+status request has \`UnKnown\`. [Java before 1.7](clients.md#java-before-17) and seata-go would miss that, and get other answers.
 
 ## Other effects
 

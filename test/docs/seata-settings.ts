@@ -39,8 +39,8 @@ The log says at the start which options follow from the settings, and has one li
 **What to check**
 
 - Seata's server listens on all addresses, fastify-seata on 127.0.0.1. Add \`--host 0.0.0.0\` if clients are on other machines.
-- Transactions are stored where the option [\`kv\`](kv.md) says, whatever \`store.mode\` is.
-- Several servers that share a database, or form a Raft group, become [peers](peers.md) or [a cluster](cluster.md).
+- Servers in db mode become [peers on the same database](migration.md#servers-in-db-mode). The option [\`kv\`](kv.md) overrides \`store.mode\`.
+- Servers that form a Raft group become [peers](peers.md) or [a cluster](cluster.md).
 - The console's login and TLS are not taken over. Each gets a warning until you set up [access](access.md) and [encryption](security.md#tls).
 
 **Names and values**
@@ -95,6 +95,7 @@ With \`config.type: nacos\`, the text of the data ID, by default \`seata.propert
 own, as Seata's script \`nacos-config.sh\` stores them.
 
 - If Nacos fails, refuses the login or has no settings, the process starts without them and logs a warning. It waits for 10 s at most.
+- While Nacos fails, the process cannot know whether it must share a store. So unless it has the option \`kv\` or a store in its folder, it refuses to start with a registry or for other machines.
 - Ports, registries and \`config.*\` are not taken from Nacos, as with Seata's server.
 - Nor are the folder of the store, the address of a node and the values of placeholders, so that a failure of Nacos cannot change them. Set the options \`kv\` and \`link\`.
 

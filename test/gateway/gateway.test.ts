@@ -205,13 +205,13 @@ test('an XID that the fragment already knows is replaced by another one', async 
   t.regex(answer.xid, /^10\.1\.1\.1:8091:\d+$/)
 })
 
-test('a request that is lost with its leader gets an error; for a commit it says that the outcome is open', async (t) => {
-  const { upstream, client } = await start(t)
+test('a begin that is lost with its leader gets an error, and a decision is sent again', async (t) => {
+  const { upstream, client, clock } = await start(t)
   const c = await client()
-  upstream.on = (request) => request.refuse('lost')
+  upstream.on = (request) =>
+    request.isRetry ? request.answer(bodyOf({ type: 8, resultCode: 1 })) : request.refuse('lost')
   t.is((await c.request(begin, { id: 5 })).resultCode, 0)
-  t.like(await c.request({ type: 7, xid: 'x', extraData: '' }, { id: 6 }), { resultCode: 0, globalStatus: 15 })
-  t.like(await c.request({ type: 9, xid: 'x', extraData: '' }, { id: 7 }), { resultCode: 0, globalStatus: 0 })
+  t.like(await clock.run(c.request({ type: 7, xid: 'x', extraData: '' }, { id: 6 })), { resultCode: 1 })
 })
 
 test('limit: connections; one more is closed, and the existing ones stay open', async (t) => {

@@ -13,7 +13,7 @@ const BUILD_MS = 600_000
 const RUN_MS = 600_000
 
 /** The Maven group and Java package of a version. It changed in 2.1.0. */
-function groupOf(version: string): string {
+export function groupOf(version: string): string {
   const [major = 0, minor = 0] = version.split('.').map(Number)
   return major > 2 || (major === 2 && minor >= 1) ? APACHE : BEFORE_APACHE
 }

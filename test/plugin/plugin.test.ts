@@ -131,6 +131,7 @@ test('every option is read from its flag and from its variable', (t) => {
 function sample(key: string): string {
   const file = '/etc/seata/a file'
   return {
+    discoveryAddress: 'seata:7091',
     peerLink: '10.0.0.1:9091',
     loadControl: 'purchase(java.lang.String, int),POST /orders',
     tlsCert: file,

@@ -1,6 +1,7 @@
 // The store has lost its quorum and does not answer: clients must get clear errors in time, also while nothing happens.
 
 import test from 'ava'
+import { isDecision } from '../../gateway/clients/treatment.ts'
 import { PARK_MS } from '../../tc-core/link/failover-times.ts'
 import { runs } from '../support/runs.ts'
 import { Steady } from './steady.ts'
@@ -13,7 +14,7 @@ const QUICK_MS = 100
 const CLEAR =
   /^TransactionException\[(no leader serves fragment (\d+|any), try again later|the store does not answer: .+)\]$/
 
-test('without a quorum every request gets a clear error at most 100 ms after its parking limit, and with a quorum all fragments serve again', async (t) => {
+test('without a quorum every request but a decision gets a clear error at most 100 ms after its parking limit, and with a quorum all fragments serve again', async (t) => {
   const all: number[] = []
   for (let seed = 1; seed <= SEEDS; seed++) {
     const steady = new Steady(seed, FRAGMENTS)
@@ -26,7 +27,9 @@ test('without a quorum every request gets a clear error at most 100 ms after its
     kv.conditions = { ...fair, silent: true }
     // Long enough for the first begins to be tried at every other fragment.
     for (const until = time.now + 2 * PARK_MS; time.now < until; await steady.advance(100))
-      t.true(Math.max(...[...open.values()].map((since) => time.now - since)) <= PARK_MS + 200)
+      t.true(
+        Math.max(...[...open].map(([{ type }, since]) => (isDecision(type) ? 0 : time.now - since))) <= PARK_MS + 200
+      )
     const longest = failures.reduce((most, { ms }) => Math.max(most, ms), 0)
     // Requests that arrive now need not wait for what the others have waited for in vain.
     failures.length = 0

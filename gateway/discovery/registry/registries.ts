@@ -11,24 +11,29 @@ import { parseRegistryUrl } from './url.ts'
 const WITHDRAW_MS = 2_000
 
 export class Registries {
-  readonly #registrations: readonly Registration[]
+  readonly #create: () => Registration[]
+  #registrations: readonly Registration[]
   readonly #logger: Logger
   #isAnnounced = false
+  #hasWithdrawn = false
+  /** Set while the entries are being removed. */
+  #removal: Promise<void> | null = null
 
   /** @param urls valid URLs; repeated ones count once */
   constructor(urls: readonly string[], logger: Logger) {
     this.#logger = logger
     const registries = new Map(urls.flatMap(parseRegistryUrl).map((url) => [url.shown, url]))
-    this.#registrations = [...registries.values()].map((url) => new Registration(url, logger))
+    this.#create = () => [...registries.values()].map((url) => new Registration(url, logger))
+    this.#registrations = this.#create()
   }
 
   /**
-   * Keeps the gateway registered from now on. Further calls do nothing.
+   * Keeps the gateway registered from now on. It does nothing while that holds already, or entries are being removed.
    * @param transaction `host:port` for Seata clients
    * @param control `host:port` of the HTTP server
    */
   announce(transaction: string, control: string): void {
-    if (this.#isAnnounced) return
+    if (this.#isAnnounced || this.#removal || this.#hasWithdrawn) return
     this.#isAnnounced = true
     const entry = { transaction: parseAddress(transaction)!, control: parseAddress(control)! }
     if (this.#registrations.length > 0 && LOOPBACK_HOST.test(entry.transaction.host)) {
@@ -40,9 +45,23 @@ export class Registries {
     for (const registration of this.#registrations) registration.start(entry)
   }
 
-  /** Removes the entries. Resolves within two seconds, also if a registry does not answer. */
+  /** Removes the entries until the next `announce`. */
+  pause(): void {
+    if (this.#isAnnounced) this.#removal = this.#remove()
+  }
+
+  /** Removes them for good. Resolves within two seconds, also if a registry does not answer. */
   async withdraw(): Promise<void> {
-    await withDeadline(systemRuntime, WITHDRAW_MS, Promise.all(this.#registrations.map((one) => one.stop())))
+    this.#hasWithdrawn = true
+    this.pause()
+    if (this.#removal) await withDeadline(systemRuntime, WITHDRAW_MS, this.#removal)
+  }
+
+  async #remove(): Promise<void> {
+    this.#isAnnounced = false
+    await Promise.all(this.#registrations.map((one) => one.stop()))
+    this.#registrations = this.#create()
+    this.#removal = null
   }
 
   get health(): readonly RegistrationHealth[] {

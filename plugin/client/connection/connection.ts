@@ -13,12 +13,15 @@ import { Running } from '../common/running.ts'
 
 export const MAX_UNSENT_BYTES = 8 * MAX_FRAME_BYTES
 const LIMITS: TransportLimits = {
-  tickMs: 5_000,
-  pingTicks: 1,
-  silentTicks: 3,
+  tickMs: 250,
+  pingTicks: 20,
+  silentTicks: 79,
   silentReason: 'the server is silent',
   maxUnsentBytes: MAX_UNSENT_BYTES
 }
+/** Ticks without the answer to a ping after which other servers are preferred, and after which they take over. */
+const SUSPECT_TICKS = 2
+const GIVE_UP_TICKS = 20
 /** Leaves room for the header and a traceparent. */
 const MAX_BODY_BYTES = MAX_FRAME_BYTES - 128
 /** A buffer that has grown beyond this is not kept. */
@@ -46,6 +49,10 @@ export interface ConnectionOwner {
   called(connection: Connection, id: number, message: AnyMessage): void
   /** A frame was left out because its body cannot be read. */
   unreadable(error: unknown): void
+  /** The server stops. It still answers what it has got, and must get no further requests. */
+  goodbye(connection: Connection): void
+  /** Whether another server answers, so that waiting for a silent one is not worth it. */
+  hasAlternative(): boolean
   /** Called once. */
   closed(connection: Connection, reason: Error): void
 }
@@ -75,8 +82,21 @@ export class Connection {
       nextId: () => this.#nextId(),
       received: (frame) => this.#receive(frame),
       headerOnly: (id) => this.#fail(id, new Error('the answer has no body')),
+      pinged: (id) => {
+        owner.goodbye(this)
+        this.#transport.send(MessageType.Pong, id, Buffer.alloc(0))
+      },
+      isWaiting: () => this.#pending.size > 0,
+      unanswered: (ticks) => {
+        if (ticks >= GIVE_UP_TICKS && owner.hasAlternative()) this.close(new Error(LIMITS.silentReason))
+      },
       closed: (reason) => this.#closed(reason)
     })
+  }
+
+  /** The server does not even answer a ping. Its host may have vanished. */
+  get isSilent(): boolean {
+    return this.#transport.unansweredTicks >= SUSPECT_TICKS
   }
 
   /** Rejects with SEATA_NO_ANSWER, or with SEATA_REFUSED if the request is too large to be sent. */

@@ -1,6 +1,8 @@
 // How a client introduces itself to a server, as a TM and as an RM.
+
 import type { Clock } from '../../../tc-core/base/runtime.ts'
 import { RegisterRM, RegisterTM } from '../../../tc-core/wire/messages/index.ts'
+import { HEARS_GOODBYE } from '../../../tc-core/wire/own-client.ts'
 import { sign } from '../../../tc-core/wire/signature.ts'
 import type { Settings } from '../common/options.ts'
 import type { Role } from './server.ts'
@@ -21,7 +23,7 @@ export function tmRole(settings: Settings, clock: Clock): Role {
       const digest = key && sign(key.secret, transactionGroup, ip, timestamp).toString('base64')
       const signed = key && { ak: key.name, digest, timestamp, authVersion: 'V4' }
       const lines = Object.entries({ ...signed, vgroup: transactionGroup, ip }).map((pair) => `${pair.join('=')}\n`)
-      return { type: RegisterTM.code, ...identity(settings), extraData: lines.join('') }
+      return { type: RegisterTM.code, ...identity(settings), extraData: lines.join('') + HEARS_GOODBYE }
     },
     called() {},
     unreadable() {}
@@ -33,6 +35,11 @@ export function rmRole(
   resourceIds: () => Iterable<string>,
   calls: Pick<Role, 'called' | 'unreadable'>
 ): Role {
-  const registration = () => ({ type: RegisterRM.code, ...identity(settings), resourceIds: [...resourceIds()].join() })
+  const registration = () => ({
+    type: RegisterRM.code,
+    ...identity(settings),
+    extraData: HEARS_GOODBYE,
+    resourceIds: [...resourceIds()].join()
+  })
   return { name: 'RM', registration, called: calls.called, unreadable: calls.unreadable }
 }

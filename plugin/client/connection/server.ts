@@ -1,10 +1,12 @@
 // Keeps a TM or an RM registered at one server: connects, registers, and does so again whenever the connection is lost.
+
 import { type Address, formatAddress } from '../../../tc-core/base/address.ts'
 import type { Runtime } from '../../../tc-core/base/runtime.ts'
 import type { AnyMessage, MessageOf } from '../../../tc-core/base/schema.ts'
 import { backoff } from '../../../tc-core/base/timing.ts'
 import type { RegisterTMResult } from '../../../tc-core/wire/messages/index.ts'
 import { parseVersion } from '../../../tc-core/wire/messages/version.ts'
+import { NO_CLIENTS } from '../../../tc-core/wire/own-client.ts'
 import { SeataError } from '../common/errors.ts'
 import type { Settings } from '../common/options.ts'
 import { Connection, type ConnectionOwner } from './connection.ts'
@@ -28,6 +30,8 @@ export interface ServerOwner {
   readonly dial: Dial
   /** A server has become ready, or has failed. */
   changed(): void
+  /** Whether any server is connected and not silent. */
+  hasAnswering(): boolean
 }
 
 export class Server {
@@ -46,6 +50,8 @@ export class Server {
   /** Ends the pause, the attempt or the connection. */
   #cancel: (reason: Error) => void = () => {}
   #register: (() => void) | undefined
+  /** Its server has said goodbye, and still answers earlier requests. The address may already lead to another one. */
+  readonly #ending = new Set<Connection>()
   #failures = 0
   #readyAt = 0
   #isClosed = false
@@ -86,7 +92,13 @@ export class Server {
       requestTimeout: settings.requestTimeout,
       called: role.called,
       unreadable: role.unreadable,
-      closed: (_, reason) => this.#lost(reason)
+      goodbye: (ending) => {
+        if (this.#ending.has(ending)) return
+        this.#ending.add(ending)
+        this.#lost(new Error('the server stops'))
+      },
+      hasAlternative: () => this.#owner.hasAnswering(),
+      closed: (ended, reason) => this.#ending.delete(ended) || this.#lost(reason)
     })
     this.resolvedName = `${stream.remoteAddress}:${this.#address.port}`
     this.#cancel = (reason) => connection.close(reason)
@@ -94,6 +106,7 @@ export class Server {
       const request = role.registration(stream.localAddress ?? '127.0.0.1')
       const { identified, version } = await connection.request<MessageOf<typeof RegisterTMResult>>(request)
       // The answer has no field for a reason, so this project's coordinator puts it in place of the version.
+      if (!identified && version.includes(NO_CLIENTS)) throw new Error(version)
       if (!identified) throw new SeataError('SEATA_REFUSED', `${this.name} refuses the ${role.name}: ${version}`)
       if (this.#register === start && !this.connection) this.#ready(connection, parseVersion(version))
     }
@@ -135,6 +148,8 @@ export class Server {
 
   close(): void {
     this.#isClosed = true
-    this.#cancel(new Error('the client closed the connection'))
+    const reason = new Error('the client closed the connection')
+    this.#cancel(reason)
+    for (const connection of this.#ending) connection.close(reason)
   }
 }

@@ -41,6 +41,8 @@ export interface Network {
   readonly dial: Dial
   /** By the name of a server: the address in the XID that it has issued last. It differs from the name behind NAT, for example. */
   readonly xidAddresses: Map<string, string>
+  /** Those of the TM and of the RM, which add themselves. A silence that one of them notices counts for both. */
+  roles?: Servers[]
 }
 
 export class Servers implements ServerOwner {
@@ -49,6 +51,7 @@ export class Servers implements ServerOwner {
   readonly role: Role
   readonly dial: Dial
   readonly #xidAddresses: Map<string, string>
+  readonly #roles: readonly Servers[]
   /** Why no server is known. */
   #discoveryFailure = new Error('the client has not started, because the app is not ready yet')
   #servers: readonly Server[] = []
@@ -60,7 +63,10 @@ export class Servers implements ServerOwner {
   #turn: number
   #isClosed = false
 
-  constructor(role: Role, { settings, runtime, dial, xidAddresses }: Network) {
+  constructor(role: Role, network: Network) {
+    const { settings, runtime, dial, xidAddresses } = network
+    this.#roles = network.roles ??= []
+    network.roles.push(this)
     this.#xidAddresses = xidAddresses
     this.role = role
     this.settings = settings
@@ -98,6 +104,15 @@ export class Servers implements ServerOwner {
 
   changed(): void {
     for (const wake of [...this.#sleepers]) wake()
+  }
+
+  hasAnswering(): boolean {
+    return this.#servers.some((server) => this.#answers(server))
+  }
+
+  #answers({ name, connection }: Server): boolean {
+    const isSilent = (same: Server) => same.connection?.isSilent && same.name === name
+    return connection !== undefined && !this.#roles.some((role) => role.#servers.some(isSilent))
   }
 
   /** Resolves after `ms`, or when a server has changed. */
@@ -161,6 +176,7 @@ export class Servers implements ServerOwner {
     this.#requests++
     try {
       let cause: Error | undefined
+      let hasSpareAttempt = true
       for (let failures = 0; ; ) {
         if (this.#isClosed) throw clientClosed(xid)
         const server = this.#choose(xid)
@@ -180,6 +196,12 @@ export class Servers implements ServerOwner {
         }
         const left = deadline - runtime.steady()
         if (left <= 0) {
+          // One slow server must not use up the time of all.
+          const isBetter = (other: Server) => other !== server && this.#isUsable(other)
+          if (hasSpareAttempt && server && this.#servers.some(isBetter)) {
+            hasSpareAttempt = false
+            continue
+          }
           if (!cause) throw this.#unreachable(xid)
           throw new SeataError('SEATA_UNAVAILABLE', `the coordinator cannot serve: ${cause.message}`, { xid, cause })
         }
@@ -208,14 +230,21 @@ export class Servers implements ServerOwner {
   /** The leader, else the server that the XID names, else each in turn. An address is never dialled only because an XID names it. */
   #choose(xid: string | undefined): Server | undefined {
     if (this.#servers.length === 1) return this.#servers[0]!.connection && this.#servers[0]
-    const now = this.runtime.steady()
-    const connected = this.#servers.filter(({ connection }) => connection)
-    const usable = connected.filter(({ avoidedUntil }) => avoidedUntil <= now)
-    if (usable.length === 0) return connected.sort((a, b) => a.avoidedUntil - b.avoidedUntil)[0]
+    const usable = this.#servers.filter((server) => this.#isUsable(server))
+    if (usable.length === 0) {
+      const connected = this.#servers
+        .filter(({ connection }) => connection)
+        .sort((a, b) => a.avoidedUntil - b.avoidedUntil)
+      return connected.find((server) => this.#answers(server)) ?? connected[0]
+    }
     if (this.#leader && usable.includes(this.#leader)) return this.#leader
     const address = xid === undefined ? undefined : prefixOf(xid)
     const named = address && usable.find((server) => this.#hasAddress(server, address))
     return named || usable[this.#turn++ % usable.length]
+  }
+
+  #isUsable(server: Server): boolean {
+    return server.avoidedUntil <= this.runtime.steady() && this.#answers(server)
   }
 
   #hasAddress({ name, resolvedName }: Server, address: string): boolean {

@@ -18,6 +18,7 @@ import {
 import { warningOf } from '../../config/options/secret-warnings.ts'
 import { folderOf, parseValue, sameName, urlsOf } from '../../config/options/values.ts'
 import type { Note } from '../../config/seata/row.ts'
+import { refuseUnsharedStore } from '../../config/seata/shared-store.ts'
 import { optionsOf, readSources, type Sources, withConfigCenter } from '../../config/seata/sources.ts'
 import { isOfKubernetes, OWN_VARIABLES } from '../../config/seata/variables.ts'
 import { nearest } from '../../config/spelling.ts'
@@ -87,6 +88,7 @@ function combine(
   }
   const known = new Set([...OWN_VARIABLES, ...fromFile.variables])
   const config = configure(given, command, (key) => names.get(key) ?? key)
+  refuseUnsharedStore(config, names.get('needsSharedStore') ?? '')
   return {
     help: false,
     config,

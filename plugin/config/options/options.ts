@@ -137,6 +137,23 @@ const TABLE = [
     of: FRONT
   }),
   text({
+    key: 'discoveryAddress',
+    holds: 'address',
+    pattern: `^(${HOST}:${PORT})?$`,
+    form: 'HOST:PORT',
+    doc: 'A fixed address of the HTTP port of all servers, such as a Service of Kubernetes. Java clients with discovery ask there when all servers that they know are gone.',
+    of: FRONT
+  }),
+  integer(
+    'shutdownWait',
+    13,
+    0,
+    3_600,
+    'Seconds for which a stopping peer or gateway still serves Java and Go clients that find it by a registry or by discovery. Ctrl-C does not wait.',
+    FRONT,
+    'seconds'
+  ),
+  text({
     key: 'traceUrl',
     pattern: '^(https?://.*\\{trace\\}.*)?$',
     form: 'a URL with {trace}',
@@ -167,12 +184,19 @@ const TABLE = [
     doc: 'Serves together with all processes that have this option and the same store. It is on by default with MySQL and PostgreSQL. See [peers](peers.md).',
     of: ['start']
   },
+  {
+    key: 'needsSharedStore',
+    type: 'boolean',
+    default: false,
+    doc: "Says that other servers must see the same row locks, so that a store in a folder is a problem. Seata's modes db and redis set it unless `kv` is given.",
+    of: ['start']
+  },
   text({
     key: 'peerLink',
     holds: 'address',
     pattern: `^(${HOST}:(?!65535)(0|${PORT}))?$`,
     form: 'HOST:PORT',
-    doc: 'Address at which other peers reach this one. They use the next port too. Default: `host`, with free ports.',
+    doc: 'Address at which other peers reach this one. They use the next port too. Default: they use the port for Seata clients.',
     of: ['start']
   }),
   text({

@@ -25,6 +25,8 @@ const SINGLE_KEYS = PATTERNS.filter(({ row, key }) => row.options && /^[a-z]+\.[
   .filter((key) => !LOCAL.test(nameOf(key)))
 
 export interface FromNacos {
+  /** Nacos has failed, so settings may be missing. */
+  readonly isIncomplete: boolean
   readonly layers: readonly Layer[]
   readonly notes: readonly Note[]
 }
@@ -53,7 +55,7 @@ export async function readNacos(settings: Settings, timeoutMs = TIMEOUT_MS): Pro
     warn(`${local.join(', ')} in ${file} is ignored, as by Seata's server: set it in a file or variable`)
   // Above the file that names Nacos, but below later files and all variables.
   const rank = Math.min(settings.find('config.type')!.rank, Number.MAX_SAFE_INTEGER)
-  return { layers: [{ entries, file, origin: 'nacos', rank }], notes }
+  return { layers: [{ entries, file, origin: 'nacos', rank }], notes, isIncomplete: trouble !== undefined }
 }
 
 function parsed(text: string, dataId: string, file: string): Entry[] {

@@ -21,6 +21,8 @@ export interface Reader {
   readonly command: Command
   /** Whether one of our options is given in another way, which takes precedence. */
   readonly has: (option: string) => boolean
+  /** The folder that would be used without these settings holds a store. */
+  readonly hasFolderStore?: boolean
 }
 
 export interface Row {

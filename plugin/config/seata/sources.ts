@@ -8,8 +8,10 @@ import { importSettings } from './import.ts'
 import type { FileLayer } from './reading.ts'
 import type { Note, Reader } from './row.ts'
 import { Settings } from './settings.ts'
-import { DEFAULT_FOLDER } from './store.ts'
+import { DEFAULT_FOLDER, folderIn, whyUnshared } from './store.ts'
 import { ignoredNotes, isOfService, readVariables } from './variables.ts'
+
+const NACOS_FAILED = 'Nacos may name a store that all servers share, but cannot be read'
 
 export interface Sources {
   /** Null if nothing is a setting of Seata's server. */
@@ -17,6 +19,8 @@ export interface Sources {
   readonly files: readonly FileLayer[]
   /** Where version 0.2 had its store with the same files and variables. */
   readonly earlierFolder?: string
+  /** Nacos has failed, so settings may be missing. */
+  readonly isIncomplete?: boolean
   readonly notes: readonly Note[]
 }
 
@@ -59,8 +63,8 @@ export async function withConfigCenter(sources: Sources): Promise<Sources> {
   const { settings } = sources
   if (settings?.peek('config.type')?.toLowerCase() !== 'nacos') return sources
   const { readNacos } = await import('./nacos.ts')
-  const { layers, notes } = await readNacos(settings)
-  return { ...sources, settings: settings.with(layers), notes: [...sources.notes, ...notes] }
+  const { layers, notes, isIncomplete } = await readNacos(settings)
+  return { ...sources, isIncomplete, settings: settings.with(layers), notes: [...sources.notes, ...notes] }
 }
 
 /** Our own options in files take precedence over settings of Seata's server. Throws SEATA_OPTION_INVALID. */
@@ -75,21 +79,27 @@ export function optionsOf(sources: Sources, { command, has }: Reader): Options {
     return [key, { value: resolved, from: `${key} in ${file}` }] as const
   })
   if (!settings) return { values: new Map(own), variables: [], notes }
-  const reader = { command, has: (option: string) => has(option) || written.has(option) }
+  const { earlierFolder: earlier } = sources
+  const isGiven = (option: string) => has(option) || written.has(option)
+  const choosesStore = command === 'start' && !isGiven('kv')
+  const folders = choosesStore ? [folderIn(settings.local) ?? DEFAULT_FOLDER, earlier ?? []].flat() : []
+  const reader = { command, has: isGiven, hasFolderStore: folders.some((folder) => holdsStore(folder)) }
   const imported = importSettings(settings, reader)
   const values = new Map<string, { value: unknown; from: string }>([...imported.values, ...own])
   const warnings = [...settings.unresolved]
-  const { earlierFolder: earlier } = sources
   const kv = imported.values.get('kv')
   const wanted = folderOf(kv?.value ?? '') ?? DEFAULT_FOLDER
   // An upgrade must not put an empty store in the place of one that has transactions.
-  if (command === 'start' && !reader.has('kv') && earlier !== undefined && holdsStore(earlier) && !holdsStore(wanted)) {
+  if (choosesStore && earlier !== undefined && holdsStore(earlier) && !holdsStore(wanted)) {
     values.set('kv', { value: `sqlite:${earlier}`, from: 'the folder of version 0.2' })
     const cause = kv ? `${kv.from} leads` : 'the settings lead'
     warnings.push(
       `${cause} to a folder without a store, so the one in ${earlier} is opened: set the option kv to choose`
     )
   }
+  const mayBeShared = sources.isIncomplete && !reader.hasFolderStore
+  const unshared = choosesStore && (mayBeShared ? NACOS_FAILED : whyUnshared(settings, reader))
+  if (unshared && !values.has('needsSharedStore')) values.set('needsSharedStore', { value: true, from: unshared })
   const all = [...notes, ...warnings.map((text): Note => ({ level: 'warn', text })), ...imported.notes]
   return { values, variables: settings.variables, notes: all }
 }

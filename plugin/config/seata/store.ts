@@ -1,6 +1,8 @@
-// Seata's settings of its store. Only a folder has a counterpart here.
+// Seata's settings of its store. A folder and a database have counterparts here.
+
 import type { Reader, Row, Values, Warning } from './row.ts'
 import type { Settings } from './settings.ts'
+import { DATABASE_KEYS, type SharedStore, sharedStoreIn } from './shared-store.ts'
 
 const STORE = 'transactions are stored where the option `kv` says'
 const MODES = ['store.mode', 'store.session.mode', 'store.lock.mode']
@@ -19,33 +21,49 @@ export function folderIn(settings: Settings): string | undefined {
   return isInFolder(settings) ? settings.peek(FOLDER) : undefined
 }
 
-function values(settings: Settings, { command }: Reader): Values {
+function sharedStoreFor(settings: Settings, { command, has, hasFolderStore = false }: Reader): SharedStore | undefined {
+  const shared = has('kv') ? undefined : sharedStoreIn(settings, hasFolderStore)
+  return shared && command !== 'start' ? { key: shared.key, obstacle: 'only the command start takes it' } : shared
+}
+
+/** Why the servers do not get the shared store that the settings ask for; undefined if they do, or need none. */
+export function whyUnshared(settings: Settings, reader: Reader): string | undefined {
+  const shared = sharedStoreFor(settings, reader)
+  if (!shared || 'kv' in shared) return undefined
+  return `${shared.key} is ${settings.peek(shared.key)}, but that store cannot be used, because ${shared.obstacle}`
+}
+
+function values(settings: Settings, reader: Reader): Values {
   // The nodes of a cluster need one store, not a folder each.
-  if (command === 'node') return {}
+  if (reader.command === 'node') return {}
+  const shared = sharedStoreFor(settings, reader)
+  if (shared && 'kv' in shared) {
+    for (const key of [...MODES, ...DATABASE_KEYS]) settings.markRead(key)
+    return { kv: shared.kv }
+  }
   if (isInFolder(settings)) for (const key of [...MODES, FOLDER]) settings.markRead(key)
   // The store must not depend on whether Nacos answers at the start.
   const folder = folderIn(settings.local)
   return { kv: folder && `sqlite:${folder}` }
 }
 
-function warning(settings: Settings, { command, has }: Reader): Warning {
-  if (has('kv')) return undefined
-  const inEffect = [settings.find('store.session.mode') ? 'store.session.mode' : 'store.mode', 'store.lock.mode']
-  const shared = inEffect.find((key) => /^(db|redis)$/i.test(settings.peek(key) ?? ''))
-  if (shared !== undefined) {
-    const text = `is ${settings.peek(shared)!.toLowerCase()}, but transactions are stored where the option kv says, by default in a folder. ${adviceFor(settings)}`
-    return [shared, text]
+function warning(settings: Settings, reader: Reader): Warning {
+  const { command, has } = reader
+  const shared = sharedStoreFor(settings, reader)
+  if (has('kv') || (shared && 'kv' in shared)) return undefined
+  if (shared) {
+    const text = `is ${settings.peek(shared.key)!.toLowerCase()}, but transactions are stored where the option kv says, by default in a folder, because ${shared.obstacle}. ${adviceFor(settings)}`
+    return [shared.key, text]
   }
   if (command !== 'start' || settings.find(FOLDER)?.origin !== 'nacos') return undefined
   return [FOLDER, 'is not taken from Nacos, because the store must be the same when Nacos fails: set the option kv']
 }
 
-/** The store is never chosen by itself: an installation that has run on its folder would lose its transactions. */
 function adviceFor(settings: Settings): string {
   const jdbc = /^jdbc:(mysql|mariadb|postgresql):\/\/(?:.*@)?([^/?@]+\/[^?;]+)/.exec(
     settings.peek('store.db.url')?.split('?')[0] ?? ''
   )
-  if (!jdbc || modeOf(settings) !== 'db')
+  if (!jdbc || modeOf(settings) === 'redis')
     return 'For several servers that share transactions, set kv to a shared store, and the option peers'
   const user = encodeURIComponent(settings.peek('store.db.user') ?? 'USER')
   const tls = /[?&](sslmode=[\w-]+)/i.exec(settings.peek('store.db.url')!)?.[1]
@@ -55,9 +73,9 @@ function adviceFor(settings: Settings): string {
 
 export const STORE_ROWS: readonly Row[] = [
   {
-    keys: [...MODES, FOLDER],
+    keys: [...MODES, FOLDER, ...DATABASE_KEYS],
     options: ['kv'],
-    doc: 'with the modes file and raft, `store.file.dir` is the folder of the SQLite store. With the mode db, a warning gives the value of `kv` for [the same database](sql.md). Transactions that are open at the old server have to end there, see [migration](migration.md)',
+    doc: 'with the modes file and raft, `store.file.dir` is the folder of the SQLite store. With the mode db, the servers become [peers on the same database](migration.md#servers-in-db-mode). Transactions that are open at the old server have to end there, see [migration](migration.md)',
     values,
     unused: STORE,
     warning
@@ -66,7 +84,6 @@ export const STORE_ROWS: readonly Row[] = [
     keys: [
       'store.db.*',
       'store.redis.*',
-      'store.publicKey',
       'store.file.maxBranchSessionSize',
       'store.file.maxGlobalSessionSize',
       'store.file.fileWriteBufferCacheSize',

@@ -113,6 +113,13 @@ export const ROWS: readonly Row[] = [
     values: applicationData,
     unused: 'server.applicationDataLimitCheck is not true'
   },
+  // Up to Seata 2.0, the sample files have 3, with which calls fail.
+  same(
+    'transport.shutdown.wait',
+    'shutdownWait',
+    (text) => (text === '3' ? undefined : text),
+    "except for Seata's old default of 3, which is too short for its clients"
+  ),
   ...STORE_ROWS,
   ...RAFT_ROWS,
   ...REGISTRY_ROWS,
@@ -218,7 +225,6 @@ export const ROWS: readonly Row[] = [
       'transport.type',
       'transport.server',
       'transport.threadFactory.*',
-      'transport.shutdown.*',
       ...['min', 'max'].flatMap((end) =>
         ['Server', 'Http', 'BranchResult'].map((pool) => `transport.${end}${pool}PoolSize`)
       ),

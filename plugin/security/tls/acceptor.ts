@@ -60,12 +60,10 @@ export class Acceptor {
     this.#server.setSecureContext(options)
   }
 
-  /** Takes connections as a server accepts them, and those that another port hands over. */
+  /** Takes connections as a server accepts them, and those that another port hands over with their bytes put back. */
   readonly offer = (socket: Socket): void => {
     if (this.#closed) return void socket.destroy()
     if (socket instanceof TLSSocket) return this.#secure(socket)
-    // Somebody has looked at its first bytes and put them back.
-    if (socket.bytesRead > 0) return this.#plain(socket)
     const place = placeOf(socket)
     const timer = setTimeout(() => socket.destroy(), UNFINISHED_MS).unref()
     // An HTTP server allows half-open connections. An unfinished one would not end with its client then.

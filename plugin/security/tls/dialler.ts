@@ -1,11 +1,12 @@
 // Opens connections to other processes of the cluster. They are encrypted, and each side verifies the certificate of the other. If the other end speaks
 // no TLS, because it has no certificate yet, the connection is opened again without encryption, unless that is forbidden.
-import { connect as connectPlain, isIP, type Socket } from 'node:net'
+import { isIP, type Socket } from 'node:net'
 import { checkServerIdentity, connect, type PeerCertificate } from 'node:tls'
 import type { Connect } from '../../../gateway/http/peer-fetch.ts'
 import type { Address } from '../../../tc-core/base/address.ts'
 import { dnsNamesIn } from '../../../tc-core/base/certificate.ts'
 import { type Logger, RateLimited } from '../../../tc-core/base/logger.ts'
+import { type Opened, type OpenSocket, openTcp, whenReady } from '../../../tc-core/base/open-socket.ts'
 import { reasonOf } from './acceptor.ts'
 import type { Identity } from './identity.ts'
 
@@ -14,13 +15,10 @@ export interface DiallerOptions {
   /** Plain connections are allowed. */
   readonly plain: boolean
   readonly logger: Logger
+  /** Opens the connection that is encrypted. Default: TCP. */
+  readonly open?: OpenSocket
 }
 
-/** Whoever gets the connection handles its errors. */
-export type Dialled = (...result: [error: null, socket: Socket] | [error: NodeJS.ErrnoException, socket: null]) => void
-
-/** How long it may take until a connection can be used (ms). */
-const DIAL_MS = 2_000
 /** What OpenSSL says when the answer is of another protocol. */
 const IS_PLAIN = 'ERR_SSL_WRONG_VERSION_NUMBER'
 /** The process at the other end verifies our certificate after the connection is up here, and closes it if it refuses it (ms). */
@@ -39,62 +37,42 @@ export class Dialler {
    *
    * @param plain whether this connection may be plain
    */
-  dial(address: Address, then: Dialled, plain = this.#options.plain): () => void {
-    const { host, port } = address
-    const identity = this.#options.identity()
-    const socket = connect({
-      host,
-      port,
-      secureContext: identity.context,
-      servername: isIP(host) ? '' : host,
-      checkServerIdentity: (_name, certificate) => checkName(host, certificate, identity)
-    })
-    let giveUp = this.#wait(socket, 'secureConnect', (...result) => {
-      const [error] = result
+  dial(address: Address, then: Opened, plain = this.#options.plain): () => void {
+    const { open = openTcp } = this.#options
+    const secured: Opened = (...result) => {
+      const [error, socket] = result
       if (error?.code === IS_PLAIN && plain) {
-        giveUp = this.#dialPlain(address, then)
+        giveUp = open(address, then)
         return
       }
       if (!error) this.#watchForRefusal(socket, address)
       else if (!isOfNetwork(error)) this.#logFailure(address, error)
       then(...result)
+    }
+    let giveUp = open(address, (...[error, socket, dialled = address.host]) => {
+      if (error) then(error, null)
+      else giveUp = whenReady(this.#encrypt(socket, address.host, dialled), 'secureConnect', secured)
     })
     return () => giveUp()
+  }
+
+  /** The certificate may be for either host. */
+  #encrypt(socket: Socket, host: string, dialled: string): Socket {
+    const identity = this.#options.identity()
+    return connect({
+      socket,
+      host,
+      secureContext: identity.context,
+      servername: isIP(host) ? '' : host,
+      checkServerIdentity: (_name, certificate) =>
+        checkName(host, certificate, identity) && checkName(dialled, certificate, identity)
+    })
   }
 
   /** The same for HTTP requests. */
   readonly connect: Connect = ({ hostname: host, port, protocol }, then) => {
     const isHttps = protocol === 'https:'
-    this.dial({ host, port: Number(port) || (isHttps ? 443 : 80) }, then, isHttps ? false : undefined)
-  }
-
-  #dialPlain(address: Address, then: Dialled): () => void {
-    return this.#wait(connectPlain({ ...address }), 'connect', then)
-  }
-
-  /** Calls `then` when `event` comes, or the connection has failed. */
-  #wait(socket: Socket, event: string, then: Dialled): () => void {
-    socket.setNoDelay(true)
-    const stopWaiting = () => {
-      clearTimeout(timer)
-      socket.off(event, onReady).off('error', fail).off('close', onClose)
-    }
-    const giveUp = () => {
-      stopWaiting()
-      socket.on('error', () => {}).destroy()
-    }
-    const fail = (error: NodeJS.ErrnoException) => {
-      giveUp()
-      then(error, null)
-    }
-    const onReady = () => {
-      stopWaiting()
-      then(null, socket)
-    }
-    const onClose = () => fail(new Error('the other side closed the connection'))
-    const timer = setTimeout(() => fail(new Error(`no connection within ${DIAL_MS} ms`)), DIAL_MS).unref()
-    socket.once(event, onReady).once('error', fail).once('close', onClose)
-    return giveUp
+    this.dial({ host, port: Number(port) || (isHttps ? 443 : 80) }, then as Opened, isHttps ? false : undefined)
   }
 
   #watchForRefusal(socket: Socket, { host, port }: Address): void {

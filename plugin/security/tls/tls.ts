@@ -3,14 +3,15 @@ import type { Server } from 'node:http'
 import type { Socket } from 'node:net'
 import { connectPeersWith } from '../../../gateway/http/peer-fetch.ts'
 import type { Audit } from '../../../tc-core/base/audit.ts'
+import { DialledStream } from '../../../tc-core/base/dialled-stream.ts'
 import { type Logger, RateLimited } from '../../../tc-core/base/logger.ts'
+import { type OpenSocket, openTcp } from '../../../tc-core/base/open-socket.ts'
 import { type ByteStream, type Runtime, systemRuntime } from '../../../tc-core/base/runtime.ts'
 import type { Config } from '../../config/config.ts'
 import { invalid } from '../../system/invalid.ts'
 import { limitUnfinished } from '../../system/open-files.ts'
 import { WatchedFiles } from '../../system/watched-files.ts'
 import { Acceptor, type AcceptorOptions } from './acceptor.ts'
-import { DialledStream } from './dialled-stream.ts'
 import { Dialler } from './dialler.ts'
 import { type Expiry, ExpiryWatch } from './expiry.ts'
 import { type Identity, readIdentity } from './identity.ts'
@@ -40,7 +41,7 @@ export class Tls {
   readonly #logger: Logger
   readonly #audit: Audit
   readonly #refusedLog = new RateLimited()
-  readonly #dialler: Dialler
+  readonly #clientsMode: string
   readonly #disconnectPeers: () => void
   /** Its servers accept Seata clients. */
   readonly clients: Runtime
@@ -56,24 +57,42 @@ export class Tls {
     this.#identity.onChange((identity) => {
       for (const acceptor of this.#acceptors) acceptor.use(identity)
     })
-    const plain = tls === 'optional'
-    this.#dialler = new Dialler({ identity: () => this.#identity.content, plain, logger })
-    this.#disconnectPeers = connectPeersWith(this.#dialler.connect)
-    const forClients = tlsClients || tls
-    this.clients = this.#runtime('clients', {
-      plain: forClients === 'optional',
-      certificate: forClients === 'verified' ? 'required' : 'welcome'
-    })
-    this.links = this.#runtime('links', { plain, certificate: 'required' })
+    this.#clientsMode = tlsClients || tls
+    this.#disconnectPeers = connectPeersWith(this.diallerOver(openTcp).connect)
+    this.clients = this.clientsOver(systemRuntime.server)
+    this.links = this.linksOver(systemRuntime.server, openTcp)
   }
 
-  #runtime(port: string, options: Pick<AcceptorOptions, 'plain' | 'certificate'>): Runtime {
+  diallerOver(open: OpenSocket): Dialler {
+    const identity = () => this.#identity.content
+    return new Dialler({ identity, plain: this.#mode === 'optional', logger: this.#logger, open })
+  }
+
+  /** Like `clients`, for the connections of this server. */
+  clientsOver(server: Runtime['server']): Runtime {
+    const plain = this.#clientsMode === 'optional'
+    const certificate = this.#clientsMode === 'verified' ? 'required' : 'welcome'
+    return this.#runtime('clients', { plain, certificate }, server, openTcp)
+  }
+
+  /** Like `links`, for these connections. */
+  linksOver(server: Runtime['server'], open: OpenSocket): Runtime {
+    return this.#runtime('links', { plain: this.#mode === 'optional', certificate: 'required' }, server, open)
+  }
+
+  #runtime(
+    port: string,
+    options: Pick<AcceptorOptions, 'plain' | 'certificate'>,
+    plainServer: Runtime['server'],
+    open: OpenSocket
+  ): Runtime {
+    const dialler = this.diallerOver(open)
     return {
       ...systemRuntime,
-      connect: (address) => new DialledStream(this.#dialler, address),
+      connect: (address) => new DialledStream((...call) => dialler.dial(...call), address),
       server: (accept, max) => {
         const acceptor = this.#acceptor(port, options, accept)
-        const server = systemRuntime.server((stream) => acceptor.offer(stream as Socket), max)
+        const server = plainServer((stream) => acceptor.offer(stream as Socket), max)
         const close = () => {
           server.close()
           acceptor.close()

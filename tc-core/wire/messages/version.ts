@@ -2,6 +2,8 @@
 
 export const V0_7_1 = 7_001
 export const V1_5_0 = 1_005_000
+export const V1_6_0 = 1_006_000
+export const V1_7_0 = 1_007_000
 export const V2_0_0 = 2_000_000
 export const V2_3_0 = 2_003_000
 export const V2_4_0 = 2_004_000

@@ -6,6 +6,7 @@ import { OWN_DIALECT } from '../../../tc-core/base/fields.ts'
 import type { Limits } from '../../../tc-core/base/limits.ts'
 import * as f from '../../../tc-core/link/link-frames.ts'
 import { Attempt } from '../../../tc-core/link/link-frames.ts'
+import { GlobalStatus } from '../../../tc-core/wire/messages/index.ts'
 import { fragmentOf, transactionId } from '../../../tc-core/wire/xid.ts'
 import type { TestContext } from '../../support/context.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -165,7 +166,7 @@ test('a request that is sent again says how long it has waited', async (t) => {
   await c.registerTM()
   const { steady } = n1.clock
   const at = steady()
-  c.send(commit(0), { id: 5 })
+  c.send({ ...commit(0), type: GlobalStatus.code }, { id: 5 })
   await eventually(() => n1.requests.length === 1)
   const arrived = steady()
   n1.refuse(n1.requests[0]!, 1)

@@ -13,7 +13,7 @@ test('during an outage requests wait only as long as one request may wait; later
   gateway.servingChanged(0)
   upstream.serving = false
   gateway.servingChanged(0)
-  const messages = [begin, { type: 7, xid: '10.1.1.1:8091:1', extraData: '' }]
+  const messages = [begin, { type: 15, xid: '10.1.1.1:8091:1', extraData: '' }]
   for (const [id, message] of messages.entries()) c.send(message, { id })
   await eventually(() => gateway.parked === 2)
   await clock.advance(PARK_MS + 100)
@@ -103,17 +103,17 @@ test('requests wait for the leader when a node is back after a long outage', asy
   const { links, gateway, client } = await startGateway(t, [node, other])
   const c = await client()
   await c.registerTM('2.0.0')
-  const commit = { type: 7, xid: `127.0.0.1:8091:${transactionId(0, Date.now(), 1)}`, extraData: '' }
-  t.is((await c.request(commit, { id: 1 })).resultCode, 1)
+  const status = { type: 15, xid: `127.0.0.1:8091:${transactionId(0, Date.now(), 1)}`, extraData: '' }
+  t.is((await c.request(status, { id: 1 })).resultCode, 1)
   node.close()
   node.leading = []
-  t.is((await c.request(commit, { id: 2 })).resultCode, 0)
+  t.is((await c.request(status, { id: 2 })).resultCode, 0)
   const sent = cluster.clock.steady()
-  t.is((await c.request(commit, { id: 3 })).resultCode, 0)
+  t.is((await c.request(status, { id: 3 })).resultCode, 0)
   t.true(cluster.clock.steady() - sent < PARK_MS / 2, 'it has waited for a leader')
   await node.listen()
   await eventually(() => links.state.every(({ up }) => up))
-  c.send(commit, { id: 4 })
+  c.send(status, { id: 4 })
   await eventually(() => gateway.parked === 1)
   let looks = 0
   const { serves } = Object.getPrototypeOf(links) as typeof links

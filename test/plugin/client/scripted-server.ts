@@ -41,6 +41,7 @@ export class Peer {
   /** The client's answers to calls, by id. */
   readonly answers = new Map<number, Message>()
   pings = 0
+  pongs = 0
   chunks = 0
   isClosed = false
 
@@ -84,6 +85,7 @@ export class ScriptedServer {
           if (this.answersPings) peer.send(Buffer.alloc(0), { messageType: MessageType.Pong, id })
           return
         }
+        if (messageType === MessageType.Pong) return void peer.pongs++
         const message = readBody(new Reader(bytes, bodyStart, bodyEnd), OWN_DIALECT)
         if (messageType === MessageType.Response) peer.answers.set(id, message)
         else this.#answer(message, peer, id)

@@ -4,7 +4,7 @@ import { join as joinPath } from 'node:path'
 import test from 'ava'
 import { type Config, configure } from '../../../plugin/config/config.ts'
 import { workersOf } from '../../../plugin/config/options/workers.ts'
-import { type LocalCluster, WorkerContext } from '../../../plugin/server/worker-context.ts'
+import { WorkerContext } from '../../../plugin/server/worker-context.ts'
 import type { Assignment, ClientsHealth } from '../../../plugin/server/worker-messages.ts'
 import { mergePages } from '../../../plugin/telemetry/merge-pages.ts'
 import { clusterNode, gatewayIn, localNode, nameOf } from '../../../plugin/workers/configs.ts'
@@ -62,7 +62,7 @@ test('the node in a worker of start is reached by other workers only, and the ga
 })
 
 test('any worker tells of all: troubles once, clients together, and one gateway', (t) => {
-  const one = new WorkerContext(1, {} as LocalCluster)
+  const one = new WorkerContext(1)
   const clients = (connections: number): ClientsHealth => ({ connections, parked: 1, registries: [] })
   one.addUrl('http://a')
   one.setNodeHealth(() => ['the disk is full'])
@@ -77,7 +77,7 @@ test('any worker tells of all: troubles once, clients together, and one gateway'
   t.deepEqual(one.clients, { connections: 5, parked: 2, registries: [] })
   one.setControl('own', 'shared')
   const gateways = ['own', 'b'].map((control) => ({ name: control, transaction: 'seata:1', control }))
-  t.deepEqual(one.shown(gateways), [{ name: 'own', transaction: 'seata:1', control: 'shared' }])
+  t.deepEqual(one.shownAsOne(gateways), [{ name: 'own', transaction: 'seata:1', control: 'shared' }])
 
   // In a cluster, there are gateways of other machines, which have other addresses.
   const gateway = new WorkerContext(1)

@@ -115,6 +115,7 @@ export const names = {
   'alert.upstream': 'Java servers cannot be used',
   'alert.overdue': 'A transaction is long past its timeout',
   'alert.node-lost': 'A node is lost',
+  'alert.store-unshared': 'The store is not shared',
   'alert.store-unsafe': 'The store can lose data',
   'alert.disk-space': 'A disk is nearly full',
   'alert.overload': 'A process is at its limit',

@@ -116,6 +116,7 @@ export const names = {
   'alert.upstream': '无法使用 Java 服务端',
   'alert.overdue': '事务早已超时却未回滚',
   'alert.node-lost': '节点没有响应',
+  'alert.store-unshared': '存储未与其他服务器共享',
   'alert.store-unsafe': '存储可能丢失已确认的数据',
   'alert.disk-space': '磁盘空间即将用尽',
   'alert.overload': '进程已达到上限',

@@ -122,3 +122,18 @@ test('the same registry twice counts once, and metrics name it without the login
   t.is(server.requests.find(({ query }) => query.ip)?.query.ip, '::1')
   t.like(logger.lines[0], { level: 'warn', fields: { address: '::1:8091' } }, 'other machines cannot reach it')
 })
+
+test('a gateway that takes clients again is registered again', async (t) => {
+  const server = await HttpRegistry.start(t, () => ({ json: {} }))
+  const all = registries(server.port)
+  t.teardown(() => all.withdraw())
+  const isRegistered = () => all.health.some(({ registered }) => registered)
+  for (let round = 0; round < 2; round++) {
+    await eventually(() => {
+      all.announce('10.0.0.21:8091', '10.0.0.21:7091')
+      return isRegistered()
+    })
+    all.pause()
+    await t.notThrowsAsync(eventually(() => !isRegistered()))
+  }
+})

@@ -13,11 +13,11 @@ import { silentServer } from '../../../support/ports.ts'
 import { summaryOf } from './read.ts'
 
 /** Each text is a file. The first one also says that the settings are in Nacos. */
-async function load(t: TestContext, nacos: string, [first = '', ...others]: string[] = [], env = {}) {
+async function load(t: TestContext, nacos: string, [first = '', ...others]: string[] = [], env = {}, host = '::') {
   const texts = [`seata.config: { type: nacos, nacos: { ${nacos} } }\n${first}`, ...others]
   const files = texts.map((_, i) => join(temporaryDirectory(t), `${i}.yml`))
   for (const [i, file] of files.entries()) writeFileSync(file, texts[i]!)
-  return summaryOf(await loadArguments('start', ['--config', `${files}`, '--host', '::'], env))
+  return summaryOf(await loadArguments('start', ['--config', `${files}`, '--host', host], env))
 }
 
 for (const version of ['2.5.1', '3.2.1'] as const) {
@@ -50,7 +50,7 @@ test('Nacos counts more than the file that names it, and less than later files a
   )
 })
 
-test('the store, the ports and the registry do not depend on Nacos, and the log says so', async (t) => {
+test('the folder, the ports and the registry do not depend on Nacos, and the log says so', async (t) => {
   const nacos = await FakeNacos.start(t)
   const start = (text: string) => {
     nacos.configs.set('/SEATA_GROUP/seata.properties', text)
@@ -60,9 +60,7 @@ test('the store, the ports and the registry do not depend on Nacos, and the log 
   t.like(config, { kv: 'sqlite:/var/lib/here', registry: '', port: 8091 })
   t.regex(warnings[0]!, /^registry\.type, server\.servicePort in Nacos \(seata\.properties\) is ignored/)
   t.regex(warnings[1]!, /^store\.file\.dir is not taken from Nacos, .* set the option kv$/)
-  const db = await start('store.mode=db')
-  t.is(db.config.kv, 'sqlite:/var/lib/here')
-  t.regex(db.warnings.join(), /^store\.mode is db/)
+  t.like((await start('store.mode=db\nstore.db.url=jdbc:mysql://db/a')).config, { kv: 'mysql://db/a', peers: true })
   const message = /^server\.undo\.logSaveDays in Nacos \(seata\.properties\) is "x"/
   await t.throwsAsync(() => start('server.undo.logSaveDays=x'), { code: 'SEATA_OPTION_INVALID', message })
 })
@@ -80,11 +78,16 @@ test('the start goes on with a warning if Nacos fails, refuses, or has nothing',
     ['', /config\.nacos\.serverAddr is missing/]
   ] as const
   for (const [settings, message] of cases) {
-    const { config, warnings } = await load(t, settings, ['server.undo.logSaveDays: 3'])
+    const { config, warnings } = await load(t, settings, ['server.undo.logSaveDays: 3'], { SEATA_KV: 'memory:' })
     t.is(config.undoLogSaveDays, 3)
     t.regex(warnings.join('\n'), message)
     t.notRegex(warnings.join(), /secret/)
   }
+})
+
+test('while Nacos fails, no store in a folder is begun for other machines', async (t) => {
+  await t.throwsAsync(load(t, ''), { code: 'SEATA_OPTION_INVALID', message: /^Nacos may name a store.*Set --kv/ })
+  t.is((await load(t, '', [], {}, '127.0.0.1')).config.kv, 'sqlite:./data')
 })
 
 test('limit: the time that the start waits for Nacos', async (t) => {

@@ -20,7 +20,7 @@ test('application.yml, file.conf and the text from Nacos set the same options', 
   const kv = 'sqlite:/var/lib/seata/sessions'
   t.like(readSample('application.yml').config, { ...COMMON, kv, httpPort: 7191, port: 8191, logLevel: 'warn' })
   t.like(readSample('file.conf').config, { ...COMMON, kv })
-  t.like(readSample('nacos.properties').config, { ...COMMON, kv: 'sqlite:./data' })
+  t.like(readSample('nacos.properties').config, { ...COMMON, peers: true })
 })
 
 test('registry.conf brings the file.conf beside it', (t) => {
@@ -43,8 +43,7 @@ test('one line for each reason, and warnings only where the operator has to do s
     )
   )
   const nacos = readSample('nacos.properties')
-  t.is(nacos.warnings.length, 2, nacos.warnings.join('\n'))
-  t.regex(nacos.warnings[1]!, /^store\.mode is db, but transactions are stored where the option kv says/)
+  t.is(nacos.warnings.length, 1, nacos.warnings.join('\n'))
   t.is(nacos.infos.filter((line) => line.includes('client.*')).length, 1)
   for (const { infos } of [yaml, nacos]) t.is(new Set(infos.map((line) => line.split(': ')[1])).size, infos.length)
 })

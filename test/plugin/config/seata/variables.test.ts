@@ -67,8 +67,6 @@ test("the variables of Seata's operator make a node and a gateway, and start say
 
 test('a variable without an effect gets one warning, which names it and the way out', (t) => {
   const cases: readonly (readonly [NodeJS.ProcessEnv, RegExp])[] = [
-    [{ STORE_MODE: 'db' }, /^STORE_MODE is db, .* and the option peers$/],
-    [{ LOCK_STORE_MODE: 'redis' }, /^LOCK_STORE_MODE is redis, /],
     [{ STORE_MODE: 'db', SEATA_KV: 'memory:' }, /^STORE_MODE has no effect: .* option kv says$/],
     [{ STORE_MODE: 'file', SEATA_STORE_DB_URL: 'jdbc:x' }, /^SEATA_STORE_DB_URL has no effect: /],
     [{ STORE_MODE: 'file', CONSOLE_USER_PASSWORD: 'x' }, /^CONSOLE_USER_PASSWORD is not taken over, .* option access$/],
@@ -128,10 +126,4 @@ test('a variable that version 0.2 ignored does not replace its store by an empty
   )
   createStore(wanted)
   t.is(start().config.kv, `sqlite:${wanted}`)
-})
-
-test('with the mode db, the warning has the option for the same database, and no password', (t) => {
-  const url = 'jdbc:mysql://db:3306/seata?password=x&sslMode=REQUIRED'
-  const { warnings } = withEnv({ STORE_MODE: 'db', SEATA_STORE_DB_URL: url, SEATA_STORE_DB_USER: 'me' })
-  t.true(warnings[0]!.includes("--kv 'mysql://me:PASSWORD@db:3306/seata?sslMode=REQUIRED'"), warnings[0])
 })

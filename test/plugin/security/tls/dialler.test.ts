@@ -24,7 +24,7 @@ async function dial(t: ExecutionContext, server: Server, plain: boolean): Promis
   return new Promise((resolve) => {
     // The time limit of this call must not expire on a busy machine.
     const timer = mock.method(globalThis, 'setTimeout', () => ({ unref() {} }))
-    new Dialler({ identity: () => identity, plain, logger: silentLog }).dial(address, (error, socket) => {
+    new Dialler({ identity: () => identity, plain, logger: silentLog }).dial(address, (...[error, socket]) => {
       socket?.destroy()
       resolve(error ? error.code : 'connected')
     })

@@ -30,7 +30,7 @@ final class TimeoutScenario implements Checks.Scenario {
         checks.equal("undo logs after the timeout", database.undoLogs(), 0);
 
         empty.checkEnd(checks, GlobalStatus.TimeoutRollbacked);
-        checks.oneOf("late commit", empty.commit(), GlobalStatus.TimeoutRollbacked, GlobalStatus.Finished);
+        checks.equal("late commit fails", empty.commitFails(), true);
 
         Transaction next = Transaction.begin("after the timeout");
         next.run(() -> accounts.add(1, 1));

@@ -16,7 +16,7 @@ final class TmScenario implements Checks.Scenario {
         checks.equal("rollback", rolledBack.rollback(), GlobalStatus.Rollbacked);
         rolledBack.checkEnd(checks, GlobalStatus.Rollbacked);
         checks.oneOf("rollback again", rolledBack.rollback(), GlobalStatus.Rollbacked, GlobalStatus.Finished);
-        checks.oneOf("commit of a rolled back one", rolledBack.commit(), GlobalStatus.TimeoutRollbacked, GlobalStatus.Finished);
+        checks.equal("commit of a rolled back one fails", rolledBack.commitFails(), true);
 
         Transaction unknown = new Transaction(committed.xid().replaceFirst("\\d+$", "1234567890"));
         checks.equal("status of an unknown one", unknown.status(), GlobalStatus.Finished);

@@ -5,6 +5,7 @@ import java.time.Duration;
 import org.apache.seata.core.context.RootContext;
 import org.apache.seata.core.exception.TransactionException;
 import org.apache.seata.core.model.GlobalStatus;
+import org.apache.seata.core.protocol.Version;
 import org.apache.seata.tm.TransactionManagerHolder;
 
 record Transaction(String xid) {
@@ -30,6 +31,17 @@ record Transaction(String xid) {
 
     GlobalStatus commit() throws TransactionException {
         return TransactionManagerHolder.get().commit(xid);
+    }
+
+    /** Whether the commit fails in a way that this version notices. Up to 1.5, it reads no status. */
+    boolean commitFails() throws TransactionException {
+        boolean readsStatus = !Version.getCurrent().matches("1\\.[0-5]\\..*");
+        try {
+            GlobalStatus status = commit();
+            return readsStatus && (status == GlobalStatus.TimeoutRollbacked || status == GlobalStatus.Finished);
+        } catch (ClassCastException e) {
+            return !readsStatus;
+        }
     }
 
     GlobalStatus rollback() throws TransactionException {

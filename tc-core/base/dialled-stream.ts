@@ -1,9 +1,9 @@
 // A connection to another process, as links use it: what is written while it is still being opened is sent afterwards.
 import { EventEmitter } from 'node:events'
 import type { Socket } from 'node:net'
-import type { Address } from '../../../tc-core/base/address.ts'
-import type { ByteStream } from '../../../tc-core/base/runtime.ts'
-import type { Dialler } from './dialler.ts'
+import type { Address } from './address.ts'
+import type { OpenSocket } from './open-socket.ts'
+import type { ByteStream } from './runtime.ts'
 
 const EVENTS = ['data', 'drain', 'error', 'close'] as const
 
@@ -13,9 +13,9 @@ export class DialledStream extends EventEmitter implements ByteStream {
   #destroyed = false
   readonly #giveUp: () => void
 
-  constructor(dialler: Dialler, address: Address) {
+  constructor(open: OpenSocket, address: Address) {
     super()
-    this.#giveUp = dialler.dial(address, (error, socket) => {
+    this.#giveUp = open(address, (...[error, socket]) => {
       if (!socket) return this.destroy(error!)
       this.#socket = socket
       for (const event of EVENTS) socket.on(event, (argument?: unknown) => this.emit(event, argument))

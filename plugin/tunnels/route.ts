@@ -1,0 +1,79 @@
+// The dialling end of tunnels to one peer. Its addresses may be private, or lead to another process, so they are tried
+// one shortly after the other, and the first at which the right process answers is remembered.
+import { connect } from 'node:net'
+import { parseAddress } from '../../tc-core/base/address.ts'
+import { type Opened, whenReady } from '../../tc-core/base/open-socket.ts'
+import { type Contact, NO, type Target, tunnelRequest, YES } from './protocol.ts'
+
+/** The head start of each address (ms). All must get their turn within the time that a link has to connect. */
+const HEAD_START_MS = 60
+
+export class Route {
+  /** The address that worked last. */
+  address: string | undefined
+  /** What happened at each address in the last attempt; empty if that succeeded. */
+  failure = ''
+  readonly #contact: Contact
+
+  constructor(contact: Contact) {
+    this.#contact = contact
+  }
+
+  /** See OpenSocket. The error has the code ECONNREFUSED if the process seems to have ended. */
+  open(target: Target, then: Opened): () => void {
+    const known = this.address
+    const left = [...new Set([known ?? [], this.#contact.addresses].flat())]
+    const running = new Map<string, () => void>()
+    const errors = new Map<string, NodeJS.ErrnoException>()
+    let timer: NodeJS.Timeout | undefined
+    const giveUp = () => {
+      clearTimeout(timer)
+      for (const stop of running.values()) stop()
+      const failed = [...errors].map(([address, { code, syscall, message }]) => `${address} (${syscall ? code : message})`)
+      this.failure = [...failed, ...[...running.keys()].map((address) => `${address} (no answer)`)].sort().join(', ')
+    }
+    const fail = (isGone: boolean) => {
+      giveUp()
+      this.address = undefined
+      then(Object.assign(new Error(`no connection to ${this.failure}`), isGone && REFUSED), null)
+    }
+    const tryNext = () => {
+      clearTimeout(timer)
+      const address = left.shift()
+      if (address === undefined) return running.size === 0 && fail([...errors.values()].every(isRefusal))
+      timer = setTimeout(tryNext, HEAD_START_MS)
+      const stop = knock(address, tunnelRequest(target, this.#contact.token), (...[error, socket]) => {
+        running.delete(address)
+        if (error) {
+          errors.set(address, error)
+          // A failover must not wait for addresses that have never answered.
+          return address === known && isRefusal(error) ? fail(true) : tryNext()
+        }
+        giveUp()
+        this.address = address
+        this.failure = ''
+        socket.write(Buffer.of(YES))
+        then(null, socket, parseAddress(address)!.host)
+      })
+      running.set(address, stop)
+    }
+    tryNext()
+    return giveUp
+  }
+}
+
+const REFUSED = { code: 'ECONNREFUSED' } as const
+
+function isRefusal({ code }: NodeJS.ErrnoException): boolean {
+  return code === REFUSED.code
+}
+
+function knock(address: string, request: Buffer, then: Opened): () => void {
+  const socket = connect(parseAddress(address)!)
+  socket.write(request)
+  socket.once('data', (answer: Buffer) => {
+    if (answer.length === 1 && answer[0] === YES) socket.emit('accepted')
+    else socket.destroy(Object.assign(new Error('another process answers there'), answer[0] === NO && REFUSED))
+  })
+  return whenReady(socket, 'accepted', then)
+}

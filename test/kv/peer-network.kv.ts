@@ -1,0 +1,91 @@
+// How peers reach each other over their Seata ports, and when they take clients.
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import test, { type ExecutionContext } from 'ava'
+import Fastify from 'fastify'
+import seata, { type SeataOptions } from '../../plugin/index.ts'
+import { Peers } from '../e2e/peers.ts'
+import { createCertificate } from '../plugin/security/tls/certificates.ts'
+import { temporaryDirectory } from '../support/directory.ts'
+import { eventually } from '../support/eventually.ts'
+import { longTest } from '../support/long-test.ts'
+import { silentServer } from '../support/ports.ts'
+import { connect } from '../support/processes.ts'
+import { RedisServer } from './redis-server.ts'
+
+async function redis(t: ExecutionContext): Promise<string> {
+  const server = await RedisServer.start([])
+  t.teardown(() => server.end())
+  return `redis://127.0.0.1:${server.port}`
+}
+
+async function peerInApp(t: ExecutionContext, options: SeataOptions, pluginTimeout = 0) {
+  const app = Fastify({ pluginTimeout })
+  t.teardown(() => app.close())
+  await app.register(seata, { peers: true, port: 0, ...options })
+  await app.listen({ port: 0, host: '127.0.0.1' })
+  return app
+}
+
+for (const options of [{ clusterKey: 'key' }, { tls: 'verified' }, { tls: 'required', clusterKey: 'key' }] as const)
+  test.serial(`links and HTTP between peers work with ${JSON.stringify(options)}, whatever advertise is`, async (t) => {
+    const { cert, key } = createCertificate()
+    const file = join(temporaryDirectory(t), 'pem')
+    writeFileSync(file, `${cert}\n${key}`)
+    const common = { kv: await redis(t), advertise: await silentServer(t), maxClients: 1 }
+    const start = () => peerInApp(t, { ...common, ...options, ...('tls' in options && { tlsCert: file, tlsCa: file }) })
+    for (const app of [await start(), await start()]) {
+      const answering = async () => {
+        const members: { up: boolean; version?: string }[] = (await app.inject('/api/v1/cluster')).json().members
+        return members.filter(({ up, version }) => up && version).length
+      }
+      await t.notThrowsAsync(eventually(async () => (await answering()) === 2, 'the answers of both nodes'))
+    }
+  })
+
+test.serial(
+  'after SIGTERM a peer leaves the registry, and serves while clients stay; Ctrl-C does not wait',
+  async (t) => {
+    const url = await redis(t)
+    const peers = new Peers(t, url, '--peers', '--registry', url, '--shutdown-wait', '3600')
+    await peers.growTo(2)
+    await peers.settled()
+    const [leaving, other] = [peers.all[0]!, peers.all[1]!]
+    const discovered = async () =>
+      (await peers.get('/metadata/v1/cluster', leaving)).nodes?.map((node: any) => node.transaction.port)
+    await eventually(
+      async () => (await discovered())?.length === 2 && /registered in a service/.test(leaving.process.stderr)
+    )
+    const clients = [await connect(t, leaving), await connect(t, other)] as const
+    for (const client of clients) await client.registerTM()
+    const ended = leaving.process.kill('SIGTERM')
+    await eventually(() => /left a service registry.*serves until its clients/s.test(leaving.process.stderr))
+    await eventually(async () => String(await discovered()) === String(other.port))
+    t.like(await clients[0].commit((await clients[0].begin()).xid), { resultCode: 1 })
+    await peers.start()
+    await peers.end('SIGINT', other)
+    clients[0].close()
+    t.is((await ended).code, 0)
+  }
+)
+
+longTest('an app that closes serves its clients for longer than its pluginTimeout', async (t) => {
+  const kv = await redis(t)
+  const options = { kv, registry: kv, shutdownWait: 11 }
+  await peerInApp(t, options)
+  const app = await peerInApp(t, options, 10_000)
+  await eventually(async () => (await app.inject('/metadata/v1/cluster')).json().nodes?.length === 2)
+  await (await connect(t, app.seata.address!)).registerTM()
+  const start = performance.now()
+  await app.close()
+  t.true(performance.now() - start > 10_000)
+})
+
+longTest('a peer that has never reached its store refuses clients, and is not ready', async (t) => {
+  const app = await peerInApp(t, { kv: `redis://${await silentServer(t)}` }, 10_000)
+  t.regex(
+    JSON.stringify(await (await connect(t, app.seata.address!)).registerTM()),
+    /takes no clients now: it is starting/
+  )
+  t.is((await app.inject('/health?probe=ready')).statusCode, 503)
+})
