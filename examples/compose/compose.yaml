@@ -49,6 +49,8 @@ x-node-environment: &node-environment
   SEATA_KV: etcd://etcd1:2379,etcd2:2379,etcd3:2379
 
 x-gateway: &gateway
+  # It serves for up to 13 s more, until Java clients have found the other one.
+  stop_grace_period: 40s
   <<: *seata
   command: [gateway]
   depends_on:

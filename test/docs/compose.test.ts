@@ -7,8 +7,9 @@ import { readArguments } from '../../plugin/commands/common/arguments.ts'
 import type { Config } from '../../plugin/config/config.ts'
 
 interface Service {
-  readonly command?: readonly ['node' | 'gateway']
+  readonly command?: readonly ['start' | 'node' | 'gateway']
   readonly environment: Record<string, string>
+  readonly stop_grace_period?: string
   readonly image?: string
   readonly build?: object
   readonly ports?: readonly string[]
@@ -16,11 +17,15 @@ interface Service {
   readonly healthcheck?: { readonly test: readonly string[] }
 }
 
-const text = readFileSync(join(import.meta.dirname, '../../examples/compose/compose.yaml'), 'utf8')
-const { services } = parse(text, { merge: true }) as { services: Record<string, Service> }
+function servicesIn(file: string): Record<string, Service> {
+  return parse(readFileSync(join(import.meta.dirname, '../../examples/compose', file), 'utf8'), { merge: true })
+    .services
+}
+const services = servicesIn('compose.yaml')
+const peers = servicesIn('peers.yaml')
 
-function of(command: 'node' | 'gateway'): [string, Service, Config][] {
-  return Object.entries(services).flatMap(([name, service]) => {
+function of(command: 'start' | 'node' | 'gateway'): [string, Service, Config][] {
+  return Object.entries({ ...services, ...peers }).flatMap(([name, service]) => {
     if (service.command?.[0] !== command) return []
     const { config, unknownVariables } = readArguments(command, [], service.environment)
     if (unknownVariables.length > 0) throw new Error(`${name}: ${unknownVariables} are no options`)
@@ -73,4 +78,25 @@ test('every service is checked, and waits for services that are there', (t) => {
 test('no two services build the same tag', (t) => {
   const tags = Object.entries(services).flatMap(([name, { build, image = name }]) => (build ? image : []))
   t.is(new Set(tags).size, 5)
+})
+
+test('two peers use the database beside them, and publish only the ports that Seata has', (t) => {
+  const { MARIADB_USER: user, MARIADB_PASSWORD: password, MARIADB_DATABASE: name } = peers.database!.environment
+  t.is(of('start').length, 2)
+  for (const [, { ports }, config] of of('start')) {
+    t.like(config, {
+      peers: true,
+      kv: `mysql://${user}:${password}@database/${name}`,
+      advertise: `127.0.0.1:${config.port}`
+    })
+    t.deepEqual(
+      ports,
+      [config.port, config.httpPort].map((port) => `127.0.0.1:${port}:${port}`)
+    )
+  }
+})
+
+test('peers and gateways get the time that their stop can take', (t) => {
+  for (const [name, service, { shutdownWait }] of [...of('start'), ...of('gateway')])
+    t.true(Number.parseInt(service.stop_grace_period!, 10) >= shutdownWait + 15, name)
 })

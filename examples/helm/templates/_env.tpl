@@ -59,6 +59,10 @@
 - { name: SEATA_ADVERTISE, value: {{ quote $service }} }
 {{- end }}
 
+{{- if and (has $component (list "peer" "gateway")) (not $v.options.discoveryAddress) }}
+- { name: SEATA_DISCOVERY_ADDRESS, value: "{{ $root.Release.Name }}.{{ $root.Release.Namespace }}:{{ $v.ports.http }}" }
+{{- end }}
+
 {{- if or $v.access.existingSecret $v.access.file }}
 - { name: SEATA_ACCESS, value: /etc/seata/access/access.yml }
 {{- end }}

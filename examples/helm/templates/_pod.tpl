@@ -19,7 +19,8 @@ metadata:
 spec:
   enableServiceLinks: false
   automountServiceAccountToken: false
-  terminationGracePeriodSeconds: 30
+  {{- $wait := hasKey $v.options "shutdownWait" | ternary $v.options.shutdownWait 13 }}
+  terminationGracePeriodSeconds: {{ $isDeployment | ternary (add 30 $wait) 30 }}
   imagePullSecrets: {{ toJson $v.image.pullSecrets }}
   nodeSelector: {{ toJson $own.nodeSelector }}
   tolerations: {{ toJson $own.tolerations }}

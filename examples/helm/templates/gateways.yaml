@@ -9,6 +9,8 @@ metadata:
     {{- include "seata.labels" $pods | nindent 4 }}
 spec:
   replicas: {{ if or .Values.stop .Values.restore }}0{{ else }}{{ .Values.gateways.replicas }}{{ end }}
+  # Java's clients look for new servers every 10 s.
+  minReadySeconds: 12
   strategy:
     {{- if eq .Values.gateways.antiAffinity "required" }}
     # An additional pod may find no free machine.
