@@ -17,7 +17,7 @@ checkout() {
 # Installs the outside programs that tests need, unless all are there (Debian).
 install_tools() {
   local tool missing=""
-  for tool in java javac mvn mariadbd etcd etcdctl redis-server go prometheus prometheus-alertmanager promtool strace chromium stunnel curl openssl ip psql /usr/sbin/pgbouncer /usr/sbin/nginx pip3 /usr/share/zookeeper/bin/zkServer.sh; do
+  for tool in java javac mvn mariadbd etcd etcdctl redis-server go prometheus prometheus-alertmanager promtool strace chromium stunnel curl openssl ip psql /usr/sbin/pgbouncer /usr/sbin/nginx /usr/sbin/nft /usr/sbin/haproxy pip3 /usr/share/zookeeper/bin/zkServer.sh; do
     command -v "$tool" > /dev/null || missing+=" $tool"
   done
   [ -n "$missing" ] || return 0
@@ -28,7 +28,7 @@ install_tools() {
   $sudo apt-get update -qq
   $sudo env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends \
     openjdk-17-jdk-headless maven mariadb-server etcd-server etcd-client redis-server zookeeper golang-go prometheus prometheus-alertmanager strace chromium stunnel4 curl openssl \
-    postgresql pgbouncer nginx-light python3-pip iproute2 \
+    postgresql pgbouncer nginx-light python3-pip iproute2 nftables haproxy \
     > "$work/apt.log" 2>&1 || { tail -20 "$work/apt.log"; return 1; }
 }
 

@@ -19,7 +19,8 @@ const MISREADINGS: readonly Misreading[] = [
   {
     clients: 'Java 1.6',
     applies: (version) => version >= V1_6_0 && version < V1_7_0,
-    misreads: (answer) => (isFailedCommit(answer) && !NOTICED_BY_1_6.includes(statusIn(answer))) || isLateRollback(answer),
+    misreads: (answer) =>
+      (isFailedCommit(answer) && !NOTICED_BY_1_6.includes(statusIn(answer))) || isLateRollback(answer),
     instead: asStatus
   }
 ]

@@ -29,7 +29,9 @@ export class Route {
     const giveUp = () => {
       clearTimeout(timer)
       for (const stop of running.values()) stop()
-      const failed = [...errors].map(([address, { code, syscall, message }]) => `${address} (${syscall ? code : message})`)
+      const failed = [...errors].map(
+        ([address, { code, syscall, message }]) => `${address} (${syscall ? code : message})`
+      )
       this.failure = [...failed, ...[...running.keys()].map((address) => `${address} (no answer)`)].sort().join(', ')
     }
     const fail = (isGone: boolean) => {

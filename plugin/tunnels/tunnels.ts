@@ -104,7 +104,9 @@ export class Tunnels {
   readonly open: OpenSocket = (address, then) => {
     const wanted = formatAddress(address)
     // A new peer may have the ports of a dead one.
-    const member = [...(this.#log?.state.members.values() ?? [])].findLast(({ link, http }) => link === wanted || http === wanted)
+    const member = [...(this.#log?.state.members.values() ?? [])].findLast(
+      ({ link, http }) => link === wanted || http === wanted
+    )
     if (!member || member.name === this.#name || !isTransient(member.name)) return openTcp(address, then)
     let isGivenUp = false
     let giveUp: () => void = () => (isGivenUp = true)
@@ -118,7 +120,9 @@ export class Tunnels {
 
   #logFailure(member: Member): void {
     const fields = { peer: member.name, tried: this.tried(member) }
-    this.#failedLog.pass(performance.now(), (held) => this.#logger.warn({ ...fields, held }, 'a peer cannot be reached'))
+    this.#failedLog.pass(performance.now(), (held) =>
+      this.#logger.warn({ ...fields, held }, 'a peer cannot be reached')
+    )
   }
 
   /** Where a node was dialled last, in words. */

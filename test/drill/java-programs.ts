@@ -1,0 +1,53 @@
+// Builds the programs in java/ for one version of Seata's client.
+import { execFile } from 'node:child_process'
+import { cpSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
+import { delimiter, join } from 'node:path'
+import { promisify } from 'node:util'
+import { groupOf } from '../interop/java-client.ts'
+import { download, findTool, MAVEN, Processes } from '../interop/processes.ts'
+import type { TestContext } from '../support/context.ts'
+import { temporaryDirectory } from '../support/directory.ts'
+
+const BUILD_MS = 600_000
+const CLASS_PATH = 'org.apache.maven.plugins:maven-dependency-plugin:3.8.1:build-classpath'
+export const SMALL_JVM = [
+  '-Xmx300m',
+  '-XX:TieredStopAtLevel=1',
+  '-XX:+UseSerialGC',
+  '--add-opens=java.base/java.lang=ALL-UNNAMED'
+]
+
+/** The arguments of `java`, for a client with this `registry.type` and address. */
+export type JavaProgram = (registry: string, address: string) => string[]
+
+export async function buildProgram(t: TestContext, version: string, main: 'Order' | 'Caller'): Promise<JavaProgram> {
+  const cwd = temporaryDirectory(t)
+  const group = groupOf(version)
+  cpSync(join(import.meta.dirname, 'java'), cwd, { recursive: true })
+  const sources = [...new Set(['Order', main])].map((name) => join(cwd, `${name}.java`))
+  for (const path of sources) writeFileSync(path, readFileSync(path, 'utf8').replaceAll('org.apache.seata', group))
+  const args = [
+    '-B',
+    '-q',
+    CLASS_PATH,
+    `-Dseata.group=${group}`,
+    `-Dseata.version=${version}`,
+    '-Dmdep.outputFile=jars'
+  ]
+  await download(new Processes(cwd).run('build', { command: findTool('mvn'), args, cwd }, BUILD_MS), MAVEN)
+  const jars = readFileSync(join(cwd, 'jars'), 'utf8')
+  await promisify(execFile)('javac', ['-J-XX:TieredStopAtLevel=1', '-proc:none', '-cp', jars, ...sources])
+  return (registry, address) => {
+    const settings = mkdtempSync(join(cwd, 'settings-'))
+    const config = 'config { type = "file", file { name = "file.conf" } }'
+    writeFileSync(
+      join(settings, 'registry.conf'),
+      `registry { type = "${registry}", ${registry} { serverAddr = "${address}" } }\n${config}`
+    )
+    writeFileSync(
+      join(settings, 'file.conf'),
+      `service { vgroupMapping.default_tx_group = "default", default.grouplist = "${address}" }`
+    )
+    return [...SMALL_JVM, '-cp', [settings, cwd, jars].join(delimiter), main]
+  }
+}
