@@ -8,6 +8,7 @@ import { systemRuntime } from '../tc-core/base/runtime.ts'
 import { withDeadline } from '../tc-core/base/timing.ts'
 import { configure } from './config/config.ts'
 import type { PluginOptions } from './config/plugin-options.ts'
+import { warnIfBundled } from './system/bundled.ts'
 import { VERSION } from './system/version.ts'
 
 export type { CoordinatorHealth, GatewayHealth, Seata, SeataHealth } from './server/decorator.ts'
@@ -31,6 +32,7 @@ const MAX_WAIT_SHARE = 0.8
  * when the app is ready. With a long log, or a store that does not answer, the app is ready earlier: `health` shows the progress, and requests wait.
  */
 async function seata(app: FastifyInstance, options: SeataOptions): Promise<void> {
+  warnIfBundled()
   const { pluginTimeout = 0 } = app.initialConfig
   const maxWait = pluginTimeout === 0 ? Number.POSITIVE_INFINITY : pluginTimeout * MAX_WAIT_SHARE
   const begin = performance.now()

@@ -66,7 +66,7 @@ class Stage {
       }
       return declare(resource)
     }
-    const pool = client.api.at(this.database.pool(2), { sharedWithJava: true })
+    const pool = client.api.at(this.database.pool(2), { sharedWithJava: true, lockTimeout: 300 })
     await client.pools.ready()
     return { ...client, pool, answers, resourceId }
   }
