@@ -18,4 +18,4 @@ console.log(`A shop runs about ${TRANSACTIONS_PER_SECOND} transactions a second.
 
   ${url}/ui/#/traces
 
-Look for the slow service "points", the hot row product:1, and declined payments. Ctrl+C stops the demo.`)
+Look for the slow services "risk" and "points", the hot row product:1, and declined payments. Ctrl+C stops the demo.`)

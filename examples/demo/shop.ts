@@ -1,4 +1,4 @@
-// The services of the demo, and their three problems: a slow service, a hot row and declined payments. Instead of working, they wait.
+// The services of the demo, and their problems: a slow service in each phase, a hot row and declined payments. Instead of working, they wait.
 import { randomInt } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createClient } from '../../plugin/client/index.ts'
@@ -16,11 +16,11 @@ export async function openShop(port: number): Promise<() => Promise<void>> {
   const connect = (applicationId: string) => createClient({ applicationId, servers: [`127.0.0.1:${port}`] })
 
   /** A service with one TCC action. A real one would get the XID in an HTTP header. */
-  async function service(name: string, action: string, commitMs: () => number) {
+  async function service(name: string, action: string, commitMs: () => number, prepareMs = () => 12) {
     const seata = await connect(name)
     const call = seata.tcc(action, {
       fence: false,
-      prepare: () => work(12),
+      prepare: () => work(prepareMs()),
       commit: () => work(commitMs()),
       rollback: () => work(8)
     })
@@ -29,13 +29,21 @@ export async function openShop(port: number): Promise<() => Promise<void>> {
 
   let commits = 0
   const addPoints = await service('points', 'addPoints', () => (commits++ % 8 === 0 ? 700 : 30))
+  let payments = 0
   const pay = await service('payment', 'pay', () => 15)
+  const checkRisk = await service(
+    'risk',
+    'checkRisk',
+    () => 5,
+    () => (payments++ % 7 === 0 ? 800 : 20)
+  )
   const updateStock = await openStock(port)
   const orders = await connect('orders')
 
   const checkout = (isDeclined: boolean) =>
     orders.transaction({ name: 'checkout' }, async ({ xid }) => {
       await updateStock(xid, anyProduct())
+      await checkRisk(xid)
       await pay(xid)
       if (isDeclined) throw new Declined()
       await addPoints(xid)
@@ -48,8 +56,8 @@ export async function openShop(port: number): Promise<() => Promise<void>> {
     })
   const refund = () =>
     orders.transaction({ name: 'refund' }, async ({ xid }) => {
-      await pay(xid)
       await updateStock(xid, anyProduct())
+      await pay(xid)
     })
 
   let customers = 0

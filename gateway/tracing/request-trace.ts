@@ -24,8 +24,6 @@ interface Details {
   /** See `subjectOf`. */
   readonly subject?: string
   readonly branchType?: number | undefined
-  /** Of a begin: for how many transactions it stands. */
-  readonly weight?: number
   /** The begin was already sent under another XID. */
   readonly proposedBefore?: boolean
   /** It goes to a Java server, which makes no spans. */
@@ -51,7 +49,7 @@ export class RequestTrace implements RequestSteps {
     xid: string,
     parent: Parent,
     start: number,
-    { subject = '', branchType, weight = 0, proposedBefore = false, isJava = false }: Details = {}
+    { subject = '', branchType, proposedBefore = false, isJava = false }: Details = {}
   ) {
     this.#tracing = tracing
     this.#type = request.type
@@ -70,7 +68,6 @@ export class RequestTrace implements RequestSteps {
     if (subject !== '')
       this.#server.setAttribute(request.type === GlobalBegin.code ? Attribute.Name : Attribute.Resource, subject)
     if (branchType !== undefined) this.#server.setAttribute(Attribute.BranchType, branchType)
-    if (weight > 0) this.#server.setAttribute(Attribute.Weight, Math.round(weight * 100) / 100)
     if (isJava) this.#server.setAttribute(Attribute.Upstream, 'java')
     if (parent.isLocal) this.#server.setAttribute(Attribute.Outline, true)
     if (proposedBefore) this.#server.addEvent(EventName.ProposedAnew, {}, start)

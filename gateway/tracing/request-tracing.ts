@@ -28,8 +28,6 @@ export class GatewayTracing {
   readonly #origins = new RecentMap<string, string>(REMEMBERED)
   readonly #upstream: Pick<Upstream, 'javaServers'>
   readonly #servers: ServerTracing
-  /** Of the begin that is being dispatched. */
-  #weight = 0
 
   constructor(tracing: Tracing, upstream: Pick<Upstream, 'javaServers'>) {
     this.tracing = tracing
@@ -54,8 +52,7 @@ export class GatewayTracing {
   isTraced({ traceparent, fragment, arrivedAt: since }: Pending): boolean {
     if (!this.tracing.enabled || this.#xidsBy(fragment) !== 'gateway') return false
     const client = this.tracing.followsClients ? parseTraceparent(traceparent) : null
-    this.#weight = client ? this.tracing.follow(client) : this.tracing.sample(since)
-    return this.#weight > 0
+    return client ? isSampled(client) : this.tracing.sample(since)
   }
 
   /** The request is about to be sent to its fragment, under this XID. Called again when it is dispatched again. */
@@ -97,7 +94,7 @@ export class GatewayTracing {
     // A transaction begins in the millisecond that its XID names.
     const now = Math.max(traceTime(), timeOf(xid))
     const start = proposedBefore ? now - (performance.now() - pending.arrivedAtExact) : now
-    const details = { subject: subjectOf(pending), weight: this.#weight, proposedBefore }
+    const details = { subject: subjectOf(pending), proposedBefore }
     const trace = new RequestTrace(this.tracing, pending, xid, parent, start, details)
     if (pending.wasParked) trace.wasParked(pending.fragment, start, now)
     return trace

@@ -30,8 +30,6 @@ export class ServerTracing {
   /** By XID: the traceparent of the client that began the transaction, which may be empty. Null if that client has not sampled it. */
   readonly #origins = new RecentMap<string, string | null>(REMEMBERED)
   readonly #unsampled = new Unsampled()
-  /** Of the transaction that was decided on last. */
-  #weight = 0
 
   constructor(tracing: Tracing) {
     this.#tracing = tracing
@@ -60,11 +58,7 @@ export class ServerTracing {
       this.counts.began(begun)
       if (!parent) return null
       this.#addTransaction(traceparent, { ...begun, name })
-      return new RequestTrace(this.#tracing, pending, xid, parent, since, {
-        subject: name,
-        weight: this.#weight,
-        isJava: true
-      })
+      return new RequestTrace(this.#tracing, pending, xid, parent, since, { subject: name, isJava: true })
     })
   }
 
@@ -113,9 +107,8 @@ export class ServerTracing {
   #failed(pending: Pending, subject: string, since: number): RequestTrace | null {
     if (!this.#tracing.enabled) return null
     const client = this.#followed(pending.traceparent)
-    const weight = client ? this.#tracing.follow(client) : this.#tracing.sample(pending.arrivedAt)
-    if (weight === 0) return null
-    return new RequestTrace(this.#tracing, pending, '', client ?? NO_PARENT, since, { subject, weight, isJava: true })
+    if (!(client ? isSampled(client) : this.#tracing.sample(pending.arrivedAt))) return null
+    return new RequestTrace(this.#tracing, pending, '', client ?? NO_PARENT, since, { subject, isJava: true })
   }
 
   /** The context of a client whose decision counts. */
@@ -136,10 +129,8 @@ export class ServerTracing {
     let origin = isBegin ? undefined : this.#origins.get(xid)
     if (origin === undefined) {
       const client = this.#followed(traceparent)
-      this.#weight = client
-        ? this.#tracing.follow(client)
-        : this.#tracing.sampleByXid(xid, isBegin, systemRuntime.now())
-      origin = this.#weight > 0 ? traceparent : null
+      const isTaken = client ? isSampled(client) : this.#tracing.sampleByXid(xid, isBegin, systemRuntime.now())
+      origin = isTaken ? traceparent : null
       if (client || origin !== null) this.#origins.set(xid, origin)
       else this.#unsampled.add(xid)
     }

@@ -1,7 +1,9 @@
 // The API of a gateway for operators: puts together what they can see and do, and registers the routes that offer it.
+
 import type { FastifyInstance, RouteOptions } from 'fastify'
 import type { Gateway } from '../../gateway/gateway.ts'
 import { refusalLog } from '../../gateway/http/refusal-log.ts'
+import { AdminQueries } from '../../gateway/operations/admin-queries.ts'
 import { clientsOf, type OtherGateway } from '../../gateway/operations/clients.ts'
 import { ClusterOperations } from '../../gateway/operations/cluster-operations.ts'
 import type { Audit } from '../../tc-core/base/audit.ts'
@@ -75,7 +77,14 @@ export async function gatewayApi(scope: FastifyInstance, context: GatewayApiCont
   // With only Java servers there is no cluster, but the workers of one command know each other.
   const workers = () => context.worker.others.flatMap(({ urls }) => urls.map((url) => ({ name: url, url, key })))
   scope.register(traceRoutes, {
-    own: { name: backend.httpOf ? backend.name : config.name || backend.name, buffer: context.tracing.buffer },
+    own: {
+      name: backend.httpOf ? backend.name : config.name || backend.name,
+      buffer: context.tracing.buffer,
+      counts: gateway.serverCounts
+    },
+    operations,
+    leaders: new AdminQueries({ ...options, hasNodes: Boolean(backend.httpOf ?? backend.local) }),
+    otherGateways: backend.httpOf ? others : workers,
     others: backend.httpOf ? processes : workers,
     logRefusal
   })

@@ -1,5 +1,4 @@
 // Adds up the counts of a period, by name and by time. The size of a report does not depend on the traffic.
-import type { Clock } from '../base/runtime.ts'
 import { bucketOf, type Key, REST, Sum, startOf, type Tally, talliesIn, timeIn } from './tally.ts'
 
 /** Of each minute or hour and outcome, at most. */
@@ -69,7 +68,7 @@ const slowestOf = (all: Counted[], max: number) => all.sort((a, b) => b.ms - a.m
 export async function reportOf(
   lines: readonly string[],
   query: CountQuery,
-  clock: Pick<Clock, 'defer'>
+  clock: { defer(then: () => void): void }
 ): Promise<Pick<CountReport, 'names' | 'steps' | 'examples'>> {
   const wanted = lines.filter((line) => timeIn(line) >= query.from && timeIn(line) < query.to)
   const names = new Sum()

@@ -12,7 +12,11 @@ export function needleOf({ xid, row, name, resource, application, group, status 
   return text === undefined ? null : Buffer.from(JSON.stringify(text).slice(1, -1))
 }
 
-export function fits(filter: TransactionFilter, after: Cursor | undefined, detail: TransactionDetail): boolean {
+export function fits(
+  filter: TransactionFilter & { readonly withTimeouts?: boolean },
+  after: Cursor | undefined,
+  detail: TransactionDetail
+): boolean {
   const { xid, application, group, name, stage, status, resource, row, from, to, olderThan } = filter
   const { begun, ended, branchList } = detail
   return (
@@ -22,7 +26,9 @@ export function fits(filter: TransactionFilter, after: Cursor | undefined, detai
     (to === undefined || begun < to) &&
     (olderThan === undefined || (ended ?? begun) - begun >= olderThan) &&
     (stage === undefined || detail.stage === stage) &&
-    (status === undefined || detail.status === status) &&
+    (status === undefined ||
+      detail.status === status ||
+      (filter.withTimeouts === true && detail.status === `Timeout${status}`)) &&
     (application === undefined || detail.application.includes(application)) &&
     (group === undefined || detail.group.includes(group)) &&
     (name === undefined || detail.name.includes(name)) &&

@@ -203,11 +203,13 @@ export class Recorder {
     filter,
     limit,
     after,
-    timelines
+    timelines,
+    withTimeouts
   }: Omit<Extract<FragmentRequest, { ask: 'history' }>, 'ask'>): Promise<Found<ReturnType<typeof summaryIn>>> {
     const most = Math.max(1, Math.min(limit, MAX_ITEMS))
-    if (timelines) return this.#search(filter, most, after, timelineIn, TIMELINE_BYTES)
-    return this.#search(filter, most, after, summaryIn)
+    const wanted = { ...filter, withTimeouts }
+    if (timelines) return this.#search(wanted, most, after, timelineIn, TIMELINE_BYTES)
+    return this.#search(wanted, most, after, summaryIn)
   }
 
   /** Since when the history has ordinary and notable transactions (Unix ms); 0 if it has deleted none. */

@@ -350,6 +350,8 @@ export type FragmentRequest =
       readonly after?: Cursor
       /** For the page Traces: items have their timelines, and the search reads only a few segments. Since 0.5. */
       readonly timelines?: boolean
+      /** The status Rollbacked also finds TimeoutRollbacked. Since 0.5. */
+      readonly withTimeouts?: boolean
     }
   | ({ readonly ask: 'counts' } & CountQuery)
   | { readonly ask: 'plan'; readonly action: Action }

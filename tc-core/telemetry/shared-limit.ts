@@ -22,11 +22,6 @@ export class SharedLimit {
     this.#perSecond = perSecond
   }
 
-  /** For how many transactions one stands that began here and is taken now. */
-  get weight(): number {
-    return Math.max(1, this.#excess)
-  }
-
   /** The load as a multiple of the limit. */
   get #excess(): number {
     const load = Math.max(this.#load, this.#seen)

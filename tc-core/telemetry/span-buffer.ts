@@ -17,20 +17,6 @@ const SPARED = 1 / 4
 const LEFT = 0.85
 /** A slow trace of this age counts like a new one of half its duration (ms). */
 const FADE_MS = 600_000
-const MAX_THINNINGS = 16
-
-/** At this time, all traces younger than `horizon` (ms) were kept, half of those twice as old, and so on. */
-export interface Thinning {
-  readonly at: number
-  readonly horizon: number
-}
-
-/** The share of the traces from this time that all these thinnings have kept. They are those with the lowest ranks. */
-export function shareKept(thinnings: readonly Thinning[], start: number): number {
-  let share = 1
-  for (const { at, horizon } of thinnings) if (at > start) share = Math.min(share, horizon / (at - start))
-  return share
-}
 
 interface Part extends Base {
   readonly head: TraceHead
@@ -48,14 +34,9 @@ export class SpanBuffer implements SpanSink {
   readonly #free: number[] = []
   #blocks = 0
   bytes = 0
-  thinnings: readonly Thinning[] = []
 
   constructor(max = BUFFER_BYTES) {
     this.#max = max
-  }
-
-  has(xid: string): boolean {
-    return this.#parts.has(xid)
   }
 
   get heads(): TraceHead[] {
@@ -116,19 +97,13 @@ export class SpanBuffer implements SpanSink {
     const slow = this.#spared(all.sort((a, b) => b.slowness - a.slowness))
     all.sort((a, b) => a.horizon - b.horizon)
     const failed = this.#spared(all.filter(({ part: { head } }) => head.hasErrors || isFailure(head.status)))
-    let horizon = 0
     while (this.bytes > this.#max * LEFT || this.#parts.size > MAX_TRACES * LEFT) {
-      const { part, horizon: reached } = all.pop()!
+      const { part } = all.pop()!
       if (slow.has(part) || failed.has(part)) continue
-      horizon = reached
       this.#parts.delete(part.head.xid)
       this.bytes -= part.bytes
       for (const block of part.blocks) this.#free.push(block)
     }
-    // An earlier one with a wider horizon says nothing more.
-    const list = [...this.thinnings.filter((one) => one.horizon < horizon), { at: now, horizon }]
-    if (list.length > MAX_THINNINGS) list.splice(0, 2, { at: list[1]!.at, horizon: list[0]!.horizon })
-    this.thinnings = list
   }
 
   /** The first ones, as many as their share holds. */

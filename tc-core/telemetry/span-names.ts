@@ -31,7 +31,6 @@ export const Attribute = {
   CauseRow: 'seata.cause.row',
   CauseHolder: 'seata.cause.holder',
   Console: 'seata.console.url',
-  Weight: 'seata.sample.weight',
   Outline: 'seata.outline',
   Upstream: 'seata.upstream',
   Branches: 'seata.branches',
@@ -68,4 +67,5 @@ export const EventName = {
 export const isRequest = (name: string): boolean => name.startsWith('seata.TC/')
 export const isRmCall = (name: string): boolean => name.startsWith('seata.RM/')
 export const BEGIN = 'seata.TC/GlobalBegin'
+export const REGISTER = 'seata.TC/BranchRegister'
 export const RM_CALL = { commit: 'seata.RM/BranchCommit', rollback: 'seata.RM/BranchRollback' } as const

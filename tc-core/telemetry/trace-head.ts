@@ -25,8 +25,12 @@ export interface TraceHead {
   start: number
   last: number
   ended: number
-  /** For how many transactions it stands; 0 if it was not sampled, or began at another gateway. */
-  weight: number
+  /** When a client was first told the outcome; 0 if that is not known. AT's cleanup ends later. */
+  answered: number
+  /** A Java server serves it. */
+  isJava: boolean
+  /** It was not sampled, and has spans because it stands out. */
+  isOutline: boolean
   spans: number
   /** Spans that did not fit. */
   dropped: number
@@ -63,7 +67,9 @@ export function newHead(xid: string, start: number): TraceHead {
     start,
     last: start,
     ended: 0,
-    weight: 0,
+    answered: 0,
+    isJava: false,
+    isOutline: false,
     spans: 0,
     dropped: 0
   }
@@ -90,7 +96,8 @@ export function noteSpan(head: TraceHead, span: Span, end: number): void {
     head.name = textOf(span, Attribute.Name)
     head.application = application
   }
-  if (name === BEGIN) head.weight = Number(span.attribute(Attribute.Weight) ?? 0)
+  head.isJava ||= span.attribute(Attribute.Upstream) === 'java'
+  head.isOutline ||= span.attribute(Attribute.Outline) === true
   // A Java server tells nobody of a timeout.
   if (name === RM_CALL.rollback) head.status ||= 'Rollbacking'
   const status = textOf(span, Attribute.Status)
@@ -99,8 +106,9 @@ export function noteSpan(head: TraceHead, span: Span, end: number): void {
   if ((isRoot && isEnd) || (head.ended === 0 && !VAGUE.has(status))) head.status = status
   head.isConfirmed ||= isRoot && isEnd
   // Whoever asks again later does not make the transaction longer.
-  if (isEnd && (isRoot || head.ended === 0 || span.start <= head.ended))
-    head.ended = Math.max(head.ended, isRoot ? endOf(span, status, end) : end)
+  const isFirst = head.ended === 0 || span.start <= head.ended
+  if (isEnd && !isRoot && isFirst && status !== 'TimeoutRollbacked') head.answered ||= end
+  if (isEnd && (isRoot || isFirst)) head.ended = Math.max(head.ended, isRoot ? endOf(span, status, end) : end)
 }
 
 /** The span lasts until the end is in the log, for which nobody waits. */
@@ -127,11 +135,14 @@ export function mergeHeads(a: TraceHead, b: TraceHead): TraceHead {
     start: Math.min(a.start, b.start),
     last: Math.max(a.last, b.last),
     ended: Math.max(a.ended, b.ended),
-    weight: a.weight || b.weight,
+    answered: Math.min(a.answered || b.answered, b.answered || a.answered) || 0,
+    isJava: a.isJava || b.isJava,
+    isOutline: a.isOutline || b.isOutline,
     spans: a.spans + b.spans,
     dropped: a.dropped + b.dropped
   }
 }
 
-/** So far, unless it has ended (ms). */
-export const durationOf = ({ start, last, ended }: TraceHead): number => Math.max(0, (ended || last) - start)
+/** Until the caller had the outcome, or so far (ms). */
+export const durationOf = ({ start, last, ended, answered }: TraceHead): number =>
+  Math.max(0, (answered || ended || last) - start)

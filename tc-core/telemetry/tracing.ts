@@ -136,8 +136,6 @@ export class Tracing {
   readonly #sharedLimit: SharedLimit
   readonly #keep: ReadonlySet<Keep>
   readonly #ids: RootIds | null
-  /** Transactions that clients have not sampled since the last one that they have. */
-  #followed = 0
 
   constructor(options: TracingOptions) {
     const { provider, ratio = 1, perSecond = Number.POSITIVE_INFINITY, keep = [], ids = null } = options
@@ -165,32 +163,23 @@ export class Tracing {
     return this.#ids !== null || !this.exports
   }
 
-  /** Decides about a new transaction whose client has not. Returns for how many transactions its trace stands; 0 if it is not traced. */
-  sample(now: number): number {
-    if (this.#ratio < 1 && Math.random() >= this.#ratio) return 0
+  /** Whether to trace a new transaction whose client has not decided. */
+  sample(now: number): boolean {
+    if (this.#ratio < 1 && Math.random() >= this.#ratio) return false
     this.#begins.add(now)
     const load = Math.max(this.#begins.perSecond, this.exports ? 0 : this.requests.perSecond / USUAL_REQUESTS)
-    // By chance, because the first ones of each second would be no fair sample.
-    const weight = Math.max(1, load / (this.exports ? this.#perSecond : Math.min(this.#perSecond, consoleRate(load))))
-    return Math.random() * weight < 1 && this.#sampledLimit.take(now) ? weight / this.#ratio : 0
-  }
-
-  /** The same if the client has decided. */
-  follow(client: SpanContext): number {
-    const weight = ++this.#followed
-    if (!isSampled(client)) return 0
-    this.#followed = 0
-    return weight
+    const wanted = this.exports ? this.#perSecond : Math.min(this.#perSecond, consoleRate(load))
+    // By chance, because the first ones of each second are not typical.
+    return Math.random() * load < wanted && this.#sampledLimit.take(now)
   }
 
   /**
    * The same for a transaction whose XID was chosen without us, so that it does not contain a decision. Gateways with the same ratio choose the same
    * transactions. Called once for each transaction.
    */
-  sampleByXid(xid: string, beganHere: boolean, now: number): number {
+  sampleByXid(xid: string, beganHere: boolean, now: number): boolean {
     const rank = rankOf(xid)
-    const isTaken = rank < this.#ratio && this.#sharedLimit.take(rank / this.#ratio, beganHere, now)
-    return isTaken ? this.#sharedLimit.weight / this.#ratio : 0
+    return rank < this.#ratio && this.#sharedLimit.take(rank / this.#ratio, beganHere, now)
   }
 
   /** Whether the console gets an outline of something that was not sampled, now that its duration and outcome are known. */

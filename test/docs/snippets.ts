@@ -29,6 +29,7 @@ export const TESTS_OF: Readonly<Record<string, readonly string[]>> = {
   'docs/quick-start.md': [FIRST_MINUTE],
   'docs/registries.md': [WITH_STORES],
   'docs/security.md': ['test/java/security.java.ts', 'test/interop/tunnel.ts'],
+  'docs/tracing-java.md': ['test/java/trace-hook.java.ts'],
   'docs/tracing.md': [GUIDES, 'test/tracing/http.process.ts'],
   'docs/upgrading.md': [GUIDES, 'test/upgrade/client.upgrade.ts']
 }

@@ -1,6 +1,6 @@
 // Builds the Java programs in client/, and talks to programs that answer each line of input with a line that begins with `done`.
 import { type ChildProcessByStdio, spawn } from 'node:child_process'
-import { cpSync, readFileSync } from 'node:fs'
+import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { createInterface } from 'node:readline'
 import type { Readable, Writable } from 'node:stream'
@@ -8,9 +8,13 @@ import { download, findTool, MAVEN, Processes } from '../interop/processes.ts'
 
 const BUILD_MS = 600_000
 
-/** Resolves with the class path. */
-export async function buildJavaClient(folder: string): Promise<string> {
+/** Resolves with the class path. @param libraries further ones, as `group:artifact:version` */
+export async function buildJavaClient(folder: string, libraries: readonly string[] = []): Promise<string> {
   cpSync(join(import.meta.dirname, 'client'), folder, { recursive: true })
+  const pom = join(folder, 'pom.xml')
+  const tags = '<dependency><groupId>$1</groupId><artifactId>$2</artifactId><version>$3</version></dependency>'
+  const added = libraries.map((library) => library.replace(/(.+):(.+):(.+)/, tags)).join('')
+  writeFileSync(pom, readFileSync(pom, 'utf8').replace('</dependencies>', `${added}</dependencies>`))
   const args = ['--batch-mode', '--quiet', 'compile', 'dependency:build-classpath']
   await download(new Processes(folder).run('build', { command: findTool('mvn'), args, cwd: folder }, BUILD_MS), MAVEN)
   return [join(folder, 'target/classes'), readFileSync(join(folder, 'target/classpath.txt'), 'utf8')].join(delimiter)

@@ -1,7 +1,5 @@
-// The buffer of spans and what is made of it, with given times: limits, preferences, estimates, clocks and causes.
+// The buffer of spans and what is made of it, with given times: limits, preferences, clocks and causes.
 import test from 'ava'
-import { dashboardOf } from '../../plugin/admin/traces/dashboard.ts'
-import { gatherFrom } from '../../plugin/admin/traces/gather.ts'
 import { waterfallOf } from '../../plugin/admin/traces/waterfall.ts'
 import { Slowest } from '../../tc-core/telemetry/sampling.ts'
 import type { Span, Values } from '../../tc-core/telemetry/span.ts'
@@ -17,7 +15,8 @@ const MIB = 2 ** 20
 const XID = 'h:1:1'
 const REGISTER = 'seata.TC/BranchRegister'
 const COMMIT = 'seata.TC/GlobalCommit'
-const BEGUN = { [Attribute.Name]: 'order', [Attribute.Application]: 'shop', [Attribute.Weight]: 1 }
+const BEGUN = { [Attribute.Name]: 'order', [Attribute.Application]: 'shop' }
+const A = { [Attribute.Resource]: 'a', [Attribute.Application]: 'bank' }
 const COMMITTED = { [Attribute.Status]: 'Committed' }
 
 function recorder(max?: number) {
@@ -43,21 +42,14 @@ function waterfall(...buffers: SpanBuffer[]) {
   return waterfallOf({ head: buffers.flatMap(({ heads }) => heads).reduce(mergeHeads), spans }, [])
 }
 
-test('a full buffer keeps old slow and failed traces, and these do not distort the figures', async (t) => {
+test('a full buffer keeps old slow and failed traces', (t) => {
   const { buffer, transaction } = recorder(2 * MIB)
   const count = 10_000
   for (let i = 0; i < count; i++)
     transaction(`h:1:${i}`, i * 10, i % 500 === 0 ? 900 : 10, i % 50 === 1 ? 'Rollbacked' : 'Committed')
   t.true(buffer.bytes <= 2 * MIB && buffer.heads.length < count / 5)
   for (let i = 0; i < count; i += 500)
-    t.deepEqual([buffer.spansOf(`h:1:${i}`).length, buffer.has(`h:1:${i + 1}`)], [2, true])
-  const gather = gatherFrom({ name: 'g', buffer }, () => [])
-  const { total, sampled, shares, slowest, points } = await dashboardOf(gather, { range: 900_000 }, T + count * 10)
-  t.like({ sampled, total, points: points.length }, { sampled: true, total: { p50: 10, p99: 10 }, points: 1_000 })
-  t.true(Math.abs(total.rate - 100) < 15, `${total.rate} a second`)
-  t.true(Math.abs(total.failures / total.count - 0.02) < 0.015, `${total.failures} failures`)
-  t.true(Math.abs(shares[0]!.ms - 10) < 6, `${shares[0]!.ms} ms`)
-  t.is(slowest[0]!.cause!.text, 'shop spent 898 of 900 ms on its own work')
+    t.deepEqual([buffer.spansOf(`h:1:${i}`).length, buffer.spansOf(`h:1:${i + 1}`).length], [2, 2])
 })
 
 test('one trace cannot fill the buffer, and long texts are cut', (t) => {
@@ -102,17 +94,18 @@ measurement('a buffer takes less than 32 MiB, whatever it is filled with', (t) =
 })
 
 test('the console samples everything at a low load, and little at a high one or of large transactions', (t) => {
-  const weightAt = (perSecond: number, requests: number) => {
+  const tracedAt = (perSecond: number, requests: number) => {
     const tracing = new Tracing({ provider: null, buffer: new SpanBuffer() })
-    let weight = 0
+    let traced = 0
     for (let i = 0; i < 20 * perSecond; i++) {
       const now = T + Math.floor(i / perSecond) * 1000
       for (let n = 0; n < requests; n++) tracing.requests.add(now)
-      weight = tracing.sample(now) || weight
+      if (tracing.sample(now) && i >= perSecond) traced++
     }
-    return weight
+    return traced / 19
   }
-  t.deepEqual([weightAt(30, 6), weightAt(4_000, 3), weightAt(30, 24)], [1, 2_000, 16])
+  t.is(tracedAt(30, 6), 30)
+  for (const few of [tracedAt(4_000, 3), tracedAt(30, 24)]) t.true(few > 0.3 && few < 5, `${few} a second`)
 })
 
 test('of a flood of slow durations few are taken, and a slower one always', (t) => {
@@ -144,9 +137,9 @@ test('pauses between attempts count for what failed, and of parallel calls the l
   span(XID, BEGIN, 0, 1, BEGUN)
   span(XID, REGISTER, 10, 11, { 'error.type': 'LockKeyConflict' })
   span(XID, REGISTER, 60, 61)
-  span(XID, RM_CALL.commit, 70, 80, { [Attribute.Resource]: 'a', 'error.type': 'no-answer' })
-  t.is(waterfall(buffer).cause.text, 'a has not finished phase two: no-answer')
-  span(XID, RM_CALL.commit, 1_000, 1_030, { [Attribute.Resource]: 'a' })
+  span(XID, RM_CALL.commit, 70, 80, { ...A, 'error.type': 'no-answer' })
+  t.is(waterfall(buffer).cause.text, 'bank has not finished phase two of a: no-answer')
+  span(XID, RM_CALL.commit, 1_000, 1_030, A)
   span(XID, RM_CALL.commit, 1_000, 1_010, { [Attribute.Resource]: 'b' })
   span(XID, COMMIT, 1_029, 1_030, COMMITTED)
   const { shares, cause } = waterfall(buffer)
@@ -154,7 +147,7 @@ test('pauses between attempts count for what failed, and of parallel calls the l
     shares.map(({ kind, resource, ms }) => `${resource || kind} ${ms}`),
     ['a 960', 'locks 50', 'application 18', 'gateway 2']
   )
-  t.is(cause.text, 'a took 960 of 1,030 ms, with retries after no-answer')
+  t.is(cause.text, 'bank took 960 of 1,030 ms for a, with retries after no-answer')
 })
 
 test('a commit without a clear answer is no failure, but a refused begin is', (t) => {

@@ -16,7 +16,7 @@ async function findsAll(t: ExecutionContext, port: number, rmPort: number): Prom
     const { xid } = await shop.conflict('buy', `stock:${performance.now()}`)
     const { spans = [], cause } = await api.trace(xid)
     const isWhole = spans.every(({ missing }) => !missing) && cause?.code === 'conflict'
-    return isWhole && new Set(spans.map(({ process }) => process)).size >= 3
+    return isWhole && new Set(spans.map(({ process }) => process).filter(Boolean)).size >= 3
   }, 'a whole trace')
   t.like((await api.dashboard('name=buy')).names, [{ name: 'buy' }])
 }

@@ -1,4 +1,4 @@
-// Traces in the API of a plugin without an SDK: filters, secrets, outlines, and the ways to turn them off.
+// Traces in the API of a plugin without an SDK: filters, secrets, transactions without spans, and the ways to turn them off.
 
 import { mock } from 'node:test'
 import test from 'ava'
@@ -21,8 +21,9 @@ test.serial('traces are filtered and printed, without the password of a resource
   t.deepEqual(await names('application=STOCK&name=r'), ['repricing'])
   for (const query of ['minMs=9999999', 'maxMs=0', 'to=1', 'from=9999999999999'])
     t.deepEqual(await names(query), [], query)
-  for (const query of ['outcome=slow', 'minMs=x', 'nmae=a']) t.is((await api.get(`?${query}`)).status, 400, query)
-  t.like(await api.dashboard(), { sampled: false, total: { count: 3, failures: 1 }, map: [{ calls: 1, conflicts: 1 }] })
+  for (const query of ['outcome=slow', 'minMs=x', 'nmae=a', 'after=x', 'skip=-1'])
+    t.is((await api.get(`?${query}`)).status, 400, query)
+  t.like(await api.dashboard(), { sampled: false, total: { count: 2, failures: 1 }, map: [{ calls: 1, conflicts: 1 }] })
   for (const path of ['', `/${holder}`, `/${holder}/otlp`, `/../spans?xid=${holder}`]) {
     const text = await (await api.get(path)).text()
     t.true(text.includes('password=***') && !text.includes('hunter2'), path)
@@ -34,30 +35,27 @@ test.serial('traces are filtered and printed, without the password of a resource
   await t.throwsAsync(print('4711'), { message: /no trace of 4711/ })
 })
 
-test.serial(
-  'slow, failed and stuck transactions that were not sampled get an outline, and are not counted',
-  async (t) => {
-    const sample = mock.method(Tracing.prototype, 'sample', () => 0)
-    t.teardown(() => sample.mock.restore())
-    const { shop, api } = await startShop(t, { retryPeriod: 20 })
-    const slow = await api.ended(await shop.order('order', { rmMs: 120 }))
-    t.true(slow.outline && slow.spans.find(({ subject }) => subject === 'addPoints')!.ms >= 110)
-    t.is((await api.ended((await shop.conflict('buy', 'stock:7')).xid)).cause.code, 'conflict')
-    shop.rm.onBranch = ({ resourceId }) =>
-      resourceId === 'addPoints' ? BranchStatus.PhaseTwo_CommitFailed_Retryable : BranchStatus.PhaseTwo_Committed
-    // A call in the millisecond of the begin is not noted.
-    const stuck = await shop.order('order', { between: () => realSleep(5) })
-    t.like(await api.ended(stuck), {
-      outcome: 'stuck',
-      cause: { code: 'stuck', values: { resource: 'addPoints' } }
-    })
-    t.true((await api.dashboard()).failed.some(({ xid }) => xid === stuck))
-    shop.rm.onBranch = () => BranchStatus.PhaseTwo_Committed
-    await eventually(async () => (await api.trace(stuck)).outcome === 'committed', 'the end of the outline')
-    t.is((await api.trace(stuck)).spans.filter(({ subject }) => subject === 'reserveStock').length, 1)
-    t.like(await api.dashboard(), { sampled: true, sample: 0 })
-  }
-)
+test.serial('slow, failed and stuck transactions that were not sampled are counted and explained', async (t) => {
+  const sample = mock.method(Tracing.prototype, 'sample', () => false)
+  t.teardown(() => sample.mock.restore())
+  const { shop, api } = await startShop(t, { retryPeriod: 20 })
+  const slow = await api.trace(await shop.order('order', { rmMs: 120 }))
+  t.true(slow.outline && slow.spans.find(({ subject }) => subject === 'addPoints')!.ms >= 110)
+  t.is((await api.trace((await shop.conflict('buy', 'stock:7')).xid)).cause.code, 'conflict')
+  shop.rm.onBranch = ({ resourceId }) =>
+    resourceId === 'addPoints' ? BranchStatus.PhaseTwo_CommitFailed_Retryable : BranchStatus.PhaseTwo_Committed
+  // A call in the millisecond of the begin is not noted.
+  const stuck = await shop.order('order', { between: () => realSleep(5) })
+  t.like(await api.trace(stuck), {
+    outcome: 'stuck',
+    cause: { code: 'stuck', values: { resource: 'addPoints' } }
+  })
+  t.like(await api.dashboard(), { stuck: [{ xid: stuck }], failed: [{ xid: stuck }], rolledBack: [{ name: 'buy' }] })
+  shop.rm.onBranch = () => BranchStatus.PhaseTwo_Committed
+  await eventually(async () => (await api.trace(stuck)).outcome === 'committed', 'its end')
+  t.is((await api.trace(stuck)).spans.filter(({ subject }) => subject === 'reserveStock').length, 1)
+  t.like(await api.dashboard(), { total: { count: 4, rolledBack: 1 } })
+})
 
 test.serial('the wait in the queue of a row counts for row locks', async (t) => {
   const { shop, api } = await startShop(t, { lockWait: 300 })
@@ -82,12 +80,43 @@ test.serial('the wait in the queue of a row counts for row locks', async (t) => 
   t.like(await queue(), { critical: [{ kind: 'locks' }] })
 })
 
-test.serial('nothing is traced if the option is off, or the console is not served', async (t) => {
+test.serial('no spans are kept if the option is off, or the console is not served', async (t) => {
   for (const options of [{ consoleTraces: false }, { routes: 'api' }] as const) {
     const { shop, api } = await startShop(t, options)
     const { xid } = await shop.conflict('buy', 'stock:7')
     t.false(isTraced(xid))
-    t.like(await api.dashboard(), { recording: false, traces: 0 })
-    t.regex(await (await api.get(`/${xid}`)).text(), /consoleTraces/)
+    t.like(await api.dashboard(), { recording: false, total: { rolledBack: 1 } })
+    t.regex(await (await api.get('/4711')).text(), /consoleTraces/)
   }
+})
+
+test.serial('a transaction that hangs is found by its age', async (t) => {
+  const { shop, api } = await startShop(t)
+  const xid = await shop.begin('hangs')
+  await eventually(async () => (await api.dashboard('minMs=150')).slowest[0]?.xid === xid, 'its age')
+  t.true((await api.trace(xid)).ms >= 150)
+})
+
+test.serial('both lists are paged, also without a history, and the counts are metrics', async (t) => {
+  for (const historyDays of [30, 0]) {
+    const { port, shop, api } = await startShop(t, { historyDays })
+    const xids: string[] = []
+    for (let i = 0; i < 12; i++) xids.push(await shop.begin('pay'))
+    for (const xid of xids) await shop.tm.rollback(xid)
+    const first = await api.dashboard()
+    const second = await api.dashboard(`after=${first.next}&skip=${first.nextSkip}`)
+    for (const list of ['rolledBack', 'slowest'] as const)
+      t.deepEqual([...first[list], ...second[list]].map(({ xid }) => xid).sort(), xids.toSorted(), list)
+    t.like(second, { next: null, nextSkip: null, total: { rolledBack: 12 }, reasons: [] })
+    t.deepEqual(second.history, historyDays === 0 ? null : { ordinary: 0, unusual: 0 })
+    const metrics = await (await fetch(`http://127.0.0.1:${port}/metrics`)).text()
+    t.regex(metrics, /seata_transactions_ended_total.*name="pay",outcome="rolled-back"} 12\n/)
+  }
+})
+
+test.serial('a blocker has its name, however briefly it held the row', async (t) => {
+  const { port, shop, api } = await startShop(t)
+  await api.ended((await shop.conflict('buy', 'stock:7')).holder)
+  const ranking = await (await fetch(`http://127.0.0.1:${port}/api/v1/conflicts`)).json()
+  t.like(ranking, { holders: [{ transaction: { name: 'repricing' } }] })
 })

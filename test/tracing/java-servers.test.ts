@@ -1,7 +1,9 @@
 // Transactions of Java servers behind gateways: one trace for each, whose spans all come from the gateways.
+
 import { InMemorySpanExporter, SimpleSpanProcessor, TracerProvider } from '@opentelemetry/sdk-trace'
 import test from 'ava'
 import { transactionIds } from '../../plugin/telemetry/trace-ids.ts'
+import { CountedNames } from '../../tc-core/telemetry/counted-names.ts'
 import { SpanBuffer } from '../../tc-core/telemetry/span-buffer.ts'
 import { traceIdOf } from '../../tc-core/telemetry/trace-context.ts'
 import { Tracing, type TracingOptions } from '../../tc-core/telemetry/tracing.ts'
@@ -103,9 +105,25 @@ test('a rollback that was not sampled gets an outline for the console, which is 
   const client = await connect({ gateway: await gateway(`java:file://${world.java().address}`), app: 'tm' })
   const xid = await client.begin()
   await rollback(client, xid)
-  t.like(buffer.heads, [{ xid, name: 'tx', application: 'tm', status: 'Rollbacked', weight: 0 }])
+  t.like(buffer.heads, [{ xid, name: 'tx', application: 'tm', status: 'Rollbacked', isOutline: true }])
   t.deepEqual(spans(), [])
 })
+
+for (const [what, options] of Object.entries({ all: {}, none: { provider: null } })) {
+  test(`each transaction is counted once if ${what} are traced`, async (t) => {
+    const names = new CountedNames()
+    const { world, gateway, connect } = traced({ ...options, names })
+    const client = await connect({ gateway: await gateway(`java:file://${world.java().address}`), app: 'tm' })
+    for (let i = 0; i < 10; i++) {
+      const xid = await client.begin()
+      for (const _ of ['first', 'repeated']) await (i < 3 ? rollback(client, xid) : client.commit(xid))
+    }
+    t.like(names.families('java')[0]!.samples(), [
+      { labels: { application: 'tm', name: 'tx', outcome: 'committed' }, value: 7 },
+      { labels: { outcome: 'rolled-back' }, value: 3 }
+    ])
+  })
+}
 
 test('the ratio decides by XID, equally at all gateways', async (t) => {
   for (const ratio of [0, 0.5, 1]) {

@@ -1,4 +1,4 @@
-// `npm run demo`, as the README shows it. SCREENSHOTS=1 also takes the pictures of both READMEs, after a minute of traffic.
+// `npm run demo`, as the README shows it. SCREENSHOTS=1 also takes the pictures of both READMEs, after four minutes of traffic.
 import { spawn } from 'node:child_process'
 import test from 'ava'
 import { commandsOf, ROOT } from '../docs/markdown.ts'
@@ -8,7 +8,7 @@ import { closeBrowser, open, picture } from './browser.ts'
 
 test.after.always(closeBrowser)
 
-test('the demo prints the address of its traces, which show its three problems', async (t) => {
+test('the demo prints the address of its traces, which show its problems', async (t) => {
   const [npm, ...args] = commandsOf('README.md')
     .find((command) => command.includes('demo'))!
     .split(' ')
@@ -27,17 +27,27 @@ test('the demo prints the address of its traces, which show its three problems',
     async () => (await uses('minMs=300')).some(({ resource, p99 }) => resource === 'addPoints' && p99 > 300),
     'the slow service'
   )
+  await eventually(
+    async () => (await dashboard()).slowest.some(({ cause }) => cause?.text.includes('after risk had begun')),
+    'the service that is slow in phase one'
+  )
   const { page, problems } = await open(t, url)
   await page.getByRole('link', { name: 'flash-sale' }).first().waitFor()
   t.deepEqual(problems, [])
   await page.close()
 
   if (process.env.SCREENSHOTS === '1') {
-    await new Promise((resolve) => setTimeout(resolve, 60_000))
+    t.timeout(600_000)
+    await new Promise((resolve) => setTimeout(resolve, 240_000))
     for (const [name, locale] of Object.entries({ traces: 'en-GB', 'traces.zh-CN': 'zh-CN' })) {
-      const { page } = await open(t, `${url}?range=60000`, { locale })
+      const { page } = await open(t, `${url}?range=300000`, { locale })
       await page.locator('.scatter').waitFor()
-      await picture(page, name, 812)
+      await picture(page, name, 1_000)
+      if (name === 'traces') {
+        await page.getByRole('link', { name: 'after risk' }).first().click()
+        await page.locator('.services').waitFor()
+        await picture(page, 'trace')
+      }
       await page.close()
     }
   }

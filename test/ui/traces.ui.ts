@@ -57,11 +57,12 @@ longTest('a slow RM, store and application, a lock conflict and a killed leader 
   }
 
   const slowRm = await shop.order('earn-points', { rmMs: ms })
-  await finds(slowRm, 'Slowest', 'earn-points', /^addPoints took [\d,]+ of [\d,]+ ms to commit$/)
+  await finds(slowRm, 'Slowest', 'earn-points', /^stock-service took [\d,]+ of [\d,]+ ms to commit addPoints$/)
+  await page.locator('.hops summary').click()
   await spans(page, /BranchCommit.*addPoints.*g2/).waitFor()
   await pictures(page, 'rm')
   const print = () => runCommand(['tx', 'trace', slowRm, '--at', `127.0.0.1:${cluster.nodes.get('n1')!.httpPort}`])
-  const printed = /^addPoints took .*BranchCommit addPoints +g2 [^\n]*###/ms
+  const printed = /^stock-service took .*BranchCommit addPoints +g2 [^\n]*###/ms
   await eventually(async () => printed.test((await print()).join('\n')), 'the printed trace')
 
   await page.getByRole('link', { name: 'Open the transaction' }).click()
@@ -74,10 +75,10 @@ longTest('a slow RM, store and application, a lock conflict and a killed leader 
   await page.locator('.cause', { hasText: 'addPoints' }).waitFor()
 
   const slowApp = await shop.order('check-fraud', { between: () => realSleep(ms) })
-  await finds(slowApp, 'Slowest', 'check-fraud', /^order-service spent .* on its own work.* reserveStock$/)
+  await finds(slowApp, 'Slowest', 'check-fraud', /after stock-service had begun its part$/)
 
   const { holder, xid: refused } = await shop.conflict('buy-bestseller', 'stock:7')
-  await finds(refused, 'Latest failures', 'buy-bestseller', new RegExp(`row stock:7 was locked by\\s+${holder}`))
+  await finds(refused, 'Rolled back', 'buy-bestseller', new RegExp(`row stock:7 was locked by\\s+${holder}`))
 
   // Several short pauses, because a long one is an outage.
   const pauseStore = async (xid: string) => {
@@ -142,6 +143,12 @@ test.serial('traces of a few spans and of 2,000 can be filtered, opened, searche
   const url = `http://127.0.0.1:${port}/ui/#/traces`
   const { page, problems } = await open(t, `${url}/${small}`)
   await page.getByRole('heading', { name: '<b>ping</b>' }).waitFor()
+  const unfold = async () => {
+    await page.locator('.hops').evaluate((details) => details.setAttribute('open', ''))
+    await button(page, 'Expand all').click()
+    await button(page, 'Collapse minor spans').waitFor()
+  }
+  await unfold()
   t.is(await spans(page, '').count(), 5)
   await spans(page, 'GlobalBegin').locator('.what').click()
   await page.locator('.span-detail', { hasText: 'order-service' }).waitFor()
@@ -154,7 +161,7 @@ test.serial('traces of a few spans and of 2,000 can be filtered, opened, searche
   const dots = page.locator('.scatter .dot')
   await eventually(async () => (await dots.count()) === 1, 'the filter')
   await dots.click()
-  await button(page, 'Expand all').click()
+  await unfold()
   await pictures(page, 'large')
   t.true((await spans(page, '').count()) < 100, 'only the rows in view are drawn')
   await page.evaluate('document.querySelector(".spans").scrollTo(0, 1e6)')

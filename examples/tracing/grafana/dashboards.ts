@@ -51,7 +51,7 @@ const cluster = dashboard('seata-cluster', 'Seata cluster', COMMON, [
     stat('Processes down', 'none', `count(${of('up')}) - sum(${of('up')})`, [null, 1]),
     stat('Requests', 'reqps', sum(requests())),
     stat(
-      'Failed requests',
+      'Refused requests',
       'percentunit',
       `(${sum(requests('outcome="failed"'))} or vector(0)) / ${sum(requests())}`,
       [0.01, 0.05]
@@ -147,6 +147,8 @@ const ended = (status: string) => meter(`meter="summary",statistic="tps",status=
 const [COMMITTED, ROLLED_BACK] = [ended('committed'), ended('rollbacked|AfterRollbacked')]
 const timer = (statistic: string) => meter(`meter="timer",statistic="${statistic}",status=~"committed|rollbacked"`)
 const oldest = (state: string) => `max by (state) (${of('seata_oldest_transaction_age_seconds', `state=~"${state}"`)})`
+const counted = (labels = '') => rate(of('seata_transactions_ended_total', `application=~"$application"${labels}`))
+const DURATIONS = of('seata_transaction_duration_seconds_bucket', 'application=~"$application"')
 
 const transactions = dashboard(
   'seata-transactions',
@@ -160,6 +162,14 @@ const transactions = dashboard(
       stat('Live', 'short', sum(LIVE)),
       stat('Committed', 'ops', sum(COMMITTED)),
       stat('Rolled back', 'ops', `${sum(ROLLED_BACK)} or vector(0)`)
+    ],
+    'By name',
+    [
+      curves('Ended', 'ops', each('name', counted())),
+      curves('Share rolled back', 'percentunit', [
+        [`${sum(counted(',outcome="rolled-back"'), 'name')} / ${sum(counted(), 'name')}`, '{{name}}']
+      ]),
+      curves('Duration p99', 's', [[quantile(0.99, DURATIONS, 'name'), '{{name}}']])
     ],
     'By application',
     [

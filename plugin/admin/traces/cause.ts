@@ -1,8 +1,11 @@
 // Names in one sentence why a transaction failed, or what took most of its time.
+
 import { SLOW_MS } from '../../../tc-core/telemetry/sampling.ts'
 import { Attribute, BEGIN, isRmCall, RM_CALL, SpanName } from '../../../tc-core/telemetry/span-names.ts'
 import { isFailure, type TraceHead } from '../../../tc-core/telemetry/trace-head.ts'
-import { isConflict, type Period, resourceOf, sharesOf } from './critical-path.ts'
+import { isConflict, type Period, refusalsOf, resourceOf, sharesOf } from './critical-path.ts'
+import type { Trace } from './gather.ts'
+import { serviceOf, servicesOf } from './phase-one.ts'
 import { type Code, msText, sentence } from './sentences.ts'
 import { errorOf, isJava, type SpanNode, textOf } from './tree.ts'
 import type { Cause } from './views.ts'
@@ -10,17 +13,31 @@ import type { Cause } from './views.ts'
 /** Seata's protocol has the row and its holder only in the text of the refusal. */
 const REFUSAL = /Global lock on \[(.*)\] is holding by xid (\S+)/
 
-export function causeOf(head: TraceHead, nodes: readonly SpanNode[], path: readonly Period[]): Cause {
+export function causeOf(trace: Trace, nodes: readonly SpanNode[], path: readonly Period[]): Cause {
   const root = nodes[0]!
+  const { head } = trace
   const { application, status } = head
-  const { kind, resource, ms } = sharesOf(path)[0] ?? { kind: 'gateway', resource: '', ms: 0 }
+  const { kind, service, resource, ms } = sharesOf(path)[0] ?? { kind: 'gateway', service: '', resource: '', ms: 0 }
   const failure = failureOf(head, nodes)
   if (failure) return failure
   const first = status.includes('Rollback') && whyRolledBack(nodes)
   if (first && ms < SLOW_MS) return sentence(first, { application })
-  const values = { application, part: msText(ms), total: msText(root.end - root.start), ...(first && { first }) }
-  const periods = path.filter((period) => period.kind === kind && resourceOf(period) === resource)
-  const { blamed = root } = periods.sort((a, b) => b.to - b.from - (a.to - a.from))[0] ?? {}
+  const values = {
+    application,
+    service,
+    part: msText(ms),
+    total: msText(root.end - root.start),
+    ...(first && { first })
+  }
+  const periods = path.filter(
+    (period) => period.kind === kind && period.service === service && resourceOf(period) === resource
+  )
+  const {
+    blamed = root,
+    work = {},
+    from = 0,
+    to = 0
+  } = periods.sort((a, b) => b.to - b.from - (a.to - a.from))[0] ?? {}
   switch (kind) {
     case 'rm': {
       const error = periods.map((period) => errorOf(period.blamed)).find(Boolean) ?? ''
@@ -31,8 +48,12 @@ export function causeOf(head: TraceHead, nodes: readonly SpanNode[], path: reado
       })
     }
     case 'application': {
-      const resource = blamed.name.endsWith('/BranchRegister') ? textOf(blamed, Attribute.Resource) : ''
-      return sentence(resource ? 'after' : kind, { ...values, resource })
+      const { began, finished } = work
+      const named = { ...values, resource: textOf(finished ?? began, Attribute.Resource) }
+      if (refusalsOf(trace, nodes).some((at) => at >= from && at <= to)) return sentence('contended', named)
+      if (servicesOf(work).length > 1)
+        return sentence('between', { ...named, began: serviceOf(began), finished: serviceOf(finished) })
+      return sentence(finished ? 'until' : began ? 'after' : kind, named)
     }
     case 'leader': {
       const node = textOf(
@@ -49,7 +70,7 @@ export function causeOf(head: TraceHead, nodes: readonly SpanNode[], path: reado
     case 'coordinator':
       return sentence(nodes.some(isJava) ? 'java' : kind, values)
     case 'unknown':
-      return sentence(blamed.missing && blamed !== root ? kind : 'outline', values)
+      return sentence(blamed.missing && blamed !== root ? kind : trace.record ? 'untimed' : 'outline', values)
     default:
       return sentence(kind, values)
   }
@@ -69,7 +90,12 @@ function failureOf({ application, status, ended }: TraceHead, nodes: readonly Sp
   const calls = nodes.filter(({ name, missing }) => isRmCall(name) && !missing)
   const lastCalls = new Map(calls.map((call) => [textOf(call, Attribute.BranchId), call]))
   const stuck = ended === 0 ? [...lastCalls.values()].find(errorOf) : undefined
-  if (stuck) return sentence('stuck', { resource: textOf(stuck, Attribute.Resource), error: errorOf(stuck) })
+  if (stuck)
+    return sentence('stuck', {
+      service: serviceOf(stuck),
+      resource: textOf(stuck, Attribute.Resource),
+      error: errorOf(stuck)
+    })
   if (!isFailure(status)) return null
   const last = nodes.findLast(({ name }) => /\/(BranchRegister|GlobalLockQuery)$/.test(name))
   const [, row = textOf(root, Attribute.CauseRow), holder = textOf(root, Attribute.CauseHolder)] =
@@ -79,5 +105,6 @@ function failureOf({ application, status, ended }: TraceHead, nodes: readonly Sp
     return sentence('locked', { resource: textOf(last, Attribute.Resource) })
   // Operators and refused commits lead to the same status.
   if (!status.startsWith('Timeout') || !['', 'timeout'].includes(textOf(root, Attribute.Cause))) return null
-  return sentence('timeout', { application, total: msText((calls[0]?.start ?? root.end) - root.start) })
+  const total = msText((calls[0]?.start ?? root.end) - root.start)
+  return sentence('timeout', { application, total })
 }

@@ -1,6 +1,18 @@
 // Finds what a transaction was waiting for at each moment. Calls to RMs and work at other fragments are not below the request that waits for them, so
 // of all spans that are open, the most specific one counts.
-import { Attribute, BEGIN, EventName, isRequest, isRmCall, SpanName } from '../../../tc-core/telemetry/span-names.ts'
+
+import {
+  Attribute,
+  BEGIN,
+  EventName,
+  isRequest,
+  isRmCall,
+  REGISTER,
+  RM_CALL,
+  SpanName
+} from '../../../tc-core/telemetry/span-names.ts'
+import type { Trace } from './gather.ts'
+import { isAt, serviceOf, servicesOf, type Work, workIn } from './phase-one.ts'
 import { errorOf, isJava, type SpanNode, textOf } from './tree.ts'
 import type { Kind, Share } from './views.ts'
 
@@ -12,12 +24,17 @@ export interface Period {
   readonly span: SpanNode
   /** Who is to blame: the same, or the span whose failure is waited out. */
   readonly blamed: SpanNode
+  /** For the kind `application`. */
+  readonly work: Work
+  /** See Share. */
+  readonly service: string
 }
 
 export const isConflict = (span: SpanNode | undefined): boolean => errorOf(span).startsWith('LockKeyConflict')
 const lacksLeader = (span: SpanNode) =>
   span.name === SpanName.Park ||
   (span.name === SpanName.Link && ['lost', 'unavailable', 'uncertain'].includes(errorOf(span)))
+const isFailedCall = (span: SpanNode | undefined) => isRmCall(span?.name ?? '') && errorOf(span) !== ''
 const isDecision = ({ name }: SpanNode) => isRmCall(name) || /Global(Commit|Rollback|Report)$/.test(name)
 
 export function kindOf(span: SpanNode): Kind {
@@ -49,17 +66,41 @@ function awaitedUntil(span: SpanNode): number {
   return span.above?.above ? Math.min(span.end, awaitedUntil(span.above)) : span.end
 }
 
-/** @param nodes see `treeOf` */
-export function criticalPath(nodes: readonly SpanNode[]): Period[] {
+/** The commits of AT branches, with all below them. They only delete undo logs, and nobody waits for them. */
+export function cleanupsIn(nodes: readonly SpanNode[]): Set<SpanNode> {
+  const resources = new Set(nodes.filter(isAt).map((span) => textOf(span, Attribute.Resource)))
+  const cleanups = new Set<SpanNode>()
+  for (const span of nodes) {
+    const isOfAt =
+      Attribute.BranchType in span.attributes ? isAt(span) : resources.has(textOf(span, Attribute.Resource))
+    if ((span.name === RM_CALL.commit && isOfAt) || cleanups.has(span.above!)) cleanups.add(span)
+  }
+  return cleanups
+}
+
+/** When a transaction was refused a row, if no span shows it. Its record has only the last of equal refusals. */
+export function refusalsOf({ record }: Trace, nodes: readonly SpanNode[]): number[] {
+  return nodes.some(isConflict) ? [] : (record?.events ?? []).flatMap(({ kind, at }) => (kind === 'refused' ? at : []))
+}
+
+/** It ends when the caller has its answer. @param nodes see `treeOf` */
+export function criticalPath(trace: Trace, nodes: readonly SpanNode[]): Period[] {
   const root = nodes[0]!
+  const cleanups = cleanupsIn(nodes)
   const waiting = nodes
-    .slice(1)
+    .filter((span) => span !== root && !cleanups.has(span))
     .map((span): Open => {
       const kind = kindOf(span)
       return { span, kind, rank: PRECEDENCE.indexOf(kind) * 10 + span.depth, end: awaitedUntil(span) }
     })
     .sort((a, b) => b.span.start - a.span.start)
-  const explain = gapsOf(nodes)
+  const noted = trace.record?.events?.find(({ kind }) => kind === 'decision')?.at ?? root.end
+  const asked = nodes.find((span) => isDecision(span) && isRequest(span.name))
+  // After a timeout, the caller asks later than the leader has decided.
+  const first = asked && !trace.head.status.startsWith('Timeout') ? asked.start : noted
+  const decided = nodes.reduce((at, span) => (isDecision(span) ? Math.min(at, span.start) : at), first)
+  const explain = gapsOf(trace, nodes, decided)
+  const workAt = workIn(nodes)
   const path: Period[] = []
   /** By rank, the span that ends last: of parallel calls, that is the one to wait for. */
   const open = new Map<number, Open>()
@@ -73,23 +114,29 @@ export function criticalPath(nodes: readonly SpanNode[]): Period[] {
     let best: Open | undefined
     for (const one of open.values()) if (one.end > from && one.rank > (best?.rank ?? -1)) best = one
     const after = waiting.at(-1)?.span
-    const to = Math.min(root.end, best?.end ?? root.end, after?.start ?? root.end)
+    const to = Math.min(root.end, best?.end ?? root.end, after?.start ?? root.end, from < decided ? decided : root.end)
     const kind = best?.kind ?? explain(from, to, before, after)
     const span = best?.span ?? root
     const last = path.at(-1)
-    if (last?.span === span && last.kind === kind) last.to = to
-    else path.push({ from, to, kind, span, blamed: best?.span ?? before ?? root })
+    const blamed = best?.span ?? (kind === 'rm' && !isFailedCall(before) ? after : before) ?? root
+    const work = kind === 'application' ? workAt(from) : {}
+    const worker = kind === 'application' ? servicesOf(work).join(' / ') || trace.head.application : ''
+    const isSame = last?.span === span && last.kind === kind && last.blamed === blamed
+    if (isSame) last.to = to
+    else path.push({ from, to, kind, span, blamed, work, service: kind === 'rm' ? serviceOf(blamed) : worker })
     from = to
   }
   return path
 }
 
 /** Explains a time in which no span is open, by the request or call before it, and the span after it. */
-function gapsOf(nodes: readonly SpanNode[]) {
+function gapsOf({ record, head }: Trace, nodes: readonly SpanNode[], decided: number) {
   const root = nodes[0]!
-  const decided = nodes.reduce((at, span) => (isDecision(span) ? Math.min(at, span.start) : at), root.end)
   const newLeader = root.events.find(({ name }) => name === EventName.LeaderChanged)?.at ?? 0
-  const isOutline = nodes.some(({ attributes }) => attributes[Attribute.Outline])
+  // A new leader does not know when earlier branches were registered.
+  const registered = nodes.filter((span) => span.name === REGISTER && errorOf(span) === '').length
+  const lacksBranches = record ? registered < record.branches : head.isOutline || nodes.length === 1
+  const unknownUntil = lacksBranches ? (record && newLeader) || root.end : 0
   return (from: number, to: number, before: SpanNode | undefined, after: SpanNode | undefined): Kind => {
     if (before && errorOf(before) !== '') {
       if (errorOf(before) === 'leader-lost' || before.below.slice(-1).some(lacksLeader)) return 'leader'
@@ -97,7 +144,9 @@ function gapsOf(nodes: readonly SpanNode[]) {
       if (isConflict(before) && after?.name === before.name) return 'locks'
     }
     if (from >= decided && from <= newLeader && newLeader <= to) return 'leader'
-    if (isOutline) return 'unknown'
+    // The record has only the last of equal failures.
+    if (from >= decided && isFailedCall(after) && after!.process === '') return 'rm'
+    if (from < unknownUntil) return 'unknown'
     if (from >= decided) return 'coordinator'
     // The transaction starts with its XID, a moment before the span of its begin.
     return after?.name === BEGIN ? 'gateway' : 'application'
@@ -107,15 +156,20 @@ function gapsOf(nodes: readonly SpanNode[]) {
 export const resourceOf = ({ kind, blamed }: Period): string =>
   kind === 'rm' ? textOf(blamed, Attribute.Resource) : ''
 
-/** Adds up those of one kind and resource. The largest comes first. */
+/** Adds up those of one kind, service and resource. The largest comes first. */
 export function summed(shares: readonly Share[]): Share[] {
-  return [...Map.groupBy(shares, ({ kind, resource }) => `${kind} ${resource}`).values()]
+  return [...Map.groupBy(shares, ({ kind, service, resource }) => `${kind} ${service} ${resource}`).values()]
     .map((same) => ({ ...same[0]!, ms: same.reduce((sum, { ms }) => sum + ms, 0) }))
     .sort((a, b) => b.ms - a.ms)
 }
 
 export function sharesOf(path: readonly Period[]): Share[] {
   return summed(
-    path.map((period) => ({ kind: period.kind, resource: resourceOf(period), ms: period.to - period.from }))
+    path.map((period) => ({
+      kind: period.kind,
+      service: period.service,
+      resource: resourceOf(period),
+      ms: period.to - period.from
+    }))
   )
 }

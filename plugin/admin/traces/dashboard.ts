@@ -1,132 +1,123 @@
-// Where the time of recent transactions went. Lists and rates come from the heads of all traces, the rest from the spans of a few.
-import { durationOf, type TraceHead } from '../../../tc-core/telemetry/trace-head.ts'
-import { causeOf } from './cause.ts'
+// The page Traces for a period: exact figures, lists of transactions with their causes, and where the time went.
+import type { Cursor } from '../../../tc-core/link/operator.ts'
+import { compareNewest } from '../../../tc-core/link/operator-lists.ts'
+import { durationOf } from '../../../tc-core/telemetry/trace-head.ts'
+import { cursorText, parseCursor } from '../api/cursor.ts'
+import { type Candidate, type Candidates, candidatesOf } from './candidates.ts'
 import { criticalPath, sharesOf, summed } from './critical-path.ts'
-import { countOf, fairSample, latencyOf, type Sampled, smallerSample } from './estimates.ts'
-import { type Gather, inSlices } from './gather.ts'
+import { countsOf, figuresOf } from './figures.ts'
+import { inSlices, type Trace } from './gather.ts'
+import { traceOf } from './recorded.ts'
 import { type Contact, contactsOf, mapOf } from './resource-map.ts'
+import { Gaps, type Sources } from './sources.ts'
 import { treeOf } from './tree.ts'
-import type { Cause, Dashboard, Share, TraceFilter } from './views.ts'
-import { outcomeOf, summaryOf } from './waterfall.ts'
+import type { Dashboard, Share, TraceFilter, TraceSummary } from './views.ts'
+import { explained, stateOf, summaryOf } from './waterfall.ts'
 
-const MAX_LISTED = 8
-const MAX_NAMES = 50
+const PAGE = 8
 const MAX_POINTS = 1_000
-/** Points for the slowest traces, and as many for failed ones. */
-const NOTABLE_POINTS = 100
-const MAX_EXAMINED = 200
-/** Spans that are read for the sample, and again for the causes in the lists. */
-const MAX_SPANS = 5_000
+/** Points for the slowest transactions, and as many for those that did not commit. */
+const NOTABLE_POINTS = 200
+/** Look-ups at the same time. Leaders limit them, and operators need some too. */
+const LOOK_UPS = 4
+
+const cursorOf = ({ head }: Candidate): Cursor => ({ begun: Math.floor(head.start), xid: head.xid })
+const newestFirst = (list: readonly Candidate[]) => list.toSorted((a, b) => compareNewest(cursorOf(a), cursorOf(b)))
 
 export async function dashboardOf(
-  gather: Gather,
+  sources: Sources,
   filter: TraceFilter,
   now: number
 ): Promise<Omit<Dashboard, 'recording'>> {
-  const to = Math.min(filter.to ?? now, now)
-  const since = Math.floor(filter.from ?? Math.max(0, to - filter.range))
-  const { traces, thinnings, unavailable } = await gather({ since })
-  // Without its begin and its own span, nothing says what a trace is.
-  const known = traces.map(({ head }) => head).filter((head) => head.application !== '' || head.name !== '')
-  const heads = known.filter((head) => fits(head, filter))
-  // The time before the first trace would lower the rates of a process that has just started.
-  const from =
-    filter.from ??
-    Math.max(
-      since,
-      known.reduce((first, { start }) => Math.min(first, start), to - 1000)
-    )
-  const sample = fairSample(heads, thinnings)
-  const slowest = heads.toSorted((a, b) => durationOf(b) - durationOf(a))
-  const failed = heads.filter(hasFailed).sort((a, b) => b.start - a.start)
-  const byRank = heads.toSorted((a, b) => Number(b.weight > 0) - Number(a.weight > 0) || a.rank - b.rank)
-  const points = new Set([
-    ...slowest.slice(0, NOTABLE_POINTS),
-    ...byRank.filter(hasFailed).slice(0, NOTABLE_POINTS),
-    ...byRank
-  ])
-  const lists = [slowest.slice(0, MAX_LISTED), failed.slice(0, MAX_LISTED)] as const
-  const examined = smallerSample(sample, MAX_EXAMINED, MAX_SPANS)
-  const { causes, ...details } = await examine(gather, examined, lists.flat(), unavailable)
-  const withCause = (head: TraceHead) => ({
-    ...summaryOf(head),
-    ...(causes.has(head.xid) && { cause: causes.get(head.xid)! })
+  const gaps = new Gaps()
+  const counts = await countsOf(sources, filter, now, gaps)
+  const figures = figuresOf(counts, now)
+  const found = await candidatesOf(sources, filter, counts, now, gaps)
+  const { all, latest } = found
+  const { skip = 0 } = filter
+  const byDuration = all.toSorted((a, b) => durationOf(b.head) - durationOf(a.head))
+  const newest = (state: TraceSummary['state']) =>
+    newestFirst(all.filter(({ head }) => stateOf(head) === state)).slice(0, PAGE)
+  const [slowest, stuck, refused] = [byDuration.slice(skip, skip + PAGE), newest('stuck'), newest('refused')]
+  const { rolledBack, next } = pageOfRollbacks(found, filter)
+  const listed = [...slowest, ...stuck, ...refused, ...rolledBack]
+  const { traces, unavailable } = await tracesOf(sources, listed, found, now)
+  const summaries = new Map<string, TraceSummary>()
+  await inSlices(listed, ({ head }) => {
+    const trace = traces.get(head.xid)
+    summaries.set(head.xid, trace ? explained(trace) : summaryOf(head))
   })
-  const seconds = Math.max(1, to - from) / 1000
+  const shown = (list: readonly Candidate[]) => list.map(({ head }) => summaries.get(head.xid)!)
   return {
-    from,
-    to,
-    traces: heads.length,
-    sampled: sample.length < heads.length || sample.some(({ weight }) => weight > 1),
-    sample: sample.length,
-    examined: examined.length,
-    total: figuresOf(sample, seconds),
-    names: Array.from(
-      Map.groupBy(sample, ({ head }) => head.name),
-      ([name, same]) => ({ name, ...figuresOf(same, seconds) })
-    )
-      .sort((a, b) => b.count - a.count)
-      .slice(0, MAX_NAMES),
-    points: [...points].slice(0, MAX_POINTS).map(summaryOf),
-    slowest: lists[0].map(withCause),
-    failed: lists[1].map(withCause),
-    ...details
+    ...figures,
+    history: counts.history,
+    traces: all.length,
+    sampled: false,
+    sample: figures.total.count,
+    points: pointsOf(byDuration),
+    slowest: shown(slowest).sort((a, b) => b.ms - a.ms),
+    nextSkip: skip + PAGE < all.length ? skip + PAGE : null,
+    rolledBack: shown(rolledBack),
+    next: next && cursorText(next),
+    stuck: shown(stuck),
+    refused: shown(refused),
+    failed: shown(newestFirst([...stuck, ...refused, ...rolledBack]).slice(0, PAGE)),
+    ...(await timeIn(latest.flatMap(({ head }) => traces.get(head.xid) ?? []))),
+    unavailable,
+    reasons: [...gaps.reasons]
   }
 }
 
-const hasFailed = (head: TraceHead) => ['failed', 'stuck'].includes(outcomeOf(head))
-const contains = (text: string, part: string) => text.toLowerCase().includes(part.toLowerCase())
-
-function fits(head: TraceHead, { application, name, outcome, minMs = 0, maxMs, from = 0, to }: TraceFilter): boolean {
-  const ms = durationOf(head)
-  if (ms < minMs || ms > (maxMs ?? ms) || head.start < from || head.start > (to ?? head.start)) return false
-  if (outcome && outcome !== outcomeOf(head)) return false
-  return (
-    (!name || contains(head.name, name)) &&
-    (!application || head.applications.some((one) => contains(one, application)))
+function pageOfRollbacks({ rolledBack, searchedTo }: Candidates, { after }: TraceFilter) {
+  const start = after === undefined ? null : parseCursor(after)
+  const rest = newestFirst(rolledBack).filter(
+    (one) =>
+      (!start || compareNewest(start, cursorOf(one)) < 0) &&
+      (!searchedTo || compareNewest(cursorOf(one), searchedTo) <= 0)
   )
+  return { rolledBack: rest.slice(0, PAGE), next: rest.length > PAGE ? cursorOf(rest[PAGE - 1]!) : searchedTo }
 }
 
-function figuresOf(sample: readonly Sampled[], seconds: number): Dashboard['total'] {
-  const count = countOf(sample)
-  const failures = countOf(sample.filter(({ head }) => hasFailed(head)))
-  return {
-    count,
-    rate: count / seconds,
-    failures,
-    ...latencyOf(sample.filter(({ head }) => outcomeOf(head) !== 'open'))
+function pointsOf(byDuration: readonly Candidate[]): TraceSummary[] {
+  const shuffled = byDuration.toSorted((a, b) => a.head.rank - b.head.rank)
+  const unusual = shuffled.filter(({ head }) => stateOf(head) !== 'committed')
+  const points = new Set([...byDuration.slice(0, NOTABLE_POINTS), ...unusual.slice(0, NOTABLE_POINTS), ...shuffled])
+  return [...points].slice(0, MAX_POINTS).map(({ head }) => summaryOf(head))
+}
+
+/** The whole traces of the listed and the latest transactions, as far as anybody has them. */
+async function tracesOf({ gather, operations }: Sources, listed: readonly Candidate[], found: Candidates, now: number) {
+  const wanted = new Map([...found.latest, ...listed].map((one) => [one.head.xid, one]))
+  const ranks = Array.from(wanted.values(), ({ head }) => head.rank).join()
+  const gathered = await gather({ ranks }, found.unavailable)
+  const unknown = listed.filter(({ head, record }) => !record?.events && !head.isRefused)
+  // A transaction that cannot be read now is listed without its cause.
+  const gaps = new Gaps()
+  while (unknown.length > 0 && gaps.reasons.size === 0) {
+    const some = unknown.splice(0, LOOK_UPS).map(async ({ head }) => {
+      const record = await gaps.of(operations.transaction(head.xid))
+      if (record) wanted.set(head.xid, { head, record })
+    })
+    await Promise.all(some)
   }
+  const traces = new Map(gathered.traces.map((trace) => [trace.head.xid, trace]))
+  await inSlices(wanted, ([xid, { head, record }]) => {
+    const sampled = traces.get(xid)
+    if (record) traces.set(xid, traceOf(record, sampled, now))
+    // The spans may lack the end, or the time since the last request.
+    else if (sampled && !sampled.head.ended) sampled.head = head
+  })
+  return { traces, unavailable: [...found.unavailable, ...gathered.unavailable] }
 }
 
-async function examine(
-  gather: Gather,
-  sample: readonly Sampled[],
-  listed: readonly TraceHead[],
-  silent: readonly string[]
-) {
-  let room = MAX_SPANS
-  const explained = [...new Set(listed)].sort((a, b) => a.spans - b.spans).filter(({ spans }) => (room -= spans) >= 0)
-  const ranks = [...sample.map(({ head }) => head), ...explained].map(({ rank }) => rank).join()
-  const { traces, unavailable } = await gather({ ranks }, silent)
-  const weights = new Map(sample.map(({ head, weight }) => [head.xid, weight]))
-  const count = countOf(sample)
-  const causes = new Map<string, Cause>()
-  const shares: Share[][] = []
+async function timeIn(traces: readonly Trace[]): Promise<Pick<Dashboard, 'examined' | 'shares' | 'map'>> {
+  const shares: Share[] = []
   const contacts: Contact[][] = []
   await inSlices(traces, (trace) => {
-    const { head } = trace
     const nodes = treeOf(trace)
-    const path = criticalPath(nodes)
-    if (listed.some(({ xid }) => xid === head.xid)) causes.set(head.xid, causeOf(head, nodes, path))
-    const weight = weights.get(head.xid)
-    if (weight === undefined) return
-    shares.push(sharesOf(path).map((share) => ({ ...share, ms: (share.ms * weight) / count })))
-    contacts.push(contactsOf(nodes, head.application, weight))
+    const path = criticalPath(trace, nodes)
+    shares.push(...sharesOf(path).map((share) => ({ ...share, ms: share.ms / traces.length })))
+    contacts.push(contactsOf(trace, nodes, path))
   })
-  return {
-    causes,
-    shares: summed(shares.flat()),
-    map: mapOf(contacts.flat()),
-    unavailable: [...silent, ...unavailable]
-  }
+  return { examined: traces.length, shares: summed(shares), map: mapOf(contacts.flat()) }
 }

@@ -1,9 +1,11 @@
 // Gathers traces from the buffers of all processes: first their heads, and then the spans of a few.
+
 import type { FastifyInstance } from 'fastify'
 import type { RefusalLog } from '../../../gateway/http/refusal-log.ts'
 import { askGateways, type OtherGateway } from '../../../gateway/operations/clients.ts'
 import { object, type TypeOf, text, time } from '../../../tc-core/base/json-schema.ts'
-import type { SpanBuffer, Thinning } from '../../../tc-core/telemetry/span-buffer.ts'
+import type { Timeline } from '../../../tc-core/link/operator.ts'
+import type { SpanBuffer } from '../../../tc-core/telemetry/span-buffer.ts'
 import type { RecordedSpan } from '../../../tc-core/telemetry/span-lines.ts'
 import { mergeHeads, type TraceHead } from '../../../tc-core/telemetry/trace-head.ts'
 import { namesXid } from '../../../tc-core/wire/xid.ts'
@@ -30,22 +32,25 @@ export interface Source {
 
 interface Answer {
   readonly process: string
-  readonly thinnings: readonly Thinning[]
+  /** Gateways of version 0.4 need this field. */
+  readonly thinnings: readonly []
   readonly parts: readonly { readonly head: TraceHead; readonly spans?: readonly RecordedSpan[] }[]
 }
 
 export interface ProcessSpan extends RecordedSpan {
+  /** Empty if it was made from the record. */
   readonly process: string
 }
 
 export interface Trace {
   head: TraceHead
   readonly spans: ProcessSpan[]
+  /** What its leader or the history knows. */
+  readonly record?: Timeline
 }
 
 export interface Gathered {
   readonly traces: readonly Trace[]
-  readonly thinnings: readonly Thinning[]
   readonly unavailable: readonly string[]
 }
 
@@ -64,7 +69,7 @@ export async function inSlices<T>(items: Iterable<T>, each: (item: T) => void): 
 
 async function answerOf({ name, buffer }: Source, { since = 0, xid, ranks }: Query): Promise<Answer> {
   const heads = buffer?.heads ?? []
-  const answer = { process: name, thinnings: buffer?.thinnings ?? [] }
+  const answer = { process: name, thinnings: [] } as const
   if (xid === undefined && ranks === undefined)
     return { ...answer, parts: heads.flatMap((head) => (head.last >= since ? { head: { ...head } } : [])) }
   const wanted = new Set(ranks?.split(',').map(Number))
@@ -114,6 +119,6 @@ export function gatherFrom(own: Source, others: () => readonly OtherGateway[], l
         for (const span of spans) trace.spans.push({ ...span, process })
       }
     })
-    return { traces: [...traces.values()], thinnings: answers.flatMap(({ thinnings }) => thinnings), unavailable }
+    return { traces: [...traces.values()], unavailable }
   }
 }

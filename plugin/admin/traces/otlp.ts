@@ -1,4 +1,4 @@
-// A trace in the JSON encoding of OTLP, which collectors accept and Jaeger opens. The spans are as they were recorded.
+// A trace in the JSON encoding of OTLP, which collectors accept and Jaeger opens.
 import type { Value, Values } from '../../../tc-core/telemetry/span.ts'
 import { LIBRARY } from '../../../tc-core/telemetry/tracing.ts'
 import type { ProcessSpan } from './gather.ts'
@@ -40,7 +40,7 @@ export function otlpOf(spans: readonly ProcessSpan[]): object {
   const resourceSpans = Array.from(
     Map.groupBy(distinct(spans), ({ process }) => process),
     ([process, own]) => ({
-      resource: { attributes: pairs({ 'service.name': LIBRARY, 'service.instance.id': process }) },
+      resource: { attributes: pairs({ 'service.name': LIBRARY, 'service.instance.id': process || 'history' }) },
       scopeSpans: [{ scope: { name: LIBRARY }, spans: own.map(spanOf) }]
     })
   )

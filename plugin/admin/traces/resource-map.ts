@@ -1,13 +1,15 @@
 // Which applications use which resources, and how well these answer.
 import { Attribute, isRmCall } from '../../../tc-core/telemetry/span-names.ts'
-import { isConflict } from './critical-path.ts'
-import { countOf, latencyOf, type Weighted } from './estimates.ts'
+import { isConflict, type Period, refusalsOf } from './critical-path.ts'
+import type { Trace } from './gather.ts'
 import { errorOf, type SpanNode, textOf } from './tree.ts'
 import type { ResourceUse } from './views.ts'
 
 const MAX_USES = 40
 
-export interface Contact extends Weighted {
+export interface Contact {
+  /** Of a call, or of the work that belongs to a request. */
+  readonly ms: number
   readonly caller: string
   readonly application: string
   readonly resource: string
@@ -15,23 +17,35 @@ export interface Contact extends Weighted {
   readonly hasFailed: boolean
 }
 
-export function contactsOf(nodes: readonly SpanNode[], caller: string, weight: number): Contact[] {
+export function contactsOf(trace: Trace, nodes: readonly SpanNode[], path: readonly Period[]): Contact[] {
+  const refusals = refusalsOf(trace, nodes)
+  // Time that may belong to either of two branches is left out.
+  const periods = Map.groupBy(path, ({ work: { began, finished } }) =>
+    began && finished ? undefined : (began ?? finished)
+  )
   return nodes.flatMap((span) => {
     const resource = textOf(span, Attribute.Resource)
     // The leader and the gateway each have a span of a call.
     if (resource === '' || (span.depth > 1 && !span.above!.missing)) return []
     const isCall = isRmCall(span.name)
-    const hasFailed = isCall ? errorOf(span) !== '' : isConflict(span)
+    const work = periods.get(span) ?? []
+    const wasRefused = work.some(({ from, to }) => refusals.some((at) => at >= from && at <= to))
+    const hasFailed = isCall ? errorOf(span) !== '' : isConflict(span) || wasRefused
     return {
-      caller,
+      caller: trace.head.application,
       application: textOf(span, Attribute.Application),
       resource,
       isCall,
       hasFailed,
-      ms: span.end - span.start,
-      weight
+      ms: isCall ? span.end - span.start : work.reduce((sum, { from, to }) => sum + to - from, 0)
     }
   })
+}
+
+function latencyOf(contacts: readonly Contact[]): { p50: number; p99: number } {
+  const sorted = contacts.map(({ ms }) => ms).sort((a, b) => a - b)
+  const percentile = (share: number) => sorted[Math.ceil(sorted.length * share) - 1] ?? 0
+  return { p50: percentile(0.5), p99: percentile(0.99) }
 }
 
 export function mapOf(contacts: readonly Contact[]): ResourceUse[] {
@@ -43,10 +57,11 @@ export function mapOf(contacts: readonly Contact[]): ResourceUse[] {
         application,
         resource,
         callers: [...new Set(same.map(({ caller }) => caller))].slice(0, MAX_USES),
-        calls: countOf(calls),
-        failures: countOf(calls.filter(({ hasFailed }) => hasFailed)),
-        conflicts: countOf(same.filter(({ isCall, hasFailed }) => hasFailed && !isCall)),
-        ...latencyOf(calls)
+        calls: calls.length,
+        failures: calls.filter(({ hasFailed }) => hasFailed).length,
+        conflicts: same.filter(({ isCall, hasFailed }) => hasFailed && !isCall).length,
+        ...latencyOf(calls),
+        work: latencyOf(same.filter(({ isCall, ms }) => !isCall && ms > 0))
       }
     })
     .sort((a, b) => b.calls - a.calls)

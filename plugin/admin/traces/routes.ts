@@ -1,19 +1,24 @@
 // GET /api/v1/traces: the dashboard of recent traces, and each of them. The analysis is loaded at the first request, to keep the start short.
+
 import type { FastifyInstance } from 'fastify'
 import type { RefusalLog } from '../../../gateway/http/refusal-log.ts'
 import type { OtherGateway } from '../../../gateway/operations/clients.ts'
+import { NotAnswered } from '../../../gateway/operations/not-answered.ts'
+import type { ServerCounts } from '../../../gateway/tracing/server-counts.ts'
 import { traceTime } from '../../../tc-core/telemetry/tracing.ts'
 import { about, needs } from '../../http/route-options.ts'
 import { Refused, useValidation } from '../../http/validation.ts'
 import { XID_PARAM } from '../api/inputs.ts'
 import { gatherFrom, type Source, spansRoute } from './gather.ts'
+import { type Sources, shareServerCounts } from './sources.ts'
 import { DASHBOARD, TRACE, TRACE_FILTER, type TraceFilter } from './views.ts'
 
 const TRACES = '/api/v1/traces'
 const OTLP = { type: 'object', description: 'An ExportTraceServiceRequest of OTLP' }
 
-export interface TraceRoutesOptions {
-  readonly own: Source
+export interface TraceRoutesOptions extends Pick<Sources, 'operations' | 'leaders'> {
+  readonly own: Source & { readonly counts: ServerCounts | null }
+  readonly otherGateways: () => readonly OtherGateway[]
   /** The other gateways and the nodes. */
   readonly others: () => readonly OtherGateway[]
   readonly logRefusal: RefusalLog
@@ -23,28 +28,39 @@ type WithXid = { Params: { xid: string } }
 
 export async function traceRoutes(
   scope: FastifyInstance,
-  { own, others, logRefusal }: TraceRoutesOptions
+  { own, others, otherGateways, operations, leaders, logRefusal }: TraceRoutesOptions
 ): Promise<void> {
   useValidation(scope)
   scope.register(spansRoute, own)
   const gather = gatherFrom(own, others, logRefusal)
+  const sources = { gather, operations, leaders, gateways: shareServerCounts(scope, own, otherGateways, logRefusal) }
   const recording = own.buffer !== null
 
   const all = { ...about('Where the time of recent transactions went', DASHBOARD), querystring: TRACE_FILTER }
   scope.get<{ Querystring: TraceFilter }>(TRACES, { ...needs('viewer'), schema: all }, async ({ query }) => {
     const { dashboardOf } = await import('./dashboard.ts')
-    return { recording, ...(await dashboardOf(gather, query, traceTime())) }
+    return { recording, ...(await dashboardOf(sources, query, traceTime())) }
   })
 
   const find = async (xid: string) => {
-    const { traces, unavailable } = await gather({ xid })
+    // While a fragment has no leader, the spans still tell something.
+    const asked = operations
+      .transaction(xid)
+      .catch((error) => (error instanceof NotAnswered ? error : Promise.reject(error)))
+    const [{ traces, unavailable }, record, { traceOf, openTrace }] = await Promise.all([
+      gather({ xid }),
+      asked,
+      import('./recorded.ts')
+    ])
     if (traces.length > 1) throw new Refused(400, `several transactions have the number ${xid}: give the whole XID`)
+    if (record && !(record instanceof Error)) return { trace: traceOf(record, traces[0], traceTime()), unavailable }
+    const begun = own.counts?.find(traces[0]?.head.xid ?? xid)
+    if (begun && !begun.called) return { trace: openTrace(begun, traces[0], traceTime()), unavailable }
     if (traces[0]) return { trace: traces[0], unavailable }
-    const why = recording
-      ? 'it was not sampled, or is no longer kept'
-      : 'this gateway keeps none, see the option consoleTraces'
+    if (record) throw record
+    const why = recording ? 'no process has its spans' : 'this gateway keeps no spans, see the option consoleTraces'
     const silent = unavailable.length > 0 ? `; no spans came from ${unavailable.join(', ')}` : ''
-    throw new Refused(404, `there is no trace of ${xid}: ${why}${silent}`)
+    throw new Refused(404, `there is no trace of ${xid}: the history does not have it, and ${why}${silent}`)
   }
 
   const one = { ...about('The trace of a transaction, with its critical path and cause', TRACE), params: XID_PARAM }

@@ -2,11 +2,15 @@
 import type { Cause } from './views.ts'
 
 export const SENTENCES = {
-  commit: '{resource} took {part} of {total} ms to commit',
-  rollback: '{resource} took {part} of {total} ms to roll back',
-  retried: '{resource} took {part} of {total} ms, with retries after {error}',
-  application: '{application} spent {part} of {total} ms on its own work',
-  after: '{application} spent {part} of {total} ms on its own work, the longest after registering {resource}',
+  commit: '{service} took {part} of {total} ms to commit {resource}',
+  rollback: '{service} took {part} of {total} ms to roll back {resource}',
+  retried: '{service} took {part} of {total} ms for {resource}, with retries after {error}',
+  application: '{part} of {total} ms passed in {application}, or in a service that had not registered a branch',
+  until: '{part} of {total} ms passed until {service} had done its part',
+  after: '{part} of {total} ms passed after {service} had begun its part',
+  between: '{part} of {total} ms passed after {began} had begun its part, and until {finished} had done its own',
+  contended: '{part} of {total} ms passed while {service} worked or waited for a locked row',
+  untimed: '{part} of {total} ms passed in branches whose times are not known',
   gateway: 'The gateway and the network took {part} of {total} ms',
   delay: 'Waiting for its turn at a hot row took {part} of {total} ms',
   leader: 'Waiting for a leader took {part} of {total} ms',
@@ -25,7 +29,7 @@ export const SENTENCES = {
   branchFailed: 'Rolled back because a branch failed',
   operator: 'An operator asked for the rollback',
   rolledBack: 'The decision was to roll back',
-  stuck: '{resource} has not finished phase two: {error}',
+  stuck: '{service} has not finished phase two of {resource}: {error}',
   refused: 'The begin was refused: {error}'
 } as const
 

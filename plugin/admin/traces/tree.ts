@@ -83,10 +83,11 @@ export function treeOf({ head, spans }: Trace): SpanNode[] {
       attach(standIn(`${link.id}-step`, SpanName.Step, link, textOf(link, Attribute.Node)), link)
   }
   // From the begin to the outcome, as the lists have it, unless that was measured with clocks that disagree.
-  const calls = root.below.filter(({ name }) => isRequest(name) || isRmCall(name))
+  const calls = root.below.filter(({ name, process }) => process !== '' && (isRequest(name) || isRmCall(name)))
   const isSkewed = calls.length > 0 && [...shifts.values()].some((shift) => Math.abs(shift) > SKEW_MS)
   root.start = isSkewed ? Math.min(...calls.map(({ start }) => start)) : head.start
-  root.end = isSkewed ? Math.max(...calls.map(({ end }) => end)) : head.start + durationOf(head)
+  const endsAtNode = head.ended > 0 && !head.answered
+  root.end = isSkewed && endsAtNode ? Math.max(...calls.map(({ end }) => end)) : head.start + durationOf(head)
   return flattened(root, 0, [])
 }
 

@@ -1,7 +1,19 @@
 // Traces as the API shows them, as JSON schemas.
-import { flag, list, number, object, oneOf, type TypeOf, text, time, whole } from '../../../tc-core/base/json-schema.ts'
+import {
+  flag,
+  list,
+  number,
+  object,
+  oneOf,
+  orNull,
+  type TypeOf,
+  text,
+  time,
+  whole
+} from '../../../tc-core/base/json-schema.ts'
 
 export const OUTCOMES = ['committed', 'failed', 'stuck', 'finished', 'open'] as const
+export const STATES = ['committed', 'rolled-back', 'stuck', 'refused', 'finished', 'open'] as const
 export const KINDS = ['application', 'gateway', 'leader', 'coordinator', 'store', 'locks', 'rm', 'unknown'] as const
 export type Kind = (typeof KINDS)[number]
 
@@ -13,9 +25,17 @@ const VALUES = {
 
 const kind = oneOf(
   KINDS,
-  'Who takes the time. gateway includes the network, leader is the wait for one, and unknown has no spans'
+  'Who takes the time. application is phase one, rm is phase two, gateway includes the network, leader is the wait for one, and unknown has no spans'
 )
-const SHARE = object({ kind, resource: text('For rm'), ms: number('On the critical path') }, 'A part of the time')
+const SHARE = object(
+  {
+    kind,
+    service: text('For application and rm. Two with a slash between them: either'),
+    resource: text('For rm'),
+    ms: number('On the critical path')
+  },
+  'A part of the time'
+)
 const CAUSE = object(
   { code: text('Kind of the sentence'), text: text('In English'), values: VALUES },
   'Why it failed, or what took most of its time'
@@ -31,8 +51,12 @@ const summary = {
     OUTCOMES,
     'failed: refused or rolled back. stuck: phase two of a commit was failing when last seen. finished: a saga has ended without naming its outcome'
   ),
+  state: oneOf(
+    STATES,
+    'More exact than outcome. stuck: phase two of a commit or rollback does not succeed. refused: its begin was'
+  ),
   start: number('Unix time in ms'),
-  ms: number('Duration so far')
+  ms: number('Until its caller had the outcome, or so far')
 }
 const SUMMARY = object(summary, 'A trace', { cause: CAUSE })
 
@@ -43,7 +67,7 @@ const ROW = object(
     depth: whole('Number of spans above it'),
     name: text('Its name; empty if it is missing and not known'),
     subject: text('The resource, node or name that it is about'),
-    process: text('Who made it'),
+    process: text('Who made it; empty if it comes from the record of the transaction'),
     kind,
     from: offset,
     ms: number('Duration'),
@@ -56,12 +80,37 @@ const ROW = object(
   'A span'
 )
 
+const BAR = object(
+  {
+    phase: oneOf(
+      ['work', 'shared', 'commit', 'rollback', 'cleanup', 'wait'],
+      'work: phase one. shared: that of this service or of another. cleanup: the commit of an AT branch, for which nobody waits'
+    ),
+    kind,
+    from: offset,
+    to: offset,
+    resource: text('Of the branch'),
+    error: text('Why a call failed; empty if it did not')
+  },
+  'A period'
+)
+const LANE = object(
+  {
+    service: text('Its application id; empty for time that belongs to no service'),
+    ms: number('On the critical path'),
+    bars: list(BAR, 'What it did')
+  },
+  'A service'
+)
+
 export const TRACE = object(
   {
     ...summary,
     trace: text('Id of the trace'),
     cause: CAUSE,
-    outline: flag('It was not sampled, so it has only some spans'),
+    recorded: flag('Its server or the history knows it, so its status is current'),
+    outline: flag('It was not sampled or its spans are gone, so our own hops are not known'),
+    lanes: list(LANE, 'The caller first'),
     dropped: whole('Spans for which there was no room'),
     shares: list(SHARE, 'The largest first'),
     spans: list(ROW, 'Each is followed by those below it'),
@@ -72,9 +121,11 @@ export const TRACE = object(
 
 const latency = { p50: number('Median duration (ms)'), p99: number('99th percentile (ms)') }
 const figures = {
-  count: number('Transactions'),
+  count: number('Transactions that ended'),
   rate: number('Per second'),
-  failures: number('Those that failed'),
+  failures: number('Those that were rolled back, or stuck when they were counted'),
+  rolledBack: number('Those that were rolled back'),
+  finished: number('Those whose outcome is not known'),
   ...latency
 }
 const USE = object(
@@ -85,6 +136,7 @@ const USE = object(
     calls: number('Calls of phase two'),
     failures: number('Those that failed'),
     conflicts: number('Requests that were refused a row'),
+    work: object(latency, 'Phase one'),
     ...latency
   },
   'An application with one of its resources'
@@ -95,17 +147,45 @@ export const DASHBOARD = object(
     recording: flag('This gateway keeps spans'),
     from: number('Start of the period (Unix time in ms)'),
     to: number('Its end'),
-    traces: whole('Traces that fit'),
-    sampled: flag('The figures are estimates from a sample'),
-    sample: whole('Traces behind `total` and `names`'),
-    examined: whole('Traces behind `shares` and `map`'),
+    step: whole('Of the counts: a minute or an hour (ms). The period is widened to whole steps'),
+    counted: object(
+      {
+        since: number('The first count (Unix time in ms)'),
+        inMemorySince: orNull(number('Some counts are not stored, and complete only since this time')),
+        gateways: list(text('Name'), 'Of Java servers, only transactions that began at these gateways are counted')
+      },
+      'What the figures cover'
+    ),
+    history: orNull(
+      object(
+        { ordinary: time('Of ordinary ones'), unusual: time('Of rolled back, retried and slow ones') },
+        'Since when the history has transactions; 0 if it has deleted none. Null without a history'
+      )
+    ),
+    traces: whole('Transactions that were found for the lists'),
+    sampled: flag('Always false, because all transactions are counted'),
+    sample: whole('The same as `total.count`'),
+    examined: whole('The latest transactions of the period, which are behind `shares` and `map`'),
     total: object(figures, 'All transactions'),
-    names: list(object({ name: text('Name'), ...figures }, 'Transactions of one name'), 'The most frequent first'),
-    points: list(SUMMARY, 'Up to 1,000 traces: slow ones, failed ones and a sample'),
+    names: list(
+      object(
+        { name: text('Name'), applications: list(text('Name'), 'Who begins them'), ...figures },
+        'Transactions of one name'
+      ),
+      'The most frequent first'
+    ),
+    curve: list(object({ at: time('Its start'), ...figures }, 'A step'), 'The oldest first'),
+    points: list(SUMMARY, 'Up to 1,000 transactions: slow ones, unusual ones and recent ones'),
     slowest: list(SUMMARY, 'The slowest first'),
-    failed: list(SUMMARY, 'The newest first'),
+    nextSkip: orNull(whole('Value of `skip` for the next page of `slowest`')),
+    rolledBack: list(SUMMARY, 'The newest first'),
+    next: orNull(text('Value of `after` for the next page of `rolledBack`')),
+    stuck: list(SUMMARY, 'The newest first'),
+    refused: list(SUMMARY, 'Begins that were refused and sampled, the newest first'),
+    failed: list(SUMMARY, 'The newest of `rolledBack`, `stuck` and `refused`'),
     shares: list(SHARE, 'Of an average transaction, the largest first'),
     map: list(USE, 'The most used first'),
+    reasons: list(text('A reason'), 'Why figures or lists are not complete'),
     unavailable
   },
   'Where the time of recent transactions went'
@@ -114,7 +194,10 @@ export const DASHBOARD = object(
 export const TRACE_FILTER = object({}, 'Which traces', {
   application: text('Part of the name of an application that took part'),
   name: text('Part of the name of the transaction'),
-  outcome: summary.outcome,
+  exact: flag('`name` is the whole name'),
+  outcome: oneOf([...STATES, 'failed'], 'A state or an outcome'),
+  skip: whole('`nextSkip` of an earlier answer', { minimum: 0 }),
+  after: text('`next` of an earlier answer'),
   minMs: number('Shortest duration'),
   maxMs: number('Longest duration'),
   range: whole('How far back, without `from` (ms)', { minimum: 1, default: 900_000 }),
@@ -123,6 +206,7 @@ export const TRACE_FILTER = object({}, 'Which traces', {
 })
 
 export type Share = TypeOf<typeof SHARE>
+export type Lane = TypeOf<typeof LANE>
 export type Cause = TypeOf<typeof CAUSE>
 export type TraceSummary = TypeOf<typeof SUMMARY>
 export type SpanRow = TypeOf<typeof ROW>

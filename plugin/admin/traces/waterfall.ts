@@ -1,20 +1,31 @@
 // One trace as the console and `tx trace` show it.
-import { Attribute } from '../../../tc-core/telemetry/span-names.ts'
+
+import { Attribute, BEGIN } from '../../../tc-core/telemetry/span-names.ts'
 import { durationOf, isFailure, type TraceHead } from '../../../tc-core/telemetry/trace-head.ts'
 import { causeOf } from './cause.ts'
 import { criticalPath, kindOf, sharesOf } from './critical-path.ts'
 import type { Trace } from './gather.ts'
+import { lanesOf } from './lanes.ts'
 import { errorOf, textOf, treeOf } from './tree.ts'
 import type { TraceSummary, TraceView } from './views.ts'
 
 const rounded = (ms: number) => Math.max(0, Math.round(ms * 1000) / 1000)
 
-export function outcomeOf({ status, isRefused, isHindered }: TraceHead): TraceSummary['outcome'] {
+export function stateOf({ status, isRefused, isHindered }: TraceHead): TraceSummary['state'] {
   if (status === 'Committed') return 'committed'
   if (status === 'Finished') return 'finished'
-  if (isRefused || status.includes('Rollback')) return 'failed'
-  // The commit may have succeeded since, at a leader that kept no span of it.
-  return isHindered || isFailure(status) ? 'stuck' : 'open'
+  if (status.endsWith('Rollbacked')) return 'rolled-back'
+  if (isRefused) return 'refused'
+  if (isHindered) return 'stuck'
+  if (status === 'AsyncCommitting') return 'committed'
+  if (status.endsWith('Rollbacking')) return 'rolled-back'
+  return isFailure(status) ? 'stuck' : 'open'
+}
+
+/** The coarser value that the API has had since 0.4. */
+export function outcomeOf(head: TraceHead): TraceSummary['outcome'] {
+  const state = stateOf(head)
+  return state === 'refused' || state === 'rolled-back' || head.status.includes('Rollback') ? 'failed' : state
 }
 
 export function summaryOf(head: TraceHead): TraceSummary {
@@ -25,24 +36,34 @@ export function summaryOf(head: TraceHead): TraceSummary {
     application,
     status,
     outcome: outcomeOf(head),
+    state: stateOf(head),
     start: rounded(start),
     ms: rounded(durationOf(head))
   }
+}
+
+export function explained(
+  trace: Trace,
+  nodes = treeOf(trace),
+  path = criticalPath(trace, nodes)
+): Required<TraceSummary> {
+  const { start, end } = nodes[0]!
+  return { ...summaryOf(trace.head), ms: rounded(end - start), cause: causeOf(trace, nodes, path) }
 }
 
 export function waterfallOf(trace: Trace, unavailable: readonly string[]): TraceView {
   const { head } = trace
   const nodes = treeOf(trace)
   const root = nodes[0]!
-  const path = criticalPath(nodes)
+  const path = criticalPath(trace, nodes)
   const periods = Map.groupBy(path, ({ span }) => span)
   const offset = (at: number) => rounded(at - root.start)
   return {
-    ...summaryOf(head),
-    ms: offset(root.end),
+    ...explained(trace, nodes, path),
+    recorded: trace.record !== undefined,
     trace: nodes.find((node) => node.trace !== '')?.trace ?? '',
-    cause: causeOf(head, nodes, path),
-    outline: nodes.some(({ attributes }) => attributes[Attribute.Outline]),
+    outline: !nodes.some(({ name, attributes }) => name === BEGIN && !attributes[Attribute.Outline]),
+    lanes: lanesOf(head.application, nodes, path),
     dropped: head.dropped,
     shares: sharesOf(path),
     spans: nodes.map((node) => ({

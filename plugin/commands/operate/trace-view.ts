@@ -1,6 +1,6 @@
-// A trace as text: its cause, and a waterfall of its spans.
+// A trace as text: its cause, a lane for each service, and a waterfall of its spans.
 import { msText } from '../../admin/traces/sentences.ts'
-import type { SpanRow, TraceView } from '../../admin/traces/views.ts'
+import type { Lane, SpanRow, TraceView } from '../../admin/traces/views.ts'
 import { plain, short, table } from '../common/terminal.ts'
 
 const WIDTH = 30
@@ -13,6 +13,17 @@ function barOf({ from, ms, critical }: SpanRow, total: number): string {
     return from < (i + 1) * step && from + ms >= i * step ? '-' : ' '
   })
   return `|${cells.join('')}|`
+}
+
+const SIGNS = { work: '1', shared: '?', commit: '2', rollback: '2', cleanup: ' ', wait: '.' } as const
+
+function laneOf({ service, ms, bars }: Lane, total: number): string[] {
+  const cells = Array.from({ length: WIDTH }, (_, i) => {
+    const middle = ((i + 0.5) * total) / WIDTH
+    const bar = bars.find(({ from, to }) => from <= middle && middle < to)
+    return bar ? SIGNS[bar.phase] : ' '
+  })
+  return [short(service || '(no service)', 40), msText(ms), `|${cells.join('')}|`]
 }
 
 export function traceText(trace: TraceView): string[] {
@@ -29,10 +40,16 @@ export function traceText(trace: TraceView): string[] {
     `${plain(xid)}: ${plain(name)} of ${plain(application)}, ${status || outcome}, ${msText(ms)} ms`,
     `${plain(cause.text)}.`,
     '',
+    ...table(['SERVICE', 'MS', 'PHASE'], trace.lanes?.map((lane) => laneOf(lane, ms)) ?? []),
+    '',
     ...table(['SPAN', 'PROCESS', 'START', 'MS', '# CRITICAL PATH', 'PROBLEM'], rows),
     ...(outcome === 'open' ? ['Its end is not known yet. Requests and calls appear when they are answered.'] : []),
-    ...(outcome === 'stuck' ? ['It may have committed since: tx show has its current status.'] : []),
-    ...(outline ? ['This is only an outline, because the transaction was not sampled.'] : []),
+    ...(outcome === 'stuck' && !trace.recorded ? ['It may have committed since: tx show has its current status.'] : []),
+    ...(outline
+      ? [
+          'It was not sampled or its spans are gone, so the times of services include those of the network and the store.'
+        ]
+      : []),
     ...(dropped > 0 ? [`There was no room for ${dropped} more spans.`] : []),
     ...(unavailable.length > 0 ? [`Not complete, because no spans came from ${unavailable.map(plain).join(', ')}`] : [])
   ]

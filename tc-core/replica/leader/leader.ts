@@ -331,7 +331,6 @@ export class Leader {
         if (storeCall) this.#tracing!.endStoreCall(storeCall)
         const outputs = batch.replies.length + batch.calls.length
         const ms = performance.now() - start
-        this.#tracing?.outlines.appended(batch, ms)
         this.#options.metrics?.appended(
           this.#fragment.state.fragment,
           outputs,

@@ -22,7 +22,6 @@ import { endRmCall, NOT_COMMITTED, type Tracing, traceTime } from '../../telemet
 import { GlobalStatus, statusName } from '../../wire/messages/codes.ts'
 import { BranchRegister } from '../../wire/messages/index.ts'
 import { isTraced, timeOf } from '../../wire/xid.ts'
-import { Outlines } from './outlines.ts'
 
 /** Maximum number of links between one span and others. Further requests of a batch are only counted. */
 const MAX_LINKS = 128
@@ -43,7 +42,7 @@ export interface StepTrace {
   readonly since: number
   /** Open while the record, or the read that proves the leadership, is with the store. */
   span: Span | null
-  /** The transactions that ended in this step, or that get an outline because they cannot end. */
+  /** The transactions that ended in this step. */
   readonly ended: Pick<Ended, 'session' | 'status'>[]
 }
 
@@ -80,7 +79,6 @@ interface Options {
 }
 
 export class LeaderTracing {
-  readonly outlines: Outlines
   readonly #o: Options
   readonly #since = traceTime()
   readonly #rmCalls = new Map<number, OpenCall>()
@@ -99,7 +97,6 @@ export class LeaderTracing {
 
   constructor(options: Options) {
     this.#o = options
-    this.outlines = new Outlines(options.tracing)
   }
 
   get exports(): boolean {
@@ -169,10 +166,7 @@ export class LeaderTracing {
       const { type } = effect
       if (type !== StatusChanged.code && type !== SessionEnded.code) continue
       const { xid, status } = effect
-      if (!isTraced(xid) && !this.#isWanted(status)) {
-        if (STUCK.has(status)) steps = this.#addStuck(xid, status, steps, now)
-        continue
-      }
+      if (!isTraced(xid) && !this.#isWanted(status)) continue
       const session = this.#o.state.sessions.get(xid) ?? out.ended.find((e) => e.session.xid === xid)?.session
       const context = session && this.#contextOf(session, status, now)
       if (!context) continue
@@ -283,31 +277,15 @@ export class LeaderTracing {
     const slow = now - beginTime > tracing.slowMs
     const isKept = slow && (isTraced(xid) || this.#sample(session, now))
     const context = this.#contextOf(session, status, now) ?? (isKept ? tracing.contextOf(xid, origin, true) : null)
-    if (!context) return this.#addOutline(session, status, steps, now)
+    if (!context) return steps
     const step = steps.find((s) => s.xid === xid)
     if (!step) return [...steps, { parent: context, xid, since: traceTime(), span: null, ended: [ended] }]
     step.ended.push(ended)
     return steps
   }
 
-  #addStuck(xid: string, status: number, steps: readonly StepTrace[], now: number): readonly StepTrace[] {
-    const session = this.#o.state.sessions.get(xid)
-    return session ? this.#addOutline(session, status, steps, now) : steps
-  }
-
-  #addOutline(session: Session, status: number, steps: readonly StepTrace[], now: number): readonly StepTrace[] {
-    const { tracing } = this.#o
-    const { xid, origin, beginTime, notes } = session
-    // One that was stuck must not look so for ever.
-    const isShown = (notes?.attempts ?? 0) > 0 && tracing.buffer?.has(xid)
-    if (!isShown && !tracing.wantsOutline(now - beginTime, status !== GlobalStatus.Committed)) return steps
-    const parent = tracing.localContextOf(xid, origin)
-    return [...steps, { parent, xid, since: traceTime(), span: null, ended: [{ session, status }] }]
-  }
-
   /** A record with these steps, or a read that proves the leadership for them, goes to the store. */
-  startStoreCall(all: readonly StepTrace[], index: number, bytes: number, isRead: boolean): StoreCall | null {
-    const steps = all.length === 0 ? all : all.filter(({ parent }) => !parent.isLocal)
+  startStoreCall(steps: readonly StepTrace[], index: number, bytes: number, isRead: boolean): StoreCall | null {
     if (steps.length === 0) return null
     const { tracing, state, engine, namespace } = this.#o
     const name = isRead ? SpanName.Read : SpanName.Append
@@ -352,16 +330,11 @@ export class LeaderTracing {
       for (const { session, status } of step.ended.splice(0)) this.#root(step, session, status, now)
   }
 
-  #root({ parent, since }: StepTrace, session: Session, status: number, now: number): void {
+  #root({ since }: StepTrace, session: Session, status: number, now: number): void {
     const { xid, origin, beginTime, transactionName, applicationId, transactionServiceGroup } = session
     const notes = this.#notes.get(xid)
     this.#notes.delete(xid)
-    const span = this.#o.tracing.transactionSpan(
-      xid,
-      origin,
-      Math.min(beginTime, timeOf(xid) || beginTime),
-      parent.isLocal
-    )
+    const span = this.#o.tracing.transactionSpan(xid, origin, Math.min(beginTime, timeOf(xid) || beginTime))
     span
       .setAttribute(Attribute.Name, transactionName)
       .setAttribute(Attribute.Application, applicationId)
@@ -371,10 +344,7 @@ export class LeaderTracing {
     for (const [name, attributes, at] of notes?.events ?? []) span.addEvent(name, attributes, at)
     if (!notes) span.addEvent(EventName.Status, { [Attribute.Status]: statusName(status) }, since)
     if (!notes && beginTime < this.#since) span.addEvent(EventName.LeaderChanged, {}, this.#since)
-    if (!isTraced(xid)) {
-      span.setAttribute(Attribute.Outline, true)
-      if (this.#o.tracing.buffer) this.outlines.add(session, status, !notes?.calls.size)
-    }
+    if (!isTraced(xid)) span.setAttribute(Attribute.Outline, true)
     const reason = NOT_COMMITTED[status]
     if (reason) addCause(span.fail(reason), session, status)
     const { consoleUrl } = this.#o.tracing
@@ -446,11 +416,6 @@ export function logFields({ fragment, sessions }: State, xid: string, traced: bo
   const origin = sessions.get(xid)?.origin ?? ''
   return { xid, fragment, ...(traced && { trace_id: origin === '' ? traceIdOf(xid) : origin.slice(3, 35) }) }
 }
-
-/** Phase two has failed at least once. */
-const STUCK: ReadonlySet<number> = new Set(
-  Object.entries(GlobalStatus).flatMap(([name, status]) => (/Retrying$|Failed$|RetryTimeout$/.test(name) ? status : []))
-)
 
 const TIMEOUTS: ReadonlySet<number> = new Set([
   GlobalStatus.TimeoutRollbacking,

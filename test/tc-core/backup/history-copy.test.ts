@@ -2,16 +2,16 @@
 import test from 'ava'
 import { StoreCalls } from '../../../tc-core/backup/store-calls.ts'
 import { withSegment } from '../../../tc-core/history/catalog.ts'
-import { Segments } from '../../../tc-core/history/segments.ts'
+import { type Chain, Segments } from '../../../tc-core/history/segments.ts'
 import { openMemory } from '../../../tc-core/storage/memory.ts'
 import { controlled } from '../../support/storage.ts'
 import { syncPacker } from '../../support/sync-packer.ts'
 import { VirtualCluster } from '../cluster/virtual-cluster.ts'
 import { backupOf, restoreTo } from './virtual-backup.ts'
 
-function segmentsOf(cluster: VirtualCluster): Segments {
+function segmentsOf(cluster: VirtualCluster, chain: Chain = 'history'): Segments {
   const access = new StoreCalls('test', cluster.machine('10.0.9.2')).access(openMemory(cluster.data), 0)
-  return new Segments(access, access.keys, syncPacker)
+  return new Segments(access, access.keys, syncPacker, chain)
 }
 
 test('the restored history has the newest catalog, all of its segments, and no others', async (t) => {
@@ -56,4 +56,15 @@ test('the restored history has the newest catalog, all of its segments, and no o
     'the history of fragment 0 lacks segments',
     'the history of fragment 0 is left out: format 9 of the history is not known to this version'
   ])
+})
+
+test('the counts are restored too', async (t) => {
+  const [source, target] = [new VirtualCluster({ fragments: 1 }), new VirtualCluster()]
+  ;(await source.node(1)).kill()
+  const counts = segmentsOf(source, 'counts')
+  const row = { n: 1, kind: 0, level: 0, count: 1, from: 1, to: 1, bytes: 1, unpacked: 1 } as const
+  await counts.add(Buffer.of(7), (catalog) => ({ ...catalog, rows: [row] }))
+  await restoreTo(target, await backupOf(t, source, {}))
+  const [restored] = await segmentsOf(target, 'counts').read([1])
+  t.is(restored?.at(-1), 7)
 })

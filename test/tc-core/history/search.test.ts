@@ -153,3 +153,19 @@ test('pages contain each transaction once, the newest first, however little time
   }
   t.true(cut > 40)
 })
+
+test('the history says how far back it reaches, for each kind', async (t) => {
+  const world = new HistoryWorld(1, { bytes: 2_000 })
+  const times: number[] = []
+  world.end(0, 1, {}, GlobalStatus.TimeoutRollbacked)
+  for (let i = 0; i < 6; i++) {
+    times.push(world.replicas[0]!.machine.now())
+    world.end(0, 1, { begun: times[i]! })
+    await world.pass(20_000)
+  }
+  const [ordinary, notable] = await world.recorder.reach()
+  const kept = (await world.all({ status: 'Committed' })).items.map(({ begun }) => begun).reverse()
+  t.deepEqual([kept, ordinary > 0, notable], [times.filter((at) => at > ordinary), true, 0])
+  const rollbacks = world.recorder.list({ filter: { status: 'Rollbacked' }, limit: 9, withTimeouts: true })
+  t.like(await world.answer(rollbacks), { items: [{ status: 'TimeoutRollbacked' }] })
+})

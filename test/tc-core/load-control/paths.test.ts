@@ -107,7 +107,7 @@ test('the wait at a leader is a span below the begin', async (t) => {
   const world = new VirtualCluster({ fragments: 1 })
   const [buffer, metrics] = [new SpanBuffer(), new NodeMetrics()]
   const tracing = (world.tracing = new Tracing({ provider: null, buffer }))
-  tracing.sample = () => 1
+  tracing.sample = () => true
   const buyers = new Buyers(world, [(await world.single({ metrics, tracing, settings })).client])
   await world.until(() => metrics.loadControl.limits[0]?.waiting === 11, 'the limit')
   await buyers.end()

@@ -81,16 +81,26 @@ function markOf(event) {
 function branchLane(branch, all, end, { begun, stage }) {
   const events = all.filter((event) => event.branch === branch.id)
   const decided = all.find(({ kind }) => kind === 'decision')?.at
-  const from = events.find(({ kind }) => kind === 'register')?.at ?? begun
+  const registrations = all.filter(({ kind }) => kind === 'register')
+  const place = registrations.findIndex((event) => event.branch === branch.id)
+  const registered = registrations[place]?.at ?? begun
+  // An AT branch registers after its work, and any other before it.
+  const hasWorked = branch.mode === 'AT' && place >= 0
+  const from = hasWorked
+    ? (registrations[place - 1]?.at ??
+      all.findLast(({ kind, at }) => kind === 'leader' && at <= registered)?.at ??
+      begun)
+    : registered
+  const until = hasWorked ? registered : place < 0 ? undefined : registrations[place + 1]?.at
   const report = events.find(({ kind }) => kind === 'report')
   const isBad = /Failed|Timeout/.test(report?.status ?? '')
   /** @type {Bar} */
   const work = {
     from,
-    to: report?.at ?? decided ?? end,
+    to: report?.at ?? until ?? decided ?? end,
     tone: isBad ? 'bad' : 'work',
     title: report ? eventText(report) : t('lane.work'),
-    runs: report === undefined && decided === undefined && stage === 'open'
+    runs: report === undefined && until === undefined && decided === undefined && stage === 'open'
   }
   const tries = attemptsOf(events, end, branch)
   const shown = tries.length > FIRST + LAST + 1 ? [...tries.slice(0, FIRST), ...tries.slice(-LAST)] : tries

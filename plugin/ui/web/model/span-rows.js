@@ -2,8 +2,6 @@
 
 /** @import { SpanRow } from '../../../admin/traces/views.ts' */
 
-/** A trace with more spans opens only those that matter. */
-const FEW = 16
 /** The share of the time from which a span matters. */
 const NOTABLE = 0.1
 
@@ -33,8 +31,7 @@ function withAncestors(spans, fits) {
 export function notable(spans, total) {
   return withAncestors(
     spans,
-    (span) =>
-      spans.length <= FEW || span.depth === 0 || span.missing || span.error !== '' || waitOf(span) >= total * NOTABLE
+    (span) => span.depth === 0 || span.missing || span.error !== '' || waitOf(span) >= total * NOTABLE
   )
 }
 

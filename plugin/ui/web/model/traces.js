@@ -12,11 +12,12 @@ export const waterfallLink = (xid) => link(`traces/${encodeURIComponent(xid)}`)
 export const tracePath = (xid) => `api/v1/traces/${encodeURIComponent(xid).replaceAll('%3A', ':')}`
 
 /**
- * The dashboard with some filters changed.
+ * The dashboard with some filters changed. Its lists begin at their first pages again.
  * @param {URLSearchParams} query
  * @param {Record<string, string | number>} changes
  */
-export const filtered = (query, changes) => link('traces', { ...Object.fromEntries(query), ...changes })
+export const filtered = (query, changes) =>
+  link('traces', { ...Object.fromEntries(query), skip: '', after: '', ...changes })
 
 const FORMATS = [0, 1, 2, 3].map((digits) => new Intl.NumberFormat('en', { maximumFractionDigits: digits }))
 

@@ -1,9 +1,11 @@
-// One trace: the cause in a sentence, how its time divides, and its spans.
+// One trace: the cause in a sentence, a lane for each service, and its spans.
+
 import { download } from '../model/export.js'
 import { statusText } from '../model/sentences.js'
 import { causeText, exact, tracePath } from '../model/traces.js'
 import { Copy, Linked, Name, Notice, Time, Trouble } from '../parts/basic.js'
 import { html } from '../parts/html.js'
+import { ServiceLanes } from '../parts/service-lanes.js'
 import { TimeShares } from '../parts/time-shares.js'
 import { useRequest } from '../parts/use-request.js'
 import { Waterfall } from '../parts/waterfall.js'
@@ -15,7 +17,9 @@ import { t, visible } from '../texts/text.js'
 
 /** @import { TraceView } from '../../../admin/traces/views.ts' */
 
-const TONES = { committed: 'good', failed: 'bad', stuck: 'bad', finished: '', open: 'open' }
+const TONES = { committed: 'good', 'rolled-back': 'warn', refused: 'warn', stuck: 'bad', finished: '', open: 'open' }
+/** Spans stay folded if most of the time is of these kinds. */
+const SERVICES = ['application', 'rm', 'locks']
 
 /** @param {{ xid: string }} props */
 export function TracePage({ xid }) {
@@ -28,23 +32,23 @@ export function TracePage({ xid }) {
     return html`<div class="title"><h1 class="whole mono">${visible(xid)}</h1>${toTransaction}</div>
       ${error === null ? html`<p class="quiet" aria-busy="true">${t('loading')}</p>` : trouble}`
   }
-  const { name, status, outcome, spans, unavailable } = data
+  const { name, status, state, spans, unavailable } = data
+  const isOurs = !data.outline && !SERVICES.includes(data.shares[0]?.kind ?? '')
   const missing = spans.filter((span) => span.missing).length
   const save = () =>
     saving.ask(async () =>
       download(`trace-${data.trace}.json`, 'application/json', JSON.stringify(await get(`${tracePath(xid)}/otlp`)))
     )
   const gaps = [
-    data.outline && t('trace.outline'),
-    outcome === 'open' ? t('trace.running') : missing > 0 && t('trace.missing'),
-    outcome === 'stuck' && t('trace.lastSeen'),
+    state === 'open' ? t('trace.running') : missing > 0 && t('trace.missing'),
+    state === 'stuck' && !data.recorded && t('trace.lastSeen'),
     data.dropped > 0 && t('trace.dropped', { number: count(data.dropped) }),
     unavailable.length > 0 && t('traces.incomplete', { processes: unavailable.map(visible).join(', ') })
   ].filter(Boolean)
   return html`
     <div class="title">
       <h1><${Name} text=${name || data.xid} whole /></h1>
-      <span class=${`badge ${TONES[outcome]}`}>${status === '' ? t(`traceOutcome.${outcome}`) : visible(statusText(status))}</span>
+      <span class=${`badge ${TONES[state]}`}>${status === '' ? t(`traceOutcome.${state}`) : visible(statusText(status))}</span>
       <span class="grow"></span>
       <div class="buttons">${toTransaction}<button type="button" disabled=${saving.busy} onClick=${save}>${t('trace.save')}</button></div>
     </div>
@@ -53,16 +57,19 @@ export function TracePage({ xid }) {
       <div><dt>${t('column.application')}</dt><dd><${Name} text=${data.application} /></dd></div>
       <div><dt>${t('column.begun')}</dt><dd><${Time} at=${data.start} precise /></dd></div>
       <div><dt>${t('column.duration')}</dt><dd>${exact(data.ms)}</dd></div>
-      <div><dt>${t('trace.spans')}</dt><dd>${count(spans.length - missing)}</dd></div>
       <div><dt>${t('trace.id')}</dt><dd class="mono whole">${data.trace}</dd></div>
     </dl>
     ${trouble}
     ${saving.error !== '' && html`<${Notice} tone="bad">${saving.error}<//>`}
-    <div class=${`panel verdict ${outcome}`} data-kind=${data.shares[0]?.kind}>
+    <div class=${`panel verdict ${state}`} data-kind=${data.shares[0]?.kind}>
       <p class="cause"><${Linked} text=${causeText(data.cause)} /></p>
       <${TimeShares} of=${data.shares} inline />
     </div>
     ${gaps.length > 0 && html`<${Notice} tone="warn">${gaps.join(' ')}<//>`}
-    <${Waterfall} of=${data} />
+    <${ServiceLanes} of=${data} />
+    <details class="hops" open=${isOurs}>
+      <summary>${t('trace.hops', { number: count(spans.length - missing) })}</summary>
+      <${Waterfall} of=${data} />
+    </details>
   `
 }

@@ -1,8 +1,10 @@
-// Curves of the rates, latencies and failures of all gateways.
+// Curves of the rates, latencies and refused requests of all gateways.
+
 import { useEffect, useMemo, useRef } from 'preact/hooks'
 import uPlot from 'uplot'
 import { useData } from '../server/live.js'
 import { isSystemDark, theme } from '../state/state.js'
+import { time } from '../texts/format.js'
 import { t, visible } from '../texts/text.js'
 import { Notice } from './basic.js'
 import { html } from './html.js'
@@ -10,7 +12,7 @@ import { html } from './html.js'
 /**
  * @typedef {Record<'at' | 'begun' | 'committed' | 'rolledBack' | 'failures' | 'noAnswer', number> & Record<'p50' | 'p99', number | null>} Point
  * @typedef {{ items: readonly (Omit<Point, 'at'> & { age: number })[], unavailable?: readonly string[] }} Rates
- * @typedef {{ key: Exclude<keyof Point, 'at'>, label: string, tone: string }} Series
+ * @typedef {{ key: string, label: string, tone: string }} Series
  */
 
 const HEIGHT = 150
@@ -58,8 +60,11 @@ export function Curves({ range }) {
 const short = (value) =>
   value == null ? '–' : value >= 100 ? value.toFixed(0) : value >= 1 ? value.toFixed(1) : value.toFixed(2)
 
-/** @param {{ title: string, points: readonly Point[], series: readonly Series[] }} props */
-function Chart({ title, points, series }) {
+/**
+ * @param {{ title: string, points: readonly ({ at: number } & Record<string, number | null>)[], series: readonly Series[],
+ *   figures?: Record<string, number | null>, height?: number }} props figures: for the legend, instead of the last point
+ */
+export function Chart({ title, points, series, figures, height = HEIGHT }) {
   const place = useRef(/** @type {HTMLElement | null} */ (null))
   const plot = useRef(/** @type {uPlot | null} */ (null))
   const data = /** @type {uPlot.AlignedData} */ ([
@@ -78,7 +83,7 @@ function Chart({ title, points, series }) {
     const chart = new uPlot(
       {
         width: element.clientWidth,
-        height: HEIGHT,
+        height,
         legend: { show: false },
         cursor: { show: false },
         series: [{}, ...series.map(({ tone }) => ({ stroke: colour(tone), width: 1.5, points: { show: false } }))],
@@ -97,7 +102,7 @@ function Chart({ title, points, series }) {
       element
     )
     plot.current = chart
-    const observer = new ResizeObserver(() => chart.setSize({ width: element.clientWidth, height: HEIGHT }))
+    const observer = new ResizeObserver(() => chart.setSize({ width: element.clientWidth, height }))
     observer.observe(element)
     return () => {
       observer.disconnect()
@@ -105,7 +110,7 @@ function Chart({ title, points, series }) {
     }
   }, [theme.value, isSystemDark.value])
   useEffect(() => plot.current?.setData(data), [points])
-  const last = points.at(-1)
+  const last = figures ?? points.at(-1)
   return html`<figure class="chart">
     <figcaption>
       <strong>${title}</strong>
@@ -115,14 +120,17 @@ function Chart({ title, points, series }) {
         </span>`
       )}
     </figcaption>
-    <div ref=${place} class="plot" aria-hidden="true">${points.length < 2 && html`<span class="quiet wait">${t('curves.wait')}</span>`}</div>
+    <div ref=${place} class="plot" style=${{ height: `${height}px`, minHeight: 0 }} aria-hidden="true">${points.length < 2 && html`<span class="quiet wait">${t('curves.wait')}</span>`}</div>
   </figure>`
 }
 
 /** With seconds only if the ticks are less than a minute apart. @param {number[]} times Unix seconds */
 function labelsOf(times) {
+  const dates = times.map((seconds) => new Date(seconds * 1_000))
+  if (dates.length > 1 && dates.every((date) => date.toTimeString().startsWith('00:00:00')))
+    return dates.map((date) => time(date.getTime(), { today: 0 }).slice(5, 10))
   const length = times.every((seconds) => seconds % 60 === 0) ? 5 : 8
-  return times.map((seconds) => new Date(seconds * 1_000).toTimeString().slice(0, length))
+  return dates.map((date) => date.toTimeString().slice(0, length))
 }
 
 /**

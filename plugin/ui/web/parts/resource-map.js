@@ -9,8 +9,8 @@ import { html } from './html.js'
 /** Height of a row (px). */
 const ROW = 58
 
-/** @param {{ of: readonly ResourceUse[], query: URLSearchParams, about: string }} props about: the sign before estimates */
-export function ResourceMap({ of, query, about }) {
+/** @param {{ of: readonly ResourceUse[], query: URLSearchParams }} props */
+export function ResourceMap({ of, query }) {
   const uses = of.toSorted((a, b) => a.application.localeCompare(b.application) || a.resource.localeCompare(b.resource))
   const callers = [...new Set(uses.flatMap((use) => use.callers))].sort()
   const height = Math.max(uses.length, callers.length) * ROW
@@ -31,7 +31,7 @@ export function ResourceMap({ of, query, about }) {
     html`<svg viewBox=${`0 0 100 ${height}`} height=${height} preserveAspectRatio="none" aria-hidden="true">${paths}</svg>`
   const box = (/** @type {string} */ application, /** @type {number} */ y) =>
     html`<a key=${application} class="box" style=${{ top: `${y}px` }} href=${filtered(query, { application })}><${Name} text=${application} /></a>`
-  const count = (/** @type {number} */ n) => ({ count: Math.round(n), number: (n > 0 ? about : '') + figure(n, 0) })
+  const count = (/** @type {number} */ n) => ({ count: n, number: figure(n, 0) })
   return html`<div class="map">
     <h3>${t('traces.begins')}</h3><h3>${t('traces.takesPart')}</h3><h3>${t('traces.resources')}</h3>
     <div>${callers.map((name, i) => box(name, place(i, callers.length)))}</div>
@@ -47,8 +47,9 @@ export function ResourceMap({ of, query, about }) {
           <${Name} text=${use.resource} />
           <span class="figures">
             <span>${t('traces.calls', count(use.calls))}</span>
-            <span class=${use.failures > 0 ? 'bad-text' : ''}>${t('traces.failedCalls', count(use.failures))}</span>
-            ${use.calls > 0 && html`<span>p50 <b>${exact(use.p50)}</b></span><span>p99 <b>${exact(use.p99)}</b></span>`}
+            ${use.work.p99 > 0 && html`<span>${t('timeKind.application')} <b>${exact(use.work.p99)}</b></span>`}
+            ${use.calls > 0 && html`<span>${t('timeKind.rm')} <b>${exact(use.p99)}</b></span>`}
+            ${use.failures > 0 && html`<span class="bad-text">${t('traces.failedCalls', count(use.failures))}</span>`}
             ${use.conflicts > 0 && html`<span class="conflicts">${t('traces.conflicts', count(use.conflicts))}</span>`}
           </span>
         </div>`

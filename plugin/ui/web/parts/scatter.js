@@ -9,8 +9,11 @@ import { useDrag } from './use-drag.js'
 
 /** @import { Dashboard, TraceSummary } from '../../../admin/traces/views.ts' */
 
-const STEPS = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1_800, 3_600, 7_200, 14_400, 21_600].map((s) => s * 1000)
-const SHORTEST = 0.1
+const STEPS = [
+  1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1_800, 3_600, 7_200, 14_400, 21_600, 43_200, 86_400, 172_800
+].map((s) => s * 1000)
+const SHORTEST = 1
+const DAY_MS = 86_400_000
 
 /** @param {{ of: Dashboard, onPeriod: (from: number, to: number) => void }} props */
 export function Scatter({ of, onPeriod }) {
@@ -30,21 +33,21 @@ export function Scatter({ of, onPeriod }) {
       points.toReversed().map(
         (
           point
-        ) => html`<a key=${point.xid} class=${`dot ${point.outcome}`} href=${waterfallLink(point.xid)} tabindex="-1" draggable=${false}
+        ) => html`<a key=${point.xid} class=${`dot ${point.state}`} href=${waterfallLink(point.xid)} tabindex="-1" draggable=${false}
           style=${{ left: percent(x(point.start)), top: y(point.ms) }} onPointerEnter=${() => setNear(point)} onPointerLeave=${() => setNear(null)}></a>`
       ),
     [of]
   )
   return html`<div class="scatter" aria-hidden="true" onPointerDown=${drag.start}>
     ${lines.map((ms) => html`<div key=${ms} class="level" style=${{ top: y(ms) }}><span>${ms < 1000 ? exact(ms) : t('unit.s', { n: ms / 1000 })}</span></div>`)}
-    ${ticksOf(from, to, 6, STEPS).map((at) => html`<div key=${at} class="moment" style=${{ left: percent(x(at)) }}><span>${time(at, { today: at })}</span></div>`)}
+    ${ticksOf(from, to, 6, STEPS).map((at) => html`<div key=${at} class="moment" style=${{ left: percent(x(at)) }}><span>${to - from > 2 * DAY_MS ? time(at, { today: 0 }).slice(5, -3) : time(at, { today: at })}</span></div>`)}
     <div>${dots}</div>
     ${drag.selection}
     ${
       near &&
       html`<div class=${`tip ${x(near.start) > 0.5 ? 'before' : ''}`} style=${{ left: percent(x(near.start)), top: y(near.ms) }}>
         <strong><${Name} text=${near.name} /></strong>
-        <span>${exact(near.ms)} · ${t(`traceOutcome.${near.outcome}`)} · ${time(near.start)}</span>
+        <span>${exact(near.ms)} · ${t(`traceOutcome.${near.state}`)} · ${time(near.start)}</span>
       </div>`
     }
   </div>`

@@ -1,12 +1,12 @@
 // How the time of a transaction divides among those that it waits for.
 import { exact, figure, percent } from '../model/traces.js'
-import { t } from '../texts/text.js'
+import { t, visible } from '../texts/text.js'
 import { Name } from './basic.js'
 import { html } from './html.js'
 
 /** @import { Share } from '../../../admin/traces/views.ts' */
 
-const MAX_RMS = 5
+const MAX_SHOWN = 6
 
 /** @param {readonly Share[]} shares */
 const sumOf = (shares) => shares.reduce((sum, { ms }) => sum + ms, 0)
@@ -14,14 +14,19 @@ const sumOf = (shares) => shares.reduce((sum, { ms }) => sum + ms, 0)
 /** @param {{ of: readonly Share[], inline?: boolean }} props */
 export function TimeShares({ of, inline = false }) {
   const total = sumOf(of) || 1
-  const rest = new Set(of.filter(({ kind }) => kind === 'rm').slice(MAX_RMS))
-  const shown = of.filter((share) => !rest.has(share))
-  if (rest.size > 0)
-    shown.push({ kind: 'rm', resource: t('traces.otherRms', { count: rest.size }), ms: sumOf([...rest]) })
+  const rest = of.length > MAX_SHOWN + 1 ? of.slice(MAX_SHOWN) : []
+  const shown = of.slice(0, of.length - rest.length)
+  if (rest.length > 0)
+    shown.push({ kind: 'unknown', service: t('traces.others', { count: rest.length }), resource: '', ms: sumOf(rest) })
   return html`<ul class=${inline ? 'shares inline' : 'shares'}>
     ${shown.map(
-      ({ kind, resource, ms }) => html`<li key=${kind + resource} data-kind=${kind}>
-        <span class="who">${kind === 'rm' ? html`<span class="mode">RM</span><${Name} text=${resource} />` : t(`timeKind.${kind}`)}</span>
+      ({
+        kind,
+        service,
+        resource,
+        ms
+      }) => html`<li key=${kind + service + resource} title=${visible(resource)} data-kind=${kind}>
+        <span class="who">${service === '' ? t(`timeKind.${kind}`) : html`<${Name} text=${service} />${kind !== 'unknown' && html`<span class="mode">${t(`timeKind.${kind}`)}</span>`}`}</span>
         <span class="meter"><i style=${{ width: percent(inline ? 1 : ms / total) }}></i></span>
         <b>${exact(ms)}</b>
         <span class="quiet">${figure((ms / total) * 100, 0)} %</span>

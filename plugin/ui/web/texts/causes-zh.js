@@ -2,11 +2,15 @@
 
 /** @type {Record<keyof typeof import('../../../admin/traces/sentences.ts').SENTENCES, string>} */
 export const CAUSES_ZH = {
-  commit: '{resource} 提交用了 {part} 毫秒（共 {total} 毫秒）',
-  rollback: '{resource} 回滚用了 {part} 毫秒（共 {total} 毫秒）',
-  retried: '{resource} 用了 {part} 毫秒（共 {total} 毫秒），期间因 {error} 重试',
-  application: '{application} 自身处理用了 {part} 毫秒（共 {total} 毫秒）',
-  after: '{application} 自身处理用了 {part} 毫秒（共 {total} 毫秒），最长的一段在注册 {resource} 之后',
+  commit: '{service} 提交 {resource} 用了 {part} 毫秒（共 {total} 毫秒）',
+  rollback: '{service} 回滚 {resource} 用了 {part} 毫秒（共 {total} 毫秒）',
+  retried: '{service} 处理 {resource} 用了 {part} 毫秒（共 {total} 毫秒），期间因 {error} 重试',
+  application: '有 {part} 毫秒（共 {total} 毫秒）花在 {application} 或尚未注册分支的服务中',
+  until: '到 {service} 完成一阶段为止，经过了 {part} 毫秒（共 {total} 毫秒）',
+  after: '{service} 开始一阶段之后，经过了 {part} 毫秒（共 {total} 毫秒）',
+  between: '从 {began} 开始一阶段到 {finished} 完成一阶段，经过了 {part} 毫秒（共 {total} 毫秒）',
+  contended: '{service} 处理或等待行锁期间，经过了 {part} 毫秒（共 {total} 毫秒）',
+  untimed: '有 {part} 毫秒（共 {total} 毫秒）花在没有时间记录的分支中',
   gateway: '网关和网络用了 {part} 毫秒（共 {total} 毫秒）',
   delay: '因热点行排队用了 {part} 毫秒（共 {total} 毫秒）',
   leader: '等待主节点用了 {part} 毫秒（共 {total} 毫秒）',
@@ -25,6 +29,6 @@ export const CAUSES_ZH = {
   branchFailed: '因分支失败而回滚',
   operator: '运维人员要求回滚',
   rolledBack: '事务已决定回滚',
-  stuck: '{resource} 尚未完成二阶段：{error}',
+  stuck: '{service} 尚未完成 {resource} 的二阶段：{error}',
   refused: '开启事务被拒绝：{error}'
 }

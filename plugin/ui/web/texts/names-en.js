@@ -5,7 +5,7 @@ export const names = {
   'stage.committing': 'Committing',
   'stage.rolling-back': 'Rolling back',
   'stage.paused': 'Paused',
-  'stage.failed': 'Failed',
+  'stage.failed': 'Stuck for good',
   'stage.ended': 'Ended',
 
   'status.UnKnown': 'Unknown',
@@ -90,7 +90,7 @@ export const names = {
   'happened.upgrade.confirmed': 'New protocol in use',
   'happened.settings.changed': 'Settings of the cluster changed',
   'happened.alert': 'Alerts',
-  'happened.transaction': 'Failed transactions',
+  'happened.transaction': 'Stuck transactions',
   'happened.rm': 'RMs',
   'happened.alert.opened': 'Alert opened',
   'happened.alert.solved': 'Alert solved',

@@ -6,7 +6,7 @@ export const names = {
   'stage.committing': '提交中',
   'stage.rolling-back': '回滚中',
   'stage.paused': '已暂停',
-  'stage.failed': '失败',
+  'stage.failed': '卡住（需处理）',
   'stage.ended': '已结束',
 
   'status.UnKnown': '未知',
@@ -91,7 +91,7 @@ export const names = {
   'happened.upgrade.confirmed': '启用新协议',
   'happened.settings.changed': '集群设置已更改',
   'happened.alert': '告警',
-  'happened.transaction': '失败的事务',
+  'happened.transaction': '卡住的事务',
   'happened.rm': 'RM',
   'happened.alert.opened': '告警开始',
   'happened.alert.solved': '告警解除',

@@ -1,0 +1,98 @@
+// The figures and curves of a period, from the counts of all leaders and gateways.
+import type { CountReport } from '../../../tc-core/counts/report.ts'
+import { HOUR_MS, KEPT_MS, MINUTE_MS, percentileOf, startOf, type Tally } from '../../../tc-core/counts/tally.ts'
+import { countQueryOf, type Gaps, type GatewayReport, type Sources } from './sources.ts'
+import type { Dashboard, TraceFilter } from './views.ts'
+
+/** Longer periods are shown by the hour. */
+const MAX_BY_MINUTE_MS = 6 * HOUR_MS
+
+export interface Counts {
+  /** The period, widened to whole steps. */
+  readonly from: number
+  readonly to: number
+  readonly step: number
+  readonly reports: readonly CountReport[]
+  /** Those of them that are for Java servers. */
+  readonly gateways: readonly GatewayReport[]
+  readonly history: Dashboard['history']
+}
+
+export async function countsOf(sources: Sources, filter: TraceFilter, now: number, gaps: Gaps): Promise<Counts> {
+  const end = Math.min(filter.to ?? Number.POSITIVE_INFINITY, Math.floor(now) + 1)
+  const start = filter.from ?? Math.max(0, end - filter.range)
+  const ask = async (step: number): Promise<Counts> => {
+    const period = { from: startOf(start, step), to: Math.ceil(end / step) * step, step }
+    const [leaders, { reports: gateways, unavailable }] = await Promise.all([
+      gaps.of(sources.leaders.askAll({ ask: 'counts', ...countQueryOf({ ...filter, ...period }) })),
+      sources.gateways({ ...filter, ...period })
+    ])
+    const answers = leaders?.answers ?? []
+    for (const name of unavailable) gaps.reasons.add(`no counts came from ${name}`)
+    const reports = [...answers.flatMap(({ counts }) => counts ?? []), ...gateways]
+    if (answers.some(({ counts }) => !counts) || (leaders && reports.length === 0))
+      gaps.reasons.add('a process counts nothing, because its option countedNames is 0')
+    const reaches = answers.flatMap(({ reach }) => (reach ? [reach] : []))
+    const latest = (kind: 0 | 1) => Math.max(...reaches.map((reach) => reach[kind]))
+    const history = reaches.length > 0 ? { ordinary: latest(0), unusual: latest(1) } : null
+    return { ...period, reports, gateways, history }
+  }
+  const fine = end - start <= MAX_BY_MINUTE_MS ? await ask(MINUTE_MS) : null
+  return fine?.reports.every(({ minutesSince }) => minutesSince <= fine.from) ? fine : ask(HOUR_MS)
+}
+
+function sumOf(tallies: readonly Tally[], ms: number): Dashboard['total'] {
+  const of = (outcome?: Tally['outcome']) =>
+    tallies.reduce((sum, one) => sum + (one.outcome === (outcome ?? one.outcome) ? one.count : 0), 0)
+  const percentile = (share: number) => Number(percentileOf(tallies, share).toPrecision(3))
+  return {
+    count: of(),
+    rate: (of() * 1000) / Math.max(1000, ms),
+    failures: of('rolled-back') + of('stuck'),
+    rolledBack: of('rolled-back'),
+    finished: of('finished'),
+    p50: percentile(0.5),
+    p99: percentile(0.99)
+  }
+}
+
+type Figures = Pick<Dashboard, 'from' | 'to' | 'step' | 'total' | 'names' | 'curve' | 'counted'>
+
+export function figuresOf({ reports, gateways, step, ...period }: Counts, now: number): Figures {
+  const since = Math.min(now, ...reports.flatMap(({ since }) => since ?? []))
+  const to = Math.min(period.to, now)
+  // The time before the first count would lower the rates of a new coordinator.
+  const from = since < to ? Math.max(period.from, since) : period.from
+  const all = reports.flatMap(({ names }) => names)
+  const steps = Map.groupBy(
+    reports.flatMap(({ steps }) => steps),
+    ({ at }) => at
+  )
+  const curve: Figures['curve'][number][] = []
+  for (let at = startOf(Math.max(from, since, to - KEPT_MS), step); at < to; at += step) {
+    const tallies = steps.get(at)?.flatMap(({ tallies }) => tallies) ?? []
+    curve.push({ at, ...sumOf(tallies, Math.min(to, at + step) - Math.max(from, at)) })
+  }
+  const names = Array.from(
+    Map.groupBy(all, ({ name }) => name),
+    ([name, same]) => ({
+      name,
+      applications: [...new Set(same.map(({ application }) => application))].sort(),
+      ...sumOf(same, to - from)
+    })
+  )
+  const inMemory = reports.flatMap(({ inMemory, since }) => (inMemory ? since! : []))
+  return {
+    from,
+    to,
+    step,
+    total: sumOf(all, to - from),
+    names: names.sort((a, b) => b.count - a.count),
+    curve,
+    counted: {
+      since,
+      inMemorySince: inMemory.length > 0 ? Math.max(...inMemory) : null,
+      gateways: [...new Set(gateways.map(({ gateway }) => gateway))]
+    }
+  }
+}

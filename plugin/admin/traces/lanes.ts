@@ -1,0 +1,47 @@
+// One lane for each service of a transaction, with both phases.
+import { Attribute, isRmCall, REGISTER, RM_CALL } from '../../../tc-core/telemetry/span-names.ts'
+import { cleanupsIn, type Period } from './critical-path.ts'
+import { serviceOf, servicesOf } from './phase-one.ts'
+import { errorOf, type SpanNode, textOf } from './tree.ts'
+import type { Lane } from './views.ts'
+
+/** Our own hops get a lane if they take this share of the time. */
+const NOTABLE = 0.25
+
+type Bar = Lane['bars'][number]
+
+export function lanesOf(caller: string, nodes: readonly SpanNode[], path: readonly Period[]): Lane[] {
+  const root = nodes[0]!
+  const offset = (at: number) => Math.max(0, Math.round((at - root.start) * 1000) / 1000)
+  const lanes = new Map<string, { service: string; ms: number; bars: Bar[] }>()
+  const laneOf = (service: string) => {
+    if (!lanes.has(service)) lanes.set(service, { service, ms: 0, bars: [] })
+    return lanes.get(service)!
+  }
+  const barOf = (phase: Bar['phase'], kind: Bar['kind'], from: number, to: number, span?: SpanNode): Bar => {
+    const resource = textOf(span, Attribute.Resource)
+    return { phase, kind, from: offset(from), to: offset(to), resource, error: kind === 'rm' ? errorOf(span) : '' }
+  }
+  for (const service of [caller, ...nodes.filter(({ name }) => name === REGISTER).map(serviceOf)]) laneOf(service)
+  const own = { service: '', ms: 0, bars: [] as Bar[] }
+  for (const { kind, from, to, span, blamed, work } of path) {
+    const services =
+      kind === 'application' ? servicesOf(work) : kind === 'rm' || kind === 'locks' ? [serviceOf(blamed)] : ['']
+    for (const service of services.length > 0 ? services : [caller]) {
+      const lane = service === '' ? own : laneOf(service)
+      lane.ms += to - from
+      const request = [work.finished, work.began].find((one) => serviceOf(one) === service)
+      if (kind === 'application')
+        lane.bars.push(barOf(services.length > 1 ? 'shared' : 'work', kind, from, to, request))
+      else if (!isRmCall(span.name)) lane.bars.push(barOf('wait', kind, from, to))
+    }
+  }
+  const cleanups = cleanupsIn(nodes)
+  for (const call of nodes) {
+    // The leader and the gateway each have a span of a call.
+    if (!isRmCall(call.name) || call.missing || (call.depth > 1 && !call.above!.missing)) continue
+    const phase = cleanups.has(call) ? 'cleanup' : call.name === RM_CALL.commit ? 'commit' : 'rollback'
+    laneOf(serviceOf(call)).bars.push(barOf(phase, 'rm', call.start, call.end, call))
+  }
+  return [...lanes.values(), ...(own.ms > NOTABLE * (root.end - root.start) ? [own] : [])]
+}

@@ -1,0 +1,148 @@
+// Makes a trace from what a leader or the history knows of a transaction. Its events become spans, except where a
+// process still has the real span, which is more exact and has our own hops below it.
+import type { Begun } from '../../../gateway/tracing/server-counts.ts'
+import type { BranchDetail, Timeline, TransactionEvent } from '../../../tc-core/link/operator.ts'
+import type { Values } from '../../../tc-core/telemetry/span.ts'
+import { Attribute, EventName, REGISTER, RM_CALL, SpanKind, SpanName } from '../../../tc-core/telemetry/span-names.ts'
+import { rootSpanIdOf, traceIdOf } from '../../../tc-core/telemetry/trace-context.ts'
+import { newHead, type TraceHead } from '../../../tc-core/telemetry/trace-head.ts'
+import { parseClientId } from '../../../tc-core/wire/client-id.ts'
+import { BranchType } from '../../../tc-core/wire/messages/codes.ts'
+import type { ProcessSpan, Trace } from './gather.ts'
+import { errorOf, textOf } from './tree.ts'
+
+/** An event and a span of the same request may be this far apart (ms). */
+const SAME_MS = 3
+
+const serviceOf = ({ client }: BranchDetail) => parseClientId(client).applicationId
+const typeOf = ({ mode }: BranchDetail): number => Reflect.get(BranchType, mode) ?? BranchType.SAGA
+
+/** When the caller of a commit had its answer, which does not wait for AT branches; 0 if that is not known. */
+function answeredAt({ status, branchList = [], events = [] }: Timeline): number {
+  const decided = events.find(({ kind }) => kind === 'decision')?.at
+  if (!decided || !['Committed', 'AsyncCommitting'].includes(status)) return 0
+  const awaited = new Set(branchList.flatMap(({ id, mode }) => (mode === 'AT' ? [] : id)))
+  return Math.max(
+    decided,
+    ...events.flatMap(({ kind, branch = '', at }) => (kind === 'answer' && awaited.has(branch) ? at : []))
+  )
+}
+
+export function headOf(record: Timeline, now: number): TraceHead {
+  const { xid, name, application, status, stage, begun, ended, attempts, branchList = [] } = record
+  return {
+    ...newHead(xid, begun),
+    name,
+    application,
+    applications: branchList.map(serviceOf),
+    status: stage === 'open' ? '' : status,
+    isHindered: attempts > 0 || stage === 'failed' || stage === 'paused',
+    last: ended ?? now,
+    ended: ended ?? 0,
+    answered: answeredAt(record)
+  }
+}
+
+function spanOf(
+  { xid, trace }: Timeline,
+  name: string,
+  start: number,
+  end: number,
+  attributes: Values,
+  n = 0
+): ProcessSpan {
+  const root = rootSpanIdOf(xid)
+  const ids =
+    name === SpanName.Transaction ? { id: root, parent: '' } : { id: rootSpanIdOf(`${xid} ${n}`), parent: root }
+  const empty = { kind: SpanKind.INTERNAL, events: [], links: [], message: '', process: '' }
+  return { ...empty, ...ids, trace: trace || traceIdOf(xid), name, start, end, attributes }
+}
+
+function rootOf(record: Timeline, now: number): ProcessSpan {
+  const { xid, name, application, status, begun, ended, cause, events = [] } = record
+  const attributes = {
+    [Attribute.Xid]: xid,
+    [Attribute.Name]: name,
+    [Attribute.Application]: application,
+    [Attribute.Status]: status,
+    ...(cause && { [Attribute.Cause]: cause.kind }),
+    ...(cause?.row && { [Attribute.CauseRow]: cause.row, [Attribute.CauseHolder]: cause.holder ?? '' })
+  }
+  return {
+    ...spanOf(record, SpanName.Transaction, begun, ended ?? now, attributes),
+    events: events.flatMap(({ kind, at }) =>
+      kind === 'leader' ? { name: EventName.LeaderChanged, at, attributes: {} } : []
+    )
+  }
+}
+
+function failureOf({ kind, status = '', text = '' }: TransactionEvent): string {
+  if (kind === 'no-answer') return text || kind
+  return kind === 'answer' && !/^PhaseTwo_(Committed|Rollbacked)$/.test(status) ? status : ''
+}
+
+function spansOf(record: Timeline, now: number): ProcessSpan[] {
+  const { status, application, branchList = [], events = [] } = record
+  const branches = new Map(branchList.map((branch) => [branch.id, branch]))
+  const call = RM_CALL[status.includes('Rollback') ? 'rollback' : 'commit']
+  return events.flatMap((event, n) => {
+    const { kind, at, took = 0 } = event
+    if (!['register', 'call', 'answer', 'no-answer'].includes(kind)) return []
+    // The engine of a saga is called for the whole transaction.
+    const branch = branches.get(event.branch ?? '')
+    const error = failureOf(event)
+    const attributes = {
+      [Attribute.Application]: branch ? serviceOf(branch) : application,
+      [Attribute.Resource]: branch?.resource ?? application,
+      ...(branch && { [Attribute.BranchId]: branch.id, [Attribute.BranchType]: typeOf(branch) }),
+      ...(error !== '' && { 'error.type': error })
+    }
+    return spanOf(record, kind === 'register' ? REGISTER : call, at - took, kind === 'call' ? now : at, attributes, n)
+  })
+}
+
+/** Those for which there is no real span. If they are as many, times need not agree, because clocks may differ. */
+function lacking(made: readonly ProcessSpan[], real: readonly ProcessSpan[]): ProcessSpan[] {
+  const keyOf = (span: ProcessSpan) =>
+    [
+      span.name,
+      errorOf(span) === '',
+      textOf(span, span.name === REGISTER ? Attribute.Resource : Attribute.BranchId)
+    ].join()
+  const known = Map.groupBy(real, keyOf)
+  return [...Map.groupBy(made, keyOf)].flatMap(([key, same]) => {
+    const others = known.get(key) ?? []
+    if (others.length >= same.length) return []
+    return same.filter(({ end: at }) => !others.some(({ start, end }) => start - SAME_MS <= at && at <= end + SAME_MS))
+  })
+}
+
+/** @param sampled what the processes still have of it */
+export function traceOf(record: Timeline, sampled: Trace | undefined, now: number): Trace {
+  const head = headOf(record, now)
+  const modes = new Map(record.branchList?.map((branch) => [branch.resource, typeOf(branch)]))
+  // Gateways before 0.5 do not note the type of a branch.
+  const real = (sampled?.spans ?? []).map((span) => {
+    const type = span.name === REGISTER ? modes.get(textOf(span, Attribute.Resource)) : undefined
+    return type === undefined ? span : { ...span, attributes: { [Attribute.BranchType]: type, ...span.attributes } }
+  })
+  const root = real.some(({ name }) => name === SpanName.Transaction) ? [] : [rootOf(record, now)]
+  const made = [...root, ...lacking(spansOf(record, now), real)]
+  if (sampled) {
+    head.start = Math.min(head.start, sampled.head.start)
+    head.dropped = sampled.head.dropped
+    // Unlike the leader, a gateway knows when the answer left.
+    if (head.ended || head.answered) head.answered = sampled.head.answered || head.answered
+  }
+  return { head, record, spans: [...real, ...made.map((span) => ({ ...span, trace: real[0]?.trace ?? span.trace }))] }
+}
+
+/** A transaction at a Java server whose end its gateway has not seen. */
+export function openTrace(
+  { xid, since, name, application, services }: Begun,
+  sampled: Trace | undefined,
+  now: number
+): Trace {
+  const head = { ...(sampled?.head ?? newHead(xid, since)), name, application, applications: services, last: now }
+  return { head, spans: sampled?.spans ?? [] }
+}

@@ -1,0 +1,68 @@
+// The counts on the page Traces: their curves and columns, and what they cover.
+import { useMemo } from 'preact/hooks'
+import { exact, figure } from '../model/traces.js'
+import { count, time } from '../texts/format.js'
+import { t, visible } from '../texts/text.js'
+import { Chart } from './curves.js'
+import { html } from './html.js'
+
+/** @import { Dashboard } from '../../../admin/traces/views.ts' */
+
+/** @param {Dashboard['total']} figures */
+const plotted = ({ count, rate, rolledBack, p50, p99 }) =>
+  count === 0 ? { rate, rolledBack: 0, p50: 0, p99: 0 } : { rate, rolledBack: (100 * rolledBack) / count, p50, p99 }
+
+/** @param {{ of: Dashboard }} props */
+export function CountCurves({ of }) {
+  // Each step is a level line, so that a single minute shows too.
+  const points = useMemo(
+    () =>
+      of.curve.flatMap((one) =>
+        [Math.max(of.from, one.at), Math.min(of.to, one.at + of.step - 1)].map((at) => ({ at, ...plotted(one) }))
+      ),
+    [of]
+  )
+  const common = { points, figures: plotted(of.total), height: 110 }
+  const durations = [
+    { key: 'p50', label: 'p50', tone: '--blue' },
+    { key: 'p99', label: 'p99', tone: '--amber' }
+  ]
+  return html`<div class="curves">
+    <${Chart} ...${common} title=${t('curves.rates')} series=${[{ key: 'rate', label: '', tone: '--blue' }]} />
+    <${Chart} ...${common} title=${t('traces.rollbackShare')} series=${[{ key: 'rolledBack', label: '', tone: '--amber' }]} />
+    <${Chart} ...${common} title=${t('traces.durations')} series=${durations} />
+  </div>`
+}
+
+/** @returns {import('./table.js').Column<Dashboard['total']>[]} */
+export function figureColumns() {
+  const kind = 'number'
+  return [
+    { key: 'count', kind, label: t('column.transactions'), cell: (row) => count(row.count) },
+    { key: 'rate', kind, label: t('traces.rate'), cell: ({ rate }) => (rate < 0.01 ? '< 0.01' : figure(rate)) },
+    {
+      key: 'rolledBack',
+      kind,
+      label: t('traceOutcome.rolled-back'),
+      cell: (row) => `${count(row.rolledBack)} (${figure(plotted(row).rolledBack)} %)`
+    },
+    { key: 'p50', kind, label: 'p50', cell: ({ p50 }) => exact(p50) },
+    { key: 'p99', kind, label: 'p99', cell: ({ p99 }) => exact(p99) }
+  ]
+}
+
+/** @param {{ of: Dashboard }} props */
+export function Coverage({ of: { counted, history, total } }) {
+  const { since, inMemorySince, gateways } = counted
+  const sentences = [
+    inMemorySince === null
+      ? t('traces.counted', { time: time(since) })
+      : t('traces.inMemory', { time: time(inMemorySince) }),
+    gateways.length > 0 && t('traces.javaPart', { gateways: gateways.map(visible).join(', ') }),
+    total.finished > 0 && t('traces.noOutcome', { number: count(total.finished) }),
+    history?.ordinary === 0 && history.unusual === 0 && t('traces.wholeHistory'),
+    history?.ordinary && t('traces.ordinarySince', { time: time(history.ordinary) }),
+    history?.unusual && t('traces.unusualSince', { time: time(history.unusual) })
+  ]
+  return html`<p class="quiet small-text coverage">${sentences.filter(Boolean).join(' ')}</p>`
+}

@@ -1,0 +1,74 @@
+// Which service a trace names, from the record of a transaction with given times.
+import test from 'ava'
+import { traceOf } from '../../plugin/admin/traces/recorded.ts'
+import { waterfallOf } from '../../plugin/admin/traces/waterfall.ts'
+import { detailIn } from '../../tc-core/history/lines.ts'
+import type { TransactionDetail, TransactionEvent } from '../../tc-core/link/operator.ts'
+
+const T = 1_800_000_000_000
+const NOW = 216_000
+const DONE = 'PhaseTwo_Committed'
+const DECISION = { kind: 'decision', at: 1_000 } as const
+
+/** @param branches by service: the mode, and the time of the registration if it is known */
+function view(
+  branches: Record<string, [string, number?]>,
+  events: TransactionEvent[] = [DECISION],
+  more: Partial<TransactionDetail> = {}
+) {
+  const list = Object.entries(branches)
+  const registrations = list.flatMap(([branch, [, at]]) => (at ? { kind: 'register', branch, at } : []))
+  const record = {
+    ...{ xid: 'h:1:1', application: 'orders', status: 'Committed', begun: T, ended: T + 5_000, branches: list.length },
+    branchList: list.map(([id, [mode]]) => ({ id, mode, resource: `${id}-db`, client: `${id}:127.0.0.1:1` })),
+    events: [...registrations, ...events].map((event) => ({ ...event, at: T + event.at })),
+    ...more
+  }
+  return waterfallOf(traceOf(detailIn(JSON.stringify(record)), undefined, T + NOW), [])
+}
+
+test('time belongs to the next AT branch or to the preceding other one, and to both if it may be either', (t) => {
+  const text = (...args: Parameters<typeof view>) => view(...args).cause.text.replace('900 of 1,000 ms passed ', '')
+  t.is(text({ stock: ['AT', 50], account: ['AT', 950] }), 'until account had done its part')
+  for (const mode of ['TCC', 'XA'])
+    t.is(text({ account: [mode, 50], stock: [mode, 950] }), 'after account had begun its part')
+  t.is(text({ pay: ['TCC', 50], stock: ['AT', 950] }), 'after pay had begun its part, and until stock had done its own')
+  t.is(text({ stock: ['AT', 50], pay: ['TCC', 950] }), 'in orders, or in a service that had not registered a branch')
+  t.is(
+    text({ stock: ['AT', 900] }, [{ kind: 'refused', at: 880 }, DECISION]),
+    'while stock worked or waited for a locked row'
+  )
+  t.is(
+    text({ stock: ['AT'], account: ['AT', 900] }, [{ kind: 'leader', at: 800 }, DECISION]),
+    'in branches whose times are not known'
+  )
+})
+
+test('each service has one lane with both phases, and nobody waits for the cleanup of AT', (t) => {
+  const { ms, lanes } = view({ stock: ['AT', 100], pay: ['TCC', 300] }, [
+    DECISION,
+    { kind: 'answer', branch: 'pay', at: 1_200, took: 200, status: DONE },
+    { kind: 'answer', branch: 'stock', at: 5_000, took: 4_000, status: DONE }
+  ])
+  t.is(ms, 1_200)
+  t.deepEqual(
+    lanes.map(({ service, ms, bars }) => `${service} ${ms}: ${bars.map(({ phase }) => phase)}`),
+    ['orders 200: work', 'stock 100: work,cleanup', 'pay 900: work,commit']
+  )
+})
+
+test('a transaction that hangs is as long as it is old', (t) => {
+  t.like(view({ stock: ['AT', 16] }, [], { status: 'Begin', stage: 'open', ended: null }), { state: 'open', ms: NOW })
+})
+
+test('a rollback that cannot finish is stuck, unlike a declined payment', (t) => {
+  const failure = { kind: 'no-answer', branch: 'pay', at: 200_000, text: 'not-connected' } as const
+  const live = { status: 'RollbackRetrying', stage: 'rolling-back', ended: null, attempts: 9 } as const
+  t.like(view({ pay: ['TCC', 5] }, [DECISION, failure], live), {
+    state: 'stuck',
+    outcome: 'failed',
+    cause: { text: 'pay has not finished phase two of pay-db: not-connected' },
+    shares: [{ service: 'pay', ms: NOW - 1_000 }]
+  })
+  t.like(view({}, [DECISION], { status: 'Rollbacked' }), { state: 'rolled-back', outcome: 'failed' })
+})
