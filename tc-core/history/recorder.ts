@@ -281,7 +281,7 @@ export class Recorder {
     const { ended, clock } = this.#options
     const found: TransactionDetail[] = []
     let looked = 0
-    const latest = after?.begun ?? Number.POSITIVE_INFINITY
+    const latest = Math.min(after?.begun ?? Number.POSITIVE_INFINITY, filter.to ?? Number.POSITIVE_INFINITY)
     const some = [...ended].filter(
       ({ session: { xid, beginTime } }) =>
         namesXid(filter.xid ?? xid, xid) && beginTime >= (filter.from ?? 0) && beginTime <= latest

@@ -431,8 +431,17 @@ export class Replica {
     const until = clock.steady() + ms
     while (leaderOf(this.#phase)?.idle === false && clock.steady() < until) await clock.sleep(5)
     if (this.#history) await this.#history.save(this.index, Math.min(until - clock.steady(), SAVE_MS))
-    if (this.#counts && ms > 0) await this.#counts.close(Math.max(0, Math.min(until - clock.steady(), SAVE_MS)))
+    const counts = ms > 0 ? this.#counts : undefined
+    const phase = this.#phase
+    // Transactions have ended meanwhile. The last counts are only written if the log has all their ends.
+    if (counts && phase.name === 'leader' && !phase.leader.idle && this.leading) {
+      this.#enter({ ...phase, name: 'draining' }).leader.drain()
+      const latest = clock.steady() + STALL_MS
+      while (leaderOf(this.#phase)?.idle === false && clock.steady() < latest) await clock.sleep(5)
+    }
+    counts?.finish()
     this.#enter({ name: 'closed', view: this.#phase.view })
+    await counts?.close(Math.min(ms, SAVE_MS))
   }
 
   get health(): FragmentHealth {

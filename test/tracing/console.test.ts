@@ -40,7 +40,7 @@ test.serial('slow, failed and stuck transactions that were not sampled are count
   t.teardown(() => sample.mock.restore())
   const { shop, api } = await startShop(t, { retryPeriod: 20 })
   const slow = await api.trace(await shop.order('order', { rmMs: 120 }))
-  t.true(slow.outline && slow.spans.find(({ subject }) => subject === 'addPoints')!.ms >= 110)
+  t.true(slow.outline && slow.spans.findLast(({ subject }) => subject === 'addPoints')!.ms >= 110)
   t.is((await api.trace((await shop.conflict('buy', 'stock:7')).xid)).cause.code, 'conflict')
   shop.rm.onBranch = ({ resourceId }) =>
     resourceId === 'addPoints' ? BranchStatus.PhaseTwo_CommitFailed_Retryable : BranchStatus.PhaseTwo_Committed
@@ -53,7 +53,11 @@ test.serial('slow, failed and stuck transactions that were not sampled are count
   t.like(await api.dashboard(), { stuck: [{ xid: stuck }], failed: [{ xid: stuck }], rolledBack: [{ name: 'buy' }] })
   shop.rm.onBranch = () => BranchStatus.PhaseTwo_Committed
   await eventually(async () => (await api.trace(stuck)).outcome === 'committed', 'its end')
-  t.is((await api.trace(stuck)).spans.filter(({ subject }) => subject === 'reserveStock').length, 1)
+  t.is(
+    (await api.trace(stuck)).spans.filter(({ subject }) => subject === 'reserveStock').length,
+    2,
+    'one for each phase'
+  )
   t.like(await api.dashboard(), { total: { count: 4, rolledBack: 1 } })
 })
 

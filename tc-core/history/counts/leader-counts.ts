@@ -63,7 +63,6 @@ export class LeaderCounts {
 
   /** Waits for the last counts, at most `ms`. */
   async close(ms: number): Promise<void> {
-    this.finish()
     if (this.#finished) await withDeadline(this.#clock, ms, this.#finished)
     this.#stored?.close()
   }
