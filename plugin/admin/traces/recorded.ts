@@ -131,8 +131,8 @@ export function traceOf(record: Timeline, sampled: Trace | undefined, now: numbe
   if (sampled) {
     head.start = Math.min(head.start, sampled.head.start)
     head.dropped = sampled.head.dropped
-    // Unlike the leader, a gateway knows when the answer left.
-    if (head.ended || head.answered) head.answered = sampled.head.answered || head.answered
+    // Unlike the leader, a gateway knows when the answer left. Retries go on after it.
+    if ((head.ended || head.answered) && record.attempts === 0) head.answered = sampled.head.answered || head.answered
   }
   return { head, record, spans: [...real, ...made.map((span) => ({ ...span, trace: real[0]?.trace ?? span.trace }))] }
 }

@@ -120,7 +120,7 @@ function Panels({ of, query }) {
     label: t('column.name'),
     kind: 'wide',
     cell: (/** @type {{ name: string }} */ { name }) =>
-      html`<a href=${filtered(query, { name, exact: 'true' })}><${Name} text=${name} /></a>`
+      html`<a href=${filtered(query, { name, exact: 'true' })} onClick=${() => scrollTo(0, 0)}><${Name} text=${name} /></a>`
   }
   return html`
     ${troubles.map((state) => html`<${Panel} key=${state} title=${t(`traceOutcome.${state}`)} note=${html`<a href=${filtered(query, { outcome: state })}>${t('traces.only')}</a>`}><${List} of=${of[state]} /><//>`)}
