@@ -1,8 +1,10 @@
 // The counts of a fragment on virtual time: through changes of leader, a failing store, and more than a week.
+
 import test from 'ava'
 import { DAY_MS, HOUR_MS, MINUTE_MS, percentileOf, startOf } from '../../../tc-core/counts/tally.ts'
 import { LeaderCounts } from '../../../tc-core/history/counts/leader-counts.ts'
 import { DEFAULT_HISTORY, HistorySettings } from '../../../tc-core/history/settings.ts'
+import type { Lane } from '../../../tc-core/storage/common/port.ts'
 import { CountedNames } from '../../../tc-core/telemetry/counted-names.ts'
 import { GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
 import { NORMAL } from '../../sim/kv.ts'
@@ -10,7 +12,7 @@ import { syncPacker } from '../../support/sync-packer.ts'
 import { session } from './sessions.ts'
 import { HistoryWorld, KEYS } from './world.ts'
 
-function fragment(seed = 1, bytes = DEFAULT_HISTORY.bytes) {
+function fragment(seed = 1, bytes = DEFAULT_HISTORY.bytes, faults: (lane: Lane) => Partial<Lane> = () => ({})) {
   const world = new HistoryWorld(seed)
   const clock = world.replicas[0]!.machine
   const historySettings = HistorySettings.of({ days: 30, bytes, fragments: 1, packer: syncPacker })
@@ -21,7 +23,7 @@ function fragment(seed = 1, bytes = DEFAULT_HISTORY.bytes) {
     lane(name: string) {
       const lane = world.kv.storage(clock).lane(name)
       const getMany = lane.getMany.bind(lane)
-      return Object.assign(lane, {
+      return Object.assign(lane, faults(lane), {
         getMany: (keys: readonly string[]) => {
           read.push(...keys)
           return getMany(keys)
@@ -115,6 +117,17 @@ for (const seed of [1, 2, 3]) {
     t.deepEqual([await leader.total(HOUR_MS), await leader.total(MINUTE_MS), world.lines], [300, 300, []])
   })
 }
+
+test('a write is not repeated if its answer is lost and reads lag behind', async (t) => {
+  const { world, lead } = fragment(1, undefined, (lane) => {
+    const write = lane.setIfAbsent.bind(lane)
+    return { setIfAbsent: (key, value) => write(key, value).then(() => key !== KEYS.counts(1)), get: async () => null }
+  })
+  const leader = lead()
+  leader.end()
+  await world.pass(20_000)
+  t.is(await leader.total(), 1)
+})
 
 test('a week is read from a few segments, and older counts are deleted', async (t) => {
   const { world, clock, lead, read, stored } = fragment()
