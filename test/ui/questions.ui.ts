@@ -193,7 +193,7 @@ test.serial('ten questions at 3 a.m.', async (t) => {
   await says(page, `Transaction ${batch} blocks others`)
   await says(page, `Transaction ${dirty} needs action`)
   await says(page, 'The store will stop with one more failure')
-  await page.locator('.key', { hasText: /^requests [1-9]/ }).waitFor()
+  await page.locator('.key', { hasText: /^refused requests [1-9]/ }).waitFor()
   await prints(
     'status',
     /^PROBLEMS/,
