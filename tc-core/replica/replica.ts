@@ -441,7 +441,7 @@ export class Replica {
     }
     counts?.finish()
     this.#enter({ name: 'closed', view: this.#phase.view })
-    await counts?.close(Math.min(ms, SAVE_MS))
+    await counts?.close(Math.max(STALL_MS, until - clock.steady()))
   }
 
   get health(): FragmentHealth {

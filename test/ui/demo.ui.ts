@@ -1,4 +1,5 @@
 // `npm run demo`, as the README shows it. SCREENSHOTS=1 also takes the pictures of both READMEs, after four minutes of traffic.
+// The Chinese one needs a font such as Debian's fonts-noto-cjk.
 import { spawn } from 'node:child_process'
 import test from 'ava'
 import { commandsOf, ROOT } from '../docs/markdown.ts'

@@ -1,11 +1,13 @@
-// The morning after an incident: both peers were replaced, so no span is left, and their clocks are a day ahead.
-import test from 'ava'
+// The morning after an incident: all peers were replaced, so no span is left, and their clocks are a day ahead.
+
+import test, { type ExecutionContext } from 'ava'
 import { DAY_MS } from '../../tc-core/counts/tally.ts'
 import { BranchType } from '../../tc-core/wire/messages/codes.ts'
 import { Peers } from '../e2e/peers.ts'
 import { EtcdServers } from '../kv/etcd.ts'
 import type { TestContext } from '../support/context.ts'
 import { realSleep } from '../support/eventually.ts'
+import { longTest } from '../support/long-test.ts'
 import { connect } from '../support/processes.ts'
 import { closeBrowser, open, violations } from './browser.ts'
 
@@ -33,28 +35,28 @@ async function openShop(t: TestContext, port: number) {
   }
 }
 
-test('the page has the exact counts, and leads to the slow service in two clicks, for AT and TCC', async (t) => {
+async function morningAfter(t: ExecutionContext, peerCount: number): Promise<void> {
   const etcd = await EtcdServers.start(1)
   t.teardown(() => etcd.stop())
   const peers = new Peers(t, etcd.url, '--peers')
-  await peers.growTo(2)
+  await peers.growTo(peerCount)
   await peers.settled()
   const shops = await Promise.all(peers.all.map(({ port }) => openShop(t, port)))
   const run = (count: number, ms: number, rollbacks: number) =>
     Promise.all(
-      MODES.flatMap((mode) => Array.from({ length: count }, (_, i) => shops[i % 2]!(mode, ms, i < rollbacks)))
+      MODES.flatMap((mode) => Array.from({ length: count }, (_, i) => shops[i % peerCount]!(mode, ms, i < rollbacks)))
     )
   const start = performance.now()
   await run(20, 0, 0)
   // Far longer than anything else takes on this machine.
-  await run(20, Math.max(2_000, 5 * (performance.now() - start)), 12)
+  await run(20, Math.max(2_000, 3 * (performance.now() - start)), 12)
   await run(20, 0, 0)
   await peers.empty()
-  // The first hands over, and the second has nobody to hand over to.
+  // The last one has nobody to hand over to.
   for (const peer of [...peers.all]) await peers.end('SIGTERM', peer)
 
   process.env.NODE_OPTIONS = `--import=data:text/javascript,Date.now=(now=>()=>now()+${DAY_MS})(Date.now)`
-  await peers.growTo(2)
+  await peers.growTo(peerCount)
   delete process.env.NODE_OPTIONS
   await peers.settled()
   t.like(await peers.get('/api/v1/traces'), { total: { count: 0 }, slowest: [] })
@@ -86,4 +88,9 @@ test('the page has the exact counts, and leads to the slow service in two clicks
   t.is(await list('Rolled back').getByRole('listitem').count(), 4)
   t.deepEqual(await violations(page), [])
   t.deepEqual(problems, [])
-})
+}
+
+const TITLE = 'the page has the exact counts, and leads to the slow service in two clicks, for AT and TCC'
+test.serial(`one peer: ${TITLE}`, (t) => morningAfter(t, 1))
+// On a starved machine, the lead may change during the incident, which loses the times of open branches.
+longTest(`two peers: ${TITLE}`, (t) => morningAfter(t, 2))

@@ -16,7 +16,7 @@ import { BranchType, GlobalStatus } from '../../wire/messages/codes.ts'
 import type { ExampleOf } from '../fragment-history.ts'
 import type { Log } from '../recorder.ts'
 import type { HistorySettings } from '../settings.ts'
-import { StoredCounts } from './stored-counts.ts'
+import { LAST_WRITE_MS, StoredCounts } from './stored-counts.ts'
 
 export interface LeaderCountsOptions {
   /** Without a history, the counts stay in memory. */
@@ -63,7 +63,7 @@ export class LeaderCounts {
 
   /** Waits for the last counts, at most `ms`. */
   async close(ms: number): Promise<void> {
-    if (this.#finished) await withDeadline(this.#clock, ms, this.#finished)
+    if (this.#finished) await withDeadline(this.#clock, Math.min(ms, LAST_WRITE_MS), this.#finished)
     this.#stored?.close()
   }
 

@@ -17,7 +17,7 @@ const WRITE_MS = 3_000
 /** The pause before another attempt, and before a look at whether the log has confirmed a batch (ms). */
 const PAUSE_MS = 100
 /** How long a leader that has handed over tries to write its last counts (ms). */
-const LAST_WRITE_MS = 3_000
+export const LAST_WRITE_MS = 3_000
 /** Batches that wait for the store. While a write hangs, each has a minute. */
 const MAX_WAITING = 60
 const MAX_QUERIES = 20
