@@ -215,10 +215,11 @@ atTest('no periodic work starts again while its last round waits for the databas
       for (const call of timers.mock.calls) (call.arguments as any)[0]()
       await turns()
     }
-    // The check of the schema, the outbox, the clean-up, and this step's lease.
-    t.is(uses.mock.callCount(), 4)
+    const rounds = uses.mock.callCount()
     mock.restoreAll()
     silence.reject(new Error('no answer'))
+    // The check of the schema, the outbox, the clean-up, and this step's lease.
+    t.is(rounds, 4)
   }
   const step = api.step('step', { ...EXTERNAL, run, compensate() {} })
   await api.transaction({}, () => step())
