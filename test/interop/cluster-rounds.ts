@@ -1,4 +1,4 @@
-// Runs the clients with a cluster: all scenarios while nodes are killed, and clients that discover the gateways while one of them is killed.
+// Runs the clients with a cluster: all scenarios while nodes are killed, and clients that discover the gateways.
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { ClusterUnderTest } from './cluster.ts'
@@ -10,7 +10,6 @@ const KILL_AFTER: readonly (readonly string[])[] = [
   ['ok at: undo logs before the commit', 'ok timeout: accounts are changed before the timeout'],
   ['ok tm: status after begin', 'ok lock: waiter is refused the row']
 ]
-const KILL_GATEWAY_AFTER = 'ok gateways: status while both gateways are there'
 /** Scenarios that only run with a single coordinator. */
 const NOT_HERE = ['xa', 'saga', 'dirty', 'reconnect']
 /** The first major version whose clients support the registry. */
@@ -36,7 +35,7 @@ export async function runAtCluster(
         name: 'cluster',
         feature: 'cluster',
         coordinator: cluster.grouplist,
-        skipped: [...skipped, ...NOT_HERE, 'gateways']
+        skipped: [...skipped, ...NOT_HERE]
       },
       {
         begun: (xid) => {
@@ -76,7 +75,7 @@ function registryFolder(folder: string, serverAddr: string): string {
   return path
 }
 
-/** Runs all scenarios with a client that knows one gateway and discovers the other. The gateway that it uses is killed meanwhile. */
+/** Runs all scenarios with a client that knows one gateway and discovers the other. */
 export async function runDiscovery(
   client: JavaClient,
   stage: Stage,
@@ -88,37 +87,19 @@ export async function runDiscovery(
   const given = await cluster.firstChoice()
   const [gateway, control] = [cluster.address(given), cluster.control(1 - given)]
   console.log(`seata-all ${client.version} at the same cluster, registry.type = "raft", knows only HTTP ${control}`)
-  /** The gateways at which transactions began, before and after the kill. */
-  const used = [new Set<string>(), new Set<string>()] as const
-  const kills: Promise<void>[] = []
-  try {
-    await runClient(
-      client,
-      stage,
-      {
-        name: 'raft',
-        feature: 'registry raft',
-        coordinator: control,
-        registry: registryFolder(stage.folder, control),
-        skipped: [...skipped, ...NOT_HERE]
-      },
-      {
-        begun: (xid) => used[kills.length === 0 ? 0 : 1].add(xid.slice(0, xid.lastIndexOf(':'))),
-        line: (text) => {
-          if (text.startsWith(KILL_GATEWAY_AFTER)) kills.push(cluster.killGateway(given))
-        }
-      }
-    )
-  } finally {
-    await Promise.all(kills)
-    if (kills.length > 0) await cluster.startGateway(given)
-  }
-  await cluster.recover()
-  if (skipped.includes('gateways')) return
-  const [before, after] = used.map((addresses) => [...addresses].join())
-  const moved = before === gateway && after === cluster.address(1 - given)
-  stage.tally.check(
-    moved,
-    `gateways: all transactions began at ${before}, and after ${gateway} was killed, at ${after}`
+  const used = new Set<string>()
+  await runClient(
+    client,
+    stage,
+    {
+      name: 'raft',
+      feature: 'registry raft',
+      coordinator: control,
+      registry: registryFolder(stage.folder, control),
+      skipped: [...skipped, ...NOT_HERE]
+    },
+    { begun: (xid) => used.add(xid.slice(0, xid.lastIndexOf(':'))) }
   )
+  await cluster.recover()
+  stage.tally.check([...used].join() === gateway, `discovery names ${gateway}, and transactions began at ${[...used]}`)
 }

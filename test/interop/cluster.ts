@@ -115,10 +115,6 @@ export class ClusterUnderTest {
     return name
   }
 
-  async killGateway(i: number): Promise<void> {
-    await this.#gateways[i]!.process.kill('SIGKILL')
-  }
-
   /** Restarts the killed nodes, and waits until no transaction and no lock is left on any replica. */
   async recover(): Promise<void> {
     for (const [name, dead] of this.#killed) {

@@ -14,7 +14,6 @@ export const SCENARIOS = [
   'tcc',
   'parallel',
   'at',
-  'gateways',
   'lock',
   'timeout',
   'order',

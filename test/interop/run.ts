@@ -115,7 +115,7 @@ async function runVersion(
   settings: readonly Setting[]
 ): Promise<void> {
   const { skip } = options
-  const skipped = [...skip, 'gateways', ...(at.coordinator ? [] : ['reconnect'])]
+  const skipped = [...skip, ...(at.coordinator ? [] : ['reconnect'])]
   if (parseVersion(client.version) < REFUSED_SINCE) skipped.push('dirty')
   const line = (text: string, say: (text: string) => void) => {
     const later = DIRTY_LINE.exec(text)?.[1] as Later | undefined

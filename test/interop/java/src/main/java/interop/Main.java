@@ -41,7 +41,6 @@ public final class Main {
         checks.run("tcc", new TccScenario(transfers));
         checks.run("parallel", new ParallelScenario(transfers));
         checks.run("at", new AtScenario(database, accounts));
-        checks.run("gateways", new GatewaysScenario(database, accounts));
         checks.run("lock", new LockScenario(database, accounts));
         checks.run("timeout", new TimeoutScenario(database, accounts));
         checks.run("order", new OrderScenario(transfers, database, accounts));
