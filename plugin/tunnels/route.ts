@@ -2,7 +2,7 @@
 // one shortly after the other, and the first at which the right process answers is remembered.
 import { connect } from 'node:net'
 import { parseAddress } from '../../tc-core/base/address.ts'
-import { type Opened, whenReady } from '../../tc-core/base/open-socket.ts'
+import { type Opened, openTcp, whenReady } from '../../tc-core/base/open-socket.ts'
 import { type Contact, NO, type Target, tunnelRequest, YES } from './protocol.ts'
 
 /** The head start of each address (ms). All must get their turn within the time that a link has to connect. */
@@ -19,10 +19,13 @@ export class Route {
     this.#contact = contact
   }
 
-  /** See OpenSocket. The error has the code ECONNREFUSED if the process seems to have ended. */
-  open(target: Target, then: Opened): () => void {
+  /**
+   * See OpenSocket. The error has the code ECONNREFUSED if the process seems to have ended.
+   * @param direct the node's own port, which is tried last: a firewall may open the Seata port only to clients
+   */
+  open(target: Target, then: Opened, direct?: string): () => void {
     const known = this.address
-    const left = [...new Set([known ?? [], this.#contact.addresses].flat())]
+    const left = [...new Set([known ?? [], this.#contact.addresses, direct ?? []].flat())]
     const running = new Map<string, () => void>()
     const errors = new Map<string, NodeJS.ErrnoException>()
     let timer: NodeJS.Timeout | undefined
@@ -44,7 +47,7 @@ export class Route {
       const address = left.shift()
       if (address === undefined) return running.size === 0 && fail([...errors.values()].every(isRefusal))
       timer = setTimeout(tryNext, HEAD_START_MS)
-      const stop = knock(address, tunnelRequest(target, this.#contact.token), (...[error, socket]) => {
+      const opened: Opened = (...[error, socket]) => {
         running.delete(address)
         if (error) {
           errors.set(address, error)
@@ -52,12 +55,17 @@ export class Route {
           return address === known && isRefusal(error) ? fail(true) : tryNext()
         }
         giveUp()
-        this.address = address
         this.failure = ''
+        if (address === direct) return then(null, socket)
+        this.address = address
         socket.write(Buffer.of(YES))
         then(null, socket, parseAddress(address)!.host)
-      })
-      running.set(address, stop)
+      }
+      const request = tunnelRequest(target, this.#contact.token)
+      running.set(
+        address,
+        address === direct ? openTcp(parseAddress(address)!, opened) : knock(address, request, opened)
+      )
     }
     tryNext()
     return giveUp

@@ -113,7 +113,7 @@ export class Tunnels {
     void this.#directory!.find(member.name).then((route) => {
       if (isGivenUp) return
       if (route?.failure) this.#logFailure(member)
-      giveUp = route ? route.open(member.link === wanted ? 'link' : 'http', then) : openTcp(address, then)
+      giveUp = route ? route.open(member.link === wanted ? 'link' : 'http', then, wanted) : openTcp(address, then)
     })
     return () => giveUp()
   }

@@ -12,6 +12,8 @@ const ARE_PEERS = process.env.SERVERS !== 'seata'
 /** Java looks for servers every 10 s, but not in its first minute. */
 const LOOK_SECONDS = 11
 const FIRST_LOOK_MS = 60_000
+/** With its single thread for all connections, Java 1.5 can block itself for minutes when one of them closes. */
+const MORE_SELECTORS = '-Dtransport.threadFactory.clientSelectorThreadSize=16'
 const OUTAGE_MS = 10_000
 
 interface Event {
@@ -47,7 +49,13 @@ async function startCallers(t: ExecutionContext, site: Site): Promise<Caller[]> 
       HAProxy: program('file', BALANCER)
     }
     for (const [way, args] of Object.entries(ways)) {
-      callers.push(new Caller(`Java ${version}, ${way}`, site.apps, ['java', ...args]))
+      callers.push(
+        new Caller(`Java ${version}, ${way}`, site.apps, [
+          'java',
+          ...(version === '1.5.2' ? [MORE_SELECTORS] : []),
+          ...args
+        ])
+      )
       await callers.at(-1)!.works(1)
     }
   }

@@ -35,9 +35,9 @@ async function greet(socket: Socket): Promise<string> {
   return String(await once(socket, 'data'))
 }
 
-function through(route: Route, target: Target): Promise<string> {
+function through(route: Route, target: Target, direct?: string): Promise<string> {
   return new Promise((resolve, reject) =>
-    route.open(target, (...[error, socket]) => (error ? reject(error) : resolve(greet(socket))))
+    route.open(target, (...[error, socket]) => (error ? reject(error) : resolve(greet(socket))), direct)
   )
 }
 
@@ -49,6 +49,11 @@ test('one port serves clients, links and HTTP, at the first address that leads t
   t.is(await greet(connect(parseAddress(right.address)!)), 'client: hello')
   right.entrance.targets.clear()
   await t.throwsAsync(through(route, 'link'), { code: 'ECONNREFUSED' }, 'the silent address hides the end of the node')
+})
+
+test("the node's own port is used if its Seata port cannot be reached", async (t) => {
+  const route = new Route({ token: '00', addresses: [await listen(t, () => {})] })
+  t.is(await through(route, 'link', await listen(t, echo('direct'))), 'direct: hello')
 })
 
 test('a failure names each address, and proves no end unless all refuse', async (t) => {
