@@ -44,13 +44,25 @@ async function seata(app: FastifyInstance, options: SeataOptions): Promise<void>
   // Other gateways append their paths to the prefix.
   const routes = { prefix: prefix.replace(/\/+$/, ''), logLevel, logSerializers }
   const config = configure(given, 'plugin')
-  // Only now, so that importing the plugin costs little.
-  const { mount } = await import('./server/coordinator.ts')
-  const coordinator = await mount(app, config, { ...routes, log })
-  const left = () => maxWait - (performance.now() - begin)
-  await within(left(), coordinator.open(), log)
-  const rest = left()
-  app.addHook('onReady', () => within(rest, coordinator.start(), log))
+  withoutTimeout(app, async () => {
+    // Only now, so that importing the plugin costs little.
+    const { mount } = await import('./server/coordinator.ts')
+    const coordinator = await mount(app, config, { ...routes, log })
+    const left = () => maxWait - (performance.now() - begin)
+    await within(left(), coordinator.open(), log)
+    const rest = left()
+    app.addHook('onReady', () => within(rest, coordinator.start(), log))
+  })
+}
+
+/**
+ * Loading the code takes a second of processor time, which on a small share of a core outlasts `pluginTimeout`. Fastify
+ * waits without a limit for a plugin that is still being imported, so the work is given to it in that form.
+ */
+function withoutTimeout(app: FastifyInstance, work: () => Promise<void>): void {
+  const working = work()
+  const imported = () => ({ default: fp(() => working, { name: 'fastify-seata-start' }) })
+  app.register(working.then(imported, imported))
 }
 
 /** Waits for `work`, but at most `ms`. */

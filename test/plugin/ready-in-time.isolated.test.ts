@@ -1,10 +1,12 @@
 // An app does not wait for the store longer than Fastify lets it. The clock is that of the test, so the load of the machine does not matter.
+
 import { once } from 'node:events'
 import { type AddressInfo, createServer, type Socket } from 'node:net'
 import test from 'ava'
 import Fastify from 'fastify'
 import seata from '../../plugin/index.ts'
 import { TestClock } from '../support/clock.ts'
+import { turns } from '../support/eventually.ts'
 import { replaceGlobalClock } from '../support/global-clock.ts'
 
 test('an app is ready in time although the store does not answer, and its health shows why it does not serve', async (t) => {
@@ -41,4 +43,18 @@ test('an app is ready in time although the store does not answer, and its health
   t.truthy(app.seata.address)
   t.notRegex(app.seata.store, /secret/)
   t.is((await app.inject('/health')).statusCode, 503)
+})
+
+test.serial('an app starts although loading the coordinator takes longer than pluginTimeout', async (t) => {
+  const clock = new TestClock()
+  const restore = replaceGlobalClock(clock)
+  const app = Fastify({ pluginTimeout: 3_000 })
+  t.teardown(() => app.close())
+  const loaded = app.register(seata, { port: 0, kv: 'memory:' }).then(() => {})
+  await turns(2)
+  t.false(app.hasDecorator('seata'))
+  await clock.advance(4_000)
+  restore()
+  await loaded
+  t.true(app.hasDecorator('seata'))
 })
