@@ -270,6 +270,7 @@ export class ClusterNode {
       logger,
       led: () => this.#replicas.all().flatMap(([, one]) => (one.role === 'leader' ? countersOf(one) : [])),
       busy: options.busy ?? (() => 0),
+      isOutsider: () => this.#reachability.isOutsider,
       crowding: options.crowding ?? (() => memory.crowding),
       missing: () => this.#replicas.holders.missing,
       isUnreachable: () => this.#reachability.isInDoubt,

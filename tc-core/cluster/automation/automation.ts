@@ -36,6 +36,7 @@ export interface AutomationOptions extends NodeParts {
   /** The fragments of the cluster that have too few replicas. */
   missing(): readonly MissingReplicas[]
   isUnreachable(): boolean
+  isOutsider?(): boolean
   crowding(): Crowding
   /** Sends a frame to all nodes and gateways. */
   announce(frame: LinkFrame): void
@@ -153,6 +154,7 @@ export class Automation {
       crashing,
       uptime,
       isUnreachable: isUnreachable(),
+      isOutsider: this.#options.isOutsider?.() === true,
       crowding: this.#options.crowding(),
       loads
     }

@@ -39,8 +39,12 @@ export class Repair implements AutomationRule {
 
   propose(state: ClusterState, rules: PlacementRules): Proposal | null {
     const sample = this.#sample
-    if (!sample || sample.isUnreachable) return null
+    if (!sample) return null
     const role = state.members.get(sample.me)?.role
+    // Its replicas could not take over, and keep other peers from having them.
+    if (sample.isOutsider && role === 'member')
+      return replace([sample.me], 'it cannot link to the others', state, rules)
+    if (sample.isUnreachable) return null
     if (role === undefined && this.#self && isTransient(sample.me))
       return { effects: join(state, this.#self, rules), event: returnOf(sample.me) }
     // Only the node itself knows that it is back and reaches the store.

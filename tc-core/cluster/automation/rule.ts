@@ -18,6 +18,8 @@ export interface Sample {
   readonly crashing?: readonly string[]
   /** How long this node has been a member (ms). */
   readonly uptime?: number
+  /** This peer has stepped aside for others that it has never reached. */
+  readonly isOutsider?: boolean
   /** By the app in which this node runs. */
   readonly crowding?: Crowding
   /** No other node can link to this one, or that is not known yet. */

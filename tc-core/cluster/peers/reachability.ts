@@ -66,6 +66,10 @@ export class Reachability {
     this.#seniority = isTransient(options.name) ? new Seniority(options) : null
   }
 
+  get isOutsider(): boolean {
+    return this.isUnreachable && this.#seniority?.level(this.#options.clock.steady()) === -1
+  }
+
   /** This node must not take the silence of others for their end. */
   get isInDoubt(): boolean {
     return this.isUnreachable || this.#seniority?.awaitsAnswers === true

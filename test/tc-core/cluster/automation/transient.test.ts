@@ -88,3 +88,13 @@ test('a killed peer stays lost after its node is removed, until another one arri
   await cluster.gatewayTo([1], { name: '3' })
   t.deepEqual(await lostAfter(1_000), ['separate'])
 })
+
+test('peers that come and go without transactions do not let the log of a fragment grow', async (t) => {
+  const cluster = new VirtualCluster({ fragments: 1 })
+  for (let n = 1; n <= 21; n++) {
+    const peer = await cluster.node(n, { name: `peer:${n}`, snapshots: {} })
+    await cluster.advance(n < 20 ? 100 : 2_500)
+    await cluster.settle(peer.stop(100))
+  }
+  t.is([...cluster.data.values.keys()].filter((key) => key.includes(':s:')).length, 1)
+})
