@@ -27,16 +27,16 @@ export class Peers {
   }
 
   start(...args: string[]): Promise<Peer> {
-    return this.#add(
+    return this.add(
       new ServerProcess(this.#t, ['start', '--kv', this.#kv, '--port', '0', '--http-port', '0', ...this.#args, ...args])
     )
   }
 
   startApp(): Promise<Peer> {
-    return this.#add(new NodeProgram(this.#t, ['test/e2e/peer-app.ts', this.#kv]))
+    return this.add(new NodeProgram(this.#t, ['test/e2e/peer-app.ts', this.#kv]))
   }
 
-  async #add(process: NodeProgram): Promise<Peer> {
+  async add(process: NodeProgram): Promise<Peer> {
     const [, port, http] = await process.line(/Seata on \S*:(\d+), HTTP on \S+:(\d+),/)
     const peer = { process, port: Number(port), url: `http://127.0.0.1:${http}` }
     this.all.push(peer)

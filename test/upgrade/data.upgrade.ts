@@ -1,12 +1,14 @@
 // What a released version stored opens completely: live and ended transactions, row locks, and phase two that is not done.
+
 import test, { type ExecutionContext } from 'ava'
 import { EtcdServers } from '../kv/etcd.ts'
 import { RedisServer } from '../kv/redis-server.ts'
+import { SqlServer } from '../kv/sql-servers.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { ServerProcess } from '../support/processes.ts'
 import { firstOrAll } from '../support/runs.ts'
 import { countsAt, expectAll, fill } from './contents.ts'
-import { checkout, TESTED } from './released.ts'
+import { checkout, TESTED, WITH_PEERS } from './released.ts'
 
 /** Enough for several snapshots with what is live in them, and for records after the last one. */
 const ENDED = 300
@@ -21,6 +23,8 @@ const STORES: Readonly<Record<string, Store>> = {
     t.teardown(() => server.end())
     return `redis://127.0.0.1:${server.port}`
   },
+  postgres: async (t) => (await SqlServer.start(t, 'PostgreSQL')).createDatabase(),
+  mysql: async (t) => (await SqlServer.start(t, 'MariaDB')).createDatabase(),
   etcd: async (t) => {
     const servers = await EtcdServers.start(1)
     t.teardown(() => servers.stop())
@@ -31,10 +35,12 @@ const STORES: Readonly<Record<string, Store>> = {
 for (const commit of TESTED) {
   const folder = checkout(commit)
   for (const [name, open] of firstOrAll(Object.entries(STORES))) {
+    if (/postgres|mysql/.test(name) && !WITH_PEERS.includes(commit)) continue
     test(`what ${commit} stored in ${name} opens completely`, async (t) => {
       // Small snapshots, so that the data is spread over snapshots and records.
       const small = ['--snapshot-records', '200', '--log-level', 'warn']
       const args = ['start', '--port', '0', '--http-port', '0', '--kv', await open(t), ...small]
+      if (WITH_PEERS.includes(commit)) args.push('--peers=false')
       const old = new ServerProcess(t, args, {}, undefined, folder)
       const there = await old.ready()
       const contents = await fill(t, there.port, () => countsAt(there.httpPort), ENDED)
