@@ -113,3 +113,24 @@ test('a process is measured after each full garbage collection', async (t) => {
   t.true(memory.saturation < 0.5)
   t.is(memory.full, null)
 })
+
+test('an app with a full heap leaves 16 MiB to transactions, and its peer makes room before they are used', (t) => {
+  const { memory, lines, look } = watched()
+  memory.guests = 1
+  look(760)
+  t.deepEqual([lines, memory.isShort], [[], false])
+  const account = memory.account()
+  const states = [0, 5, 15.5, 17].map((mib) => {
+    account.update({ objects: mib * MIB, reserved: 0, packed: 0 })
+    return [memory.crowding, memory.full?.level]
+  })
+  t.deepEqual(states, [
+    ['some', undefined],
+    ['severe', undefined],
+    ['severe', MemoryLevel.Full],
+    ['severe', MemoryLevel.Exhausted]
+  ])
+  account.update({ objects: 700 * MIB, reserved: 0, packed: 0 })
+  look(760)
+  t.is(memory.crowding, 'none', 'transactions would fill any other peer too')
+})
