@@ -121,7 +121,9 @@ longTest('the registries on HTTP', async (t) => {
   for (const how of BREAKS) {
     const way = await brokenLogin(t, (server.address() as AddressInfo).port, REFUSALS.http)
     way.fault = { step: 0, how }
-    const users = await Promise.all(kinds.map((kind) => registry(`${kind}://name:secret@127.0.0.1:${way.port}`)))
+    const users = await Promise.all(
+      kinds.map((kind) => registry(`${kind}://${kind.startsWith('nacos') ? 'name:secret@' : ''}127.0.0.1:${way.port}`))
+    )
     t.deepEqual(
       await Promise.all(users.map(works)),
       kinds.map(() => false)

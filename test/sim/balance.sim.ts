@@ -11,7 +11,7 @@ const FRAGMENTS = 4
 const WATCHED_MS = runs(7_000, 15_000)
 
 /** The moves of leads, as `fragment>node`, and the requests that failed. */
-async function watch(seed: number, limits: Partial<BalanceLimits>) {
+async function watch(seed: number, limits: Partial<BalanceLimits>, ms = WATCHED_MS) {
   const steady = new Steady(seed, FRAGMENTS, {
     // Gateways give each node the same share, so the rule has to look at small differences.
     shared: { balanceAbove: 1 },
@@ -21,7 +21,7 @@ async function watch(seed: number, limits: Partial<BalanceLimits>) {
   steady.load()
   const moves: string[] = []
   let before = steady.leaders
-  for (const end = steady.time.now + WATCHED_MS; steady.time.now < end; await steady.advance(20)) {
+  for (const end = steady.time.now + ms; steady.time.now < end && moves.length <= FRAGMENTS; await steady.advance(20)) {
     const { leaders } = steady
     const changed = [...leaders.keys()].filter((fragment) => leaders[fragment] !== before[fragment])
     moves.push(...changed.map((fragment) => `${fragment}>${leaders[fragment]}`))
@@ -38,7 +38,7 @@ test.serial('with even load nothing moves, although one node leads more fragment
 test.serial(
   'a rule that moves leads although that does not help is found: they go to and fro, still without a failed request',
   async (t) => {
-    const { moves, failures } = await watch(1, { minGain: Number.NEGATIVE_INFINITY, window: 1_000 })
+    const { moves, failures } = await watch(1, { minGain: Number.NEGATIVE_INFINITY, window: 1_000 }, 20_000)
     const moved = new Set(moves.map((move) => move.split('>')[0]))
     t.true(moved.size < moves.length, `no fragment moves again and again: ${moves}`)
     t.deepEqual(failures, [])

@@ -41,6 +41,11 @@ function conflict(msg: unknown): string {
 
 const ACCEPTED: readonly Accepted[] = [
   { row: 'a repeated commit or rollback of a transaction that has ended', ...pair('globalStatus', FINISHED, ...ENDED) },
+  {
+    row: 'a commit of an unknown transaction, Java before 1.7',
+    in: /java-1\.[46]\.\d\/tm/,
+    ...pair('8 type', 8, 16)
+  },
   { row: 'a timeout', ...pair('globalStatus', BEGIN, FINISHED) },
   {
     row: 'the status soon after a commit or a timeout',

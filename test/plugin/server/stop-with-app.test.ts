@@ -30,5 +30,5 @@ test('a request that has not begun its transaction yet commits, and both stop be
   loggedIn.resolve()
   t.is(await (await answer).text(), 'paid')
   await closed
-  t.deepEqual(order, ['commit', 'SEATA_CLOSED'])
+  t.deepEqual(order, ['commit', 'SEATA_CLIENT_CLOSED'])
 })

@@ -119,5 +119,6 @@ test('XIDs of other servers add nothing to the cluster log while reads are up to
   t.is(links.view.version, version)
   lag()
   t.deepEqual([(await client.commit(FOREIGN_XID)).resultCode, (await client.commit(FOREIGN_XID)).resultCode], [1, 0])
-  t.is(links.view.version, version + 1)
+  // The gateway repeats the second commit for 25 s, and the node writes one record in 10 s.
+  t.is(links.view.version, version + 3)
 })
