@@ -14,7 +14,7 @@ import { VERSION } from './system/version.ts'
 export type { CoordinatorHealth, GatewayHealth, Seata, SeataHealth } from './server/decorator.ts'
 export { transactionIds } from './telemetry/trace-ids.ts'
 
-/** All options are optional. See docs/configuration.md. */
+/** All options are optional. See docs/reference/configuration.md. */
 export type SeataOptions = PluginOptions & {
   /** Prefix of the plugin's HTTP routes. */
   prefix?: string

@@ -102,7 +102,7 @@ const etcd = members.map(({ name, client, peer }) => {
     'listen-peer-urls': `http://${peer}`,
     'initial-advertise-peer-urls': `http://${peer}`,
     'initial-cluster': members.map((member) => `${member.name}=http://${member.peer}`).join(','),
-    // Without these two settings the database fills up: see docs/kv.md.
+    // Without these two settings the database fills up: see docs/reference/stores.md.
     'auto-compaction-mode': 'periodic',
     'auto-compaction-retention': '5m',
     'quota-backend-bytes': String(8 * 1024 ** 3),

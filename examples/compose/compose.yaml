@@ -17,7 +17,7 @@ x-etcd-environment: &etcd-environment
   ETCD_LISTEN_PEER_URLS: http://0.0.0.0:2380
   ETCD_INITIAL_CLUSTER: etcd1=http://etcd1:2380,etcd2=http://etcd2:2380,etcd3=http://etcd3:2380
   ETCD_INITIAL_CLUSTER_TOKEN: fastify-seata
-  # Without these settings the database fills up: see docs/kv.md.
+  # Without these settings the database fills up: see docs/reference/stores.md.
   ETCD_AUTO_COMPACTION_MODE: periodic
   ETCD_AUTO_COMPACTION_RETENTION: 5m
   ETCD_QUOTA_BACKEND_BYTES: "8589934592"

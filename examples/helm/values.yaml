@@ -48,7 +48,7 @@ tls:
   # Seata's clients in Java and Go do not speak TLS.
   clients: optional
 
-# Further options of all processes, by their keys in docs/configuration.md, such as { historyDays: 7 }.
+# Further options of all processes, by their keys in docs/reference/configuration.md, such as { historyDays: 7 }.
 options: {}
 # Further variables of all processes, as in a container: for options that are secret, and for OpenTelemetry.
 env: []
@@ -83,7 +83,7 @@ backup:
   resources:
     requests: { cpu: 100m, memory: 256Mi }
 
-# For the steps of a restore: see docs/kubernetes.md. clients: stops the pods that serve clients. all: also the nodes.
+# For the steps of a restore: see docs/guides/operate/kubernetes.md. clients: stops the pods that serve clients. all: also the nodes.
 stop: ""
 # The name of a file in backup.existingClaim. While it is set, only the Job that restores it runs.
 restore: ""

@@ -4,7 +4,7 @@ import seata from 'fastify-seata'
 
 const app = Fastify({ logger: true })
 
-// docs/configuration.md lists the options. The coordinator listens when the app is ready.
+// docs/reference/configuration.md lists the options. The coordinator listens when the app is ready.
 await app.register(seata, {
   port: Number(process.env.TC_PORT ?? 8091),
   kv: 'sqlite:./data',

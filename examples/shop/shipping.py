@@ -1,4 +1,4 @@
-"""A service that takes part in global transactions with nothing but HTTP. See docs/http-participants.md.
+"""A service that takes part in global transactions with nothing but HTTP. See docs/guides/http-participants.md.
 
 Environment:
   PORT                where it listens; 0 for any free port

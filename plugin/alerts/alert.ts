@@ -1,4 +1,4 @@
-// An alert, as the format `json` sends it. docs/http-api.md explains the fields.
+// An alert, as the format `json` sends it. docs/reference/http-api.md explains the fields.
 
 export interface Alert {
   readonly id: string

@@ -6,7 +6,7 @@ export type PluginOptions = {
   host?: string
   /** Port for Seata clients. 0 takes a free port. Allowed: a whole number, 0 to 65535. Default: `8091`. */
   port?: Integer
-  /** The HTTP routes that are served. `console` includes `api`. See the plugin (docs/plugin.md#routes). Allowed: all, none, or some of health,metrics,discovery,api,console,services. Default: `all`. */
+  /** The HTTP routes that are served. `console` includes `api`. See the plugin (docs/guides/node/plugin.md#routes). Allowed: all, none, or some of health,metrics,discovery,api,console,services. Default: `all`. */
   routes?: Choices<'all' | 'none' | 'health' | 'metrics' | 'discovery' | 'api' | 'console' | 'services'>
   /** Serves the HTTP routes at an address of their own, and adds none to the app. The port 0 takes a free one. Allowed: HOST:PORT. */
   routesAddress?: string
@@ -14,9 +14,9 @@ export type PluginOptions = {
   name?: string
   /** Link addresses of one or more nodes; the gateway learns the others from them. With this option the plugin is a gateway and has no store. Allowed: HOST:PORT,HOST:PORT,…. */
   nodes?: List
-  /** Java servers that serve transactions behind this gateway: `java:MODE://HOST:PORT,…` with MODE file, raft, db or redis. See Java servers (docs/migration.md#java-servers-behind-a-gateway). */
+  /** Java servers that serve transactions behind this gateway: `java:MODE://HOST:PORT,…` with MODE file, raft, db or redis. See Java servers (docs/guides/java/migration.md#java-servers-behind-a-gateway). */
   upstream?: List
-  /** Service registries in which the gateway registers as a Seata server does: URLs, separated by spaces. See registries (docs/registries.md). Allowed: nacos://HOST:PORT and other URLs. */
+  /** Service registries in which the gateway registers as a Seata server does: URLs, separated by spaces. See registries (docs/guides/java/registries.md). Allowed: nacos://HOST:PORT and other URLs. */
   registry?: List
   /** The groups that clients with `registry.type = "raft"` may ask for, besides `default`. Without this option, every name is served. Allowed: NAME,NAME,…. */
   discoveryGroups?: List
@@ -30,7 +30,7 @@ export type PluginOptions = {
   advertise?: string
   /** The store that holds the log. Allowed: sqlite:DIR, lmdb:DIR, memory:, etcd:DIR, etcd[s]://[USER:PASSWORD@]HOST:PORT[,HOST:PORT…], redis[s]://[USER:PASSWORD@]HOST:PORT[,HOST:PORT…][?reads=linearizable], mysql://USER:PASSWORD@HOST/DATABASE, postgres://USER:PASSWORD@HOST/DATABASE. Default: `sqlite:./data`. */
   kv?: string
-  /** Serves together with all processes that have this option and the same store. It is on by default with MySQL and PostgreSQL. See peers (docs/peers.md). Default: `false`. */
+  /** Serves together with all processes that have this option and the same store. It is on by default with MySQL and PostgreSQL. See peers (docs/guides/operate/peers.md). Default: `false`. */
   peers?: Switch
   /** Says that other servers must see the same row locks, so that a store in a folder is a problem. Seata's modes db and redis set it unless `kv` is given. Default: `false`. */
   needsSharedStore?: Switch
@@ -54,7 +54,7 @@ export type PluginOptions = {
   tlsCa?: string
   /** Users, tokens and rules for clients (YAML or JSON). Without it, everybody who reaches a port may use it. Read again when it changes. Allowed: the path of a file. */
   access?: string
-  /** Lets services take part in transactions over plain HTTP (docs/http-participants.md): their names, URLs and secrets (YAML or JSON). Read again when it changes. Allowed: the path of a file. */
+  /** Lets services take part in transactions over plain HTTP (docs/guides/http-participants.md): their names, URLs and secrets (YAML or JSON). Read again when it changes. Allowed: the path of a file. */
   participants?: string
   /** The transaction group of the transactions that services begin over HTTP. Allowed: a name without spaces, colons and commas. Default: `default_tx_group`. */
   participantsGroup?: string
@@ -66,9 +66,9 @@ export type PluginOptions = {
   checkHost?: Switch
   /** Another cluster key that is accepted too, to change the key while the cluster runs. */
   acceptedClusterKey?: string
-  /** Sends alerts (docs/on-call.md#alerts) there: to a webhook, a chat robot or Alertmanager. Set it on all nodes and gateways. Allowed: http://… or https://…. */
+  /** Sends alerts (docs/guides/operate/on-call.md#alerts) there: to a webhook, a chat robot or Alertmanager. Set it on all nodes and gateways. Allowed: http://… or https://…. */
   alertUrl?: string
-  /** The format of alerts (docs/on-call.md#alerts). auto: that of the chat robot in `alertUrl`, otherwise json. Default: `auto`. */
+  /** The format of alerts (docs/guides/operate/on-call.md#alerts). auto: that of the chat robot in `alertUrl`, otherwise json. Default: `auto`. */
   alertFormat?: Choice<'auto' | 'json' | 'dingtalk' | 'wecom' | 'feishu' | 'slack' | 'alertmanager'>
   /** Secret that signs alerts. Prefer the variable, because other users of the machine can see flags. */
   alertSecret?: string
@@ -82,9 +82,9 @@ export type PluginOptions = {
   shardingStrategy?: string
   /** Where transactions begin. rows: in the fragment that holds the row locks which earlier transactions of the same name needed, unless it is busy. none: in any fragment. Default: `rows`. */
   beginAffinity?: Choice<'rows' | 'none'>
-  /** Keeps recent spans in memory for the page Traces (docs/tracing.md) of the console. A gateway does so only if it serves the console. Default: `true`. */
+  /** Keeps recent spans in memory for the page Traces (docs/guides/operate/tracing.md) of the console. A gateway does so only if it serves the console. Default: `true`. */
   consoleTraces?: Switch
-  /** Transaction names that a process counts separately, for the page Traces (docs/tracing.md) and for metrics. Further names are counted together. 0: nothing is counted. Allowed: a whole number, 0 to 250. Default: `100`. */
+  /** Transaction names that a process counts separately, for the page Traces (docs/guides/operate/tracing.md) and for metrics. Further names are counted together. 0: nothing is counted. Allowed: a whole number, 0 to 250. Default: `100`. */
   countedNames?: Integer
   /** Transactions that are traced even if sampling leaves them out, from the moment at which they roll back, time out or turn out to be slow. Allowed: none, or some of rollback,timeout,slow. Default: `rollback,timeout,slow`. */
   traceKeep?: Choices<'none' | 'rollback' | 'timeout' | 'slow'>
@@ -100,13 +100,13 @@ export type PluginOptions = {
   maxRollbackRetryTimeout?: Duration
   /** Unlock the rows of a rollback that is given up. Other transactions may then read or change dirty data. Default: `false`. */
   rollbackFailedUnlockEnable?: Switch
-  /** Roll back instead of committing if a Java client from 2.4 to 2.6 has reported a failed XA branch. See XA (docs/clients.md#xa-with-java-24-to-26). Default: `false`. */
+  /** Roll back instead of committing if a Java client from 2.4 to 2.6 has reported a failed XA branch. See XA (docs/reference/compatibility.md#xa-with-java-24-to-26). Default: `false`. */
   rollbackFailedXa?: Switch
-  /** An application may end only transactions that it began, and report only on its own branches. See rules for clients (docs/access.md#what-applications-can-do-to-each-other). Default: `false`. */
+  /** An application may end only transactions that it began, and report only on its own branches. See rules for clients (docs/guides/operate/access.md#what-applications-can-do-to-each-other). Default: `false`. */
   separateApplications?: Switch
-  /** These transactions take turns while they fight for a hot row (docs/scaling.md#hot-rows). At a gateway, it only applies to Java servers. Allowed: transaction names with commas between them, * for all, or empty for none. */
+  /** These transactions take turns while they fight for a hot row (docs/guides/operate/scaling.md#hot-rows). At a gateway, it only applies to Java servers. Allowed: transaction names with commas between them, * for all, or empty for none. */
   loadControl?: List
-  /** Lets a branch wait in a queue for a locked row while its holder has had it for less than this many ms. 0: it is refused at once. See hot rows (docs/scaling.md#hot-rows). Allowed: a whole number of ms, 0 to 800. Default: `0`. */
+  /** Lets a branch wait in a queue for a locked row while its holder has had it for less than this many ms. 0: it is refused at once. See hot rows (docs/guides/operate/scaling.md#hot-rows). Allowed: a whole number of ms, 0 to 800. Default: `0`. */
   lockWait?: Duration
   /** Time in ms after the transaction timeout from which an XA branch that its database does not know counts as done. Allowed: a whole number of ms, 0 or more. Default: `60000`. */
   xaerNotaRetryTimeout?: Duration
@@ -144,7 +144,7 @@ export type PluginOptions = {
   maxInFlight?: Integer
   /** Unanswered requests of all connections. At the limit begins are refused, so that running transactions can end. Keep it below `maxInFlight`; otherwise a single connection is held back first. Allowed: a whole number, 1 to 2147483647. Default: `5000`. */
   maxWaiting?: Integer
-  /** New transactions per second of all clients together. Further ones are refused. 0: no limit. Rules for clients (docs/access.md#rates) can limit single applications. Allowed: a whole number, 0 to 2147483647. Default: `0`. */
+  /** New transactions per second of all clients together. Further ones are refused. 0: no limit. Rules for clients (docs/guides/operate/access.md#rates) can limit single applications. Allowed: a whole number, 0 to 2147483647. Default: `0`. */
   beginRate?: Integer
   /** With `beginRate`: how many transactions may begin at once after a pause. 0: as many as in a second. Allowed: a whole number, 0 to 2147483647. Default: `0`. */
   beginBurst?: Integer

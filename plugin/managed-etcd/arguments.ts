@@ -1,4 +1,4 @@
-// The command line of a managed etcd, with the settings that docs/kv.md recommends.
+// The command line of a managed etcd, with the settings that docs/reference/stores.md recommends.
 import { formatAddress, parseAddress } from '../../tc-core/base/address.ts'
 import type { Config } from '../config/config.ts'
 import type { EtcdTopology } from './topology.ts'

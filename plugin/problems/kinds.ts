@@ -125,7 +125,7 @@ const KINDS = {
     title: (subjects) => `${they(subjects, 'has', 'have')} several resource ids, which share no locks`,
     detail: ({ resources }) => `${resources}`,
     advice:
-      'A rollback can undo committed changes. Give all pools of the database the same resourceId. If one is a copy made from a dump, give the copy a new id: see "One database with two resource ids" in docs/on-call.md.',
+      'A rollback can undo committed changes. Give all pools of the database the same resourceId. If one is a copy made from a dump, give the copy a new id: see "One database with two resource ids" in docs/guides/operate/on-call.md.',
     page: 'applications'
   },
   transactions: {

@@ -1,4 +1,4 @@
-// All errors of the product by code: errors that clients receive, and errors with another effect. docs/errors.md describes this table.
+// All errors of the product by code: errors that clients receive, and errors with another effect. docs/reference/errors.md describes this table.
 
 /** Exception codes by name, in the order of Seata 2.0. Clients receive a number that depends on their version, see {@link exceptionOrdinal}. */
 export const EXCEPTIONS = [

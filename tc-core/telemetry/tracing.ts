@@ -1,5 +1,5 @@
 // Tracing: the choice of traced transactions, and the only functions that start spans. Spans go to the buffer of the console, and through
-// OpenTelemetry's API to the given provider. See docs/tracing.md.
+// OpenTelemetry's API to the given provider. See docs/guides/operate/tracing.md.
 
 import type { Context, Span as SdkSpan, SpanContext, Tracer, TracerProvider } from '@opentelemetry/api'
 import { lazy } from '../base/lazy.ts'

@@ -1,4 +1,4 @@
-// The results of the bench as files: one a part, in results/, from which docs/performance.md is made.
+// The results of the bench as files: one a part, in results/, from which docs/reference/performance.md is made.
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Machine } from './proc.ts'

@@ -26,7 +26,7 @@ const spansOf = (page: string) =>
 
 test('generated pages, tables and types are fresh; npm run docs writes them', (t) => {
   for (const [path, make] of Object.entries(GENERATED)) t.is(read(path), make(path), path)
-  const [options, errors] = [read('docs/configuration.md'), read('docs/errors.md')]
+  const [options, errors] = [read('docs/reference/configuration.md'), read('docs/reference/errors.md')]
   for (const { key, isObsolete } of OPTIONS) t.is(options.includes(`\`${key}\``), !isObsolete, key)
   for (const code of Object.keys(ERRORS)) t.true(errors.includes(code), code)
 })
@@ -103,7 +103,7 @@ test('every option, variable, error and field that a page names is known to the 
 
 test('every route that a page names exists', (t) => {
   const routes = read('test/plugin/server/routes.txt').replace(/:xid/g, 'XID').replace(/:name/g, 'NAME').split(/\s+/)
-  for (const page of ['docs/http-api.md', 'docs/http-participants.md']) {
+  for (const page of ['docs/reference/http-api.md', 'docs/guides/http-participants.md']) {
     const paths = spansOf(page).flatMap((span) => /(?<=^(?:GET |POST )?)\/[\w/.-]+\w$/.exec(span) ?? [])
     for (const path of paths.filter((path) => !path.startsWith('/nodes/'))) t.true(routes.includes(path), path)
   }
@@ -132,8 +132,8 @@ test('every limit and error has a test that names it', (t) => {
   for (const { key } of OPTIONS) if (/^max[A-Z]/.test(key)) t.true(tests.includes(key), `no test sets ${key}`)
 })
 
-test('every message that operating.md tells to look for is one that the product logs', (t) => {
-  const [, section] = read('docs/operating.md').split('## Logs to look for')
+test('every message that reference/processes.md tells to look for is one that the product logs', (t) => {
+  const [, section] = read('docs/reference/processes.md').split('## Logs to look for')
   const cells = [...section!.matchAll(/^\| (`.+?`) \|/gm)].map(([, cell]) => cell!)
   const messages = cells.flatMap((cell) => [...cell.matchAll(/`(.+?)`/g)].map(([, message]) => message!))
   t.true(messages.length > 10)
@@ -144,8 +144,8 @@ test('every message that operating.md tells to look for is one that the product 
     )
 })
 
-test('every option of a store that kv.md names is one that it takes, and none is left out', async (t) => {
-  const [, redis] = read('docs/kv.md').split('## Redis-compatible stores')
+test('every option of a store that reference/stores.md names is one that it takes, and none is left out', async (t) => {
+  const [, redis] = read('docs/reference/stores.md').split('## Redis-compatible stores')
   const named = [...redis!.split('### Products')[0]!.matchAll(/^\| (`.+?`) \|/gm)].flatMap(([, cell]) =>
     cell!.split(', ')
   )

@@ -1,4 +1,4 @@
-// Follows README.md and docs/quick-start.md.
+// Follows README.md and docs/tutorials/java.md.
 import { spawnSync } from 'node:child_process'
 import { cpSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -25,9 +25,9 @@ test('npm ci does not warn if the Node.js of the system is too old', (t) => {
 
 test('the quick start prints what it shows, and SIGTERM to npm stops the server', async (t) => {
   const guide = new Guide(t, { 'npm start': 'npm start -- --kv sqlite:/var/lib/seata' })
-  const output = await guide.follow('docs/quick-start.md')
+  const output = await guide.follow('docs/tutorials/java.md')
   const shapeOf = (text: string) => text.replace(/:\d+/g, ':PORT')
-  t.true(shapeOf(output).includes(shapeOf(blocksOf('docs/quick-start.md', 'text')[0]!)), output)
+  t.true(shapeOf(output).includes(shapeOf(blocksOf('docs/tutorials/java.md', 'text')[0]!)), output)
   const [npm] = guide.servers
   const code = await npm!.stop()
   await t.throwsAsync(connect(t, npm!), { code: 'ECONNREFUSED' })

@@ -51,12 +51,12 @@ The name of an option's flag and variable follows from its key. If it is set mor
 
 1. the flag: \`fastify-seata start --http-port 7092\`
 2. the variable: \`SEATA_HTTP_PORT=7092\`
-3. the key in the file of \`--config\` or \`SEATA_CONFIG\`: \`httpPort: 7092\`. [Seata's own files and variables](seata-settings.md) work too
+3. the key in the file of \`--config\` or \`SEATA_CONFIG\`: \`httpPort: 7092\`. [Seata's own files and variables](reference/seata-settings.md) work too
 
 In a Fastify app the keys are the options of \`app.register(seata, { … })\`, beside Fastify's own \`prefix\`, \`logLevel\` and \`logSerializers\`.
 
 One file can serve \`start\`, \`node\` and \`gateway\`: each command ignores the options of the others. An invalid value or an unknown key stops the start
-with a message that names it. [Stores](kv.md) explains the values of \`kv\`.
+with a message that names it. [Stores](reference/stores.md) explains the values of \`kv\`.
 
 ## Options
 
@@ -64,7 +64,7 @@ ${tableOf(head, others.map(optionRow))}
 
 ## Limits
 
-Each may be ${valuesOf(limits[0]!)}. At a limit, the client gets [an error](errors.md).
+Each may be ${valuesOf(limits[0]!)}. At a limit, the client gets [an error](reference/errors.md).
 
 ${tableOf(withoutRange(head), limits.map(optionRow).map(withoutRange))}
 
@@ -95,7 +95,7 @@ These limits are fixed:
 | stores | \`sqlite:./data\`, \`sqlite://./data\`, \`./data\`, \`~/data\`, \`memory\` |
 | the file | YAML, JSON, Java properties or HOCON, in UTF-8 or UTF-16. Several files are separated by commas; the last one that has a key counts |
 
-[Secrets](security.md#secrets) have rules of their own. An empty variable counts as not set. Variables that Kubernetes sets for a Service named \`seata\` (\`SEATA_PORT=tcp://…\`) are ignored. The first line of the log
+[Secrets](guides/operate/security.md#secrets) have rules of their own. An empty variable counts as not set. Variables that Kubernetes sets for a Service named \`seata\` (\`SEATA_PORT=tcp://…\`) are ignored. The first line of the log
 lists the given options as they were understood.
 `
 }
@@ -126,7 +126,7 @@ Clients get Seata's exception code and the text, but not our code. Before Seata 
 ${tableOf(['code', 'exception code', 'text'], answerRows())}
 
 Java's TM looks only at the status in a result. For an unknown transaction, a failed commit has \`Finished\`, so the TM raises \`CommitHeuristic\`. A failed rollback or
-status request has \`UnKnown\`. [Java before 1.7](clients.md#java-before-17) and seata-go would miss that, and get other answers.
+status request has \`UnKnown\`. [Java before 1.7](reference/compatibility.md#java-before-17) and seata-go would miss that, and get other answers.
 
 ## Other effects
 
@@ -195,12 +195,12 @@ function filled(path: string, parts: Readonly<Record<string, () => string>>): st
 export const GENERATED: Readonly<Record<string, (path: string) => string>> = {
   'README.md': (path) => filled(path, { gains: () => gains('en') }),
   'README.zh-CN.md': (path) => filled(path, { gains: () => gains('zh') }),
-  'docs/clients.md': (path) => filled(path, { matrix: testedClients }),
-  'docs/cluster.md': (path) => filled(path, { settings: clusterSettings }),
-  'docs/configuration.md': configurationPage,
-  'docs/errors.md': errorsPage,
-  'docs/performance.md': (path) => filled(path, { comparison: () => gains('en', true), sale: hotRow }),
-  'docs/seata-settings.md': seataSettingsPage,
+  'docs/reference/compatibility.md': (path) => filled(path, { matrix: testedClients }),
+  'docs/guides/operate/cluster.md': (path) => filled(path, { settings: clusterSettings }),
+  'docs/reference/configuration.md': configurationPage,
+  'docs/reference/errors.md': errorsPage,
+  'docs/reference/performance.md': (path) => filled(path, { comparison: () => gains('en', true), sale: hotRow }),
+  'docs/reference/seata-settings.md': seataSettingsPage,
   'plugin/config/plugin-options.ts': pluginOptionsFile,
   'test/bench/results/README.md': (path) => filled(path, { results: fullTables })
 }

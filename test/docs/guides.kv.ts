@@ -11,26 +11,26 @@ import { longTest } from '../support/long-test.ts'
 import { Guide } from './guide.ts'
 import { blocksOf, commandsOf } from './markdown.ts'
 
-longTest('docs/kv.md starts, checks and defragments an etcd', async (t) => {
-  const flags = blocksOf('docs/kv.md', 'text').find((block) => block.startsWith('--'))!
+longTest('docs/reference/stores.md starts, checks and defragments an etcd', async (t) => {
+  const flags = blocksOf('docs/reference/stores.md', 'text').find((block) => block.startsWith('--'))!
   const etcd = await EtcdServers.start(1, flags.trim().split(' '))
   t.teardown(() => etcd.stop())
   const guide = new Guide(t, { '10.0.0.1:2379': new URL(etcd.url).host })
-  t.regex(await guide.follow('docs/kv.md'), /promises are kept.*compacted revision.*Finished defragmenting/s)
+  t.regex(await guide.follow('docs/reference/stores.md'), /promises are kept.*compacted revision.*Finished defragmenting/s)
 })
 
-test.serial('docs/registries.md registers a gateway', async (t) => {
+test.serial('docs/guides/java/registries.md registers a gateway', async (t) => {
   const redis = await RedisServer.start()
   t.teardown(() => redis.end())
   const guide = new Guide(t, { '10.0.0.5:6379': `127.0.0.1:${redis.port}` })
-  await guide.follow('docs/registries.md')
+  await guide.follow('docs/guides/java/registries.md')
   const { host, httpPort } = guide.servers[0]!
   const health = async () => (await fetch(`http://${host}:${httpPort}/health/detail`)).text()
   await eventually(async () => (await health()).includes('"registered":true'))
   t.regex(await health(), /"registry":"redis:/)
 })
 
-longTest('the SQL of docs/on-call.md shows an undo log', async (t) => {
+longTest('the SQL of docs/guides/operate/on-call.md shows an undo log', async (t) => {
   const database = await startMariaDb()
   t.teardown(() => database.stop())
   const url = await database.createDatabase()
@@ -38,11 +38,11 @@ longTest('the SQL of docs/on-call.md shows an undo log', async (t) => {
     url,
     "CREATE TABLE undo_log AS SELECT 'XID' xid, 'serializer=jackson' context, BINARY '{}' rollback_info"
   )
-  const [row] = await runSql(url, blocksOf('docs/on-call.md', 'sql')[0]!)
+  const [row] = await runSql(url, blocksOf('docs/guides/operate/on-call.md', 'sql')[0]!)
   t.deepEqual(Object.values(row), ['serializer=jackson', '{}'])
 })
 
-longTest('docs/backup.md and docs/cluster.md turn one process with an open transaction into a cluster', async (t) => {
+longTest('docs/guides/operate/backup.md and docs/guides/operate/cluster.md turn one process with an open transaction into a cluster', async (t) => {
   // Three machines become three folders and ports. The first node gets the restored folder.
   const names = ['n1', 'n2', 'n3']
   const nodes = await ManagedNodes.prepare(t, names)
@@ -64,9 +64,9 @@ longTest('docs/backup.md and docs/cluster.md turn one process with an open trans
   await before.registerTM()
   const { xid } = await before.begin('open', 600_000)
   await single.stop()
-  await guide.follow('docs/backup.md')
+  await guide.follow('docs/guides/operate/backup.md')
 
-  const commands = commandsOf('docs/cluster.md')
+  const commands = commandsOf('docs/guides/operate/cluster.md')
   // No node is ready before all have started.
   await Promise.all(commands.splice(0, 4).map((command) => guide.run(command)))
   const n1 = guide.servers.find(({ host, port }) => `${host}:${port}` === nodes.link('n1'))!

@@ -31,12 +31,12 @@ async function commit(t: ExecutionContext, server: Server): Promise<string> {
   return xid
 }
 
-test('docs/on-call.md resolves stuck transactions, and sends an alert', async (t) => {
+test('docs/guides/operate/on-call.md resolves stuck transactions, and sends an alert', async (t) => {
   const { app, client: connected } = await startApp(t, { routesAddress: '127.0.0.1:0' })
   const receiver = await startReceiver(t)
   const guide = new Guide(t, { 'https://alerts.example.com/seata': receiver.url })
   await guide.run(`export SEATA_AT=${app.seata.routesUrl}`)
-  const [status, ...commands] = commandsOf('docs/on-call.md')
+  const [status, ...commands] = commandsOf('docs/guides/operate/on-call.md')
   await guide.run(status!)
 
   const client = await connected()
@@ -64,14 +64,14 @@ test('docs/on-call.md resolves stuck transactions, and sends an alert', async (t
   t.regex(receiver.bodies.join(), /default\/test/)
 })
 
-longTest('docs/production.md leads to a coordinator with alerts, a pinned store and a backup', async (t) => {
+longTest('docs/guides/operate/production.md leads to a coordinator with alerts, a pinned store and a backup', async (t) => {
   const receiver = await startReceiver(t)
   const guide = new Guide(t, {
     'https://alerts.example.com/seata': receiver.url,
     '/var/lib/fastify-seata/start': './start'
   })
   let output = ''
-  for (const command of commandsOf('docs/production.md')) {
+  for (const command of commandsOf('docs/guides/operate/production.md')) {
     output += await guide.run(command)
     for (const { host, httpPort } of guide.servers) guide.words['10.0.0.21:7091'] = `${host}:${httpPort}`
   }
@@ -83,39 +83,39 @@ longTest('docs/production.md leads to a coordinator with alerts, a pinned store 
   await commit(t, guide.servers.at(-1)!)
 })
 
-longTest('docs/operating.md starts a coordinator, and workers on its store', async (t) => {
+longTest('docs/reference/processes.md starts a coordinator, and workers on its store', async (t) => {
   const guide = new Guide(t)
-  for (const command of commandsOf('docs/operating.md').filter((line) => line.startsWith('fastify-seata'))) {
+  for (const command of commandsOf('docs/reference/processes.md').filter((line) => line.startsWith('fastify-seata'))) {
     await guide.run(command)
     await commit(t, guide.servers.at(-1)!)
     t.is(await guide.servers.at(-1)!.stop(), 0)
   }
 })
 
-test('docs/http-api.md and docs/upgrading.md get answers from a coordinator and a node with a key', async (t) => {
+test('docs/reference/http-api.md and docs/guides/operate/upgrading.md get answers from a coordinator and a node with a key', async (t) => {
   const { app } = await startApp(t, { routesAddress: '127.0.0.1:0' })
   const guide = new Guide(t, { '127.0.0.1:7091': app.seata.routesUrl })
   await guide.run('export SEATA_CLUSTER_KEY=secret')
   await guide.run('fastify-seata node --kv memory: --link 127.0.0.1:0')
   guide.words['10.0.0.11:7191'] = `127.0.0.1:${guide.servers[0]!.httpPort}`
-  const answers = await guide.follow('docs/http-api.md')
+  const answers = await guide.follow('docs/reference/http-api.md')
   t.regex(answers, /^"ok"\{"items":\[\].*\{"matches":0,.*\{"protocol":\d+,"changed":false\}$/)
-  t.regex(await guide.follow('docs/upgrading.md'), /protocol \d+/)
+  t.regex(await guide.follow('docs/guides/operate/upgrading.md'), /protocol \d+/)
 })
 
-longTest('docs/tracing.md sends spans', async (t) => {
+longTest('docs/guides/operate/tracing.md sends spans', async (t) => {
   const collector = await startReceiver(t)
   const guide = new Guide(t, { 'http://127.0.0.1:4318': collector.url })
-  await guide.follow('docs/tracing.md')
+  await guide.follow('docs/guides/operate/tracing.md')
   const xid = await commit(t, guide.servers[0]!)
   await eventually(() => collector.bodies.some((body) => body.includes(xid)))
 })
 
-longTest('docs/http-participants.md gets a callback', async (t) => {
+longTest('docs/guides/http-participants.md gets a callback', async (t) => {
   const shipping = await startReceiver(t)
   const guide = new Guide(t, { 'http://shipping:8080': shipping.url })
-  guide.write('participants.yml', blocksOf('docs/http-participants.md', 'yaml')[0]!)
-  await guide.follow('docs/http-participants.md')
+  guide.write('participants.yml', blocksOf('docs/guides/http-participants.md', 'yaml')[0]!)
+  await guide.follow('docs/guides/http-participants.md')
   const post = async (path: string, body: object) => {
     const request = { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) }
     return (await fetch(`http://127.0.0.1:${guide.servers[0]!.httpPort}/transactions${path}`, request)).json()
@@ -124,13 +124,13 @@ longTest('docs/http-participants.md gets a callback', async (t) => {
   await post(`/${xid}/branches`, { participant: 'shipping', data: { order: 'a1' } })
   t.like(await post(`/${xid}/commit`, {}), { outcome: 'committed' })
   await eventually(() => shipping.bodies.length > 0)
-  const [sent, shown] = [shipping.bodies[0]!, blocksOf('docs/http-participants.md', 'json')[0]!]
+  const [sent, shown] = [shipping.bodies[0]!, blocksOf('docs/guides/http-participants.md', 'json')[0]!]
   t.deepEqual({ ...JSON.parse(sent), xid: '', branchId: '' }, { ...JSON.parse(shown), xid: '', branchId: '' })
 })
 
-longTest('docs/access.md asks for a login, and refuses a client without a rule', async (t) => {
+longTest('docs/guides/operate/access.md asks for a login, and refuses a client without a rule', async (t) => {
   const guide = new Guide(t, { 'https://login.example.com': (await startReceiver(t)).url })
-  guide.write('access.yml', blocksOf('docs/access.md', 'yaml').join(''))
+  guide.write('access.yml', blocksOf('docs/guides/operate/access.md', 'yaml').join(''))
   await guide.run('export PAYMENT_SECRET=secret')
   await guide.run('fastify-seata start --access access.yml')
   const [server] = guide.servers

@@ -55,13 +55,13 @@ test('the README links to every page and picture of the manual, directly or thro
 
 test('a newcomer finds each main topic by its name, within two clicks', (t) => {
   const topics: [words: RegExp, heading: string][] = [
-    [/quick start/, 'docs/quick-start.md#a-first-transaction'],
-    [/migrate from db/, 'docs/migration.md#migrate'],
-    [/backup/, 'docs/backup.md#back-up'],
-    [/stuck transaction/, 'docs/on-call.md#a-stuck-transaction'],
-    [/TLS/, 'docs/security.md#tls'],
-    [/capacity planning/, 'docs/performance.md#capacity-planning'],
-    [/upgrade/, 'docs/upgrading.md#a-cluster']
+    [/quick start/, 'docs/tutorials/java.md#a-first-transaction'],
+    [/migrate from db/, 'docs/guides/java/migration.md#migrate'],
+    [/backup/, 'docs/guides/operate/backup.md#back-up'],
+    [/stuck transaction/, 'docs/guides/operate/on-call.md#a-stuck-transaction'],
+    [/TLS/, 'docs/guides/operate/security.md#tls'],
+    [/capacity planning/, 'docs/reference/performance.md#capacity-planning'],
+    [/upgrade/, 'docs/guides/operate/upgrading.md#a-cluster']
   ]
   const links = [...proseOf('README.md').matchAll(/\[([^\]]+)\]\(([^)#]+)/g)]
   for (const [words, heading] of topics) {

@@ -1,4 +1,4 @@
-// Runs the program of docs/node-client.md as it is printed, with another port. It has to end by itself.
+// Runs the program of docs/reference/client.md as it is printed, with another port. It has to end by itself.
 import { readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
@@ -8,7 +8,7 @@ import { temporaryDirectory } from '../support/directory.ts'
 import { NodeProgram } from '../support/processes.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
-const page = readFileSync(join(ROOT, 'docs/node-client.md'), 'utf8')
+const page = readFileSync(join(ROOT, 'docs/reference/client.md'), 'utf8')
 
 test('the client alone', async (t) => {
   const { port } = await startApp(t)

@@ -1,4 +1,4 @@
-// Runs the code of docs/node-routes.md as it is printed, with other addresses.
+// Runs the code of docs/guides/node/routes.md as it is printed, with other addresses.
 import { readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
@@ -8,7 +8,7 @@ import { temporaryDirectory } from '../support/directory.ts'
 import { NodeProgram } from '../support/processes.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
-const page = readFileSync(join(ROOT, 'docs/node-routes.md'), 'utf8')
+const page = readFileSync(join(ROOT, 'docs/guides/node/routes.md'), 'utf8')
 const [orders, participant, mayFail, proxy] = [...page.matchAll(/```ts\n(.*?)```/gs)].map(([, code]) => code!)
 
 test('a route, a participant, a call that may fail, and a proxy', async (t) => {

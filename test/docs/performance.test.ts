@@ -6,8 +6,8 @@ import { temporaryDirectory } from '../support/directory.ts'
 import { read } from './markdown.ts'
 import { gains } from './performance.ts'
 
-test('docs/performance.md has at most 150 lines', (t) => {
-  t.true(read('docs/performance.md').split('\n').length <= 150)
+test('docs/reference/performance.md has at most 150 lines', (t) => {
+  t.true(read('docs/reference/performance.md').split('\n').length <= 150)
 })
 
 const roundsOf = (server: string, rates: number[]) =>

@@ -1,4 +1,4 @@
-// Makes the measured tables of the READMEs, docs/performance.md and test/bench/results/README.md from the results there.
+// Makes the measured tables of the READMEs, docs/reference/performance.md and test/bench/results/README.md from the results there.
 import type { SaleResult } from '../bench/hot-row/hot-row.ts'
 import { cell, formatted, ratioOf, spreadOf } from '../bench/report.ts'
 import { type Measured, type PartResult, RESULTS, readResult, type WorkloadResult } from '../bench/results.ts'

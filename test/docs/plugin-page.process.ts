@@ -1,4 +1,4 @@
-// Runs the apps of docs/plugin.md as they are printed, with other addresses.
+// Runs the apps of docs/guides/node/plugin.md as they are printed, with other addresses.
 import { symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
@@ -14,8 +14,8 @@ import { NodeProgram } from '../support/processes.ts'
 import { blocksOf, ROOT, read } from './markdown.ts'
 
 const KEY = 'the key of the cluster'
-const page = read('docs/plugin.md')
-const [coordinator] = blocksOf('docs/plugin.md', 'ts')
+const page = read('docs/guides/node/plugin.md')
+const [coordinator] = blocksOf('docs/guides/node/plugin.md', 'ts')
 const [ofNodes, ofJava] = ['nodes', 'upstream'].map((option) =>
   coordinator!.replace("kv: 'sqlite:./data'", new RegExp(`\\| \`(${option}: .*)\` \\|`).exec(page)![1]!)
 )

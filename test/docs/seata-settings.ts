@@ -1,4 +1,4 @@
-// Makes docs/seata-settings.md from the table of the settings of Seata's server.
+// Makes docs/reference/seata-settings.md from the table of the settings of Seata's server.
 import { OPTIONS } from '../../plugin/config/options/options.ts'
 import type { Row } from '../../plugin/config/seata/row.ts'
 import { ROWS } from '../../plugin/config/seata/table.ts'
@@ -39,9 +39,9 @@ The log says at the start which options follow from the settings, and has one li
 **What to check**
 
 - Seata's server listens on all addresses, fastify-seata on 127.0.0.1. Add \`--host 0.0.0.0\` if clients are on other machines.
-- Servers in db mode become [peers on the same database](migration.md#servers-in-db-mode). The option [\`kv\`](kv.md) overrides \`store.mode\`.
-- Servers that form a Raft group become [peers](peers.md) or [a cluster](cluster.md).
-- The console's login and TLS are not taken over. Each gets a warning until you set up [access](access.md) and [encryption](security.md#tls).
+- Servers in db mode become [peers on the same database](guides/java/migration.md#servers-in-db-mode). The option [\`kv\`](reference/stores.md) overrides \`store.mode\`.
+- Servers that form a Raft group become [peers](guides/operate/peers.md) or [a cluster](guides/operate/cluster.md).
+- The console's login and TLS are not taken over. Each gets a warning until you set up [access](guides/operate/access.md) and [encryption](guides/operate/security.md#tls).
 
 **Names and values**
 
@@ -49,7 +49,7 @@ The log says at the start which options follow from the settings, and has one li
   \`seata.\` before them, nested or in one line.
 - \`\${NAME:default}\` is replaced by the variable \`NAME\`, by another setting, or by the default. A placeholder without a value stops the start, but in a profile or an import it is only a warning.
 - An empty value takes back what a lower source has set.
-- [Our own options](configuration.md) may be in the same file, at the top level or below \`seata\`. In an imported file they count only below \`seata\`.
+- [Our own options](reference/configuration.md) may be in the same file, at the top level or below \`seata\`. In an imported file they count only below \`seata\`.
   Placeholders are replaced in them too, if one of the files has settings of Seata's server.
 
 ## Order

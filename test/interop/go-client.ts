@@ -8,7 +8,7 @@ import { SETTINGS } from './rounds.ts'
 import { BEGUN, CHECK, type Stage, type Watcher } from './stage.ts'
 
 const CLIENT = 'seata-go 1.2.0'
-/** Features that the Go client lacks, or that work with no coordinator. docs/clients.md has the details. */
+/** Features that the Go client lacks, or that work with no coordinator. docs/reference/compatibility.md has the details. */
 const NOT_OFFERED = ['at', 'lock', 'xa', 'saga', ...SETTINGS.map(({ feature }) => feature), 'registry raft']
 
 const SOURCES = join(import.meta.dirname, 'go')

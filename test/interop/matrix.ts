@@ -1,4 +1,4 @@
-// The results by client version and feature. The table in docs/clients.md is generated from them.
+// The results by client version and feature. The table in docs/reference/compatibility.md is generated from them.
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 

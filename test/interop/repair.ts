@@ -1,4 +1,4 @@
-// Repairs a dirty row as the page of its transaction and docs/on-call.md say: with their statements in the database, and with the command line.
+// Repairs a dirty row as the page of its transaction and docs/guides/operate/on-call.md say: with their statements in the database, and with the command line.
 import { execFile } from 'node:child_process'
 import { resolve } from 'node:path'
 import { promisify } from 'node:util'

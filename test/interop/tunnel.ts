@@ -35,7 +35,7 @@ export async function runTunnel(
   const port = await freePort()
   const settings = file(
     'stunnel.conf',
-    blocksOf('docs/security.md', 'ini')[0]!
+    blocksOf('docs/guides/operate/security.md', 'ini')[0]!
       .replace('127.0.0.1:8091', `127.0.0.1:${port}`)
       .replace('seata.example.com:8091', coordinator.address)
       .replace('checkHost = seata.example.com', 'checkIP = 127.0.0.1')

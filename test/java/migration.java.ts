@@ -1,4 +1,4 @@
-// Runs every command of docs/migration.md in its order, with real Java servers in each mode and a real etcd, while transactions go on.
+// Runs every command of docs/guides/java/migration.md in its order, with real Java servers in each mode and a real etcd, while transactions go on.
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
@@ -19,7 +19,7 @@ const CALLERS = 2
 /** Transactions of each gateway between two commands. */
 const TRANSACTIONS = 40
 const GROUPS = ['order_tx_group', 'payment_tx_group']
-const PAGE = commandsOf('docs/migration.md')
+const PAGE = commandsOf('docs/guides/java/migration.md')
 const SHORT_WAY = PAGE.filter((command) => command.includes('java:db:'))
 const LONG_WAY = PAGE.slice(SHORT_WAY.length)
 /** Seata's default. On a busy machine, transactions would run into a short one (ms). */

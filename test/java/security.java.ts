@@ -1,4 +1,4 @@
-// Follows the guide of docs/security.md, literally: afterwards a stranger is refused at every port, each role can do what it should, and Seata's own Java
+// Follows the guide of docs/guides/operate/security.md, literally: afterwards a stranger is refused at every port, each role can do what it should, and Seata's own Java
 // client works with its access key.
 import { execFile } from 'node:child_process'
 import { randomInt } from 'node:crypto'
@@ -15,7 +15,7 @@ import { longTest } from '../support/long-test.ts'
 import { ServerProcess } from '../support/processes.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
-const PAGE = 'docs/security.md'
+const PAGE = 'docs/guides/operate/security.md'
 const EXAMPLE = join(ROOT, 'examples/first-transaction')
 const CLI = `"${process.execPath}" "${join(ROOT, 'plugin/cli.ts')}"`
 const PASSWORDS = { admin: 'a long password', duty: 'another password' }

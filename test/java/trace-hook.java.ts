@@ -1,4 +1,4 @@
-// The recipe of docs/tracing-java.md, with Seata's Java client, OpenTelemetry's agent and a receiver of OTLP.
+// The recipe of docs/guides/java/tracing.md, with Seata's Java client, OpenTelemetry's agent and a receiver of OTLP.
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
 import test from 'ava'
@@ -17,7 +17,7 @@ const LIBRARIES = [
 ]
 
 test('the spans of a transaction are in the trace of its Java service', async (t) => {
-  const page = read('../../docs/tracing-java.md')
+  const page = read('../../docs/guides/java/tracing.md')
   const [hook, service, tree] = Array.from(page.matchAll(/```\w+\n(.*?)```/gs), ([, code]) => code!)
   const folder = temporaryDirectory(t)
   for (const [path, text] of Object.entries({

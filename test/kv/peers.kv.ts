@@ -204,7 +204,7 @@ longTest('a backup of running peers is restored in another kind of database', as
 
 longTest('the command of the manual, given twice, serves the same transactions', async (t) => {
   const peers = new Peers(t, (await database(t, 'MariaDB')).url)
-  const [, rest] = /^fastify-seata start --kv mysql:\S+ (.*)/.exec(commandsOf('docs/peers.md')[0]!)!
+  const [, rest] = /^fastify-seata start --kv mysql:\S+ (.*)/.exec(commandsOf('docs/guides/operate/peers.md')[0]!)!
   const { isHeldAt } = await holdRow(t, await peers.start(...rest!.split(' ')))
   await isHeldAt(await peers.start(...rest!.split(' ')))
   await peers.settled()

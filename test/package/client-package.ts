@@ -12,7 +12,7 @@ const OPTIONAL = ['fastify', 'mysql2', 'pg', 'seek-bzip']
 const README = `# fastify-seata-client
 
 Global transactions for Node, with any Seata-compatible coordinator. This is \`fastify-seata/client\` without the coordinator.
-The manual is \`docs/node-client.md\` of fastify-seata.
+The manual is \`docs/reference/client.md\` of fastify-seata.
 `
 
 /** @param folder exists and is empty */

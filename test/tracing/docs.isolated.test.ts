@@ -1,4 +1,4 @@
-// docs/tracing.md names every span, event and attribute, and docs/metrics.md every metric.
+// docs/guides/operate/tracing.md names every span, event and attribute, and docs/reference/metrics.md every metric.
 
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -15,7 +15,7 @@ import { memory } from '../../tc-core/telemetry/memory.ts'
 import { Attribute, EventName, SpanName } from '../../tc-core/telemetry/span-names.ts'
 
 const read = (name: string) => readFileSync(join(import.meta.dirname, '../../docs', name), 'utf8')
-const page = read('tracing.md')
+const page = read('guides/operate/tracing.md')
 
 test('the docs name every span, event and attribute, and no others', (t) => {
   const words = [...Object.values(SpanName), ...Object.values(EventName), ...Object.values(Attribute)]
@@ -38,6 +38,6 @@ test('the docs name every metric, and no others', (t) => {
   ]
   t.true(families.length > 20)
   const names = [...families, ...memory.families].map(({ name }) => name).concat('seata_build_info')
-  const named = [...read('metrics.md').matchAll(/`(seata_[a-z_]+)`/g)].map(([, name]) => name!)
+  const named = [...read('reference/metrics.md').matchAll(/`(seata_[a-z_]+)`/g)].map(([, name]) => name!)
   t.deepEqual([...new Set(named)].sort(), names.sort())
 })

@@ -1,4 +1,4 @@
-// The example app of docs/tracing.md, run as a program.
+// The example app of docs/guides/operate/tracing.md, run as a program.
 import { symlinkSync, writeFileSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -12,9 +12,9 @@ const CALLER = '00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01'
 const [TRACE, SPAN] = [CALLER.slice(3, 35), CALLER.slice(36, 52)]
 const ROOT = join(import.meta.dirname, '../..')
 
-test('the app in docs/tracing.md works as described', async (t) => {
+test('the app in docs/guides/operate/tracing.md works as described', async (t) => {
   const receiver = await Receiver.start(t)
-  const page = await readFile(join(ROOT, 'docs/tracing.md'), 'utf8')
+  const page = await readFile(join(ROOT, 'docs/guides/operate/tracing.md'), 'utf8')
   const [, app] = /```ts\n([\s\S]*?)```/.exec(page)!
   const folder = temporaryDirectory(t)
   symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'))

@@ -1,4 +1,4 @@
-// Draws docs/trace.svg from a real run: three nodes, a transfer with a row lock at another node, a killed leader, and the commit at the next one.
+// Draws docs/images/trace.svg from a real run: three nodes, a transfer with a row lock at another node, a killed leader, and the commit at the next one.
 // `node test/tracing/picture.ts` writes the file.
 
 import { writeFileSync } from 'node:fs'
@@ -155,8 +155,8 @@ function draw(spans: readonly ReceivedSpan[]): string {
 const ends: (() => unknown)[] = []
 try {
   const svg = draw(await record({ teardown: (then) => void ends.push(then) }))
-  writeFileSync(join(import.meta.dirname, '../../docs/trace.svg'), svg)
-  console.log('docs/trace.svg')
+  writeFileSync(join(import.meta.dirname, '../../docs/images/trace.svg'), svg)
+  console.log('docs/images/trace.svg')
 } finally {
   for (const end of ends.reverse()) await end()
 }

@@ -1,6 +1,6 @@
 // The ten questions of an operator at 3 a.m., each answered in at most three steps by the pages in a real browser, and by the commands. Real processes: a
 // node was killed, a member of etcd is frozen, an RM is dead, a row is dirty, and a batch job blocks the clients of the other gateway.
-// SCREENSHOTS=1 also takes the pictures of docs/on-call.md, and SCREENSHOTS=FOLDER those of all pages in both languages.
+// SCREENSHOTS=1 also takes the pictures of docs/guides/operate/on-call.md, and SCREENSHOTS=FOLDER those of all pages in both languages.
 
 import { join } from 'node:path'
 import test from 'ava'

@@ -1,4 +1,4 @@
-// The procedures of upgrading.md with their likely slips. rolling.upgrade.ts and data.upgrade.ts have them without.
+// The procedures of guides/operate/upgrading.md with their likely slips. rolling.upgrade.ts and data.upgrade.ts have them without.
 import { Cluster } from '../e2e/cluster.ts'
 import { EtcdServers } from '../kv/etcd.ts'
 import { ANY_PORTS, OpenWork, refusal, until } from '../kv/procedures/open-work.ts'

@@ -46,7 +46,7 @@ spec:
   {{- end }}
   containers:
     - name: seata
-      image: {{ printf "%s:%s" (required "set image.repository: see docs/kubernetes.md" $v.image.repository) ($v.image.tag | default $root.Chart.AppVersion) | quote }}
+      image: {{ printf "%s:%s" (required "set image.repository: see docs/guides/operate/kubernetes.md" $v.image.repository) ($v.image.tag | default $root.Chart.AppVersion) | quote }}
       imagePullPolicy: {{ $v.image.pullPolicy }}
       args: [{{ has $component (list "single" "peer") | ternary "start" $component }}]
       env:

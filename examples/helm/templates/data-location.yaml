@@ -2,7 +2,7 @@
 {{- $name := .Release.Name }}
 {{- $namespace := .Release.Namespace }}
 {{- $wanted := include "seata.location" . }}
-{{- $guide := "See \"Restore, or change the mode\" in docs/kubernetes.md" }}
+{{- $guide := "See \"Restore, or change the mode\" in docs/guides/operate/kubernetes.md" }}
 
 {{- /* Where the data is now. Claims outlast an uninstall. */}}
 {{- $now := "" }}

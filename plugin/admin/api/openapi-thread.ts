@@ -6,7 +6,7 @@ import { VERSION } from '../../system/version.ts'
 import type { Route } from './openapi.ts'
 
 const ABOUT = `State of the coordinator and of all its transactions, and actions on them. Errors have a JSON body with \`error\`. If the cluster has a key,
-the POST requests of operators are signed with it, as docs/http-api.md shows.`
+the POST requests of operators are signed with it, as docs/reference/http-api.md shows.`
 
 const app = Fastify({ exposeHeadRoutes: false })
 app.setValidatorCompiler(() => () => true)

@@ -1,4 +1,4 @@
-// The errors that the client throws. docs/node-client.md explains each code.
+// The errors that the client throws. docs/reference/client.md explains each code.
 
 export type SeataErrorCode =
   /** The transaction was rolled back. The work may be repeated. */

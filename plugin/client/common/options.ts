@@ -21,7 +21,7 @@ export type DatabasePool =
   | { readonly totalCount: number; connect(): Promise<unknown> }
   | { getConnection(...args: never[]): unknown }
 
-/** See docs/node-client.md. All times are in ms. */
+/** See docs/reference/client.md. All times are in ms. */
 export interface ClientOptions {
   /** Phase two goes to the processes with this name, so it has to stay the same across releases. */
   readonly applicationId: string

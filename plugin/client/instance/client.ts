@@ -68,7 +68,7 @@ const LOCAL: Cluster = { addresses: [{ host: 'this-process', port: 0 }] }
 /** How long `close` waits for the rollbacks of transactions that it had to give up (ms). */
 const LAST_ROLLBACKS_MS = 1_000
 
-/** Resolves when a server has accepted the client. See docs/node-client.md. */
+/** Resolves when a server has accepted the client. See docs/reference/client.md. */
 export async function createClient(options: ClientOptions): Promise<Client> {
   const { api, start } = openClient(options)
   await start()

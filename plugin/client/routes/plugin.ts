@@ -11,7 +11,7 @@ import { addTransactionalRoutes, optionsOf, type RouteTransaction } from './rout
 
 declare module 'fastify' {
   interface FastifyContextConfig {
-    /** Runs the handler in a global transaction. See docs/node-routes.md. */
+    /** Runs the handler in a global transaction. See docs/guides/node/routes.md. */
     transaction?: RouteTransaction | boolean | undefined
   }
 

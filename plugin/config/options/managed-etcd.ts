@@ -1,4 +1,4 @@
-// What the options of a node that starts its own etcd mean; see docs/kv.md.
+// What the options of a node that starts its own etcd mean; see docs/reference/stores.md.
 
 /** Without `etcdPort`, the ports follow that of the link, so several nodes on one machine get different ones. */
 export const CLIENT_ABOVE_LINK = 1_000

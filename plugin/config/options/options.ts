@@ -1,5 +1,5 @@
 // The option table: flag, environment variable, YAML and plugin key, default, limits and description of every option. `Config`, the checks and --help
-// are derived from it. `npm run docs` writes docs/configuration.md and ../plugin-options.ts from it.
+// are derived from it. `npm run docs` writes docs/reference/configuration.md and ../plugin-options.ts from it.
 
 import { DEFAULT_POLICY, DEFAULT_SNAPSHOTS } from '../../../tc-core/base/defaults.ts'
 import { DEFAULT_LIMITS, MAX_LOCK_PARTS } from '../../../tc-core/base/limits.ts'
@@ -118,14 +118,14 @@ const TABLE = [
   text({
     key: 'upstream',
     holds: 'urls',
-    doc: 'Java servers that serve transactions behind this gateway: `java:MODE://HOST:PORT,…` with MODE file, raft, db or redis. See [Java servers](migration.md#java-servers-behind-a-gateway).',
+    doc: 'Java servers that serve transactions behind this gateway: `java:MODE://HOST:PORT,…` with MODE file, raft, db or redis. See [Java servers](guides/java/migration.md#java-servers-behind-a-gateway).',
     of: FRONT
   }),
   text({
     key: 'registry',
     holds: 'urls',
     form: 'nacos://HOST:PORT and other URLs',
-    doc: 'Service registries in which the gateway registers as a Seata server does: URLs, separated by spaces. See [registries](registries.md).',
+    doc: 'Service registries in which the gateway registers as a Seata server does: URLs, separated by spaces. See [registries](guides/java/registries.md).',
     of: FRONT
   }),
   text({
@@ -181,7 +181,7 @@ const TABLE = [
     key: 'peers',
     type: 'boolean',
     default: false,
-    doc: 'Serves together with all processes that have this option and the same store. It is on by default with MySQL and PostgreSQL. See [peers](peers.md).',
+    doc: 'Serves together with all processes that have this option and the same store. It is on by default with MySQL and PostgreSQL. See [peers](guides/operate/peers.md).',
     of: ['start']
   },
   {
@@ -204,7 +204,7 @@ const TABLE = [
     holds: 'urls',
     pattern: `^(${NETWORK_STORE}( ${NETWORK_STORE})*)?$`,
     form: 'URLs of etcd or Redis-compatible stores or of databases, separated by spaces',
-    doc: 'Further stores besides `kv`, in any order. See [several stores](kv.md#several-stores).',
+    doc: 'Further stores besides `kv`, in any order. See [several stores](reference/stores.md#several-stores).',
     of: ['node']
   }),
   text({
@@ -218,7 +218,7 @@ const TABLE = [
     holds: 'addresses',
     pattern: `^(${HOST}(,${HOST})*)?$`,
     form: 'HOST,HOST,… or HOST:PORT,HOST:PORT,…',
-    doc: 'With the store `etcd:DIR`: the nodes with which the cluster begins, this one too, by host or by link address. The node listens on its own address in this list unless `host` and `link` are set. See [stores](kv.md#etcd-started-by-the-nodes).',
+    doc: 'With the store `etcd:DIR`: the nodes with which the cluster begins, this one too, by host or by link address. The node listens on its own address in this list unless `host` and `link` are set. See [stores](reference/stores.md#etcd-started-by-the-nodes).',
     of: ['node']
   }),
   integer(
@@ -231,7 +231,7 @@ const TABLE = [
   ),
   text({
     key: 'etcdCertName',
-    doc: 'With the store `etcd:DIR` and `tlsCa`: etcd accepts only certificates with this DNS name or IP address. Empty: the node finds one that the certificates of all nodes have. `*`: every certificate of `tlsCa`. See [stores](kv.md#who-may-use-this-etcd).',
+    doc: 'With the store `etcd:DIR` and `tlsCa`: etcd accepts only certificates with this DNS name or IP address. Empty: the node finds one that the certificates of all nodes have. `*`: every certificate of `tlsCa`. See [stores](reference/stores.md#who-may-use-this-etcd).',
     of: ['node']
   }),
   {
@@ -254,7 +254,7 @@ const TABLE = [
     pattern: '^(auto|[1-9][0-9]?)$',
     form: 'auto, or a whole number, 1 to 99',
     commandOnly: true,
-    doc: 'Number of processes that share the ports, the store and the work of this one. auto: one less than there are cores, and a single process on one or two cores. See [workers](operating.md#workers).'
+    doc: 'Number of processes that share the ports, the store and the work of this one. auto: one less than there are cores, and a single process on one or two cores. See [workers](reference/processes.md#workers).'
   },
   {
     key: 'tls',
@@ -286,7 +286,7 @@ const TABLE = [
   text({
     key: 'participants',
     form: 'the path of a file',
-    doc: 'Lets services take part in transactions [over plain HTTP](http-participants.md): their names, URLs and secrets (YAML or JSON). Read again when it changes.',
+    doc: 'Lets services take part in transactions [over plain HTTP](guides/http-participants.md): their names, URLs and secrets (YAML or JSON). Read again when it changes.',
     of: FRONT
   }),
   {
@@ -326,14 +326,14 @@ const TABLE = [
     holds: 'secret-url',
     pattern: URL_PATTERN,
     form: 'http://… or https://…',
-    doc: 'Sends [alerts](on-call.md#alerts) there: to a webhook, a chat robot or Alertmanager. Set it on all nodes and gateways.'
+    doc: 'Sends [alerts](guides/operate/on-call.md#alerts) there: to a webhook, a chat robot or Alertmanager. Set it on all nodes and gateways.'
   }),
   {
     key: 'alertFormat',
     type: 'string',
     default: 'auto',
     values: ['auto', ...FORMAT_NAMES],
-    doc: 'The [format of alerts](on-call.md#alerts). auto: that of the chat robot in `alertUrl`, otherwise json.'
+    doc: 'The [format of alerts](guides/operate/on-call.md#alerts). auto: that of the chat robot in `alertUrl`, otherwise json.'
   },
   text({
     key: 'alertSecret',
@@ -377,7 +377,7 @@ const TABLE = [
     3,
     1,
     9,
-    'Number of nodes that hold a copy of each fragment, if there are as many. Counts for a new cluster only: see [settings](cluster.md#settings).',
+    'Number of nodes that hold a copy of each fragment, if there are as many. Counts for a new cluster only: see [settings](guides/operate/cluster.md#settings).',
     ['node']
   ),
   {
@@ -410,14 +410,14 @@ const TABLE = [
     key: 'consoleTraces',
     type: 'boolean',
     default: true,
-    doc: 'Keeps recent spans in memory for the page [Traces](tracing.md) of the console. A gateway does so only if it serves the console.'
+    doc: 'Keeps recent spans in memory for the page [Traces](guides/operate/tracing.md) of the console. A gateway does so only if it serves the console.'
   },
   integer(
     'countedNames',
     DEFAULT_NAMES,
     0,
     MAX_NAMES,
-    'Transaction names that a process counts separately, for the page [Traces](tracing.md) and for metrics. Further names are counted together. 0: nothing is counted.'
+    'Transaction names that a process counts separately, for the page [Traces](guides/operate/tracing.md) and for metrics. Further names are counted together. 0: nothing is counted.'
   ),
   {
     key: 'traceKeep',
@@ -482,14 +482,14 @@ const TABLE = [
     key: 'rollbackFailedXa',
     type: 'boolean',
     default: DEFAULT_POLICY.rollbackFailedXa,
-    doc: 'Roll back instead of committing if a Java client from 2.4 to 2.6 has reported a failed XA branch. See [XA](clients.md#xa-with-java-24-to-26).',
+    doc: 'Roll back instead of committing if a Java client from 2.4 to 2.6 has reported a failed XA branch. See [XA](reference/compatibility.md#xa-with-java-24-to-26).',
     of: CORE
   },
   {
     key: 'separateApplications',
     type: 'boolean',
     default: DEFAULT_POLICY.separateApplications,
-    doc: 'An application may end only transactions that it began, and report only on its own branches. See [rules for clients](access.md#what-applications-can-do-to-each-other).',
+    doc: 'An application may end only transactions that it began, and report only on its own branches. See [rules for clients](guides/operate/access.md#what-applications-can-do-to-each-other).',
     of: CORE
   },
   {
@@ -498,7 +498,7 @@ const TABLE = [
     default: DEFAULT_POLICY.loadControl,
     holds: 'transactions',
     form: 'transaction names with commas between them, * for all, or empty for none',
-    doc: 'These transactions take turns while they fight for a [hot row](scaling.md#hot-rows). At a gateway, it only applies to Java servers.'
+    doc: 'These transactions take turns while they fight for a [hot row](guides/operate/hot-rows.md). At a gateway, it only applies to Java servers.'
   },
   integer(
     'lockWait',
@@ -506,7 +506,7 @@ const TABLE = [
     0,
     // Five times as much must stay below the time for which a fragment waits for a home.
     800,
-    'Lets a branch wait in a queue for a locked row while its holder has had it for less than this many ms. 0: it is refused at once. See [hot rows](scaling.md#hot-rows).',
+    'Lets a branch wait in a queue for a locked row while its holder has had it for less than this many ms. 0: it is refused at once. See [hot rows](guides/operate/hot-rows.md).',
     CORE,
     'ms'
   ),
@@ -618,7 +618,7 @@ const TABLE = [
     0,
     0,
     2 ** 31 - 1,
-    'New transactions per second of all clients together. Further ones are refused. 0: no limit. [Rules for clients](access.md#rates) can limit single applications.',
+    'New transactions per second of all clients together. Further ones are refused. 0: no limit. [Rules for clients](guides/operate/access.md#rates) can limit single applications.',
     FRONT
   ),
   integer(

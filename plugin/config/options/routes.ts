@@ -1,4 +1,4 @@
-// The options that say which HTTP routes are served, and where; see docs/plugin.md.
+// The options that say which HTTP routes are served, and where; see docs/guides/node/plugin.md.
 import type { Option } from './option.ts'
 
 const ROUTE_GROUPS = ['health', 'metrics', 'discovery', 'api', 'console', 'services'] as const
@@ -13,7 +13,7 @@ export const ROUTES_OPTION = {
   default: 'all',
   pattern: `^(all|none|${GROUP}(,${GROUP})*)$`,
   form: `all, none, or some of ${ROUTE_GROUPS}`,
-  doc: 'The HTTP routes that are served. `console` includes `api`. See [the plugin](plugin.md#routes).',
+  doc: 'The HTTP routes that are served. `console` includes `api`. See [the plugin](guides/node/plugin.md#routes).',
   of: ['start', 'gateway']
 } as const satisfies Option
 

@@ -120,7 +120,7 @@ export const REGISTRY_ROWS: readonly Row[] = [
   {
     keys: ['registry.type'],
     options: ['registry'],
-    doc: 'each registry becomes a URL, see [registries](registries.md). `file` and `raft` need none',
+    doc: 'each registry becomes a URL, see [registries](guides/java/registries.md). `file` and `raft` need none',
     values: (settings) => {
       const urls = typesOf(settings).flatMap((type) => (KINDS[type] ? urlsOf(type, settings) : []))
       return { registry: urls.length > 0 ? urls.join(' ') : undefined }

@@ -75,7 +75,7 @@ export const STORE_ROWS: readonly Row[] = [
   {
     keys: [...MODES, FOLDER, ...DATABASE_KEYS],
     options: ['kv'],
-    doc: 'with the modes file and raft, `store.file.dir` is the folder of the SQLite store. With the mode db, the servers become [peers on the same database](migration.md#servers-in-db-mode). Transactions that are open at the old server have to end there, see [migration](migration.md)',
+    doc: 'with the modes file and raft, `store.file.dir` is the folder of the SQLite store. With the mode db, the servers become [peers on the same database](guides/java/migration.md#servers-in-db-mode). Transactions that are open at the old server have to end there, see [migration](guides/java/migration.md)',
     values,
     unused: STORE,
     warning

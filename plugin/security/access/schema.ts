@@ -1,4 +1,4 @@
-// The parts of the access file that are about HTTP. docs/access.md explains them.
+// The parts of the access file that are about HTTP. docs/guides/operate/access.md explains them.
 
 import { type Caller, ROLES, type Role, SERVICE } from '../../http/caller.ts'
 import { OPENABLE, type Openable } from '../../http/route-options.ts'

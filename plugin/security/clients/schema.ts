@@ -1,4 +1,4 @@
-// The part of the access file that is about Seata clients. docs/access.md explains it.
+// The part of the access file that is about Seata clients. docs/guides/operate/access.md explains it.
 
 /** What a list of names says: without it, everything is meant. A star stands for any characters. */
 type Names = readonly string[]

@@ -1,5 +1,5 @@
 // Repeats every captured conversation of a real client with the Java server. Our answers must be the same, or differ in a known way that
-// docs/clients.md explains.
+// docs/reference/compatibility.md explains.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
@@ -10,7 +10,7 @@ import { TestClock } from '../../support/clock.ts'
 import { replaceGlobalClock } from '../../support/global-clock.ts'
 
 interface Accepted {
-  /** The situation, as in the last table of docs/clients.md. Null: only the capture differs, not the servers. */
+  /** The situation, as in the last table of docs/reference/compatibility.md. Null: only the capture differs, not the servers. */
   readonly row: string | null
   /** Where the difference may occur; without it, everywhere. */
   readonly in?: RegExp
@@ -164,8 +164,8 @@ test.after.always('every difference that is accepted is met', (t) => {
   )
 })
 
-test('docs/clients.md explains every accepted difference', (t) => {
-  const lines = readFileSync(join(import.meta.dirname, '../../../docs/clients.md'), 'utf8').split('\n')
+test('docs/reference/compatibility.md explains every accepted difference', (t) => {
+  const lines = readFileSync(join(import.meta.dirname, '../../../docs/reference/compatibility.md'), 'utf8').split('\n')
   for (const { row } of ACCEPTED) {
     if (row === null) continue
     t.true(

@@ -1,4 +1,4 @@
-// The procedures of cluster.md and kv.md for nodes that run etcd themselves, each with its likely slips.
+// The procedures of guides/operate/cluster.md and reference/stores.md for nodes that run etcd themselves, each with its likely slips.
 import { execFile } from 'node:child_process'
 import { readFileSync, renameSync, rmSync } from 'node:fs'
 import { promisify } from 'node:util'

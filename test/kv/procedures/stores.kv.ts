@@ -1,4 +1,4 @@
-// The procedures of cluster.md, kv.md and backup.md for stores that the operator runs, each with its likely slips.
+// The procedures of guides/operate/cluster.md, reference/stores.md and guides/operate/backup.md for stores that the operator runs, each with its likely slips.
 import { cpSync, rmSync } from 'node:fs'
 import type { ExecutionContext } from 'ava'
 import type { ClusterStatus } from '../../../tc-core/cluster/admin/cluster-status.ts'

@@ -33,9 +33,9 @@ test('an alert is signed over its time and its body', async (t) => {
   await eventually(() => receiver.received.length === 1)
   const { headers, body, message } = receiver.received[0]!
   const signature = String(headers['seata-signature'])
-  const [, code] = /```js\n(.*?)```/s.exec(readFileSync('docs/http-api.md', 'utf8'))!
+  const [, code] = /```js\n(.*?)```/s.exec(readFileSync('docs/reference/http-api.md', 'utf8'))!
   const { isGenuine } = await import(`data:text/javascript,${encodeURIComponent(code!)}`)
-  t.true(isGenuine(signature, body, 'secret'), 'the check in docs/http-api.md refuses a genuine alert')
+  t.true(isGenuine(signature, body, 'secret'), 'the check in docs/reference/http-api.md refuses a genuine alert')
   t.false(isGenuine(signature, body.replace('a', 'b'), 'secret'))
   t.false(isGenuine(signature, body, 'another'))
   t.false(isGenuine(signature.replace('t=1', 't=0'), body, 'secret'))

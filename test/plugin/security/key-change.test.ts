@@ -1,4 +1,4 @@
-// The key of a running cluster is changed node by node and gateway by gateway, as docs/security.md says, and no client notices.
+// The key of a running cluster is changed node by node and gateway by gateway, as docs/guides/operate/security.md says, and no client notices.
 import { Links } from '../../../gateway/nodes/links.ts'
 import type { AuditRecord } from '../../../tc-core/base/audit.ts'
 import { eventually } from '../../support/eventually.ts'

@@ -4,7 +4,7 @@ import type { Problem } from '../../../../plugin/problems/list.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { atTest } from './harness.ts'
 
-const MANUAL = readFileSync(new URL('../../../../docs/on-call.md', import.meta.url), 'utf8')
+const MANUAL = readFileSync(new URL('../../../../docs/guides/operate/on-call.md', import.meta.url), 'utf8')
 
 atTest('two resource ids of one database are a problem, until one has another database id', async (t, db) => {
   await db.migrate('CREATE TABLE stock (id int PRIMARY KEY)')

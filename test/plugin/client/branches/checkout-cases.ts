@@ -201,7 +201,7 @@ databaseTest('through the proxy, a retry after an unknown outcome reaches the up
   )
 })
 
-databaseTest('the examples of node-messages.md, in a participant that is called twice', async (t, database) => {
+databaseTest('the examples of guides/node/messages.md, in a participant that is called twice', async (t, database) => {
   const { app, seata, pool, post } = await start(t, database)
   const sent: unknown[] = []
   let orders = 0
@@ -212,7 +212,7 @@ databaseTest('the examples of node-messages.md, in a participant that is called 
     mailer: { send: (order: unknown) => sent.push(order) },
     placeOrder: () => ({ id: ++orders })
   }
-  new Function(...Object.keys(given), blocksOf('docs/node-messages.md', 'js').join('\n'))(...Object.values(given))
+  new Function(...Object.keys(given), blocksOf('docs/guides/node/messages.md', 'js').join('\n'))(...Object.values(given))
   await app.ready()
   const call = async () => (await post('one', {}, seata.headers(), '/orders')).json()
   t.deepEqual(await seata.transaction({}, async () => [await call(), await call()]), [{ id: 1 }, { id: 1 }])

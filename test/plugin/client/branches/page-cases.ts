@@ -1,4 +1,4 @@
-// The example of docs/node-branches.md and the SQL of docs/http-participants.md, on real databases. branches.kv.ts runs these tests.
+// The example of docs/guides/node/tcc.md and the SQL of docs/guides/http-participants.md, on real databases. branches.kv.ts runs these tests.
 import { readFileSync } from 'node:fs'
 import { startApp } from '../../../support/app.ts'
 import { startClient } from '../../../support/node-client.ts'
@@ -10,7 +10,7 @@ function blockOf(page: string, language: string): string {
 }
 
 databaseTest(
-  'the example of node-branches.md commits one order, and undoes one whose payment fails',
+  'the example of guides/node/tcc.md commits one order, and undoes one whose payment fails',
   async (t, database) => {
     await database.sql("CREATE TABLE stock (item TEXT, free INT, held INT); INSERT INTO stock VALUES ('tea', 10, 0)")
     const { api } = await startClient(t, (await startApp(t, { routes: 'none' })).port)
@@ -22,7 +22,7 @@ databaseTest(
       },
       refundIfCharged: (key: string) => charges.delete(key)
     }
-    const example = new Function('seata', 'pool', 'payments', `${blockOf('node-branches.md', 'js')}\nreturn order`)
+    const example = new Function('seata', 'pool', 'payments', `${blockOf('guides/node/tcc.md', 'js')}\nreturn order`)
     const order = example(api, database.pool(), payments)
     t.is(await order('tea', 2), 8)
     await t.throwsAsync(order('tea', 3), { message: 'no answer' })
@@ -34,10 +34,10 @@ databaseTest(
 )
 
 databaseTest(
-  'with the SQL of http-participants.md, calls in any order and at once do their work once',
+  'with the SQL of guides/http-participants.md, calls in any order and at once do their work once',
   async (t, database) => {
     const statements = new Map(
-      [...blockOf('http-participants.md', 'sql').matchAll(/^-- (.*)\n(.*)/gm)].map(([, name, sql]) => [name, sql!])
+      [...blockOf('guides/http-participants.md', 'sql').matchAll(/^-- (.*)\n(.*)/gm)].map(([, name, sql]) => [name, sql!])
     )
     const pool = database.pool()
     const isPostgres = database.dialect === 'postgres'

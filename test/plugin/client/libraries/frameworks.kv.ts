@@ -1,4 +1,4 @@
-// The client under real frameworks and plugins, and the recipes of docs/node-frameworks.md. The first run installs them from the npm registry.
+// The client under real frameworks and plugins, and the recipes of docs/guides/node/frameworks.md. The first run installs them from the npm registry.
 import { execFile } from 'node:child_process'
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
@@ -13,7 +13,7 @@ import { createService, type Service, sharedCoordinator, startCallee, TRANSACTIO
 import { install } from './install.ts'
 
 const server = sharedCoordinator()
-const [MERCURIUS, TRPC, NEST, EXPRESS] = blocksOf('docs/node-frameworks.md', 'js')
+const [MERCURIUS, TRPC, NEST, EXPRESS] = blocksOf('docs/guides/node/frameworks.md', 'js')
 const BOTH = ['committed', 'rolled back']
 
 const loader = async (...names: Parameters<typeof install>) =>
@@ -175,7 +175,7 @@ longTest('fetch carries the XID under Jest', async (t) => {
   t.is(`/${requests[0]!.headers.tx_xid}`, requests[0]!.url)
 })
 
-longTest('the test of node-testing.md passes with each runner', async (t) => {
+longTest('the test of guides/node/testing.md passes with each runner', async (t) => {
   const cwd = temporaryDirectory(t)
   const packages = {
     'fastify-seata': packageOf(ROOT),
@@ -191,10 +191,10 @@ longTest('the test of node-testing.md passes with each runner', async (t) => {
     join(cwd, 'vitest.config.js'),
     'export default { test: { testTimeout: 0, server: { deps: { external: [/seata-package/] } } } }'
   )
-  const runners = [...read('docs/node-testing.md').matchAll(/\| `(.+)` \| `node (.+)` \|/g)]
+  const runners = [...read('docs/guides/node/testing.md').matchAll(/\| `(.+)` \| `node (.+)` \|/g)]
   t.is(runners.length, 3)
   for (const [, module, args] of runners) {
-    writeFileSync(join(cwd, 'a.test.js'), blocksOf('docs/node-testing.md', 'js')[0]!.replace('node:test', module!))
+    writeFileSync(join(cwd, 'a.test.js'), blocksOf('docs/guides/node/testing.md', 'js')[0]!.replace('node:test', module!))
     const { stdout, stderr } = await promisify(execFile)(process.execPath, args!.split(' '), { cwd })
     t.regex(stdout + stderr, /pass 1|1 passed/)
   }

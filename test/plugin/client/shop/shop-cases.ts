@@ -1,4 +1,4 @@
-// The app of docs/node-checkout.md, as it is printed, in a busy hour with a deployment.
+// The app of docs/tutorials/checkout.md, as it is printed, in a busy hour with a deployment.
 
 import { exec } from 'node:child_process'
 import { symlinkSync, writeFileSync } from 'node:fs'
@@ -15,7 +15,7 @@ import { random } from '../../../tc-core/core/random.ts'
 import { type AtDatabase, atTest, longAtTest } from '../at/harness.ts'
 import { startBalancer, startProvider } from './surroundings.ts'
 
-const PAGE = 'docs/node-checkout.md'
+const PAGE = 'docs/tutorials/checkout.md'
 const BUYERS = 50
 const ITEMS = ['tea', ...Array.from({ length: 24 }, (_, i) => `item${i}`)]
 const STOCK = 10_000

@@ -27,7 +27,7 @@ function open(t: TestContext, text: string, options: object = {}, command: 'gate
 }
 
 test('the examples in the docs are valid', (t) => {
-  const page = readFileSync(join(import.meta.dirname, '../../../../docs/access.md'), 'utf8')
+  const page = readFileSync(join(import.meta.dirname, '../../../../docs/guides/operate/access.md'), 'utf8')
   const examples = [...page.matchAll(/```yaml\n(clients:.*?)```/gs)].map(([, text]) => text!)
   t.is(examples.length, 1)
   process.env.PAYMENT_SECRET = 'secret'

@@ -1,4 +1,4 @@
-// Each ORM, set up with the code that docs/node-at.md shows, and its ways to insert rows.
+// Each ORM, set up with the code that docs/guides/node/at.md shows, and its ways to insert rows.
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
@@ -9,7 +9,7 @@ import type { Dialect } from '../../../../../plugin/client/databases/database.ts
 import { blocksOf } from '../../../../docs/markdown.ts'
 import { install, installPrisma } from '../../libraries/install.ts'
 
-export const PAGE = readFileSync(new URL('../../../../../docs/node-at.md', import.meta.url), 'utf8')
+export const PAGE = readFileSync(new URL('../../../../../docs/guides/node/at.md', import.meta.url), 'utf8')
 
 export interface Orm {
   readonly db: any
@@ -24,7 +24,7 @@ export interface Orm {
 export function asDocumented(name: string, dialect: Dialect, variables: object): any {
   const row = PAGE.split('\n').find((line) => line.startsWith(`| ${name} `))!
   const code = /`(.*)`/.exec(row.split('|')[dialect === 'postgres' ? 2 : 3]!)![1]
-  return new Function('variables', `${blocksOf('docs/node-at.md', 'ts')[0]}\nwith (variables) return ${code}`)({
+  return new Function('variables', `${blocksOf('docs/guides/node/at.md', 'ts')[0]}\nwith (variables) return ${code}`)({
     pg,
     mysql,
     promisify,
