@@ -104,9 +104,9 @@ export type PluginOptions = {
   rollbackFailedXa?: Switch
   /** An application may end only transactions that it began, and report only on its own branches. See rules for clients (docs/guides/operate/access.md#what-applications-can-do-to-each-other). Default: `false`. */
   separateApplications?: Switch
-  /** These transactions take turns while they fight for a hot row (docs/guides/operate/scaling.md#hot-rows). At a gateway, it only applies to Java servers. Allowed: transaction names with commas between them, * for all, or empty for none. */
+  /** These transactions take turns while they fight for a hot row (docs/guides/operate/hot-rows.md). At a gateway, it only applies to Java servers. Allowed: transaction names with commas between them, * for all, or empty for none. */
   loadControl?: List
-  /** Lets a branch wait in a queue for a locked row while its holder has had it for less than this many ms. 0: it is refused at once. See hot rows (docs/guides/operate/scaling.md#hot-rows). Allowed: a whole number of ms, 0 to 800. Default: `0`. */
+  /** Lets a branch wait in a queue for a locked row while its holder has had it for less than this many ms. 0: it is refused at once. See hot rows (docs/guides/operate/hot-rows.md). Allowed: a whole number of ms, 0 to 800. Default: `0`. */
   lockWait?: Duration
   /** Time in ms after the transaction timeout from which an XA branch that its database does not know counts as done. Allowed: a whole number of ms, 0 or more. Default: `60000`. */
   xaerNotaRetryTimeout?: Duration

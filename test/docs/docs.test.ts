@@ -1,6 +1,6 @@
 // The docs tell the truth: generated parts are fresh, what they name exists, translations have the same code, and tests run that code.
 import { existsSync, globSync } from 'node:fs'
-import { basename, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import test from 'ava'
 import { runProgram } from '../../plugin/commands/program.ts'
 import { OPTIONS, variableOf } from '../../plugin/config/options/options.ts'
@@ -12,7 +12,7 @@ import { ELSEWHERE, isElsewhere, TESTS_OF } from './snippets.ts'
 
 const textOf = (...patterns: string[]) => globSync(patterns, { cwd: ROOT }).map(read).join('\n')
 const product = textOf('{plugin,gateway,tc-core}/**/*.{ts,js}')
-const TRANSLATIONS = PAGES.filter((page) => page.endsWith('.zh-CN.md'))
+const TRANSLATIONS = PAGES.filter((page) => page.includes('zh-CN'))
 const ORIGINALS = PAGES.filter((page) => !TRANSLATIONS.includes(page))
 const FOR_CONTRIBUTORS = /ARCHITECTURE|CONTRIBUTING|decisions|testing|^test\//
 
@@ -41,7 +41,8 @@ test('a translation says that a model made it, and has the code and the sections
   })
   for (const page of TRANSLATIONS) {
     t.regex(read(page), /由模型翻译/)
-    t.deepEqual(partsOf(page), partsOf(page.replace('.zh-CN', '')), page)
+    const [, original] = /\[English\]\((.+?)\)/.exec(read(page))!
+    t.deepEqual(partsOf(page), partsOf(join(dirname(page), original!)), page)
   }
 })
 

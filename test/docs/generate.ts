@@ -1,6 +1,6 @@
 // Makes the pages and tables that follow from the code, or from saved results of tests and benchmarks. `npm run docs` writes them, and a test compares.
 import { writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, posix } from 'node:path'
 import {
   allowedOf,
   type Command,
@@ -191,16 +191,21 @@ function filled(path: string, parts: Readonly<Record<string, () => string>>): st
   return read(path).replace(marked, (_, begin, name, end) => `${begin}\n${parts[name]!()}\n\n${end}`)
 }
 
+/** Links in the source are relative to docs/. This makes them relative to the page that shows them. */
+function withLinksFrom(page: string, text: string): string {
+  return text.replace(/(?<=\]\()[\w/-]+\.md/g, (target) => posix.relative(posix.dirname(page), `docs/${target}`))
+}
+
 /** What each file should contain, by its path. */
 export const GENERATED: Readonly<Record<string, (path: string) => string>> = {
   'README.md': (path) => filled(path, { gains: () => gains('en') }),
   'README.zh-CN.md': (path) => filled(path, { gains: () => gains('zh') }),
   'docs/reference/compatibility.md': (path) => filled(path, { matrix: testedClients }),
   'docs/guides/operate/cluster.md': (path) => filled(path, { settings: clusterSettings }),
-  'docs/reference/configuration.md': configurationPage,
-  'docs/reference/errors.md': errorsPage,
+  'docs/reference/configuration.md': (path) => withLinksFrom(path, configurationPage()),
+  'docs/reference/errors.md': (path) => withLinksFrom(path, errorsPage()),
   'docs/reference/performance.md': (path) => filled(path, { comparison: () => gains('en', true), sale: hotRow }),
-  'docs/reference/seata-settings.md': seataSettingsPage,
+  'docs/reference/seata-settings.md': (path) => withLinksFrom(path, seataSettingsPage()),
   'plugin/config/plugin-options.ts': pluginOptionsFile,
   'test/bench/results/README.md': (path) => filled(path, { results: fullTables })
 }

@@ -16,7 +16,10 @@ longTest('docs/reference/stores.md starts, checks and defragments an etcd', asyn
   const etcd = await EtcdServers.start(1, flags.trim().split(' '))
   t.teardown(() => etcd.stop())
   const guide = new Guide(t, { '10.0.0.1:2379': new URL(etcd.url).host })
-  t.regex(await guide.follow('docs/reference/stores.md'), /promises are kept.*compacted revision.*Finished defragmenting/s)
+  t.regex(
+    await guide.follow('docs/reference/stores.md'),
+    /promises are kept.*compacted revision.*Finished defragmenting/s
+  )
 })
 
 test.serial('docs/guides/java/registries.md registers a gateway', async (t) => {
@@ -42,42 +45,45 @@ longTest('the SQL of docs/guides/operate/on-call.md shows an undo log', async (t
   t.deepEqual(Object.values(row), ['serializer=jackson', '{}'])
 })
 
-longTest('docs/guides/operate/backup.md and docs/guides/operate/cluster.md turn one process with an open transaction into a cluster', async (t) => {
-  // Three machines become three folders and ports. The first node gets the restored folder.
-  const names = ['n1', 'n2', 'n3']
-  const nodes = await ManagedNodes.prepare(t, names)
-  const links = names.map((name) => nodes.link(name)).join(',')
-  const guide = new Guide(t, {
-    ...Object.fromEntries(
-      names.map((name) => [
-        `${name} --kv etcd:./data`,
-        `${name} --link ${nodes.link(name)} --kv etcd:${nodes.folder}/${name}`
-      ])
-    ),
-    'etcd:./data': `etcd:${nodes.folder}/n1`,
-    '10.0.0.11,10.0.0.12,10.0.0.13': links,
-    '10.0.0.11:9091,10.0.0.12:9091,10.0.0.13:9091': links
-  })
-  await guide.run('fastify-seata start --kv sqlite:/var/lib/seata')
-  const single = guide.servers.pop()!
-  const before = await connect(t, single)
-  await before.registerTM()
-  const { xid } = await before.begin('open', 600_000)
-  await single.stop()
-  await guide.follow('docs/guides/operate/backup.md')
+longTest(
+  'docs/guides/operate/backup.md and docs/guides/operate/cluster.md turn one process with an open transaction into a cluster',
+  async (t) => {
+    // Three machines become three folders and ports. The first node gets the restored folder.
+    const names = ['n1', 'n2', 'n3']
+    const nodes = await ManagedNodes.prepare(t, names)
+    const links = names.map((name) => nodes.link(name)).join(',')
+    const guide = new Guide(t, {
+      ...Object.fromEntries(
+        names.map((name) => [
+          `${name} --kv etcd:./data`,
+          `${name} --link ${nodes.link(name)} --kv etcd:${nodes.folder}/${name}`
+        ])
+      ),
+      'etcd:./data': `etcd:${nodes.folder}/n1`,
+      '10.0.0.11,10.0.0.12,10.0.0.13': links,
+      '10.0.0.11:9091,10.0.0.12:9091,10.0.0.13:9091': links
+    })
+    await guide.run('fastify-seata start --kv sqlite:/var/lib/seata')
+    const single = guide.servers.pop()!
+    const before = await connect(t, single)
+    await before.registerTM()
+    const { xid } = await before.begin('open', 600_000)
+    await single.stop()
+    await guide.follow('docs/guides/operate/backup.md')
 
-  const commands = commandsOf('docs/guides/operate/cluster.md')
-  // No node is ready before all have started.
-  await Promise.all(commands.splice(0, 4).map((command) => guide.run(command)))
-  const n1 = guide.servers.find(({ host, port }) => `${host}:${port}` === nodes.link('n1'))!
-  guide.words['10.0.0.11:7191'] = `${n1.host}:${n1.httpPort}`
-  const gateway = guide.servers.find(({ host }) => host === '127.0.0.21')!
-  await eventually(async () => (await fetch(`http://${gateway.host}:${gateway.httpPort}/health`)).ok)
-  const after = await connect(t, gateway)
-  await after.registerTM()
-  t.is((await after.commit(xid)).globalStatus, GlobalStatus.Committed)
+    const commands = commandsOf('docs/guides/operate/cluster.md')
+    // No node is ready before all have started.
+    await Promise.all(commands.splice(0, 4).map((command) => guide.run(command)))
+    const n1 = guide.servers.find(({ host, port }) => `${host}:${port}` === nodes.link('n1'))!
+    guide.words['10.0.0.11:7191'] = `${n1.host}:${n1.httpPort}`
+    const gateway = guide.servers.find(({ host }) => host === '127.0.0.21')!
+    await eventually(async () => (await fetch(`http://${gateway.host}:${gateway.httpPort}/health`)).ok)
+    const after = await connect(t, gateway)
+    await after.registerTM()
+    t.is((await after.commit(xid)).globalStatus, GlobalStatus.Committed)
 
-  let output = ''
-  for (const command of commands) output += await guide.run(command)
-  t.regex(output, /growAbove is 70.*n3 has left the cluster/s)
-})
+    let output = ''
+    for (const command of commands) output += await guide.run(command)
+    t.regex(output, /growAbove is 70.*n3 has left the cluster/s)
+  }
+)

@@ -40,8 +40,8 @@ test('every page that code and examples name exists', (t) => {
     exclude: ['test/bench/data', '**/target', '**/node_modules']
   }).filter((file) => !file.endsWith('.md') && statSync(join(ROOT, file)).isFile())
   const named = files.flatMap((file) =>
-    // Texts of the option tables link as the pages do that are made of them.
-    [...read(file).matchAll(/(?:docs\/|\]\()([\w.-]+\.(?:md|svg)(?:#[\w-]+)?)/g)].map(([, page]) => [file, page])
+    // Texts of the option tables have links that are relative to docs/.
+    [...read(file).matchAll(/(?:docs\/|\]\()(\w[\w./-]+\.(?:md|svg)(?:#[\w-]+)?)/g)].map(([, page]) => [file, page])
   )
   t.true(named.length > 50)
   for (const [file, page] of named) t.true(exists(`docs/${page}`), `${file} names ${page}`)
@@ -50,7 +50,8 @@ test('every page that code and examples name exists', (t) => {
 test('the README links to every page and picture of the manual, directly or through one page', (t) => {
   const first = linksOf('README.md').map((target) => target.split('#')[0]!)
   const reached = [...first, ...first.filter((path) => PAGES.includes(path)).flatMap(linksOf)]
-  for (const path of globSync('docs/*', { cwd: ROOT })) t.true(reached.includes(path), path)
+  // The other pages directly in docs/ only point to the new place of a page that a release has named.
+  for (const path of globSync(['docs/*/**/*.*', 'docs/[A-Z]*.md'], { cwd: ROOT })) t.true(reached.includes(path), path)
 })
 
 test('a newcomer finds each main topic by its name, within two clicks', (t) => {

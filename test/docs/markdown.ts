@@ -6,7 +6,7 @@ export const ROOT = join(import.meta.dirname, '../..')
 
 export const read = (path: string) => readFileSync(join(ROOT, path), 'utf8')
 
-export const PAGES = globSync(['*.md', 'docs/*.md', 'examples/*/README.md', 'test/bench/results/README.md'], {
+export const PAGES = globSync(['*.md', 'docs/**/*.md', 'examples/*/README.md', 'test/bench/results/README.md'], {
   cwd: ROOT
 }).sort()
 

@@ -115,7 +115,9 @@ export class Site {
   /** HAProxy, with the configuration in the manual. */
   startBalancer(): void {
     const host = this.network.host(20)
-    const [settings] = /^listen seata\n[^`]+/m.exec(readFileSync(join(ROOT, 'docs/guides/operate/production.md'), 'utf8'))!
+    const [settings] = /^listen seata\n[^`]+/m.exec(
+      readFileSync(join(ROOT, 'docs/guides/operate/production.md'), 'utf8')
+    )!
     writeFileSync(join(host.folder, 'haproxy.cfg'), settings)
     host.start(['haproxy', '-n', '1000', '-f', 'haproxy.cfg'])
   }

@@ -101,5 +101,9 @@ export async function picture(page: Page, name: string, maxHeight = 1_500): Prom
     'Math.ceil(document.querySelector("main").lastElementChild.getBoundingClientRect().bottom) + 20'
   )
   const clip = { x: 0, y: 0, width: 1280, height: Math.min(maxHeight, height) }
-  await page.screenshot({ path: join(import.meta.dirname, `../../docs/images/console-${name}.png`), clip, fullPage: true })
+  await page.screenshot({
+    path: join(import.meta.dirname, `../../docs/images/console-${name}.png`),
+    clip,
+    fullPage: true
+  })
 }

@@ -212,7 +212,9 @@ databaseTest('the examples of guides/node/messages.md, in a participant that is 
     mailer: { send: (order: unknown) => sent.push(order) },
     placeOrder: () => ({ id: ++orders })
   }
-  new Function(...Object.keys(given), blocksOf('docs/guides/node/messages.md', 'js').join('\n'))(...Object.values(given))
+  new Function(...Object.keys(given), blocksOf('docs/guides/node/messages.md', 'js').join('\n'))(
+    ...Object.values(given)
+  )
   await app.ready()
   const call = async () => (await post('one', {}, seata.headers(), '/orders')).json()
   t.deepEqual(await seata.transaction({}, async () => [await call(), await call()]), [{ id: 1 }, { id: 1 }])

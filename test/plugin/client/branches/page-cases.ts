@@ -37,7 +37,10 @@ databaseTest(
   'with the SQL of guides/http-participants.md, calls in any order and at once do their work once',
   async (t, database) => {
     const statements = new Map(
-      [...blockOf('guides/http-participants.md', 'sql').matchAll(/^-- (.*)\n(.*)/gm)].map(([, name, sql]) => [name, sql!])
+      [...blockOf('guides/http-participants.md', 'sql').matchAll(/^-- (.*)\n(.*)/gm)].map(([, name, sql]) => [
+        name,
+        sql!
+      ])
     )
     const pool = database.pool()
     const isPostgres = database.dialect === 'postgres'

@@ -194,7 +194,10 @@ longTest('the test of guides/node/testing.md passes with each runner', async (t)
   const runners = [...read('docs/guides/node/testing.md').matchAll(/\| `(.+)` \| `node (.+)` \|/g)]
   t.is(runners.length, 3)
   for (const [, module, args] of runners) {
-    writeFileSync(join(cwd, 'a.test.js'), blocksOf('docs/guides/node/testing.md', 'js')[0]!.replace('node:test', module!))
+    writeFileSync(
+      join(cwd, 'a.test.js'),
+      blocksOf('docs/guides/node/testing.md', 'js')[0]!.replace('node:test', module!)
+    )
     const { stdout, stderr } = await promisify(execFile)(process.execPath, args!.split(' '), { cwd })
     t.regex(stdout + stderr, /pass 1|1 passed/)
   }
