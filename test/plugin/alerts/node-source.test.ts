@@ -157,5 +157,5 @@ test('a node whose clock is far ahead is a problem, and an old notice is none', 
   heard.set('n1', says({ at: Date.now() - 3_600_000 }))
   t.deepEqual(subjects(), [])
   heard.set('n3', says({ at: Date.now() + 3_600_000 }))
-  t.deepEqual(subjects(), ['clocks n3'])
+  t.deepEqual(subjects(), ['clocks node n3'])
 })
