@@ -6,22 +6,20 @@ import { invalid } from '../system/invalid.ts'
 import { type Format, formatOption, printFindings, scriptOf, withPool } from './common/app-database.ts'
 import type { Command, Context } from './common/command.ts'
 
-const HELP = `fastify-seata at-sql URL [TABLE…]     prints the SQL for automatic rollback: undo_log and the triggers
+const HELP =
+  'Prints the SQL that creates the table undo_log and the triggers for automatic rollback (AT). The command only reads the database.'
 
-URL is postgres://… or mysql://…. It is only read, with the package pg or mysql2 of the current folder.
-Without names, all tables that can be undone get triggers.`
-
-const CHECK_HELP = `fastify-seata at-check URL [TABLE…]     lists the tables that global transactions can write, and what the others need
-
-Log in as the application does. The exit code is 0 if all tables, or all named ones, are ready, and 1 if not.`
+const CHECK_HELP =
+  'Lists the tables that global transactions can write, and says what the others need. Log in as the service does. The exit code is 1 if a table is not ready.'
 
 type Options = MigrationOptions & { remove?: boolean; format?: Format }
 
 export function defineAtSql(command: Command, { terminal }: Context): void {
   command
     .description(HELP)
+    .example('at-sql postgres://app@db/shop stock orders')
     .argument('<url>', 'the URL of the database')
-    .argument('[tables...]')
+    .argument('[tables...]', 'the tables that get triggers (default: all whose changes can be undone)')
     .option('--remove', 'print the SQL that removes the triggers')
     .option('--adapt-triggers', 'also change your own triggers, so that they do not fire in a rollback')
     .option('--changed-only', 'print only the triggers that are missing or outdated')
@@ -38,8 +36,9 @@ export function defineAtSql(command: Command, { terminal }: Context): void {
 export function defineAtCheck(command: Command, { terminal }: Context): void {
   command
     .description(CHECK_HELP)
+    .example('at-check postgres://app@db/shop')
     .argument('<url>', 'the URL of the database')
-    .argument('[tables...]')
+    .argument('[tables...]', 'the tables to check (default: all)')
     .action(async (url: string, names: string[]) => {
       const { tables: all, warnings } = await withPool(url, checkDatabase)
       const isNamed = (name: string, given: string) =>

@@ -5,13 +5,13 @@ import { tablesSql } from '../client/branches/tables.ts'
 import type { Dialect } from '../client/databases/database.ts'
 import type { Command, Context } from './common/command.ts'
 
-const HELP = `fastify-seata fence-sql postgres|mysql     prints the SQL that creates the table tcc_fence_log
-
-TCC actions and saga steps need it in their database. mysql is also for MariaDB.`
+const HELP =
+  'Prints the SQL that creates the table tcc_fence_log. TCC actions and saga steps record their progress there, so that none takes effect twice. For MariaDB, choose mysql.'
 
 export function defineFenceSql(command: Command, { terminal }: Context): void {
   command
     .description(HELP)
+    .example('fence-sql postgres')
     .argument('<database>', 'postgres or mysql')
     .option('--all', 'also the tables for afterCommit, keepResult and idempotency keys')
     .action((database: Dialect, { all }: { all?: boolean }) =>

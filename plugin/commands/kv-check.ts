@@ -2,6 +2,9 @@
 import { KvCheck, type Opener, openerOf, type Rate } from '../../tc-core/storage/kv-check.ts'
 import { folderOf, isManagedEtcd, storeOf, urlsOf } from '../config/options/values.ts'
 import { servingUrl } from '../managed-etcd/folder-store.ts'
+import { invalid } from '../system/invalid.ts'
+import type { Command, Context } from './common/command.ts'
+import { type Flags, findStore, withStoreOptions } from './common/store-command.ts'
 
 const MEASURE_MS = 2000
 const LANES = [1, 8]
@@ -13,10 +16,27 @@ const BEYOND = `This check cannot tell whether confirmed writes survive a crash 
 its replicas before it confirms it. A store that replicates later loses acknowledged transactions in a failover.`
 const MEMORY = `This store keeps nothing: every transaction is lost when the process ends. It is for tests.`
 
-/** Checks each store that the arguments name. */
-export async function checkStores(args: readonly string[], out: (line: string) => void): Promise<boolean> {
+const HELP =
+  'Tests whether a store behaves as the coordinator needs, and measures how fast it writes. The test uses keys of its own and deletes them afterwards. The exit code is 1 if the store is not safe or cannot be opened.'
+
+export function defineKvCheck(command: Command, { env, terminal }: Context): void {
+  withStoreOptions(command, HELP)
+    .example('kv-check --kv postgres://seata@db/seata')
+    .argument('[urls...]', 'the stores, if you do not name them with the options')
+    .action(async (args: string[], flags: Flags) => {
+      if (args.some((arg) => arg.trim() === '')) throw invalid('the URL of a store is empty')
+      const urls = args.flatMap(urlsOf).map(storeOf)
+      if (urls.length === 0 || Object.keys(flags).length > 0) {
+        const { config } = await findStore(flags, env)
+        urls.push(config.kv, ...urlsOf(config.stores))
+      }
+      if (!(await checkStores(urls, terminal.print))) terminal.fail?.(1)
+    })
+}
+
+async function checkStores(urls: readonly string[], out: (line: string) => void): Promise<boolean> {
   let isSafe = true
-  for (const given of args.flatMap(urlsOf).map(storeOf)) {
+  for (const given of urls) {
     const url = isManagedEtcd(given) ? await servingUrl(folderOf(given)!) : given
     isSafe = (await kvCheck(url, out)) && isSafe
   }

@@ -5,18 +5,17 @@ import { migrate, migrationSql } from '../client/instance/migrate.ts'
 import { type Format, formatOption, isPostgres, printFindings, scriptOf, withPool } from './common/app-database.ts'
 import type { Command, Context } from './common/command.ts'
 
-const HELP = `fastify-seata migrate URL [TABLE…]     creates and updates the tables and triggers of the client for Node.js
-
-Run it after your own migrations, as often as you like. URL is postgres://… or mysql://….
-Without names, all tables that can be undone get triggers.`
+const HELP =
+  'Creates and updates the tables and triggers that the client for Node.js needs in the database of a service. Run it after your own migrations. It is safe to run it again.'
 
 type Flags = { print?: boolean; format?: Format; adaptTriggers?: boolean }
 
 export function defineMigrate(command: Command, { terminal }: Context): void {
   command
     .description(HELP)
+    .example('migrate postgres://app@db/shop')
     .argument('<url>', 'the URL of the database')
-    .argument('[tables...]')
+    .argument('[tables...]', 'the tables that get triggers (default: all whose changes can be undone)')
     .option('--print', 'print the SQL, and change nothing')
     .addOption(formatOption().implies({ print: true }))
     .option('--adapt-triggers', 'also change your own triggers, so that they do not fire in a rollback')

@@ -1,5 +1,5 @@
 // The list of all commands. Each is loaded only when it is called, so that `tx list` loads no server, and `start` no commands for operators.
-import type { Command as Server } from '../config/options/option.ts'
+import { invalid } from '../system/invalid.ts'
 import { VERSION } from '../system/version.ts'
 import { Command, type Context } from './common/command.ts'
 import type { Terminal } from './common/terminal.ts'
@@ -7,6 +7,9 @@ import type { Terminal } from './common/terminal.ts'
 /** Adds the description, the options and the action to a command. */
 type Define = (command: Command, context: Context) => void
 
+const server = async () => (await import('./server-commands.ts')).defineServer
+const kvCheck = async () => (await import('./kv-check.ts')).defineKvCheck
+const status = async () => (await import('./operate/status-command.ts')).defineStatus
 const transactions = () => import('./operate/tx-command.ts')
 const cluster = async () => (await import('./operate/cluster-command.ts')).defineCluster
 const member = async () => (await import('./operate/member-command.ts')).defineMemberCommand
@@ -22,82 +25,90 @@ const rescue = async () => (await import('./backup/rescue.ts')).defineRescue
 const acceptLoss = async () => (await import('./backup/accept-loss.ts')).defineAcceptLoss
 const secrets = () => import('./secret-commands.ts')
 
-/** Each usage begins with the name of the command. */
-const COMMANDS: readonly (readonly [usage: string, summary: string, load: () => Define | Promise<Define>])[] = [
-  ['start [options]', 'a coordinator in one process', () => defineServer('start')],
-  ['node [options]', 'a node of a cluster', () => defineServer('node')],
-  ['gateway [options]', 'a gateway of a cluster', () => defineServer('gateway')],
-  ['kv-check URL…', 'whether each store keeps what the log needs', () => defineKvCheck],
-  [
-    'status',
-    'what is wrong now, on one screen',
-    async () => (await import('./operate/status-command.ts')).defineStatus
+type Entry = readonly [name: string, summary: string, load: () => Promise<Define>]
+
+/** The commands, under the headings of the help. */
+export const COMMANDS: Readonly<Record<string, readonly Entry[]>> = {
+  'Run a coordinator': [
+    ['start', 'run a coordinator, alone or as a peer', server],
+    ['node', 'run a node of a cluster', server],
+    ['gateway', 'run a gateway of a cluster', server]
   ],
-  ['tx list', 'transactions; tx --help shows what can be done with them', async () => (await transactions()).defineTx],
-  ['locks', 'locked rows, and who waits for them; --hot ranks them', async () => (await transactions()).defineLocks],
-  ['clients', 'connected clients', async () => (await transactions()).defineClients],
-  ['events', 'what has happened, and who acted', async () => (await transactions()).defineEvents],
-  ['cluster', 'nodes, fragments and settings of a cluster; cluster set changes settings', cluster],
-  ['drain NAME', 'move everything from a node to the others', member],
-  ['leave NAME', 'remove a node from the cluster for good', member],
-  ['promote NAME', 'let a learner, or a drained node, lead again', member],
-  ['move GROUP --to …', 'move transaction groups between nodes and Java servers', move],
-  ['confirm-upgrade', 'use what only the new version understands, once every process has it', member],
-  ['backup FILE', 'copy all data of the stores to a file', async () => (await backups()).defineBackup],
-  ['restore FILE', 'write a backup to an empty store of any kind', async () => (await backups()).defineRestore],
-  ['rescue', 'continue with one etcd member when most of its group are lost', rescue],
-  ['accept-loss', 'show what a store has lost, and go on without it', acceptLoss],
-  ['test-alert', 'send a test alert, and show what the receiver answers', testAlert],
-  ['store-sql DATABASE', 'the table of a store in postgres or mysql, for a user who may not create it', storeSql],
-  ['migrate URL', 'create and update the tables and triggers of the client for Node.js', migrate],
-  ['fence-sql DATABASE', 'the table that TCC actions and saga steps need, for postgres or mysql', fenceSql],
-  ['at-sql URL', 'the table and the triggers that automatic rollback needs in a database', atSql],
-  ['at-check URL', 'which tables of a database are ready for automatic rollback', atCheck],
-  ['password', 'a password for the access file', async () => (await secrets()).definePassword],
-  ['token', 'a token for the access file', async () => (await secrets()).defineToken]
-]
+  'Inspect and repair': [
+    ['status', 'show what is wrong now', status],
+    ['tx', 'list, show and repair transactions', async () => (await transactions()).defineTx],
+    ['locks', 'list locked rows, or rank them with --hot', async () => (await transactions()).defineLocks],
+    ['clients', 'list the connected clients', async () => (await transactions()).defineClients],
+    ['events', 'list what has happened, and who acted', async () => (await transactions()).defineEvents]
+  ],
+  'Change peers or a cluster': [
+    ['cluster', 'show the cluster, or change its settings', cluster],
+    ['drain', 'move all work from a node to the others', member],
+    ['leave', 'remove a node or a lost peer for good', member],
+    ['promote', 'let a learner or a drained node lead', member],
+    ['move', 'move transaction groups --to other servers', move],
+    ['confirm-upgrade', 'finish an upgrade', member]
+  ],
+  'Look after the store': [
+    ['kv-check', 'test whether a store is safe to use', kvCheck],
+    ['store-sql', "print the SQL for the store's table", storeSql],
+    ['backup', 'copy all data to a file', async () => (await backups()).defineBackup],
+    ['restore', 'write a backup to an empty store', async () => (await backups()).defineRestore],
+    ['rescue', 'continue with the last member of an etcd', rescue],
+    ['accept-loss', 'continue after a store has lost data', acceptLoss]
+  ],
+  'Prepare the database of a Node.js service': [
+    ['migrate', "create the client's tables and triggers", migrate],
+    ['at-check', 'list the tables that can be rolled back', atCheck],
+    ['at-sql', 'print the SQL for automatic rollback', atSql],
+    ['fence-sql', 'print the SQL for TCC actions and saga steps', fenceSql]
+  ],
+  'Set up logins and alerts': [
+    ['password', 'hash a password for the access file', async () => (await secrets()).definePassword],
+    ['token', 'create a token for the access file', async () => (await secrets()).defineToken],
+    ['test-alert', 'send a test alert', testAlert]
+  ]
+}
 
-const HELP = `${COMMANDS.map(([usage, summary]) => `fastify-seata ${usage.padEnd(19)} ${summary}`).join('\n')}
-fastify-seata --version           which version this is
-Each command shows its options with --help.`
+const lineOf = (name: string, summary: string) => `fastify-seata ${name.padEnd(16)} ${summary}`
 
-/** Runs a command line. Rejects with SEATA_OPTION_INVALID if the arguments of the command are wrong. */
-export async function runProgram(words: readonly string[], env: NodeJS.ProcessEnv, terminal: Terminal): Promise<void> {
-  const [name = 'help', ...args] = words
-  if (name === '--version') return terminal.print(VERSION)
-  if (['help', '--help', '-h'].includes(name)) return terminal.print(HELP)
-  if (name === 'worker') return (await import('../workers/worker.ts')).runWorker()
-  const [, , load] = COMMANDS.find(([usage]) => usage.split(' ')[0] === name) ?? []
-  if (!load) {
-    process.stderr.write(`${name.replace(/=.*/s, '=…')} is not a command\n${HELP}\n`)
-    process.exitCode = 2
-    return
-  }
-  const define = await load()
+const HELP = [
+  ...Object.entries(COMMANDS).flatMap(([heading, entries]) => [
+    `${heading}:`,
+    ...entries.map(([name, summary]) => lineOf(name, summary)),
+    ''
+  ]),
+  lineOf('COMMAND --help', 'show the options of a command, and an example'),
+  lineOf('--version', 'print the version')
+].join('\n')
+
+const isHelpFlag = (word: string) => /^(-h|--help(=.*)?)$/.test(word)
+
+export async function loadCommand(name: string, context: Context): Promise<Command> {
+  const [, , load] =
+    Object.values(COMMANDS)
+      .flat()
+      .find(([known]) => known === name) ?? []
+  if (!load) throw invalid(`${name.replace(/=.*/s, '=…')} is not a command\n\n${HELP}`)
   const command = new Command(name).helpOption(false).enablePositionalOptions()
-  define(command, { args, env, terminal })
-  // Help comes before any mistake in the other arguments. A command without a description has its own.
-  const wantsHelp = args.includes('--help') || args.includes('-h')
-  if (wantsHelp && command.description() !== '') return terminal.print(command.helpInformation())
-  await command.parseAsync(args, { from: 'user' })
+  const define = await load()
+  define(command, context)
+  return command
 }
 
-/** These commands accept more spellings than commander does, so arguments.ts reads their flags. */
-function defineServer(name: Server): Define {
-  return (command, { args, env, terminal }) =>
-    command.uncheckedAction(async () => {
-      const { helpText, loadArguments } = await import('./common/arguments.ts')
-      const loaded = await loadArguments(name, args, env)
-      if (loaded.help) return terminal.print(helpText(name))
-      const { serve } = await import('./serve.ts')
-      await serve(name, args, loaded)
-    })
-}
-
-function defineKvCheck(command: Command, { args, terminal }: Context): void {
-  command.uncheckedAction(async () => {
-    if (args.length === 0 || args.some((arg) => arg.startsWith('-'))) return terminal.print(HELP)
-    const { checkStores } = await import('./kv-check.ts')
-    process.exitCode = (await checkStores(args, terminal.print)) ? 0 : 1
-  })
+/** Runs a command line. Rejects with SEATA_OPTION_INVALID if the command or its arguments are wrong. */
+export async function runProgram(words: readonly string[], env: NodeJS.ProcessEnv, terminal: Terminal): Promise<void> {
+  if (words[0] === '--version') return terminal.print(VERSION)
+  if (words[0] === 'worker') return (await import('../workers/worker.ts')).runWorker()
+  const [name, ...args] = words[0] === 'help' ? [...words.slice(1), '--help'] : words
+  if (name === undefined || isHelpFlag(name)) return terminal.print(HELP)
+  const command = await loadCommand(name, { args, env, terminal })
+  const help = args.findIndex(isHelpFlag)
+  if (help < 0) return void (await command.parseAsync(args, { from: 'user' }))
+  // Seata's own server and the clients of databases take a host this way. Help would end such a script with success.
+  if (args[help] === '-h' && /^[^-]/.test(args[help + 1] ?? ''))
+    throw invalid('-h shows the help and takes no value: a server listens on --host, and other commands ask --at')
+  // Help comes before any mistake in the other arguments.
+  const meant = command.commands.find((one) => one.name() === args[0]) ?? command
+  terminal.print(meant.helpInformation().trimEnd())
 }

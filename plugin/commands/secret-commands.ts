@@ -12,30 +12,35 @@ const MIN_PASSWORD = 8
 /** The login accepts a password of this length in every Unicode form. */
 const MAX_PASSWORD = 2_000
 
-const PASSWORD_HELP = `fastify-seata password     reads a password, and prints the line for the access file
-
-Without a terminal it is read from the standard input: fastify-seata password < FILE`
-const TOKEN_HELP = `fastify-seata token     makes a token for a program
-
-The first line is for the program, and is not shown again. The second one is for the access file.`
+const PASSWORD_HELP =
+  'Asks for a password, and prints its hash as a line for the access file. Without a terminal, it reads the password from the standard input.'
+const TOKEN_HELP =
+  'Creates a token with which a program logs in. Give the token in the first line to the program, and put the hash in the second line into the access file.'
 
 type Input = NodeJS.ReadStream
 type Print = (text: string) => void
 
 export function definePassword(command: Command, { args, terminal }: Context): void {
-  command.description(PASSWORD_HELP).uncheckedAction(async () => {
-    if (args.length > 0) throw invalid('the password is not an argument, because others could see it: it is asked for')
-    const password = await readPassword(process.stdin, (text) => void process.stderr.write(text))
-    terminal.print(`password: "${await hashPassword(password)}"`)
-  })
+  command
+    .description(PASSWORD_HELP)
+    .example('password < password.txt')
+    .uncheckedAction(async () => {
+      if (args.length > 0)
+        throw invalid('the password is not an argument, because others could see it: it is asked for')
+      const password = await readPassword(process.stdin, (text) => void process.stderr.write(text))
+      terminal.print(`password: "${await hashPassword(password)}"`)
+    })
 }
 
 export function defineToken(command: Command, { terminal }: Context): void {
-  command.description(TOKEN_HELP).action(() => {
-    const token = createToken()
-    // If both lines are pasted into the file, it is refused: the token does not belong there.
-    terminal.print(`token: ${token}\nhash: "${hashToken(token)}"`)
-  })
+  command
+    .description(TOKEN_HELP)
+    .example('token')
+    .action(() => {
+      const token = createToken()
+      // If both lines are pasted into the file, it is refused: the token does not belong there.
+      terminal.print(`token: ${token}\nhash: "${hashToken(token)}"`)
+    })
 }
 
 export async function readPassword(input: Input, ask: Print): Promise<string> {

@@ -5,13 +5,13 @@ import { postgresSql } from '../../tc-core/storage/sql/postgres.ts'
 import { invalid } from '../system/invalid.ts'
 import type { Command, Context } from './common/command.ts'
 
-const HELP = `fastify-seata store-sql postgres|mysql [USER]     prints the SQL that creates the table of the store, and lets USER use it
-
-It is needed only if that user may not create tables. The default user is seata. mysql is also for MariaDB.`
+const HELP =
+  "Prints the SQL that creates the table of the store, and grants a user access to it. You need this only if the coordinator's user may not create tables. For MariaDB, choose mysql."
 
 export function defineStoreSql(command: Command, { terminal }: Context): void {
   command
     .description(HELP)
+    .example('store-sql postgres seata')
     .argument('<database>', 'postgres or mysql')
     .argument('[user]', 'the user in the URL of the store', 'seata')
     .action((database: string, user: string) => {

@@ -10,18 +10,19 @@ import { invalid } from '../system/invalid.ts'
 import { readArguments } from './common/arguments.ts'
 import type { Command, Context } from './common/command.ts'
 
-const HELP = `fastify-seata test-alert [options]: sends a test alert, and shows what the receiver answers
-
-  --alert-url URL       the receiver (SEATA_ALERT_URL)
-  --alert-format NAME   auto, ${FORMAT_NAMES.join(', ')} (SEATA_ALERT_FORMAT)
-  --alert-secret TEXT   signs the alert (SEATA_ALERT_SECRET)
-  --config FILE         the file of a coordinator, node or gateway (SEATA_CONFIG)
-
-The exit code is 0 if the receiver accepts the alert, and 1 if it does not.`
+const HELP =
+  'Sends a test alert, and shows what the receiver answers. The exit code is 1 if the receiver does not accept it.'
 
 /** It accepts all options of `start`, so arguments.ts reads them. */
 export function defineTestAlert(command: Command, context: Context): void {
-  command.description(HELP).uncheckedAction(() => sendTestAlert(context))
+  command
+    .description(HELP)
+    .example('test-alert --config seata.yml')
+    .option('--alert-url <URL>', 'the receiver (SEATA_ALERT_URL)')
+    .option('--alert-format <NAME>', `one of auto, ${FORMAT_NAMES.join(', ')} (SEATA_ALERT_FORMAT)`)
+    .option('--alert-secret <TEXT>', 'the secret that signs the alert (SEATA_ALERT_SECRET)')
+    .option('--config <FILE>', 'take these options from the file of a coordinator (SEATA_CONFIG)')
+    .uncheckedAction(() => sendTestAlert(context))
 }
 
 /** Rejects if the receiver does not accept the alert. */

@@ -64,7 +64,8 @@ export function configure(given: Readonly<Values>, kind: Kind, nameOf = (key: st
   if (!splitNames(String(config.loadControl)).every(isTransactionName))
     mistakes.push(wrong('loadControl', config, nameOf))
   const hasUpstream = config.nodes !== '' || config.upstream !== ''
-  if (kind === 'gateway' && !hasUpstream) mistakes.push(wrong('nodes', config, nameOf))
+  if (kind === 'gateway' && !hasUpstream)
+    mistakes.push('a gateway needs --nodes HOST:PORT,… for the nodes of a cluster, or --upstream for Java servers')
   if (mistakes.length > 0) throw invalid([...new Set(mistakes)].join('; '))
   // A gateway of Java servers alone needs no store.
   if (kind === 'plugin' && config.upstream !== '' && !('kv' in known)) config.kv = ''

@@ -21,6 +21,10 @@ const FILLED_LATER = /(\/api\/v1\/rates|\/cluster\/events)$/
 const isItemField = (word: string) => word.startsWith('.items[].')
 
 function isExcused(of: string, word: string, now: Surface): boolean {
+  // Up to 0.4, kv-check answered both with the list of all commands, and with success.
+  if (of === '$ kv-check' || of === '$ kv-check --help') return true
+  // Only the list of commands has to name them.
+  if (/\w --help$/.test(of) && word.startsWith('fastify-seata ')) return true
   if (of.endsWith('--help')) return OBSOLETE.includes(word)
   if (FILLED_LATER.test(of)) return isItemField(word) && ![...(now.get(of) ?? [])].some(isItemField)
   return BY_CHANCE.test(word)

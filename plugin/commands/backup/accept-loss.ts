@@ -4,8 +4,8 @@ import { systemRuntime as clock } from '../../../tc-core/base/runtime.ts'
 import { isManagedEtcd, urlsOf } from '../../config/options/values.ts'
 import { invalid } from '../../system/invalid.ts'
 import type { Command, Context } from '../common/command.ts'
+import { type Flags, optionsOf, withCleanup, withStoreOptions } from '../common/store-command.ts'
 import { agree } from '../common/terminal.ts'
-import { type Flags, optionsOf, withCleanup, withStoreOptions } from './store-command.ts'
 import { openSources } from './stores.ts'
 
 const LOST = `More may be missing. Lost transactions get no phase two, lost locks guard no rows, and a transaction whose commit is lost is rolled back.
@@ -15,12 +15,13 @@ const MOVED =
 
 export function defineAcceptLoss(command: Command, { env, terminal }: Context): void {
   const about =
-    'fastify-seata accept-loss --kv URL: shows what a store is known to have lost, and lets processes use it again'
+    'The coordinator refuses a store that has lost confirmed data. This command shows what is known to be missing, asks you, and then lets the coordinator use the store again.'
   withStoreOptions(command, about, 'default')
+    .example('accept-loss --kv postgres://seata@db/seata')
     .option('--yes', 'do not ask')
     .action(({ yes, ...flags }: Flags) =>
       withCleanup(async (defer) => {
-        const { config } = optionsOf(flags, env)
+        const { config } = await optionsOf(flags, env)
         const isAccepted = await acceptLoss({
           ...(await openSources(config, null, defer, terminal.print)),
           cluster: config.cluster,

@@ -8,32 +8,36 @@ import { systemRuntime as clock } from '../../../tc-core/base/runtime.ts'
 import { isManagedEtcd } from '../../config/options/values.ts'
 import type { Defer } from '../../managed-etcd/folder-store.ts'
 import type { Command, Context } from '../common/command.ts'
+import { type Flags, optionsOf, withCleanup, withStoreOptions } from '../common/store-command.ts'
 import { reporter, sizeText } from './progress.ts'
 import { STANDARD_STREAM, saveInput, sendToOutput, temporaryFile } from './standard-streams.ts'
-import { type Flags, optionsOf, withCleanup, withStoreOptions } from './store-command.ts'
 import { openSources, openTargets } from './stores.ts'
 
+const TRIAL =
+  'If you only wanted to test the backup, delete this copy and change nothing else. The rest applies if you switch to it.'
 const NOT_FINAL =
   'This backup was not made with --final, so a process with the former URL still works on the former store, and this one will lack that work.'
 
 export function defineBackup(command: Command, context: Context): void {
   const about =
-    'fastify-seata backup FILE --kv URL: copies all data to a new file, also while the coordinator runs. - is standard output'
+    'Copies all data of the coordinator to a new file. The coordinator may keep running. The file name - stands for the standard output.'
   withStoreOptions(command.argument('<file>', 'the name of the file'), about, 'default')
-    .option('--final', 'for a move: no process may use the store afterwards')
+    .example('backup seata.backup --kv postgres://seata@db/seata')
+    .option('--final', 'close the store for good, because you are moving the data to another one')
     .action((path: string, flags: Flags) => withCleanup((defer) => runBackup(path, flags, context, defer)))
 }
 
 export function defineRestore(command: Command, context: Context): void {
   const about =
-    'fastify-seata restore FILE --kv URL: writes a backup to an empty store of any kind. - is standard input'
+    'Writes a backup to an empty store, which may be of another kind than the original. The file name - stands for the standard input.'
   withStoreOptions(command.argument('<file>', 'the name of the file'), about, 'that in the backup')
+    .example('restore seata.backup --kv postgres://seata@db/restored')
     .option('--dry-run', 'only check the file')
     .action((path: string, flags: Flags) => withCleanup((defer) => runRestore(path, flags, context, defer)))
 }
 
 async function runBackup(name: string, { final, ...flags }: Flags, { env, terminal }: Context, defer: Defer) {
-  const { config, given } = optionsOf(flags, env)
+  const { config, given } = await optionsOf(flags, env)
   const isPiped = name === STANDARD_STREAM
   const path = isPiped ? temporaryFile('output', defer) : name
   const print = isPiped ? (line: string) => void process.stderr.write(`${safeText(line)}\n`) : terminal.print
@@ -60,7 +64,7 @@ async function runBackup(name: string, { final, ...flags }: Flags, { env, termin
 
 async function runRestore(name: string, { dryRun, ...flags }: Flags, context: Context, defer: Defer) {
   const { print } = context.terminal
-  const options = dryRun ? null : optionsOf(flags, context.env)
+  const options = dryRun ? null : await optionsOf(flags, context.env)
   const path = name === STANDARD_STREAM ? await saveInput(defer) : name
   const { size } = statSync(path)
   const report = reporter(print)
@@ -80,6 +84,7 @@ async function runRestore(name: string, { dryRun, ...flags }: Flags, context: Co
   const next = isManagedEtcd(config.kv)
     ? 'Start one node with this folder, and the others with empty ones'
     : 'Start the coordinator, or the nodes and gateways'
+  print(TRIAL)
   if (!backup.summary.isFinal) print(NOT_FINAL)
   print(`With --store-id ${id}, a process refuses every other copy of this data.`)
   print(`Restored to ${given.kv}. ${next}${cluster === 'default' ? '' : `, with --cluster ${cluster}`}.`)

@@ -3,8 +3,8 @@ import { folderOf, isManagedEtcd } from '../../config/options/values.ts'
 import { findSurvivors, rescue } from '../../managed-etcd/rescue.ts'
 import { invalid } from '../../system/invalid.ts'
 import type { Command, Context } from '../common/command.ts'
+import { type Flags, optionsOf, withCleanup } from '../common/store-command.ts'
 import { agree } from '../common/terminal.ts'
-import { type Flags, optionsOf, withCleanup } from './store-command.ts'
 
 const RISK = `Writes that only the other members had are lost: the last moments, or everything since this member fell behind.
 Those transactions may be forgotten, or rolled back although they were committed. If another member can come back, start that instead.`
@@ -12,14 +12,15 @@ Those transactions may be forgotten, or rolled back although they were committed
 export function defineRescue(command: Command, { env, terminal }: Context): void {
   command
     .description(
-      'fastify-seata rescue --kv etcd:DIR: lets the etcd of a stopped node go on alone, when most members of its group are lost for good'
+      'For nodes that run etcd themselves: lets the etcd of one stopped node continue alone, when most other members are lost for good. Writes that only those members had are lost.'
     )
+    .example('rescue --kv etcd:/var/lib/seata')
     .option('--kv <URL>', 'etcd:DIR, as for the node (SEATA_KV)')
     .option('--config <FILE>', 'the file of the node (SEATA_CONFIG)')
     .option('--yes', 'do not ask')
     .action(({ yes, ...flags }: Flags) =>
       withCleanup(async (defer) => {
-        const { kv } = optionsOf(flags, env).config
+        const { kv } = (await optionsOf(flags, env)).config
         if (!isManagedEtcd(kv)) throw invalid('only a store of the form etcd:DIR can be rescued')
         const survivors = await findSurvivors(folderOf(kv)!, defer)
         for (const { group, folder, others, writtenAt } of survivors) {

@@ -5,6 +5,7 @@ import { redacted } from '../../../tc-core/base/secrets.ts'
 import type { Findings } from '../../client/at/migration.ts'
 import type { DatabasePool } from '../../client/databases/database.ts'
 import { invalid } from '../../system/invalid.ts'
+import { jdbcOptions, lacksTls } from './jdbc.ts'
 import { plain, type Terminal } from './terminal.ts'
 
 const FORMATS = ['shell', 'driver', 'drizzle'] as const
@@ -35,21 +36,33 @@ export function printFindings(terminal: Terminal, { tables, warnings }: Findings
   terminal.print(`${ready} of ${tables.length} tables are ready`)
 }
 
-export const isPostgres = (url: string) => /^postgres(ql)?:\/\//.test(url)
+export const isPostgres = (url: string) => /^(jdbc:)?postgres(ql)?:\/\//.test(url)
 
 export async function withPool<T>(url: string, work: (pool: Pool) => Promise<T>): Promise<T> {
-  if (!isPostgres(url) && !/^(mysql|mariadb):\/\//.test(url))
-    throw invalid('the URL must begin with postgres:// or mysql://')
+  if (!isPostgres(url) && !/^(jdbc:)?(mysql|mariadb):\/\//.test(url))
+    throw invalid('the URL must begin with postgres:// or mysql://, or be a JDBC URL of these databases')
   let pool: Pool | undefined
+  const passwords = [URL.parse(url)?.password ?? '']
+  const open = (options: object) =>
+    isPostgres(url)
+      ? new (load('pg').Pool)({ ...options, connectionTimeoutMillis: CONNECT_TIMEOUT_MS })
+      : load('mysql2/promise').createPool({ ...options, connectTimeout: CONNECT_TIMEOUT_MS })
   try {
-    pool = isPostgres(url)
-      ? new (load('pg').Pool)({ connectionString: url, connectionTimeoutMillis: CONNECT_TIMEOUT_MS })
-      : load('mysql2/promise').createPool({ uri: url, connectTimeout: CONNECT_TIMEOUT_MS })
+    const [jdbc, withoutTls] = url.startsWith('jdbc:') ? jdbcOptions(url, isPostgres(url)) : []
+    if (jdbc) passwords.push(jdbc.password)
+    pool = open(jdbc ?? (isPostgres(url) ? { connectionString: url } : { uri: url }))
+    try {
+      if (withoutTls) await pool.query('SELECT 1')
+    } catch (error) {
+      if (!lacksTls(error as Error)) throw error
+      await pool.end()
+      pool = open(withoutTls!)
+    }
     return await work(pool)
   } catch (error) {
     const { message, code, errno } = error as NodeJS.ErrnoException
     const remedy = errno === 1419 ? `\n${ERROR_1419.replaceAll('-- ', '')}` : ''
-    throw invalid(redacted((message || String(code)) + remedy, [URL.parse(url)?.password ?? '']))
+    throw invalid(redacted((message || String(code)) + remedy, passwords))
   } finally {
     await pool?.end()
   }
@@ -60,7 +73,7 @@ function forMysqlClient(sql: string): string {
   return sql.includes(';') ? `DELIMITER //\n${sql} //\nDELIMITER ;` : `${sql};`
 }
 
-type Pool = DatabasePool & { end(): Promise<void> }
+type Pool = DatabasePool & { query(sql: string): Promise<unknown>; end(): Promise<void> }
 
 /** The drivers are optional, and this command may be installed elsewhere than the application. */
 function load(name: string): { Pool: new (options: object) => Pool; createPool(options: object): Pool } {

@@ -5,9 +5,7 @@ import { parseRegistryUrl } from '../../../gateway/discovery/registry/url.ts'
 import { withoutLogin } from '../../../tc-core/base/secrets.ts'
 import { type Config, configure } from '../../config/config.ts'
 import {
-  allowedOf,
   type Command,
-  defaultOf,
   flagOf,
   isSecret,
   OPTIONS,
@@ -25,7 +23,6 @@ import { nearest } from '../../config/spelling.ts'
 import { invalid } from '../../system/invalid.ts'
 
 export interface Arguments {
-  readonly help: boolean
   readonly config: Config
   /** The options that were given, as parsed, and the folder of the store. For the log, so without secrets. */
   readonly given: Readonly<Record<string, unknown>>
@@ -35,8 +32,6 @@ export interface Arguments {
   readonly notes: readonly Note[]
 }
 
-const HELP: Arguments = { help: true, config: {} as Config, given: {}, unknownVariables: [], notes: [] }
-
 /** Reads all sources, including the configuration center that Seata's settings may name. Throws SEATA_OPTION_INVALID. */
 export async function loadArguments(
   command: Command,
@@ -44,13 +39,13 @@ export async function loadArguments(
   env: NodeJS.ProcessEnv
 ): Promise<Arguments> {
   const flags = readFlags(args, command)
-  return flags.has('help') ? HELP : combine(command, flags, env, await withConfigCenter(localSources(flags, env)))
+  return combine(command, flags, env, await withConfigCenter(localSources(flags, env)))
 }
 
 /** The same without the configuration center. */
 export function readArguments(command: Command, args: readonly string[], env: NodeJS.ProcessEnv): Arguments {
   const flags = readFlags(args, command)
-  return flags.has('help') ? HELP : combine(command, flags, env, localSources(flags, env))
+  return combine(command, flags, env, localSources(flags, env))
 }
 
 function localSources(flags: ReadonlyMap<string, string>, env: NodeJS.ProcessEnv): Sources {
@@ -90,7 +85,6 @@ function combine(
   const config = configure(given, command, (key) => names.get(key) ?? key)
   refuseUnsharedStore(config, names.get('needsSharedStore') ?? '')
   return {
-    help: false,
     config,
     given: describeGiven(config, names),
     unknownVariables: Object.keys(env).filter(
@@ -144,7 +138,7 @@ function readFlags(args: readonly string[], command: Command): Map<string, strin
   const booleans = new Map(
     options.filter(({ type }) => type === 'boolean').map((option) => [flagOf(option).slice(2), option])
   )
-  const known = ['config', 'help', ...options.map((option) => flagOf(option).slice(2))]
+  const known = ['config', ...options.map((option) => flagOf(option).slice(2))]
   const secrets = options.filter(isSecret).map((option) => flagOf(option).slice(2))
   const flags = new Map<string, string>()
   const written = args.map((arg) => normalizedFlag(arg, known))
@@ -170,8 +164,7 @@ function readFlags(args: readonly string[], command: Command): Map<string, strin
     if (secrets.includes(name) && known.some((flag) => value?.split('=')[0] === `--${flag}`))
       throw invalid(`--${name} needs a value`)
     last = name
-    if (name === 'help') flags.set(name, 'true')
-    else if (value !== undefined) flags.set(name, value)
+    if (value !== undefined) flags.set(name, value)
     else if (booleans.has(name)) flags.set(name, 'true')
     else throw invalid(`--${name} needs a value`)
   }
@@ -211,34 +204,8 @@ function suggestFlag(written: string, options: readonly Option[]): string {
 }
 
 function optionTypes(known: readonly string[]) {
-  const types: Record<string, { type: 'string' | 'boolean'; short?: string }> = {}
+  const types: Record<string, { type: 'string' | 'boolean' }> = {}
   for (const name of known) types[name] = { type: 'string' }
   for (const option of OPTIONS) if (option.type === 'boolean') types[flagOf(option).slice(2)] = { type: 'boolean' }
-  types.help = { type: 'boolean', short: 'h' }
   return types
-}
-
-const DESCRIPTIONS: Readonly<Record<Command, string>> = {
-  start: 'a Seata coordinator in one process',
-  node: 'a node of a cluster: holds replicas of fragments, accepts no clients',
-  gateway: 'a gateway of a cluster: accepts clients, stores nothing'
-}
-
-export function helpText(command: Command): string {
-  const lines = optionsFor(command)
-    .filter(({ isObsolete }) => !isObsolete)
-    .map((option) => {
-      const value = option.type === 'boolean' ? '' : ` ${option.type === 'integer' ? 'N' : 'TEXT'}`
-      const head = `  ${flagOf(option)}${value}`
-      const byDefault = defaultOf(command, option)
-      const standard = byDefault === '' ? '' : ` (default ${byDefault})`
-      return `${head.padEnd(36)}${option.doc}${standard}\n${' '.repeat(36)}${variableOf(option)}; ${allowedOf(option)}`
-    })
-  return `fastify-seata ${command} [options]: ${DESCRIPTIONS[command]}
-
-  --config FILE                     file with options as keys: host, port, httpPort, …, or a file of Seata's server (SEATA_CONFIG)
-${lines.join('\n')}
-  -h, --help                        this text
-
-Flags take precedence over variables, and variables over the file.`
 }

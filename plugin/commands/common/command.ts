@@ -1,5 +1,5 @@
 // Commander with the rules of our commands: errors are SEATA_OPTION_INVALID and quote no secret, and a flag is never taken for a value.
-import { Command as Commander, type ErrorOptions, type ParseOptionsResult } from 'commander'
+import { Command as Commander, type ErrorOptions, Help, type Option, type ParseOptionsResult } from 'commander'
 import { invalid } from '../../system/invalid.ts'
 import type { Terminal } from './terminal.ts'
 
@@ -10,18 +10,54 @@ export interface Context {
   readonly terminal: Terminal
 }
 
+const MAX_HELP_WIDTH = 110
+
+class CommandHelp extends Help {
+  override minWidthToWrap = 30
+
+  override commandUsage(command: Command): string {
+    return `fastify-seata ${super.commandUsage(command)}`.trim()
+  }
+
+  /** A command with subcommands gives an overview of their options, each once. */
+  override visibleOptions(command: Command): Option[] {
+    const options = [command, ...command.commands].flatMap(({ options }) => options)
+    return [...Map.groupBy(options, ({ flags }) => flags).values()].map(([first]) => first!)
+  }
+
+  /** Descriptions name defaults and choices in their own words. */
+  override optionDescription({ description }: Option): string {
+    return description
+  }
+
+  override commandDescription(command: Command): string {
+    const examples = command.examples.map((line) => `\n  ${line}`).join('')
+    return command.description() + (examples && `\n\nFor example:${examples}`)
+  }
+
+  /** Commander would leave a whole text unwrapped because of one indented example. */
+  override preformatted(): boolean {
+    return false
+  }
+}
+
 export class Command extends Commander {
+  readonly examples: string[] = []
+  #isUnchecked = false
+
   override createCommand(name?: string): Command {
     return new Command(name)
   }
 
   /** For a command that checks its arguments itself. */
   uncheckedAction(run: () => void | Promise<void>): this {
+    this.#isUnchecked = true
     return this.allowUnknownOption().allowExcessArguments().action(run)
   }
 
   /** Commander takes whatever follows a flag for its value. With an empty variable, `--reason $WHY --dry-run` would then be no dry run. */
   override parseOptions(args: string[]): ParseOptionsResult {
+    if (this.#isUnchecked && this.commands.length === 0) return { operands: [], unknown: args }
     const flags = args.includes('--') ? args.slice(0, args.indexOf('--')) : args
     for (const [i, flag] of flags.entries()) {
       const needsValue = this.options.some(({ long, required }) => required && long === flag)
@@ -52,10 +88,13 @@ export class Command extends Commander {
     return token === undefined && clusterKey === undefined ? argument : instead
   }
 
-  /** The description, and the options of this command and of its subcommands. */
-  override helpInformation(): string {
-    const options = [this, ...this.commands].flatMap(({ options }) => options)
-    const lines = options.map(({ flags, description }) => `  ${flags.replace(/[<>]/g, '').padEnd(20)} ${description}`)
-    return [this.description(), ...(lines.length > 0 ? ['', ...new Set(lines)] : [])].join('\n')
+  example(...lines: string[]): this {
+    this.examples.push(...lines.map((line) => `fastify-seata ${line}`))
+    return this
+  }
+
+  override createHelp(): Help {
+    const helpWidth = Math.min(process.stdout.columns || MAX_HELP_WIDTH, MAX_HELP_WIDTH)
+    return Object.assign(new CommandHelp(), { helpWidth })
   }
 }

@@ -24,17 +24,13 @@ const UNITS: ReadonlyMap<string, Unit> = new Map<SettingName, Unit>([
   ['closeAfter', 'seconds'],
   ['sampleInterval', 'ms']
 ])
-const WIDTH = Math.max(...SETTING_NAMES.map((name) => name.length))
 const SETTINGS = SETTING_NAMES.map((name) => {
   const { text, initial, min, max } = CLUSTER_SETTINGS[name]
-  return `  ${name.padEnd(WIDTH)}  ${text} ${min} to ${max}, at first ${initial}`
+  return `- ${name} (${min} to ${max}, default ${initial}): ${text}`
 })
 
-const HELP = `fastify-seata cluster                       nodes, fragments, what is being moved, and settings
-fastify-seata cluster set NAME=VALUE …      change settings while the cluster runs: all of them, or none
-fastify-seata cluster events                what was changed in the cluster, by whom and why, the newest first
+const HELP = `Shows the nodes, fragments and settings of a cluster. "cluster events" lists who has changed what, and why. "cluster set" changes these settings while the cluster runs:
 
-Settings:
 ${SETTINGS.join('\n')}`
 
 interface Target {
@@ -45,7 +41,16 @@ interface Target {
 }
 
 export function defineCluster(command: Command, { env, terminal }: Context): void {
-  withServer(withActor(command.description(HELP), env), env)
+  withServer(
+    withActor(
+      command
+        .usage('[options] [events | set NAME=VALUE...]')
+        .description(HELP)
+        .example('cluster', 'cluster set replicas=2'),
+      env
+    ),
+    env
+  )
     .option(...JSON_OPTION)
     .argument('[words...]')
     .action(async (words: string[], options: ServerOptions & ActorOptions & { json?: true }) => {

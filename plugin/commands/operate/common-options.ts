@@ -20,21 +20,27 @@ export interface ActorOptions {
 /** Makes it a command that sends requests to a gateway, or to a node. */
 export function withServer(command: Command, env: NodeJS.ProcessEnv): Command {
   return command
+    .optionsGroup('Connection:')
     .option(
       '--at <HOST:PORT>',
-      'HTTP address of any gateway or node, or the URL of its routes (SEATA_AT; default 127.0.0.1:7091 or :7191)'
+      'the HTTP address of any coordinator process, or the URL of its routes (SEATA_AT; default 127.0.0.1:7091 or :7191)'
     )
     .option('--token <TEXT>', 'your token, if there are logins (SEATA_TOKEN)')
-    .option('--cluster-key <TEXT>', "or the cluster's key, if it has one (SEATA_CLUSTER_KEY)")
+    .option('--cluster-key <TEXT>', 'the cluster key, which you can give instead of a token (SEATA_CLUSTER_KEY)')
+    .optionsGroup('Options:')
     .hook('preAction', () => {
       allowProxyForPeers()
       return encryptRequests(env)
     })
 }
 
-export function withActor(command: Command, env: NodeJS.ProcessEnv, reason = 'why, for the audit log'): Command {
+export function withActor(
+  command: Command,
+  env: NodeJS.ProcessEnv,
+  reason = 'why you do this, for the audit log'
+): Command {
   return command
-    .option('--by <NAME>', 'your name, if it is not that of your user', userOf(env))
+    .option('--by <NAME>', 'your name, for the audit log (default: your login name)', userOf(env))
     .option('--reason <TEXT>', reason)
 }
 

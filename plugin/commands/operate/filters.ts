@@ -41,7 +41,7 @@ const FILTERS: Readonly<Partial<Record<Field, Filter>>> = {
   group: ['--group <TEXT>', 'part of the transaction group'],
   name: ['--name <TEXT>', 'part of the name of the transaction'],
   stage: ['--stage <STAGE>', STAGES.join(', ')],
-  status: ['--status <STATUS>', "Seata's name, for example RollbackFailed"],
+  status: ['--status <STATUS>', 'the status as Seata names it, for example RollbackFailed'],
   resource: ['--resource <TEXT>', 'part of the id of a resource'],
   row: ['--row <KEY>', 'a locked row: its primary key, or TABLE:KEY'],
   from: ['--from <TIME>', 'begun at this local time or later: 2026-05-31, 2026-05-31T14:00, or 2h ago as 2h', timeOf],
@@ -50,8 +50,9 @@ const FILTERS: Readonly<Partial<Record<Field, Filter>>> = {
 }
 
 export function withFilters(command: Command): Command {
+  command.optionsGroup('Filters:')
   for (const [flags, description] of Object.values(FILTERS)) command.option(flags, description)
-  return command
+  return command.optionsGroup('Options:')
 }
 
 export function filterOf(options: Readonly<Record<string, unknown>>, now: number): TransactionFilter {

@@ -10,16 +10,21 @@ import { serverOf } from './server-address.ts'
 
 const DRAIN_POLL_MS = 500
 
-const HELP = `fastify-seata drain NAME [--at HOST:PORT]     move everything from a node to the others
-fastify-seata leave NAME [--at HOST:PORT]     remove a node for good: a dead or drained one, or a learner
-fastify-seata promote NAME [--at HOST:PORT]   let a learner, or a drained node, lead again
-fastify-seata confirm-upgrade [--at HOST:PORT]
-                     use the features of the new version; no process can go back to the earlier one after this`
+const HELP: Readonly<Record<string, string>> = {
+  drain:
+    'Moves all work from a node to the other nodes, and waits until that is done. You can then remove the node with "leave", or take it back with "promote".',
+  leave:
+    'Removes a node from the cluster for good. The node must be dead, drained, or a learner. For a lost peer that you will not replace, this ends the alert.',
+  promote: 'Lets a drained node take work again, or lets a learner lead. A learner is a node that only keeps copies.',
+  'confirm-upgrade':
+    'Turns on the formats and features of a new version. Run it when every process has that version. Afterwards, no process can go back to the earlier one.'
+}
 
 export function defineMemberCommand(command: Command, { env, terminal }: Context): void {
   const action = command.name()
-  if (action !== 'confirm-upgrade') command.argument('<name>', 'one NAME of a node')
-  withServer(withActor(command.description(HELP), env), env).action(async () => {
+  if (action !== 'confirm-upgrade') command.argument('<name>', 'the name of a node')
+  command.description(HELP[action]!).example(action === 'confirm-upgrade' ? action : `${action} n3`)
+  withServer(withActor(command, env), env).action(async () => {
     const options = command.opts<ServerOptions & ActorOptions>()
     const client = new NodeClient(serverOf(options.at, env, 'node'), credentialsOf(options, env))
     const actor = { by: options.by, reason: options.reason ?? '' }

@@ -14,12 +14,8 @@ import { type Credentials, credentialsOf } from './credentials.ts'
 import { streamLines, urlAt } from './requests.ts'
 import { gatewayOfNode, serverOf } from './server-address.ts'
 
-const HELP = `fastify-seata move GROUP… --to nodes            new transactions of these groups begin at our own nodes
-fastify-seata move GROUP… --to java:MODE://…    … or at Java servers, written as in the option upstream
-fastify-seata move java:MODE://… --to nodes     all groups leave these Java servers, which can be stopped then
-
-Shows first which other groups move too, because they lock the same rows. Then new transactions wait until the open ones have ended. If that takes too
-long, everything stays as it was.`
+const HELP =
+  'Moves transaction groups between our nodes and Java servers. The command first shows which other groups must move too, because they lock the same rows. New transactions then wait until the open ones have ended. If that takes too long, nothing is moved.'
 
 const MAX_SECONDS = MAX_PATIENCE_MS / 1_000
 const DEFAULT_SECONDS = 10
@@ -35,8 +31,9 @@ interface Options extends ServerOptions, ActorOptions {
 export function defineMove(command: Command, { env, terminal }: Context): void {
   command
     .description(HELP)
-    .argument('[groups...]')
-    .option('--to <UPSTREAM>', 'nodes, or java:MODE://…')
+    .example('move default_tx_group --to nodes --dry-run')
+    .argument('[groups...]', 'the transaction groups, or java:MODE://… for all groups of those Java servers')
+    .option('--to <UPSTREAM>', 'where new transactions will begin: nodes, or java:MODE://… as in the option upstream')
     .option('--dry-run', 'only show what would be done')
     .option('--within <SECONDS>', `how long new transactions may wait (default ${DEFAULT_SECONDS})`)
     .option('--when-quiet', 'wait for a moment in which no transaction has been open for longer than a second')

@@ -6,9 +6,8 @@ import type { Call } from './act.ts'
 import { callsApi } from './api-command.ts'
 import { problemText, type Report, statusScreen } from './status-views.ts'
 
-const HELP = `fastify-seata status    what is wrong now, the nodes and the store, the load, and the last events
-
-The exit code is 0 if all is well, 1 if there are problems, and 3 if no gateway could be asked.`
+const HELP =
+  'Shows the current problems, the state of the processes and the store, the load, and the last events. The exit code is 0 if all is well, 1 if there are problems, and 3 if the coordinator could not be asked.'
 
 /** As for the plugins of Nagios: the state is unknown. */
 const UNKNOWN = 3
@@ -16,7 +15,7 @@ const UNKNOWN = 3
 const RANGE_MS = 60_000
 
 export function defineStatus(command: Command, context: Context): void {
-  callsApi(command.description(HELP), context, async (call) => {
+  callsApi(command.description(HELP).example('status --at 10.0.0.1:7091'), context, async (call) => {
     const { terminal, values } = call
     const report = await reportOf(call).catch((error: Error) => {
       throw Object.assign(error, { exitCode: UNKNOWN })

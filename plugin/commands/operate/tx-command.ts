@@ -21,22 +21,23 @@ import {
   transactionText
 } from './views.ts'
 
-const HELP = `fastify-seata tx list [filters]       live transactions, the newest first; --ended: ended ones
-fastify-seata tx show XID             one transaction, with its branches and events
-fastify-seata tx trace XID            its trace, and where the time went; --json: as OTLP
-fastify-seata tx retry XID            call the RMs now, also if the transaction was given up
-fastify-seata tx pause XID            stop phase two
-fastify-seata tx resume XID           continue it
-fastify-seata tx rollback XID         roll back an open transaction
-fastify-seata tx mark XID --outcome committed|rolled-back [--branch ID]
-                                      you have repaired the data, of one branch or of all
-fastify-seata tx give-up XID          nobody will repair them; the transaction is forgotten
-fastify-seata tx release XID --table TABLE --key KEY [--resource ID]
-                                      free one locked row
+const HELP =
+  'Lists, shows and repairs transactions. The number at the end of an XID is enough to name one. Each action first shows what it will do, and asks you. If you give filters instead of an XID, it applies to all live transactions that match, up to 1,000.'
 
-The number at the end of an XID is enough. Each action first shows what it will do, and asks. With filters instead of an XID it is for all live transactions that fit, at most 1,000 (not release).`
+const SUBCOMMANDS: Readonly<Record<string, string>> = {
+  list: 'Lists live transactions, the newest first.',
+  show: 'Shows one transaction with its branches and events.',
+  trace: 'Shows where a transaction spent its time. With --json, it prints the trace as OTLP.',
+  retry: 'Asks the services again to commit or roll back, even if the coordinator has stopped trying.',
+  pause: 'Stops asking the services to commit or roll back.',
+  resume: 'Continues a paused transaction.',
+  rollback: 'Rolls back an open transaction.',
+  mark: 'Records that you have repaired the data by hand. It needs --outcome.',
+  'give-up': 'Forgets a transaction whose data nobody will repair.',
+  release: 'Unlocks one row of a transaction. It needs --table and --key.'
+}
 
-const LIMIT_OPTION = ['--limit <N>', 'how many are listed at most (default 100)'] as const
+const LIMIT_OPTION = ['--limit <N>', 'list at most this many (default 100)'] as const
 const XID = 'the XID of a transaction'
 
 export function defineTx(tx: Command, context: Context): void {
@@ -49,45 +50,58 @@ export function defineTx(tx: Command, context: Context): void {
     if (action === 'release')
       command
         .argument('<xid>', XID)
-        .option('--table <TABLE>', 'release: the table of the row')
-        .option('--key <KEY>', 'release: its primary key')
-        .option('--resource <ID>', 'release: its resource, if several have such a row')
-    else withFilters(command).argument('[xid]')
+        .option('--table <TABLE>', 'for release: the table of the row')
+        .option('--key <KEY>', 'for release: its primary key')
+        .option('--resource <ID>', 'for release: its resource, if several have such a row')
+    else withFilters(command).argument('[xid]', `${XID}, unless you give filters`)
     if (action === 'mark')
       command
-        .option('--outcome <OUTCOME>', 'mark: what the data are now, committed or rolled-back')
-        .option('--branch <ID>', 'mark: only this branch')
-    withActor(command, context.env, 'why; others see it with your name')
+        .option('--outcome <OUTCOME>', 'for mark: what the data are now, committed or rolled-back')
+        .option('--branch <ID>', 'for mark: only this branch')
+    withActor(command, context.env, 'why you do this, which others see beside your name')
       .option('--dry-run', 'only show what would be done')
       .option('--yes', 'do not ask, unless data can become wrong')
-      .option('--confirm <TEXT>', 'do not ask then either: the XID, or for several what the question says')
+      .option(
+        '--confirm <TEXT>',
+        'confirm an action that can make data wrong: give the XID, or the text that the question asks for'
+      )
     callsApi(command, context, (call) => act(action, call))
   }
-  tx.description(HELP).uncheckedAction(() => {
-    throw invalid(`write tx with one of ${tx.commands.map((one) => one.name()).join(', ')}; --help says more`)
-  })
+  for (const command of tx.commands) command.description(SUBCOMMANDS[command.name()]!)
+  tx.usage('<command> [options]')
+    .description(HELP)
+    .example('tx list --older-than 10m', 'tx retry --application orders --dry-run')
+    .uncheckedAction(() => {
+      throw invalid(`write tx with one of ${tx.commands.map((one) => one.name()).join(', ')}; --help says more`)
+    })
 }
 
 export function defineLocks(command: Command, context: Context): void {
   command
-    .description('fastify-seata locks     locked rows, who holds them, and who was refused')
+    .description('Lists locked rows, the transactions that hold them, and those that were refused them.')
+    .example('locks --table stock', 'locks --hot')
     .option('--xid <XID>', 'rows of this transaction')
     .option('--resource <TEXT>', 'part of the id of the resource')
     .option('--table <TEXT>', 'part of the name of the table')
     .option('--key <KEY>', 'the whole primary key, without the table')
     .option(...LIMIT_OPTION)
-    .option('--hot', 'instead: the rows and transactions that block others most')
+    .option('--hot', 'rank the rows and transactions that block others most')
     .option('--last <TIME>', 'with --hot: how far back (default 5m, at most 1h)')
   callsApi(command, context, (call) => (call.values.hot ? hot(call) : locks(call)))
 }
 
 export function defineClients(command: Command, context: Context): void {
-  callsApi(command.description('fastify-seata clients   the connected clients of all gateways'), context, clients)
+  callsApi(
+    command.description('Lists the clients that are connected to any peer or gateway.').example('clients'),
+    context,
+    clients
+  )
 }
 
 export function defineEvents(command: Command, context: Context): void {
   command
-    .description('fastify-seata events    what has happened, and who acted, the newest first')
+    .description('Lists what has happened and who acted, the newest first.')
+    .example('events --limit 20')
     .option(...LIMIT_OPTION)
   callsApi(command, context, events)
 }

@@ -81,7 +81,7 @@ function list(text: string): string[] {
 
 /** Splits a list of URLs, which may contain commas themselves. Those of Java servers begin with two names: `java:file://`. */
 export function urlsOf(text: string): string[] {
-  return text.split(/[\s,;]+(?=(?:java:)?[a-z][a-z\d+.-]*:\/\/)/i).filter((item) => item !== '')
+  return text.split(/[\s,;]+(?=(?:java:|jdbc:)?[a-z][a-z\d+.-]*:\/\/)/i).filter((item) => item !== '')
 }
 
 /** A password from a Kubernetes secret may end with a line break, which is then in the middle of the URL: `redis://:$(PASSWORD)@host`. */
@@ -102,7 +102,10 @@ const PARSERS: Readonly<Record<Holds, (text: string) => string>> = {
   names: (text: string) => list(text).join(','),
   transactions: (text: string) => splitNames(text).join(','),
   words: (text: string) => list(text.toLowerCase()).join(','),
-  urls: (text: string) => urlsOf(withoutLineBreaks(text)).join(' '),
+  urls: (text: string) =>
+    urlsOf(withoutLineBreaks(text))
+      .map((url) => url.replace(/^jdbc:/, ''))
+      .join(' '),
   store: (text: string) => storeOf(withoutLineBreaks(text)),
   secret: (text: string) => text,
   'secret-url': (text: string) => text

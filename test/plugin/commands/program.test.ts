@@ -1,6 +1,7 @@
 // How the commands for operators read their arguments: what they send, and what they refuse before they send anything.
 import test, { type ExecutionContext } from 'ava'
 import Fastify from 'fastify'
+import { COMMANDS } from '../../../plugin/commands/program.ts'
 import { runCommand } from '../../support/command.ts'
 
 /** Starts a server that records the bodies of requests. `run` points a command at it. */
@@ -42,7 +43,7 @@ test('wrong arguments are refused without a request, and without showing a secre
     ['tx list', ['--token', 'a', 'hidden'], /^there is one argument too many$/],
     ['cluster', ['--cluster-key', 'a', 'hidden'], /^an argument is neither set nor events$/],
     ['cluster', ['set', 'replicas=1', '--token', 'a', 'hidden'], /^an argument must be NAME=NUMBER/],
-    ['drain', [], /^one NAME of a node is needed$/],
+    ['drain', [], /^the name of a node is needed$/],
     ['drain', ['-5'], /^unknown option '-5'$/],
     ['leave', ['a', 'b'], /^b is one argument too many$/],
     ['confirm-upgrade', ['a'], /^a is one argument too many$/],
@@ -55,9 +56,41 @@ test('wrong arguments are refused without a request, and without showing a secre
   t.deepEqual(bodies, [])
 })
 
-test('--help wins over mistakes, and that of tx lists the flags of all its commands once', async (t) => {
-  const { run } = await start(t)
-  const help = await run('tx list', '--nonsense', '--reason', '-h')
-  for (const flag of ['--at', '--ended', '--outcome', '--key', '--confirm'])
-    t.is(help.filter((line) => line.startsWith(`  ${flag} `)).length, 1, flag)
+test('--help wins over mistakes, and a subcommand lists only its own flags', async (t) => {
+  const flagsOf = async (...words: string[]) =>
+    (await runCommand(words)).join('\n').match(/(?<=^ {2})--(ended|outcome|yes)/gm)
+  t.deepEqual(await flagsOf('tx', 'list', '--nonsense', '--reason', '-h'), ['--ended'])
+  t.deepEqual(await flagsOf('help', 'tx', 'retry'), ['--yes'])
+  t.deepEqual(await flagsOf('tx', '--help'), ['--ended', '--yes', '--outcome'])
+})
+
+test('every help has an example, fits a terminal, and contains no Markdown', async (t) => {
+  for (const [name] of Object.values(COMMANDS).flat()) {
+    const help = (await runCommand(['help', name])).join('\n')
+    t.true(help.includes(`For example:\n  fastify-seata ${name}`), name)
+    t.notRegex(help, /^.{111}|\]\(|`/m)
+    if (name === 'start') t.notRegex(help, /etcd:DIR/)
+  }
+})
+
+test('usage errors are errors, and name the remedy', async (t) => {
+  const cases: [string[], RegExp][] = [
+    [['kv-check'], /name the store with --kv/],
+    [['kv-check', ''], /is empty/],
+    [['kv-check', 'memory:', '--json'], /unknown option/],
+    [['help', 'strat'], /strat is not a command/],
+    [['start', '-h', '127.0.0.1'], /--host/],
+    [['start', '--store', 'memory:'], /did you mean --kv/],
+    [['gateway'], /--nodes .* or --upstream/]
+  ]
+  for (const [words, message] of cases)
+    await t.throwsAsync(runCommand(words), { code: 'SEATA_OPTION_INVALID', message })
+})
+
+test('kv-check opens the store, however it is named', async (t) => {
+  const broken = `sqlite:${import.meta.filename}/store`
+  const failure = { code: 'SEATA_STORE_OPEN_FAILED' }
+  await t.throwsAsync(runCommand(['kv-check', broken], { SEATA_KV: 'memory:' }), failure)
+  await t.throwsAsync(runCommand(['kv-check', '--kv', broken]), failure)
+  await t.throwsAsync(runCommand(['kv-check'], { SEATA_KV: broken }), failure)
 })

@@ -1,25 +1,34 @@
 // What the commands share that work on a store itself, without a coordinator.
 import type { Defer } from '../../managed-etcd/folder-store.ts'
 import { invalid } from '../../system/invalid.ts'
-import { readArguments } from '../common/arguments.ts'
-import type { Command } from '../common/command.ts'
+import { type Arguments, loadArguments, readArguments } from './arguments.ts'
+import type { Command } from './command.ts'
 
 export type Flags = Readonly<Record<string, string | true>>
 
-export function withStoreOptions(command: Command, description: string, cluster: string): Command {
-  return command
+/** @param cluster the default of --cluster, if the command has that option */
+export function withStoreOptions(command: Command, description: string, cluster?: string): Command {
+  command
     .description(description)
-    .option('--kv <URL>', 'the store, as for a node (SEATA_KV)')
+    .option('--kv <URL>', 'the store, written as for start; a JDBC URL works too (SEATA_KV)')
     .option('--stores <URLS>', 'the further stores of a cluster (SEATA_STORES)')
-    .option('--cluster <NAME>', `the name of the cluster (SEATA_CLUSTER). Default: ${cluster}`)
-    .option('--config <FILE>', 'the file of a coordinator or node (SEATA_CONFIG)')
+    .option('--config <FILE>', 'take these options from the file of a coordinator (SEATA_CONFIG)')
+  if (cluster) command.option('--cluster <NAME>', `the name of the cluster (SEATA_CLUSTER). Default: ${cluster}`)
+  return command
 }
 
-/** The variables and the file of a node apply. There is no default store: a backup of the wrong one would go unnoticed. */
-export function optionsOf(flags: Flags, env: NodeJS.ProcessEnv) {
+/** Finds the store as a server does, but has no default: a backup of the wrong store would go unnoticed. */
+export async function findStore(flags: Flags, env: NodeJS.ProcessEnv): Promise<Arguments> {
   const args = Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`)
-  const options = readArguments('node', args, env)
+  // A store that is named directly can be reached while Seata's configuration center is down.
+  const options = await (flags.kv || env.SEATA_KV ? readArguments : loadArguments)('node', args, env)
   if (!('kv' in options.given)) throw invalid('name the store with --kv or SEATA_KV')
+  return options
+}
+
+/** The same for commands that work on stored data. */
+export async function optionsOf(flags: Flags, env: NodeJS.ProcessEnv): Promise<Arguments> {
+  const options = await findStore(flags, env)
   if (options.config.kv === 'memory:') throw invalid('the store memory: exists only within one process')
   return options
 }

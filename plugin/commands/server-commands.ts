@@ -1,0 +1,81 @@
+// The commands `start`, `node` and `gateway`, with the help that follows from the option table.
+import { STORE_KINDS } from '../../tc-core/base/store-kinds.ts'
+import { grouped } from '../config/options/groups.ts'
+import {
+  defaultOf,
+  flagOf,
+  type Option,
+  optionsFor,
+  type Command as Server,
+  variableOf
+} from '../config/options/options.ts'
+import { loadArguments } from './common/arguments.ts'
+import type { Command, Context } from './common/command.ts'
+
+const ABOUT: Readonly<Record<Server, readonly [description: string, ...examples: string[]]>> = {
+  start: [
+    'Runs a complete coordinator in one process. By default it keeps its data in the folder ./data. Processes that you start on the same MySQL or PostgreSQL database work together as peers.',
+    'start',
+    'start --host 0.0.0.0 --kv postgres://seata@db/seata'
+  ],
+  node: [
+    'Runs a node of a cluster. Nodes coordinate transactions and write them to a shared store. Clients reach them through gateways.',
+    'node --name n1 --link 10.0.0.1:9091 --kv etcd://etcd:2379'
+  ],
+  gateway: [
+    'Runs a gateway, which accepts clients and passes their requests to the nodes of a cluster or to Java servers. It stores nothing.',
+    'gateway --host 0.0.0.0 --nodes 10.0.0.1:9091,10.0.0.2:9091'
+  ]
+}
+
+const SOURCES =
+  "A flag overrides its variable, and a variable overrides the file of --config. The manual's page Configuration describes each option in full."
+
+export function defineServer(command: Command, { args, env }: Context): void {
+  const name = command.name() as Server
+  const [description, ...examples] = ABOUT[name]
+  command
+    .description(`${description}\n\n${SOURCES}`)
+    .example(...examples)
+    .optionsGroup('Common options:')
+    .option('--config <FILE>', "A YAML file with options, or a file of Seata's own server. (SEATA_CONFIG)")
+  for (const [option, heading] of grouped(optionsFor(name).filter(({ isObsolete }) => !isObsolete)))
+    command.optionsGroup(`${heading}:`).option(flagOf(option) + placeholderOf(option), summaryOf(name, option))
+  // These commands accept more spellings than commander does, so arguments.ts reads their flags.
+  command.uncheckedAction(async () => {
+    const loaded = await loadArguments(name, args, env)
+    const { serve } = await import('./serve.ts')
+    await serve(name, args, loaded)
+  })
+}
+
+function placeholderOf(option: Option): string {
+  if (option.type === 'boolean') return ''
+  if (option.type === 'integer') return ` <${option.unit?.toUpperCase() ?? 'N'}>`
+  if (option.form?.startsWith('HOST:PORT')) return option.holds === 'addresses' ? ' <HOST:PORT,…>' : ' <HOST:PORT>'
+  if (option.form?.endsWith('file')) return ' <FILE>'
+  return /url|store/i.test(option.holds ?? '') || option.key.endsWith('Url') ? ' <URL>' : ' <TEXT>'
+}
+
+/** The first sentence of the option's description without Markdown, its choices, its default and its variable. */
+function summaryOf(name: Server, option: Option): string {
+  const [first, ...rest] = option.doc.replace(/\[(.*?)\]\(.*?\)|`/g, '$1').split(/(?<=\.) /)
+  const choices = choicesOf(name, option)
+  const byDefault = defaultOf(name, option)
+  return [
+    first,
+    ...(choices.length > 0 ? [`One of ${choices.join(', ')}.`] : []),
+    ...(byDefault === '' ? rest.filter((sentence) => /^(By d|D|The d)efault/.test(sentence)) : []),
+    // The default of `peers` depends on the store.
+    `(${variableOf(option)}${byDefault === '' || byDefault === false ? '' : `, default ${byDefault}`})`
+  ].join(' ')
+}
+
+function choicesOf(name: Server, option: Option): readonly string[] {
+  if (option.key !== 'kv') return (option.type === 'string' && option.values?.filter(Boolean)) || []
+  const kinds = STORE_KINDS.filter((kind) => name === 'node' || kind.name !== 'managedEtcd')
+  return [
+    ...kinds.map(({ place, form, schemes }) => (place === 'servers' ? `${schemes[0]}://…` : form)),
+    'or a JDBC URL'
+  ]
+}
