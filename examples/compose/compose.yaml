@@ -27,6 +27,7 @@ x-seata: &seata
   build:
     context: ../..
     dockerfile: examples/compose/Dockerfile
+    target: without-etcd
   # Forwards signals, also while the process is still starting.
   init: true
   restart: unless-stopped

@@ -6,6 +6,7 @@ x-peer: &peer
   build:
     context: ../..
     dockerfile: examples/compose/Dockerfile
+    target: without-etcd
   command: [start]
   restart: unless-stopped
   # A peer that stops serves for up to 13 s more, until Java clients have found the other one.

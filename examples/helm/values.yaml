@@ -2,6 +2,11 @@
 # java: gateways in front of Seata's own servers.
 mode: single
 
+# The chart ignores this. A parent chart can use it as the condition of its dependency.
+enabled: true
+# The name of the Service, with which all other names begin. Default: that of the release. Do not change it later.
+fullnameOverride: ""
+
 image:
   # Required. Build examples/compose/Dockerfile, and push the image to your registry.
   repository: ""
@@ -14,6 +19,7 @@ image:
 
 clusterKey:
   # Key: cluster-key. Without it and without a value, the chart makes a random key, and keeps it at upgrades.
+  # Tools that only render the chart, such as Argo CD, cannot keep a key, so they need one of the two.
   existingSecret: ""
   value: ""
 
@@ -21,7 +27,7 @@ clusterKey:
 store:
   # Keys: url, and optionally more-urls.
   existingSecret: ""
-  # mysql://…, postgres://…, etcd://… or redis://…
+  # mysql://…, postgres://…, a JDBC URL, etcd://… or redis://…
   url: ""
   # Further stores of a cluster.
   moreUrls: []
@@ -49,11 +55,19 @@ tls:
   clients: optional
 
 # Further options of all processes, by their keys in docs/reference/configuration.md, such as { historyDays: 7 }.
+# Those that may hold a password are stored in a Secret.
 options: {}
-# Further variables of all processes, as in a container: for options that are secret, and for OpenTelemetry.
+# Further variables of all processes, as in a container: for options from your own Secrets, and for OpenTelemetry.
 env: []
 volumes: []
 volumeMounts: []
+# Is merged into every pod, such as { metadata: { labels: { team: pay } }, spec: { serviceAccountName: seata } }.
+# A list replaces that of the chart, so it may not contain `containers` or `volumes`.
+podPatch: {}
+# Further objects of Kubernetes that belong to the release, such as an Ingress.
+extraObjects: []
+# Set it to OrderedReady if a tool such as Argo CD installed the mode single with the chart 0.4 or earlier.
+podManagementPolicy: Parallel
 
 ports:
   seata: 8091
@@ -66,6 +80,10 @@ ports:
 service:
   type: ClusterIP
   annotations: {}
+  # With the type NodePort or LoadBalancer: the port for Seata clients on each machine. With 0, Kubernetes chooses.
+  nodePort: 0
+  # Is merged into the Service, such as { spec: { externalTrafficPolicy: Local } }.
+  patch: {}
 
 # The volume of a single process, or of each node that runs etcd.
 persistence:

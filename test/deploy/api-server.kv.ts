@@ -15,7 +15,7 @@ import { CHART, helm, isInstalled, render } from './chart.ts'
 
 const TOKEN = 'test-token'
 
-async function startKubernetes(t: ExecutionContext) {
+async function startKubernetes(t: ExecutionContext, ...moreControllers: string[]) {
   const etcd = await EtcdServers.start(1)
   t.teardown(() => etcd.stop())
   const folder = temporaryDirectory(t)
@@ -66,7 +66,7 @@ async function startKubernetes(t: ExecutionContext) {
     users: [{ name: 'test', user: { token: TOKEN } }]
   }
   const kubeconfig = file('kubeconfig', JSON.stringify(config))
-  const controllers = 'deployment,replicaset,statefulset,serviceaccount,disruption,job'
+  const controllers = ['deployment,replicaset,statefulset,serviceaccount,disruption,job', ...moreControllers].join()
   run('kube-controller-manager', { kubeconfig, controllers, 'leader-elect': false, 'secure-port': 0 })
   return { api, kubeconfig }
 }
@@ -153,4 +153,45 @@ declare('the data moves only by a restore, whose steps cannot be skipped', async
   set('mode=single,store.url=etcd://a,discardData=true')
   set('discardData=false')
   t.notThrows(() => set('mode=cluster'), 'the store stays the same')
+})
+
+declare('releases of the chart 0.4.0 are upgraded and rolled back, and keep their key', async (t: ExecutionContext) => {
+  const { api, kubeconfig } = await startKubernetes(t)
+  const released = temporaryDirectory(t)
+  const input = execFileSync('git', ['archive', '7acf17e', 'examples'], { cwd: join(CHART, '../..') })
+  execFileSync('tar', ['-x'], { cwd: released, input })
+  for (const [name, [values]] of Object.entries(RELEASES)) {
+    const key = async () => (await api(`/api/v1/namespaces/default/secrets/${name}`)).data['cluster-key']
+    helm(['install', name, join(released, 'examples/helm'), '--kubeconfig', kubeconfig], values)
+    const before = await key()
+    for (const flag of ['--reuse-values', '--reset-values'])
+      helm(['upgrade', name, CHART, '--kubeconfig', kubeconfig, flag], values)
+    t.is(await key(), before, name)
+    execFileSync('helm', ['rollback', name, '1', '--kubeconfig', kubeconfig])
+  }
+})
+
+declare('a rollback replaces a broken pod, and a new size or name keeps the volume', async (t: ExecutionContext) => {
+  const { api, kubeconfig } = await startKubernetes(t, 'garbagecollector')
+  const set = (values: string) =>
+    helm(['upgrade', '--install', 'seata', CHART, '--kubeconfig', kubeconfig, '--reuse-values', '--set', values])
+  const pod = () => api('/api/v1/namespaces/default/pods/seata-0').catch(() => null)
+  const runs = (tag: string) =>
+    eventually(async () => (await pod())?.spec.containers[0].image.endsWith(tag), `a pod with the tag ${tag}`)
+  for (const tag of ['good', 'broken']) {
+    set(`image.tag=${tag}`)
+    await runs(tag)
+  }
+  execFileSync('helm', ['rollback', 'seata', '--kubeconfig', kubeconfig])
+  await runs('good')
+
+  t.throws(() => set('fullnameOverride=other'), { message: /keep fullnameOverride/ })
+  t.throws(() => set('persistence.size=50Gi'), { message: /from 20Gi to 50Gi.*Enlarge the volumes/ })
+  const { uid } = (await pod()).metadata
+  const sets = '/apis/apps/v1/namespaces/default/statefulsets'
+  await api(`${sets}/seata`, { propagationPolicy: 'Orphan' }, 'DELETE')
+  await eventually(async () => (await api(sets)).items.length === 0, 'the end of the StatefulSet')
+  set('persistence.size=50Gi')
+  await eventually(async () => (await pod())?.metadata.ownerReferences?.length === 1, 'the adoption of the pod')
+  t.is((await pod()).metadata.uid, uid)
 })

@@ -5,6 +5,9 @@ import { parseAllDocuments } from 'yaml'
 
 export const CHART = join(import.meta.dirname, '../../examples/helm')
 
+/** Without a cluster, the chart makes no key of its own. */
+export const KEY = { clusterKey: { value: '0123456789abcdef0123456789abcdef' } }
+
 export const isInstalled = (program: string) => spawnSync('sh', ['-c', `command -v ${program}`]).status === 0
 
 /** Returns the output, and throws with helm's message if it fails. */
@@ -17,7 +20,7 @@ export function helm(args: readonly string[], values: object = {}): { stdout: st
 
 /** The objects of the release `seata` in the namespace `shop`. */
 export function render(values: object): any[] {
-  const { stdout } = helm(['template', 'seata', CHART, '--namespace', 'shop'], values)
+  const { stdout } = helm(['template', 'seata', CHART, '--namespace', 'shop'], { ...KEY, ...values })
   return parseAllDocuments(stdout).flatMap((document) => {
     if (document.errors.length > 0) throw document.errors[0]
     return document.toJS() ?? []

@@ -31,10 +31,12 @@ export function build(dockerfile: string, context: string, folder: string): Imag
     const rest = words.join(' ')
     if (instruction === 'FROM') {
       const root = join(folder, `stage${stages.size}`)
-      image = { root, workdir: '/', env: { PATH: BASE_PATH }, entrypoint: [], command: [] }
-      stages.set(words[2] ?? root, image)
+      image = stages.get(words[0]!) ?? { root, workdir: '/', env: { PATH: BASE_PATH }, entrypoint: [], command: [] }
+      if (words[0] !== '$ETCD_IMAGE') stages.set(words[2] ?? root, image)
     } else if (instruction === 'WORKDIR') mkdirSync(pathIn(image, (image.workdir = rest)), { recursive: true })
     else if (instruction === 'RUN') {
+      // Alpine's packages count as a part of the base image.
+      if (words[0] === 'apk') continue
       const env = { ...withoutNpmScript(process.env), ...image.env }
       execFileSync('sh', ['-c', rest], { cwd: pathIn(image, '.'), env, stdio: 'pipe' })
     } else if (instruction === 'COPY') {
@@ -52,7 +54,7 @@ export function build(dockerfile: string, context: string, folder: string): Imag
         image.env[name] = value.replace(/^\//, `${image.root}/`).replace(/\$(\w+)/g, (_, other) => image.env[other]!)
     } else if (instruction === 'ENTRYPOINT') image.entrypoint = JSON.parse(rest)
     else if (instruction === 'CMD') image.command = JSON.parse(rest)
-    else if (instruction !== 'USER' && instruction !== 'EXPOSE') throw new Error(`cannot carry out: ${line}`)
+    else if (!['USER', 'EXPOSE', 'VOLUME', 'ARG'].includes(instruction!)) throw new Error(`cannot carry out: ${line}`)
   }
   return image
 }
@@ -63,6 +65,7 @@ export function pathIn({ root, workdir }: Image, path: string): string {
 
 function sourceIn(stage: Image | undefined, path: string): string {
   if (stage) return pathIn(stage, path)
+  if (basename(path) === 'etcdctl') return join(dirname(findEtcd()), 'etcdctl')
   if (basename(path) !== 'etcd') throw new Error(`nothing stands in for ${path} of another image`)
   return findEtcd()
 }

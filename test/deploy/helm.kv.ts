@@ -14,7 +14,7 @@ import { eventually } from '../support/eventually.ts'
 import { freePort } from '../support/ports.ts'
 import { connect, ServerProcess } from '../support/processes.ts'
 import { IS_LONG } from '../support/runs.ts'
-import { CHART, helm, isInstalled, render } from './chart.ts'
+import { CHART, helm, isInstalled, KEY, render } from './chart.ts'
 import { POD_ADDRESSES, type Pod, Pods } from './pods.ts'
 import { assertCommits } from './transaction.ts'
 
@@ -44,11 +44,12 @@ const commits = (t: ExecutionContext, pod: Pod) => assertCommits(t, pod.port('se
 const statusOf = async (pod: Pod, path: string) => (await fetch(`http://${pod.ip}:${pod.port('http')}${path}`)).status
 
 test('one process keeps its data on the volume, takes options, and asks for a login', async (t) => {
-  const values = { access: { file: RULES }, options: { snapshotBytes: 134_217_728 } }
+  const values = { access: { file: RULES }, options: { snapshotBytes: 134_217_728, alertSecret: 'hidden' } }
   const pod = (await install(t, values)).named('seata-0')
   t.regex(await commits(t, pod), /^seata\.shop:\d+:\d+$/)
   t.true(existsSync(join(pod.root, 'data/sqlite/seata.db')))
   t.regex(pod.process.stderr, /"snapshotBytes":134217728/)
+  t.regex(pod.process.stderr, /"alertSecret":"…"/)
   t.is(await statusOf(pod, '/health/detail'), 401)
 })
 
@@ -77,7 +78,8 @@ test('nodes use an external etcd, and a gateway stays in its Service while they 
 
 test('two peers share a database, with users and encryption, and one serves alone', async (t) => {
   t.throws(() => render({ mode: 'peers' }), { message: /needs store.url/ })
-  const url = await (await SqlServer.start(t, 'PostgreSQL')).createDatabase()
+  const { port } = await SqlServer.start(t, 'PostgreSQL')
+  const url = `jdbc:postgresql://127.0.0.1:${port}/postgres?user=postgres`
   const authority = createCertificate({ name: 'authority' })
   const { cert, key } = createCertificate({ by: authority, names: ['seata.shop.svc'] })
   const values = { mode: 'peers', store: { url }, access: { file: RULES }, tls: { existingSecret: 'tls' } }
@@ -174,7 +176,7 @@ test('only nodes and backups may reach etcd, also after an upgrade that lacks th
 
 test('the chart has the version of the product, and its one file of alert rules', (t) => {
   const monitoring = { serviceMonitor: true, rules: true }
-  t.notThrows(() => helm(['lint', '--strict', CHART], { mode: 'cluster', monitoring }))
+  t.notThrows(() => helm(['lint', '--strict', CHART], { ...KEY, mode: 'cluster', monitoring }))
   const objects = render({ mode: 'cluster', monitoring })
   const all = (kind: string) => objects.filter((one) => one.kind === kind)
   t.is(all('Deployment')[0].spec.template.spec.containers[0].image, `example.com/fastify-seata:${VERSION}`)
@@ -192,9 +194,41 @@ test('the chart has the version of the product, and its one file of alert rules'
   }
 })
 
+test('a name, patches and further objects are applied, and no password is left in plain text', (t) => {
+  const podPatch = {
+    metadata: { labels: { team: 'pay' } },
+    spec: { serviceAccountName: 'tc', priorityClassName: 'high' }
+  }
+  const objects = render({
+    enabled: true,
+    fullnameOverride: 'tc',
+    mode: 'cluster',
+    image: { repository: 'image', tag: 20_260_101 },
+    backup: { existingClaim: 'backups' },
+    podPatch,
+    service: { type: 'NodePort', nodePort: 30_091, patch: { spec: { externalTrafficPolicy: 'Local' } } },
+    extraObjects: [{ apiVersion: 'networking.k8s.io/v1', kind: 'Ingress', metadata: { name: 'tc' } }],
+    options: { 'history-days': 7, alertSecret: 'hidden', registry: 'nacos://a:hidden@b', seata: { password: 'hidden' } }
+  })
+  const find = (kind: string) => objects.findLast((one) => one.kind === kind)
+  for (const { metadata } of objects) t.regex(metadata.name, /^tc(-|$)/)
+  for (const { spec } of [find('StatefulSet'), find('Deployment'), find('CronJob').spec.jobTemplate]) {
+    t.like(spec.template, podPatch)
+    t.is(spec.template.spec.containers[0].image, 'image:20260101')
+  }
+  t.like(find('Service').spec, { externalTrafficPolicy: 'Local', ports: [{ nodePort: 30_091 }] })
+  t.truthy(find('Ingress'))
+  t.notRegex(JSON.stringify(objects), /hidden/)
+})
+
 test('values that cannot work are refused', (t) => {
   const refused: [object, RegExp][] = [
     [{ image: { repository: '' } }, /set image.repository/],
+    [{ clusterKey: {} }, /each rendering would make another key/],
+    [{ clusterKey: { existingSecret: 'seata' } }, /overwrites the Secret/],
+    [{ options: { histroyDays: 7 } }, /options.histroyDays is not an option/],
+    [{ store: { url: 'jdbc:oracle://db?password=hidden' } }, /^(?!.*hidden).*store.url must be/s],
+    [{ podPatch: { spec: { containers: [] } } }, /containers/],
     [{ mode: 'java' }, /needs upstream.url/],
     [{ backup: { schedule: '@daily' } }, /need backup.existingClaim/],
     [{ backup: { keep: 0 } }, /keep/],
@@ -210,5 +244,5 @@ test('values that cannot work are refused', (t) => {
     [{ access: { file: RULES }, monitoring: { serviceMonitor: true } }, /the metrics need a login/]
   ]
   for (const [values, message] of refused) t.throws(() => render(values), { message })
-  t.throws(() => helm(['template', 'a'.repeat(48), CHART]), { message: /at most 47 characters/ })
+  t.throws(() => helm(['template', 'a'.repeat(48), CHART], KEY), { message: /at most 47 characters/ })
 })

@@ -118,7 +118,10 @@ export class Pods {
       const volume = pod.spec.volumes.find((one: any) => one.name === name)
       for (const [file, text] of this.#filesOf(volume)) writeFileSync(join(pod.root, mountPath, file), text)
     }
-    const mounted = new RegExp(`(?<=^|:)(?=(${volumeMounts.map((mount: any) => mount.mountPath).join('|')})(/|$))`)
+    const mounted = new RegExp(
+      `(?<=^|[:,])(?=(${volumeMounts.map((mount: any) => mount.mountPath).join('|')})(/|$))`,
+      'g'
+    )
     const variables = env.map(({ name, value, valueFrom }: any) => [
       name,
       (value ?? this.#valueOf(pod, valueFrom))

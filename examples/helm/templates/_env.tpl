@@ -4,14 +4,14 @@
 {{- $component := last . -}}
 {{- $v := $root.Values -}}
 - { name: XDG_CACHE_HOME, value: /tmp }
-- { name: SEATA_CONFIG, value: /etc/seata/options/seata.yml }
+- { name: SEATA_CONFIG, value: "/etc/seata/options/seata.yml{{ if include "seata.secretOptions" $root }},/etc/seata/secret-options/seata.yml{{ end }}" }
 - { name: SEATA_HOST, value: "{{ if $v.ipv6 }}::{{ else }}0.0.0.0{{ end }}" }
 - { name: SEATA_HTTP_PORT, value: "{{ $v.ports.http }}" }
 {{ include "seata.secretVariable" (list $root "SEATA_CLUSTER_KEY" $v.clusterKey "cluster-key" "cluster-key") }}
 
 {{- if and (ne $component "gateway") (not $v.restore) (not $v.discardData) }}
 - name: DATA_LOCATION
-  valueFrom: { configMapKeyRef: { name: {{ $root.Release.Name }}-data, key: {{ include "seata.location" $root }} } }
+  valueFrom: { configMapKeyRef: { name: {{ include "seata.name" $root }}-data, key: {{ include "seata.location" $root }} } }
 {{- end }}
 
 {{- if eq $component "peer" }}
@@ -54,13 +54,13 @@
 {{- end }}
 
 {{- /* The address is a part of every XID, and has room for 44 characters. Otherwise it is that of the pod. */}}
-{{- $service := printf "%s.%s:%d" $root.Release.Name $root.Release.Namespace (int $v.ports.seata) }}
+{{- $service := printf "%s.%s:%d" (include "seata.name" $root) $root.Release.Namespace (int $v.ports.seata) }}
 {{- if and (eq $component "single") (le (len $service) 44) (not $v.options.advertise) }}
 - { name: SEATA_ADVERTISE, value: {{ quote $service }} }
 {{- end }}
 
 {{- if and (has $component (list "peer" "gateway")) (not $v.options.discoveryAddress) }}
-- { name: SEATA_DISCOVERY_ADDRESS, value: "{{ $root.Release.Name }}.{{ $root.Release.Namespace }}:{{ $v.ports.http }}" }
+- { name: SEATA_DISCOVERY_ADDRESS, value: "{{ include "seata.name" $root }}.{{ $root.Release.Namespace }}:{{ $v.ports.http }}" }
 {{- end }}
 
 {{- if or $v.access.existingSecret $v.access.file }}

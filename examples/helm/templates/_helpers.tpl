@@ -1,7 +1,21 @@
+{{/* The name of the Service, with which the names of all other objects begin. */}}
+{{- define "seata.name" -}}
+{{ .Values.fullnameOverride | default .Release.Name }}
+{{- end }}
+
+{{/* The options that may hold a password, as YAML. Blocks and keys with dots are settings of Seata's server. */}}
+{{- define "seata.secretOptions" -}}
+{{- range $key, $value := .Values.options }}
+{{- if or (kindIs "map" $value) (regexMatch "(?i)[.]|^registry$|^alert.?(url|secret)$|cluster.?key$" $key) }}
+{{ dict $key $value | toYaml }}
+{{- end }}
+{{- end }}
+{{- end }}
+
 {{/* The labels by which pods are selected. Takes the root and a component. */}}
 {{- define "seata.selector" -}}
 app.kubernetes.io/name: fastify-seata
-app.kubernetes.io/instance: {{ (first .).Release.Name | quote }}
+app.kubernetes.io/instance: {{ include "seata.name" (first .) | quote }}
 app.kubernetes.io/component: {{ last . }}
 {{- end }}
 
@@ -28,7 +42,7 @@ app.kubernetes.io/managed-by: {{ (first .).Release.Service }}
 
 {{/* The pod whose volume is backed up and restored. */}}
 {{- define "seata.firstPod" -}}
-{{ .Release.Name }}{{ if eq .Values.mode "cluster" }}-node{{ end }}-0
+{{ include "seata.name" . }}{{ if eq .Values.mode "cluster" }}-node{{ end }}-0
 {{- end }}
 
 {{- define "seata.claim" -}}
@@ -49,7 +63,7 @@ resources:
 {{/* The full names of all nodes. A pod finds its own in its hosts file, also while DNS still has an earlier address. */}}
 {{- define "seata.links" -}}
 {{- range $i := until (int .Values.nodes.replicas) -}}
-{{ if $i }},{{ end }}{{ $.Release.Name }}-node-{{ $i }}.{{ $.Release.Name }}-nodes.{{ $.Release.Namespace }}.svc.{{ $.Values.clusterDomain }}:{{ $.Values.ports.link }}
+{{ if $i }},{{ end }}{{ include "seata.name" $ }}-node-{{ $i }}.{{ include "seata.name" $ }}-nodes.{{ $.Release.Namespace }}.svc.{{ $.Values.clusterDomain }}:{{ $.Values.ports.link }}
 {{- end -}}
 {{- end }}
 
@@ -59,7 +73,7 @@ resources:
 - name: {{ index . 1 }}
   valueFrom:
     secretKeyRef:
-      name: {{ $existing | default (first .).Release.Name | quote }}
+      name: {{ $existing | default (include "seata.name" (first .)) | quote }}
       key: {{ if $existing }}{{ index . 3 }}{{ else }}{{ index . 4 }}{{ end }}
 {{- end }}
 
@@ -78,7 +92,7 @@ httpGet: { path: "/health?probe={{ last . }}", port: http, scheme: {{ if $tls.ex
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: {{ (first .).Release.Name }}-{{ last . }}
+  name: {{ include "seata.name" (first .) }}-{{ last . }}
   labels:
     {{- include "seata.labels" . | nindent 4 }}
 spec:

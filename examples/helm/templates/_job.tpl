@@ -6,8 +6,8 @@
 {{- $container := first $pod.containers -}}
 {{- $firstPod := include "seata.firstPod" $root -}}
 metadata:
-  labels:
-    {{- include "seata.labels" (slice . 0 2) | nindent 4 }}
+  {{- $labels := include "seata.labels" (slice . 0 2) | fromYaml }}
+  {{- merge (dict "labels" $labels) (dig "metadata" dict ($v.podPatch | default dict)) | toYaml | nindent 2 }}
 spec:
   restartPolicy: Never
   {{- omit $pod "affinity" "containers" "volumes" | toYaml | nindent 2 }}
@@ -43,6 +43,6 @@ spec:
 
 {{/* Other releases may have files in the same folder. While the release is stopped, the backup is that of a move. */}}
 {{- define "seata.backupScript" -}}
-fastify-seata backup "{{ .Release.Name }}_$(date -u +%Y%m%d-%H%M%S).backup"{{ if .Values.stop }} --final{{ end }}
-ls -r {{ .Release.Name }}_[0-9]*.backup | tail -n +{{ add1 (.Values.backup.keep | default 14) }} | xargs rm -f
+fastify-seata backup "{{ include "seata.name" . }}_$(date -u +%Y%m%d-%H%M%S).backup"{{ if .Values.stop }} --final{{ end }}
+ls -r {{ include "seata.name" . }}_[0-9]*.backup | tail -n +{{ add1 (.Values.backup.keep | default 14) }} | xargs rm -f
 {{- end }}

@@ -1,5 +1,9 @@
 {{/* The pod template of all processes. Takes the root and the component: single, peer, node or gateway. */}}
 {{- define "seata.pod" -}}
+{{ mergeOverwrite (include "seata.unpatchedPod" . | fromYaml) ((first .).Values.podPatch | default dict) | toYaml }}
+{{- end }}
+
+{{- define "seata.unpatchedPod" -}}
 {{- $root := first . -}}
 {{- $component := last . -}}
 {{- $v := $root.Values -}}
@@ -46,7 +50,7 @@ spec:
   {{- end }}
   containers:
     - name: seata
-      image: {{ printf "%s:%s" (required "set image.repository: see docs/guides/operate/kubernetes.md" $v.image.repository) ($v.image.tag | default $root.Chart.AppVersion) | quote }}
+      image: {{ printf "%s:%s" (required "set image.repository: see docs/guides/operate/kubernetes.md" $v.image.repository) (toJson ($v.image.tag | default $root.Chart.AppVersion) | trimAll "\"") | quote }}
       imagePullPolicy: {{ $v.image.pullPolicy }}
       args: [{{ has $component (list "single" "peer") | ternary "start" $component }}]
       env:
@@ -88,6 +92,9 @@ spec:
       volumeMounts:
         - { name: tmp, mountPath: /tmp }
         - { name: options, mountPath: /etc/seata/options }
+        {{- if include "seata.secretOptions" $root }}
+        - { name: secret-options, mountPath: /etc/seata/secret-options }
+        {{- end }}
         {{- if $hasVolume }}
         - { name: data, mountPath: /data }
         {{- end }}
@@ -102,11 +109,17 @@ spec:
         {{- end }}
   volumes:
     - { name: tmp, emptyDir: {} }
-    - { name: options, configMap: { name: {{ $root.Release.Name | quote }} } }
+    - { name: options, configMap: { name: {{ include "seata.name" $root | quote }} } }
+    {{- if include "seata.secretOptions" $root }}
+    - name: secret-options
+      secret:
+        secretName: {{ include "seata.name" $root | quote }}
+        items: [{ key: seata.yml, path: seata.yml }]
+    {{- end }}
     {{- if $hasAccess }}
     - name: access
       secret:
-        secretName: {{ $v.access.existingSecret | default $root.Release.Name | quote }}
+        secretName: {{ $v.access.existingSecret | default (include "seata.name" $root) | quote }}
         items: [{ key: access.yml, path: access.yml }]
     {{- end }}
     {{- with $v.tls.existingSecret }}

@@ -11,7 +11,7 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   # A Job cannot be changed, so corrected values make another one.
-  name: {{ .Release.Name }}-restore-{{ list $pod .Values.store .Values.options | toJson | sha256sum | trunc 6 }}
+  name: {{ include "seata.name" . }}-restore-{{ list $pod .Values.store .Values.options | toJson | sha256sum | trunc 6 }}
   labels:
     {{- include "seata.labels" (list . "restore") | nindent 4 }}
   annotations: { fastify-seata/location: {{ include "seata.location" . }} }
@@ -37,7 +37,7 @@ spec:
 apiVersion: batch/v1
 kind: CronJob
 metadata:
-  name: {{ .Release.Name | trunc 45 }}-backup
+  name: {{ include "seata.name" . | trunc 45 }}-backup
   labels:
     {{- include "seata.labels" (list . "backup") | nindent 4 }}
 spec:

@@ -1,5 +1,5 @@
 {{- /* Refuses whatever would start without the transactions and locks that the release has. */}}
-{{- $name := .Release.Name }}
+{{- $name := include "seata.name" . }}
 {{- $namespace := .Release.Namespace }}
 {{- $wanted := include "seata.location" . }}
 {{- $guide := "See \"Restore, or change the mode\" in docs/guides/operate/kubernetes.md" }}
@@ -46,6 +46,14 @@
   {{- if and $job (not (dig "status" "succeeded" 0 $job)) }}
     {{- fail (printf "the Job %s has not succeeded, so the data is not restored. %s" $job.metadata.name $guide) }}
   {{- end }}
+  {{- if and .Release.IsUpgrade (not $now) (not (lookup "v1" "Secret" $namespace $name)) }}
+    {{- range (lookup "apps/v1" "StatefulSet" $namespace "").items }}
+      {{- $isOurs := eq (dig "labels" "app.kubernetes.io/name" "" .metadata) "fastify-seata" }}
+      {{- if and $isOurs (eq (dig "annotations" "meta.helm.sh/release-name" "" .metadata) $.Release.Name) }}
+        {{- fail (printf "the data belongs to %s, and would be left behind under the name %s: keep fullnameOverride as it was" .metadata.name $name) }}
+      {{- end }}
+    {{- end }}
+  {{- end }}
   {{- if and $now (ne $now $wanted) }}
     {{- fail (printf "the data is in %s, and these values use %s: open transactions would be lost, and their rows granted again. Move it with a backup and a restore. %s" $now $wanted $guide) }}
   {{- end }}
@@ -59,6 +67,7 @@ metadata:
     {{- include "seata.labels" (list . "settings") | nindent 4 }}
 immutable: true
 data:
-  {{ $wanted }}: {{ quote $guide }}
+  {{- /* Existing releases have this text and cannot change it, so another one would make their upgrades fail. */}}
+  {{ $wanted }}: 'See "Restore, or change the mode" in docs/kubernetes.md'
   {{- end }}
 {{- end }}

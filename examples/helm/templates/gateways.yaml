@@ -4,7 +4,7 @@
 apiVersion: apps/v1
 kind: Deployment
 metadata:
-  name: {{ .Release.Name }}-{{ last $pods }}
+  name: {{ include "seata.name" . }}-{{ last $pods }}
   labels:
     {{- include "seata.labels" $pods | nindent 4 }}
 spec:

@@ -8,7 +8,7 @@
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
-  name: {{ quote .Release.Name }}
+  name: {{ quote (include "seata.name" .) }}
   labels: {{ toJson $labels }}
 spec:
   # Rules and dashboards take the processes of one job for one cluster.
@@ -16,7 +16,7 @@ spec:
   selector:
     matchLabels:
       app.kubernetes.io/name: fastify-seata
-      app.kubernetes.io/instance: {{ quote .Release.Name }}
+      app.kubernetes.io/instance: {{ quote (include "seata.name" .) }}
   endpoints:
     - port: http
       interval: {{ $monitoring.interval }}
@@ -27,7 +27,7 @@ spec:
       {{- with .Values.tls.existingSecret }}
       scheme: https
       tlsConfig:
-        serverName: {{ $monitoring.serverName | default (printf "%s.%s.svc" $.Release.Name $.Release.Namespace) | quote }}
+        serverName: {{ $monitoring.serverName | default (printf "%s.%s.svc" (include "seata.name" $) $.Release.Namespace) | quote }}
         ca: { secret: { name: {{ quote . }}, key: ca.crt } }
         {{- if eq $.Values.tls.mode "verified" }}
         cert: { secret: { name: {{ quote . }}, key: tls.crt } }
@@ -40,7 +40,7 @@ spec:
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
-  name: {{ quote .Release.Name }}
+  name: {{ quote (include "seata.name" .) }}
   labels: {{ toJson $labels }}
 spec:
   {{- .Files.Get "rules.yml" | required "the chart lacks rules.yml" | nindent 2 }}

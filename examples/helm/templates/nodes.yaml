@@ -1,12 +1,21 @@
 {{- if and (has .Values.mode (list "single" "cluster")) (not .Values.restore) }}
 {{- $isCluster := eq .Values.mode "cluster" }}
 {{- $pods := list . ($isCluster | ternary "node" "single") }}
-{{- $name := .Release.Name }}
+{{- $name := include "seata.name" . }}
+{{- $set := $isCluster | ternary (print $name "-node") $name }}
+{{- $existing := lookup "apps/v1" "StatefulSet" .Release.Namespace $set }}
+{{- range dig "spec" "volumeClaimTemplates" list $existing }}
+{{- $sizes := list .spec.resources.requests.storage $.Values.persistence.size | uniq | join " to " }}
+{{- /* Sizes in different units may be equal, which Kubernetes decides. */}}
+{{- if regexMatch "^[0-9]+Gi to [0-9]+Gi$" $sizes }}
+{{- fail (printf "Helm alone cannot change persistence.size from %s. See \"Enlarge the volumes\" in docs/guides/operate/kubernetes.md" $sizes) }}
+{{- end }}
+{{- end }}
 # A node gets its fragments back by its name, and only one process at a time may use a volume.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ $isCluster | ternary (print $name "-node") $name | quote }}
+  name: {{ quote $set }}
   labels:
     {{- include "seata.labels" $pods | nindent 4 }}
 spec:
@@ -17,6 +26,9 @@ spec:
   podManagementPolicy: Parallel
   # Lets a restarted node get its fragments back before the next one is replaced.
   minReadySeconds: 10
+  {{- else }}
+  # With OrderedReady, a broken pod is never replaced. An existing StatefulSet cannot change its policy.
+  podManagementPolicy: {{ dig "spec" "podManagementPolicy" (.Values.podManagementPolicy | default "Parallel") $existing }}
   {{- end }}
   selector:
     matchLabels:

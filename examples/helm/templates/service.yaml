@@ -1,8 +1,9 @@
+{{- define "seata.service" }}
 {{- $component := include "seata.front" . }}
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ quote .Release.Name }}
+  name: {{ quote (include "seata.name" .) }}
   labels:
     {{- include "seata.labels" (list . $component) | nindent 4 }}
   annotations: {{ toJson .Values.service.annotations }}
@@ -11,5 +12,7 @@ spec:
   selector:
     {{- include "seata.selector" (list . $component) | nindent 4 }}
   ports:
-    - { name: seata, port: {{ .Values.ports.seata }}, targetPort: seata }
+    - { name: seata, port: {{ .Values.ports.seata }}, targetPort: seata{{ with .Values.service.nodePort }}, nodePort: {{ . }}{{ end }} }
     - { name: http, port: {{ .Values.ports.http }}, targetPort: http }
+{{- end }}
+{{- mergeOverwrite (include "seata.service" . | fromYaml) (.Values.service.patch | default dict) | toYaml }}

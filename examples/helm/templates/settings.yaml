@@ -1,4 +1,4 @@
-{{- $name := .Release.Name }}
+{{- $name := include "seata.name" . }}
 {{- if and .Values.store.moreUrls (or (ne .Values.mode "cluster") (not .Values.store.url)) }}
 {{- fail "store.moreUrls needs the mode cluster, and store.url" }}
 {{- end }}
@@ -15,9 +15,31 @@
 {{- fail (printf "set %s instead of options.%s" $value $option) }}
 {{- end }}
 {{- end }}
+{{- /* Not in the schema, whose errors would show the password. */}}
+{{- if not (regexMatch "^$|^(jdbc:)?(etcds?|rediss?|mysql|mariadb|postgres|postgresql)://." (.Values.store.url | default "")) }}
+{{- fail "store.url must be a URL or JDBC URL of MySQL, MariaDB or PostgreSQL, or a URL of etcd or Redis" }}
+{{- end }}
+{{- $known := .Files.Get "options.txt" | lower | replace "\r" "" | splitList "\n" }}
+{{- $secretOptions := include "seata.secretOptions" . | fromYaml }}
+{{- $options := dict }}
+{{- range $key, $value := .Values.options }}
+{{- if not (hasKey $secretOptions $key) }}
+{{- if not (has (regexReplaceAll "[-_ ]" (lower $key) "") $known) }}
+{{- fail (printf "options.%s is not an option: see docs/reference/configuration.md" $key) }}
+{{- end }}
+{{- $_ := set $options $key $value }}
+{{- end }}
+{{- end }}
+{{- /* A cluster answers with a list, even an empty one. Without a cluster, an earlier key cannot be found. */}}
+{{- if not (or .Values.clusterKey.value .Values.clusterKey.existingSecret (lookup "v1" "PersistentVolumeClaim" .Release.Namespace "")) }}
+{{- fail "set clusterKey.existingSecret or clusterKey.value: without access to the cluster, as in Argo CD and helm template, each rendering would make another key. See docs/guides/operate/kubernetes.md" }}
+{{- end }}
+{{- if eq (toString .Values.clusterKey.existingSecret) $name }}
+{{- fail (printf "the chart overwrites the Secret %s: copy the cluster key to a Secret with another name" $name) }}
+{{- end }}
 {{- /* Kubernetes makes a label of the name of a StatefulSet and a hash. If that is too long, it creates no pods. */}}
 {{- if gt (len $name) 47 }}
-{{- fail "the name of the release may have at most 47 characters" }}
+{{- fail "the name of the release, or fullnameOverride, may have at most 47 characters" }}
 {{- end }}
 apiVersion: v1
 kind: ConfigMap
@@ -26,7 +48,7 @@ metadata:
   labels:
     {{- include "seata.labels" (list . "settings") | nindent 4 }}
 data:
-  seata.yml: {{ toYaml .Values.options | quote }}
+  seata.yml: {{ toYaml $options | quote }}
 ---
 apiVersion: v1
 kind: Secret
@@ -38,6 +60,9 @@ data:
   {{- if not .Values.clusterKey.existingSecret }}
   {{- $earlier := dig "data" "cluster-key" "" (lookup "v1" "Secret" .Release.Namespace $name) }}
   cluster-key: {{ .Values.clusterKey.value | b64enc | default $earlier | default (randAlphaNum 48 | b64enc) | quote }}
+  {{- end }}
+  {{- with $secretOptions }}
+  seata.yml: {{ toYaml . | b64enc | quote }}
   {{- end }}
   {{- with .Values.store.url }}
   store: {{ b64enc . | quote }}
