@@ -44,7 +44,7 @@ export const COMMANDS: Readonly<Record<string, readonly Entry[]>> = {
   'Change peers or a cluster': [
     ['cluster', 'show the cluster, or change its settings', cluster],
     ['drain', 'move all work from a node to the others', member],
-    ['leave', 'remove a node or a lost peer for good', member],
+    ['leave', 'remove a node for good', member],
     ['promote', 'let a learner or a drained node lead', member],
     ['move', 'move transaction groups --to other servers', move],
     ['confirm-upgrade', 'finish an upgrade', member]
@@ -78,7 +78,7 @@ const HELP = [
     ...entries.map(([name, summary]) => lineOf(name, summary)),
     ''
   ]),
-  lineOf('COMMAND --help', 'show the options of a command, and an example'),
+  lineOf('<command> --help', 'show the options of a command, and an example'),
   lineOf('--version', 'print the version')
 ].join('\n')
 

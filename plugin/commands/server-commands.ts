@@ -41,6 +41,7 @@ export function defineServer(command: Command, { args, env }: Context): void {
     .option('--config <FILE>', "A YAML file with options, or a file of Seata's own server. (SEATA_CONFIG)")
   for (const [option, heading] of grouped(optionsFor(name).filter(({ isObsolete }) => !isObsolete)))
     command.optionsGroup(`${heading}:`).option(flagOf(option) + placeholderOf(option), summaryOf(name, option))
+  command.optionsGroup('Other options:').option('-h, --help', 'Shows this text.')
   // These commands accept more spellings than commander does, so arguments.ts reads their flags.
   command.uncheckedAction(async () => {
     const loaded = await loadArguments(name, args, env)

@@ -20,8 +20,8 @@ export function nodeConfig(config: Config): Config {
 }
 
 /** Alerts link to it, and a node has none itself. */
-export function consoleOf({ consoleUrl, advertise, host, httpPort }: Config): string {
+export function consoleOf({ consoleUrl, advertise, host, httpPort, tls }: Config): string {
   if (consoleUrl !== '' || !httpPort) return consoleUrl
   const address = parseAddress(advertise)?.host ?? reachable(host)
-  return `http://${formatAddress({ address, port: httpPort })}/ui/`
+  return `${tls === 'optional' ? 'http' : 'https'}://${formatAddress({ address, port: httpPort })}/ui/`
 }

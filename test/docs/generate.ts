@@ -15,6 +15,7 @@ import { exceptionOrdinal } from '../../tc-core/wire/messages/codes.ts'
 import { parseVersion, V2_0_0 } from '../../tc-core/wire/messages/version.ts'
 import { savedResults } from '../interop/matrix.ts'
 import { SCENARIOS, SETTINGS } from '../interop/rounds.ts'
+import { commandsPage } from './commands.ts'
 import { ROOT, read } from './markdown.ts'
 import { fullTables, gains, hotRow } from './performance.ts'
 import { pluginOptionsFile } from './plugin-options.ts'
@@ -202,10 +203,12 @@ export const GENERATED: Readonly<Record<string, (path: string) => string>> = {
   'README.zh-CN.md': (path) => filled(path, { gains: () => gains('zh') }),
   'docs/reference/compatibility.md': (path) => filled(path, { matrix: testedClients }),
   'docs/guides/operate/cluster.md': (path) => filled(path, { settings: clusterSettings }),
+  'docs/reference/commands.md': commandsPage,
   'docs/reference/configuration.md': (path) => withLinksFrom(path, configurationPage()),
   'docs/reference/errors.md': (path) => withLinksFrom(path, errorsPage()),
   'docs/reference/performance.md': (path) => filled(path, { comparison: () => gains('en', true), sale: hotRow }),
   'docs/reference/seata-settings.md': (path) => withLinksFrom(path, seataSettingsPage()),
+  'examples/helm/options.txt': () => OPTIONS.map(({ key }) => `${key}\n`).join(''),
   'plugin/config/plugin-options.ts': pluginOptionsFile,
   'test/bench/results/README.md': (path) => filled(path, { results: fullTables })
 }

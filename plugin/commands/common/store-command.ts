@@ -20,10 +20,11 @@ export function withStoreOptions(command: Command, description: string, cluster?
 /** Finds the store as a server does, but has no default: a backup of the wrong store would go unnoticed. */
 export async function findStore(flags: Flags, env: NodeJS.ProcessEnv): Promise<Arguments> {
   const args = Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`)
-  // A store that is named directly can be reached while Seata's configuration center is down.
-  const options = await (flags.kv || env.SEATA_KV ? readArguments : loadArguments)('node', args, env)
+  const ofNode = readArguments('node', args, env)
+  // Only `start` takes its store from the settings of Seata's server.
+  const options = 'kv' in ofNode.given || flags.stores ? ofNode : await loadArguments('start', args, env)
   if (!('kv' in options.given)) throw invalid('name the store with --kv or SEATA_KV')
-  return options
+  return { ...options, config: { ...ofNode.config, ...options.config } }
 }
 
 /** The same for commands that work on stored data. */

@@ -1,0 +1,77 @@
+// Makes the reference of all commands from their definitions, which --help shows too.
+import type { Command } from '../../plugin/commands/common/command.ts'
+import { COMMANDS, loadCommand } from '../../plugin/commands/program.ts'
+import { tableOf } from './table.ts'
+
+const CONTEXT = { args: [], env: {}, terminal: { print() {}, ask: null } }
+const CONNECTION = 'Connection:'
+const COMMON = 'Common options:'
+
+const commands = new Map<string, Command>()
+for (const [name] of Object.values(COMMANDS).flat()) commands.set(name, await loadCommand(name, CONTEXT))
+
+const code = (text: string) => `\`${text}\``
+const marked = (text: string) => text.replace(/--[a-z-]+|SEATA_\w+/g, code)
+const optionsOf = (command: Command) => command.createHelp().visibleOptions(command)
+const rowsOf = (options: Command['options']) =>
+  options.map(({ flags, description }) => [code(flags), marked(description)])
+
+function sectionOf(command: Command): string {
+  const options = optionsOf(command)
+  const has = (heading: string) => options.some(({ helpGroupHeading }) => helpGroupHeading === heading)
+  const own = options.filter(({ helpGroupHeading: heading }) =>
+    has(COMMON) ? heading === COMMON : heading !== CONNECTION
+  )
+  const named = command.registeredArguments.filter(({ description }) => description !== '')
+  const rows = [...named.map((one) => [code(one.name()), one.description]), ...rowsOf(own)]
+  const subcommands = command.commands.map((one) => [code(`${one.name()} ${one.usage()}`), marked(one.description())])
+  // The second paragraph of a server's help only leads to the manual.
+  const description = has(COMMON) ? command.description().split('\n')[0]! : command.description()
+  return [
+    `### ${command.name()}`,
+    code(command.createHelp().commandUsage(command)),
+    marked(description),
+    ['```text', ...command.examples, '```'].join('\n'),
+    subcommands.length > 0 && tableOf(['command', 'what it does'], subcommands),
+    rows.length > 0 && tableOf(['argument or option', 'meaning'], rows),
+    has(COMMON) && 'These are the common options. [Configuration](configuration.md) describes all of them.',
+    has(CONNECTION) && 'It also takes the [connection options](#connection-options).'
+  ]
+    .filter(Boolean)
+    .join('\n\n')
+}
+
+export function commandsPage(): string {
+  const groups = Object.entries(COMMANDS)
+  const index = groups.map(
+    ([heading, entries]) => `- ${heading}: ${entries.map(([name]) => `[${name}](#${name})`).join(', ')}`
+  )
+  const sections = groups.flatMap(([heading, entries]) => [
+    `## ${heading}`,
+    ...entries.map(([name]) => sectionOf(commands.get(name)!))
+  ])
+  const connection = optionsOf(commands.get('status')!).filter(
+    ({ helpGroupHeading }) => helpGroupHeading === CONNECTION
+  )
+  return `# Commands
+
+The package installs one program, \`fastify-seata\`. This page describes each of its commands, with an example. Add
+\`--help\` to a command to read the same in your terminal.
+
+${index.join('\n')}
+
+A command exits with 0 if it succeeds, with 1 if it fails, and with 2 if its arguments or options are wrong.
+
+Wherever a command takes the URL of a database, you can also give a JDBC URL, such as
+\`'jdbc:mysql://db:3306/seata?user=seata&password=secret'\`. Put it in quotes, because the shell interprets \`&\`.
+
+## Connection options
+
+Commands such as \`status\` and \`tx\` send HTTP requests to a running coordinator. These options say where it is, and how
+you log in. You can set the variable in parentheses instead, which hides a secret from other users of the machine.
+
+${tableOf(['option', 'meaning'], rowsOf(connection))}
+
+${sections.join('\n\n')}
+`
+}
