@@ -87,6 +87,8 @@ export type AtSettings = Record<keyof typeof NUMBERS, number> &
   Pick<AtOptions, 'resourceId'> & {
     respectLocks: boolean
     versionColumns: readonly string[]
+    /** The user has not named the version columns. */
+    guessesVersions: boolean
     sharedWithJava: boolean
     lockConstraints: boolean
     sharedColumns: readonly string[]
@@ -121,6 +123,7 @@ export function readAtOptions(options: AtOptions = {}): AtSettings {
     resourceId,
     respectLocks,
     versionColumns,
+    guessesVersions: options.versionColumns === undefined,
     sharedWithJava,
     lockConstraints,
     sharedColumns

@@ -102,6 +102,7 @@ export class PhaseOne implements Branches {
     const { xid } = transaction
     const isFinal = isLockCheck(transaction)
     if (!isFinal) for (const { name, problem } of captured.tables) if (problem) throw cannotUndo(name, problem)
+    for (const table of captured.unrecorded ?? []) await this.#checkWholeTable(table)
     if (captured.changes.length === 0) return undefined
     const lockKeys = this.#lockKeysOf(captured)
     const locks = await this.#constraintLocksOf(captured)
@@ -134,6 +135,15 @@ export class PhaseOne implements Branches {
       if (hasCode(error, 'SEATA_NO_ANSWER')) transaction.setRollbackOnly(error)
       throw error
     }
+  }
+
+  /** Between an ALTER TABLE and its new triggers, a write may have met any row that earlier branches have changed. */
+  async #checkWholeTable(table: Table): Promise<void> {
+    const lockKeys = this.#lockKeysOf({ changes: await this.#parts.schema.loggedChanges(table.name), tables: [table] })
+    await this.#check('', lockKeys, `a row of ${table.name}, which lacks current triggers`).catch((error) => {
+      this.#waits.note(error, { lockKeys, areFree: () => this.#areFree('', lockKeys) })
+      throw error
+    })
   }
 
   /** Both requests share a round trip. If the check fails, the branch stays without an undo log, so the retries check first. */

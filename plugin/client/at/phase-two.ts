@@ -7,6 +7,7 @@ import { hasCode, SeataError } from '../common/errors.ts'
 import type { Branch, PhaseTwoResult, Resource } from '../connection/resource.ts'
 import type { Session } from '../databases/database.ts'
 import { isMissingTable } from '../databases/own-tables.ts'
+import { AMBIGUOUS_COLUMN } from './common/assigned-versions.ts'
 import { decodeChanges, encodeChanges, UNDO_CONTEXT } from './common/changes.ts'
 import type { Engine } from './common/engine.ts'
 import { BATCH, type LoggedBranch, type UndoLog, UndoStatus } from './common/undo-log.ts'
@@ -26,6 +27,8 @@ export class PhaseTwo implements Resource {
   /** Commits that wait for the deletion before theirs. They share one statement. */
   #batch: { readonly branches: LoggedBranch[]; readonly deleted: Promise<void> } | undefined
   #lastDeletion: Promise<unknown> = Promise.resolve()
+  /** The tables about whose version column the log has warned. */
+  readonly #guessed = new Set<string>()
 
   constructor(parts: AtParts, engine: Engine, log: Logger) {
     this.id = parts.resourceId
@@ -76,7 +79,11 @@ export class PhaseTwo implements Resource {
       const kept = await undo(restorer, decodeChanges(row.changes).changes, {
         ...this.#parts.settings,
         constraints: (await this.#parts.schema.installation()).constraints,
-        passOn: (raises) => passOn(undoLog, session, branch, raises)
+        passOn: async (raises) => {
+          const isPassed = await passOn(undoLog, session, branch, raises)
+          if (isPassed) this.#warnOfGuesses(branch, raises)
+          return isPassed
+        }
       })
       if (kept.size > 0) {
         const rows = [...kept].slice(0, MAX_NAMED).map(([row, values]) => ({ row, columns: Object.keys(values) }))
@@ -88,6 +95,18 @@ export class PhaseTwo implements Resource {
       await undoLog.delete(session, [branch])
       return 'done'
     })
+  }
+
+  #warnOfGuesses({ xid }: Branch, raises: readonly Raise[]): void {
+    for (const { table, column } of raises) {
+      if (!this.#parts.settings.guessesVersions || column !== AMBIGUOUS_COLUMN || this.#guessed.has(table.name))
+        continue
+      this.#guessed.add(table.name)
+      this.#log.warn(
+        { xid, table: table.name },
+        "a rollback raises the column version, as optimistic locking needs: confirm that with versionColumns: ['version'], or have it restored with versionColumns: []"
+      )
+    }
   }
 
   /** A missing record proves that nothing is left to undo only in the log to which the branch would have written. */

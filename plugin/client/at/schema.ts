@@ -3,7 +3,7 @@
 import type { Logger } from '../../../tc-core/base/logger.ts'
 import { SeataError } from '../common/errors.ts'
 import type { Dialect, Session } from '../databases/database.ts'
-import { decodeChanges } from './common/changes.ts'
+import { type Change, decodeChanges } from './common/changes.ts'
 import type { Key } from './common/constraint-locks.ts'
 import type { Engine, Installation } from './common/engine.ts'
 import { UndoLog } from './common/undo-log.ts'
@@ -69,6 +69,13 @@ export class Schema {
     const log = new UndoLog((await this.installation()).undoLog, this.dialect)
     const rows = await this.#engine.pools.reserve.briefly((session) => log.withNeeds(session))
     return rows.flatMap(({ changes }) => decodeChanges(changes).needs ?? [])
+  }
+
+  /** The changes of a table that a rollback may still undo. The caller holds rows here too. */
+  async loggedChanges(table: string): Promise<Change[]> {
+    const log = new UndoLog((await this.installation()).undoLog, this.dialect)
+    const rows = await this.#engine.pools.reserve.briefly((session) => log.about(session, table))
+    return rows.flatMap(({ changes }) => decodeChanges(changes).changes).filter((change) => change.table === table)
   }
 
   async #readLogId(): Promise<string> {

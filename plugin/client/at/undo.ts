@@ -5,7 +5,7 @@ import { type Constraints, cannotUndo, type Restorer, type Table } from './commo
 import type { AtSettings } from './definitions.ts'
 import { type Raise, raisesOf, withRaised } from './versions.ts'
 
-export interface UndoOptions extends Pick<AtSettings, 'sharedColumns' | 'versionColumns'> {
+export interface UndoOptions extends Pick<AtSettings, 'sharedColumns' | 'versionColumns' | 'guessesVersions'> {
   readonly constraints: Constraints
   /** Tells the earlier branches of the transaction which versions they will find. False if one cannot be told. */
   passOn(raises: readonly Raise[]): Promise<boolean>
@@ -29,7 +29,8 @@ export async function undo(restorer: Restorer, changes: readonly Change[], optio
       tables.get(name)!,
       own,
       versionColumns.filter((one) => !sharedColumns.includes(one)),
-      constraints
+      constraints,
+      options.guessesVersions
     )
     for (const [id, values] of later) kept.set(id, values)
     raises.push(...raised)

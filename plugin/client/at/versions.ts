@@ -1,5 +1,6 @@
 // Version columns in a rollback. Others may have read the undecided version, so it must never come back for another
 // state of the row: the rollback writes the next number instead of the old one.
+import { AMBIGUOUS_COLUMN } from './common/assigned-versions.ts'
 import { type Change, idOf, netOf, type Row } from './common/changes.ts'
 import type { Constraints, Table } from './common/engine.ts'
 
@@ -15,14 +16,18 @@ export function raisesOf(
   table: Table,
   changes: readonly Change[],
   names: readonly string[],
-  { uniques, foreignKeys }: Constraints
+  { uniques, foreignKeys }: Constraints,
+  areGuessed: boolean
 ): Raise[] {
   const keys = [...uniques, ...foreignKeys.map(({ child }) => child)].filter((one) => one.table === table.lockName)
   const bound = [...table.key, ...keys.flatMap(({ columns }) => columns)]
   const keyOf = () => table.key
   return table.columns.flatMap(({ name: column, isGenerated }) => {
     if (!names.includes(column) || bound.includes(column) || isGenerated) return []
-    const counted = changes.filter((change) => stepOf(change, column) === 1n || change.raised?.includes(column))
+    const isData = (change: Change) => areGuessed && column === AMBIGUOUS_COLUMN && change.assignsVersion
+    const counted = changes.filter(
+      (change) => (stepOf(change, column) === 1n && !isData(change)) || change.raised?.includes(column)
+    )
     const ids = new Set(counted.map(({ before, after }) => idOf(table.name, (after ?? before)!, keyOf)))
     const rows = new Map<string, { old: string; next: string }>()
     for (const [id, change] of netOf(changes, keyOf)) {

@@ -16,6 +16,8 @@ export interface Change {
   readonly after: Row | null
   /** The version columns that the rollback of a later branch has raised in these images. */
   readonly raised?: readonly string[]
+  /** See assigned-versions.ts. */
+  readonly assignsVersion?: boolean
 }
 
 export type NetChange = Omit<Change, 'statement'>

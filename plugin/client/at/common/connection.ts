@@ -5,6 +5,7 @@ import type { Dialect } from '../../databases/database.ts'
 import type { LocalTransaction, LocalTransactions } from '../../databases/local-transactions.ts'
 import { isDdl, isLockingRead, isPlainRead, isWriting, type Kind, kindsOf } from '../../databases/statements.ts'
 import { isLockCheck, type ManagedTransaction } from '../../transactions/transaction.ts'
+import { AssignedVersions } from './assigned-versions.ts'
 import type { Capture, Captured, Send, UndoRecord } from './engine.ts'
 
 /** What a caller keeps while it waits for a row: a connection of the pool, or also locks in the database. */
@@ -41,6 +42,7 @@ export class AtConnection {
   #local: LocalTransaction | 'plain' | undefined
   /** Its first one. */
   #lockingRead: string | undefined
+  #versions = new AssignedVersions()
   /** A statement takes several steps, and those of the next one must not come between them. */
   #last: Promise<unknown> = Promise.resolve()
   #queued = 0
@@ -180,6 +182,7 @@ export class AtConnection {
     }
     const result = await this.#orRollback(() => this.#capture.begin(isLockCheck(transaction), sql))
     this.#local = this.#branches.locals.begin(transaction)
+    this.#versions = new AssignedVersions()
     return result
   }
 
@@ -191,6 +194,7 @@ export class AtConnection {
     }
     if (typeof this.#local === 'object') this.#local.noteStatement(sql)
     if (isLockingRead(sql, this.#dialect)) this.#lockingRead ??= sql
+    this.#versions.note(sql)
     return this.#capture.send(send, sql)
   }
 
@@ -201,7 +205,9 @@ export class AtConnection {
       if (read) return read.result
       await this.#capture.begin(isLockCheck(transaction))
       const result = await this.#capture.send(send, sql)
-      const captured = await this.#capture.take()
+      const versions = new AssignedVersions()
+      versions.note(sql)
+      const captured = versions.mark(await this.#capture.take())
       if (isLockingRead(sql, this.#dialect)) this.#branches.noteLockingRead(transaction, sql, captured)
       await this.#commit(transaction, await this.#branches.register(transaction, captured, false))
       return result
@@ -214,7 +220,9 @@ export class AtConnection {
     this.#local = this.#lockingRead = undefined
     let isCommitted = false
     return this.#orRollback(async () => {
-      const captured = await this.#capture.take()
+      const taken = await this.#capture.take()
+      // After a locking read, the application may have compared the version itself.
+      const captured = lockingRead ? taken : this.#versions.mark(taken)
       if (lockingRead) this.#branches.noteLockingRead(transaction, lockingRead, captured)
       const register = () => this.#branches.register(transaction, captured, true)
       const result = await this.#commit(transaction, await this.#branches.retry(transaction, 'rows', register))

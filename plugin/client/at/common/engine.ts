@@ -51,6 +51,8 @@ export interface Captured {
   readonly changes: readonly Change[]
   /** All tables that may have been written. */
   readonly tables: readonly Table[]
+  /** Only for changes that are final: written tables whose triggers are outdated or missing, so no rows are known. */
+  readonly unrecorded?: readonly Table[]
   /** The largest undo log that the database accepts, if it has a limit. */
   readonly maxBytes?: number
 }

@@ -104,6 +104,12 @@ export class UndoLog {
     return this.#read(session, condition, [], this.#isMysql ? '' : 'SET LOCAL ROLE NONE; ')
   }
 
+  /** Our records that may have changes of this table. Only for MySQL. */
+  about(session: Session, table: string): Promise<UndoRow[]> {
+    const condition = `log_status = ${UndoStatus.Changes} AND context = ? AND INSTR(rollback_info, UNHEX(?)) > 0`
+    return this.#read(session, condition, [UNDO_CONTEXT, Buffer.from(JSON.stringify(table)).toString('hex')])
+  }
+
   async #read(session: Session, condition: string, values: string[], first = ''): Promise<UndoRow[]> {
     // The application may have replaced the parser of pg for bytea.
     const changes = this.#isMysql ? 'rollback_info' : "encode(rollback_info, 'base64')"

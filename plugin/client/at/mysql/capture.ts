@@ -118,11 +118,9 @@ export class MysqlCapture implements Capture {
     const local = this.#alive()
     const status = this.#connection.serverStatus ?? this.#statusAtBegin
     const names = namesIn(sql, status & NO_BACKSLASH_ESCAPES ? 'standard' : 'backslash')
-    if (!local.isFinal) {
-      await this.#checkBefore(sql, names)
-      for (const name of names.all) local.names.all.add(name)
-      for (const name of names.targets) local.names.targets.add(name)
-    }
+    if (!local.isFinal) await this.#checkBefore(sql, names)
+    for (const name of names.all) local.names.all.add(name)
+    for (const name of names.targets) local.names.targets.add(name)
     try {
       return await send()
     } catch (error) {
@@ -140,11 +138,7 @@ export class MysqlCapture implements Capture {
     // The transaction holds the metadata locks of its tables, so they stay as this catalog describes them.
     const [results, catalog] = await Promise.all([taken, this.#watch.current()])
     const images: Rows = Array.isArray(results) ? results[0] : []
-    if (isFinal)
-      return capturedOf(
-        images.filter(([signature]) => catalog.signed.get(signature!)?.problem === null),
-        catalog
-      )
+    if (isFinal) return finalOf(images, names, catalog)
     checkNames(catalog, names)
     const captured = capturedOf(images, catalog)
     checkChanges(catalog, captured.changes)
@@ -179,13 +173,13 @@ export class MysqlCapture implements Capture {
 
   async rollback(): Promise<unknown> {
     if (!this.#local) return undefined
-    const { id, names } = this.#local
+    const { id, names, isFinal } = this.#local
     this.#local = undefined
     const { header, hasWarned } = await this.#abort(`'seata${id}'`).catch((error) => {
       this.#connection.destroy()
       throw error
     })
-    if (hasWarned) await this.#checkNothingStays(names)
+    if (hasWarned && !isFinal) await this.#checkNothingStays(names)
     return [header]
   }
 
@@ -295,6 +289,19 @@ function namesKnownTable({ paths, database }: Catalog, sql: string, { targets }:
 function lost(cause: unknown): SeataError {
   const text = 'the database has rolled the local transaction back, after a deadlock or a lock timeout'
   return new SeataError('SEATA_LOCAL_TRANSACTION_LOST', text, { cause })
+}
+
+function finalOf(images: Rows, { targets }: Names, catalog: Catalog): Captured {
+  const { signed, tables, database } = catalog
+  const imaged = new Set(images.map(([signature]) => signed.get(signature!)))
+  const isWritten = (table: MysqlTable) =>
+    imaged.has(table) || targets.has(table.lockName.toLowerCase()) || targets.has(pathOf(database, table.lockName))
+  const mayHaveBranches = ({ defect, triggers }: MysqlTable) => !defect || triggers.length > 0
+  const readable = images.filter(([signature]) => signed.get(signature!)?.problem === null)
+  return {
+    ...capturedOf(readable, catalog),
+    unrecorded: [...tables.values()].filter((table) => table.problem && mayHaveBranches(table) && isWritten(table))
+  }
 }
 
 function capturedOf(images: Rows, { signed, database }: Catalog): Captured {

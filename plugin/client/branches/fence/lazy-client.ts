@@ -36,7 +36,9 @@ export function lazyClient(sample: object, connect: () => Promise<object>): obje
       const value = Reflect.get(connected ?? sample, name)
       if (name === 'connection' && value && !connected)
         return lazyClient(value, async () => Reflect.get(await connect(), name))
-      if (typeof value !== 'function' || name in Object.prototype || Object.hasOwn(sample, name)) return value
+      // A method of the class stays one if the application has replaced it on each connection, as for a log.
+      const isMethod = typeof value === 'function' && name in assigned && !(name in Object.prototype)
+      if (!isMethod) return value
       if (connected || HELPERS.test(String(name))) return (value as Method).bind(connected ?? sample)
       return (...args: unknown[]) => callLater(name, args)
     }

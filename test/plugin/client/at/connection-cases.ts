@@ -170,6 +170,28 @@ atTest('a statement that a failing step has not awaited is rolled back with it',
   t.deepEqual(await database.sql('SELECT * FROM entry'), [])
 })
 
+atTest('a step stays in its local transaction if the app has replaced query to log it', async (t, database) => {
+  await prepare(database)
+  const pool = database.pool().on(database.dialect === 'mysql' ? 'connection' : 'connect', (client: any) => {
+    const query = client.query.bind(client)
+    client.query = (...args: unknown[]) => query(...args)
+  })
+  const { api } = await startClient(t, database.port, { pool })
+  const step = api.step('step', {
+    ...EXTERNAL,
+    async run(_: undefined, { client }: any) {
+      await client.query('INSERT INTO entry VALUES (1)')
+      throw new Error('refused')
+    },
+    compensate() {}
+  })
+  await t.throwsAsync(
+    api.transaction({}, () => step(undefined)),
+    { message: 'refused' }
+  )
+  t.deepEqual(await database.sql('SELECT * FROM entry'), [])
+})
+
 atTest("the client's own pools report a login that breaks at any step, and recover", async (t, { url, dialect }) => {
   async function attempt(step: number, how: (typeof BREAKS)[number]): Promise<void> {
     const address = new URL(url)

@@ -1,6 +1,6 @@
 // A busy shop: version columns, computed columns, plain writers, and buyers who wait for one row.
 import type { ExecutionContext } from 'ava'
-import { migrate } from '../../../../plugin/client/index.ts'
+import { migrate, migrationSql } from '../../../../plugin/client/index.ts'
 import { eventually, PATIENCE_MS } from '../../../support/eventually.ts'
 import { startClient } from '../../../support/node-client.ts'
 import { freePort } from '../../../support/ports.ts'
@@ -72,6 +72,34 @@ atTest('versionColumns names the counters, and one in a unique key is data', asy
   const { rollBack, pool } = await database.service({ versionColumns: ['edits', 'draft'] })
   await rollBack(() => pool.query('UPDATE page SET version = 2, edits = 2, draft = 2'))
   t.deepEqual(await valuesOf(database, 'page'), [[1, 1, 3, 1]])
+})
+
+atTest('a column named version is restored if the application only assigns it', async (t, database) => {
+  await database.migrate('CREATE TABLE consent (id INT PRIMARY KEY, version INT); INSERT INTO consent VALUES (1, 1)')
+  const service = await database.service()
+  const UPSERT =
+    database.dialect === 'mysql'
+      ? 'DUPLICATE KEY UPDATE version = VALUES(version)'
+      : 'CONFLICT (id) DO UPDATE SET version = excluded.version'
+  const ACCEPT = `UPDATE consent SET ${database.dialect === 'mysql' ? '`version`' : '"version"'} = 2 WHERE id = 1`
+  for (const [version, ...statements] of [
+    [1, database.dialect === 'mysql' ? ACCEPT : `${ACCEPT} RETURNING version`],
+    [1, 'BEGIN', 'SELECT version FROM consent', ACCEPT, 'COMMIT'],
+    [3, `${ACCEPT} AND version = 1`],
+    [3, 'BEGIN', 'SELECT * FROM consent FOR UPDATE', ACCEPT, 'COMMIT'],
+    [3, "UPDATE consent SET version = 2 WHERE 'returning' <> '' AND version IN (1)"],
+    [1, `INSERT INTO consent (id, version) VALUES (1, 2) ON ${UPSERT}`],
+    [1, ACCEPT]
+  ] as const) {
+    await database.sql('UPDATE consent SET version = 1')
+    t.is(await service.rollBack(() => send(service, ...statements)), 'rolledBack')
+    t.deepEqual(await valuesOf(database, 'consent'), [[1, version]], statements.join())
+  }
+  t.is(warnings(service, 'versionColumns'), 1)
+  await service.close()
+  const told = await database.service({ versionColumns: ['version'] })
+  await told.rollBack(() => told.pool.query(ACCEPT))
+  t.deepEqual([await valuesOf(database, 'consent'), warnings(told, 'versionColumns')], [[[1, 3]], 0])
 })
 
 atTest('a merge is logged, and refused if a trigger computes from the columns of both writers', async (t, database) => {
@@ -170,6 +198,23 @@ atTest('with respectLocks, migrations and tables without triggers work as on a p
       ]
     ]
   )
+})
+
+atTest('with respectLocks, a write between ALTER TABLE and migrate does not get past a row', async (t, database) => {
+  await database.migrate(`${STOCK}; ${restockFunction(database)}`)
+  const [holder, writer] = [await database.service(), await database.service({ respectLocks: true, lockRetries: 0 })]
+  const outcome = await holder.rollBack(async () => {
+    await holder.pool.query(add(1, -1))
+    await database.sql('ALTER TABLE stock ADD note INT')
+    await t.throwsAsync(writer.pool.query('SELECT restock()'), CONFLICT)
+    for (const sql of await migrationSql(holder.plain)) {
+      await t.throwsAsync(writer.pool.query(add(1, 5)), CONFLICT, sql)
+      await holder.plain.query(sql)
+    }
+  })
+  await database.sql('ALTER TABLE stock ADD color INT')
+  await writer.pool.query(add(1, 5))
+  t.deepEqual([outcome, (await valuesOf(database, 'stock'))[0]], ['rolledBack', [1, 15, null, null]])
 })
 
 atTest('with respectLocks and no coordinator, writes fail and reads go on', async (t, database) => {
