@@ -10,7 +10,6 @@ import { type Limits, MAX_HELD_BYTES, MAX_TEXT_BYTES, MAX_UNREAD_BYTES } from '.
 import type { Logger } from '../tc-core/base/logger.ts'
 import { type ByteStream, every, exactNow, type Runtime, systemRuntime } from '../tc-core/base/runtime.ts'
 import type { BranchCall, CallDone, Client, Downstream, Refusal, Upstream } from '../tc-core/link/contract.ts'
-import { PARK_MS } from '../tc-core/link/failover-times.ts'
 import type { TableHomes } from '../tc-core/link/table-homes.ts'
 import type { Family } from '../tc-core/telemetry/metrics.ts'
 import { NO_TRACING, type Tracing } from '../tc-core/telemetry/tracing.ts'
@@ -31,8 +30,9 @@ import { RmCalls } from './clients/rm-calls.ts'
 import { forwardStrayAnswer } from './clients/stray-answers.ts'
 import { isDecision, treatmentOf } from './clients/treatment.ts'
 import { type BeginContext, Begins, NO_FRAGMENT } from './routing/begins.ts'
+import { ListedBegins } from './routing/listed-begins.ts'
 import { Park } from './routing/park.ts'
-import { afterRefusal, deadlineOf } from './routing/retry-policy.ts'
+import { afterRefusal, waitedOf } from './routing/retry-policy.ts'
 import { Ring } from './routing/ring.ts'
 import { allFragments, fragmentOfXid } from './routing/route.ts'
 import { XidSource } from './routing/xid-source.ts'
@@ -94,6 +94,7 @@ export class Gateway implements Downstream, IntakeTarget {
   #ring: Ring
   #timers: (() => void)[] = []
   readonly begins = new Begins()
+  readonly #listed = new ListedBegins()
   readonly #overload: OverloadGuard
   /** The idempotency keys of this gateway count up from here. It is random, so that no two gateways ever use the same key. */
   readonly #firstIdempotencyKey: bigint
@@ -237,6 +238,7 @@ export class Gateway implements Downstream, IntakeTarget {
     if (treatmentOf(pending.type) === 'begin') {
       if (this.#draining) return this.#fail(pending, 'SEATA_SHUTTING_DOWN')
       pending.mayWait = !this.#isStopping && !pending.envelope?.isJoint
+      pending.listedAt = this.#listed.fragmentOf(pending, this.#options.upstream)
       pending.fragment = this.begins.pickFragment(pending, this.#beginContext(pending))
       return this.#send(pending, '')
     }
@@ -277,9 +279,17 @@ export class Gateway implements Downstream, IntakeTarget {
     pending.replaceBody(this.#scratch.written)
   }
 
-  #beginContext({ client }: Pending): BeginContext {
+  /** A listed begin waits for a new leader of its fragment, since another fragment would have a second queue. */
+  #openFor({ client, listedAt }: Pending): readonly number[] {
     const { upstream } = this.#options
     const open = upstream.openFragments(client)
+    const isAtNodes = listedAt !== NO_FRAGMENT && open.some((fragment) => upstream.exists(fragment))
+    return isAtNodes && !this.#park.hasLongOutage(listedAt, this.now()) ? [listedAt] : open
+  }
+
+  #beginContext(pending: Pending): BeginContext {
+    const { upstream } = this.#options
+    const open = this.#openFor(pending)
     return { open, upstream, ring: this.#ring, homes: this.#homes, waiting: this.#listener.waiting }
   }
 
@@ -326,7 +336,7 @@ export class Gateway implements Downstream, IntakeTarget {
     // A request is first sent in the moment of its arrival, so the clock is not read again.
     const isFirst = pending.sentAt === 0
     pending.sentAt = isFirst ? pending.arrivedAt : this.now()
-    if (!isFirst) pending.waited = Math.max(0, Math.min(PARK_MS, pending.sentAt + PARK_MS - deadlineOf(pending)))
+    if (!isFirst) pending.waited = waitedOf(pending)
     this.#options.upstream.request(pending)
   }
 
@@ -392,7 +402,7 @@ export class Gateway implements Downstream, IntakeTarget {
   /** A begin that was certainly not executed can go to another fragment if its own takes no new transactions now. */
   #canMoveBegin(pending: Pending): boolean {
     if (pending.isRetry || treatmentOf(pending.type) !== 'begin') return false
-    const open = this.#options.upstream.openFragments(pending.client)
+    const open = this.#openFor(pending)
     return !this.#draining && open.length > 0 && !open.includes(pending.fragment)
   }
 

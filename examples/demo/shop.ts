@@ -4,12 +4,13 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { createClient } from '../../plugin/client/index.ts'
 import { openStock, RowLocked } from './stock.ts'
 
-const HOT_PRODUCT = 1
+/** The two sales differ only in that `flash-sale` has a limit: see run.ts. */
+const ON_SALE = { clearance: 1, 'flash-sale': 2 }
 
 class Declined extends Error {}
 
 const work = (ms: number) => sleep(ms * (0.5 + Math.random()))
-const anyProduct = () => randomInt(2, 10_000)
+const anyProduct = () => randomInt(3, 10_000)
 
 /** Resolves with a function that runs the next transaction. */
 export async function openShop(port: number): Promise<() => Promise<void>> {
@@ -48,12 +49,13 @@ export async function openShop(port: number): Promise<() => Promise<void>> {
       if (isDeclined) throw new Declined()
       await addPoints(xid)
     })
-  const flashSale = () =>
-    orders.transaction({ name: 'flash-sale' }, async ({ xid }) => {
-      await updateStock(xid, HOT_PRODUCT)
+  const buy = (name: keyof typeof ON_SALE) =>
+    orders.transaction({ name }, async ({ xid }) => {
+      await updateStock(xid, ON_SALE[name])
       await work(180)
       await pay(xid)
     })
+  const rush = (name: keyof typeof ON_SALE) => Promise.all([buy(name), buy(name), buy(name)])
   const refund = () =>
     orders.transaction({ name: 'refund' }, async ({ xid }) => {
       await updateStock(xid, anyProduct())
@@ -64,7 +66,8 @@ export async function openShop(port: number): Promise<() => Promise<void>> {
   return async () => {
     const turn = customers++ % 24
     try {
-      if (turn === 1) await Promise.all([flashSale(), flashSale(), flashSale()])
+      if (turn === 1) await rush('clearance')
+      else if (turn === 13) await rush('flash-sale')
       else if (turn % 4 === 2) await refund()
       else await checkout(turn === 11)
     } catch (error) {

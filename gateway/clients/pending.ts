@@ -78,6 +78,8 @@ export class Pending implements LinkRequest {
   number = 0
   isRetry = false
   mayWait = false
+  /** For a begin under load control: the fragment of its name. Otherwise -1. */
+  listedAt = -1
   waited = 0
   /** When it was last sent to a fragment (ms); 0 if never. */
   sentAt = 0

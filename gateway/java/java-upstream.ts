@@ -3,6 +3,7 @@
 import { RecentMap } from '../../tc-core/base/collections.ts'
 import { type Logger, RateLimited } from '../../tc-core/base/logger.ts'
 import type { Runtime } from '../../tc-core/base/runtime.ts'
+import { ListedNames } from '../../tc-core/base/transaction-names.ts'
 import type { CallOutcome, Client, Downstream, LinkRequest } from '../../tc-core/link/contract.ts'
 import { ask } from '../../tc-core/link/own-requests.ts'
 import { isConflict, LoadControl } from '../../tc-core/load-control/load-control.ts'
@@ -69,7 +70,7 @@ export class JavaUpstream {
   readonly #raft: RaftLeader | null
   /** The client that registered each branch. A Java server only knows the gateway, so its phase-two calls do not name the client. */
   readonly #clientIds = new RecentMap<bigint, string>(MAX_BRANCHES)
-  readonly #loadControl: LoadControl | null
+  readonly #loadControl: LoadControl
   readonly #outcomes = new Outcomes()
   /** The server of each `host:port` that begins the XIDs of these servers. */
   readonly #prefixes = new Map<string, JavaServer | null>()
@@ -86,7 +87,8 @@ export class JavaUpstream {
     this.url = url
     this.name = nameOf(url)
     this.#options = options
-    this.#loadControl = LoadControl.of(options.loadControl?.names ?? '', {
+    const names = new ListedNames(options.loadControl?.names)
+    this.#loadControl = new LoadControl(() => names, {
       clock: runtime,
       logger: options.logger,
       metrics: options.loadControl?.metrics,
@@ -198,11 +200,13 @@ export class JavaUpstream {
   }
 
   request(request: LinkRequest): void {
-    if (!this.#loadControl?.isWatching || !this.#loadControl.holds(request, messageOf(request))) this.#send(request)
+    if (!this.#loadControl.isWatching || !this.#loadControl.holds(request, messageOf(request))) this.#send(request)
   }
 
   #send(request: LinkRequest): void {
-    if (!this.#serverOf(request)?.request(request)) request.refuse('unavailable')
+    if (this.#serverOf(request)?.request(request)) return
+    this.#loadControl.dropped(request)
+    request.refuse('unavailable')
   }
 
   /** Servers with one database serve every transaction, but the one that began it has it in memory. */
@@ -227,7 +231,7 @@ export class JavaUpstream {
       return request.refuse(type === BranchRegister.code ? 'uncertain' : 'unavailable')
     }
     this.#raft?.confirmed(server)
-    if (this.#loadControl && (this.#loadControl.isWatching || isConflict(result, server.version)))
+    if (this.#loadControl.isWatching || isConflict(result, server.version))
       this.#loadControl.answered(request, messageOf(request), result, server.version)
     if (succeeded(body)) {
       if (type === GlobalCommit.code && result.globalStatus === Status.TimeoutRollbacking)
@@ -287,7 +291,7 @@ export class JavaUpstream {
   }
 
   close(): void {
-    this.#loadControl?.stop()
+    this.#loadControl.stop()
     this.#raft?.close()
     for (const server of this.#servers) server.close()
   }

@@ -134,6 +134,10 @@ export class Upstreams implements Upstream {
     for (const servers of this.java) servers.close()
   }
 
+  get listed(): Upstream['listed'] {
+    return this.#options.nodes?.listed
+  }
+
   get tableHomes(): TableHomes | null {
     return this.#options.nodes?.tableHomes ?? null
   }

@@ -17,6 +17,8 @@ export interface ClusterView {
   readonly closed?: readonly number[]
   /** Begins avoid fragments with more than this share of their limit (percent). */
   readonly growAbove?: number
+  /** The names under load control at this node. Nodes before version 0.5 do not send them. */
+  readonly loadControl?: string
   /** See tc-core/link/lock-homes.ts. */
   readonly lockParts: number
   /** Nodes before version 0.3 do not send it. */

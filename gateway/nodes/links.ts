@@ -3,6 +3,7 @@
 import type { Logger } from '../../tc-core/base/logger.ts'
 import { every, type Runtime, systemRuntime } from '../../tc-core/base/runtime.ts'
 import type { Secret } from '../../tc-core/base/secrets.ts'
+import { ListedNames } from '../../tc-core/base/transaction-names.ts'
 import type {
   BeginPlacement,
   CallDone,
@@ -67,6 +68,7 @@ const TIE =
 export class Links implements Upstream, NodeLinkOwner {
   downstream: Downstream | null = null
   readonly placement: BeginPlacement = this
+  listed: Upstream['listed']
   readonly identity: LinkIdentity
   readonly runtime: Runtime
   readonly #options: LinksOptions
@@ -317,6 +319,12 @@ export class Links implements Upstream, NodeLinkOwner {
     return totalOf(this.#view) > 1 ? this.#tableHomes : null
   }
 
+  /** Each node has its own option, and they differ during a rolling update. A name that any of them lists counts. */
+  #updateListed(): void {
+    const lists = this.#all.map(({ isUp, view }) => (isUp && view?.loadControl) || '')
+    this.listed = { names: new ListedNames(lists.join('\n')), fragments: this.#view.fragments }
+  }
+
   #updateOpenFragments(): void {
     const leaderOf = (fragment: number) => this.#leaders.of(fragment)
     const { name, ownNode } = this.#options
@@ -330,6 +338,7 @@ export class Links implements Upstream, NodeLinkOwner {
 
   /** Adopts a node's view of the cluster if it is newer, and of the right store. */
   reported(link: NodeLink): void {
+    this.#updateListed()
     const { storeId } = this.#options
     const known = this.#view
     const view = link.isUp ? link.view : null
@@ -367,6 +376,7 @@ export class Links implements Upstream, NodeLinkOwner {
     this.#view = view
     if (view.born !== known.born) for (const other of this.#links.values()) this.leadsChanged(other)
     this.#added.see(view)
+    this.#updateListed()
     this.identity.protocol.inUse = view.protocol ?? OLDEST_PROTOCOL
     if (view.born !== known.born || view.fragments !== known.fragments)
       this.#tableHomes = tableHomes(view, (this.#layout = new LockLayout()))

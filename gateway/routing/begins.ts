@@ -41,7 +41,7 @@ const MAX_FOLLOWED = 1_024
 /** Kinds of transactions whose home is remembered. The one learned longest ago is dropped first. */
 const MAX_KINDS = 256
 /** Where the name is in a begin: behind the type, the timeout and its length. */
-const NAME_AT = 8
+export const NAME_AT = 8
 
 /** Begins that go to one fragment: how many it still takes, and when it ends (ms). */
 class Batch {

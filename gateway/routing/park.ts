@@ -108,6 +108,10 @@ export class Park {
     return !pending.isRetry && !isStarting && !isDecision(pending.type) && this.#outages.isLong(pending.fragment, now)
   }
 
+  hasLongOutage(fragment: number, now: number): boolean {
+    return this.#outages.isLong(fragment, now)
+  }
+
   stop(): void {
     this.#isStopped = true
     this.#stopSweeper?.()

@@ -33,7 +33,15 @@ export function afterRefusal(pending: Pending, reason: Exclude<Refusal, 'uncerta
 }
 
 /** Until when a request waits for a leader and its store (ms). */
-export function deadlineOf({ type, arrivedAt, waitingSince, isUnattended }: Pending): number {
+export function deadlineOf({ type, arrivedAt, waitingSince, isUnattended, listedAt }: Pending): number {
   if (isUnattended) return arrivedAt + UNATTENDED_MS
-  return Math.max(waitingSince + PARK_MS, isDecision(type) ? arrivedAt + DECISION_MS : 0)
+  // A listed begin may have waited long for its turn when its leader is lost.
+  return Math.max(waitingSince + PARK_MS, isDecision(type) || listedAt >= 0 ? arrivedAt + DECISION_MS : 0)
+}
+
+/** For a request that is sent again: how much of its time at a leader is used up (ms). */
+export function waitedOf(pending: Pending): number {
+  const { sentAt, arrivedAt, listedAt } = pending
+  if (listedAt >= 0) return Math.min(DECISION_MS, sentAt - arrivedAt)
+  return Math.max(0, Math.min(PARK_MS, sentAt + PARK_MS - deadlineOf(pending)))
 }

@@ -5,7 +5,7 @@ import { overlapsOf, parseJavaUrl } from '../../gateway/java/java-url.ts'
 import { MAX_STORES } from '../../tc-core/base/limits.ts'
 import { withoutLogin } from '../../tc-core/base/secrets.ts'
 import { storeKindOf } from '../../tc-core/base/store-kinds.ts'
-import { splitNames } from '../../tc-core/base/transaction-names.ts'
+import { isListOfNames } from '../../tc-core/base/transaction-names.ts'
 import { invalid } from '../system/invalid.ts'
 import { ANY_NAME, PEER_ABOVE_LINK } from './options/managed-etcd.ts'
 import {
@@ -19,7 +19,7 @@ import {
   OPTIONS,
   optionsFor
 } from './options/options.ts'
-import { isManagedEtcd, isTransactionName, locateStore, parseValue, urlsOf } from './options/values.ts'
+import { isManagedEtcd, locateStore, parseValue, urlsOf } from './options/values.ts'
 import { suggestion } from './spelling.ts'
 
 export type { Config }
@@ -61,8 +61,7 @@ export function configure(given: Readonly<Values>, kind: Kind, nameOf = (key: st
   if (urlsOf(String(config.stores ?? '')).length >= MAX_STORES)
     mistakes.push(`${nameOf('stores')} may have at most ${MAX_STORES - 1} URLs`)
   mistakes.push(...pastedFiles(config).map((key) => `${nameOf(key)} must be the name of a file, not its contents`))
-  if (!splitNames(String(config.loadControl)).every(isTransactionName))
-    mistakes.push(wrong('loadControl', config, nameOf))
+  if (!isListOfNames(String(config.loadControl))) mistakes.push(wrong('loadControl', config, nameOf))
   const hasUpstream = config.nodes !== '' || config.upstream !== ''
   if (kind === 'gateway' && !hasUpstream)
     mistakes.push('a gateway needs --nodes HOST:PORT,… for the nodes of a cluster, or --upstream for Java servers')

@@ -128,6 +128,10 @@ export const ERRORS = {
     'BeginFailed',
     'Fail to store global session, resource managers do not keep up with phase two, try again later'
   ),
+  SEATA_QUEUE_TOO_LONG: transaction(
+    'BeginFailed',
+    'too many transactions [%s] wait for their turn (loadControl), try again later'
+  ),
   SEATA_HOT_ROW: transaction('BeginFailed', 'too many transactions wait for the row [%s], try again later'),
   SEATA_MEMORY_FULL: transaction(
     'BeginFailed',

@@ -1,6 +1,8 @@
 // The contract between gateways and nodes: requests go up, phase-two calls go down. In one process these are plain method calls; between processes,
 // links carry them.
+
 import type { Dialect } from '../base/fields.ts'
+import type { ListedNames } from '../base/transaction-names.ts'
 import type { KindHome } from './kinds.ts'
 import type { TableHomes } from './table-homes.ts'
 
@@ -134,6 +136,8 @@ export interface Upstream {
   exists(fragment: number): boolean
   /** Finds the home of a table's rows. Null if the layout is not known yet, or if there is only one fragment. */
   readonly tableHomes: TableHomes | null
+  /** The names under load control at our nodes, and the number of fragments that the cluster was created with. */
+  readonly listed?: { readonly names: ListedNames; readonly fragments: number } | undefined
   /** Set by the gateway. */
   downstream: Downstream | null
 }

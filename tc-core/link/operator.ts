@@ -219,7 +219,8 @@ const BEGIN_LIMIT = object(
     before: object(results, 'Without the limit'),
     after: object(results, 'With the limit, while begins have waited')
   },
-  'Transactions that take turns because of a hot row'
+  'Transactions that take turns because of a hot row',
+  { isFixed: flag('A user has set this limit. Then `application` and `row` are empty, and `before` is zero') }
 )
 export type BeginLimit = TypeOf<typeof BEGIN_LIMIT>
 

@@ -2,6 +2,7 @@
 import type { Baseline } from './baseline.ts'
 import { type Outcome, type Run, Tally } from './run.ts'
 import { Search } from './search.ts'
+import type { Waiter } from './waiter.ts'
 
 /** A transaction gives up its place after so many times the usual duration, but not before this time (ms): it may be abandoned, or wait for a nested one. */
 const SLOW_FACTOR = 4
@@ -19,20 +20,6 @@ const COOLING_ENDS = 48
 const COOLED = 0.7
 /** After a limit that has lost commits, the next one waits so many times as long as they would have taken. So attempts cost at most 2 %. */
 const PAUSE_FACTOR = 50
-/** Above this share of failures, each one leaves the row to a rival for this time (ms). A rollback fails only one side, so they alternate. */
-const RIVAL_FAILED_SHARE = 0.01
-const YIELD_MS = 800
-
-export interface Waiter {
-  /** ms. */
-  readonly since: number
-  readonly until: number
-  admit(): void
-  /** The client is told that the transaction did not begin. */
-  fail(): void
-  /** The gateway has to send it again. */
-  giveBack(): void
-}
 
 export class Limit {
   readonly running = new Set<Run>()
@@ -49,8 +36,6 @@ export class Limit {
   #waitedAt: number
   #usualMs = 0
   #holder: { readonly run: Run; readonly since: number; helpedAt: number } | null = null
-  /** 0 unless it leaves the row to a rival. */
-  #yieldsUntil = 0
   /** Of the time since it was lifted. */
   readonly #afterwards = new Tally()
   #lately = { ends: 0, hot: 0 }
@@ -73,7 +58,7 @@ export class Limit {
   }
 
   get hasRoom(): boolean {
-    return this.running.size < this.size && this.#yieldsUntil === 0
+    return this.running.size < this.size
   }
 
   /** Commits per ms without a limit. */
@@ -107,29 +92,20 @@ export class Limit {
     this.#now = now
   }
 
-  /** A size is not judged by transactions that were admitted under a larger one, nor while a rival has its turn. */
+  /** A size is not judged by transactions that were admitted under a larger one. */
   get #isInEffect(): boolean {
-    return this.waiters.length > 0 && this.running.size <= this.size && this.#yieldsUntil === 0
+    return this.waiters.length > 0 && this.running.size <= this.size
   }
 
   ended(run: Run, outcome: Outcome): void {
     if (this.waiters.length > 0) this.total.add(outcome)
     // Failures also count while nobody waits, or the trial of a size that admits all callers would never end.
     if (outcome === 'failed' ? this.running.size <= this.size : this.#isInEffect) this.#search.ended(outcome)
-    if (outcome === 'failed' && this.#shouldYield && this.running.has(run)) this.#yieldsUntil = this.#now + YIELD_MS
     this.#usualMs += (Math.min(this.#now - run.since, this.#slowMs) - this.#usualMs) / AVERAGED
     this.running.delete(run)
     if (this.#holder?.run === run) this.#holder = null
     this.#watchRow(run)
     this.#admit()
-  }
-
-  /** Transactions keep failing although they run alone here: another fragment or gateway has a limit for the same row. */
-  get #shouldYield(): boolean {
-    const { failures, failedShare } = this.#search.tally
-    const hasRival = this.size === 1 && this.#isInEffect && failures > 1 && failedShare > RIVAL_FAILED_SHARE
-    // A rival without a limit never yields in return.
-    return hasRival && this.total.rate > this.rateBefore
   }
 
   get #slowMs(): number {
@@ -153,7 +129,6 @@ export class Limit {
     const now = this.#now
     for (const run of this.running) if (now - run.since > this.#slowMs) this.running.delete(run)
     this.#helpHolder()
-    if (now >= this.#yieldsUntil || this.waiters.some(({ until }) => until - now < YIELD_MS)) this.#yieldsUntil = 0
     if (this.#search.step() && this.size >= this.running.size + this.waiters.length)
       this.whyLifted = 'it does not commit more'
     if (now - this.#waitedAt > IDLE_MS) this.whyLifted = 'no begin has to wait'

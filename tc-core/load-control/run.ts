@@ -69,3 +69,8 @@ export class Tally {
     return this.failures / Math.max(1, this.ends)
   }
 }
+
+/** For people. @param rate commits per ms */
+export function figuresOf(rate: number, failedShare: number): { commitsPerSecond: number; failedPercent: number } {
+  return { commitsPerSecond: Math.round(1000 * rate), failedPercent: Math.round(100 * failedShare) }
+}

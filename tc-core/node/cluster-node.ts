@@ -16,6 +16,7 @@ import { Automation } from '../cluster/automation/automation.ts'
 import { countersOf } from '../cluster/automation/counters.ts'
 import type { AutomationRule } from '../cluster/automation/rule.ts'
 import { Replicas } from '../cluster/leadership/replicas.ts'
+import { withLimits } from '../cluster/metadata/begin-limits.ts'
 import { ClusterFollower } from '../cluster/metadata/cluster-follower.ts'
 import type { ClusterLog } from '../cluster/metadata/cluster-log.ts'
 import { sharedLimits } from '../cluster/metadata/cluster-settings.ts'
@@ -367,7 +368,7 @@ export class ClusterNode {
 
   /** Sends a new peer or gateway everything that it has to know. */
   #introduce(other: { send(frame: f.LinkFrame): void }): void {
-    other.send(viewFrame(this.#cluster.log))
+    other.send(viewFrame(this.#cluster.log, this.#factory.listed.current.text))
     other.send(this.#replicas.followsFrame())
     // Last, because with this frame a node that has just started stops waiting, and may claim a lead.
     other.send({ type: f.Leads.code, list: this.#replicas.ledFragments() })
@@ -399,7 +400,7 @@ export class ClusterNode {
   }
 
   changeSettings(wanted: Readonly<Record<string, number>>, by = ''): Promise<SettingsAnswer> {
-    return changeSettings(this.#parts, wanted, by)
+    return changeSettings({ ...this.#parts, listed: this.#factory.listed.option }, wanted, by)
   }
 
   get #parts(): NodeParts {
@@ -426,6 +427,7 @@ export class ClusterNode {
   get status(): ClusterStatus {
     const { cluster, name, rules } = this.#options
     return statusOf({
+      listed: this.#factory.listed.current,
       cluster,
       name,
       rules,
@@ -505,7 +507,9 @@ export class ClusterNode {
       [...this.#peers.all].flatMap(({ name }) => (isTransient(name) && !state.members.has(name) ? name : []))
     )
     this.#peers.set(members)
-    const view = viewFrame(this.#cluster.log)
+    const { listed } = this.#factory
+    listed.current = withLimits(listed.option, state.beginLimits)
+    const view = viewFrame(this.#cluster.log, listed.current.text)
     this.#gateways.sendAll(view)
     this.#peers.sendAll(view)
     this.#strangers.membersChanged()

@@ -111,6 +111,10 @@ export class DeferredNode implements Upstream {
     return this.#node?.exists(fragment) ?? false
   }
 
+  get listed(): Upstream['listed'] {
+    return this.#node?.listed
+  }
+
   get tableHomes(): TableHomes | null {
     return this.#node?.tableHomes ?? null
   }

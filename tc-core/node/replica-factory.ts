@@ -5,6 +5,7 @@ import { DEFAULT_SNAPSHOTS } from '../base/defaults.ts'
 import { DEFAULT_LIMITS, type Limits } from '../base/limits.ts'
 import type { Logger } from '../base/logger.ts'
 import { type Runtime, systemRuntime } from '../base/runtime.ts'
+import { ListedNames } from '../base/transaction-names.ts'
 import type { StoreAccess } from '../cluster/stores/stores.ts'
 import { DEFAULT_SETTINGS, type Settings } from '../core/step/settings.ts'
 import { type LockHomes, onlyHome } from '../link/lock-homes.ts'
@@ -65,6 +66,8 @@ export class ReplicaFactory {
   readonly #fenced: FencedStorage
   /** The newest layout of homes that the node has read. */
   readonly layout = new LockLayout()
+  /** The names under load control: as in the option, and with the limits that operators have set. */
+  readonly listed: { readonly option: ListedNames; current: ListedNames }
 
   constructor(options: NodeOptions, storage: Storage, holdings: Holdings) {
     const { cluster, name: node, logger, metrics, runtime: clock = systemRuntime } = options
@@ -75,6 +78,8 @@ export class ReplicaFactory {
     const onLoss = this.#onLoss(fenced, storage, 0)
     this.shared = { cluster, node, writer: clock.id(), storage: measured, onLoss, clock, logger }
     this.limits = options.settings?.limits ?? DEFAULT_LIMITS
+    const option = new ListedNames(options.settings?.loadControl)
+    this.listed = { option, current: option }
   }
 
   /** Wraps a further store as the first one is wrapped. */
@@ -105,6 +110,7 @@ export class ReplicaFactory {
       ...this.shared,
       ...store,
       ...parts,
+      listed: () => this.listed.current,
       window: WINDOW,
       inflight,
       settings: {

@@ -66,6 +66,7 @@ export class SingleNode implements Upstream {
   readonly #lockLayout: LockLayout
   readonly #tableHomes: TableHomes
   readonly groups: GroupKeeper
+  readonly listed: Upstream['listed']
   #isClosed = false
 
   /** Opens the store, and waits for one that does not answer until `signal` ends the start. Rejects with SEATA_STORE_OPEN_FAILED. */
@@ -111,6 +112,7 @@ export class SingleNode implements Upstream {
     const layout = { fragments: options.fragments, lockParts: options.lockParts ?? 1 }
     const homes = layout.fragments > 1 ? lockHomes(layout) : null
     this.#lockLayout = factory.layout
+    this.listed = { names: factory.listed.option, fragments: layout.fragments }
     this.#tableHomes = tableHomes(layout, factory.layout)
     const {
       history,

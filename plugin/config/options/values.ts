@@ -67,13 +67,6 @@ const BOOLEANS = new Map([
   ...['false', 'no', 'off', 'n', '0'].map((word) => [word, false] as const)
 ])
 
-/** False for slips that would silently match no transaction: a switch, the next flag, a pattern, JSON, or half a signature. A route may end in `/*`. */
-export function isTransactionName(name: string): boolean {
-  const isSwitch = BOOLEANS.has(name.toLowerCase()) || /^(all|none|enabled?|disabled?)$/i.test(name)
-  const isWhole = name.split('(').length === name.split(')').length
-  return !isSwitch && isWhole && !/^--|^\*.|[^/]\*|"|^\[.*\]$/.test(name)
-}
-
 /** Splits a list. */
 function list(text: string): string[] {
   return text.split(/[\s,;]+/).filter((item) => item !== '')

@@ -1,6 +1,8 @@
 // The cluster as one node sees it, for people: settings, members, fragments, and what is moving.
 
+import type { ListedNames } from '../../base/transaction-names.ts'
 import type { FragmentLoad } from '../../link/link-frames.ts'
+import { limitSettings } from '../metadata/begin-limits.ts'
 import type { ClusterSettings } from '../metadata/cluster-settings.ts'
 import type { ClusterState, Member } from '../metadata/cluster-state.ts'
 import { effectiveSettings, type PlacementRules } from '../metadata/placement.ts'
@@ -72,6 +74,7 @@ export interface StatusSources extends Pick<ClusterStatus, 'stores' | 'unusedSto
   readonly leads: ReadonlySet<number>
   /** For how long a member has given no sign of life (ms); 0 if it lives. */
   silence(name: string): number
+  readonly listed: ListedNames
   /** By fragment. */
   readonly loads: ReadonlyMap<number, FragmentLoad>
 }
@@ -86,7 +89,7 @@ export function statusOf(sources: StatusSources): ClusterStatus {
     protocol,
     stores,
     unusedStores,
-    settings: effectiveSettings(state, rules),
+    settings: { ...effectiveSettings(state, rules), ...limitSettings(sources.listed) },
     created: { fragments, lockParts: lockParts || 1 },
     members: [...state.members.values()].map((member) => memberOf(member, sources)),
     fragments: numbers.map((fragment) => fragmentOf(fragment, sources)),

@@ -1,6 +1,8 @@
 // The settings that all processes of a cluster share. They are in the cluster log, and can be changed while the cluster runs.
+
 import { DEFAULT_LIMITS, type Limits, MAX_I32 } from '../../base/limits.ts'
 import { MAX_FRAGMENT } from '../../wire/xid.ts'
+import { LIMIT_PREFIX, limitedName, refuseLimit } from './begin-limits.ts'
 
 interface Definition {
   readonly initial: number
@@ -66,8 +68,10 @@ export function settingsOf(recorded: Partial<ClusterSettings>): ClusterSettings 
 
 /** Why a value cannot be set; null if it can. */
 export function refuseSetting(name: string, value: number): string | null {
+  const limited = limitedName(name)
+  if (limited !== undefined) return refuseLimit(limited, value)
   if (!Object.hasOwn(CLUSTER_SETTINGS, name))
-    return `${name} is not a setting of the cluster. These are: ${SETTING_NAMES.join(', ')}`
+    return `${name} is not a setting of the cluster. These are: ${SETTING_NAMES.join(', ')}, ${LIMIT_PREFIX}NAME`
   const { min, max } = CLUSTER_SETTINGS[name as SettingName]
   return Number.isInteger(value) && value >= min && value <= max
     ? null

@@ -5,6 +5,7 @@ import { bool8, OWN_DIALECT, str16, u8, u16, u53 } from '../../base/fields.ts'
 import { type MessageOf, Registry, readFields, schema, writeFields } from '../../base/schema.ts'
 import type { InitialLayout } from '../../link/lock-homes.ts'
 import { NEWEST_PROTOCOL, OLDEST_PROTOCOL } from '../../link/protocol.ts'
+import { AS_IN_OPTION, limitedName } from './begin-limits.ts'
 import { type ClusterSettings, refuseSetting, type SettingName } from './cluster-settings.ts'
 import { STORE_EFFECTS, type StoreEffect, StoreLayout } from './store-layout.ts'
 import { MoveBegun, MoveEnded, TablePlacement } from './table-placement.ts'
@@ -102,6 +103,8 @@ export class ClusterState {
   lastDecision = 0
   /** The settings that are in the log. */
   readonly settings: { -readonly [name in SettingName]?: ClusterSettings[name] } = {}
+  /** By transaction name: see begin-limits.ts. */
+  readonly beginLimits = new Map<string, number>()
   /** What was done and why, the newest last. */
   readonly events: ClusterEvent[] = []
   lockParts = 0
@@ -146,9 +149,7 @@ export class ClusterState {
         return
       }
       case SettingChanged.code:
-        // A later version may have more settings.
-        if (refuseSetting(effect.name, effect.value) === null) this.settings[effect.name as SettingName] = effect.value
-        return
+        return applySetting(this, effect)
       case FragmentAdded.code:
         this.total = effect.fragment + 1
         this.stores.known = Math.max(this.stores.known, this.total)
@@ -193,6 +194,18 @@ export class ClusterState {
   named(role: Role): string[] {
     return [...this.members.values()].filter((member) => member.role === role).map(({ name }) => name)
   }
+}
+
+function applySetting(
+  { settings, beginLimits }: ClusterState,
+  { name, value }: MessageOf<typeof SettingChanged>
+): void {
+  const limited = limitedName(name)
+  if (limited !== undefined && value === AS_IN_OPTION) beginLimits.delete(limited)
+  // A later version may have more settings.
+  else if (refuseSetting(name, value) !== null) return
+  else if (limited !== undefined) beginLimits.set(limited, value)
+  else settings[name as SettingName] = value
 }
 
 /** The effects that create a cluster. A new one has nothing to go back to, so it uses the newest protocol from the start. */

@@ -4,7 +4,7 @@ import { storeIdOf, withGeneration } from '../../link/store-id.ts'
 import type { ClusterLog } from './cluster-log.ts'
 import { settingsOf } from './cluster-settings.ts'
 
-export function viewFrame(log: ClusterLog): f.LinkFrame {
+export function viewFrame(log: ClusterLog, loadControl = ''): f.LinkFrame {
   const { state, version, clusterId: born } = log
   const { fragments, total, lockParts, protocol } = state
   const members = [...state.members.values()]
@@ -16,6 +16,7 @@ export function viewFrame(log: ClusterLog): f.LinkFrame {
     type: f.View.code,
     json: JSON.stringify({
       ...view,
+      loadControl: loadControl || undefined,
       stores: state.stores.count,
       generation: state.stores.generation,
       isPinned: log.isPinned || undefined,

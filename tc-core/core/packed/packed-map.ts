@@ -120,10 +120,10 @@ export abstract class PackedMap<T extends Packable> {
     return item
   }
 
-  /** All items in order. Packed ones are returned as copies, and stay packed. */
-  *values(): Generator<T> {
+  /** The items in order: all, or those among the latest sequences. Packed ones are returned as copies, and stay packed. */
+  *values(latest = Number.POSITIVE_INFINITY): Generator<T> {
     const line = this.line()
-    for (let next = line.after(0); next; next = line.after(next.sequence)) {
+    for (let next = line.after(Math.max(0, this.#newest - latest)); next; next = line.after(next.sequence)) {
       yield next instanceof Packed ? this.copy(next.number) : next
     }
   }

@@ -3,6 +3,7 @@
 import type { Audit } from '../../base/audit.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Clock } from '../../base/runtime.ts'
+import type { ListedNames } from '../../base/transaction-names.ts'
 import type { HomeMessage } from '../../core/model/lock-messages.ts'
 import type { Settings } from '../../core/step/settings.ts'
 import type { HistorySettings } from '../../history/settings.ts'
@@ -50,6 +51,8 @@ export interface ReplicaOptions {
   readonly historySettings?: HistorySettings | undefined
   readonly downstream: () => Callee | null
   readonly sendHomeMessage: SendHomeMessage
+  /** The names under load control. Default: none. */
+  readonly listed?: () => ListedNames
   /** The memory of the fullest follower; null if all have room. */
   readonly fullFollower?: () => MemoryUse | null
   /** Called when the replica begins or ceases to serve, to lead or to follow. */

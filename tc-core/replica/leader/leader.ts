@@ -5,6 +5,7 @@ import { Reader, Writer } from '../../base/bytes.ts'
 import { clearList } from '../../base/collections.ts'
 import { MAX_UNCONFIRMED_BYTES } from '../../base/limits.ts'
 import type { AnyMessage, MessageOf } from '../../base/schema.ts'
+import { ListedNames } from '../../base/transaction-names.ts'
 import type { Fragment } from '../../core/fragment.ts'
 import type { Input } from '../../core/model/inputs.ts'
 import { failure, NOT_NOW } from '../../core/step/answers.ts'
@@ -33,6 +34,7 @@ import { AdminQueries, type History } from './admin-queries.ts'
 import type { Admission } from './admission.ts'
 import { AppendRounds } from './append-rounds.ts'
 import { LeadershipProof } from './leadership-proof.ts'
+import { liveTransactions } from './live-transactions.ts'
 import { type OpenRequest, OpenRequests } from './open-requests.ts'
 import { type Batch, Outbox, type Parcel } from './outbox.ts'
 import { Snapshotter } from './snapshotter.ts'
@@ -40,6 +42,7 @@ import { type LeaderTracing, logFields } from './tracing.ts'
 
 /** How long effects that nobody waits for may wait for a record that is written anyway (ms). */
 const MAX_IDLE_MS = 20
+const NO_NAMES = new ListedNames()
 const NO_EFFECTS = Buffer.alloc(0)
 
 export interface LeaderOptions extends Omit<ReplicaOptions, 'fragment' | 'tracing'> {
@@ -77,7 +80,7 @@ export class Leader {
   #unconfirmedBytes = 0
   readonly #open = new OpenRequests()
   readonly #adminQueries: AdminQueries
-  readonly #loadControl: LoadControl | null
+  readonly #loadControl: LoadControl
   readonly proof: LeadershipProof
   readonly #alarm: Alarm
   #stopped = false
@@ -101,15 +104,16 @@ export class Leader {
     const failed = (error: unknown) => this.#failed(error)
     this.#appender = new Appender(options.log, deposed)
     this.proof = new LeadershipProof({ ...options, appender: this.#appender, deposed, failed })
-    this.#loadControl = LoadControl.of(options.fragment.settings.loadControl, {
+    this.#loadControl = new LoadControl(options.listed ?? (() => NO_NAMES), {
       ...options,
       metrics: options.metrics?.loadControl,
+      transactions: liveTransactions(options.fragment, options.clock),
       execute: (begin) => this.#execute(begin, true),
       waited: (begin, wait) => this.#tracing?.delayed(begin, wait)
     })
     this.#adminQueries = new AdminQueries({
       ...options,
-      limits: () => this.#loadControl?.limits ?? [],
+      limits: () => this.#loadControl.limits,
       isOver: () => this.#stopped
     })
     this.#snapshots = new Snapshotter({
@@ -155,6 +159,7 @@ export class Leader {
     const isBegin = !link.isRetry && link.bytes.readUInt16BE(link.start) === GlobalBegin.code
     const full = isBegin && this.#options.admission.refuseBegin()
     if (full) {
+      this.#loadControl.dropped(link)
       const details = [full.usedMiB, full.limitMiB]
       return this.#writeAnswer(link, failure({ type: GlobalBegin.code }, link.client, 'SEATA_MEMORY_FULL', details))
     }
@@ -166,7 +171,7 @@ export class Leader {
       const type = link.bytes.readUInt16BE(link.start)
       return this.#writeAnswer(link, failure({ type }, link.client, 'SEATA_BODY_UNREADABLE', [error.message]))
     }
-    if (!hasWaited && this.#loadControl?.holds(link, message)) return
+    if (!hasWaited && this.#loadControl.holds(link, message)) return
     if (message.type === BranchRegister.code) {
       const { resourceId, applicationData } = message as MessageOf<typeof BranchRegister>
       this.#options.metrics?.databases.see(resourceId, applicationData, link.client.applicationId)
@@ -266,13 +271,14 @@ export class Leader {
   #refuseRequest(request: OpenRequest, reason: Refusal): void {
     if (!this.#open.delete(request)) return
     this.#tracing?.answered(request.link)
+    this.#loadControl.dropped(request.link)
     request.link.refuse(reason)
   }
 
   #answer(request: OpenRequest, message: AnyMessage): void {
     if (!this.#open.delete(request)) return
     const { link } = request
-    this.#loadControl?.answered(link, request.message, message, link.client.version)
+    this.#loadControl.answered(link, request.message, message, link.client.version)
     this.#writeAnswer(link, message)
   }
 
@@ -421,7 +427,7 @@ export class Leader {
     if (this.#stopped) return
     this.#stopped = true
     this.#alarm.stop()
-    this.#loadControl?.stop()
+    this.#loadControl.stop()
     for (const request of this.#open.all()) this.#refuseRequest(request, 'lost')
     this.#tracing?.stop()
     this.#options.metrics?.leadChanged(this.#fragment.state, -1)
@@ -442,7 +448,7 @@ export class Leader {
   /** Accepts no more requests and calls no more RMs, so that soon nothing waits for the log. */
   drain(): void {
     this.#draining = true
-    this.#loadControl?.stop()
+    this.#loadControl.stop()
     this.#rounds.schedule(this.#onTurn)
   }
 

@@ -2,11 +2,14 @@
 import test from 'ava'
 import { readArguments } from '../../../plugin/commands/common/arguments.ts'
 import { configure } from '../../../plugin/config/config.ts'
-import { nameMatcher } from '../../../tc-core/base/transaction-names.ts'
+import { ListedNames } from '../../../tc-core/base/transaction-names.ts'
 
 const JAVA = 'purchase(java.lang.String, int)'
 const NAMES = [JAVA, 'purchase()', 'purchases', 'POST /orders', 'POST /files/*', 'pay, then ship', 'int', '']
-const chosenBy = ({ loadControl }: { loadControl: string }) => NAMES.filter(nameMatcher(loadControl))
+const chosenBy = ({ loadControl }: { loadControl: string }) => {
+  const names = new ListedNames(loadControl)
+  return NAMES.filter((name) => names.hasAll || names.find(name) !== undefined)
+}
 
 test('names may contain spaces and commas, and need no parameters', (t) => {
   for (const [loadControl, chosen] of [
@@ -25,6 +28,15 @@ test('names may contain spaces and commas, and need no parameters', (t) => {
     t.deepEqual(chosenBy(configure({ loadControl }, 'plugin')), [...chosen], String(loadControl))
 })
 
+test('a name may have a limit, and the more exact name counts', (t) => {
+  const names = new ListedNames(
+    configure({ loadControl: ['purchase = 1', `${JAVA}=3`, 'POST /orders', 'int=0'] }, 'plugin').loadControl
+  )
+  const limits = NAMES.map((name) => names.limits.get(names.find(name)!))
+  t.deepEqual(limits.slice(0, 4), [3, 1, undefined, 0])
+  t.is(names.find('int'), undefined)
+})
+
 test('every command takes the flag and the variable', (t) => {
   const list = `${JAVA}, POST /orders`
   for (const command of ['start', 'node', 'gateway'] as const) {
@@ -37,7 +49,7 @@ test('every command takes the flag and the variable', (t) => {
 
 test('slips that would match nothing are refused', (t) => {
   const message =
-    /loadControl is [^;]*, but must be transaction names with commas between them, \* for all, or empty for none$/
+    /loadControl is [^;]*, but must be transaction names with commas between them, each with an optional limit such as =1, \* for all, or empty for none$/
   for (const loadControl of [
     true,
     false,
@@ -50,6 +62,12 @@ test('slips that would match nothing are refused', (t) => {
     'buy(int,',
     '["buy"]',
     '--peers',
+    'buy=',
+    'buy=1.5',
+    'buy=-1',
+    'buy=10001',
+    '=1',
+    '*=1',
     {}
   ])
     t.throws(() => configure({ loadControl }, 'plugin'), { message }, String(loadControl))

@@ -9,13 +9,15 @@ export class Buyers {
   commits = 0
   conflicts = 0
   readonly #world: World
+  readonly #workMs: number
   readonly #failures: string[] = []
   readonly #running: Promise<void>[]
   #row = Promise.resolve()
   #isOver = false
 
   /** With two clients, the branch of each transaction takes another way than its begin. */
-  constructor(world: World, clients: readonly Client[]) {
+  constructor(world: World, clients: readonly Client[], workMs = 10) {
+    this.#workMs = workMs
     this.#world = world
     this.#running = Array.from({ length: 12 }, (_, n) =>
       this.#buy(clients[n % clients.length]!, clients[(n + 1) % clients.length]!)
@@ -35,7 +37,7 @@ export class Buyers {
       const { xid, resultCode, msg } = await tm.request(BEGIN)
       if (resultCode !== 1) return void this.#failures.push(msg)
       await (this.#row = this.#row.then(() => this.#lock(rm, xid)))
-      await tm.machine.sleep(10)
+      await tm.machine.sleep(this.#workMs)
       await tm.request({ type: 7, xid, extraData: '' })
       this.commits++
     }

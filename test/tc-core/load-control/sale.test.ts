@@ -1,6 +1,7 @@
 // Load control in a flash sale, on virtual time: where it helps, and that it does no harm elsewhere.
 import test from 'ava'
-import { MAX_WAIT_MS, MAX_WAITERS } from '../../../tc-core/load-control/load-control.ts'
+import { MAX_WAIT_MS } from '../../../tc-core/load-control/hot-rows.ts'
+import { MAX_WAITERS } from '../../../tc-core/load-control/waiter.ts'
 import { longTest } from '../../support/long-test.ts'
 import { type Load, Sale } from './sale.ts'
 
@@ -118,12 +119,6 @@ test('no begin is refused if transactions did not fail without the limit', async
   const sale = await started({ rollbacks: 0 })
   t.is((await sale.run(8, { callers: 600 })).refused, 0)
   t.deepEqual(reasons(sale), ['begins wait too long'])
-})
-
-test('two limits for one row alternate', async (t) => {
-  const { perSecond, failedShare, refused } = await (await started({ places: 2 })).run(20)
-  t.true(perSecond > 80 && failedShare < 0.025, `${perSecond}, ${failedShare}`)
-  t.is(refused, 0)
 })
 
 test('a gateway that sees only parts of the transactions sets no limit', async (t) => {

@@ -1,6 +1,8 @@
 // A flash sale on virtual time: the real load control between models of Java's client, the database's queue for a row, and the global lock.
+
 import { OWN_DIALECT } from '../../../tc-core/base/fields.ts'
 import type { Clock } from '../../../tc-core/base/runtime.ts'
+import { ListedNames } from '../../../tc-core/base/transaction-names.ts'
 import type { LinkRequest } from '../../../tc-core/link/contract.ts'
 import { GATEWAY_CLIENT } from '../../../tc-core/link/own-requests.ts'
 import { LoadControl } from '../../../tc-core/load-control/load-control.ts'
@@ -12,6 +14,7 @@ import { type Random, random } from '../core/random.ts'
 
 /** Times in ms, shares from 0 to 1. */
 const FLASH_SALE = {
+  listed: '*',
   callers: 64,
   names: 1,
   hotRows: 1,
@@ -56,7 +59,15 @@ class Row {
   }
 }
 
-const noCounts = () => ({ committed: 0, rolledBack: 0, gaveUp: 0, refused: 0, longestWait: 0, overtaken: 0 })
+const noCounts = () => ({
+  committed: 0,
+  rolledBack: 0,
+  gaveUp: 0,
+  refused: 0,
+  refusedAfter: 0,
+  longestWait: 0,
+  overtaken: 0
+})
 
 export class Sale {
   readonly log = recordingLog()
@@ -77,10 +88,11 @@ export class Sale {
       const event = this.#time.after(ms, then)
       return () => void (event.run = null)
     }
+    const names = new ListedNames(isOn ? this.load.listed : 'other')
     this.controls = Array.from(
       { length: this.load.places },
       () =>
-        new LoadControl(isOn ? '*' : 'other', {
+        new LoadControl(() => names, {
           clock: { steady: () => 1e9 + Math.floor(this.#time.now), timer } as Clock,
           logger: this.log,
           metrics: undefined,
@@ -130,12 +142,15 @@ export class Sale {
       client: GATEWAY_CLIENT,
       dialect: OWN_DIALECT,
       mayWait: true,
+      waited: 0,
       keep() {},
       ...ends
     } as never as LinkRequest
     const begin = { type: GlobalBegin.code, transactionName, timeout: load.timeout }
+    const askedAt = this.#time.now
     if (control.holds(request, begin) && !(await admitted)) {
       this.#counts.refused++
+      this.#counts.refusedAfter += this.#time.now - askedAt
       return this.#spend(500)
     }
     if (number < this.#lastBegun) this.#counts.overtaken++

@@ -1,0 +1,139 @@
+// Follows the transactions of names with a number, such as `purchase=1`, from their begin to their end.
+import { RecentMap } from '../base/collections.ts'
+import { every } from '../base/runtime.ts'
+import type { AnyMessage, MessageOf } from '../base/schema.ts'
+import type { ListedNames } from '../base/transaction-names.ts'
+import type { LinkRequest } from '../link/contract.ts'
+import type { BeginLimit } from '../link/operator.ts'
+import { BranchRegister, GlobalBegin, GlobalLockQuery, GlobalReport, GlobalRollback } from '../wire/messages/index.ts'
+import { V1_6_0 } from '../wire/messages/version.ts'
+import type { Host, Result } from './host.ts'
+import { MAX_OVERDUE_MS, Queue, type Turn } from './queue.ts'
+import { figuresOf, type Outcome } from './run.ts'
+import { MAX_WAITERS, TICK_MS, waiterFor } from './waiter.ts'
+
+/** Java and our client wait 30 s for an answer, and the store may need 5 s of them (ms). */
+export const MAX_QUEUED_MS = 20_000
+/** seata-go, which calls itself 1.5 or older, waits 20 s. */
+const OLD_MAX_QUEUED_MS = 15_000
+/** Java's client counts the transaction's timeout from before the begin, so the work keeps the other share of it. */
+const MAX_TIMEOUT_SHARE = 0.5
+/** A queue without begins is forgotten after this time (ms). */
+const IDLE_MS = 60_000
+const MAX_TURNS = 16_384
+
+export class FixedLimits {
+  readonly #host: Host
+  readonly #names: () => ListedNames
+  /** By listed name. */
+  readonly #queues = new Map<string, Queue>()
+  readonly #beginning = new WeakMap<LinkRequest, Turn>()
+  /** By XID. */
+  readonly #turns = new RecentMap<string, Turn>(MAX_TURNS)
+  #stopTicks: (() => void) | null = null
+
+  constructor(names: () => ListedNames, host: Host) {
+    this.#names = names
+    this.#host = host
+  }
+
+  /** True: the begin has been taken over. */
+  holds(request: LinkRequest, { timeout }: MessageOf<typeof GlobalBegin>, name: string): boolean {
+    const host = this.#host
+    const now = host.clock.steady()
+    const queue = this.#queues.get(name) ?? this.#open(name, now)
+    // The last leader has begun it, so it has its place already.
+    if (request.isRetry && host.transactions?.has(request.proposed)) return false
+    const start = () => void this.#beginning.set(request, queue.start(host.clock.steady()))
+    // A link does not tell whether a retry may wait. After a failover, the whole queue arrives as retries.
+    if ((queue.hasRoom && queue.waiters.length === 0) || !(request.mayWait || request.isRetry)) {
+      start()
+      return false
+    }
+    const since = now - request.waited
+    const longest = request.client.version < V1_6_0 ? OLD_MAX_QUEUED_MS : MAX_QUEUED_MS
+    const waiter = waiterFor(request, host, {
+      since,
+      until: since + Math.min(longest, MAX_TIMEOUT_SHARE * timeout),
+      cause: { limit: queue.size, row: '' },
+      refusal: ['SEATA_QUEUE_TOO_LONG', name],
+      start
+    })
+    // A queue takes at most half of the room that the others leave.
+    const waiting = [...this.#queues.values()].reduce((sum, { waiters }) => sum + waiters.length, 0)
+    if (queue.waiters.length + waiting < 2 * MAX_WAITERS) queue.add(waiter)
+    else waiter.fail()
+    return true
+  }
+
+  /** Transactions that began under the last leader, or before the limit was set, count too. */
+  #open(name: string, now: number): Queue {
+    const names = this.#names()
+    const queue = new Queue(names.limitOf(name), now)
+    for (const { xid, transactionName } of this.#host.transactions?.recent(MAX_OVERDUE_MS) ?? [])
+      if (names.find(transactionName) === name) this.#turns.set(xid, queue.start(now))
+    this.#queues.set(name, queue)
+    this.#stopTicks ??= every(this.#host.clock, TICK_MS, () => this.#tick())
+    return queue
+  }
+
+  answered(request: LinkRequest, message: AnyMessage, result: Result, isRefused: boolean): void {
+    if (this.#queues.size === 0) return
+    const { type, xid } = message as AnyMessage & { xid: string }
+    if (type === GlobalBegin.code) return this.begun(request, result.xid)
+    const turn = this.#turns.get(xid)
+    if (!turn) return
+    turn.activeAt = this.#host.clock.steady()
+    if (type === GlobalRollback.code) this.ended(xid, turn.isBlocked ? 'failed' : 'rolled-back')
+    // That is how a saga ends.
+    else if (type === GlobalReport.code) this.ended(xid, 'committed')
+    else if (type === BranchRegister.code || type === GlobalLockQuery.code) turn.isBlocked = isRefused
+  }
+
+  /** @param xid missing or empty if the begin has failed */
+  begun(request: LinkRequest, xid?: string): void {
+    const turn = this.#beginning.get(request)
+    if (!turn) return
+    this.#beginning.delete(request)
+    turn.activeAt = this.#host.clock.steady()
+    if (xid) this.#turns.set(xid, turn)
+    else turn.queue.end(turn, null, turn.activeAt)
+  }
+
+  ended(xid: string, outcome: Outcome): void {
+    const turn = this.#turns.get(xid)
+    this.#turns.delete(xid)
+    turn?.queue.end(turn, outcome, this.#host.clock.steady())
+  }
+
+  #tick(): void {
+    const now = this.#host.clock.steady()
+    for (const [name, queue] of this.#queues) {
+      const limit = this.#names().limitOf(name)
+      queue.size = limit || Number.POSITIVE_INFINITY
+      queue.tick(now)
+      if (limit === 0 || now - queue.usedAt > IDLE_MS) this.#queues.delete(name)
+    }
+    if (this.#queues.size > 0) return
+    this.#stopTicks?.()
+    this.#stopTicks = null
+  }
+
+  get limits(): BeginLimit[] {
+    return [...this.#queues].map(([name, { size, waiters, total }]) => ({
+      application: '',
+      name,
+      row: { resource: '', table: '', key: '' },
+      limit: size,
+      waiting: waiters.length,
+      before: figuresOf(0, 0),
+      after: figuresOf(total.rate, total.failedShare),
+      isFixed: true
+    }))
+  }
+
+  stop(): void {
+    this.#stopTicks?.()
+    for (const { waiters } of this.#queues.values()) for (const waiter of waiters.splice(0)) waiter.giveBack()
+  }
+}
