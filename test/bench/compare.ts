@@ -29,7 +29,7 @@ function readOptions(args: string[]) {
       only: { type: 'string' },
       callers: { type: 'string' },
       rounds: { type: 'string', default: '3' },
-      seconds: { type: 'string', default: '3' },
+      seconds: { type: 'string' },
       'max-warmup': { type: 'string', default: '600' },
       publish: { type: 'boolean', default: false }
     }
@@ -44,13 +44,13 @@ function readOptions(args: string[]) {
     workloads: namesOf(values.only ?? COMPARISONS[part].only, WORKLOADS),
     callers: values.callers === undefined ? null : positive(values.callers),
     rounds: positive(values.rounds),
-    seconds: positive(values.seconds),
+    seconds: positive(values.seconds ?? COMPARISONS[part].seconds),
     maxWarmup: positive(values['max-warmup'])
   }
 }
 
 /** Rejects after a wrong answer, or if a branch gets no phase two. */
-async function run(server: Server, workload: string, callers: number | null, seconds: number, number = 0) {
+export async function run(server: Server, workload: string, callers: number | null, seconds: number, number = 0) {
   const load = { workload, callers, connections: null, merge: WORKLOADS[workload]!.mergeRm, rate: null }
   const round = await runRound(server, { ...load, warmup: LEAD_SECONDS, seconds }, number)
   if (round.errors > 0) throw new Error(`${server.name}: ${JSON.stringify(round.errorTexts)}`)

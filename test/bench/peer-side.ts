@@ -34,7 +34,11 @@ const MODES = {
   raft: 'raft mode, three servers, which flush every write'
 }
 
-export function seata(root: string, mode: keyof typeof MODES): Side {
+/** Resolves with the port at which a server reaches its store. */
+export type WayToStore = (port: number) => Promise<number>
+export const DIRECTLY: WayToStore = async (port) => port
+
+export function seata(root: string, mode: keyof typeof MODES, way = DIRECTLY): Side {
   const name = `seata-${mode}`
   const options = { mode, logLevel: 'WARN', heap: '2048m', flush: 'async', jvm: [] } as const
   return {
@@ -49,7 +53,7 @@ export function seata(root: string, mode: keyof typeof MODES): Side {
         started.add(child.pid!)
         servers.push(child)
       }
-      const { host, port } = await startPeer({ ...options, dir }, onSpawn, store?.port)
+      const { host, port } = await startPeer({ ...options, dir }, onSpawn, store && (await way(store.port)))
       const pids = servers.map(({ pid }) => pid!)
       return {
         name,

@@ -37,7 +37,9 @@ const machine = describeMachine(nodes.folder)
 for (const name of NAMES) nodes.start(name, NAMES)
 await Promise.all(NAMES.map((name) => nodes.ready(name)))
 const args = ['gateway', '--nodes', NAMES.map((name) => nodes.link(name)).join(), '--port', '0', '--http-port', '0']
-const gateways = [new ServerProcess(context, args), new ServerProcess(context, args)]
+const env = { NODE_OPTIONS: `--expose-gc --import=${import.meta.resolve('./live-heap.ts')}` }
+const gateways = [new ServerProcess(context, args, env), new ServerProcess(context, args, env)]
+const liveHeap = ({ stderr }: ServerProcess) => Number(stderr.match(/(?<=live heap )\d+/g)?.at(-1) ?? 0)
 
 const chart = parse(readFileSync(join(CHART, 'values.yaml'), 'utf8'))
 const mebibytes = (quantity: string) => Number.parseInt(quantity, 10) * (quantity.endsWith('Gi') ? 1024 : 1)
@@ -59,10 +61,16 @@ const figure = (name: string, limit: number, read: () => number, step = 16) => (
   step,
   samples: [] as number[]
 })
+const gatewayPod = mebibytes(chart.gateways.resources.limits.memory)
 const figures = [
-  figure('memory of a gateway', mebibytes(chart.gateways.resources.limits.memory), () =>
-    Math.max(...gateways.map(({ child }) => resident(child.pid!)))
+  // Garbage makes it grow for a long time, so it only has to stay below the limit. The next figure would show a leak.
+  figure(
+    'memory of a gateway',
+    gatewayPod,
+    () => Math.max(...gateways.map(({ child }) => resident(child.pid!))),
+    gatewayPod
   ),
+  figure('its heap after a collection', gatewayPod, () => Math.max(...gateways.map(liveHeap)), 2),
   figure(
     'memory of a node',
     pod,

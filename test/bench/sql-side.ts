@@ -1,8 +1,8 @@
 // Two peers on the MariaDB that the Java server has in db mode. The clients use the second, so their requests take the longer way to the leader.
-import { STORES } from './peer-side.ts'
+import { DIRECTLY, STORES } from './peer-side.ts'
 import { makeDir, ours, removeDir, type Side } from './servers.ts'
 
-export function oursOnMariaDb(root: string): Side {
+export function oursOnMariaDb(root: string, way = DIRECTLY): Side {
   const name = 'mariadb'
   return {
     name,
@@ -10,7 +10,7 @@ export function oursOnMariaDb(root: string): Side {
     async start() {
       const dir = makeDir(root, name)
       const store = await STORES.db!(dir)
-      const side = ours(root, { name, kv: `mysql://root@127.0.0.1:${store.port}/seata` })
+      const side = ours(root, { name, kv: `mysql://root@127.0.0.1:${await way(store.port)}/seata` })
       const [first, second] = [await side.start(), await side.start()]
       const pids = [...first.pids, ...second.pids]
       return {

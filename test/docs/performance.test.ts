@@ -1,4 +1,4 @@
-// The tables of measurements show one commit and the weakest workload, and their ratios are taken within each round.
+// The tables of measurements show one commit and the weakest workload, and their ratios follow from the figures beside them.
 import test from 'ava'
 import type { Machine } from '../bench/proc.ts'
 import { writeResult } from '../bench/results.ts'
@@ -16,6 +16,7 @@ const roundsOf = (server: string, rates: number[]) =>
     round,
     txPerSecond,
     latencyMs: { p99: 3 },
+    rssMb: 7,
     transactions: 1000,
     serverCpuSeconds: 1
   }))
@@ -33,8 +34,8 @@ test('the README shows AT and the weakest workload, of one commit', (t) => {
   const folder = temporaryDirectory(t)
   save(folder, 'file', 'a')
   t.deepEqual(gains('en', false, folder).split('\n').slice(4), [
-    '| file | one AT branch | 100 → 200 (3.0 ×) | 3 → 3 | 1.000 → 1.000 |',
-    '| file | no branch (our weakest) | 100 → 90 (0.9 ×) | 3 → 3 | 1.000 → 1.000 |'
+    '| file | one AT branch | 100 → 200 | 2.0 × (2.0–4.0) | 3 → 3 | 1.00 → 1.00 | 7 → 7 |',
+    '| file | no branch (our weakest) | 100 → 90 | 0.9 × (0.9–0.9) | 3 → 3 | 1.00 → 1.00 | 7 → 7 |'
   ])
   save(folder, 'db', 'b')
   t.throws(() => gains('en', false, folder), { message: /different commits/ })

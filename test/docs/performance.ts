@@ -12,13 +12,29 @@ const MODES = ['db', 'raft', 'file']
 const TEXTS = {
   en: {
     intro: (cores: number) => `From a warm Seata 2.0.0 to fastify-seata, on ${cores} cores:`,
-    head: ["Seata's mode", 'transaction', 'per second', 'p99 latency, ms', 'CPU for each, ms'],
+    head: [
+      "Seata's mode",
+      'transaction',
+      'per second',
+      'ratio (range of the rounds)',
+      'p99 latency, ms',
+      'CPU for each, ms',
+      'memory, MB'
+    ],
     workloads: { at: 'one AT branch', tcc: 'one TCC branch', unmerged: 'AT, requests not merged', empty: 'no branch' },
     weakest: ' (our weakest)'
   },
   zh: {
     intro: (cores: number) => `从充分预热的 Seata 2.0.0 换成 fastify-seata（${cores} 核）：`,
-    head: ['Seata 的存储模式', '事务', '每秒事务数', 'p99 延迟（ms）', '每个事务的 CPU 时间（ms）'],
+    head: [
+      'Seata 的存储模式',
+      '事务',
+      '每秒事务数',
+      '倍数（各轮的范围）',
+      'p99 延迟（ms）',
+      '每个事务的 CPU 时间（ms）',
+      '内存（MB）'
+    ],
     workloads: { at: '一个 AT 分支', tcc: '一个 TCC 分支', unmerged: 'AT，请求不合并', empty: '无分支' },
     weakest: '（优势最小）'
   }
@@ -51,23 +67,27 @@ export function gains(language: keyof typeof TEXTS, all = false, folder = RESULT
       const [ours = '', theirs = ''] = sides.map(({ name }) => name)
       const change = (figure: string, digits = 0) =>
         [theirs, ours].map((server) => median(rounds, server, figure, digits)).join(' → ')
+      const rate = (server: string) => Math.round(spreadOf(rounds, server, 'tx/s')!.median)
       return {
         part,
         workload: workload as keyof typeof workloads,
         change,
-        times: ratioOf(rounds, ours, theirs, 'tx/s')!.median
+        times: rate(ours) / rate(theirs),
+        range: ratioOf(rounds, ours, theirs, 'tx/s')!
       }
     })
   )
   const least = Math.min(...cases.map(({ times }) => times))
   const rows = cases
     .filter(({ workload, times }) => all || workload === 'at' || times === least)
-    .map(({ part, workload, change, times }) => [
+    .map(({ part, workload, change, times, range }) => [
       part,
       workloads[workload] + (times === least ? weakest : ''),
-      `${change('tx/s')} (${formatted(times, 1)} ×)`,
+      change('tx/s'),
+      `${formatted(times, 1)} × (${formatted(range.min, 1)}–${formatted(range.max, 1)})`,
       change('p99 ms'),
-      change(CPU, 3)
+      change(CPU, 2),
+      change('resident MB')
     ])
   return all
     ? `${tableOf(head, rows)}\n\n${place(parts[0]!)}`
@@ -79,22 +99,28 @@ const readSales = () => readResult<{ warmUps: WorkloadResult['warmUps']; sales: 
 const CLIENTS = { java: 'Java', node: 'Node.js' }
 
 const saleText = (sale: SaleResult['without']) =>
-  sale ? `${formatted(sale.commitsPerSecond, 0)}/s, ${formatted(sale.gaveUpPercent, 1)} %` : ''
+  sale ? `${formatted(sale.commitsPerSecond, 1)}/s, ${formatted(sale.gaveUpPercent, 1)} %` : ''
 
 export function hotRow(): string {
   const { sides, result } = readSales()
-  const sales = result.sales.filter(({ without }) => !without)
-  const kinds = [...new Set(sales.map(({ what }) => what))]
-  const rows = Object.entries(CLIENTS).flatMap(([client, language]) =>
-    sides.flatMap(({ name, what }) => {
-      const own = sales.filter((sale) => sale.client === client && sale.side === name)
-      const cells = kinds.map((kind) => saleText(own.find((sale) => sale.what === kind)))
-      return own.length > 0 ? [[what, language, ...cells]] : []
-    })
-  )
-  const table = tableOf(['commits, and transactions that give up', 'client', ...kinds], rows)
-  const { seconds, gaveUpAtOnset } = sales[0]!
-  return `${table}\n\nEach figure is one run of ${seconds} s, after the first 5 s of the sale. In those, ${gaveUpAtOnset} transactions of the first run gave up, because load control has to notice the row.`
+  const rows = result.sales
+    .filter(({ without }) => !without)
+    .map(({ what, client, side, commitsPerSecond, gaveUpPercent }) => [
+      what,
+      CLIENTS[client],
+      sides.find(({ name }) => name === side)!.what,
+      formatted(commitsPerSecond, 1),
+      `${formatted(gaveUpPercent, 1)} %`
+    ])
+  const grouped = [...Map.groupBy(rows, ([what, client]) => `${what} ${client}`).values()].flat()
+  const table = tableOf(['sale', 'client', 'coordinator', 'commits per second', 'give up'], grouped)
+  return `${table}\n\nEach row is one run of ${result.sales[0]!.seconds} s, counted from the first begin.`
+}
+
+/** The table of a benchmark that has only one. */
+export function measured(part: string): string {
+  const { table } = readResult<Record<string, Measured>>(part)!.result[part]!
+  return `${tableOf(table.head, table.rows)}\n\n${table.what}`
 }
 
 const COLUMNS = [
@@ -129,15 +155,7 @@ function salesSection(): string[] {
   const found = readSales()
   const { warmUps, sales } = found.result
   const times = warmUps.map(({ name, seconds }) => `${name} ${seconds} s`).join(', ')
-  const head = [
-    'server',
-    'client',
-    'sale',
-    'commits, give up',
-    'compared with',
-    'delayed begins',
-    'gave up in the first 5 s'
-  ]
+  const head = ['server', 'client', 'sale', 'commits, give up', 'compared with', 'delayed begins']
   const compared = (sale: SaleResult) => {
     const seata = sales.find(
       ({ side, client, what }) => side === 'seata' && client === sale.client && what === sale.what
@@ -148,15 +166,7 @@ function salesSection(): string[] {
     return `${times} × ${sale.without ? `no load control (${saleText(other)})` : 'Seata'}`
   }
   const rows = sales.map((one) =>
-    [
-      one.side,
-      CLIENTS[one.client],
-      one.what,
-      saleText(one),
-      compared(one),
-      one.delayed,
-      one.without ? '' : one.gaveUpAtOnset
-    ].map(String)
+    [one.side, CLIENTS[one.client], one.what, saleText(one), compared(one), one.delayed].map(String)
   )
   const sides = found.sides.map(({ name, what }) => `- ${name}: ${what}`).join('\n')
   return [

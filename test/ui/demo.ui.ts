@@ -22,7 +22,7 @@ test('the demo prints the address of its traces, which show its problems', async
 
   const { dashboard } = tracesAt(Number(new URL(url).port))
   const uses = async (query: string) => (await dashboard(query)).map
-  await eventually(async () => (await uses('name=flash-sale')).some(({ conflicts }) => conflicts > 0), 'the hot row')
+  await eventually(async () => (await uses('name=clearance')).some(({ conflicts }) => conflicts > 0), 'the hot row')
   await eventually(async () => (await dashboard('name=checkout')).failed.length > 0, 'a declined payment')
   await eventually(
     async () => (await uses('minMs=300')).some(({ resource, p99 }) => resource === 'addPoints' && p99 > 300),
@@ -32,6 +32,8 @@ test('the demo prints the address of its traces, which show its problems', async
     async () => (await dashboard()).slowest.some(({ cause }) => cause?.text.includes('after risk had begun')),
     'the service that is slow in phase one'
   )
+  await eventually(async () => (await dashboard('name=flash-sale')).total.count >= 3, 'the sale with a limit')
+  t.deepEqual((await dashboard('name=flash-sale')).failed, [])
   const { page, problems } = await open(t, url)
   await page.getByRole('link', { name: 'flash-sale' }).first().waitFor()
   t.deepEqual(problems, [])

@@ -224,7 +224,7 @@ test.serial('ten questions at 3 a.m.', async (t) => {
   // 6. Which row is hot, and who blocks it?
   await ask(() => page.getByRole('link', { name: '5 min', exact: true }).click())
   await says(page, /refusals in the last 5 min/)
-  await says(page, '--load-control NAME lets them take turns')
+  await says(page, '=1" lets them take turns')
   await row(batch, 'nightly-repricing', 'batch-service', HOT).waitFor()
   await ask('Locks')
   await row(HOT, '10+ transactions').waitFor()

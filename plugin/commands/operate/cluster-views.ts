@@ -1,6 +1,7 @@
 // The state and the events of a cluster as text.
 
 import type { ClusterStatus, FragmentStatus, MemberStatus } from '../../../tc-core/cluster/admin/cluster-status.ts'
+import { LIMIT_PREFIX, LIMIT_TEXT } from '../../../tc-core/cluster/metadata/begin-limits.ts'
 import { CLUSTER_SETTINGS, SETTING_NAMES } from '../../../tc-core/cluster/metadata/cluster-settings.ts'
 import type { ClusterEvent } from '../../../tc-core/cluster/metadata/cluster-state.ts'
 import {
@@ -106,6 +107,8 @@ function operations({ members, moves, fragments, tables = [] }: ClusterStatus): 
 
 function settingsText({ settings, created }: ClusterStatus): string[] {
   const rows = SETTING_NAMES.map((name) => [name, String(settings[name] ?? ''), CLUSTER_SETTINGS[name].text])
+  for (const [name, value] of Object.entries(settings))
+    if (name.startsWith(LIMIT_PREFIX)) rows.push([plain(name), String(value), LIMIT_TEXT])
   const fixed = [
     ['fragments', String(created.fragments), 'Fragments that the cluster was created with. Cannot be changed.'],
     ['lockParts', String(created.lockParts), 'Parts of a table, each with its row locks. Cannot be changed.']

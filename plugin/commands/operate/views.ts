@@ -117,15 +117,17 @@ function waitingText({ waiting, refusals = 0 }: LockPage['items'][number], now: 
 }
 
 export function limitsText({ limits = [] }: Ranking): string[] {
-  return limits.map(
-    ({ row, name, application, limit, waiting, before, after }) =>
-      `${rowName(row)}: ${short(name, 40)} of ${short(application, 30)} runs ${limit} at once, ${waiting} wait; ${after.commitsPerSecond} commits/s instead of ${before.commitsPerSecond}`
+  return limits.map(({ row, name, application, limit, waiting, before, after, isFixed }) =>
+    isFixed
+      ? `${short(name, 40)} runs ${limit} at once, ${waiting} wait; ${after.commitsPerSecond} commits/s`
+      : `${rowName(row)}: ${short(name, 40)} of ${short(application, 30)} runs ${limit} at once, ${waiting} wait; ${after.commitsPerSecond} commits/s instead of ${before.commitsPerSecond}`
   )
 }
 
 export function rankingText(ranking: Ranking, now: number): string[] {
   const limits = limitsText(ranking)
-  const hint = 'If many transactions of one name fail on one row, --load-control NAME lets them take turns.'
+  const hint =
+    'If many transactions of one name fail on one row, let them take turns: fastify-seata cluster set loadControl.NAME=1, or start with --load-control NAME=1.'
   return [...limits, ...refusalsText(ranking, now), ...(ranking.refusals > 0 && limits.length === 0 ? ['', hint] : [])]
 }
 

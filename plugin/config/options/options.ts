@@ -497,8 +497,8 @@ const TABLE = [
     type: 'string',
     default: DEFAULT_POLICY.loadControl,
     holds: 'transactions',
-    form: 'transaction names with commas between them, * for all, or empty for none',
-    doc: 'These transactions take turns while they fight for a [hot row](guides/operate/hot-rows.md). At a gateway, it only applies to Java servers.'
+    form: 'transaction names with commas between them, each with an optional limit such as =1, * for all, or empty for none',
+    doc: 'Transactions that take turns because they want the same [hot row](guides/operate/hot-rows.md). With `purchase=1`, one transaction named `purchase` runs at a time. For a name without a number, the coordinator searches for a limit once it sees lock conflicts. At a gateway, the option applies only to Java servers.'
   },
   integer(
     'lockWait',

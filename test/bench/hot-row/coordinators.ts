@@ -10,9 +10,10 @@ interface Coordinator {
   start(seata: () => Promise<Server>): Promise<Server[]>
 }
 
-/** The name of the transactions that have load control. */
-export const LISTED = 'sale'
-const ON = ['--load-control', LISTED]
+/** The names of the transactions that have load control, with a number and without one. */
+export const LIMITED = 'sale'
+export const SEARCHED = 'search'
+const ON = ['--load-control', `${LIMITED}=1,${SEARCHED}`]
 
 const oneProcess =
   (...options: string[]) =>
@@ -40,13 +41,13 @@ const gateways = (length: number) => async (seata: () => Promise<Server>) => {
 }
 
 export const COORDINATORS = {
-  ours: { what: 'fastify-seata', start: oneProcess() },
+  ours: { what: 'one process', start: oneProcess() },
   seata: { what: 'Seata, file mode', start: async (seata) => [await seata()] },
-  two: { what: 'two peers on Redis', start: twoPeers() },
-  queue: { what: 'fastify-seata, `--lock-wait 200`', start: oneProcess('--lock-wait', '200') },
+  two: { what: 'two peers, one fragment', start: twoPeers() },
+  queue: { what: 'one process, `--lock-wait 200`', start: oneProcess('--lock-wait', '200') },
   front: { what: 'Seata behind a gateway', start: gateways(1) },
   split: {
-    what: 'two peers, begins in two fragments',
+    what: 'two peers, two fragments',
     start: twoPeers('--fragments', '2', '--begin-affinity', 'none')
   },
   fronts: { what: 'Seata behind two gateways', start: gateways(2) }

@@ -12,46 +12,44 @@ import { writeResult } from '../results.ts'
 import { DATA, makeDir, type Server, started, stop } from '../servers.ts'
 import { SIDES } from '../sides.ts'
 import { checkPublishable, warmUp } from '../warm-up.ts'
-import { COORDINATORS, LISTED, startRelay } from './coordinators.ts'
+import { COORDINATORS, LIMITED, SEARCHED, startRelay } from './coordinators.ts'
 import { startInventory } from './inventory.ts'
 
 const CALLERS = 64
-/** The first part of a sale is counted separately, because load control has to notice the row (ms). */
-const ONSET_MS = 5_000
 const PERIOD_MS = 2_000
 const RECONNECT_MS = 500
 
 const LOCAL = {
   what: 'local transactions, as with `@Transactional`',
+  name: LIMITED,
   hotPercent: 100,
   workMs: 0,
   autoCommit: false,
   isStuck: false
 }
+const SEARCH = { ...LOCAL, name: SEARCHED, what: 'local transactions, listed without a number' }
 export const SALES = {
   local: LOCAL,
+  search: SEARCH,
   auto: { ...LOCAL, what: 'statements that commit by themselves', autoCommit: true },
   work: { ...LOCAL, what: 'local transactions after 100 ms of work', workMs: 100 },
-  none: { ...LOCAL, what: 'no conflicts', hotPercent: 0 },
-  few: { ...LOCAL, what: '5 % want the row', hotPercent: 5 },
-  some: { ...LOCAL, what: '30 % want the row', hotPercent: 30 },
-  stuck: { ...LOCAL, what: '70 % want a row with a stuck holder', hotPercent: 70, autoCommit: true, isStuck: true }
+  none: { ...SEARCH, what: 'no conflicts', hotPercent: 0 },
+  few: { ...SEARCH, what: '5 % want the row', hotPercent: 5 },
+  some: { ...SEARCH, what: '30 % want the row', hotPercent: 30 },
+  stuck: { ...SEARCH, what: '70 % want a row with a stuck holder', hotPercent: 70, autoCommit: true, isStuck: true }
 }
-
-/** Load control must help in these. In the others, it must do no harm. */
-const FLASH_SALES = [SALES.local, SALES.auto]
 
 type Client = 'java' | 'node'
 
-/** The sales that confirm the targets, the most important first. */
+/** The sales that confirm the targets. Seata comes late, because the clients still get faster. */
 const PLAN: Record<keyof typeof COORDINATORS, Partial<Record<Client, string>>> = {
-  ours: { java: 'none,few,some,work,stuck,local,auto', node: 'local,auto' },
-  seata: { java: 'local,auto', node: 'local,auto' },
-  two: { java: 'local', node: 'local' },
-  queue: { java: 'local,auto' },
+  ours: { java: 'local' },
+  two: { java: 'some,search,work,auto,local', node: 'local' },
+  split: { java: 'local', node: 'local' },
+  seata: { java: 'work,auto,local', node: 'local' },
   front: { java: 'local' },
-  split: { java: 'local' },
-  fronts: { java: 'local' }
+  fronts: {},
+  queue: {}
 }
 
 export interface SaleResult {
@@ -61,7 +59,6 @@ export interface SaleResult {
   readonly seconds: number
   readonly commitsPerSecond: number
   readonly gaveUpPercent: number
-  readonly gaveUpAtOnset: number
   /** Begins that load control has delayed. */
   readonly delayed: number
   /** The same sale under a name without load control. */
@@ -74,7 +71,7 @@ class Callers extends Dialogue {
   /** Each sale has a row and a name of its own. The rows below belong to single callers. */
   #row = CALLERS
 
-  async start({ hotPercent, workMs, autoCommit, isStuck }: typeof LOCAL, name = LISTED): Promise<void> {
+  async start({ hotPercent, workMs, autoCommit, isStuck, name }: typeof LOCAL): Promise<void> {
     const row = ++this.#row
     await this.#count(`start ${name}(${row}) ${row} ${hotPercent} ${workMs} ${autoCommit} ${isStuck}`)
   }
@@ -84,8 +81,8 @@ class Callers extends Dialogue {
     return this.#count('count')
   }
 
-  async stop(): Promise<void> {
-    await this.#count('stop')
+  stop() {
+    return this.#count('stop')
   }
 
   async #count(command: string) {
@@ -107,7 +104,7 @@ async function delayedAt(servers: readonly Server[]): Promise<number> {
 /** Warms the client and the servers together, with commits, rollbacks and a few conflicts. */
 async function warmAll(name: string, callers: Callers, servers: readonly Server[], maxSeconds: number) {
   const sample = () => sampleProcesses([callers.child.pid!, ...servers.flatMap(({ pids }) => pids)])!
-  await callers.start({ ...LOCAL, hotPercent: 1 })
+  await callers.start({ ...LOCAL, name: 'warm', hotPercent: 1 })
   const result = await warmUp(name, maxSeconds, async () => {
     const [before, { transactions }, after] = [sample(), await callers.during(PERIOD_MS), sample()]
     const compilerSeconds = after.compilerSeconds - before.compilerSeconds
@@ -117,23 +114,16 @@ async function warmAll(name: string, callers: Callers, servers: readonly Server[
   return { name, ...result }
 }
 
-async function runSale(
-  callers: Callers,
-  servers: readonly Server[],
-  sale: typeof LOCAL,
-  seconds: number,
-  name = LISTED
-) {
+async function runSale(callers: Callers, servers: readonly Server[], sale: typeof LOCAL, seconds: number) {
   const delayedBefore = await delayedAt(servers)
-  await callers.start(sale, name)
-  const onset = await callers.during(FLASH_SALES.includes(sale) ? ONSET_MS : 0)
+  await callers.start(sale)
   const { committed, gaveUp, transactions } = await callers.during(1000 * seconds)
-  await callers.stop()
+  // Those who still wait may give up too.
+  const rest = await callers.stop()
   return {
     seconds,
-    commitsPerSecond: Math.round(committed / seconds),
-    gaveUpPercent: Math.round((1000 * gaveUp) / Math.max(1, transactions)) / 10,
-    gaveUpAtOnset: onset.gaveUp,
+    commitsPerSecond: Math.round((10 * committed) / seconds) / 10,
+    gaveUpPercent: Math.round((1000 * (gaveUp + rest.gaveUp)) / (transactions + rest.transactions)) / 10,
     delayed: (await delayedAt(servers)) - delayedBefore
   }
 }
@@ -160,7 +150,7 @@ function readOptions(args: string[]) {
       sides: { type: 'string', default: Object.keys(PLAN).join() },
       only: { type: 'string' },
       client: { type: 'string', default: 'java,node' },
-      seconds: { type: 'string', default: '10' },
+      seconds: { type: 'string', default: '15' },
       'max-warmup': { type: 'string', default: '600' },
       publish: { type: 'boolean', default: false }
     }
@@ -210,8 +200,9 @@ export async function measureHotRow(args: string[]): Promise<void> {
       if (isCold) warmUps.push(await warmAll(`${client} on ${side}`, callers, servers, o.maxWarmup))
       if (o.publish) checkPublishable(machine.commit, warmUps)
       for (const sale of o.salesOf(side, client)) {
-        const run = (name?: string) => runSale(callers, servers, sale, o.seconds, name)
-        const other = FLASH_SALES.includes(sale) ? {} : { without: await run('other') }
+        const run = (name = sale.name) => runSale(callers, servers, { ...sale, name }, o.seconds)
+        // Load control cannot help if only some want the row, and must do no harm then.
+        const other = sale.hotPercent === 100 ? {} : { without: await run('other') }
         sales.push({ client, side, what: sale.what, ...(await run()), ...other })
         await inventory.check(callers.commits)
         console.log(JSON.stringify(sales.at(-1)))

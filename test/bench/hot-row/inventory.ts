@@ -7,15 +7,13 @@ import { runSql } from '../../support/databases.ts'
 import { eventually } from '../../support/eventually.ts'
 import { started } from '../servers.ts'
 
-const ROWS = 1_000
-
-export async function startInventory(folder: string, isJava: boolean) {
+export async function startInventory(folder: string, isJava: boolean, rows = 1_000) {
   const processes = new Processes(folder)
   const { port, pid } = await startMariaDb(processes, folder, true)
   started.add(pid)
   const server = `mysql://root@127.0.0.1:${port}`
   const url = `${server}/shop`
-  const table = `CREATE TABLE stock (id INT PRIMARY KEY, amount INT NOT NULL) SELECT seq AS id, 0 AS amount FROM seq_0_to_${ROWS}`
+  const table = `CREATE TABLE stock (id INT PRIMARY KEY, amount INT NOT NULL) SELECT seq AS id, 0 AS amount FROM seq_0_to_${rows}`
   await runSql(`${server}/mysql`, `CREATE DATABASE shop; USE shop; ${table}`)
   // Java gets `undo_log`, and does not pay for our triggers.
   const pool = mysql.createPool(url)
@@ -28,6 +26,11 @@ export async function startInventory(folder: string, isJava: boolean) {
       const deducted = async () => Number((await runSql(url, 'SELECT -SUM(amount) AS total FROM stock'))[0].total)
       await eventually(async () => (await deducted()) === commits, `a stock that fits ${commits} commits`)
     },
+    phaseTwoDone: () =>
+      eventually(
+        async () => (await runSql(url, 'SELECT 1 FROM undo_log WHERE log_status = 0 LIMIT 1')).length === 0,
+        'phase two'
+      ),
     stop: () => processes.end()
   }
 }

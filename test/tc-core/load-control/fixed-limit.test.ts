@@ -74,11 +74,13 @@ for (const end of ['stop', 'kill'] as const)
   })
 
 test('the begins of names without a number go to one fragment too', async (t) => {
-  const { clients } = await cluster('buy, refund')
+  const { world, clients } = await cluster('buy, refund')
   const fragmentsOf = async (...names: string[]) => {
     const fragments = new Set<number>()
     for (const transactionName of names)
-      for (const client of clients) {
+      for (const client of [...clients, ...clients]) {
+        // Other begins go to one fragment for this time.
+        await world.advance(100)
         const xid = Buffer.from((await client.ask({ ...BEGIN, transactionName })).xid)
         fragments.add(fragmentIn(xid, 0, xid.length))
       }

@@ -35,10 +35,20 @@ export function Ranking({ of: { data, error }, span }) {
           keyOf=${(/** @type {HotRow} */ { resource, table, key }) => JSON.stringify([resource, table, key])} />
         <${Table} label=${t('ranking.holders')} columns=${holderColumns()} rows=${data.holders.slice(0, MAX_SHOWN)}
           keyOf=${(/** @type {Holder} */ { xid }) => xid} />
-        ${!data.limits && html`<p class="quiet">${rich('ranking.hint', { flag: html`<code>--load-control NAME</code>` })}</p>`}
+        <${Advice} ranking=${data} />
       </div>`
     }
   </section>`
+}
+
+/** @param {{ ranking: Answer }} props */
+function Advice({ ranking: { holders, limits = [] } }) {
+  const [found = ''] = holders.flatMap(({ transaction }) => transaction?.name.split('(', 1) ?? [])
+  if (limits.some((limit) => limit.isFixed && limit.name === found)) return null
+  // People paste the command into a shell, and a client has chosen the name.
+  const name = /^[\p{L}\w][\p{L}\w ./:-]*$/u.test(found) ? found : 'NAME'
+  const command = html`<code>fastify-seata cluster set "loadControl.${name}=1"</code>`
+  return html`<p class="quiet">${rich('ranking.hint', { command, flag: html`<code>--load-control "${name}=1"</code>` })}</p>`
 }
 
 /** @param {RowName} row */
@@ -69,10 +79,14 @@ function limitColumns() {
       label: t('column.application'),
       cell: ({ application }) => html`<${Name} text=${application} />`
     },
-    { key: 'row', label: t('ranking.row'), cell: ({ row }) => RowLink(row) },
+    { key: 'row', label: t('ranking.row'), cell: ({ row, isFixed }) => (isFixed ? '–' : RowLink(row)) },
     { key: 'limit', label: t('limits.limit'), kind: 'number', cell: ({ limit }) => count(limit) },
     { key: 'waiting', label: t('limits.waiting'), kind: 'number', cell: ({ waiting }) => count(waiting) },
-    { key: 'before', label: t('limits.before'), cell: ({ before }) => t('limits.results', before) },
+    {
+      key: 'before',
+      label: t('limits.before'),
+      cell: ({ before, isFixed }) => (isFixed ? '–' : t('limits.results', before))
+    },
     { key: 'after', label: t('limits.after'), cell: ({ after }) => t('limits.results', after) }
   ]
 }

@@ -106,7 +106,8 @@ export const en = {
   ranking: 'Lock conflicts',
   'ranking.total': '{number} {count|refusal|refusals} in the last {span}',
   'ranking.incomplete': 'Not complete:',
-  'ranking.hint': 'If many transactions of one name fail on one row, {flag} lets them take turns.',
+  'ranking.hint':
+    'If many transactions of one name fail on one row, {command} lets them take turns. Without peers or a cluster, start with {flag}.',
   'ranking.row': 'Hot row',
   'ranking.rows': 'Hot rows',
   'ranking.holder': 'Blocking transaction',

@@ -105,7 +105,7 @@ export const zh = {
   ranking: '锁冲突',
   'ranking.total': '最近 {span}内拒绝 {number} 次',
   'ranking.incomplete': '不完整：',
-  'ranking.hint': '如果大量同名事务因同一行而失败，{flag} 可让它们排队执行。',
+  'ranking.hint': '如果大量同名事务因同一行而失败，{command} 可让它们排队执行。单进程部署请在启动时加上 {flag}。',
   'ranking.row': '热点行',
   'ranking.rows': '热点行',
   'ranking.holder': '阻塞他人的事务',
