@@ -104,7 +104,7 @@ export type PluginOptions = {
   rollbackFailedXa?: Switch
   /** An application may end only transactions that it began, and report only on its own branches. See rules for clients (docs/guides/operate/access.md#what-applications-can-do-to-each-other). Default: `false`. */
   separateApplications?: Switch
-  /** These transactions take turns while they fight for a hot row (docs/guides/operate/hot-rows.md). At a gateway, it only applies to Java servers. Allowed: transaction names with commas between them, * for all, or empty for none. */
+  /** Transactions that take turns because they want the same hot row (docs/guides/operate/hot-rows.md). With `purchase=1`, one transaction named `purchase` runs at a time. For a name without a number, the coordinator searches for a limit once it sees lock conflicts. At a gateway, the option applies only to Java servers. Allowed: transaction names with commas between them, each with an optional limit such as =1, * for all, or empty for none. */
   loadControl?: List
   /** Lets a branch wait in a queue for a locked row while its holder has had it for less than this many ms. 0: it is refused at once. See hot rows (docs/guides/operate/hot-rows.md). Allowed: a whole number of ms, 0 to 800. Default: `0`. */
   lockWait?: Duration
