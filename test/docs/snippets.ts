@@ -9,6 +9,8 @@ export const TESTS_OF: Readonly<Record<string, readonly string[]>> = {
   'README.md': [FIRST_MINUTE, 'test/ui/demo.ui.ts'],
   'docs/guides/operate/access.md': [GUIDES],
   'docs/guides/operate/backup.md': [WITH_STORES],
+  'docs/guides/operate/copy-a-database.md': ['test/kv/database-copy.kv.ts'],
+  'docs/guides/operate/hot-rows.md': ['test/docs/hot-rows.kv.ts'],
   'docs/guides/operate/cluster.md': [WITH_STORES],
   'docs/reference/http-api.md': [GUIDES, 'test/plugin/alerts/webhook.test.ts'],
   'docs/guides/http-participants.md': [GUIDES, 'test/plugin/client/branches/page-cases.ts'],

@@ -2,6 +2,7 @@
 
 import type { SettingChange } from '../../../tc-core/cluster/admin/change-settings.ts'
 import type { ClusterStatus } from '../../../tc-core/cluster/admin/cluster-status.ts'
+import { LIMIT_PREFIX, LIMIT_TEXT } from '../../../tc-core/cluster/metadata/begin-limits.ts'
 import {
   CLUSTER_SETTINGS,
   SETTING_NAMES,
@@ -31,7 +32,8 @@ const SETTINGS = SETTING_NAMES.map((name) => {
 
 const HELP = `Shows the nodes, fragments and settings of a cluster. "cluster events" lists who has changed what, and why. "cluster set" changes these settings while the cluster runs:
 
-${SETTINGS.join('\n')}`
+${SETTINGS.join('\n')}
+- ${LIMIT_PREFIX}NAME: ${LIMIT_TEXT}`
 
 interface Target {
   readonly client: NodeClient
@@ -46,7 +48,7 @@ export function defineCluster(command: Command, { env, terminal }: Context): voi
       command
         .usage('[options] [events | set NAME=VALUE...]')
         .description(HELP)
-        .example('cluster', 'cluster set replicas=2'),
+        .example('cluster', 'cluster set replicas=2', 'cluster set loadControl.purchase=1'),
       env
     ),
     env
@@ -93,8 +95,10 @@ function settingsIn(words: readonly string[], command: Command): Record<string, 
   if (words.length === 0) throw invalid('at least one NAME=VALUE is needed, such as replicas=3')
   const settings = new Map<string, number>()
   for (const word of words) {
-    const [, written = '', text = ''] = /^([\w-]+)=(.+)$/.exec(word) ?? []
-    const name: SettingName | string = SETTING_NAMES.find((one) => sameName(one, written)) ?? written
+    // `loadControl=purchase=1` is the spelling of the option, so it is understood too.
+    const [, written = '', rest, text = ''] = /^([\w-]+)(?:[.=](.+))?=(.+)$/.exec(word) ?? []
+    const known = [...SETTING_NAMES, 'loadControl'].find((one) => sameName(one, written)) ?? written
+    const name = rest === undefined ? known : `${known}.${rest}`
     const unit = UNITS.get(name)
     const value = /^-?\d+$/.test(text) ? Number(text) : unit && amountOf(text, unit)
     if (value === undefined) throw invalid(`${command.quote(word)} must be NAME=NUMBER, such as replicas=3`)
