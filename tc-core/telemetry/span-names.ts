@@ -1,4 +1,4 @@
-// The names of spans, attributes and events. docs/guides/operate/tracing.md explains them.
+// The names of spans, attributes and events. docs/reference/traces.md explains them.
 
 /** The values of the API's enum, available without loading it. */
 export const SpanKind = { INTERNAL: 0, SERVER: 1, CLIENT: 2 } as const

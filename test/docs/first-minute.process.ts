@@ -1,4 +1,4 @@
-// Follows README.md and docs/tutorials/java.md.
+// Follows README.md and the first tutorials.
 import { spawnSync } from 'node:child_process'
 import { cpSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -23,15 +23,27 @@ test('npm ci does not warn if the Node.js of the system is too old', (t) => {
   t.is(warnings(), '')
 })
 
-test('the quick start prints what it shows, and SIGTERM to npm stops the server', async (t) => {
+test('npm start prints what the tutorials show, and SIGTERM to npm stops the server', async (t) => {
   const guide = new Guide(t, { 'npm start': 'npm start -- --kv sqlite:/var/lib/seata' })
-  const output = await guide.follow('docs/tutorials/java.md')
+  const output = await guide.run(commandWith('npm start'))
   const shapeOf = (text: string) => text.replace(/:\d+/g, ':PORT')
   t.true(shapeOf(output).includes(shapeOf(blocksOf('docs/tutorials/java.md', 'text')[0]!)), output)
   const [npm] = guide.servers
   const code = await npm!.stop()
   await t.throwsAsync(connect(t, npm!), { code: 'ECONNREFUSED' })
   t.is(code, 0)
+})
+
+test('the tutorial for Node.js commits, rolls back, and leaves a crashed order to the coordinator', async (t) => {
+  const page = 'docs/tutorials/node.md'
+  const guide = new Guide(t, { 'node order': `node --import ${ROOT}/test/docs/from-source.ts order`, '10_000': '600_000' })
+  const [start, , commit, rollback, crash, list] = commandsOf(page)
+  await guide.run(start!)
+  const { port, httpPort } = guide.servers[0]!
+  guide.write('order.mjs', blocksOf(page, 'js')[0]!.replace('8091', String(port)))
+  t.is((await guide.run(commit!)) + (await guide.run(rollback!)), blocksOf(page, 'text')[1]!)
+  t.is(await guide.run(crash!), 'cocoa: reserved\n')
+  t.regex(await guide.run(`${list} --at 127.0.0.1:${httpPort}`), /Begin .* shop +order +1/)
 })
 
 /** Phase two of a commit may come after the response. */
@@ -54,7 +66,7 @@ test('the first transaction of the README is the example, and prints what it sho
 test('the gateway of the README passes a transaction on', async (t) => {
   const { port } = await startApp(t)
   const guide = new Guide(t, { '10.0.0.5:8091,10.0.0.6:8091': `127.0.0.1:${port}` })
-  await guide.run(commandWith('gateway').replace('npx node plugin/cli.ts', 'fastify-seata'))
+  await guide.run(commandWith('gateway'))
   const [gateway] = guide.servers
   await eventually(async () => (await fetch(`http://127.0.0.1:${gateway!.httpPort}/health`)).ok)
   const client = await connect(t, gateway!)

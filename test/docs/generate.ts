@@ -9,13 +9,13 @@ import {
   OPTIONS,
   type Option
 } from '../../plugin/config/options/options.ts'
-import { ERRORS } from '../../tc-core/base/errors.ts'
 import { CLUSTER_SETTINGS, SETTING_NAMES } from '../../tc-core/cluster/metadata/cluster-settings.ts'
-import { exceptionOrdinal } from '../../tc-core/wire/messages/codes.ts'
-import { parseVersion, V2_0_0 } from '../../tc-core/wire/messages/version.ts'
+import { parseVersion } from '../../tc-core/wire/messages/version.ts'
 import { savedResults } from '../interop/matrix.ts'
 import { SCENARIOS, SETTINGS } from '../interop/rounds.ts'
 import { commandsPage } from './commands.ts'
+import { grouped } from '../../plugin/config/options/groups.ts'
+import { errorsPage } from './errors.ts'
 import { ROOT, read } from './markdown.ts'
 import { fullTables, gains, hotRow } from './performance.ts'
 import { pluginOptionsFile } from './plugin-options.ts'
@@ -31,109 +31,84 @@ function valuesOf(option: Option): string {
 
 function optionRow(option: Option): string[] {
   const commands = COMMANDS.filter((command) => hasOption(command, option))
-  const byDefault = [...new Set(commands.map((command) => String(defaultOf(command, option))))]
-  const standard = byDefault.map((value) => (value === '' ? '' : `\`${value}\``)).join(', ')
+  const defaults = [...Map.groupBy(commands, (command) => String(defaultOf(command, option)))]
+  const standard = defaults.map(([value, some], i) => value && `\`${value}\`${i > 0 ? ` for ${some.join(', ')}` : ''}`)
   const where = [...commands, ...(hasOption('plugin', option) ? ['plugin'] : [])]
   const isEverywhere = where.length > COMMANDS.length
-  return [`\`${option.key}\``, standard, valuesOf(option), option.doc, isEverywhere ? 'all' : where.join(', ')]
+  return [`\`${option.key}\``, option.doc, standard.join('; '), valuesOf(option), isEverywhere ? 'all' : where.join(', ')]
+}
+
+/** One table for each group that --help has. */
+function optionTables(): string {
+  const headings = grouped(OPTIONS.filter((option) => !option.isObsolete))
+  const head = ['option', 'meaning', 'default', 'allowed values', 'applies to']
+  return [...Map.groupBy(headings.keys(), (option) => headings.get(option))]
+    .map(([heading, options]) => `### ${heading}\n\n${tableOf(head, options.map(optionRow))}`)
+    .join('\n\n')
 }
 
 function configurationPage(): string {
-  const limits = OPTIONS.filter(
-    (option) =>
-      option.key.startsWith('max') && option.key !== 'maxCommitRetryTimeout' && option.key !== 'maxRollbackRetryTimeout'
-  )
-  const others = OPTIONS.filter((option) => !limits.includes(option) && !option.isObsolete)
-  const head = ['key', 'default', 'allowed', 'effect', 'available in']
-  const withoutRange = (row: string[]) => row.toSpliced(head.indexOf('allowed'), 1)
   return `# Configuration
 
-The name of an option's flag and variable follows from its key. If it is set more than once, the first in this order wins:
+You can set each option in three ways. If you use several, the first in this list wins:
 
-1. the flag: \`fastify-seata start --http-port 7092\`
-2. the variable: \`SEATA_HTTP_PORT=7092\`
-3. the key in the file of \`--config\` or \`SEATA_CONFIG\`: \`httpPort: 7092\`. [Seata's own files and variables](reference/seata-settings.md) work too
+1. As a flag: \`fastify-seata start --http-port 7092\`.
+2. As an environment variable: \`SEATA_HTTP_PORT=7092\`.
+3. In the file that \`--config\` or \`SEATA_CONFIG\` names: \`httpPort: 7092\`. You can also use
+   [the files and variables of Seata's server](reference/seata-settings.md).
 
-In a Fastify app the keys are the options of \`app.register(seata, { … })\`, beside Fastify's own \`prefix\`, \`logLevel\` and \`logSerializers\`.
+In a Fastify app, pass the options to \`app.register(seata, { … })\`. Fastify's own \`prefix\`, \`logLevel\` and
+\`logSerializers\` work there too.
 
-One file can serve \`start\`, \`node\` and \`gateway\`: each command ignores the options of the others. An invalid value or an unknown key stops the start
-with a message that names it. [Stores](reference/stores.md) explains the values of \`kv\`.
+The commands \`start\`, \`node\` and \`gateway\` can share one file, because each ignores the options of the others. If a
+value is invalid or an option is unknown, the process refuses to start, and names the option. The first line of the log
+shows how the process has understood your options.
 
 ## Options
 
-${tableOf(head, others.map(optionRow))}
+The last column names the commands that take an option; peers use \`start\`. The [glossary](reference/glossary.md)
+explains terms such as *fragment*, which is a shard of the transactions.
+
+${optionTables()}
 
 ## Limits
 
-Each may be ${valuesOf(limits[0]!)}. At a limit, the client gets [an error](reference/errors.md).
-
-${tableOf(withoutRange(head), limits.map(optionRow).map(withoutRange))}
-
-These limits are fixed:
+The options under [load and limits](#load-and-limits) set the limits that you can change. A client that exceeds one gets
+[an error](reference/errors.md). The following limits are fixed:
 
 | what | limit |
 | --- | --- |
-| a frame | 8 MiB |
-| lock key and application data of one branch, together | 512 KiB |
-| an XID | 64 bytes, the maximum of XA |
-| resource ids of one connection | 4 MiB |
-| resource ids of a gateway | 128 MiB |
-| incomplete requests of all connections of a gateway | 256 MiB; then the connections that hold most are closed |
-| unread answers of one connection | 1 MiB; then it is not read until the client catches up. At 64 MiB it is closed |
-| unread answers of all connections of a gateway | 512 MiB; then the connections that hold most are closed |
+| the size of one message from a client | 8 MiB |
+| the primary keys and the application data of one branch, together | 512 KiB |
+| the length of an XID | 64 bytes, which is the most that XA allows |
+| the total length of the resource ids that clients register | 4 MiB for one connection, and 128 MiB for one gateway |
+| partly received requests at one gateway | 256 MiB. Above that, the gateway closes the connections that use the most |
+| answers that one client has not read yet | At 1 MiB, the gateway stops reading that client's requests. At 64 MiB, it closes the connection |
+| answers that all clients of a gateway have not read yet | 512 MiB. Above that, the gateway closes the connections that use the most |
+| fragments in a cluster | 128 when you create it, and 1,024 as it grows |
+| stores in a cluster | 32 |
+| connections from gateways and other nodes to one node | 1,000 |
+| unanswered requests from one gateway to one node | 100,000 |
+| requests that wait at one gateway for a new leader | 64 MiB, in addition to the limit \`maxParked\` on their number |
+| branches in one fragment that wait for locks from other fragments | 20,000 |
+| data from one gateway that a node has not read yet | 32 MiB. Further requests wait at the gateway |
 
 ## Syntax of values
 
-| kind | accepted |
+| kind | accepted forms |
 | --- | --- |
-| names | \`--http-port\`, \`--httpPort\`, \`--http_port\`; the same forms in the file |
-| whole numbers | \`8091\`, \`"8091"\`, \`8_091\`, \`1e6\`. Commas and points are refused, because they are ambiguous |
-| sizes | \`65536\`, \`64KB\`, \`1.5GB\`, \`64Mi\`. As in Spring, a KB has 1,024 bytes |
-| durations | a number in the unit of the option, or \`250ms\`, \`30s\`, \`5m\`, \`1h\`, \`7d\`, \`PT1M30S\` |
-| booleans | \`true\`, \`yes\`, \`on\`, \`1\`, and their opposites |
-| addresses | IPv6 with or without brackets; \`--host '*'\` listens on all interfaces |
-| lists | separated by commas or spaces, or a YAML list |
-| stores | \`sqlite:./data\`, \`sqlite://./data\`, \`./data\`, \`~/data\`, \`memory\` |
-| the file | YAML, JSON, Java properties or HOCON, in UTF-8 or UTF-16. Several files are separated by commas; the last one that has a key counts |
+| option names | \`--http-port\`, \`--httpPort\` or \`--http_port\`. The same spellings work in a file |
+| whole numbers | \`8091\`, \`"8091"\`, \`8_091\` or \`1e6\`. Commas and points are refused, because they are ambiguous |
+| sizes | \`65536\`, \`64KB\`, \`1.5GB\` or \`64Mi\`. As in Spring, a KB has 1,024 bytes |
+| durations | A plain number in the option's unit, or \`250ms\`, \`30s\`, \`5m\`, \`1h\`, \`7d\` or \`PT1M30S\` |
+| booleans | \`true\`, \`yes\`, \`on\` or \`1\`, and their opposites |
+| addresses | IPv6 addresses work with or without brackets. \`--host '*'\` listens on all interfaces |
+| lists | Items separated by commas or spaces, or a YAML list |
+| local stores | \`sqlite:./data\`, \`sqlite://./data\`, just a path such as \`./data\` or \`~/data\`, or \`memory\` |
+| configuration files | YAML, JSON, Java properties or HOCON, in UTF-8 or UTF-16. Separate several files with commas; later ones override earlier ones |
 
-[Secrets](guides/operate/security.md#secrets) have rules of their own. An empty variable counts as not set. Variables that Kubernetes sets for a Service named \`seata\` (\`SEATA_PORT=tcp://…\`) are ignored. The first line of the log
-lists the given options as they were understood.
-`
-}
-
-function answerRows(): string[][] {
-  return Object.entries(ERRORS).flatMap(([code, entry]) => {
-    if (!('exception' in entry)) return []
-    const exception = `${entry.exception} (${exceptionOrdinal(entry.exception, V2_0_0)})`
-    return [[`\`${code}\``, exception, `${entry.wrapper}[\`${entry.text.replaceAll('%s', '…')}\`]`]]
-  })
-}
-
-function effectRows(): string[][] {
-  const others = Object.entries(ERRORS).flatMap(([code, entry]) => ('exception' in entry ? [] : { code, ...entry }))
-  return [...Map.groupBy(others, ({ effect }) => effect)].map(([effect, errors]) => [
-    effect,
-    errors.map(({ code }) => `\`${code}\``).join(', ')
-  ])
-}
-
-function errorsPage(): string {
-  return `# Errors
-
-## Answers to clients
-
-Clients get Seata's exception code and the text, but not our code. Before Seata 2.0, some numbers differ.
-
-${tableOf(['code', 'exception code', 'text'], answerRows())}
-
-Java's TM looks only at the status in a result. For an unknown transaction, a failed commit has \`Finished\`, so the TM raises \`CommitHeuristic\`. A failed rollback or
-status request has \`UnKnown\`. [Java before 1.7](reference/compatibility.md#java-before-17) and seata-go would miss that, and get other answers.
-
-## Other effects
-
-The message of these errors gives the cause.
-
-${tableOf(['effect', 'codes'], effectRows())}
+An empty variable counts as not set. The process ignores the variables that Kubernetes sets for a Service named \`seata\`,
+such as \`SEATA_PORT=tcp://…\`. [Secrets](guides/operate/security.md#secrets) have some additional rules.
 `
 }
 
@@ -174,7 +149,7 @@ function testedClients(): string {
     some.map((feature) => FEATURES[feature] ?? feature).join(', '),
     passed
   ])
-  return `${tableOf(['features', 'pass with'], rows)}\n\nThe Java versions are ${clients.filter(isJava).join(', ')}.`
+  return `${tableOf(['features', 'clients with which their tests pass'], rows)}\n\nThe Java versions are ${clients.filter(isJava).join(', ')}.`
 }
 
 /** The settings that all nodes share. */

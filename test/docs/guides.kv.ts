@@ -9,7 +9,10 @@ import { runSql, startMariaDb } from '../support/databases.ts'
 import { eventually } from '../support/eventually.ts'
 import { longTest } from '../support/long-test.ts'
 import { Guide } from './guide.ts'
-import { blocksOf, commandsOf } from './markdown.ts'
+import { blocksOf, commandsOf, read } from './markdown.ts'
+import { isElsewhere } from './snippets.ts'
+import { readFileSync } from 'node:fs'
+import { createClient } from '../../plugin/client/index.ts'
 
 longTest('docs/reference/stores.md starts, checks and defragments an etcd', async (t) => {
   const flags = blocksOf('docs/reference/stores.md', 'text').find((block) => block.startsWith('--'))!
@@ -46,7 +49,7 @@ longTest('the SQL of docs/guides/operate/on-call.md shows an undo log', async (t
 })
 
 longTest(
-  'docs/guides/operate/backup.md and docs/guides/operate/cluster.md turn one process with an open transaction into a cluster',
+  'a backup and docs/guides/operate/cluster.md turn one process with an open transaction into a cluster',
   async (t) => {
     // Three machines become three folders and ports. The first node gets the restored folder.
     const names = ['n1', 'n2', 'n3']
@@ -69,7 +72,8 @@ longTest(
     await before.registerTM()
     const { xid } = await before.begin('open', 600_000)
     await single.stop()
-    await guide.follow('docs/guides/operate/backup.md')
+    await guide.run('fastify-seata backup seata.backup --kv sqlite:/var/lib/seata')
+    await guide.run(/fastify-seata restore [^`]+/.exec(read('docs/reference/stores.md'))![0])
 
     const commands = commandsOf('docs/guides/operate/cluster.md')
     // No node is ready before all have started.
@@ -87,3 +91,55 @@ longTest(
     t.regex(output, /growAbove is 70.*n3 has left the cluster/s)
   }
 )
+
+longTest('the guides to production and backup lead to two secured peers, and restore them', async (t) => {
+  const [production, backup] = ['docs/guides/operate/production.md', 'docs/guides/operate/backup.md']
+  const database = await startMariaDb()
+  t.teardown(() => database.stop())
+  const [url, restored] = [await database.createDatabase(), await database.createDatabase()]
+  await runSql(url, 'SET GLOBAL innodb_flush_log_at_trx_commit = 1')
+  const guide = new Guide(t, {
+    'mysql://seata:secret@10.0.0.9/seata': url,
+    'mysql://seata:secret@10.0.0.9/restored': restored,
+    '/etc/fastify-seata': '.'
+  })
+  const secrets = await guide.run('echo a long password | fastify-seata password; fastify-seata token')
+  const printed = (name: string) => new RegExp(`^${name}: (.*)`, 'm').exec(secrets)![1]!
+  Object.assign(guide.words, { '"PASSWORD"': printed('password'), '"HASH"': printed('hash'), '=TOKEN': `=${printed('token')}` })
+  const [access, config] = blocksOf(production, 'yaml')
+  guide.write('access.yml', access!)
+  guide.write('seata.yml', config!)
+
+  async function run(commands: string[]): Promise<string> {
+    let output = ''
+    for (const command of commands) {
+      const showsBoth = async () => (await guide.run(`${command} || true`)).includes(blocksOf(production, 'text')[2]!)
+      if (command.endsWith('status')) await eventually(showsBoth, 'both peers')
+      // On a busy machine, status may report an overload.
+      else output += await guide.run(command)
+      guide.words['10.0.0.21:7091'] = `127.0.0.21:${guide.servers[0]?.httpPort}`
+    }
+    return output
+  }
+  const commands = commandsOf(production).filter((line) => !isElsewhere(line))
+  t.regex(await run(commands), /promises are kept.*"storeId":"/s)
+  const options = {
+    applicationId: 'orders',
+    servers: guide.servers.map(({ host, port }) => `${host}:${port}`),
+    tls: { ca: readFileSync(`${guide.folder}/ca.pem`) }
+  }
+  await t.throwsAsync(createClient(options), { code: 'SEATA_REFUSED' })
+  const client = await createClient({ ...options, accessKey: 'shop', secretKey: 'SECRET' })
+  const [save, verify, restore] = commandsOf(backup)
+  const xid = await client.transaction({ timeout: 600_000 }, ({ xid }) => run([save!, verify!]).then(() => xid))
+  await client.close()
+
+  await Promise.all(guide.servers.splice(0).map((server) => server.stop()))
+  const pinned = `storeId: ${/--store-id (\S+),/.exec(await guide.run(restore!))![1]}`
+  const fromStart = commands.slice(commands.findIndex((line) => line.startsWith('fastify-seata start')))
+  guide.write('seata.yml', config + pinned)
+  await t.throwsAsync(guide.run(fromStart[0]!), { message: /the store should have the id/ })
+  guide.write('seata.yml', config!.replace(/^kv: .*/, blocksOf(backup, 'yaml')[0]!.replace(/storeId: .*/, pinned)))
+  await run(fromStart)
+  t.regex(await guide.run(`fastify-seata tx show ${xid}`), /status +Begin/)
+})

@@ -64,28 +64,6 @@ test('docs/guides/operate/on-call.md resolves stuck transactions, and sends an a
   t.regex(receiver.bodies.join(), /default\/test/)
 })
 
-longTest(
-  'docs/guides/operate/production.md leads to a coordinator with alerts, a pinned store and a backup',
-  async (t) => {
-    const receiver = await startReceiver(t)
-    const guide = new Guide(t, {
-      'https://alerts.example.com/seata': receiver.url,
-      '/var/lib/fastify-seata/start': './start'
-    })
-    let output = ''
-    for (const command of commandsOf('docs/guides/operate/production.md')) {
-      output += await guide.run(command)
-      for (const { host, httpPort } of guide.servers) guide.words['10.0.0.21:7091'] = `${host}:${httpPort}`
-    }
-    t.regex(output, /promises are kept.*No problems.*Restored to/s)
-    t.regex(receiver.bodies.join(), /default\/test/)
-    await guide.run(`export SEATA_STORE_ID=${/"storeId":"(.+?)"/.exec(output)![1]}`)
-    await t.throwsAsync(guide.run('fastify-seata start --kv sqlite:./empty'), { message: /it is empty/ })
-    await guide.run('fastify-seata start --kv sqlite:./trial')
-    await commit(t, guide.servers.at(-1)!)
-  }
-)
-
 longTest('docs/reference/processes.md starts a coordinator, and workers on its store', async (t) => {
   const guide = new Guide(t)
   for (const command of commandsOf('docs/reference/processes.md').filter((line) => line.startsWith('fastify-seata'))) {

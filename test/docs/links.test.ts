@@ -47,22 +47,23 @@ test('every page that code and examples name exists', (t) => {
   for (const [file, page] of named) t.true(exists(`docs/${page}`), `${file} names ${page}`)
 })
 
-test('the README links to every page and picture of the manual, directly or through one page', (t) => {
-  const first = linksOf('README.md').map((target) => target.split('#')[0]!)
-  const reached = [...first, ...first.filter((path) => PAGES.includes(path)).flatMap(linksOf)]
+test('the index lists every page, and every picture is used', (t) => {
+  const listed = ['docs/README.md', ...linksOf('docs/README.md')]
   // The other pages directly in docs/ only point to the new place of a page that a release has named.
-  for (const path of globSync(['docs/*/**/*.*', 'docs/[A-Z]*.md'], { cwd: ROOT })) t.true(reached.includes(path), path)
+  for (const page of PAGES.filter((page) => /^docs\/([A-Z]|.*\/)/.test(page))) t.true(listed.includes(page), page)
+  const used = PAGES.flatMap(linksOf)
+  for (const path of globSync('docs/images/*', { cwd: ROOT })) t.true(used.includes(path), path)
 })
 
 test('a newcomer finds each main topic by its name, within two clicks', (t) => {
   const topics: [words: RegExp, heading: string][] = [
-    [/quick start/, 'docs/tutorials/java.md#a-first-transaction'],
+    [/first rollback in Java/, 'docs/tutorials/java.md#a-first-transaction'],
     [/migrate from db/, 'docs/guides/java/migration.md#migrate'],
     [/backup/, 'docs/guides/operate/backup.md#back-up'],
     [/stuck transaction/, 'docs/guides/operate/on-call.md#a-stuck-transaction'],
     [/TLS/, 'docs/guides/operate/security.md#tls'],
     [/capacity planning/, 'docs/reference/performance.md#capacity-planning'],
-    [/upgrade/, 'docs/guides/operate/upgrading.md#a-cluster']
+    [/upgrade/, 'docs/guides/operate/upgrading.md#peers']
   ]
   const links = [...proseOf('README.md').matchAll(/\[([^\]]+)\]\(([^)#]+)/g)]
   for (const [words, heading] of topics) {

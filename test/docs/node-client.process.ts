@@ -3,6 +3,7 @@ import { readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
 import { CLIENT_OPTIONS } from '../../plugin/client/common/options.ts'
+import * as exported from '../../plugin/client/index.ts'
 import { startApp } from '../support/app.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { NodeProgram } from '../support/processes.ts'
@@ -19,6 +20,14 @@ test('the client alone', async (t) => {
   const program = new NodeProgram(t, ['--import', './test/docs/from-source.ts', file])
   t.is((await program.exited).code, 0, program.stderr)
   t.is(program.stdout, 'reserved 3\nsold 3\n')
+})
+
+test('it names every export and every function', async (t) => {
+  const { port } = await startApp(t)
+  const client = await exported.createClient({ applicationId: 'shop', servers: [`127.0.0.1:${port}`] })
+  await client.close()
+  for (const name of [...Object.keys(exported), ...Object.keys(client)])
+    if (name !== 'default') t.regex(page, new RegExp(`\`${name}[\`(]`), name)
 })
 
 test('it names every option and every error code', (t) => {

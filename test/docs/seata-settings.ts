@@ -26,57 +26,67 @@ export function seataSettingsPage(): string {
   const others = ROWS.filter(({ options }) => options === undefined)
   return `# Settings of Seata's server
 
-\`fastify-seata start --config application.yml\` reads the files of Seata's own server as they are. Its [variables](#variables) and [settings in Nacos](#settings-in-nacos) work too.
+If you come from Seata's server, you can keep its configuration. \`fastify-seata start --config application.yml\` reads
+its files unchanged, and translates their settings into [our options](reference/configuration.md). Seata's
+[environment variables](#variables) and [settings in Nacos](#settings-in-nacos) work too.
 
-| source | notes |
-| --- | --- |
-| \`application.yml\`, \`application.properties\`, or their folder | of Seata 1.5 and later, with profiles and imports |
-| \`registry.conf\`, \`file.conf\` | \`registry.conf\` is enough if it names \`file.conf\` |
-| another configuration center, \`config.txt\` | save its text as a file, and name both files: \`--config application.yml,seataServer.properties\` |
+- For Seata 1.5 and later, name \`application.yml\`, \`application.properties\`, or their folder. Profiles and imports are
+  followed.
+- For earlier versions, name \`registry.conf\`, and also \`file.conf\` unless the first refers to it.
+- If your settings are in \`config.txt\` or in a configuration center other than Nacos, save them as a properties file,
+  and name both files: \`--config application.yml,seataServer.properties\`.
 
-The log says at the start which options follow from the settings, and has one line for each reason why others have no effect. Unknown settings get a warning. An impossible value stops the start.
+At startup, the log lists the options that result from your settings, and says why the other settings have no effect. An
+unknown setting causes a warning, and an invalid value prevents the startup.
 
-**What to check**
+## What to check
 
-- Seata's server listens on all addresses, fastify-seata on 127.0.0.1. Add \`--host 0.0.0.0\` if clients are on other machines.
-- Servers in db mode become [peers on the same database](guides/java/migration.md#servers-in-db-mode). The option [\`kv\`](reference/stores.md) overrides \`store.mode\`.
-- Servers that form a Raft group become [peers](guides/operate/peers.md) or [a cluster](guides/operate/cluster.md).
-- The console's login and TLS are not taken over. Each gets a warning until you set up [access](guides/operate/access.md) and [encryption](guides/operate/security.md#tls).
+- Seata's server listens on all addresses, but fastify-seata only on 127.0.0.1. Add \`--host 0.0.0.0\` if clients are on
+  other machines.
+- Servers in db mode become [peers on the same database](guides/java/migration.md#servers-in-db-mode). To use another
+  store, set the option [\`kv\`](reference/stores.md), which overrides \`store.mode\`.
+- Replace servers in raft mode with [peers](guides/operate/peers.md) or [a cluster](guides/operate/cluster.md).
+- Seata's settings for the console's login and for TLS have no effect. The log warns about them until you set up our
+  [logins](guides/operate/access.md) and [TLS](guides/operate/security.md#tls).
 
-**Names and values**
+## Names and values
 
-- Names match as in Spring: \`max-commit-retry-timeout\`, \`maxCommitRetryTimeout\` and \`MAX_COMMIT_RETRY_TIMEOUT\` are the same, with or without
-  \`seata.\` before them, nested or in one line.
-- \`\${NAME:default}\` is replaced by the variable \`NAME\`, by another setting, or by the default. A placeholder without a value stops the start, but in a profile or an import it is only a warning.
-- An empty value takes back what a lower source has set.
-- [Our own options](reference/configuration.md) may be in the same file, at the top level or below \`seata\`. In an imported file they count only below \`seata\`.
-  Placeholders are replaced in them too, if one of the files has settings of Seata's server.
+- As in Spring, \`max-commit-retry-timeout\`, \`maxCommitRetryTimeout\` and \`MAX_COMMIT_RETRY_TIMEOUT\` name the same
+  setting. The prefix \`seata.\` is optional, and keys may be nested or joined with dots.
+- A placeholder \`\${NAME:default}\` is replaced by the environment variable or setting \`NAME\`, or else by the default. If
+  it has no value, the process refuses to start. In the name of a profile or an import, it only causes a warning.
+- An empty value unsets a setting that a source of lower precedence has set.
+- You can add our own options to the same file, at the top level or below the key \`seata\`. In an imported file, they
+  must be below \`seata\`. They may use placeholders too, provided that one of the files has settings of Seata's server.
 
 ## Order
 
-If a setting is in several sources, the last one in this list counts:
+If several sources have the same setting, the later one in this list wins:
 
-1. the \`registry.conf\` of \`SEATA_CONFIG_NAME\`, and a \`file.conf\` that a file of Spring names
-2. each file of \`--config\` in turn, with what belongs to it:
-   1. its documents, each followed by what it imports with \`spring.config.import\`
-   2. the file of each active profile: \`application-prod.yml\`
-   3. the \`file.conf\` or the settings in Nacos that it names
-3. the files of \`SPRING_CONFIG_LOCATION\`, \`SPRING_CONFIG_ADDITIONAL_LOCATION\` and \`SPRING_CONFIG_IMPORT\`
-4. variables, then \`-D\` options in \`JAVA_OPTS\`, then \`SPRING_APPLICATION_JSON\`
-5. our own options: in files, then as variables, then as flags
+1. The \`registry.conf\` that the variable \`SEATA_CONFIG_NAME\` names, and a \`file.conf\` that a Spring file refers to.
+2. The files in \`--config\`, from first to last. For each file, the order is:
+   1. its YAML documents, each followed by the files that it imports with \`spring.config.import\`;
+   2. the file of each active profile, such as \`application-prod.yml\`;
+   3. the \`file.conf\` or the settings in Nacos that it refers to.
+3. The files in \`SPRING_CONFIG_LOCATION\`, \`SPRING_CONFIG_ADDITIONAL_LOCATION\` and \`SPRING_CONFIG_IMPORT\`.
+4. Seata's environment variables, then \`-D\` options in \`JAVA_OPTS\`, and then \`SPRING_APPLICATION_JSON\`.
+5. Our own options: first those in files, then variables, and then flags.
 
-| of Spring Boot | supported |
-| --- | --- |
-| profiles | \`spring.profiles.active\`, \`include\`, \`group\` and \`default\`, also with placeholders. They apply to all files |
-| documents | \`on-profile\` with expressions such as \`prod & !eu\`, \`on-cloud-platform: kubernetes\`, and the older \`spring.profiles\` |
-| locations | files, folders, \`*/\`, \`optional:\`, \`file:\`, \`configtree:\`, \`[.yaml]\`, and \`classpath:\`, which is the folder of the first file |
+These features of Spring Boot's configuration are supported:
 
-A location that does not exist, and one of another kind such as \`configserver:\`, gets a warning. So does an \`application.properties\` or
-\`config/application.yml\` that lies beside a named file and is not read.
+- You can choose profiles with \`spring.profiles.active\`, \`include\`, \`group\` and \`default\`, also through placeholders.
+  The active profiles apply to all files.
+- You can make a YAML document conditional with \`on-profile\`, including expressions such as \`prod & !eu\`, with
+  \`on-cloud-platform: kubernetes\`, or with the older \`spring.profiles\`.
+- A location can be a file or a folder, and can use \`*/\`, \`optional:\`, \`file:\`, \`configtree:\` and \`[.yaml]\`.
+  \`classpath:\` stands for the folder of the first file.
+
+The log warns about a location that does not exist or is not supported, such as \`configserver:\`. It also warns if an
+\`application.properties\` or \`config/application.yml\` lies beside your file but is not read.
 
 ## Variables
 
-These all set \`store.file.dir\`:
+Each of these environment variables sets \`store.file.dir\`. The same forms work for other settings.
 
 \`\`\`text
 SEATA_STORE_FILE_DIR=/data
@@ -86,27 +96,35 @@ JAVA_OPTS=-Dseata.store.file.dir=/data
 SPRING_APPLICATION_JSON={"seata.store.file.dir":"/data"}
 \`\`\`
 
-- \`SESSION_STORE_MODE\` and \`LOCK_STORE_MODE\` are \`store.session.mode\` and \`store.lock.mode\`. \`SEATA_PORT\` is our own option \`port\`.
-- Names that other programs use too, such as \`SERVER_PORT\` and \`SPRING_*\`, count only beside a file or another variable of Seata's server.
+\`SESSION_STORE_MODE\` sets \`store.session.mode\`, and \`LOCK_STORE_MODE\` sets \`store.lock.mode\`. \`SEATA_PORT\` sets our
+option \`port\`.
+
+Variables such as \`SERVER_PORT\` and \`SPRING_*\` could be meant for another program. So the process reads them only if you
+also give it a file or another variable of Seata's server.
 
 ## Settings in Nacos
 
-With \`config.type: nacos\`, the text of the data ID, by default \`seata.properties\`, is read once at the start: restart after a change. A setting that is not in it may have a data ID of its
-own, as Seata's script \`nacos-config.sh\` stores them.
+With \`config.type: nacos\`, the process reads its settings from a data ID in Nacos, by default \`seata.properties\`. It
+also finds settings that have a data ID each, as Seata's script \`nacos-config.sh\` stores them. It reads them only at
+startup, so restart it after a change.
 
-- If Nacos fails, refuses the login or has no settings, the process starts without them and logs a warning. It waits for 10 s at most.
-- While Nacos fails, the process cannot know whether it must share a store. So unless it has the option \`kv\` or a store in its folder, it refuses to start with a registry or for other machines.
-- Ports, registries and \`config.*\` are not taken from Nacos, as with Seata's server.
-- Nor are the folder of the store, the address of a node and the values of placeholders, so that a failure of Nacos cannot change them. Set the options \`kv\` and \`link\`.
+If Nacos does not answer within 10 s, refuses the login or has no settings, the process logs a warning and starts
+without them. There is one exception. Without the settings, a new server cannot know whether it should share a store
+with others. So if Nacos fails, and the server has neither the option \`kv\` nor an existing local store, it refuses to
+start with a registry or on an address that other machines can reach.
+
+Like Seata's server, the process takes no ports, registries or \`config.*\` settings from Nacos. Nor does it take the
+store's folder, a node's address or the values of placeholders, because these must not change when Nacos is down. Use
+the options \`kv\` and \`link\` for the first two.
 
 ## Settings with an effect
 
 ${tableOf(
-  ['setting', 'option', 'notes'],
+  ["Seata's setting", 'the option that it sets', 'notes'],
   used.map(({ keys, options, doc }) => [code(keys), code(options!.filter(isDocumented)), sentence(doc)])
 )}
 
-These say [where further settings are](#order): ${code(sources)}.
+The following settings tell the process [where to read further settings](#order): ${code(sources)}.
 
 ## Settings without an effect
 

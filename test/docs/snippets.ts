@@ -27,19 +27,21 @@ export const TESTS_OF: Readonly<Record<string, readonly string[]>> = {
   'docs/guides/operate/on-call.md': [GUIDES, WITH_STORES],
   'docs/reference/processes.md': [GUIDES],
   'docs/guides/node/plugin.md': ['test/docs/plugin-page.process.ts'],
-  'docs/guides/operate/production.md': [GUIDES],
+  'docs/guides/operate/production.md': [WITH_STORES],
   'docs/tutorials/java.md': [FIRST_MINUTE],
   'docs/guides/java/registries.md': [WITH_STORES],
   'docs/guides/operate/security.md': ['test/java/security.java.ts', 'test/interop/tunnel.ts'],
   'docs/guides/java/tracing.md': ['test/java/trace-hook.java.ts'],
   'docs/guides/operate/tracing.md': [GUIDES, 'test/tracing/http.process.ts'],
-  'docs/guides/operate/upgrading.md': [GUIDES, 'test/upgrade/client.upgrade.ts']
+  'docs/guides/operate/upgrading.md': [GUIDES],
+  'docs/reference/versions.md': ['test/upgrade/client.upgrade.ts'],
+  'docs/tutorials/node.md': [FIRST_MINUTE]
 }
 
 /** Lines that no test takes from their page, and the test that comes closest. */
 export const ELSEWHERE: readonly (readonly [start: RegExp, test: string])[] = [
   [/^npm (ci|test)$/, '.ci/run'],
-  [/^npm (pack|install --global)/, 'test/upgrade/package.upgrade.ts'],
+  [/^npm (pack|run pack:client|install --global)/, 'test/upgrade/package.upgrade.ts'],
   [/^npm install \.\/fastify-seata-/, 'test/upgrade/package.upgrade.ts'],
   [/^cd examples\/first-transaction/, 'test/interop/example.ts'],
   [/^npx node examples\/cluster\//, 'test/kv/example-cluster.kv.ts'],
@@ -54,7 +56,7 @@ export const ELSEWHERE: readonly (readonly [start: RegExp, test: string])[] = [
   [/^docker (build|push)/, 'test/deploy/image.upgrade.ts'],
   [/^kubectl/, 'test/deploy/helm.kv.ts'],
   [/^docker compose/, 'test/docs/compose.test.ts'],
-  [/^(useradd|cp examples\/systemd|install -D|systemctl)/, 'test/deploy/systemd.kv.ts']
+  [/^(useradd|chown|chmod|cp .*examples\/systemd|systemctl)/, 'test/deploy/systemd.kv.ts']
 ]
 
 export const isElsewhere = (line: string) => ELSEWHERE.some(([start]) => start.test(line))

@@ -16,9 +16,11 @@ import { ServerProcess } from '../support/processes.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const PAGE = 'docs/guides/operate/security.md'
+/** Has the certificate and the files. */
+const PRODUCTION = 'docs/guides/operate/production.md'
 const EXAMPLE = join(ROOT, 'examples/first-transaction')
 const CLI = `"${process.execPath}" "${join(ROOT, 'plugin/cli.ts')}"`
-const PASSWORDS = { admin: 'a long password', duty: 'another password' }
+const PASSWORDS = { admin: 'a long password', support: 'another password' }
 const SECRET = 'the secret of the shop'
 
 interface Output {
@@ -56,11 +58,11 @@ class Guide {
 
   /** A file of the page, with secrets in place of the words in capitals. */
   write(name: string, marker: string, secrets: readonly string[]): void {
-    const blocks = blocksOf(PAGE, 'yaml')
+    const blocks = blocksOf(PRODUCTION, 'yaml')
     const left = [...secrets]
     const text = blocks.find((block) => block.includes(marker))!.replace(/"(PASSWORD|HASH|KEY)"/g, () => left.shift()!)
     // The Java client names the address of this machine in its signature, and connects from another one.
-    const local = text.replace('variable: SHOP_SECRET', '$&, anyAddress: true')
+    const local = text.replace('"SECRET"', `"${SECRET}", anyAddress: true`).replaceAll('/etc/fastify-seata/', '')
     writeFileSync(join(this.folder, name), this.local(local))
   }
 }
@@ -78,7 +80,7 @@ async function follow(t: ExecutionContext): Promise<{ guide: Guide; token: strin
   const etcd = await EtcdServers.start(1)
   t.teardown(() => etcd.stop())
   const guide = new Guide(t, etcd.url.replace('etcd://', ''))
-  for (const command of commandsWith('openssl')) {
+  for (const command of commandsOf(PRODUCTION).filter((line) => line.startsWith('openssl'))) {
     const { code, stderr } = await guide.sh(command)
     t.is(code, 0, stderr)
   }
@@ -92,7 +94,7 @@ async function follow(t: ExecutionContext): Promise<{ guide: Guide; token: strin
   guide.write('seata.yml', 'clusterKey:', [JSON.stringify((await guide.sh('openssl rand -base64 32')).stdout.trim())])
   for (const command of commandsWith('fastify-seata')) {
     const args = guide.local(command).split(' ').slice(1)
-    const server = new ServerProcess(t, args, variablesWith({ SECRET }), guide.folder)
+    const server = new ServerProcess(t, args, {}, guide.folder)
     await server.line(/fastify-seata \S+: /)
   }
   return { guide, token }
@@ -103,15 +105,15 @@ const statusOf = async (guide: Guide, request: string) =>
   Number((await guide.sh(`curl -s -o answer -w '%{http_code}' --cacert ca.pem ${request}`)).stdout)
 
 async function refusesStrangers(t: ExecutionContext, guide: Guide): Promise<void> {
-  t.is(await statusOf(guide, 'http://10.0.0.3:7091/health'), 400, 'plain HTTP')
+  t.is(await statusOf(guide, 'http://10.0.0.21:7091/health'), 400, 'plain HTTP')
   for (const path of ['api/v1/overview', 'health/detail', 'nodes/n1/health/detail', 'api/v1/events'])
-    t.is(await statusOf(guide, `https://10.0.0.3:7091/${path}`), 401, path)
-  for (const url of ['10.0.0.1:7191/members/n2/drain', '10.0.0.3:7091/nodes/n1/members/n2/drain'])
+    t.is(await statusOf(guide, `https://10.0.0.21:7091/${path}`), 401, path)
+  for (const url of ['10.0.0.21:7191/members/n2/drain', '10.0.0.21:7091/nodes/n1/members/n2/drain'])
     t.is(await statusOf(guide, `-X POST https://${url}`), 401, url)
   // HTTP on the Seata port is the same server.
-  t.is(await statusOf(guide, 'https://10.0.0.3:8091/api/v1/overview'), 401)
+  t.is(await statusOf(guide, 'https://10.0.0.21:8091/api/v1/overview'), 401)
   const ca = readFileSync(join(guide.folder, 'ca.pem'))
-  const link = { host: guide.local('10.0.0.1'), port: 9091 }
+  const link = { host: guide.local('10.0.0.21'), port: 9091 }
   for (const stranger of [connect(link), connectSecurely({ ...link, ca })]) {
     stranger.on('error', () => {}).write('hello')
     await once(stranger, 'close')
@@ -122,20 +124,20 @@ async function rolesDoWhatTheyShould(t: ExecutionContext, guide: Guide, token: s
   const login = async (username: keyof typeof PASSWORDS) => {
     const body = JSON.stringify({ username, password: PASSWORDS[username] })
     const { stdout } = await guide.sh(
-      `curl -s --cacert ca.pem -H 'content-type: application/json' -d '${body}' https://10.0.0.3:7091/api/v1/auth/login`
+      `curl -s --cacert ca.pem -H 'content-type: application/json' -d '${body}' https://10.0.0.21:7091/api/v1/auth/login`
     )
     return (JSON.parse(stdout) as { data: string }).data
   }
-  const callers = { viewer: `Bearer ${token}`, operator: await login('duty'), admin: await login('admin') }
+  const callers = { viewer: await login('support'), operator: `Bearer ${token}`, admin: await login('admin') }
   const json = "-H 'content-type: application/json'"
   const requests = [
-    { request: 'https://10.0.0.3:7091/api/v1/transactions', statuses: { viewer: 200, operator: 200, admin: 200 } },
+    { request: 'https://10.0.0.21:7091/api/v1/transactions', statuses: { viewer: 200, operator: 200, admin: 200 } },
     {
-      request: `${json} -d '{"action":"retry"}' https://10.0.0.3:7091/api/v1/transactions/10.0.0.3:8091:1/plan`,
+      request: `${json} -d '{"action":"retry"}' https://10.0.0.21:7091/api/v1/transactions/10.0.0.21:8091:1/plan`,
       statuses: { viewer: 403, operator: 409, admin: 409 }
     },
     {
-      request: '-X POST https://10.0.0.3:7091/nodes/n1/members/nobody/drain',
+      request: '-X POST https://10.0.0.21:7091/nodes/n1/members/nobody/drain',
       statuses: { viewer: 403, operator: 403, admin: 404 }
     }
   ]
@@ -160,7 +162,7 @@ longTest('a cluster that was locked down as the guide says', async (t) => {
 
   cpSync(EXAMPLE, join(guide.folder, 'client'), { recursive: true })
   const transaction = (secret: string) =>
-    guide.sh('cd client && mvn -B -q compile exec:exec -Dcoordinator=10.0.0.3:8091', '', {
+    guide.sh('cd client && mvn -B -q compile exec:exec -Dcoordinator=10.0.0.21:8091', '', {
       JAVA_TOOL_OPTIONS: `-Dseata.accesskey=shop "-Dseata.secretkey=${secret}"`
     })
   const good = await transaction(SECRET)

@@ -1,4 +1,4 @@
-// docs/guides/operate/tracing.md names every span, event and attribute, and docs/reference/metrics.md every metric.
+// docs/reference/traces.md names every span, event and attribute, and docs/reference/metrics.md every metric.
 
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -15,7 +15,7 @@ import { memory } from '../../tc-core/telemetry/memory.ts'
 import { Attribute, EventName, SpanName } from '../../tc-core/telemetry/span-names.ts'
 
 const read = (name: string) => readFileSync(join(import.meta.dirname, '../../docs', name), 'utf8')
-const page = read('guides/operate/tracing.md')
+const page = read('reference/traces.md')
 
 test('the docs name every span, event and attribute, and no others', (t) => {
   const words = [...Object.values(SpanName), ...Object.values(EventName), ...Object.values(Attribute)]

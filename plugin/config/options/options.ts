@@ -77,7 +77,7 @@ const TABLE = [
     FRONT
   ),
   {
-    ...integer('httpPort', 7091, 0, 65535, 'Port for HTTP; the second default is for nodes. 0 takes a free port.'),
+    ...integer('httpPort', 7091, 0, 65535, "Port for the web console, the HTTP API and health checks. 0 takes a free port."),
     defaults: { node: 7191 },
     commandOnly: true
   },
@@ -87,7 +87,7 @@ const TABLE = [
     holds: 'address',
     pattern: `^(${HOST}:(0|${PORT}))?$`,
     form: 'HOST:PORT',
-    doc: 'Serves the HTTP routes at an address of their own, and adds none to the app. The port 0 takes a free one.',
+    doc: "Serves the HTTP routes at this separate address, instead of adding them to your app. The port 0 takes a free port.",
     of: []
   }),
   text({
@@ -112,7 +112,7 @@ const TABLE = [
     holds: 'addresses',
     pattern: `^(${HOST}:${PORT}(,${HOST}:${PORT})*)?$`,
     form: 'HOST:PORT,HOST:PORT,…',
-    doc: 'Link addresses of one or more nodes; the gateway learns the others from them. With this option the plugin is a gateway and has no store.',
+    doc: "Addresses of one or more nodes, as in their option `link`. The gateway learns the other nodes from them. With this option, the plugin runs only a gateway and opens no store.",
     of: ['gateway']
   }),
   text({
@@ -133,7 +133,7 @@ const TABLE = [
     holds: 'names',
     pattern: '^([^\\s,]{1,100}(,[^\\s,]{1,100})*)?$',
     form: 'NAME,NAME,…',
-    doc: 'The groups that clients with `registry.type = "raft"` may ask for, besides `default`. Without this option, every name is served.',
+    doc: "Restricts the group names that clients with `registry.type = \"raft\"` may ask for. The name `default` is always allowed. Without this option, the server answers for every name.",
     of: FRONT
   }),
   text({
@@ -149,7 +149,7 @@ const TABLE = [
     13,
     0,
     3_600,
-    'Seconds for which a stopping peer or gateway still serves Java and Go clients that find it by a registry or by discovery. Ctrl-C does not wait.',
+    "Seconds for which a server keeps serving after SIGTERM, so that Java and Go clients can switch to another. It applies if they find the servers through a registry or discovery. Ctrl-C does not wait.",
     FRONT,
     'seconds'
   ),
@@ -165,7 +165,7 @@ const TABLE = [
     holds: 'place',
     pattern: `^(${HOST}:(0|${PORT}))?$`,
     form: 'HOST:PORT of at most 44 characters',
-    doc: 'Address that clients use to reach the coordinator; it is part of every XID. The port 0 stands for the one that it listens on. For a node: the link address that others use. Default: the address on which it listens, or the first address of the machine if it listens on all.'
+    doc: "Address at which clients reach this server, or at which other processes reach this node. It is announced in registries and is part of every XID. The port 0 stands for the port that the process listens on. Default: the address on which it listens, or the first address of the machine if it listens on all."
   }),
   {
     key: 'kv',
@@ -174,21 +174,21 @@ const TABLE = [
     default: 'sqlite:./data',
     pattern: `^${storePattern()}$`,
     form: STORE_FORMS,
-    doc: 'The store that holds the log.',
+    doc: "The store in which the coordinator keeps its data. See [stores](reference/stores.md).",
     of: CORE
   },
   {
     key: 'peers',
     type: 'boolean',
     default: false,
-    doc: 'Serves together with all processes that have this option and the same store. It is on by default with MySQL and PostgreSQL. See [peers](guides/operate/peers.md).',
+    doc: "Forms one coordinator with all other processes that have this option and the same store. It is on by default with MySQL and PostgreSQL. See [peers](guides/operate/peers.md).",
     of: ['start']
   },
   {
     key: 'needsSharedStore',
     type: 'boolean',
     default: false,
-    doc: "Says that other servers must see the same row locks, so that a store in a folder is a problem. Seata's modes db and redis set it unless `kv` is given.",
+    doc: "Declares that this server is one of several, so that it reports a private store in a local folder as a problem. You rarely set it yourself: it is turned on if Seata's settings have the mode db or redis and you give no `kv`.",
     of: ['start']
   },
   text({
@@ -196,7 +196,7 @@ const TABLE = [
     holds: 'address',
     pattern: `^(${HOST}:(?!65535)(0|${PORT}))?$`,
     form: 'HOST:PORT',
-    doc: 'Address at which other peers reach this one. They use the next port too. Default: they use the port for Seata clients.',
+    doc: "A separate address at which other peers connect to this one. They use this port and the next higher one. Default: they use the port for Seata clients.",
     of: ['start']
   }),
   text({
@@ -204,21 +204,21 @@ const TABLE = [
     holds: 'urls',
     pattern: `^(${NETWORK_STORE}( ${NETWORK_STORE})*)?$`,
     form: 'URLs of etcd or Redis-compatible stores or of databases, separated by spaces',
-    doc: 'Further stores besides `kv`, in any order. See [several stores](reference/stores.md#several-stores).',
+    doc: "Additional stores over which the cluster spreads its writes, besides `kv`. Their order does not matter. See [several stores](reference/stores.md#several-stores).",
     of: ['node']
   }),
   text({
     key: 'storeId',
     pattern: '^([0-9a-f]{4}(-[0-9a-f]{4}){3}(\\.[1-9][0-9]{0,14})?)?$',
     form: 'four groups of four hex digits, such as 3f9a-07c2-e415-b86d, perhaps with a dot and a generation',
-    doc: 'The id that the store must have, as `storeId` in /health/detail shows it. An emptied or wrong store is then refused at the start.'
+    doc: "Refuses to start unless the store has this id, which protects against an emptied or wrong store. /health/detail shows the id as `storeId`."
   }),
   text({
     key: 'join',
     holds: 'addresses',
     pattern: `^(${HOST}(,${HOST})*)?$`,
     form: 'HOST,HOST,… or HOST:PORT,HOST:PORT,…',
-    doc: 'With the store `etcd:DIR`: the nodes with which the cluster begins, this one too, by host or by link address. The node listens on its own address in this list unless `host` and `link` are set. See [stores](reference/stores.md#etcd-started-by-the-nodes).',
+    doc: "With the store `etcd:DIR`: the nodes that found the cluster, as hosts or as their `link` addresses. Give every node the same list. Unless you set `host` and `link`, a node listens on its own address from this list. See [stores](reference/stores.md#etcd-started-by-the-nodes).",
     of: ['node']
   }),
   integer(
@@ -226,12 +226,12 @@ const TABLE = [
     0,
     0,
     65_534,
-    'With the store `etcd:DIR`: port on which every member of etcd serves nodes; the next one is for other members. 0: the port of the link plus 1,000, and plus 2,000.',
+    "With the store `etcd:DIR`: the port on which etcd serves the nodes. The members of etcd use the next higher port among themselves. With 0, these are the port of `link` plus 1,000 and plus 2,000.",
     ['node']
   ),
   text({
     key: 'etcdCertName',
-    doc: 'With the store `etcd:DIR` and `tlsCa`: etcd accepts only certificates with this DNS name or IP address. Empty: the node finds one that the certificates of all nodes have. `*`: every certificate of `tlsCa`. See [stores](reference/stores.md#who-may-use-this-etcd).',
+    doc: "With the store `etcd:DIR` and `tlsCa`: etcd accepts only certificates with this DNS name or IP address. If it is not set, the nodes choose a name that all their certificates share. With `*`, etcd accepts every certificate that `tlsCa` has signed. See [stores](reference/stores.md#who-may-use-this-etcd).",
     of: ['node']
   }),
   {
@@ -240,12 +240,12 @@ const TABLE = [
     default: 'default',
     pattern: '^[A-Za-z0-9_.-]{1,64}$',
     form: 'up to 64 letters, digits, dots, dashes and underscores',
-    doc: 'Name of the cluster. It is part of every key in the store.'
+    doc: "Name of the cluster. Coordinators with different names keep separate data, even in the same store."
   },
   text({
     key: 'clusterKey',
     holds: 'secret',
-    doc: 'Secret that operators need to change anything over HTTP, and shared by all nodes and gateways: links without it are refused. If it is empty, everybody is accepted. Prefer the variable, because other users of the machine can see flags.'
+    doc: "Secret with which all peers, nodes and gateways authenticate each other. Changes over HTTP then need this key or a login. Without it, nodes accept every process, and peers use a key from their store. Prefer the variable, because other users of the machine can see flags."
   }),
   {
     key: 'workers',
@@ -254,39 +254,39 @@ const TABLE = [
     pattern: '^(auto|[1-9][0-9]?)$',
     form: 'auto, or a whole number, 1 to 99',
     commandOnly: true,
-    doc: 'Number of processes that share the ports, the store and the work of this one. auto: one less than there are cores, and a single process on one or two cores. See [workers](reference/processes.md#workers).'
+    doc: "Number of worker processes that share the ports, the store and the work of this command. With auto, it is the number of cores minus one, and at least one. Peers cannot have workers. See [workers](reference/processes.md#workers)."
   },
   {
     key: 'tls',
     type: 'string',
     default: 'optional',
     values: TLS_MODES,
-    doc: 'With a certificate: `optional` accepts plain connections as well, `required` only encrypted ones, and `verified` only those with a certificate of `tlsCa`.'
+    doc: "Whether connections must be encrypted, once `tlsCert` is set. `optional` also accepts plain connections, and `required` refuses them. `verified` also requires a client certificate that `tlsCa` has signed."
   },
   text({
     key: 'tlsClients',
     values: [...TLS_MODES, ''],
     form: `one of ${TLS_MODES.join(', ')}`,
-    doc: 'Like `tls`, for Seata clients alone. Those in Java and Go need `optional` or a tunnel. Default: as `tls`.',
+    doc: "Overrides `tls` for the connections of Seata clients. Java and Go clients have no TLS, so they need `optional` or a tunnel. Default: the value of `tls`.",
     of: ['start', 'gateway']
   }),
   file(
     'tlsCert',
-    'Certificate of this process, with its chain (PEM). All ports accept encrypted connections then. Read again when it changes.'
+    "PEM file with the certificate of this process and its chain. With it, all ports accept TLS. The process reloads the file when it changes."
   ),
-  file('tlsKey', 'Private key of the certificate (PEM). Default: it is in the file of the certificate.'),
+  file('tlsKey', "PEM file with the private key of the certificate. Default: the key is read from the file of `tlsCert`."),
   file(
     'tlsCa',
-    'Certificates of the authorities that sign those of other processes and of clients (PEM). Default: those that Node.js trusts.'
+    "PEM file with the certificate authorities that this process trusts for other processes and for clients. Default: those that Node.js trusts."
   ),
   file(
     'access',
-    'Users, tokens and rules for clients (YAML or JSON). Without it, everybody who reaches a port may use it. Read again when it changes.'
+    "YAML or JSON file with [users, tokens and rules for clients](guides/operate/access.md). Without it, everybody who reaches a port may use it. The process reloads the file when it changes."
   ),
   text({
     key: 'participants',
     form: 'the path of a file',
-    doc: 'Lets services take part in transactions [over plain HTTP](guides/http-participants.md): their names, URLs and secrets (YAML or JSON). Read again when it changes.',
+    doc: "YAML or JSON file with the names, callback URLs and secrets of services that take part [over plain HTTP](guides/http-participants.md). The process reloads the file when it changes.",
     of: FRONT
   }),
   {
@@ -300,25 +300,25 @@ const TABLE = [
   },
   file(
     'auditLog',
-    'Records every action and every refused access here, as lines of JSON. `-` writes them to the standard output.'
+    "File in which the process records operators' actions, logins and refused requests, as JSON lines. `-` writes them to the standard output."
   ),
   text({
     key: 'allowedHosts',
     holds: 'addresses',
     pattern: `^(${WEB_HOST}(,${WEB_HOST})*)?$`,
     form: 'NAME,NAME:PORT,…',
-    doc: 'Further names under which browsers reach this server, such as that of a proxy. Without logins, requests from pages of other origins are refused.'
+    doc: "Additional host names under which people open the web console, such as that of a proxy. A server without logins refuses requests from web pages under any name that it does not know."
   }),
   {
     key: 'checkHost',
     type: 'boolean',
     default: false,
-    doc: 'Also refuses requests whose `Host` is neither an IP address, nor a name of this machine, nor in `allowedHosts`. This applies to programs too.'
+    doc: "Refuses every HTTP request whose `Host` is not an IP address, a name of this machine, or listed in `allowedHosts`. This protects against DNS rebinding, and applies to programs as well as browsers."
   },
   text({
     key: 'acceptedClusterKey',
     holds: 'secret',
-    doc: 'Another cluster key that is accepted too, to change the key while the cluster runs.'
+    doc: "A second cluster key that this process accepts, so that you can [replace the key](guides/operate/security.md#the-cluster-key) without downtime."
   }),
   text({
     key: 'alertUrl',
@@ -326,14 +326,14 @@ const TABLE = [
     holds: 'secret-url',
     pattern: URL_PATTERN,
     form: 'http://… or https://…',
-    doc: 'Sends [alerts](guides/operate/on-call.md#alerts) there: to a webhook, a chat robot or Alertmanager. Set it on all nodes and gateways.'
+    doc: "URL of the webhook, chat bot or Alertmanager that receives [alerts](guides/operate/on-call.md#send-alerts). Set it on all peers, nodes and gateways."
   }),
   {
     key: 'alertFormat',
     type: 'string',
     default: 'auto',
     values: ['auto', ...FORMAT_NAMES],
-    doc: 'The [format of alerts](guides/operate/on-call.md#alerts). auto: that of the chat robot in `alertUrl`, otherwise json.'
+    doc: "The [format in which alerts are sent](guides/operate/on-call.md#send-alerts). With auto, the process recognizes chat bots by `alertUrl`, and uses json for other receivers."
   },
   text({
     key: 'alertSecret',
@@ -344,13 +344,13 @@ const TABLE = [
     key: 'consoleUrl',
     pattern: URL_PATTERN,
     form: 'http://… or https://…',
-    doc: 'Address at which people open the web console, such as `https://seata.example.com/ui/`. Alerts and traces link to it. Default for alerts: that of this process, if it has one.'
+    doc: "Address at which people open the web console, such as `https://seata.example.com/ui/`. Alerts and traces link to it. If it is not set, an alert links to the console of the process that sends it, if that has one."
   }),
   {
     key: 'learner',
     type: 'boolean',
     default: false,
-    doc: 'Makes the node a learner: it follows every fragment and never leads, until it is promoted or started without this option.',
+    doc: "Makes this node keep a copy of every fragment without ever leading one. It becomes an ordinary node when you promote it, or start it without this option.",
     of: ['node']
   },
   {
@@ -359,7 +359,7 @@ const TABLE = [
       1,
       1,
       128,
-      'Number of fragments of a new cluster: by default 1 for a single process, and 8 for nodes. An existing cluster keeps its number.',
+      "Number of shards into which a new cluster divides its transactions. An existing cluster ignores this option, and adds fragments by itself.",
       CORE
     ),
     defaults: { node: 8 }
@@ -369,7 +369,7 @@ const TABLE = [
     1,
     1,
     MAX_LOCK_PARTS,
-    'Number of parts into which the row locks of every table are divided, in a new cluster. Rarely needed: the cluster spreads busy tables by itself.',
+    "Splits the row locks of every table into this many parts, which different fragments can manage. It applies only to a new cluster. You rarely need it, because the cluster spreads busy tables by itself.",
     CORE
   ),
   integer(
@@ -377,7 +377,7 @@ const TABLE = [
     3,
     1,
     9,
-    'Number of nodes that hold a copy of each fragment, if there are as many. Counts for a new cluster only: see [settings](guides/operate/cluster.md#settings).',
+    "Number of nodes that hold a copy of each fragment in a new cluster. In an existing cluster, change the [setting of the same name](guides/operate/cluster.md#settings) instead.",
     ['node']
   ),
   {
@@ -395,7 +395,7 @@ const TABLE = [
     type: 'string',
     default: 'rows',
     values: ['rows', 'none'],
-    doc: 'Where transactions begin. rows: in the fragment that holds the row locks which earlier transactions of the same name needed, unless it is busy. none: in any fragment.',
+    doc: "How a gateway chooses the fragment for a new transaction. With rows, it prefers the fragment that managed the row locks of earlier transactions with the same name, which saves messages between nodes. With none, it ignores where the locks are.",
     of: FRONT
   },
   {
@@ -417,7 +417,7 @@ const TABLE = [
     DEFAULT_NAMES,
     0,
     MAX_NAMES,
-    'Transaction names that a process counts separately, for the page [Traces](guides/operate/tracing.md) and for metrics. Further names are counted together. 0: nothing is counted.'
+    "Number of transaction names that a process counts separately, for the page [Traces](guides/operate/tracing.md) and for metrics. It counts further names together. 0 turns the counting off."
   ),
   {
     key: 'traceKeep',
@@ -426,14 +426,14 @@ const TABLE = [
     default: 'rollback,timeout,slow',
     pattern: '^(none|(rollback|timeout|slow)(,(rollback|timeout|slow))*)$',
     form: 'none, or some of rollback,timeout,slow',
-    doc: 'Transactions that are traced even if sampling leaves them out, from the moment at which they roll back, time out or turn out to be slow.'
+    doc: "Kinds of transactions that are traced even if sampling has left them out. Their trace starts at the moment when they roll back, time out or become slow."
   },
   integer(
     'traceLimit',
     100,
     0,
     MAX,
-    'Maximum number of traced transactions for each second and process. The same limit applies separately to traceKeep.'
+    "Maximum number of transactions that each process traces per second. `traceKeep` may add up to the same number again."
   ),
   integer(
     'traceSlow',
@@ -458,7 +458,7 @@ const TABLE = [
     DEFAULT_POLICY.maxCommitRetryTimeout,
     -1,
     MAX,
-    'Time in ms after the begin at which an unfinished commit is given up. -1: never.',
+    "Time in ms, counted from the begin, after which the coordinator stops retrying a commit and leaves it to an operator. With -1, it retries forever.",
     CORE,
     'ms'
   ),
@@ -467,7 +467,7 @@ const TABLE = [
     DEFAULT_POLICY.maxRollbackRetryTimeout,
     -1,
     MAX,
-    'Time in ms after the begin at which an unfinished rollback is given up. -1: never.',
+    "Time in ms, counted from the begin, after which the coordinator stops retrying a rollback and leaves it to an operator. With -1, it retries forever.",
     CORE,
     'ms'
   ),
@@ -475,7 +475,7 @@ const TABLE = [
     key: 'rollbackFailedUnlockEnable',
     type: 'boolean',
     default: DEFAULT_POLICY.rollbackFailedUnlockEnable,
-    doc: 'Unlock the rows of a rollback that is given up. Other transactions may then read or change dirty data.',
+    doc: "Releases the row locks of a transaction whose rollback has failed. Other transactions may then build on data that should have been undone.",
     of: CORE
   },
   {
@@ -489,7 +489,7 @@ const TABLE = [
     key: 'separateApplications',
     type: 'boolean',
     default: DEFAULT_POLICY.separateApplications,
-    doc: 'An application may end only transactions that it began, and report only on its own branches. See [rules for clients](guides/operate/access.md#what-applications-can-do-to-each-other).',
+    doc: "Lets an application commit or roll back only the transactions that it began, and report the status of only its own branches. See [rules for clients](guides/operate/access.md#what-applications-can-do-to-each-other).",
     of: CORE
   },
   {
@@ -515,7 +515,7 @@ const TABLE = [
     DEFAULT_POLICY.xaerNotaRetryTimeout,
     0,
     MAX,
-    'Time in ms after the transaction timeout from which an XA branch that its database does not know counts as done.',
+    "Time in ms for which the coordinator keeps retrying an XA branch that its database does not know (XAER_NOTA). It is counted from the timeout of the transaction. Afterwards, the coordinator treats the branch as finished.",
     CORE,
     'ms'
   ),
@@ -524,17 +524,17 @@ const TABLE = [
     DEFAULT_POLICY.rpcTcRequestTimeout,
     100,
     MAX,
-    'Timeout in ms for a phase-two request to an RM.',
+    "Time in ms that the coordinator waits for a service to commit or roll back a branch.",
     CORE,
     'ms'
   ),
-  integer('undoLogSaveDays', 7, 1, 32767, 'Number of days for which AT resources keep undo logs.', FRONT, 'days'),
+  integer('undoLogSaveDays', 7, 1, 32767, "Age in days at which the coordinator tells services in AT mode to delete leftover undo logs.", FRONT, 'days'),
   integer(
     'undoLogDeletePeriod',
     86_400_000,
     1000,
     2 ** 31 - 1,
-    'Interval in ms of the requests to delete old undo logs.',
+    "Interval in ms at which the coordinator tells services in AT mode to delete old undo logs.",
     FRONT,
     'ms'
   ),
@@ -543,7 +543,7 @@ const TABLE = [
     DEFAULT_SNAPSHOTS.ms / 1000,
     1,
     86_400,
-    'Maximum number of seconds between two snapshots.',
+    "Maximum number of seconds between two snapshots. A snapshot saves the current state, so that older log records can be deleted from the store.",
     CORE,
     'seconds'
   ),
@@ -560,7 +560,7 @@ const TABLE = [
     DEFAULT_SNAPSHOTS.bytes,
     1,
     MAX,
-    'Maximum size of the log in bytes between two snapshots.',
+    "Takes a snapshot when the log has grown by this many bytes since the last one.",
     CORE,
     'bytes'
   ),
@@ -569,7 +569,7 @@ const TABLE = [
     DEFAULT_HISTORY.days,
     0,
     MAX_DAYS,
-    'How long ended transactions can be looked up, in days. 0: not at all.',
+    "Number of days for which you can look up ended transactions, unless `historyBytes` is used up first. 0 turns this history off.",
     CORE,
     'days'
   ),
@@ -578,47 +578,47 @@ const TABLE = [
     DEFAULT_HISTORY.bytes,
     0,
     MAX,
-    'Space for ended transactions in the store, in bytes, for all fragments together. Half of it is for those that failed, were rolled back or were slow. 0: none are kept.',
+    "Space in bytes that the history of ended transactions may use in the store. Half of it is reserved for transactions that failed, were rolled back or were slow. 0 turns the history off.",
     CORE,
     'bytes'
   ),
   limit(
     'maxTransactions',
     CORE,
-    'Live transactions in one fragment. Further begins go to other fragments, or are refused. For nodes, it counts for a new cluster only, like `replicas`.'
+    "Maximum number of open transactions in one fragment. New ones then begin in other fragments, or are refused if all are full. In an existing cluster, change the [setting of the same name](guides/operate/cluster.md#settings) instead."
   ),
-  limit('maxBranches', CORE, 'Branches of one transaction. Further ones are refused.'),
-  limit('maxLockKeys', CORE, 'Rows in the lock key of one branch. A branch with more is refused.'),
+  limit('maxBranches', CORE, "Maximum number of branches in one transaction. The coordinator refuses further ones."),
+  limit('maxLockKeys', CORE, "Maximum number of rows that one branch may lock. The coordinator refuses a branch with more."),
   limit(
     'maxNameBytes',
     CORE,
-    'Bytes of a transaction name, an application id or a transaction service group. Longer transaction names are cut; begins with a longer id or group are refused.',
+    "Maximum length in bytes of a transaction name, an application id or a transaction group. The coordinator shortens a longer transaction name, and refuses to begin transactions for a longer id or group.",
     'bytes'
   ),
   limit(
     'maxApplicationDataBytes',
     CORE,
-    'Bytes of the application data of a branch. A branch with more is refused.',
+    "Maximum size in bytes of the data that a client stores with a branch, such as the input of a TCC action. The coordinator refuses a branch with more.",
     'bytes'
   ),
-  limit('maxOutcomes', CORE, 'Ended transactions of a fragment whose outcome is kept for repeated requests.'),
-  limit('maxClients', FRONT, 'Connections of Seata clients. Further ones are closed.'),
+  limit('maxOutcomes', CORE, "Number of ended transactions whose outcome each fragment remembers, so that it can answer a repeated commit or rollback."),
+  limit('maxClients', FRONT, "Maximum number of client connections. The server closes further ones."),
   limit(
     'maxInFlight',
     FRONT,
-    'Unanswered requests of one connection. At the limit the connection is not read (backpressure).'
+    "Maximum number of unanswered requests on one client connection. At this limit, the server stops reading from that connection until it has caught up."
   ),
   limit(
     'maxWaiting',
     FRONT,
-    'Unanswered requests of all connections. At the limit begins are refused, so that running transactions can end. Keep it below `maxInFlight`; otherwise a single connection is held back first.'
+    "Number of unanswered requests, over all connections, at which the server refuses new transactions so that open ones can end. Keep it below `maxInFlight`, or a single busy connection is paused before this protection starts."
   ),
   integer(
     'beginRate',
     0,
     0,
     2 ** 31 - 1,
-    'New transactions per second of all clients together. Further ones are refused. 0: no limit. [Rules for clients](guides/operate/access.md#rates) can limit single applications.',
+    "Maximum number of transactions that all clients together may begin per second at this server. It refuses further ones. 0 means no limit. [Rules for clients](guides/operate/access.md#rates) can limit single applications.",
     FRONT
   ),
   integer(
@@ -626,10 +626,10 @@ const TABLE = [
     0,
     0,
     2 ** 31 - 1,
-    'With `beginRate`: how many transactions may begin at once after a pause. 0: as many as in a second.',
+    "With `beginRate`: how many transactions may begin at once after a quiet period. With 0, it equals `beginRate`.",
     FRONT
   ),
-  limit('maxParked', FRONT, 'Requests that wait while their fragment has no leader. Further ones are refused.')
+  limit('maxParked', FRONT, "Maximum number of requests that may wait for a new leader during a failover or an outage of the store. The server refuses further ones.")
 ] as const satisfies readonly Option[]
 
 export const OPTIONS: readonly Option[] = TABLE

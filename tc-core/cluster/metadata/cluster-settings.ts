@@ -13,44 +13,44 @@ interface Definition {
 }
 
 export const CLUSTER_SETTINGS = {
-  replicas: { initial: 3, min: 1, max: 9, text: 'Nodes that hold a copy of each fragment, if there are as many.' },
+  replicas: { initial: 3, min: 1, max: 9, text: 'Number of nodes that hold a copy of each fragment.' },
   maxTransactions: {
     initial: DEFAULT_LIMITS.maxTransactions,
     min: 1,
     max: MAX_I32,
-    text: 'Live transactions in one fragment. Further begins go to other fragments, or are refused.'
+    text: 'Maximum number of open transactions in one fragment. New ones then begin in other fragments, or are refused.'
   },
   replaceAfter: {
     initial: 60,
     min: 0,
     max: 86_400,
-    text: 'Seconds without a sign of life after which the replicas of a node move to others. 0: never.'
+    text: 'Seconds for which a node may be silent before its replicas move to other nodes. 0 turns this off.'
   },
-  sampleInterval: { initial: 5_000, min: 100, max: 3_600_000, text: 'Time between two samples of the load (ms).' },
+  sampleInterval: { initial: 5_000, min: 100, max: 3_600_000, text: 'Interval in ms at which the nodes measure their load.' },
   growAbove: {
     initial: 80,
     min: 1,
     max: 100,
-    text: 'A fragment is added when the open ones have more than this share of maxTransactions (percent). Begins avoid such fragments.'
+    text: 'Percentage of maxTransactions above which a fragment counts as full. New transactions avoid full fragments, and the cluster adds more.'
   },
-  maxFragments: { initial: 64, min: 1, max: MAX_FRAGMENT + 1, text: 'No fragment is added above this number.' },
+  maxFragments: { initial: 64, min: 1, max: MAX_FRAGMENT + 1, text: 'The cluster stops adding fragments when it has this many.' },
   closeAfter: {
     initial: 600,
     min: 1,
     max: 86_400,
-    text: 'Seconds for which the others have to suffice before an added fragment is closed, and for which a table that has moved is quiet before it goes back.'
+    text: 'Seconds of low load after which the cluster closes a fragment that it has added, or moves the locks of a busy table back.'
   },
   balanceAbove: {
     initial: 25,
     min: 0,
     max: 1_000,
-    text: 'A node hands a fragment to another leader when it does this much more than the average (percent). 0: never.'
+    text: 'A node hands a fragment to another leader when its load is this many percent above the average. 0 turns this off.'
   },
   spreadAbove: {
     initial: 70,
     min: 0,
     max: 100,
-    text: 'Tables move away from a node that is busy for this share of the time, if others have less to do (percent). 0: never.'
+    text: 'Percentage of the time that a node may be busy before row locks move from it to quieter nodes. 0 turns this off.'
   }
 } as const satisfies Readonly<Record<string, Definition>>
 

@@ -70,7 +70,7 @@ const ACCEPTED: readonly Accepted[] = [
     ...pair('form', 'BatchResult', 'MergeResult')
   },
   {
-    row: 'an envelope with a GlobalStatus, clients from 2.3 on',
+    row: 'a batch that contains a status request, clients from 2.3 on',
     in: /batch-tm-on|merged/,
     ...pair('form', 'alone', 'MergeResult')
   },
@@ -105,7 +105,7 @@ const ACCEPTED: readonly Accepted[] = [
     holds: (d) => d.java === undefined && d.ours !== undefined
   },
   {
-    row: 'an envelope before registration',
+    row: 'a batch of requests before the client has registered',
     in: /merged-unregistered/,
     holds: (d) => d.java === false && d.ours === true
   },

@@ -57,9 +57,9 @@ async function busyHour(t: ExecutionContext, { url, sql, dialect }: AtDatabase):
   const cwd = temporaryDirectory(t)
   symlinkSync(join(ROOT, 'node_modules'), join(cwd, 'node_modules'))
   writeFileSync(join(cwd, 'package.json'), '{ "type": "module" }')
-  writeFileSync(join(cwd, 'providers.js'), provider.module)
   for (const code of blocksOf(PAGE, 'js').slice(0, dialect === 'mysql' ? undefined : -1))
     writeFileSync(join(cwd, /\w+\.js/.exec(code)![0]), code)
+  writeFileSync(join(cwd, 'providers.js'), provider.module)
   const commands = commandsOf(PAGE).map((line) =>
     line
       .replaceAll('$STOCK_DATABASE', urls.stock)
