@@ -36,7 +36,10 @@ test('npm start prints what the tutorials show, and SIGTERM to npm stops the ser
 
 test('the tutorial for Node.js commits, rolls back, and leaves a crashed order to the coordinator', async (t) => {
   const page = 'docs/tutorials/node.md'
-  const guide = new Guide(t, { 'node order': `node --import ${ROOT}/test/docs/from-source.ts order`, '10_000': '600_000' })
+  const guide = new Guide(t, {
+    'node order': `node --import ${ROOT}/test/docs/from-source.ts order`,
+    '10_000': '600_000'
+  })
   const [start, , commit, rollback, crash, list] = commandsOf(page)
   await guide.run(start!)
   const { port, httpPort } = guide.servers[0]!

@@ -1,6 +1,7 @@
 // Makes the pages and tables that follow from the code, or from saved results of tests and benchmarks. `npm run docs` writes them, and a test compares.
 import { writeFileSync } from 'node:fs'
 import { join, posix } from 'node:path'
+import { grouped } from '../../plugin/config/options/groups.ts'
 import {
   allowedOf,
   type Command,
@@ -14,7 +15,6 @@ import { parseVersion } from '../../tc-core/wire/messages/version.ts'
 import { savedResults } from '../interop/matrix.ts'
 import { SCENARIOS, SETTINGS } from '../interop/rounds.ts'
 import { commandsPage } from './commands.ts'
-import { grouped } from '../../plugin/config/options/groups.ts'
 import { errorsPage } from './errors.ts'
 import { ROOT, read } from './markdown.ts'
 import { fullTables, gains, hotRow } from './performance.ts'
@@ -35,7 +35,13 @@ function optionRow(option: Option): string[] {
   const standard = defaults.map(([value, some], i) => value && `\`${value}\`${i > 0 ? ` for ${some.join(', ')}` : ''}`)
   const where = [...commands, ...(hasOption('plugin', option) ? ['plugin'] : [])]
   const isEverywhere = where.length > COMMANDS.length
-  return [`\`${option.key}\``, option.doc, standard.join('; '), valuesOf(option), isEverywhere ? 'all' : where.join(', ')]
+  return [
+    `\`${option.key}\``,
+    option.doc,
+    standard.join('; '),
+    valuesOf(option),
+    isEverywhere ? 'all' : where.join(', ')
+  ]
 }
 
 /** One table for each group that --help has. */

@@ -1,5 +1,8 @@
 // Follows the guides that need etcd, Redis or a database.
+
+import { readFileSync } from 'node:fs'
 import test from 'ava'
+import { createClient } from '../../plugin/client/index.ts'
 import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { EtcdServers } from '../kv/etcd.ts'
 import { ManagedNodes } from '../kv/managed.ts'
@@ -11,8 +14,6 @@ import { longTest } from '../support/long-test.ts'
 import { Guide } from './guide.ts'
 import { blocksOf, commandsOf, read } from './markdown.ts'
 import { isElsewhere } from './snippets.ts'
-import { readFileSync } from 'node:fs'
-import { createClient } from '../../plugin/client/index.ts'
 
 longTest('docs/reference/stores.md starts, checks and defragments an etcd', async (t) => {
   const flags = blocksOf('docs/reference/stores.md', 'text').find((block) => block.startsWith('--'))!
@@ -105,7 +106,11 @@ longTest('the guides to production and backup lead to two secured peers, and res
   })
   const secrets = await guide.run('echo a long password | fastify-seata password; fastify-seata token')
   const printed = (name: string) => new RegExp(`^${name}: (.*)`, 'm').exec(secrets)![1]!
-  Object.assign(guide.words, { '"PASSWORD"': printed('password'), '"HASH"': printed('hash'), '=TOKEN': `=${printed('token')}` })
+  Object.assign(guide.words, {
+    '"PASSWORD"': printed('password'),
+    '"HASH"': printed('hash'),
+    '=TOKEN': `=${printed('token')}`
+  })
   const [access, config] = blocksOf(production, 'yaml')
   guide.write('access.yml', access!)
   guide.write('seata.yml', config!)

@@ -95,7 +95,7 @@ export const RAFT_ROWS: readonly Row[] = [
   {
     keys: [...SERVERS, `${GROUPS}.*.serverAddr`],
     options: ['nodes', 'link'],
-    doc: "these apply if `store.mode` is raft. The command `gateway` uses the list as the addresses of its nodes, and `node` listens on the entry for its own machine. If a host is listed with several ports, only the first is used. The command `start` ignores the list, and warns that it runs alone",
+    doc: 'these apply if `store.mode` is raft. The command `gateway` uses the list as the addresses of its nodes, and `node` listens on the entry for its own machine. If a host is listed with several ports, only the first is used. The command `start` ignores the list, and warns that it runs alone',
     values: addresses,
     unused: 'store.mode is not raft',
     warning
@@ -103,7 +103,7 @@ export const RAFT_ROWS: readonly Row[] = [
   {
     keys: ['server.raft.multiRaftEnabled', COUNT],
     options: ['fragments'],
-    doc: "each Raft group becomes one fragment. If `groupCount` is not set, the listed groups are counted. If it is set, it must match their number",
+    doc: 'each Raft group becomes one fragment. If `groupCount` is not set, the listed groups are counted. If it is set, it must match their number',
     values: fragments,
     unused: 'server.raft.multiRaftEnabled is false'
   },
@@ -111,7 +111,7 @@ export const RAFT_ROWS: readonly Row[] = [
     'server.raft.sharding.strategy',
     'shardingStrategy',
     (text) => (text.toLowerCase() === 'default' ? 'consistent-hash' : text),
-    "the value is validated but not used, because transactions are always spread evenly"
+    'the value is validated but not used, because transactions are always spread evenly'
   ),
   {
     keys: [`${GROUPS}.*.dataDir`],
@@ -130,11 +130,11 @@ export const RAFT_ROWS: readonly Row[] = [
       'server.raft.serialization',
       'server.raft.compressor'
     ],
-    doc: "fastify-seata has its own log format, and batches its writes automatically"
+    doc: 'fastify-seata has its own log format, and batches its writes automatically'
   },
   {
     keys: ['server.raft.electionTimeoutMs'],
-    doc: "there is no election timeout to tune: another node takes over as soon as a leader has ended or stops answering"
+    doc: 'there is no election timeout to tune: another node takes over as soon as a leader has ended or stops answering'
   },
   {
     keys: ['server.raft.reporterEnabled', 'server.raft.reporterInitialDelay'],

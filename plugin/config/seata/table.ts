@@ -88,20 +88,30 @@ export const ROWS: readonly Row[] = [
     doc: `\`servicePort\` is the port for clients. Up to Seata 2.4 \`server.port\` is the HTTP port, and clients use the one 1,000 above it. From 2.5 on \`server.port\` is the port for clients; then HTTP also has a port of its own, 1,000 below. Such a file is recognized by the port ${CLIENTS} or the application type \`none\``,
     values: ports
   },
-  same('server.address', 'host', undefined, "if it is not set, Seata listens on all addresses, but fastify-seata only on 127.0.0.1"),
+  same(
+    'server.address',
+    'host',
+    undefined,
+    'if it is not set, Seata listens on all addresses, but fastify-seata only on 127.0.0.1'
+  ),
   same('server.maxCommitRetryTimeout', 'maxCommitRetryTimeout'),
   same('server.maxRollbackRetryTimeout', 'maxRollbackRetryTimeout'),
   same('server.rollbackFailedUnlockEnable', 'rollbackFailedUnlockEnable'),
   {
     keys: ['server.rollbackRetryTimeoutUnlockEnable'],
-    doc: "rows stay locked when the retries of a rollback time out. The option `rollbackFailedUnlockEnable` frees them, but it also frees the rows of a rollback that a service has refused"
+    doc: 'rows stay locked when the retries of a rollback time out. The option `rollbackFailedUnlockEnable` frees them, but it also frees the rows of a rollback that a service has refused'
   },
-  { keys: RECOVERY, options: ['retryPeriod'], doc: "there is only one retry period here, which takes the shortest of these values", values: retryPeriod },
+  {
+    keys: RECOVERY,
+    options: ['retryPeriod'],
+    doc: 'there is only one retry period here, which takes the shortest of these values',
+    values: retryPeriod
+  },
   same(
     'server.undo.logSaveDays',
     'undoLogSaveDays',
     (text) => (Number(text) <= 0 ? undefined : text),
-    "a value of 0 or less selects the default, as in Seata"
+    'a value of 0 or less selects the default, as in Seata'
   ),
   same('server.undo.logDeletePeriod', 'undoLogDeletePeriod'),
   same('server.xaerNotaRetryTimeout', 'xaerNotaRetryTimeout'),
@@ -109,7 +119,7 @@ export const ROWS: readonly Row[] = [
   {
     keys: ['server.applicationDataLimit', 'server.applicationDataLimitCheck'],
     options: ['maxApplicationDataBytes'],
-    doc: `without the check, ${MAX_BRANCH_BYTES / 1024} KiB, which nothing can exceed`,
+    doc: `if the check is turned off, the limit is ${MAX_BRANCH_BYTES / 1024} KiB, which is the largest size of any branch`,
     values: applicationData,
     unused: 'server.applicationDataLimitCheck is not true'
   },
@@ -126,7 +136,7 @@ export const ROWS: readonly Row[] = [
   {
     keys: ['SEATA_IP'],
     options: ['advertise'],
-    doc: "sets the host that appears in XIDs and registries. As in Seata, `127.0.0.1` and `0.0.0.0` are ignored. A node also uses it to find its own entry in `server.raft.serverAddr`",
+    doc: 'sets the host that appears in XIDs and registries. As in Seata, `127.0.0.1` and `0.0.0.0` are ignored. A node also uses it to find its own entry in `server.raft.serverAddr`',
     values: advertised,
     unused: `set the option advertise to an address that others can reach, of at most ${MAX_ADVERTISE_LENGTH} characters with its port`
   },
@@ -173,7 +183,7 @@ export const ROWS: readonly Row[] = [
     unused: 'as in Spring, these count only in the environment'
   },
   { keys: ['config.*'], doc: 'settings are read from files, variables and Nacos only' },
-  { keys: LEVELS, options: ['logLevel'], doc: "if several are set, the first in this list is used", values: logLevel },
+  { keys: LEVELS, options: ['logLevel'], doc: 'if several are set, the first in this list is used', values: logLevel },
   {
     keys: ['logging.*', 'log.*'],
     doc: 'log lines are JSON and go to the standard error output'
@@ -188,7 +198,7 @@ export const ROWS: readonly Row[] = [
       (key) => `server.ratelimit.${key}`
     ),
     options: ['beginRate', 'beginBurst'],
-    doc: "if the limit is enabled, `bucketTokenNumPerSecond` sets the rate and `bucketTokenMaxNum` the burst. Without the latter, no limit applies. As in Seata, the bucket starts full, whatever `bucketTokenInitialNum` says",
+    doc: 'if the limit is enabled, `bucketTokenNumPerSecond` sets the rate and `bucketTokenMaxNum` the burst. Without the latter, no limit applies. As in Seata, the bucket starts full, whatever `bucketTokenInitialNum` says',
     values: rateLimit,
     unused: 'server.ratelimit.enable is not true'
   },

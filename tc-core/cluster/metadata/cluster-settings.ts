@@ -26,14 +26,24 @@ export const CLUSTER_SETTINGS = {
     max: 86_400,
     text: 'Seconds for which a node may be silent before its replicas move to other nodes. 0 turns this off.'
   },
-  sampleInterval: { initial: 5_000, min: 100, max: 3_600_000, text: 'Interval in ms at which the nodes measure their load.' },
+  sampleInterval: {
+    initial: 5_000,
+    min: 100,
+    max: 3_600_000,
+    text: 'Interval in ms at which the nodes measure their load.'
+  },
   growAbove: {
     initial: 80,
     min: 1,
     max: 100,
     text: 'Percentage of maxTransactions above which a fragment counts as full. New transactions avoid full fragments, and the cluster adds more.'
   },
-  maxFragments: { initial: 64, min: 1, max: MAX_FRAGMENT + 1, text: 'The cluster stops adding fragments when it has this many.' },
+  maxFragments: {
+    initial: 64,
+    min: 1,
+    max: MAX_FRAGMENT + 1,
+    text: 'The cluster stops adding fragments when it has this many.'
+  },
   closeAfter: {
     initial: 600,
     min: 1,
