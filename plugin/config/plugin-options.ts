@@ -108,7 +108,7 @@ export type PluginOptions = {
   loadControl?: List
   /** Lets a branch wait in a queue for a locked row while its holder has had it for less than this many ms. 0: it is refused at once. See hot rows (docs/guides/operate/hot-rows.md). Allowed: a whole number of ms, 0 to 800. Default: `0`. */
   lockWait?: Duration
-  /** Time in ms for which the coordinator keeps retrying an XA branch that its database does not know (XAER_NOTA). It is counted from the timeout of the transaction. Afterwards, the coordinator treats the branch as finished. Allowed: a whole number of ms, 0 or more. Default: `60000`. */
+  /** Time in ms for which the coordinator keeps retrying an XA branch that its database does not know (XAER_NOTA). It starts when the timeout of the transaction passes, and is at least as long as that timeout. Afterwards, the coordinator treats the branch as finished. Allowed: a whole number of ms, 0 or more. Default: `60000`. */
   xaerNotaRetryTimeout?: Duration
   /** Time in ms that the coordinator waits for a service to commit or roll back a branch. Allowed: a whole number of ms, 100 or more. Default: `15000`. */
   rpcTcRequestTimeout?: Duration

@@ -1,9 +1,9 @@
 // Makes docs/reference/errors.md from the table of errors, with a cause and a remedy for each.
-import { ERRORS } from '../../tc-core/base/errors.ts'
+import { ERRORS, type ErrorCode } from '../../tc-core/base/errors.ts'
 import { exceptionOrdinal } from '../../tc-core/wire/messages/codes.ts'
 import { V2_0_0 } from '../../tc-core/wire/messages/version.ts'
 
-const ADVICE: Readonly<Record<string, readonly [cause: string, remedy: string]>> = {
+const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string, remedy: string]>> = {
   SEATA_GLOBAL_NOT_EXIST: [
     'The transaction has ended, usually by its timeout, or it began at another coordinator.',
     'Look it up with `tx show XID`. Raise its timeout, or connect all services to the same coordinator.'
@@ -258,11 +258,10 @@ const HEADINGS = {
   'fragment stopped': 'Errors that stop the transactions of one fragment'
 }
 
-type Entry = (typeof ERRORS)[keyof typeof ERRORS]
+type Entry = (typeof ERRORS)[ErrorCode]
 
 function sectionOf([code, entry]: [string, Entry]): string {
-  const advice = ADVICE[code]
-  if (!advice) throw new Error(`add the cause and the remedy of ${code} to test/docs/errors.ts`)
+  const advice = ADVICE[code as ErrorCode]
   const text = entry.text.replaceAll('%s', '…')
   const lines = [
     text !== '…' && `Message: \`${'wrapper' in entry ? `${entry.wrapper}[${text}]` : text}\``,

@@ -23,9 +23,9 @@ test('npm ci does not warn if the Node.js of the system is too old', (t) => {
   t.is(warnings(), '')
 })
 
-test('npm start prints what the tutorials show, and SIGTERM to npm stops the server', async (t) => {
+test('the start prints what the tutorial shows, and SIGTERM to npm stops the server', async (t) => {
   const guide = new Guide(t, { 'npm start': 'npm start -- --kv sqlite:/var/lib/seata' })
-  const output = await guide.run(commandWith('npm start'))
+  const output = (await guide.run(commandWith('npm start'))) + (await guide.follow('docs/tutorials/java.md'))
   const shapeOf = (text: string) => text.replace(/:\d+/g, ':PORT')
   t.true(shapeOf(output).includes(shapeOf(blocksOf('docs/tutorials/java.md', 'text')[0]!)), output)
   const [npm] = guide.servers
