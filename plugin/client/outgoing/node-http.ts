@@ -5,8 +5,10 @@ import type { Agent, ClientRequest, IncomingMessage } from 'node:http'
 import { SeataError } from '../common/errors.ts'
 import type { ManagedTransaction } from '../transactions/transaction.ts'
 import { type Call, type Calls, IS_ROLLBACK_ONLY } from './calls.ts'
-import { AUTHORITY, hasGivenHost, watchGivenHosts } from './given-host.ts'
 import { ROLLBACK_ONLY_HEADER, traceHeaders, XID_SPELLINGS, xidHeaders } from './headers.ts'
+
+/** Newer versions of Node.js keep the real host and port of a request under a symbol of this name. */
+const AUTHORITY = 'kAuthority'
 
 /** Returns a function that undoes it. */
 export function watchNodeHttp(calls: Calls): () => void {
@@ -48,7 +50,6 @@ export function watchNodeHttp(calls: Calls): () => void {
     call?.end(response.statusCode!)
   }
 
-  watchGivenHosts()
   subscribe('http.client.request.created', onRequest)
   subscribe('http.client.response.finish', onResponse)
   return () => {
@@ -115,12 +116,13 @@ function listedOrigin(
     throw refuse(transaction, `a call to ${target.host} through a proxy has another name in its Host header`)
   if ((namesHost && symbol && url.port !== '') || ![...origins].some((origin) => new URL(origin).hostname === hostname))
     return undefined
-  const refusal = () => refuse(transaction, `a call to ${host} has a Host header that hides its port`)
+  const refusal = () => refuse(transaction, `a call to ${host} has a Host header or an agent that hides its port`)
   if (!namesHost) throw refusal()
   // The call may still use another port: the caller may have set Host, or a `defaultPort`, which Node.js leaves out.
   const named = url.origin
   const { defaultPort = 80 } = (request as { agent?: { defaultPort?: number } }).agent ?? {}
-  const isDoubtful = (!symbol && hasGivenHost(request)) || (url.port === '' && ![80, 443].includes(defaultPort))
+  // Without the symbol, nothing tells who has set Host. A refused call is better than one that lacks its XID.
+  const isDoubtful = !symbol || (url.port === '' && ![80, 443].includes(defaultPort))
   beforeSending(request, (port, isCertain) => {
     url.port = String(port)
     if (origins.has(url.origin) || (isDoubtful && !isCertain && url.origin !== named)) request.destroy(refusal())
