@@ -13,12 +13,13 @@ export class Load {
   /** The longest time that a transaction took since the last look (ms). */
   #longest = 0
   #running = true
+  readonly #callers: Promise<void>[] = []
   readonly #clients: SeataClient[] = []
 
   /** Each gateway gets a client. */
   async start(ports: readonly number[]): Promise<void> {
     for (const port of ports) this.#clients.push(await this.#connect(port))
-    for (let i = 0; i < CALLERS; i++) void this.#transfer(this.#clients[i % ports.length]!)
+    for (let i = 0; i < CALLERS; i++) this.#callers.push(this.#transfer(this.#clients[i % ports.length]!))
   }
 
   async #connect(port: number): Promise<SeataClient> {
@@ -60,6 +61,13 @@ export class Load {
     const longest = Math.round(this.#longest)
     this.#longest = 0
     return longest
+  }
+
+  /** Stops after the running transactions, so that none is left open. */
+  async finish(): Promise<void> {
+    this.#running = false
+    await Promise.all(this.#callers)
+    this.stop()
   }
 
   stop(): void {

@@ -1,4 +1,4 @@
-// A Redis-protocol store for tests only: hashicorp/raft does the consensus, redcon the protocol. It listens on 127.0.0.1 only.
+// A Redis-protocol store for tests and trials only: hashicorp/raft does the consensus, redcon the protocol. It listens on 127.0.0.1 only.
 //
 //	raftkv -dir DIR -id 0 -members PORT:RAFTPORT,PORT:RAFTPORT,PORT:RAFTPORT
 package main

@@ -1,0 +1,84 @@
+// The stores on which the example can run.
+import { execFileSync } from 'node:child_process'
+import { join } from 'node:path'
+import { command } from '../../test/kv/raftkv-servers.ts'
+import type { Program, Programs } from './programs.ts'
+
+export interface Store {
+  readonly url: string
+  /** Null while there is none. A store of the user lacks this, because the example must not kill it. */
+  leader?(): Promise<Program | null>
+}
+
+export interface Member {
+  readonly client: number
+  readonly peer: number
+}
+
+const at = (port: number) => `127.0.0.1:${port}`
+
+export async function startEtcd(programs: Programs, members: readonly Member[]): Promise<Store> {
+  const started = members.map(({ client, peer }, i) => {
+    const name = `etcd${i + 1}`
+    const flags = {
+      name,
+      'data-dir': join(programs.folder, name),
+      'listen-client-urls': `http://${at(client)}`,
+      'advertise-client-urls': `http://${at(client)}`,
+      'listen-peer-urls': `http://${at(peer)}`,
+      'initial-advertise-peer-urls': `http://${at(peer)}`,
+      'initial-cluster': members.map((member, k) => `etcd${k + 1}=http://${at(member.peer)}`).join(','),
+      // Without these settings the database fills up: see docs/reference/stores.md.
+      'auto-compaction-mode': 'periodic',
+      'auto-compaction-retention': '5m',
+      'quota-backend-bytes': 8 * 1024 ** 3,
+      logger: 'zap',
+      'log-level': 'warn'
+    }
+    return programs.start(
+      name,
+      'etcd',
+      Object.entries(flags).map(([key, value]) => `--${key}=${value}`)
+    )
+  })
+  const leads = async (address: string) =>
+    /^etcd_server_is_leader 1/m.test(await (await fetch(`http://${address}/metrics`)).text())
+  return elected(programs, started, members, (hosts) => `etcd://${hosts}`, leads)
+}
+
+/** Builds and starts raftkv, which speaks the Redis protocol and replicates with hashicorp/raft. */
+export async function startRaft(programs: Programs, members: readonly Member[]): Promise<Store> {
+  console.log('building raftkv, a Redis-compatible Raft store that is for trials only')
+  const raftkv = join(programs.folder, 'raftkv')
+  try {
+    execFileSync('go', ['build', '-o', raftkv, '.'], { cwd: join(import.meta.dirname, '../../test/kv/raftkv') })
+  } catch (error) {
+    throw new Error(`--kv raft needs Go 1.21 or later: ${(error as Error).message}`)
+  }
+  const all = members.map(({ client, peer }) => `${client}:${peer}`).join(',')
+  const started = members.map((_, i) => {
+    const name = `raft${i + 1}`
+    return programs.start(name, raftkv, ['-dir', join(programs.folder, name), '-id', String(i), '-members', all])
+  })
+  // Only the leader answers a read.
+  const leads = (address: string) => command(address, 'GET', 'anything').then(() => true)
+  return elected(programs, started, members, (hosts) => `redis://${hosts}?reads=linearizable`, leads)
+}
+
+/** Resolves when the members have a leader. */
+async function elected(
+  programs: Programs,
+  started: readonly Program[],
+  members: readonly Member[],
+  urlOf: (hosts: string) => string,
+  leads: (address: string) => Promise<boolean>
+): Promise<Store> {
+  const addresses = members.map(({ client }) => at(client))
+  const leader = async () => {
+    const answers = await Promise.all(addresses.map((address) => leads(address).catch(() => false)))
+    return started[answers.indexOf(true)] ?? null
+  }
+  await programs.until('a leader of the store', leader)
+  for (const [i, { name, pid }] of started.entries()) console.log(`${name}  pid ${pid}  clients on ${addresses[i]}`)
+  return { url: urlOf(addresses.join(',')), leader }
+}
