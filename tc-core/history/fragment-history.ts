@@ -2,6 +2,7 @@
 
 import type { Logger } from '../base/logger.ts'
 import type { Clock } from '../base/runtime.ts'
+import { TokenBucket } from '../base/token-bucket.ts'
 import type { LeaderView } from '../core/inspect/leader-view.ts'
 import type { Session } from '../core/model/global-session.ts'
 import { COMMITTED_WITHOUT } from '../core/model/notes.ts'
@@ -10,7 +11,6 @@ import type { Storage } from '../storage/common/port.ts'
 import { GlobalStatus } from '../wire/messages/codes.ts'
 import { type Kind, NOTABLE, ORDINARY } from './catalog.ts'
 import { copyOf, EndedList, type Held, weightOf } from './ended.ts'
-import { Rate } from './rate.ts'
 import { type Log, Recorder } from './recorder.ts'
 import type { HistorySettings } from './settings.ts'
 
@@ -43,7 +43,7 @@ export class FragmentHistory {
   /** When the last transaction ended (Unix ms), and the time until then without long pauses. */
   #lastAt = 0
   #busy = 0
-  #rates: readonly [Rate, Rate]
+  #rates: readonly [TokenBucket, TokenBucket]
 
   constructor(options: FragmentHistoryOptions) {
     this.#options = options
@@ -56,9 +56,9 @@ export class FragmentHistory {
     return { bytes: 0, max: this.#options.settings.followedBytes }
   }
 
-  #newRates(): readonly [Rate, Rate] {
+  #newRates(): readonly [TokenBucket, TokenBucket] {
     const [ordinary, notable] = this.#options.settings.perSecond
-    return [new Rate(ordinary), new Rate(notable)]
+    return [new TokenBucket(ordinary), new TokenBucket(notable)]
   }
 
   /** The state is built anew from the log. */
@@ -141,7 +141,7 @@ export class FragmentHistory {
     return (this.#replayed = Math.max(this.#replayed, beginTime))
   }
 
-  #rateOf(kind: Kind): Rate {
+  #rateOf(kind: Kind): TokenBucket {
     const { leading, following } = this.#options.settings
     return (this.#recorder ? leading : this.#isReplaying ? this.#rates : following)[kind]
   }

@@ -1,8 +1,8 @@
 // How much history there is. One object for all fragments of a process, because they share its time and its memory.
 
+import { TokenBucket } from '../base/token-bucket.ts'
 import type { Held } from './ended.ts'
 import { type Packer, threadPoolPacker } from './packer.ts'
-import { Rate } from './rate.ts'
 
 /** With 0 for one of them, there is no history. */
 export interface HistoryLimits {
@@ -53,8 +53,8 @@ export class HistorySettings {
   readonly ms: number
   readonly perSecond: readonly [number, number]
   /** For the fragments that this process leads, and for those that it follows. */
-  readonly leading: readonly [Rate, Rate]
-  readonly following: readonly [Rate, Rate]
+  readonly leading: readonly [TokenBucket, TokenBucket]
+  readonly following: readonly [TokenBucket, TokenBucket]
   /** Space of all fragments. */
   readonly #total: number
 
@@ -77,8 +77,8 @@ export class HistorySettings {
     this.#total = options.bytes
     this.share(fragments)
     this.perSecond = [ordinaryPerSecond, notablePerSecond]
-    this.leading = [new Rate(ordinaryPerSecond), new Rate(notablePerSecond)]
-    this.following = [new Rate(FOLLOWED * ordinaryPerSecond), new Rate(FOLLOWED * notablePerSecond)]
+    this.leading = [new TokenBucket(ordinaryPerSecond), new TokenBucket(notablePerSecond)]
+    this.following = [new TokenBucket(FOLLOWED * ordinaryPerSecond), new TokenBucket(FOLLOWED * notablePerSecond)]
   }
 
   /** Divides the space and the memory among so many fragments. */

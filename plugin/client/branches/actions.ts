@@ -91,7 +91,7 @@ export class Actions {
     this.#relays.push(relay)
     if (this.#isRelaying) relay.start()
     const call = async (input: Input) => {
-      this.#databases.locals.noteMessage(this.#transactions.required().xid, name)
+      this.#databases.locals.noteMessage(this.#transactions.required(name).xid, name)
       return action(input)
     }
     return Object.assign(call, {
@@ -154,7 +154,7 @@ export class Actions {
     // Rows of other actions may belong to other services.
     if (fence) this.#fences.keepClean(name, () => fence.clean(name, options.retention ?? DEFAULT_RETENTION_MS))
     const call = async (input: Input) => {
-      const transaction = this.#transactions.required()
+      const transaction = this.#transactions.required(name)
       return transaction.track(() => action.call(transaction, input)) as Promise<Result>
     }
     return Object.assign(call, { ready: () => action.ready() })

@@ -1,5 +1,6 @@
 // Passes the coordinator's phase-two calls to the resources, and answers every one of them.
 import { AsyncLocalStorage } from 'node:async_hooks'
+import { RecentMap } from '../../../tc-core/base/collections.ts'
 import { RateLimited } from '../../../tc-core/base/logger.ts'
 import type { Clock } from '../../../tc-core/base/runtime.ts'
 import type { AnyMessage, MessageOf } from '../../../tc-core/base/schema.ts'
@@ -13,7 +14,7 @@ import type { PhaseTwoResult, Resource } from './resource.ts'
 
 type Call = MessageOf<typeof BranchCommit | typeof BranchRollback>
 
-const MAX_TRACED_BRANCHES = 10_000
+const TRACED_BRANCHES = 10_000
 
 const STATUSES = {
   commit: {
@@ -44,7 +45,7 @@ export class PhaseTwo {
   readonly #outside = AsyncLocalStorage.snapshot()
   readonly #logLimits = new Map<string, RateLimited>()
   /** By branch id, oldest first. Calls carry no trace context, so that of the registration is kept. */
-  readonly #traceparents = new Map<bigint, string>()
+  readonly #traceparents = new RecentMap<bigint, string>(TRACED_BRANCHES)
 
   constructor(resources: ReadonlyMap<string, Resource>, settings: Settings, clock: Clock) {
     this.#resources = resources
@@ -79,8 +80,6 @@ export class PhaseTwo {
   /** Phase two of this branch belongs to that trace, if it comes to this process. */
   trace(branchId: bigint, traceparent: string): void {
     this.#traceparents.set(branchId, traceparent)
-    if (this.#traceparents.size > MAX_TRACED_BRANCHES)
-      this.#traceparents.delete(this.#traceparents.keys().next().value!)
   }
 
   readonly unreadable = (err: unknown): void => this.#log('error', { err }, 'a call of the coordinator cannot be read')

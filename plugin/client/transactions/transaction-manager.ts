@@ -51,9 +51,9 @@ export class TransactionManager implements Transactions {
     return scope instanceof Launcher && scope.isCommittedEarly ? scope : scope?.effective
   }
 
-  required(): Scope {
+  required(action?: string): Scope {
     const scope = this.current() ?? this.#shared.storage.getStore()
-    if (!scope) throw noTransaction()
+    if (!scope) throw noTransaction(action)
     scope.assertOpen()
     return scope
   }
@@ -246,6 +246,7 @@ function checkWork(work: unknown): void {
   if (typeof work !== 'function') throw invalidOption('the work', 'a function')
 }
 
-function noTransaction(): SeataError {
-  return new SeataError('SEATA_NO_TRANSACTION', 'this work needs a transaction, and there is none')
+function noTransaction(action?: string): SeataError {
+  const remedy = action ? `: call ${action} inside seata.transaction(), or in a transactional route` : ''
+  return new SeataError('SEATA_NO_TRANSACTION', `this work needs a transaction, and there is none${remedy}`)
 }

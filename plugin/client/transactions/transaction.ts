@@ -104,7 +104,7 @@ export interface Transactions {
   /** The transaction of the calling code, also if it has ended, unless by a commit. */
   current(): ManagedTransaction | undefined
   /** Like `current`, but throws SEATA_NO_TRANSACTION or SEATA_TRANSACTION_ENDED. */
-  required(): ManagedTransaction
+  required(action?: string): ManagedTransaction
   /**
    * Applies the propagation: begins a transaction, joins `incomingXid`, or resolves with undefined for work without a transaction. It ignores the
    * context of the caller. The caller must end the result with `complete` or `rollback`, because closing the client waits for that.

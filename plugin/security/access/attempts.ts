@@ -1,13 +1,14 @@
 // Limits wrong passwords, for each address and for each user. Whoever guesses must not be able to keep the user out: an address from which the user has
 // logged in before counts for itself, and everything is forgotten after a minute.
+import { RecentMap } from '../../../tc-core/base/collections.ts'
 
 const WINDOW_MS = 60_000
 /** Wrong passwords from one address, or for one user from a known address. */
 export const MAX_OF_ADDRESS = 10
 /** Wrong passwords for one user from all other addresses. Several of them are needed to reach it. */
 export const MAX_OF_USER = 50
-/** What is remembered at most. The oldest is forgotten first. */
-const MAX_ENTRIES = 10_000
+/** So many recent entries are remembered, and at most twice as many. */
+const ENTRIES = 10_000
 
 interface Count {
   failures: number
@@ -16,9 +17,9 @@ interface Count {
 
 export class Attempts {
   readonly #now: () => number
-  readonly #counts = new Map<string, Count>()
+  readonly #counts = new RecentMap<string, Count>(ENTRIES)
   /** User and address of logins. */
-  readonly #known = new Set<string>()
+  readonly #known = new RecentMap<string, true>(ENTRIES)
 
   /** @param now in ms */
   constructor(now: () => number) {
@@ -41,15 +42,12 @@ export class Attempts {
 
   /** The password was right. */
   know(user: string, address: string): void {
-    const pair = pairOf(user, address)
-    this.#known.delete(pair)
-    this.#known.add(pair)
-    drop(this.#known)
+    this.#known.set(pairOf(user, address), true)
   }
 
   #limitsOf(user: string, address: string): [key: string, max: number][] {
     const pair = pairOf(user, address)
-    if (this.#known.has(pair)) return [[pair, MAX_OF_ADDRESS]]
+    if (this.#known.get(pair)) return [[pair, MAX_OF_ADDRESS]]
     return [
       [`address ${networkOf(address)}`, MAX_OF_ADDRESS],
       [`user ${user}`, MAX_OF_USER]
@@ -59,16 +57,8 @@ export class Attempts {
   #add(key: string): void {
     const count = this.#counts.get(key)
     if (count && count.until > this.#now()) count.failures++
-    else {
-      this.#counts.delete(key)
-      this.#counts.set(key, { failures: 1, until: this.#now() + WINDOW_MS })
-      drop(this.#counts)
-    }
+    else this.#counts.set(key, { failures: 1, until: this.#now() + WINDOW_MS })
   }
-}
-
-function drop(entries: Map<string, unknown> | Set<string>): void {
-  if (entries.size > MAX_ENTRIES) entries.delete(entries.keys().next().value!)
 }
 
 function pairOf(user: string, address: string): string {

@@ -1,4 +1,5 @@
 // How many transactions may begin per second: token buckets. Each application, group or address has one, for each limit that is about it.
+import { TokenBucket } from '../../../tc-core/base/token-bucket.ts'
 import { anyOf } from './names.ts'
 import { Networks } from './networks.ts'
 import type { Candidate } from './rules.ts'
@@ -8,12 +9,6 @@ import type { RateLimit, Sharer } from './schema.ts'
 export const MAX_BUCKETS = 10_000
 /** Pause between two searches for buckets that are not needed (ms). */
 const SWEEP_MS = 1_000
-
-interface Bucket {
-  tokens: number
-  /** When the tokens were counted (ms). */
-  at: number
-}
 
 type Beginner = Pick<Candidate, 'applicationId' | 'transactionServiceGroup' | 'address'>
 
@@ -29,10 +24,10 @@ export class Rate {
   readonly text: string
   readonly concerns: (beginner: Beginner) => boolean
   readonly #nameOf: (beginner: Beginner) => string
-  readonly #perMs: number
+  readonly #perSecond: number
   readonly #burst: number
-  readonly #buckets = new Map<string, Bucket>()
-  readonly #shared: Bucket
+  readonly #buckets = new Map<string, TokenBucket>()
+  readonly #shared: TokenBucket
   #sweepAt = 0
 
   constructor({ each = 'application', perSecond, burst = Math.max(1, perSecond), ...about }: RateLimit) {
@@ -42,9 +37,9 @@ export class Rate {
     this.concerns = ({ applicationId, transactionServiceGroup, address }) =>
       application(applicationId) && group(transactionServiceGroup) && (networks?.has(address) ?? true)
     this.#nameOf = NAME_OF[each]
-    this.#perMs = perSecond / 1000
+    this.#perSecond = perSecond
     this.#burst = burst
-    this.#shared = { tokens: burst, at: 0 }
+    this.#shared = new TokenBucket(perSecond, burst)
   }
 
   /** Names that have a rate of their own now. */
@@ -54,31 +49,20 @@ export class Rate {
 
   /** Takes the right to begin one transaction. Returns false if there is none now. */
   take(beginner: Beginner, now: number): boolean {
-    const bucket = this.#bucketOf(this.#nameOf(beginner), now)
-    this.#fill(bucket, now)
-    if (bucket.tokens < 1) return false
-    bucket.tokens--
-    return true
+    return this.#bucketOf(this.#nameOf(beginner), now).pass(now)
   }
 
   /** Another limit has refused the transaction. */
   giveBack(beginner: Beginner, now: number): void {
-    this.#bucketOf(this.#nameOf(beginner), now).tokens++
+    this.#bucketOf(this.#nameOf(beginner), now).giveBack()
   }
 
-  #fill(bucket: Bucket, now: number): void {
-    // The clock of a request is when it arrived, and another one may have arrived later.
-    if (now <= bucket.at) return
-    bucket.tokens = Math.min(this.#burst, bucket.tokens + (now - bucket.at) * this.#perMs)
-    bucket.at = now
-  }
-
-  #bucketOf(name: string, now: number): Bucket {
+  #bucketOf(name: string, now: number): TokenBucket {
     const known = this.#buckets.get(name)
     if (known) return known
     if (this.#buckets.size >= MAX_BUCKETS) this.#sweep(now)
     if (this.#buckets.size >= MAX_BUCKETS) return this.#shared
-    const bucket = { tokens: this.#burst, at: now }
+    const bucket = new TokenBucket(this.#perSecond, this.#burst)
     this.#buckets.set(name, bucket)
     return bucket
   }
@@ -87,9 +71,6 @@ export class Rate {
   #sweep(now: number): void {
     if (now < this.#sweepAt) return
     this.#sweepAt = now + SWEEP_MS
-    for (const [name, bucket] of this.#buckets) {
-      this.#fill(bucket, now)
-      if (bucket.tokens >= this.#burst) this.#buckets.delete(name)
-    }
+    for (const [name, bucket] of this.#buckets) if (bucket.isFull(now)) this.#buckets.delete(name)
   }
 }

@@ -2,6 +2,7 @@
 // log.
 import { status } from '@grpc/grpc-js'
 import { StorageError } from '../common/port.ts'
+import { WriteGroups } from '../common/write-groups.ts'
 import type { EtcdCluster } from './cluster.ts'
 import { EtcdFailure } from './member.ts'
 import { groupRequest, groupSucceeded, RPC, succeeded } from './messages.ts'
@@ -23,52 +24,22 @@ interface Write {
 /** Each write keeps its own condition and its own outcome. Only a failure affects the whole group. */
 export class EtcdGroups {
   readonly #cluster: EtcdCluster
-  readonly #maxBytes: number
-  #waiting: Write[] = []
-  /** Only one group is in flight; meanwhile the next one fills. */
-  #busy = false
+  readonly #groups: WriteGroups<Write>
 
   /** @param maxBytes maximum size of a request; no single write is larger */
   constructor(cluster: EtcdCluster, maxBytes: number) {
     this.#cluster = cluster
-    this.#maxBytes = maxBytes
+    this.#groups = new WriteGroups({
+      maxWrites: MAX_WRITES,
+      maxBytes,
+      bytesOf: ({ request }) => request.length + GROUPED_BYTES,
+      send: (group) => this.#send(group)
+    })
   }
 
   /** Sends `request`, a transaction, once. Resolves with whether its condition held; rejects at `end` (a time of performance.now()) at the latest. */
   write(key: string, request: Buffer, end: number): Promise<boolean> {
-    return new Promise((resolve, reject) => {
-      this.#waiting.push({ key, request, end, resolve, reject })
-      this.#schedule()
-    })
-  }
-
-  /** Sends at the end of this turn of the event loop, because all fragments flush in the same turn. */
-  #schedule(): void {
-    if (this.#busy || this.#waiting.length === 0) return
-    this.#busy = true
-    setImmediate(async () => {
-      await this.#send(this.#takeGroup())
-      this.#busy = false
-      this.#schedule()
-    })
-  }
-
-  /** Takes the oldest writes that fit together. etcd refuses a transaction that writes a key twice. */
-  #takeGroup(): Write[] {
-    const keys = new Set<string>()
-    const group: Write[] = []
-    const left: Write[] = []
-    let bytes = 0
-    for (const write of this.#waiting) {
-      const fits = group.length < MAX_WRITES && (group.length === 0 || bytes + write.request.length <= this.#maxBytes)
-      if (fits && !keys.has(write.key)) {
-        keys.add(write.key)
-        bytes += write.request.length + GROUPED_BYTES
-        group.push(write)
-      } else left.push(write)
-    }
-    this.#waiting = left
-    return group
+    return new Promise((resolve, reject) => this.#groups.add({ key, request, end, resolve, reject }))
   }
 
   async #send(group: readonly Write[]): Promise<void> {

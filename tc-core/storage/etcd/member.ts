@@ -2,11 +2,11 @@
 import { connect } from 'node:http2'
 import { isIP } from 'node:net'
 import { checkServerIdentity, createSecureContext, type SecureContext } from 'node:tls'
-import { Channel, type ChannelOptions, credentials, type Metadata, status } from '@grpc/grpc-js'
+import { Channel, type ChannelOptions, credentials, Metadata, status } from '@grpc/grpc-js'
 import { parseAddress } from '../../base/address.ts'
 import { readTlsFiles, type TlsFiles } from '../common/tls-files.ts'
 import type { EtcdAddress } from './address.ts'
-import { headerIn, type Method, RPC, rangeRequest, statusIn, statusRequest } from './messages.ts'
+import { headerIn, RPC, rangeRequest, statusIn, statusRequest } from './messages.ts'
 
 /** A failed call with its gRPC status. */
 export class EtcdFailure extends Error {
@@ -96,7 +96,7 @@ export class EtcdMember {
   #channel: Channel | null = null
   #closed = false
 
-  constructor(address: string, { tls, cluster, login }: EtcdAddress) {
+  constructor(address: string, { tls, cluster, login }: Pick<EtcdAddress, 'tls' | 'cluster'> & Partial<EtcdAddress>) {
     this.#hasLogin = Boolean(login)
     this.address = address
     this.#tls = tls
@@ -182,7 +182,7 @@ export class EtcdMember {
   }
 
   /** Rejects with EtcdFailure after `ms` at the latest. Using the channel directly costs a third less CPU than a gRPC client. */
-  call(method: Method, request: Buffer, metadata: Metadata, ms: number): Promise<Buffer> {
+  call(method: string, request: Buffer, metadata: Metadata, ms: number): Promise<Buffer> {
     return new Promise((resolve, reject) => {
       let answer: Buffer | null = null
       const call = this.#channel!.createCall(method, Date.now() + ms, null, null, null)
@@ -215,6 +215,24 @@ export class EtcdMember {
   close(): void {
     this.#closed = true
     this.#channel?.close()
+  }
+}
+
+/** Makes one call on a connection of its own. Rejects with EtcdFailure after `ms` at the latest. */
+export async function callOnce(
+  address: string,
+  tls: TlsFiles | null,
+  method: string,
+  request: Buffer,
+  ms: number
+): Promise<Buffer> {
+  const end = performance.now() + ms
+  const member = new EtcdMember(address, { tls, cluster: '' })
+  try {
+    await member.open(ms)
+    return await member.call(method, request, new Metadata(), Math.max(1, end - performance.now()))
+  } finally {
+    member.close()
   }
 }
 

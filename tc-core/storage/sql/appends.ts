@@ -1,6 +1,7 @@
 // Set-if-absent on a database. The writes that all lanes make at the same time become one statement; while it is in flight, the next group fills.
 
 import { isExpected, ValueMissing } from '../common/port.ts'
+import { WriteGroups } from '../common/write-groups.ts'
 import { type Channel, refuseReadOnly } from './channel.ts'
 import { confirmVisible } from './confirmed.ts'
 import type { Connection, Write } from './dialect.ts'
@@ -13,8 +14,15 @@ type Waiting = Write & PromiseWithResolvers<boolean>
 
 export class Appends {
   readonly #channel: Channel
-  #waiting: Waiting[] = []
-  #isBusy = false
+  readonly #groups: WriteGroups<Waiting> = new WriteGroups({
+    maxWrites: MAX_WRITES,
+    maxBytes: MAX_BYTES,
+    bytesOf: ({ value }) => value.length,
+    send: (group) =>
+      this.#send(group).catch((error: unknown) => {
+        for (const write of [...group, ...this.#groups.takeWaiting()]) write.reject(error)
+      })
+  })
 
   constructor(channel: Channel) {
     this.#channel = channel
@@ -22,39 +30,13 @@ export class Appends {
 
   write(write: Write): Promise<boolean> {
     const waiting = { ...write, ...Promise.withResolvers<boolean>() }
-    this.#waiting.push(waiting)
-    this.#schedule()
+    this.#groups.add(waiting)
     return waiting.promise
   }
 
-  /** Sends at the end of this turn of the event loop, because all fragments flush in the same turn. */
-  #schedule(): void {
-    if (this.#isBusy || this.#waiting.length === 0) return
-    this.#isBusy = true
-    setImmediate(async () => {
-      const group = this.#takeGroup()
-      await this.#send(group).catch((error: unknown) => {
-        for (const write of [...group, ...this.#waiting.splice(0)]) write.reject(error)
-      })
-      this.#isBusy = false
-      this.#schedule()
-    })
-  }
-
-  /** The oldest writes that fit together, in the order of their keys, so that two processes do not deadlock. */
-  #takeGroup(): Waiting[] {
-    const group = new Map<string, Waiting>()
-    let bytes = 0
-    this.#waiting = this.#waiting.filter((write) => {
-      if (group.has(write.key) || group.size === MAX_WRITES || bytes + write.value.length > MAX_BYTES) return true
-      bytes += write.value.length
-      group.set(write.key, write)
-      return false
-    })
-    return [...group.values()].sort((a, b) => (a.key < b.key ? -1 : 1))
-  }
-
-  async #send(group: readonly Waiting[]): Promise<void> {
+  async #send(group: Waiting[]): Promise<void> {
+    // In the order of the keys, so that two processes do not deadlock.
+    group.sort((a, b) => (a.key < b.key ? -1 : 1))
     const written = await this.#channel.run((connection) => connection.insert(group))
     for (const write of group) if (written.includes(write.key)) write.resolve(true)
     for (const write of group.filter(({ key }) => !written.includes(key))) {

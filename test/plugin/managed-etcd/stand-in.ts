@@ -14,9 +14,14 @@ export async function standInMember(t: TestContext, answering: Answering, port =
     const call = request.resume().url.replace('/etcdserverpb.', '') as Call
     const answer = answering(call)
     if (typeof answer === 'string')
-      return void response.writeHead(200, { 'grpc-status': 14, 'grpc-message': answer }).end()
+      return request.stream.respond({ 'grpc-status': 14, 'grpc-message': answer }, { endStream: true })
     response.addTrailers({ 'grpc-status': 0 })
-    response.end(encode(CALLS[call][1], answer))
+    const message = encode(CALLS[call][1], answer)
+    // gRPC puts a flag and the length before each message.
+    const prefix = Buffer.alloc(5)
+    prefix.writeUInt32BE(message.length, 1)
+    response.setHeader('content-type', 'application/grpc')
+    response.end(Buffer.concat([prefix, message]))
   })
   const server = createServer((socket) => {
     socket.on('error', () => {})

@@ -1,18 +1,18 @@
 // How much is recorded and kept: per second, in memory, in the store, and for how long.
 import test from 'ava'
+import { TokenBucket } from '../../../tc-core/base/token-bucket.ts'
 import { detailOf } from '../../../tc-core/core/inspect/detail.ts'
 import { ORDINARY } from '../../../tc-core/history/catalog.ts'
 import { type Ended, EndedList } from '../../../tc-core/history/ended.ts'
 import { lineRangesOf } from '../../../tc-core/history/fits.ts'
 import { detailIn, lineOf, MAX_LINE } from '../../../tc-core/history/lines.ts'
-import { Rate } from '../../../tc-core/history/rate.ts'
 import { GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
 import { longTest } from '../../support/long-test.ts'
 import { led, session } from './sessions.ts'
 import { HistoryWorld } from './world.ts'
 
 test('a rate admits so many a second, evenly under load, and as many at once after a pause', (t) => {
-  const rate = new Rate(500)
+  const rate = new TokenBucket(500)
   const passed = (from: number, ms: number) => {
     const counts = Array.from({ length: ms }, (_, i) => Array.from({ length: 25 }, () => rate.pass(from + i)))
     return counts.map((list) => list.filter(Boolean).length)
@@ -29,7 +29,7 @@ test('a rate admits so many a second, evenly under load, and as many at once aft
   t.is(Math.max(...later), 1)
   t.is(passed(10_000, 1)[0], 25)
   t.is(rate.refused, 2_001 * 25 - 999 - 500 - 25)
-  t.false(new Rate(0).pass(5))
+  t.false(new TokenBucket(0).pass(5))
 })
 
 test('what exceeds the rate is left out, and that is said once', async (t) => {
