@@ -14,9 +14,9 @@ import { BREAKS, brokenLogin, REFUSALS } from '../support/broken-login.ts'
 import { eventually } from '../support/eventually.ts'
 import { longTest } from '../support/long-test.ts'
 import { IS_LONG } from '../support/runs.ts'
+import { type Product, SqlServer } from '../support/sql-server.ts'
 import { EtcdServers } from './etcd.ts'
 import { RedisServer } from './redis-server.ts'
-import { type Product, SqlServer } from './sql-servers.ts'
 import { ZooKeeperServer } from './zookeeper-server.ts'
 
 interface User {

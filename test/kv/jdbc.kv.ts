@@ -5,7 +5,7 @@ import { createCertificate } from '../plugin/security/tls/certificates.ts'
 import { runCommand } from '../support/command.ts'
 import { runSql } from '../support/databases.ts'
 import { ServerProcess } from '../support/processes.ts'
-import { SqlServer } from './sql-servers.ts'
+import { SqlServer } from '../support/sql-server.ts'
 
 const run = async (...words: string[]) => (await runCommand(words)).join('\n')
 

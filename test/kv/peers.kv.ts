@@ -17,9 +17,9 @@ import { freeze } from '../support/freeze.ts'
 import { longTest } from '../support/long-test.ts'
 import { freePort } from '../support/ports.ts'
 import { connect, ServerProcess } from '../support/processes.ts'
+import { type Product, SqlServer } from '../support/sql-server.ts'
 import { EtcdServers } from './etcd.ts'
 import { buildRaftkv, RaftkvServers } from './raftkv-servers.ts'
-import { type Product, SqlServer } from './sql-servers.ts'
 
 const SOME = 200
 

@@ -12,7 +12,7 @@ import { runSql } from '../support/databases.ts'
 import { eventually } from '../support/eventually.ts'
 import { longTest } from '../support/long-test.ts'
 import { connect } from '../support/processes.ts'
-import { SqlServer } from './sql-servers.ts'
+import { SqlServer } from '../support/sql-server.ts'
 
 const VALUE = Buffer.from('value')
 const WAITING = "FROM pg_stat_activity WHERE wait_event = 'SyncRep'"

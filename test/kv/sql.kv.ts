@@ -8,7 +8,7 @@ import { runCommand } from '../support/command.ts'
 import { runSql } from '../support/databases.ts'
 import { eventually } from '../support/eventually.ts'
 import { freePort } from '../support/ports.ts'
-import { SqlServer } from './sql-servers.ts'
+import { SqlServer } from '../support/sql-server.ts'
 
 const VALUE = Buffer.from('value')
 const teardowns: (() => unknown)[] = []

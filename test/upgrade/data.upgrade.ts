@@ -3,10 +3,10 @@
 import test, { type ExecutionContext } from 'ava'
 import { EtcdServers } from '../kv/etcd.ts'
 import { RedisServer } from '../kv/redis-server.ts'
-import { SqlServer } from '../kv/sql-servers.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { ServerProcess } from '../support/processes.ts'
 import { firstOrAll } from '../support/runs.ts'
+import { SqlServer } from '../support/sql-server.ts'
 import { countsAt, expectAll, fill } from './contents.ts'
 import { checkout, TESTED, WITH_PEERS } from './released.ts'
 

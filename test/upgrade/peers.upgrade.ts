@@ -1,10 +1,10 @@
 // Three replicas of an app with the plugin are replaced under load: from a release to this version, again, and back.
 import test from 'ava'
 import { Replicas, THIS_VERSION } from '../e2e/replicas.ts'
-import { type Product, SqlServer } from '../kv/sql-servers.ts'
 import { runCommand } from '../support/command.ts'
 import { longTest } from '../support/long-test.ts'
 import { firstOrAll } from '../support/runs.ts'
+import { type Product, SqlServer } from '../support/sql-server.ts'
 import { checkout, WITH_PEERS } from './released.ts'
 
 for (const commit of WITH_PEERS)

@@ -1,5 +1,5 @@
 // kv-check: a good store passes and is left unchanged, and for a bad one the output says which promise it breaks.
-import test, { type ExecutionContext } from 'ava'
+import test from 'ava'
 import { kvCheck } from '../../../plugin/commands/kv-check.ts'
 import type { Lane, Storage } from '../../../tc-core/storage/common/port.ts'
 import { StorageError } from '../../../tc-core/storage/common/port.ts'
@@ -11,10 +11,9 @@ import { longTest } from '../../support/long-test.ts'
 
 const MEASURE_MS = 30
 
-async function checked(t: ExecutionContext, url: string, open?: () => Promise<Storage>) {
+async function checked(url: string, open?: () => Promise<Storage>) {
   const lines: string[] = []
   const good = await kvCheck(url, (line) => lines.push(line), open, MEASURE_MS)
-  t.log(lines.join('\n'))
   const text = lines.join('\n')
   return { good, text, failed: lines.filter((line) => line.startsWith('FAILED')) }
 }
@@ -42,7 +41,7 @@ function broken(data: MemoryData, change: (lane: Lane) => Partial<Lane>, more: P
 }
 
 test('memory: every promise is kept, and the output says that nothing is stored', async (t) => {
-  const { good, text } = await checked(t, 'memory:')
+  const { good, text } = await checked('memory:')
   t.true(good)
   t.is(text.match(/^ok {6}/gm)?.length, CHECKS.length)
   t.regex(text, /^\d+ appends\/s of 2 KiB in 1 lane: half within [\d.]+ ms, 99 % within [\d.]+ ms$/m)
@@ -55,7 +54,7 @@ longTest('sqlite: every promise is kept, every connection is closed, and no data
   const url = `sqlite:${temporaryDirectory(t)}`
   const named = new Set<string>()
   let open = 0
-  const { good, text } = await checked(t, url, async () => {
+  const { good, text } = await checked(url, async () => {
     open++
     const storage = await openStorage(url)
     const remembering = (lane: Lane): Lane => ({
@@ -94,7 +93,7 @@ test('a store that overwrites is not safe, and the output says which promise is 
       return true
     }
   }))
-  const { good, failed, text } = await checked(t, 'memory:', overwrites)
+  const { good, failed, text } = await checked('memory:', overwrites)
   t.false(good)
   t.regex(failed[0]!, /^FAILED {2}set-if-absent writes once: the second write was accepted/)
   t.regex(failed[0]!, /exactly one writer/)
@@ -107,7 +106,6 @@ test('a store that fails is reported differently from one that lies, is not meas
     throw new StorageError('the disk is full')
   }
   const { good, failed, text } = await checked(
-    t,
     'memory:',
     broken(new MemoryData(), () => ({ setIfAbsent: fail, delete: fail }))
   )
@@ -119,7 +117,6 @@ test('a store that fails is reported differently from one that lies, is not meas
 
 test('stale reads are reported with their consequences, and break no promise by themselves', async (t) => {
   const { good, text } = await checked(
-    t,
     'memory:',
     broken(new MemoryData(), () => ({}), { linearizableReads: false })
   )
@@ -131,7 +128,6 @@ test('keys of a store in use are not changed', async (t) => {
   const data = new MemoryData()
   data.values.set('{default:0}:hint', Buffer.from('mine'))
   await checked(
-    t,
     'memory:',
     broken(data, () => ({}))
   )

@@ -56,7 +56,7 @@ test('the node in a worker of start is reached by other workers only, and the ga
   const node = localNode(assigned(config, 2))
   t.like(node, { name: 'worker:2', host: '127.0.0.1', link: '127.0.0.1:0', httpPort: 0, kv: 'shared:/x' })
   t.like(node, { maxBranches: 7, tls: 'optional', tlsCert: '', replicas: 2 })
-  t.regex(node.consoleUrl, /^http:\/\/[\d.]+:7091\/ui\/$/)
+  t.regex(node.consoleUrl, /^https:\/\/[\d.]+:7091\/ui\/$/)
   const gateway = gatewayIn(assigned(config, 2), '127.0.0.1:1')
   t.like(gateway, { name: 'n-2', host: '0.0.0.0', port: 8091, nodes: '127.0.0.1:1', maxBranches: 7, tls: 'required' })
 })

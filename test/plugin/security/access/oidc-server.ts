@@ -7,6 +7,12 @@ import Provider, { type Configuration } from 'oidc-provider'
 import type { Oidc } from '../../../../plugin/security/access/schema.ts'
 import type { TestContext } from '../../../support/context.ts'
 
+// The provider has no setting that turns off its advice for production, which it prints at every start.
+for (const level of ['info', 'warn'] as const) {
+  const print = console[level]
+  console[level] = (...args) => void (/oidc-provider (NOTICE|WARNING)/.test(String(args[0])) || print(...args))
+}
+
 export const AUDIENCE = 'urn:seata'
 const SECRET = 'a secret of the client'
 const GROUPS: Readonly<Record<string, readonly string[]>> = {

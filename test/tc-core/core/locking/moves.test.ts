@@ -114,7 +114,6 @@ test('random walks with moves, lost messages and deposed leaders find no breach,
     if (breach) t.fail(`seed ${seed}: ${breach.message}`)
     versions += w.leader(0).core.settings.layout.version
   }
-  t.log(`${versions / 2} moves`)
   t.true(versions > 2 * walks, `${versions} versions`)
 })
 

@@ -117,11 +117,8 @@ const kindOf = (status: number): Kind => (COMMITTED.test(statusName(status)) ? '
 for (const mode of Object.keys(MODES)) {
   test(`${mode}: every action in every status`, (t) => {
     let cases = 0
-    const carriedOut = new Set<string>()
-    const reached = new Set<number>()
     for (const [name, way] of Object.entries(WAYS)) {
       const first = reach(mode, way)
-      reached.add(first.h.outcome(first.xid))
       for (const [action, more] of actionsOn(first.h, first.xid)) {
         for (const restarted of NEW_LEADERS.filter(() => cases++ % SAMPLE === 0)) {
           const { h, xid } = reach(mode, way)
@@ -140,7 +137,6 @@ for (const mode of Object.keys(MODES)) {
           t.is(locked - h.state.locks.count, plan.rowCount, what)
           t.is(plan.rows.length, plan.rowCount, what)
           if (plan.refused) t.is(hash(), before, `${what}: a refused action changes nothing`)
-          else carriedOut.add(`${action} in ${stageOf(status)}`)
           const ids = new Set(h.state.live(xid)?.branches.map(({ branchId }) => String(branchId)))
           for (const { id, fate } of plan.branches) if (fate !== 'forgotten') t.true(ids.has(id), `${what}: ${id}`)
           const called = h.calls.map(({ branchId }) => branchId)
@@ -155,7 +151,5 @@ for (const mode of Object.keys(MODES)) {
         }
       }
     }
-    t.log([...reached].map(statusName).join(', '))
-    t.log([...carriedOut].join(', '))
   })
 }

@@ -27,5 +27,4 @@ test('the same with an operator who acts at random: no RM is called for a stoppe
   }
   for (const action of ACTIONS)
     if (action !== 'release') t.true(acts[action]! > seeds / 6, `${action}: ${acts[action]}`)
-  t.log(JSON.stringify(acts))
 })

@@ -1,12 +1,14 @@
-// PostgreSQL, MariaDB and MySQL as stores: they flush every commit, and can be killed, restarted and replicated.
+// Starts PostgreSQL, MariaDB and MySQL for all tests. A server accepts only local connections, needs no password, and can
+// be killed, restarted and replicated.
 import { chownSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import mysql2 from 'mysql2/promise'
+import pg from 'pg'
 import { accepts, awaitReady, findTool, Processes, type RunningProgram } from '../interop/processes.ts'
 import type { Certificate } from '../plugin/security/tls/certificates.ts'
-import type { TestContext } from '../support/context.ts'
-import { runSql } from '../support/databases.ts'
-import { freePort } from '../support/ports.ts'
+import type { TestContext } from './context.ts'
+import { freePort } from './ports.ts'
 
 export type Product = 'PostgreSQL' | 'MariaDB' | 'MySQL'
 
@@ -14,39 +16,88 @@ const START_MS = 180_000
 /** PostgreSQL refuses to run as root. */
 const NOBODY = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : undefined
 
+/** What a store needs in MariaDB and MySQL, with a small redo log. */
+const STORE_SETTINGS = ['--log-bin=binlog', '--sync-binlog=1', '--innodb-log-file-size=16M']
+
+interface Options {
+  /** Further flags of the server. */
+  readonly settings?: readonly string[]
+  /** The path of MySQL's server, because Debian's program of that name is MariaDB. Default: the variable MYSQLD. */
+  readonly mysqld?: string
+  /** A run that has a folder and processes of its own, and removes both itself. */
+  readonly run?: { readonly folder: string; readonly processes: Processes }
+}
+
+/** Runs SQL on a connection of its own, and resolves with the rows. */
+export async function runSql(url: string, sql: string): Promise<any[]> {
+  if (url.startsWith('mysql:')) {
+    const connection = await mysql2.createConnection({ uri: url, multipleStatements: true })
+    return (await connection.query<any[]>(sql).finally(() => connection.end()))[0]
+  }
+  const client = new pg.Client(url)
+  await client.connect()
+  return (await client.query(sql).finally(() => client.end())).rows
+}
+
 export class SqlServer {
   readonly product: Product
   readonly port: number
-  readonly folder = mkdtempSync(join(tmpdir(), 'seata-test-'))
-  readonly #processes = new Processes(this.folder)
+  readonly folder: string
+  readonly #options: Options
+  readonly #processes: Processes
+  readonly #killAll = () => this.#processes.killAll()
   #running: RunningProgram | undefined
   #databases = 0
 
-  private constructor(t: TestContext, product: Product, port: number) {
+  private constructor(product: Product, port: number, options: Options) {
+    const { run } = options
     this.product = product
     this.port = port
+    this.#options = options
+    this.folder = mkdtempSync(run ? join(run.folder, 'db') : join(tmpdir(), 'seata-test-'))
+    this.#processes = run?.processes ?? new Processes(this.folder)
     if (NOBODY) chownSync(this.folder, NOBODY.uid, NOBODY.gid)
-    t.teardown(async () => {
-      await this.kill()
-      await this.#processes.end()
-      rmSync(this.folder, { recursive: true, force: true, maxRetries: 10 })
-    })
+    if (!run) process.once('exit', this.#killAll)
   }
 
+  /** A server for one test. It flushes every commit, as a store must. */
   static async start(t: TestContext, product: Product): Promise<SqlServer> {
-    const server = new SqlServer(t, product, await freePort())
-    if (product === 'PostgreSQL')
-      await server.#run('initdb', '-D', 'data', '-U', 'postgres', '--auth=trust', '--locale=C', '--no-sync')
-    else if (product === 'MySQL') await server.#run('mysqld', ...server.#mysqlArgs, '--initialize-insecure')
-    else
-      await server.#run(
-        'mariadb-install-db',
-        ...server.#mysqlArgs,
-        '--auth-root-authentication-method=normal',
-        '--skip-test-db'
-      )
-    await server.start()
+    const server = await SqlServer.launch(product, { settings: product === 'PostgreSQL' ? [] : STORE_SETTINGS })
+    t.teardown(() => server.stop())
     return server
+  }
+
+  /** A server that the caller stops. */
+  static async launch(product: Product, options: Options): Promise<SqlServer> {
+    const server = new SqlServer(product, await freePort(), options)
+    try {
+      await server.#initialize()
+      await server.start()
+      return server
+    } catch (error) {
+      await server.stop()
+      throw error
+    }
+  }
+
+  #initialize(): Promise<void> {
+    if (this.product === 'PostgreSQL')
+      return this.#run('initdb', '-D', 'data', '-U', 'postgres', '--auth=trust', '-EUTF8', '--locale=C', '--no-sync')
+    const args = [...this.#mysqlArgs, ...(this.#options.settings ?? []).filter((flag) => flag.startsWith('--innodb'))]
+    if (this.product === 'MySQL') return this.#run('mysqld', ...args, '--initialize-insecure')
+    return this.#run('mariadb-install-db', ...args, '--auth-root-authentication-method=normal', '--skip-test-db')
+  }
+
+  /** Ends the server and deletes its data. */
+  readonly stop = async (): Promise<void> => {
+    await this.kill()
+    if (!this.#options.run) await this.#processes.end()
+    process.off('exit', this.#killAll)
+    rmSync(this.folder, { recursive: true, force: true, maxRetries: 10 })
+  }
+
+  get pid(): number {
+    return this.#running!.pid!
   }
 
   get dialect(): 'postgres' | 'mysql' {
@@ -57,14 +108,14 @@ export class SqlServer {
     return [
       '--no-defaults',
       `--datadir=${this.folder}/data`,
+      // A MariaDB that starts deletes the temporary tables in its tmpdir, also those of other servers.
       `--tmpdir=${this.folder}`,
-      '--innodb-log-file-size=16M',
       ...(NOBODY ? ['--user=root'] : [])
     ]
   }
 
   #program(name: string, args: readonly string[]) {
-    const command = name === 'mysqld' ? process.env.MYSQLD! : findTool(name)
+    const command = name === 'mysqld' ? (this.#options.mysqld ?? process.env.MYSQLD!) : findTool(name)
     return { command, args, cwd: this.folder, user: this.dialect === 'postgres' ? NOBODY : undefined }
   }
 
@@ -74,20 +125,16 @@ export class SqlServer {
 
   async start(...more: string[]): Promise<void> {
     const { port, folder, product } = this
-    const mysql = [
-      ...this.#mysqlArgs,
-      '--bind-address=127.0.0.1',
-      `--socket=${folder}/socket`,
-      '--log-bin=binlog',
-      '--sync-binlog=1',
-      `--server-id=${port}`
-    ]
+    const mysql = [...this.#mysqlArgs, '--bind-address=127.0.0.1', `--socket=${folder}/socket`, `--server-id=${port}`]
     const [name, ...args] = {
       PostgreSQL: ['postgres', '-D', 'data', '-h', '127.0.0.1', '-k', folder],
       MariaDB: ['mariadbd', ...mysql],
       MySQL: ['mysqld', ...mysql, '--mysqlx=OFF']
     }[product]
-    this.#running = this.#processes.start(name!, this.#program(name!, [...args, `--port=${port}`, ...more]))
+    this.#running = this.#processes.start(
+      name!,
+      this.#program(name!, [...args, `--port=${port}`, ...(this.#options.settings ?? []), ...more])
+    )
     await awaitReady(this.#running, START_MS, () => this.sql('SELECT 1').catch(() => undefined))
   }
 
@@ -140,7 +187,8 @@ export class SqlServer {
         CHANGE MASTER TO MASTER_HOST = '127.0.0.1', MASTER_PORT = ${this.port}, MASTER_USER = 'root'; START SLAVE`)
       return replica
     }
-    const replica = new SqlServer(t, this.product, await freePort())
+    const replica = new SqlServer(this.product, await freePort(), {})
+    t.teardown(() => replica.stop())
     await replica.#run('pg_basebackup', '-D', 'data', '-d', this.url(), '-R', '--checkpoint=fast', '--no-sync')
     await replica.start()
     return replica
