@@ -2,8 +2,8 @@
 import test from 'ava'
 import { createClient } from '../../plugin/client/index.ts'
 import { Peers } from '../e2e/peers.ts'
-import { SqlServer } from '../kv/sql-servers.ts'
 import { runCommand } from '../support/command.ts'
+import { SqlServer } from '../support/sql-server.ts'
 import { blocksOf, commandsOf } from './markdown.ts'
 
 const PAGE = 'docs/guides/operate/hot-rows.md'

@@ -4,7 +4,7 @@ import { Replicas, THIS_VERSION } from '../e2e/replicas.ts'
 import { runSql } from '../support/databases.ts'
 import { eventually } from '../support/eventually.ts'
 import { longTest } from '../support/long-test.ts'
-import { SqlServer } from './sql-servers.ts'
+import { SqlServer } from '../support/sql-server.ts'
 
 for (const [block, product] of (['PostgreSQL', 'MariaDB'] as const).entries())
   longTest(`${product}: a cleaned copy repeats no transaction and no message`, async (t) => {
