@@ -35,7 +35,9 @@ const CORRECTED: readonly { readonly key: string; readonly is: RegExp; readonly 
 /** Of all that a pattern allows, what people write: hosts, folders and words. The rest was taken, and failed later. */
 function drawnFrom(pattern: string): string[] {
   const matches = new RegExp(pattern)
-  const drawn = fc.sample(fc.stringMatching(matches), { numRuns: DRAWN, seed: 1 })
+  // fast-check knows no lookaheads, so the filter below applies them.
+  const simple = new RegExp(pattern.replace(/\(\?[=!](?:[^()]|\([^()]*\))*\)/g, ''))
+  const drawn = fc.sample(fc.stringMatching(simple), { numRuns: DRAWN, seed: 1 })
   return drawn.map((text) => text.replace(/[^\w.:/,-]/g, 'a')).filter((text) => matches.test(text))
 }
 

@@ -14,8 +14,8 @@ const OBSOLETE = OPTIONS.filter(({ isObsolete }) => isObsolete).flatMap((option)
   variableOf(option)
 ])
 
-/** Only chance produces these: garbage collections, and the kinds of open handles. */
-const BY_CHANCE = /^nodejs_(gc_duration_seconds_|active_\w+ type )/
+/** Only chance produces these: garbage collections, the kinds of open handles, and what made a trace slow. */
+const BY_CHANCE = /^nodejs_(gc_duration_seconds_|active_\w+ type )|\.cause\.values\./
 /** These lists may still be empty: samples come after 10 s, and events when the automation acts. */
 const FILLED_LATER = /(\/api\/v1\/rates|\/cluster\/events)$/
 const isItemField = (word: string) => word.startsWith('.items[].')
