@@ -22,6 +22,7 @@ import { Door } from './clients/door.ts'
 import { Drain } from './clients/drain.ts'
 import { unregisteredResource } from './clients/go-client.ts'
 import { failedBody, Intake, type IntakeTarget } from './clients/intake.ts'
+import { LateRollbacks } from './clients/late-rollbacks.ts'
 import { Listener } from './clients/listener.ts'
 import { GatewayMetrics } from './clients/metrics.ts'
 import { OverloadGuard } from './clients/overload.ts'
@@ -85,6 +86,7 @@ export class Gateway implements Downstream, IntakeTarget {
   readonly #tracing: GatewayTracing
   readonly #park: Park
   readonly #door: Door | undefined
+  readonly #lateRollbacks: LateRollbacks
   readonly #reader = new Reader(Buffer.alloc(0))
   readonly #scratch = new Writer(1024)
   /** `host:port` where clients reach the gateway, once it listens. */
@@ -126,6 +128,7 @@ export class Gateway implements Downstream, IntakeTarget {
     })
     this.#ring = new Ring(allFragments(upstream))
     this.#door = options.whyNoClients && new Door(options.whyNoClients, runtime)
+    this.#lateRollbacks = new LateRollbacks(runtime, !this.hasJavaServers)
     const intake = new Intake(this)
     this.#listener = new Listener({
       maxClients: limits.maxClients,
@@ -235,6 +238,7 @@ export class Gateway implements Downstream, IntakeTarget {
 
   /** Finds the fragment of a request and sends the request there. */
   dispatch(pending: Pending): void {
+    if (this.#lateRollbacks.watches(pending)) pending.keep()
     if (treatmentOf(pending.type) === 'begin') {
       if (this.#draining) return this.#fail(pending, 'SEATA_SHUTTING_DOWN')
       pending.mayWait = !this.#isStopping && !pending.envelope?.isJoint
@@ -350,6 +354,10 @@ export class Gateway implements Downstream, IntakeTarget {
     else this.#park.answered(pending.fragment)
     this.metrics.answered(pending.type, failure, seconds, pending.spans?.traceId)
     if (this.#tracing.enabled) this.#tracing.answered(pending, seconds * 1000, failure, answer)
+  }
+
+  corrected(pending: Pending, answer: Buffer): Buffer {
+    return this.#lateRollbacks.corrected(pending, answer)
   }
 
   refused(pending: Pending, reason: Refusal): void {

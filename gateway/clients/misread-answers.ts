@@ -18,7 +18,7 @@ const MISREADINGS: readonly Misreading[] = [
   { clients: 'Java up to 1.5', applies: (version) => version < V1_6_0, misreads: isFailedCommit, instead: asStatus },
   {
     clients: 'Java 1.6',
-    applies: (version) => version >= V1_6_0 && version < V1_7_0,
+    applies: isJava16,
     misreads: (answer) =>
       (isFailedCommit(answer) && !NOTICED_BY_1_6.includes(statusIn(answer))) || isLateRollback(answer),
     instead: asStatus
@@ -32,6 +32,10 @@ const TIMED_OUT = [...NOTICED_BY_1_6, GlobalStatus.TimeoutRollbackRetrying, Glob
 export function misreadingOf(answer: Buffer, version: number, isGo: boolean): Misreading | undefined {
   for (const row of MISREADINGS) if (row.applies(version, isGo)) return row.misreads(answer) ? row : undefined
   return undefined
+}
+
+export function isJava16(version: number): boolean {
+  return version >= V1_6_0 && version < V1_7_0
 }
 
 function statusIn(answer: Buffer): number {

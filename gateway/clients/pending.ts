@@ -52,6 +52,8 @@ export interface PendingOwner {
   waitForStore(pending: Pending): boolean
   /** The end of a request that no client waits for. */
   dropped(pending: Pending): void
+  /** Returns the answer as the client must get it. */
+  corrected?(pending: Pending, answer: Buffer): Buffer
   answered(pending: Pending, failure: Failure | null, answer: Buffer): void
 }
 
@@ -179,8 +181,9 @@ export class Pending implements LinkRequest {
     this.session.answered()
     this.spans?.end(failure && { type: failure.exception, message: failure.message }, body)
     this.#owner.answered(this, failure, body)
-    if (this.envelope) this.envelope.answer(this.part, body)
-    else this.session.answer(this, body, this.#clientTraceparent)
+    const told = this.#owner.corrected?.(this, body) ?? body
+    if (this.envelope) this.envelope.answer(this.part, told)
+    else this.session.answer(this, told, this.#clientTraceparent)
   }
 
   refuse(reason: Refusal): void {

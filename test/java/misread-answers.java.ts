@@ -3,7 +3,7 @@ import test from 'ava'
 import { misreadingOf } from '../../gateway/clients/misread-answers.ts'
 import { failedResult } from '../../tc-core/wire/failed-result.ts'
 import { GlobalStatus, statusName } from '../../tc-core/wire/messages/codes.ts'
-import { GlobalBegin, GlobalCommit } from '../../tc-core/wire/messages/index.ts'
+import { GlobalBegin, GlobalCommit, GlobalRollback } from '../../tc-core/wire/messages/index.ts'
 import { parseVersion } from '../../tc-core/wire/messages/version.ts'
 import { buildProgram } from '../drill/java-programs.ts'
 import { begun, bodyOf, start } from '../gateway/fake-upstream.ts'
@@ -12,12 +12,12 @@ import { Dialogue } from './java-client.ts'
 
 const IN_TIME = '600000 0'
 const TOO_LATE = '1 50'
-const { Committed, Finished, TimeoutRollbacked, TimeoutRollbacking } = GlobalStatus
+const { Committed, Finished, Rollbacked, TimeoutRollbacked, TimeoutRollbacking } = GlobalStatus
 
 for (const version of ['1.4.2', '1.5.2', '1.6.0', '1.6.1', '1.7.0', '2.0.0', '2.6.0'])
   (version === '1.6.1' ? test.serial : longTest)(`Java ${version} reports success only for a commit`, async (t) => {
     const program = await buildProgram(t, version, 'Order')
-    const { upstream, gateway, port } = await start(t)
+    const { upstream, gateway, port, clock } = await start(t)
     const java = new Dialogue('java', program('file', `127.0.0.1:${port}`))
     t.teardown(() => java.child.kill('SIGKILL'))
     let answer: Buffer
@@ -26,6 +26,7 @@ for (const version of ['1.4.2', '1.5.2', '1.6.0', '1.6.1', '1.7.0', '2.0.0', '2.
         const type = request.bytes.readUInt16BE(request.start)
         answer =
           type === GlobalBegin.code ? begun(request.proposed) : bodyOf({ resultCode: 1, ...result, type: type + 1 })
+        if (type === GlobalBegin.code) clock.skip(Number(times.split(' ')[1]))
         request.answer(answer)
       }
       return java.ask(times)
@@ -39,6 +40,14 @@ for (const version of ['1.4.2', '1.5.2', '1.6.0', '1.6.1', '1.7.0', '2.0.0', '2.
     ]
     for (const [times, result] of cases)
       t.is(await call(times, result), 'error', `${times} ${statusName(result.globalStatus)}`)
+    // The coordinator has not seen the timeout yet, has forgotten the transaction, or cannot be reached.
+    const failed = failedResult(GlobalRollback.code, parseVersion(version), 'SEATA_UNAVAILABLE', [0])
+    for (const result of [
+      { globalStatus: Rollbacked },
+      { globalStatus: Finished },
+      { globalStatus: Finished, ...failed }
+    ])
+      t.is(await call(TOO_LATE, result), 'error', `late ${statusName(result.globalStatus)}`)
     for (const session of gateway.sessions) session.unmistakable = (same) => same
     for (const [times, result] of cases) {
       const isMisread = (await call(times, result)) === 'success'

@@ -1,0 +1,49 @@
+// The rollback that Java 1.6 sends in place of a commit, when only its own clock has passed the timeout.
+import test, { type ExecutionContext } from 'ava'
+import { GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
+import * as m from '../../../tc-core/wire/messages/index.ts'
+import { transactionId } from '../../../tc-core/wire/xid.ts'
+import { begin, begun, bodyOf, start } from '../fake-upstream.ts'
+
+const TIMEOUT_MS = 8_000
+const QUEUE_MS = 5_000
+
+async function behindQueue(t: ExecutionContext, version: string) {
+  const { upstream, client, clock } = await start(t)
+  const c = await client(version)
+  upstream.on = (request) => {
+    if (request.bytes.readUInt16BE(request.start) !== begin.type)
+      return request.answer(
+        bodyOf({ type: m.GlobalRollbackResult.code, resultCode: 1, globalStatus: GlobalStatus.Rollbacked })
+      )
+    clock.skip(QUEUE_MS)
+    request.answer(begun(request.proposed))
+  }
+  let id = 100
+  const open = async (timeout = TIMEOUT_MS): Promise<string> =>
+    (await c.request({ ...begin, timeout }, { id: id++ })).xid
+  const raises = async (xid: string) =>
+    (await c.request({ type: m.GlobalRollback.code, xid }, { id: id++ })).type === m.GlobalStatusResult.code
+  return { clock, open, raises }
+}
+
+test('the wait of a begin counts, for each repetition of the rollback, and only for Java 1.6', async (t) => {
+  for (const [version, isMisread] of Object.entries({ '1.5.2': false, '1.6.1': true, '1.7.0': false })) {
+    const { clock, open, raises } = await behindQueue(t, version)
+    t.false(await raises(await open()), 'in time')
+    const [patient, late] = [await open(60_000), await open()]
+    clock.skip(TIMEOUT_MS - QUEUE_MS - 100)
+    t.deepEqual([await raises(late), await raises(late), await raises(patient)], [isMisread, isMisread, false], version)
+  }
+})
+
+test('a transaction of another gateway is judged by its XID and the shortest timeout of the client', async (t) => {
+  const { clock, open, raises } = await behindQueue(t, '1.6.1')
+  const raisesAfter = (ms: number) => raises(`other:8091:${transactionId(0, Math.floor(clock.now()) - ms, 0)}`)
+  t.deepEqual([await raisesAfter(TIMEOUT_MS), await raisesAfter(60_000)], [false, true])
+  await open()
+  t.deepEqual(
+    [await raisesAfter(QUEUE_MS), await raisesAfter(TIMEOUT_MS), await raises('other:8091:1')],
+    [false, true, false]
+  )
+})
