@@ -1,10 +1,11 @@
 // Turns a JDBC URL into the options of the packages pg and mysql2, which do not understand its parameters.
 import { readTlsFiles } from '../../../tc-core/storage/common/tls-files.ts'
+import { withoutJdbc } from '../../../tc-core/storage/sql/jdbc.ts'
 import { parseSqlUrl } from '../../../tc-core/storage/sql/url.ts'
 
 /** The options to try, in order: JDBC's drivers connect without TLS if it is only preferred and the server has none. */
 export function jdbcOptions(url: string, isPostgres: boolean): { readonly password: string }[] {
-  const address = parseSqlUrl(url.replace(/^jdbc:/, ''), isPostgres ? 5432 : 3306)
+  const address = parseSqlUrl(withoutJdbc(url), isPostgres ? 5432 : 3306)
   const { servers, user, password, database, tlsMode, tlsFiles } = address
   if (servers.length > 1) throw new Error('name only the primary server in the URL')
   const schema = new URLSearchParams(url.split('?')[1]).get('currentSchema')

@@ -5,6 +5,7 @@ import { homedir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { placeOf, STORE_KINDS, storeKindOf } from '../../../tc-core/base/store-kinds.ts'
 import { splitNames } from '../../../tc-core/base/transaction-names.ts'
+import { withoutJdbc } from '../../../tc-core/storage/sql/jdbc.ts'
 import type { Holds, Option } from './option.ts'
 import { amountOf } from './units.ts'
 
@@ -95,10 +96,7 @@ const PARSERS: Readonly<Record<Holds, (text: string) => string>> = {
   names: (text: string) => list(text).join(','),
   transactions: (text: string) => splitNames(text).join(','),
   words: (text: string) => list(text.toLowerCase()).join(','),
-  urls: (text: string) =>
-    urlsOf(withoutLineBreaks(text))
-      .map((url) => url.replace(/^jdbc:/, ''))
-      .join(' '),
+  urls: (text: string) => urlsOf(withoutLineBreaks(text)).map(withoutJdbc).join(' '),
   store: (text: string) => storeOf(withoutLineBreaks(text)),
   secret: (text: string) => text,
   'secret-url': (text: string) => text
@@ -109,7 +107,7 @@ export function storeOf(text: string): string {
   if (/^:?memory:?\/*$/i.test(text)) return 'memory:'
   const [, scheme = '', rest = ''] = /^([a-z]+)(?::(.*))?$/is.exec(text) ?? []
   const engine = scheme.toLowerCase()
-  if (engine === 'jdbc' && storeKindOf(rest)?.isSql) return rest
+  if (engine === 'jdbc' && storeKindOf(rest)?.isSql) return withoutJdbc(text)
   const kind = storeKindOf(`${engine}:${rest}`)
   if (kind?.isSql) return `${engine}:${rest}`
   if (kind?.place !== 'folder') return rest === '' ? text : `${engine}:${membersOf(rest)}`

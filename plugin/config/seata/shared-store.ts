@@ -1,6 +1,7 @@
 // Seata's modes db and redis mean that several servers share their row locks. With a folder each, they would all grant
 // the same rows.
 import { LOOPBACK_HOST } from '../../../tc-core/base/address.ts'
+import { withoutJdbc } from '../../../tc-core/storage/sql/jdbc.ts'
 import { invalid } from '../../system/invalid.ts'
 import type { Config } from '../options/options.ts'
 import { folderOf, holdsStore } from '../options/values.ts'
@@ -38,7 +39,7 @@ function databaseIn(settings: Settings): string {
   if (publicKey) throw new Error('the password of the database is encrypted with store.publicKey')
   if (/[?&]\w*(key|trust)store/i.test(rest)) throw new Error('the key stores of Java are not supported')
   const login = user && !/^[^/?]*@/.test(rest) ? `${encodeURIComponent(user)}:${encodeURIComponent(password)}@` : ''
-  return `${scheme}://${login}${rest}`
+  return withoutJdbc(`jdbc:${scheme}://${login}${rest}`)
 }
 
 /** A trial on one machine may begin a store in a folder. Throws SEATA_OPTION_INVALID for anything more. */

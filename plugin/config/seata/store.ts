@@ -1,5 +1,6 @@
 // Seata's settings of its store. A folder and a database have counterparts here.
 
+import { withoutJdbc } from '../../../tc-core/storage/sql/jdbc.ts'
 import type { Reader, Row, Values, Warning } from './row.ts'
 import type { Settings } from './settings.ts'
 import { DATABASE_KEYS, type SharedStore, sharedStoreIn } from './shared-store.ts'
@@ -59,6 +60,9 @@ function warning(settings: Settings, reader: Reader): Warning {
   return [FOLDER, 'is not taken from Nacos, because the store must be the same when Nacos fails: set the option kv']
 }
 
+/** Those that choose the mode. Others may hold secrets. */
+const TLS_PARAMETERS = /(?<=[?&])(ssl(mode|factory)?|(use|require)SSL|(verify|trust)ServerCertificate)=[\w.-]+/gi
+
 function adviceFor(settings: Settings): string {
   const jdbc = /^jdbc:(mysql|mariadb|postgresql):\/\/(?:.*@)?([^/?@]+\/[^?;]+)/.exec(
     settings.peek('store.db.url')?.split('?')[0] ?? ''
@@ -66,7 +70,7 @@ function adviceFor(settings: Settings): string {
   if (!jdbc || modeOf(settings) === 'redis')
     return 'For several servers that share transactions, set kv to a shared store, and the option peers'
   const user = encodeURIComponent(settings.peek('store.db.user') ?? 'USER')
-  const tls = /[?&](sslmode=[\w-]+)/i.exec(settings.peek('store.db.url')!)?.[1]
+  const tls = withoutJdbc(settings.peek('store.db.url')!).match(TLS_PARAMETERS)?.join('&')
   const url = `${jdbc[1]}://${user}:PASSWORD@${jdbc[2]}${tls ? `?${tls}` : ''}`
   return `To use the same database, start every server with --kv '${url}'. Seata's tables are not touched`
 }

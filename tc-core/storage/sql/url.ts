@@ -96,7 +96,7 @@ export function parseSqlUrl(url: string, defaultPort: number, env = process.env)
   }
 }
 
-/** JDBC's parameters, such as useSSL, requireSSL and verifyServerCertificate, mean what they do in its drivers. */
+/** Also reads JDBC's parameters. `useSSL=true` checks the certificate unless another one turns that off: see jdbc.ts. */
 function writtenMode(scheme: string, given: ReadonlyMap<string, string>): string | undefined {
   const name = MODE_NAMES.find((name) => given.has(name))
   const written = name && given.get(name)
@@ -108,6 +108,7 @@ function writtenMode(scheme: string, given: ReadonlyMap<string, string>): string
   if (name && (isOn('trustservercertificate') || factory?.includes('NonValidating'))) return 'require'
   if (scheme !== 'mysql' || (name ?? 'usessl') !== 'usessl')
     return written ?? (isOn('requiressl') ? 'require' : undefined)
+  if (name && !given.has('verifyservercertificate')) return 'verify-full'
   if (isOn('verifyservercertificate')) return 'verify-ca'
   return isOn('requiressl') ? 'require' : name && 'prefer'
 }

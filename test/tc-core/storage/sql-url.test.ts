@@ -42,7 +42,7 @@ test('each spelling of TLS has its mode', (t) => {
     'sslMode=VERIFY_IDENTITY': 'verify-full',
     'ssl={"rejectUnauthorized":true}': 'verify-full',
     'sslrootcert=system': 'verify-full',
-    'useSSL=true': 'prefer',
+    'useSSL=true': 'verify-full',
     'useSSL=true&requireSSL=true&verifyServerCertificate=false&enabledTLSProtocols=TLSv1.2': 'require',
     'useSSL=true&verifyServerCertificate=true': 'verify-ca',
     'requireSSL=true': 'require',
@@ -75,6 +75,16 @@ test('mistakes are named without the password', async (t) => {
   }
   for (const [rest, message] of Object.entries(mistakes))
     t.notRegex((await t.throwsAsync(openStorage(`mysql://me:hunter2@${rest}`), { message })).message, /hunter2/)
+})
+
+test('the JDBC driver of MySQL checks the certificate only if it is told to', (t) => {
+  const modes = {
+    '': 'prefer',
+    '&requireSSL=true': 'require',
+    '&verifyServerCertificate=true': 'verify-ca',
+    '&sslMode=VERIFY_IDENTITY': 'verify-full'
+  }
+  for (const [more, tlsMode] of Object.entries(modes)) t.like(read(`jdbc:mysql://db/a?useSSL=true${more}`), { tlsMode })
 })
 
 test('the drivers of MariaDB and PostgreSQL check the certificate unless they are told not to', (t) => {

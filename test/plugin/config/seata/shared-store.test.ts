@@ -9,7 +9,7 @@ import { eventually } from '../../../support/eventually.ts'
 import { readText } from './read.ts'
 
 const DATABASE =
-  'store.db.url=jdbc:mysql://db:3306/seata?sslMode=REQUIRED\nstore.db.user=me\nstore.db.password=p@ss/w?rd%41'
+  'store.db.url=jdbc:mysql://db:3306/seata?useSSL=true&requireSSL=true\nstore.db.user=me\nstore.db.password=p@ss/w?rd%41'
 const PUBLIC = { args: ['--host', '0.0.0.0'] }
 
 test('the database of the file becomes the store of peers, and its password is not logged', (t) => {
@@ -49,7 +49,10 @@ test('a folder that holds a store stays in use, and is an open problem', async (
   const { config, warnings } = readText(t, `store.lock.mode=db\nstore.file.dir=${folder}\n${DATABASE}`, PUBLIC)
   const options = { kv: `sqlite:${folder}`, needsSharedStore: true }
   t.like(config, options)
-  t.regex(warnings.join(), /already holds a store.* --kv 'mysql:\/\/me:PASSWORD@db:3306\/seata\?sslMode=REQUIRED'/)
+  t.regex(
+    warnings.join(),
+    /already holds a store.* --kv 'mysql:\/\/me:PASSWORD@db:3306\/seata\?useSSL=true&requireSSL=true&verifyServerCertificate=false'/
+  )
   const { app } = await startApp(t, options)
   await eventually(async () => (await app.inject('/api/v1/problems')).body.includes('store-unshared'), 'the problem')
 })
