@@ -1,5 +1,5 @@
-// Past its timeout, Java 1.6 sends a rollback in place of the commit, and tells its caller of a success. Its clock starts
-// before the begin, which may wait for a leader or in a queue, so the coordinator may not have seen a timeout yet.
+// Past its timeout, Java 1.6 sends a rollback in place of the commit, and tells its caller of a success. Its clock
+// starts before the begin, which may wait for a leader or in a queue, so the coordinator may not have seen a timeout yet.
 // This follows the client's clock, and gives such a rollback the status of a timeout: see misread-answers.ts.
 import { Reader } from '../../tc-core/base/bytes.ts'
 import type { Clock } from '../../tc-core/base/runtime.ts'
@@ -19,7 +19,7 @@ const WATCHED: readonly number[] = [GlobalBegin.code, GlobalCommit.code, GlobalR
 export class LateRollbacks {
   readonly #clock: Clock
   readonly #hasOwnXids: boolean
-  /** By XID, the oldest first (steady ms). Those that have passed stay, because the client repeats its rollback. */
+  /** By XID, the oldest first (steady ms). They stay after a rollback, because the client may repeat it. */
   readonly #deadlines = new Map<string, number>()
   readonly #shortestTimeouts = new WeakMap<ClientSession, number>()
 
@@ -40,8 +40,9 @@ export class LateRollbacks {
     const { type, bytes, start, end, dialect } = pending
     const { xid = '', timeout = 0 } = fieldsIn(new Reader(bytes, start, end), dialect)
     if (type === GlobalBegin.code) this.#begun(pending, fieldsIn(new Reader(answer), dialect).xid, timeout)
-    else if (type === GlobalCommit.code || !this.#isLate(pending, xid)) this.#deadlines.delete(xid)
-    else return Buffer.concat([answer.subarray(0, -1), Buffer.of(GlobalStatus.TimeoutRollbacking)])
+    else if (type === GlobalCommit.code) this.#deadlines.delete(xid)
+    else if (this.#isLate(pending, xid))
+      return Buffer.concat([answer.subarray(0, -1), Buffer.of(GlobalStatus.TimeoutRollbacking)])
     return answer
   }
 

@@ -1,6 +1,7 @@
 // Turns a JDBC URL into the options of the packages pg and mysql2, which do not understand its parameters.
+
+import { withoutJdbc } from '../../../tc-core/base/store-kinds.ts'
 import { readTlsFiles } from '../../../tc-core/storage/common/tls-files.ts'
-import { withoutJdbc } from '../../../tc-core/storage/sql/jdbc.ts'
 import { parseSqlUrl } from '../../../tc-core/storage/sql/url.ts'
 
 /** The options to try, in order: JDBC's drivers connect without TLS if it is only preferred and the server has none. */

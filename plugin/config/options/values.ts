@@ -3,9 +3,8 @@
 import { existsSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join, resolve } from 'node:path'
-import { placeOf, STORE_KINDS, storeKindOf } from '../../../tc-core/base/store-kinds.ts'
+import { placeOf, STORE_KINDS, storeKindOf, withoutJdbc } from '../../../tc-core/base/store-kinds.ts'
 import { splitNames } from '../../../tc-core/base/transaction-names.ts'
-import { withoutJdbc } from '../../../tc-core/storage/sql/jdbc.ts'
 import type { Holds, Option } from './option.ts'
 import { amountOf } from './units.ts'
 

@@ -1,7 +1,7 @@
 // Seata's modes db and redis mean that several servers share their row locks. With a folder each, they would all grant
 // the same rows.
 import { LOOPBACK_HOST } from '../../../tc-core/base/address.ts'
-import { withoutJdbc } from '../../../tc-core/storage/sql/jdbc.ts'
+import { withoutJdbc } from '../../../tc-core/base/store-kinds.ts'
 import { invalid } from '../../system/invalid.ts'
 import type { Config } from '../options/options.ts'
 import { folderOf, holdsStore } from '../options/values.ts'

@@ -1,6 +1,6 @@
 // Seata's settings of its store. A folder and a database have counterparts here.
 
-import { withoutJdbc } from '../../../tc-core/storage/sql/jdbc.ts'
+import { withoutJdbc } from '../../../tc-core/base/store-kinds.ts'
 import type { Reader, Row, Values, Warning } from './row.ts'
 import type { Settings } from './settings.ts'
 import { DATABASE_KEYS, type SharedStore, sharedStoreIn } from './shared-store.ts'

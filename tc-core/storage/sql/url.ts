@@ -96,7 +96,7 @@ export function parseSqlUrl(url: string, defaultPort: number, env = process.env)
   }
 }
 
-/** Also reads JDBC's parameters. `useSSL=true` checks the certificate unless another one turns that off: see jdbc.ts. */
+/** Also reads JDBC's parameters. `useSSL=true` checks the certificate unless another one turns that off. */
 function writtenMode(scheme: string, given: ReadonlyMap<string, string>): string | undefined {
   const name = MODE_NAMES.find((name) => given.has(name))
   const written = name && given.get(name)

@@ -34,6 +34,7 @@ test('the wait of a begin counts, for each repetition of the rollback, and only 
     const [patient, late] = [await open(60_000), await open()]
     clock.skip(TIMEOUT_MS - QUEUE_MS - 100)
     t.deepEqual([await raises(late), await raises(late), await raises(patient)], [isMisread, isMisread, false], version)
+    t.false(await raises(patient), 'repeated in time')
   }
 })
 
