@@ -11,6 +11,7 @@ import type { Logger } from '../tc-core/base/logger.ts'
 import { type ByteStream, every, exactNow, type Runtime, systemRuntime } from '../tc-core/base/runtime.ts'
 import type { BranchCall, CallDone, Client, Downstream, Refusal, Upstream } from '../tc-core/link/contract.ts'
 import type { TableHomes } from '../tc-core/link/table-homes.ts'
+import { MAX_QUEUED_MS } from '../tc-core/load-control/waiter.ts'
 import type { Family } from '../tc-core/telemetry/metrics.ts'
 import { NO_TRACING, type Tracing } from '../tc-core/telemetry/tracing.ts'
 import type { Failure } from '../tc-core/wire/failure.ts'
@@ -219,6 +220,11 @@ export class Gateway implements Downstream, IntakeTarget {
     return this.#options.upstream.javaServers !== undefined
   }
 
+  /** Begins may be waiting for their turn, which prolongs a stop. */
+  get hasQueued(): boolean {
+    return [...this.sessions].some(({ queued }) => queued.size > 0)
+  }
+
   get parked(): number {
     return this.#park.size
   }
@@ -243,6 +249,7 @@ export class Gateway implements Downstream, IntakeTarget {
       if (this.#draining) return this.#fail(pending, 'SEATA_SHUTTING_DOWN')
       pending.mayWait = !this.#isStopping && !pending.envelope?.isJoint
       pending.listedAt = this.#listed.fragmentOf(pending, this.#options.upstream)
+      if (pending.mayWait && pending.listedAt !== NO_FRAGMENT) pending.session.queued.add(pending)
       pending.fragment = this.begins.pickFragment(pending, this.#beginContext(pending))
       return this.#send(pending, '')
     }
@@ -350,6 +357,7 @@ export class Gateway implements Downstream, IntakeTarget {
 
   answered(pending: Pending, failure: Failure | null, answer: Buffer): void {
     const seconds = (exactNow() - pending.arrivedAtExact) / 1000
+    if (pending.session.queued.size > 0) pending.session.queued.delete(pending)
     if (failure) this.#overload.requestFailed(failure)
     else this.#park.answered(pending.fragment)
     this.metrics.answered(pending.type, failure, seconds, pending.spans?.traceId)
@@ -472,7 +480,8 @@ export class Gateway implements Downstream, IntakeTarget {
    * because nobody would serve their transactions. Otherwise clients are served for a while, and each connection is closed when it is quiet.
    */
   async stop(ms: number): Promise<void> {
-    const until = this.now() + ms
+    let until = this.now() + ms
+    const latest = until + MAX_QUEUED_MS
     this.#isStopping = true
     this.#listener.stopAccepting()
     const { drain: drainMs, upstream, mayLeave = () => true } = this.#options
@@ -481,6 +490,8 @@ export class Gateway implements Downstream, IntakeTarget {
     const drain = new Drain({ phaseTwo: this.phaseTwo, rmDrops, forceAt: Math.min(until, this.now() + drainMs) })
     while ((this.#listener.busy(!this.#draining) || !mayLeave()) && this.now() < until) {
       if (!this.#draining) drain.step(this.#listener.sessions, this.now())
+      // Java's client would not repeat its waiting begins at another gateway.
+      if (!this.#draining && this.hasQueued) until = Math.min(latest, this.now() + ms)
       await this.#runtime.sleep(DRAIN_POLL_MS)
     }
     for (const stop of this.#timers) stop()

@@ -101,6 +101,8 @@ export class ClientSession {
   readonly calls = new SlotMap<number, true>()
   /** The client's answers to calls of other processes, while they are on their way to the leaders. */
   strayAnswers = 0
+  /** Its unanswered begins that may be waiting for their turn under load control. */
+  readonly queued = new Set<object>()
 
   constructor(stream: ByteStream, owner: SessionOwner) {
     this.stream = stream

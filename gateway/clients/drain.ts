@@ -48,7 +48,7 @@ export class Drain {
 
   #begin(session: ClientSession, now: number): Attempt | null {
     if (session.hearsGoodbye && !isInProcess(session.stream)) session.sayGoodbye()
-    if (session.goodbye === 'sent') return null
+    if (session.goodbye === 'sent' || session.queued.size > 0) return null
     const quiet = session.idle && now - session.receivedAt >= QUIET_MS
     if (!quiet && now < this.#options.forceAt) return null
     const attempt = { hold: HOLD_MS, since: now - PAUSE_MS }

@@ -61,7 +61,8 @@ export async function mount(
   const context = await openGateway(app, common, deploymentOf(config, wiring), options.prefix ?? '')
   const { server, served, security, backend } = context
   const { start, withdraw, mustLinger } = await announcementOf(context)
-  decorate(app, { ...context, withdraw }, stopWithApp(app, context.shutdown, mustLinger))
+  const takesLong = () => mustLinger() || context.gateway.hasQueued
+  decorate(app, { ...context, withdraw }, stopWithApp(app, context.shutdown, takesLong))
   if (!isCommand) {
     memory.guests++
     context.shutdown.add('store', () => memory.guests--)

@@ -12,13 +12,13 @@ interface Closing {
 export function stopWithApp(
   app: FastifyInstance,
   shutdown: Shutdown,
-  mustLinger: () => boolean
+  takesLong: () => boolean
 ): LocalCoordinator['beforeStop'] {
   const clients: (() => Promise<void>)[] = []
   const closing = app as unknown as Closing
   app.addHook('preClose', async () => {
     // Fastify gives this hook only its `pluginTimeout`.
-    if (clients.length === 0 && !mustLinger()) return shutdown.run('drain')
+    if (clients.length === 0 && !takesLong()) return shutdown.run('drain')
     // Node.js would keep the connections of those requests for 72 s, and the process be killed before its handover.
     app.server.keepAliveTimeout = 1
     // The newest hook runs first: right after the server has closed, and before the app's own hooks end its pools.

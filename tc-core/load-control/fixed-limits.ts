@@ -10,10 +10,8 @@ import { V1_6_0 } from '../wire/messages/version.ts'
 import type { Host, Result } from './host.ts'
 import { MAX_OVERDUE_MS, Queue, type Turn } from './queue.ts'
 import { figuresOf, type Outcome } from './run.ts'
-import { MAX_WAITERS, TICK_MS, waiterFor } from './waiter.ts'
+import { MAX_QUEUED_MS, MAX_WAITERS, TICK_MS, waiterFor } from './waiter.ts'
 
-/** Java and our client wait 30 s for an answer, and the store may need 5 s of them (ms). */
-export const MAX_QUEUED_MS = 20_000
 /** seata-go, which calls itself 1.5 or older, waits 20 s. */
 const OLD_MAX_QUEUED_MS = 15_000
 /** Java's client counts the transaction's timeout from before the begin, so the work keeps the other share of it. */

@@ -32,6 +32,12 @@ export class LoadControl {
     return !this.#isStopped && (this.#names().hasLimits || this.#hotRows.isWatching)
   }
 
+  /** Whether this is the begin of a listed name. */
+  isListed(message: AnyMessage): boolean {
+    if (message.type !== GlobalBegin.code) return false
+    return this.#names().find((message as MessageOf<typeof GlobalBegin>).transactionName) !== undefined
+  }
+
   /** Sees a request before it is executed. True: it is a begin that has been taken over. */
   holds(request: LinkRequest, message: AnyMessage): boolean {
     if (!this.isWatching) return false

@@ -8,6 +8,8 @@ import type { Host } from './host.ts'
 
 /** Well below the default of `maxWaiting`, so that other transactions can begin. */
 export const MAX_WAITERS = 1_024
+/** Java and our client wait 30 s for an answer, and the store may need 5 s of them (ms). */
+export const MAX_QUEUED_MS = 20_000
 /** How often waits are checked (ms). */
 export const TICK_MS = 25
 

@@ -135,11 +135,11 @@ export class TransactionManager implements Transactions {
   /** @param outer a transaction of this process, or the XID of another's */
   #open(options: TransactionOptions, outer: Scope | string | undefined): Promise<Scope> | Scope | undefined {
     const { propagation = 'required', signal } = options
-    if (propagation === 'requiresNew') return this.#begin(options)
+    if (propagation === 'requiresNew') return unlessAborted(this.#begin(options), signal)
     if (propagation === 'notSupported') return undefined
     if (outer === undefined) {
       if (propagation === 'mandatory') throw noTransaction()
-      return propagation === 'required' ? this.#begin(options) : undefined
+      return propagation === 'required' ? unlessAborted(this.#begin(options), signal) : undefined
     }
     if (propagation !== 'never') return this.#join(outer, signal)
     const xid = typeof outer === 'string' ? outer : outer.xid
@@ -159,10 +159,7 @@ export class TransactionManager implements Transactions {
 
   async #begin({ name = 'default', timeout = DEFAULT_TIMEOUT_MS, signal }: TransactionOptions): Promise<Scope> {
     if (this.#isClosing) throw clientClosed()
-    if (signal?.aborted) {
-      const details = { outcome: 'rolledBack', cause: signal.reason } as const
-      throw new SeataError('SEATA_ROLLED_BACK', 'the transaction was aborted before it began', details)
-    }
+    if (signal?.aborted) throw abortedEarly(signal)
     checkSdk(this.#shared.log)
     const span = startSpan('seata.client.transaction')?.setAttribute('seata.transaction.name', name)
     const sentAt = this.#shared.clock.steady()
@@ -195,6 +192,21 @@ export class TransactionManager implements Transactions {
     this.#isAbandoned = true
     for (const [scope] of this.#shared.open.entries()) void scope.abandon(clientClosed(scope.xid))
   }
+}
+
+/** A begin may wait long for its turn. Its transaction follows the signal, so it is rolled back when it begins later. */
+function unlessAborted(begin: Promise<Scope>, signal: AbortSignal | undefined): Promise<Scope> {
+  if (!signal) return begin
+  return new Promise((resolve, reject) => {
+    const abort = () => reject(abortedEarly(signal))
+    signal.addEventListener('abort', abort)
+    void begin.then(resolve, reject).finally(() => signal.removeEventListener('abort', abort))
+  })
+}
+
+function abortedEarly({ reason }: AbortSignal): SeataError {
+  const details = { outcome: 'rolledBack', cause: reason } as const
+  return new SeataError('SEATA_ROLLED_BACK', 'the transaction was aborted before it began', details)
 }
 
 /**

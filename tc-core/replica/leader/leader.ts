@@ -14,6 +14,7 @@ import { XID_TAKEN } from '../../core/transactions/tm.ts'
 import type { LeaderCounts } from '../../history/counts/leader-counts.ts'
 import type { Recorder } from '../../history/recorder.ts'
 import type { BranchCall, CallOutcome, LinkRequest, Refusal } from '../../link/contract.ts'
+import { DECISION_MS, PARK_MS } from '../../link/failover-times.ts'
 import { LoadControl } from '../../load-control/load-control.ts'
 import { Appender } from '../../replication/append.ts'
 import type { LogContext } from '../../replication/context.ts'
@@ -176,7 +177,9 @@ export class Leader {
       const { resourceId, applicationData } = message as MessageOf<typeof BranchRegister>
       this.#options.metrics?.databases.see(resourceId, applicationData, link.client.applicationId)
     }
-    const request = this.#open.add(link, message, this.#options.clock.steady())
+    // The time in the last leader's queue must not be taken from the time that the store gets.
+    const wasQueued = link.waited > 0 && (hasWaited || this.#loadControl.isListed(message))
+    const request = this.#open.add(link, message, this.#options.clock.steady(), wasQueued ? DECISION_MS : PARK_MS)
     if (message.type === Operate.code && this.#ask(request, message as MessageOf<typeof Operate>)) return
     this.input({ kind: 'request', request })
   }

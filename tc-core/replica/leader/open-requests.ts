@@ -6,7 +6,7 @@ import type { Request } from '../../core/model/inputs.ts'
 import type { Client, LinkRequest } from '../../link/contract.ts'
 import { PARK_MS } from '../../link/failover-times.ts'
 
-/** Minimum wait for a request that used up PARK_MS at the gateway (ms): enough for one healthy append. */
+/** Minimum wait for a request that used up its time at the gateway (ms): enough for one healthy append. */
 const MIN_TIMEOUT_MS = 50
 
 /** A request as the core sees it, with the link that it came by. */
@@ -19,11 +19,11 @@ export class OpenRequest implements Request {
   readonly timeout: number
   place = 0
 
-  constructor(link: LinkRequest, message: AnyMessage, since: number) {
+  constructor(link: LinkRequest, message: AnyMessage, since: number, patience: number) {
     this.link = link
     this.message = message
     this.since = since
-    this.timeout = Math.max(MIN_TIMEOUT_MS, PARK_MS - link.waited)
+    this.timeout = Math.max(MIN_TIMEOUT_MS, Math.min(PARK_MS, patience - link.waited))
   }
 
   get client(): Client {
@@ -52,8 +52,9 @@ export class OpenRequests {
   /** No request times out before this time (ms). */
   nextTimeoutAt = Number.POSITIVE_INFINITY
 
-  add(link: LinkRequest, message: AnyMessage, since: number): OpenRequest {
-    const request = new OpenRequest(link, message, since)
+  /** @param patience how long it may wait at the gateway and here together (ms) */
+  add(link: LinkRequest, message: AnyMessage, since: number, patience = PARK_MS): OpenRequest {
+    const request = new OpenRequest(link, message, since, patience)
     this.#all.add(request)
     this.nextTimeoutAt = Math.min(this.nextTimeoutAt, since + request.timeout)
     return request

@@ -2,9 +2,10 @@
 
 import test from 'ava'
 import { MAX_SET_LIMITS } from '../../../tc-core/cluster/metadata/begin-limits.ts'
-import { MAX_QUEUED_MS } from '../../../tc-core/load-control/fixed-limits.ts'
-import { MAX_WAITERS, TICK_MS } from '../../../tc-core/load-control/waiter.ts'
+import { MAX_QUEUED_MS, MAX_WAITERS, TICK_MS } from '../../../tc-core/load-control/waiter.ts'
 import { NodeMetrics } from '../../../tc-core/replica/common/metrics.ts'
+import type { Lane } from '../../../tc-core/storage/common/port.ts'
+import { MemoryLane, openMemory } from '../../../tc-core/storage/memory.ts'
 import { fragmentIn } from '../../../tc-core/wire/xid.ts'
 import { VirtualCluster } from '../cluster/virtual-cluster.ts'
 import { BEGIN, Buyers, javaWithRow } from './buyers.ts'
@@ -50,9 +51,17 @@ test('the length of a queue is limited', async (t) => {
   t.is((await crowd.run(0.001)).refused, 1_100 - 1 - MAX_WAITERS)
 })
 
-async function cluster(loadControl: string) {
+async function cluster(loadControl: string, appendMs = 0) {
   const world = new VirtualCluster({ fragments: 2 })
-  const options = () => ({ metrics: new NodeMetrics(), settings: { loadControl } })
+  const database = world.machine('10.0.9.1')
+  class SlowLane extends MemoryLane {
+    protected override async run<T>(kind: keyof Lane, _key: string, effect: () => T): Promise<T> {
+      await (kind === 'setIfAbsent' && appendMs > 0 && database.sleep(appendMs))
+      return effect()
+    }
+  }
+  const storage = { ...openMemory(world.data), lane: () => new SlowLane(world.data) }
+  const options = () => ({ storage, metrics: new NodeMetrics(), settings: { loadControl } })
   const given = [options(), options()]
   const nodes = [await world.node(1, given[0]), await world.node(2, given[1])] as const
   const clients = [(await world.gatewayTo([1, 2])).client, (await world.gatewayTo([1, 2])).client] as const
@@ -64,14 +73,32 @@ async function cluster(loadControl: string) {
 
 for (const end of ['stop', 'kill'] as const)
   test(`two gateways and two fragments have one queue, which outlasts a ${end} of its leader`, async (t) => {
-    const { world, nodes, clients, limits } = await cluster('buy=1')
-    const buyers = new Buyers(world, clients, 800)
+    const { world, nodes, clients, limits } = await cluster('buy=1', 80)
+    const buyers = new Buyers(world, clients, 600)
     await world.advance(6_600)
     t.like(limits().flat(), [{ name: 'buy', limit: 1, waiting: 11, isFixed: true }])
     void nodes[limits().findIndex(({ length }) => length > 0)]![end](1_000)
     t.deepEqual(await buyers.end(), [])
     t.is(buyers.conflicts, 0)
   })
+
+test('a gateway that stops serves the begins that wait for their turn', async (t) => {
+  const { world, clients } = await cluster('buy=1')
+  const { gateway, client } = await world.gatewayTo([1, 2])
+  let commits = 0
+  const buy = async () => {
+    const { xid } = await client.request(BEGIN)
+    await client.machine.sleep(900)
+    commits += (await clients[0].request({ type: 7, xid, extraData: '' })).resultCode
+  }
+  for (let n = 0; n < 10; n++) buy().catch(() => {})
+  await world.advance(500)
+  const since = gateway.now()
+  await world.settle(gateway.stop(5_000))
+  t.true(gateway.now() - since < 9_000)
+  await world.advance(1_000)
+  t.is(commits, 10)
+})
 
 test('the begins of names without a number go to one fragment too', async (t) => {
   const { world, clients } = await cluster('buy, refund')

@@ -168,6 +168,15 @@ test('an AbortSignal rolls back before and during the work, but not during the c
   t.deepEqual(ends, ['GlobalRollback', 'GlobalRollback', 'GlobalCommit'])
 })
 
+test('an AbortSignal ends the wait for a begin', async (t) => {
+  const { api, server, clock } = await scripted(t)
+  server.script.GlobalBegin = () => 'silence'
+  const controller = new AbortController()
+  const waiting = api.transaction({ signal: controller.signal }, () => t.fail())
+  controller.abort(BROKEN)
+  t.is(await clock.run(summary(waiting)), 'SEATA_ROLLED_BACK rolledBack')
+})
+
 test('rollback-only keeps its first cause', async (t) => {
   const { api, server } = await scripted(t)
   const result = api.transaction({}, (transaction) => {
