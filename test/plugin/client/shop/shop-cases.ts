@@ -88,8 +88,10 @@ async function busyHour(t: ExecutionContext, { url, sql, dialect }: AtDatabase):
     replicas.push(replica)
     return async () => {
       replicas.splice(replicas.indexOf(replica), 1)
+      // The log also has requests of other peers, which have another host.
+      const viaBalancer = `"host":"${new URL(balancers[service].origin).host}",.*"incoming request"`
       await eventually(
-        () => program.stdout.split('"incoming request"').length > replica.sent,
+        () => program.stdout.split(new RegExp(viaBalancer)).length > replica.sent,
         'the arrival of its requests'
       )
       t.is((await program.kill('SIGTERM')).code, 0, program.stderr)
