@@ -77,11 +77,14 @@ for (const [scheme, commandOf] of Object.entries(STORES)) {
     const lane = storage.lane('0')
     t.true(await lane.setIfAbsent('k', Buffer.from('v')))
     t.notRegex(warnings, /ServerName to an IP address/, 'that is an error from Node.js 25 on')
+    const sockets = () => process.getActiveResourcesInfo().filter((kind) => kind === 'TCPSocketWrap').length
+    const before = sockets()
     await t.throwsAsync(
       openStorage(url),
       { code: 'SEATA_STORE_OPEN_FAILED', message: REFUSED },
       'without a certificate'
     )
+    await eventually(() => sockets() <= before, 'the end of the refused connections')
     await t.throwsAsync(
       openStorage(`${scheme}://127.0.0.1:${port}`),
       { message: /certificate/ },

@@ -1,6 +1,6 @@
 // One member of an etcd cluster over one gRPC connection, and the meaning of its errors.
 import { connect } from 'node:http2'
-import { isIP } from 'node:net'
+import { isIP, type Socket } from 'node:net'
 import { checkServerIdentity, createSecureContext, type SecureContext } from 'node:tls'
 import { Channel, type ChannelOptions, credentials, Metadata, status } from '@grpc/grpc-js'
 import { parseAddress } from '../../base/address.ts'
@@ -253,9 +253,13 @@ function channelTo(address: string, context: SecureContext | null): Channel {
 function probeHttp2(address: string, secureContext: SecureContext | null, ms: number): Promise<void> {
   return new Promise((resolve, reject) => {
     const session = secureContext ? connect(`https://${address}`, { secureContext }) : connect(`http://${address}`)
+    let socket: Socket | undefined
+    session.once('connect', (_, connected) => (socket = connected))
     const end = (error?: Error) => {
       clearTimeout(timer)
       session.destroy()
+      // The session waits for its last write, which never ends after a refused certificate.
+      if (error) setImmediate(() => socket?.destroy())
       if (error) reject(error)
       else resolve()
     }

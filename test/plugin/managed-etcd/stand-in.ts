@@ -3,6 +3,8 @@ import { once } from 'node:events'
 import { createServer as createHttp2Server } from 'node:http2'
 import { type AddressInfo, createServer } from 'node:net'
 import { CALLS, type Call, encode } from '../../../plugin/managed-etcd/grpc.ts'
+// The first call would load gRPC, which blocks a busy machine until the requests of other tests time out.
+import '../../../tc-core/storage/etcd/member.ts'
 import type { TestContext } from '../../support/context.ts'
 
 /** Returns the answer to a call, or the text of a refusal. */
