@@ -420,9 +420,10 @@ export class Replica {
     leaderOf(this.#phase)?.input({ kind: 'layout' })
   }
 
-  /** This replica leads, everything is in the log, and nobody can find an ended transaction any more. */
+  /** This replica leads, everything is in the log, and nobody can find an ended transaction or its count any more. */
   get settled(): boolean {
-    return this.leading && leaderOf(this.#phase)!.idle && (this.#history?.isEmpty ?? true)
+    if (!this.leading || !leaderOf(this.#phase)!.idle) return false
+    return (this.#history?.isEmpty ?? true) && (this.#counts?.haveExpired ?? true)
   }
 
   /** Waits until nothing waits for the log, for at most `ms`, and closes the replica. */

@@ -51,6 +51,11 @@ export class LeaderCounts {
     return this.#counts.report(query)
   }
 
+  /** The store has no counts that must be kept. */
+  get haveExpired(): boolean {
+    return this.#stored?.haveExpired ?? true
+  }
+
   /** See Recorder.appended. */
   appended(index: number, isAll: boolean): void {
     this.#stored?.appended(index, isAll)

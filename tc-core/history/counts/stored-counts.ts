@@ -4,7 +4,7 @@ import type { Logger } from '../../base/logger.ts'
 import type { Clock } from '../../base/runtime.ts'
 import { Batch } from '../../counts/batch.ts'
 import { type CountQuery, type CountReport, reportOf } from '../../counts/report.ts'
-import type { Key, Tally } from '../../counts/tally.ts'
+import { KEPT_MS, type Key, type Tally } from '../../counts/tally.ts'
 import { Abandoned, type SlotOptions } from '../../replication/slot.ts'
 import type { Lane } from '../../storage/common/port.ts'
 import type { Log } from '../recorder.ts'
@@ -48,6 +48,7 @@ export class StoredCounts {
   #open: Waiting | null = null
   #work: Promise<unknown> = Promise.resolve()
   #queries = 0
+  #finding: Promise<void> | undefined
   #isFound = false
   #isWriting = false
   #hasFailed = false
@@ -79,6 +80,16 @@ export class StoredCounts {
     }
     this.#open.index = UNSENT
     return this.#open.batch.tallyOf(key)
+  }
+
+  /** False as well while that is not known. Counts that cannot be read are not worth keeping. */
+  get haveExpired(): boolean {
+    if (!this.#isFound) {
+      this.#finding ??= this.#inTurn(async () => {}).catch((error) => this.#failed(error))
+      return this.#hasFailed
+    }
+    const since = this.#options.clock.now() - KEPT_MS
+    return this.#waiting.length === 0 && this.#segments.catalog.rows.every(({ to }) => to < since)
   }
 
   /** See Recorder.appended. */

@@ -44,6 +44,7 @@ function fragment(seed = 1, bytes = DEFAULT_HISTORY.bytes, faults: (lane: Lane) 
     const counts = new LeaderCounts(new CountedNames(), log, { historySettings, fragment: 0, storage, clock, logger })
     const report = (step = HOUR_MS, from = 0) => answer(counts.report({ from, to: clock.now() + step, step }))
     return {
+      counts,
       report,
       total: async (step?: number, from?: number) =>
         (await report(step, from)).names.reduce((sum, { count }) => sum + count, 0),
@@ -146,6 +147,20 @@ test('a week is read from a few segments, and older counts are deleted', async (
   t.is(await leader.total(MINUTE_MS, from), expected)
   t.true((await leader.total()) <= 9 * 24)
   t.true(stored().length < 8 * 24 + 80, `${stored().length} segments`)
+})
+
+test('counts keep a closed fragment for more than a week, also under its next leader', async (t) => {
+  const { world, lead } = fragment()
+  const first = lead()
+  first.end()
+  first.handOver()
+  await world.pass(MINUTE_MS)
+  const { counts } = lead()
+  t.false(counts.haveExpired, 'before it has read them')
+  await world.pass(7 * DAY_MS)
+  t.false(counts.haveExpired)
+  await world.pass(DAY_MS)
+  t.true(counts.haveExpired)
 })
 
 test('limit: without space, the oldest minutes go and their hours stay', async (t) => {
