@@ -8,6 +8,7 @@ import { BranchRegister } from '../../tc-core/wire/messages/index.ts'
 import { isTraced } from '../../tc-core/wire/xid.ts'
 import { runCommand } from '../support/command.ts'
 import { eventually, realSleep } from '../support/eventually.ts'
+import { connect } from '../support/processes.ts'
 import { startShop } from './shop.ts'
 
 test.serial('traces are filtered and printed, without the password of a resource', async (t) => {
@@ -51,7 +52,15 @@ test.serial('slow, failed and stuck transactions that were not sampled are count
     cause: { code: 'stuck', values: { resource: 'addPoints' } }
   })
   t.like(await api.dashboard(), { stuck: [{ xid: stuck }], failed: [{ xid: stuck }], rolledBack: [{ name: 'buy' }] })
-  shop.rm.onBranch = () => BranchStatus.PhaseTwo_Committed
+  const [retry, answer] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+  shop.rm.onBranch = async ({ resourceId }) => {
+    if (resourceId === 'addPoints') retry.resolve()
+    await answer.promise
+    return BranchStatus.PhaseTwo_Committed
+  }
+  await retry.promise
+  t.is((await api.trace(stuck)).cause.code, 'stuck', 'during another attempt')
+  answer.resolve()
   await eventually(async () => (await api.trace(stuck)).outcome === 'committed', 'its end')
   t.is(
     (await api.trace(stuck)).spans.filter(({ subject }) => subject === 'reserveStock').length,
@@ -115,6 +124,27 @@ test.serial('both lists are paged, also without a history, and the counts are me
     t.deepEqual(second.history, historyDays === 0 ? null : { ordinary: 0, unusual: 0 })
     const metrics = await (await fetch(`http://127.0.0.1:${port}/metrics`)).text()
     t.regex(metrics, /seata_transactions_ended_total.*name="pay",outcome="rolled-back"} 12\n/)
+  }
+})
+
+test.serial('the rollbacks of an application are listed, although others have rolled back more since', async (t) => {
+  const { port, shop, api } = await startShop(t)
+  for (const name of ['pay', 'refund']) await shop.tm.rollback(await shop.begin(name))
+  const other = await connect(t, { port, applicationId: 'sale' })
+  await other.registerTM()
+  await Promise.all(Array.from({ length: 150 }, async () => other.rollback((await other.begin('buy')).xid)))
+  const { rolledBack } = await api.dashboard('application=order')
+  t.deepEqual(rolledBack.map(({ name }) => name).sort(), ['pay', 'refund'])
+})
+
+test.serial('each name in the table leads to its transactions, also a shortened one and the rest', async (t) => {
+  const { shop, api } = await startShop(t, { countedNames: 1 })
+  for (const name of ['long'.repeat(60), 'late']) await shop.tm.rollback(await shop.begin(name))
+  const { names } = await api.dashboard()
+  t.is(names.length, 2)
+  for (const { name } of names) {
+    const { slowest, rolledBack } = await api.dashboard(`exact=true&name=${encodeURIComponent(name)}`)
+    t.deepEqual([slowest.length, rolledBack.length], [1, 1], name)
   }
 })
 

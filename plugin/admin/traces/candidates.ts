@@ -2,9 +2,9 @@
 // more than an hour.
 import { page } from '../../../gateway/operations/merge.ts'
 import { type Counted, fitsNames } from '../../../tc-core/counts/report.ts'
-import { REST } from '../../../tc-core/counts/tally.ts'
+import { MINUTE_MS, type Outcome, REST, type Tally } from '../../../tc-core/counts/tally.ts'
 import type { Cursor, Timeline, TransactionFilter } from '../../../tc-core/link/operator.ts'
-import { durationOf, newHead, type TraceHead } from '../../../tc-core/telemetry/trace-head.ts'
+import { durationOf, MAX_NAME, newHead, shortened, type TraceHead } from '../../../tc-core/telemetry/trace-head.ts'
 import { parseCursor } from '../api/cursor.ts'
 import type { Counts } from './figures.ts'
 import { headOf, openTrace } from './recorded.ts'
@@ -40,8 +40,8 @@ export async function candidatesOf(
   gaps: Gaps
 ): Promise<Candidates> {
   const recorded = (record: Timeline): Candidate => ({ head: headOf(record, now), record })
-  const search = async (more: TransactionFilter, after?: Cursor) => {
-    const request = { filter: { ...searchOf(filter, counts), ...more }, limit: LIMIT, ...(after && { after }) }
+  const search = async (wanted: TransactionFilter, after?: Cursor) => {
+    const request = { filter: wanted, limit: LIMIT, ...(after && { after }) }
     const found = await gaps.of(
       sources.leaders.askAll({ ask: 'history', timelines: true, withTimeouts: true, ...request })
     )
@@ -50,8 +50,8 @@ export async function candidatesOf(
   const after = filter.after === undefined ? undefined : parseCursor(filter.after)
   const [live, newest, rollbacks, { traces, unavailable }] = await Promise.all([
     counts.from <= now ? liveOf(sources, filter, gaps) : [],
-    search({}),
-    search({ status: 'Rollbacked' }, after),
+    search(searchOf(filter, counts)),
+    search({ ...searchOf(filter, counts, 'rolled-back'), status: 'Rollbacked' }, after),
     sources.gather({ since: counts.from })
   ])
   // Spans do not show whether a transaction is still open. Without its begin and its own span, nothing says what it is.
@@ -67,10 +67,19 @@ export async function candidatesOf(
       .flatMap((report) => (report.inMemory === inMemory ? report.examples : []))
       .map((one) => exampleOf(one, filter))
   const services = new Map(traces.map(({ head }) => [head.xid, head.applications]))
+  const counted = new Set(counts.reports.flatMap(({ examples }) => examples.map(({ xid }) => xid)))
+  /** The counts have filtered their examples already, which they may know only as the rest. */
+  const isNamed = ({ xid, name, application, applications }: TraceHead) =>
+    (filter.name === REST.name && counted.has(xid)) ||
+    fitsNames(filter, {
+      application,
+      name: shortened(name, MAX_NAME),
+      services: [...applications, ...(services.get(xid) ?? [])]
+    })
   /** Of one transaction, the last source counts. */
   const fitting = (...lists: (readonly Candidate[])[]) =>
-    [...new Map(lists.flat().map((one) => [one.head.xid, one])).values()].filter(({ head }) =>
-      fits(head, services.get(head.xid) ?? [], filter, counts)
+    [...new Map(lists.flat().map((one) => [one.head.xid, one])).values()].filter(
+      ({ head }) => isNamed(head) && fits(head, filter, counts)
     )
   const [ended, rolledBack] = [newest.items.map(recorded), rollbacks.items.map(recorded)]
   const unrecorded = sampled.filter(isUnrecorded)
@@ -88,18 +97,32 @@ export async function candidatesOf(
   }
 }
 
-/** The history compares names with their case, and would search a long time for a rare one. The counts help with both. */
-function searchOf({ name, application, minMs, from, to }: TraceFilter, counts: Counts): TransactionFilter {
+/** Counts shorten long names. */
+const withoutEllipsis = (name: string) => name.replace(/…$/, '')
+
+/**
+ * The history compares names with their case, and a search would end before it finds a rare one. The counts tell it
+ * what to look for, and when.
+ */
+function searchOf(filter: TraceFilter, counts: Counts, outcome?: Outcome): TransactionFilter {
+  const { name, application, minMs, from, to } = filter
   const period = { from: from ?? counts.from, to: to === undefined ? counts.to : to + 1 }
   if (!name && !application && !minMs) return period
-  const names = new Set(counts.reports.flatMap(({ names }) => names.map(({ name }) => name)))
-  // Counts shorten long names.
-  const only = names.size === 1 && !names.has(REST.name) ? [...names][0]!.replace(/…$/, '') : names.size === 0 && name
+  const isWanted = (tally: Tally) => tally.outcome === (outcome ?? tally.outcome)
+  const tallies = counts.reports.flatMap(({ names }) => names.filter(isWanted))
+  if (outcome && tallies.length === 0) return searchOf(filter, counts)
+  const only = (field: 'name' | 'application') => {
+    const texts = new Set(tallies.map((tally) => tally[field]))
+    return texts.size === 1 && !texts.has(REST[field]) && { [field]: withoutEllipsis([...texts][0]!) }
+  }
   const times = counts.reports.flatMap(({ steps }) =>
-    steps.flatMap(({ at, tallies }) => (tallies.length > 0 ? at : []))
+    steps.flatMap(({ at, tallies }) => (tallies.some(isWanted) ? at : []))
   )
-  if (times.length > 0) period.to = Math.min(period.to, times.reduce((a, b) => Math.max(a, b)) + 2 * counts.step)
-  return { ...period, ...(only && { name: only }), ...(minMs && { olderThan: Math.floor(minMs) }) }
+  // The next leader's clock may be behind.
+  if (times.length > 0)
+    period.to = Math.min(period.to, times.reduce((a, b) => Math.max(a, b)) + counts.step + MINUTE_MS)
+  const named = tallies.length === 0 && name ? { name } : only('name')
+  return { ...period, ...named, ...only('application'), ...(minMs && { olderThan: Math.floor(minMs) }) }
 }
 
 async function liveOf(
@@ -111,7 +134,7 @@ async function liveOf(
   if (!overview?.oldest) return []
   const found = [...overview.failed, ...overview.retrying, overview.oldest]
   for (const olderThan of new Set(AGES.map((age) => Math.max(age, Math.floor(minMs))))) {
-    const filter = { olderThan, ...(exact && name && { name }) }
+    const filter = { olderThan, ...(exact && name && { name: withoutEllipsis(name) }) }
     const some = await gaps.of(operations.transactions(filter, { limit: LIMIT, ended: false }))
     found.push(...(some?.items ?? []))
     if (!some?.next) break
@@ -128,10 +151,9 @@ function exampleOf({ xid, name, application, outcome, begun, ms }: Counted, filt
   return { head: { ...newHead(xid, begun), name, application, applications: [filter.application ?? ''], ...end } }
 }
 
-function fits(head: TraceHead, services: readonly string[], filter: TraceFilter, counts: Counts): boolean {
+function fits(head: TraceHead, filter: TraceFilter, counts: Counts): boolean {
   const ms = durationOf(head)
   const { outcome, minMs = 0, maxMs = ms, from = 0, to = counts.to } = filter
   if (ms < minMs || ms > maxMs || head.start < from || head.start > to) return false
-  if (outcome && outcome !== outcomeOf(head) && outcome !== stateOf(head)) return false
-  return fitsNames(filter, { ...head, services: [...head.applications, ...services] })
+  return !outcome || outcome === outcomeOf(head) || outcome === stateOf(head)
 }

@@ -2,7 +2,7 @@
 
 import { SLOW_MS } from '../../../tc-core/telemetry/sampling.ts'
 import { Attribute, BEGIN, isRmCall, RM_CALL, SpanName } from '../../../tc-core/telemetry/span-names.ts'
-import { isFailure, type TraceHead } from '../../../tc-core/telemetry/trace-head.ts'
+import { isFailure } from '../../../tc-core/telemetry/trace-head.ts'
 import { isConflict, type Period, refusalsOf, resourceOf, sharesOf } from './critical-path.ts'
 import type { Trace } from './gather.ts'
 import { serviceOf, servicesOf } from './phase-one.ts'
@@ -18,7 +18,7 @@ export function causeOf(trace: Trace, nodes: readonly SpanNode[], path: readonly
   const { head } = trace
   const { application, status } = head
   const { kind, service, resource, ms } = sharesOf(path)[0] ?? { kind: 'gateway', service: '', resource: '', ms: 0 }
-  const failure = failureOf(head, nodes)
+  const failure = failureOf(trace, nodes)
   if (failure) return failure
   const first = status.includes('Rollback') && whyRolledBack(nodes)
   if (first && ms < SLOW_MS) return sentence(first, { application })
@@ -83,12 +83,16 @@ function whyRolledBack(nodes: readonly SpanNode[]): Code {
   return nodes.some(({ name }) => name.endsWith('/GlobalRollback')) ? 'requested' : 'rolledBack'
 }
 
-function failureOf({ application, status, ended }: TraceHead, nodes: readonly SpanNode[]): Cause | null {
+function failureOf({ head, record }: Trace, nodes: readonly SpanNode[]): Cause | null {
+  const { application, status, ended } = head
   const root = nodes[0]!
   const begin = nodes.find(({ name }) => name === BEGIN)
   if (errorOf(begin) !== '') return sentence('refused', { error: begin!.message || errorOf(begin) })
   const calls = nodes.filter(({ name, missing }) => isRmCall(name) && !missing)
-  const lastCalls = new Map(calls.map((call) => [textOf(call, Attribute.BranchId), call]))
+  // While another attempt is on its way, the last failure is still the cause.
+  const awaited = new Set(record?.events?.flatMap(({ kind, branch = '' }) => (kind === 'call' ? branch : [])))
+  const answered = calls.filter((call) => errorOf(call) || !awaited.has(textOf(call, Attribute.BranchId)))
+  const lastCalls = new Map(answered.map((call) => [textOf(call, Attribute.BranchId), call]))
   const stuck = ended === 0 ? [...lastCalls.values()].find(errorOf) : undefined
   if (stuck)
     return sentence('stuck', {
