@@ -221,10 +221,14 @@ test('a name, patches and further objects are applied, and no password is left i
   t.notRegex(JSON.stringify(objects), /hidden/)
 })
 
+test('the default mode is rendered without a cluster key, as in 0.4', (t) => {
+  t.truthy(render({ clusterKey: {} }).find(({ kind }) => kind === 'Secret').data['cluster-key'])
+})
+
 test('values that cannot work are refused', (t) => {
   const refused: [object, RegExp][] = [
     [{ image: { repository: '' } }, /set image.repository/],
-    [{ clusterKey: {} }, /each rendering would make another key/],
+    [{ mode: 'cluster', clusterKey: {} }, /each rendering would make another key/],
     [{ clusterKey: { existingSecret: 'seata' } }, /overwrites the Secret/],
     [{ options: { histroyDays: 7 } }, /options.histroyDays is not an option/],
     [{ store: { url: 'jdbc:oracle://db?password=hidden' } }, /^(?!.*hidden).*store.url must be/s],

@@ -31,7 +31,9 @@
 {{- end }}
 {{- end }}
 {{- /* A cluster answers with a list, even an empty one. Without a cluster, an earlier key cannot be found. */}}
-{{- if not (or .Values.clusterKey.value .Values.clusterKey.existingSecret (lookup "v1" "PersistentVolumeClaim" .Release.Namespace "")) }}
+{{- /* Peers and nodes refuse a pod with another key. The other modes go on serving, so they may do without. */}}
+{{- $toleratesNewKey := has .Values.mode (list "single" "java") }}
+{{- if not (or $toleratesNewKey .Values.clusterKey.value .Values.clusterKey.existingSecret (lookup "v1" "PersistentVolumeClaim" .Release.Namespace "")) }}
 {{- fail "set clusterKey.existingSecret or clusterKey.value: without access to the cluster, as in Argo CD and helm template, each rendering would make another key. See docs/guides/operate/kubernetes.md" }}
 {{- end }}
 {{- if eq (toString .Values.clusterKey.existingSecret) $name }}

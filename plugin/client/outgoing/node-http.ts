@@ -121,8 +121,9 @@ function listedOrigin(
   // The call may still use another port: the caller may have set Host, or a `defaultPort`, which Node.js leaves out.
   const named = url.origin
   const { defaultPort = 80 } = (request as { agent?: { defaultPort?: number } }).agent ?? {}
-  // Without the symbol, nothing tells who has set Host. A refused call is better than one that lacks its XID.
-  const isDoubtful = !symbol || (url.port === '' && ![80, 443].includes(defaultPort))
+  // Node.js spells its own header `Host`. Headers that are passed on from an incoming request are in lower case.
+  const hasGivenHost = !symbol && !request.getRawHeaderNames().includes('Host')
+  const isDoubtful = hasGivenHost || (url.port === '' && ![80, 443].includes(defaultPort))
   beforeSending(request, (port, isCertain) => {
     url.port = String(port)
     if (origins.has(url.origin) || (isDoubtful && !isCertain && url.origin !== named)) request.destroy(refusal())

@@ -236,15 +236,10 @@ if (IS_NODE_22)
       request.onSocket(sockets.at(-1)!)
     }
     const agent = { sockets, addRequest } as unknown as HttpAgent
-    for (const name of ['host', 'Host']) {
-      const options = { agent, headers: { [name]: '127.0.0.1' } }
-      const work = () => t.throwsAsync(nodeHttp(listed.origin, options), { code: 'SEATA_CALL_FAILED' })
-      await t.throwsAsync(seata.transaction({}, work), ROLLED_BACK)
-    }
-    // A call to another port of that host looks the same. Other hosts are not affected.
-    const alike = () => t.throwsAsync(nodeHttp('http://127.0.0.1', { agent }), { code: 'SEATA_CALL_FAILED' })
-    await t.throwsAsync(seata.transaction({}, alike), ROLLED_BACK)
-    await seata.transaction({}, () => nodeHttp('http://localhost', { agent }))
+    const options = { agent, headers: { host: '127.0.0.1' } }
+    const work = () => t.throwsAsync(nodeHttp(listed.origin, options), { code: 'SEATA_CALL_FAILED' })
+    await t.throwsAsync(seata.transaction({}, work), ROLLED_BACK)
+    await seata.transaction({}, () => nodeHttp('http://127.0.0.1', { agent, auth: 'a:b', headers: { accept: '*/*' } }))
     await seata.transaction({}, () =>
       nodeHttp(tunnel.origin, { agent, headers: { host: new URL(tunnel.origin).host } })
     )
@@ -263,8 +258,6 @@ test.serial('node:http: a call whose defaultPort hides the port is not sent', as
     await t.throwsAsync(seata.transaction({}, work), ROLLED_BACK)
   }
   t.deepEqual([listed.requests, tunnel.requests], [[], []])
-  // On Node.js 22, the caller might have set that Host.
-  if (IS_NODE_22) return
   const other = await startCallee(t)
   t.is(await seata.transaction({}, () => nodeHttp(other.origin, opaque)), 200, 'another port is in Host')
 })
