@@ -87,6 +87,10 @@ async function morningAfter(t: ExecutionContext, peerCount: number): Promise<voi
   await list('Rolled back').getByRole('link', { name: 'Next page' }).waitFor({ state: 'detached' })
   t.is(await list('Rolled back').getByRole('listitem').count(), 4)
   t.deepEqual(await violations(page), [])
+
+  await page.goto(`${peers.all[0]!.url}/ui/#/cluster`)
+  await page.getByRole('heading', { name: `Peers ${peerCount}` }).waitFor()
+  t.false(await page.locator('h2', { hasText: 'Gateways' }).isVisible(), 'a peer is one process')
   t.deepEqual(problems, [])
 }
 
