@@ -104,6 +104,7 @@ const rounds = await Promise.all(
   })
 )
 clearInterval(sampling)
+if (!gateways.every(liveHeap)) throw new Error('a gateway has not reported its heap')
 
 function peaks(samples: readonly number[], parts: number): number[] {
   const size = samples.length / parts

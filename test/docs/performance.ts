@@ -112,15 +112,11 @@ export function hotRow(): string {
       formatted(commitsPerSecond, 1),
       `${formatted(gaveUpPercent, 1)} %`
     ])
+  // Results of version 0.4 count the start of a sale separately.
+  const from = 'gaveUpAtOnset' in result.sales[0]! ? 'after the first 5 s of the sale' : 'from the first begin'
   const grouped = [...Map.groupBy(rows, ([what, client]) => `${what} ${client}`).values()].flat()
   const table = tableOf(['sale', 'client', 'coordinator', 'commits per second', 'give up'], grouped)
-  return `${table}\n\nEach row is one run of ${result.sales[0]!.seconds} s, counted from the first begin.`
-}
-
-/** The table of a benchmark that has only one. */
-export function measured(part: string): string {
-  const { table } = readResult<Record<string, Measured>>(part)!.result[part]!
-  return `${tableOf(table.head, table.rows)}\n\n${table.what}`
+  return `${table}\n\nEach row is one run of ${result.sales[0]!.seconds} s, counted ${from}.`
 }
 
 const COLUMNS = [

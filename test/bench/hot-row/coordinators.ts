@@ -43,11 +43,11 @@ const gateways = (length: number) => async (seata: () => Promise<Server>) => {
 export const COORDINATORS = {
   ours: { what: 'one process', start: oneProcess() },
   seata: { what: 'Seata, file mode', start: async (seata) => [await seata()] },
-  two: { what: 'two peers, one fragment', start: twoPeers() },
+  two: { what: 'two peers on Redis, one fragment', start: twoPeers() },
   queue: { what: 'one process, `--lock-wait 200`', start: oneProcess('--lock-wait', '200') },
   front: { what: 'Seata behind a gateway', start: gateways(1) },
   split: {
-    what: 'two peers, two fragments',
+    what: 'two peers on Redis, two fragments',
     start: twoPeers('--fragments', '2', '--begin-affinity', 'none')
   },
   fronts: { what: 'Seata behind two gateways', start: gateways(2) }
