@@ -90,6 +90,11 @@ export class Replicas {
       }
       left.push(...storedBeyond(kv, fragment, RECORDS))
     }
+    // A table may begin to move at this moment. Its leader has then raised the fence, and not yet written that.
+    for (const fragment of left.length === 0 ? this.#fragments : []) {
+      const fences = new Set(this.#holders(fragment).map(({ process }) => process!.fragment(fragment)!.state.fence))
+      if (fences.size > 1) left.push(`fragment ${fragment} has the fences ${[...fences]}`)
+    }
     if (left.length === 0) {
       for (const fragment of this.#fragments) {
         for (const { name, process } of this.#holders(fragment)) {
