@@ -17,6 +17,8 @@ const ROWS = 3_000_000
 const ROUNDS = 3
 const PERIOD_MS = 2_000
 const RECONNECT_MS = 500
+/** The client's own SQL parser, Druid 1.2.25, searches the class path several times for each statement. */
+const PARSER = 'com.alibaba:druid:1.2.23'
 
 export async function measureStock(args: string[]): Promise<void> {
   const { seconds, maxWarmup, save } = tablePart('stock', args)
@@ -24,7 +26,7 @@ export async function measureStock(args: string[]): Promise<void> {
   const [seata, peers] = [await SIDES['seata-db']().start(), await SIDES.peers().start()]
   const warmUps = [await warmServer(seata, 'at', maxWarmup), await warmServer(peers, 'at', maxWarmup)]
   relay.use([peers])
-  const program = ['-cp', await buildJavaClient(makeDir(DATA, 'java')), 'RandomStock', relay.addresses[0]!]
+  const program = ['-cp', await buildJavaClient(makeDir(DATA, 'java'), [PARSER]), 'RandomStock', relay.addresses[0]!]
   const callers = new Dialogue(findTool('java'), [...program, inventory.url, String(CALLERS), String(ROWS)])
   started.add(callers.child.pid!)
 
