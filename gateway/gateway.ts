@@ -87,7 +87,7 @@ export class Gateway implements Downstream, IntakeTarget {
   readonly #tracing: GatewayTracing
   readonly #park: Park
   readonly #door: Door | undefined
-  readonly #lateRollbacks: LateRollbacks
+  readonly #lateRollbacks = new LateRollbacks()
   readonly #reader = new Reader(Buffer.alloc(0))
   readonly #scratch = new Writer(1024)
   /** `host:port` where clients reach the gateway, once it listens. */
@@ -129,7 +129,6 @@ export class Gateway implements Downstream, IntakeTarget {
     })
     this.#ring = new Ring(allFragments(upstream))
     this.#door = options.whyNoClients && new Door(options.whyNoClients, runtime)
-    this.#lateRollbacks = new LateRollbacks(runtime, !this.hasJavaServers)
     const intake = new Intake(this)
     this.#listener = new Listener({
       maxClients: limits.maxClients,
@@ -244,7 +243,7 @@ export class Gateway implements Downstream, IntakeTarget {
 
   /** Finds the fragment of a request and sends the request there. */
   dispatch(pending: Pending): void {
-    if (this.#lateRollbacks.watches(pending)) pending.keep()
+    this.#lateRollbacks.arrived(pending)
     if (treatmentOf(pending.type) === 'begin') {
       if (this.#draining) return this.#fail(pending, 'SEATA_SHUTTING_DOWN')
       pending.mayWait = !this.#isStopping && !pending.envelope?.isJoint

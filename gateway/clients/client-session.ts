@@ -12,6 +12,7 @@ import { ResourceList } from '../../tc-core/wire/resource-list.ts'
 import { fromSeata, newContext } from '../../tc-core/wire/serializers/serializer.ts'
 import type { Traffic } from './metrics.ts'
 import { misreadingOf } from './misread-answers.ts'
+import { Silence } from './silence.ts'
 
 /** The listener, as a session sees it. */
 export interface SessionOwner {
@@ -68,6 +69,7 @@ export class ClientSession {
   receivedAt: number
   /** When the last bytes arrived, with fractions (ms); 0 before the first ones. */
   receivedAtExact = 0
+  readonly silence: Silence
   /** When a response header arrived without any of its body (ms); 0 if there is none. */
   headerOnlySince = 0
   #inFlight = 0
@@ -112,6 +114,7 @@ export class ClientSession {
     this.ip = (stream.remoteAddress ?? '').replace(/^::ffff:/, '')
     this.port = stream.remotePort ?? 0
     this.connectedAt = this.receivedAt = owner.now()
+    this.silence = new Silence(this.connectedAt)
     this.#reader = new FrameReader(
       (frame) => owner.frame(this, frame),
       (id) => owner.headerWithoutBody(this, id)
@@ -215,6 +218,7 @@ export class ClientSession {
     if (this.receivedAtExact === 0 && this.#owner.handOver(this, chunk)) return
     this.receivedAt = this.#owner.now()
     this.receivedAtExact = exactNow()
+    this.silence.heard(this.receivedAt)
     // A large frame costs little until it is complete.
     const turn = this.#inFlight < MANY_IN_FLIGHT ? TURN_BYTES : TURN_BYTES / 4
     const isMuch = chunk.length > turn && this.held < TURN_BYTES

@@ -21,12 +21,14 @@ for (const version of ['1.4.2', '1.5.2', '1.6.0', '1.6.1', '1.7.0', '2.0.0', '2.
     const java = new Dialogue('java', program('file', `127.0.0.1:${port}`))
     t.teardown(() => java.child.kill('SIGKILL'))
     let answer: Buffer
-    const call = (times: string, result: { globalStatus?: number }) => {
+    const call = (times: string, result: { globalStatus?: number }, isBeginDelayed = false) => {
+      const ms = Number(times.split(' ')[1])
+      if (isBeginDelayed) clock.skip(ms)
       upstream.on = (request) => {
         const type = request.bytes.readUInt16BE(request.start)
         answer =
           type === GlobalBegin.code ? begun(request.proposed) : bodyOf({ resultCode: 1, ...result, type: type + 1 })
-        if (type === GlobalBegin.code) clock.skip(Number(times.split(' ')[1]))
+        if (type === GlobalBegin.code && !isBeginDelayed) clock.skip(ms)
         request.answer(answer)
       }
       return java.ask(times)
@@ -48,6 +50,7 @@ for (const version of ['1.4.2', '1.5.2', '1.6.0', '1.6.1', '1.7.0', '2.0.0', '2.
       { globalStatus: Finished, ...failed }
     ])
       t.is(await call(TOO_LATE, result), 'error', `late ${statusName(result.globalStatus)}`)
+    t.is(await call('1500 1600', { globalStatus: Rollbacked }, true), 'error', 'the begin was delayed on its way')
     for (const session of gateway.sessions) session.unmistakable = (same) => same
     for (const [times, result] of cases) {
       const isMisread = (await call(times, result)) === 'success'

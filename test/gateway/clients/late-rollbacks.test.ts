@@ -8,7 +8,7 @@ import { begin, begun, bodyOf, start } from '../fake-upstream.ts'
 const TIMEOUT_MS = 8_000
 const QUEUE_MS = 5_000
 
-async function behindQueue(t: ExecutionContext, version: string) {
+async function behindQueue(t: ExecutionContext, version: string, queueMs = QUEUE_MS) {
   const { upstream, client, clock } = await start(t)
   const c = await client(version)
   upstream.on = (request) => {
@@ -16,7 +16,7 @@ async function behindQueue(t: ExecutionContext, version: string) {
       return request.answer(
         bodyOf({ type: m.GlobalRollbackResult.code, resultCode: 1, globalStatus: GlobalStatus.Rollbacked })
       )
-    clock.skip(QUEUE_MS)
+    clock.skip(queueMs)
     request.answer(begun(request.proposed))
   }
   let id = 100
@@ -24,27 +24,41 @@ async function behindQueue(t: ExecutionContext, version: string) {
     (await c.request({ ...begin, timeout }, { id: id++ })).xid
   const raises = async (xid: string) =>
     (await c.request({ type: m.GlobalRollback.code, xid }, { id: id++ })).type === m.GlobalStatusResult.code
-  return { clock, open, raises }
+  const chatter = async () => {
+    for (let i = 0; i < 3; i++) {
+      clock.skip(300)
+      await raises('other:8091:1')
+    }
+  }
+  return { clock, open, raises, chatter }
 }
 
 test('the wait of a begin counts, for each repetition of the rollback, and only for Java 1.6', async (t) => {
   for (const [version, isMisread] of Object.entries({ '1.5.2': false, '1.6.1': true, '1.7.0': false })) {
-    const { clock, open, raises } = await behindQueue(t, version)
+    const { clock, open, raises, chatter } = await behindQueue(t, version)
+    await chatter()
     t.false(await raises(await open()), 'in time')
-    const [patient, late] = [await open(60_000), await open()]
+    const patient = await open(60_000)
+    await chatter()
+    const late = await open()
     clock.skip(TIMEOUT_MS - QUEUE_MS - 100)
     t.deepEqual([await raises(late), await raises(late), await raises(patient)], [isMisread, isMisread, false], version)
     t.false(await raises(patient), 'repeated in time')
   }
 })
 
-test('a transaction of another gateway is judged by its XID and the shortest timeout of the client', async (t) => {
-  const { clock, open, raises } = await behindQueue(t, '1.6.1')
-  const raisesAfter = (ms: number) => raises(`other:8091:${transactionId(0, Math.floor(clock.now()) - ms, 0)}`)
-  t.deepEqual([await raisesAfter(TIMEOUT_MS), await raisesAfter(60_000)], [false, true])
-  await open()
-  t.deepEqual(
-    [await raisesAfter(QUEUE_MS), await raisesAfter(TIMEOUT_MS), await raises('other:8091:1')],
-    [false, true, false]
-  )
+test('a begin may be as old as the silence before it, or as an attempt to connect', async (t) => {
+  const { clock, open, raises, chatter } = await behindQueue(t, '1.6.1', 0)
+  t.true(await raises(await open()), 'just connected')
+  await chatter()
+  t.false(await raises(await open()), 'steady input')
+  clock.skip(TIMEOUT_MS)
+  const [first, second, patient] = [await open(), await open(), await open(60_000)]
+  await chatter()
+  t.deepEqual([await raises(first), await raises(second), await raises(patient)], [true, true, false])
+})
+
+test('the rollback of a transaction that began at another gateway may be late, however new its XID is', async (t) => {
+  const { clock, raises } = await behindQueue(t, '1.6.1')
+  t.true(await raises(`other:8091:${transactionId(0, Math.floor(clock.now()), 0)}`))
 })
