@@ -10,6 +10,8 @@ const PATIENCE_MS = 30_000
 export class Load {
   done = 0
   failed = 0
+  /** While this is set, the callers begin no transactions. */
+  isPaused = false
   /** The longest time that a transaction took since the last look (ms). */
   #longest = 0
   #running = true
@@ -37,7 +39,8 @@ export class Load {
       if (isDone) this.done++
       else this.failed++
       this.#longest = Math.max(this.#longest, performance.now() - begun)
-      await sleep(PAUSE_MS)
+      do await sleep(PAUSE_MS)
+      while (this.isPaused && this.#running)
     }
   }
 

@@ -88,7 +88,11 @@ async function show(): Promise<void> {
   await event('grow', since)
   await commit()
   say('they are committed, so the new fragment is not needed any more')
+  // The cluster closes no fragment while a node is busy, and on a slow machine a few callers are enough for that.
+  say('the clients pause until the cluster has closed it')
+  load.isPaused = true
   await event('close', since)
+  load.isPaused = false
   report()
 
   title('n1 is taken out of service')
