@@ -250,3 +250,31 @@ test('values that cannot work are refused', (t) => {
   for (const [values, message] of refused) t.throws(() => render(values), { message })
   t.throws(() => helm(['template', 'a'.repeat(48), CHART], KEY), { message: /at most 47 characters/ })
 })
+
+const podOfPeers = (options: object) =>
+  render({ mode: 'peers', store: { existingSecret: 'store' }, options }).find(({ kind }) => kind === 'Deployment').spec
+    .template.spec
+
+test('the grace period covers shutdownWait in any spelling and unit', (t) => {
+  const cases: [options: object, seconds: number][] = [
+    [{}, 13],
+    [{ shutdownWait: '' }, 13],
+    [{ shutdownWait: 60 }, 60],
+    [{ 'shutdown-wait': 60 }, 60],
+    [{ SHUTDOWN_WAIT: '60.0' }, 60],
+    [{ shutdownWait: '1.5 min' }, 90],
+    [{ shutdownWait: '20000ms' }, 20],
+    [{ shutdownWait: 'PT1M30S' }, 90],
+    [{ 'transport.shutdown.wait': 3 }, 13],
+    [{ seata: { transport: { shutdown: { wait: 40 } } } }, 40]
+  ]
+  for (const [options, seconds] of cases)
+    t.is(podOfPeers(options).terminationGracePeriodSeconds, 30 + seconds, JSON.stringify(options))
+  for (const shutdownWait of ['soon', -1, 20.5])
+    t.throws(() => podOfPeers({ shutdownWait }), { message: /whole number of seconds/ })
+})
+
+test('discoveryAddress replaces the default in any spelling', (t) => {
+  t.regex(JSON.stringify(podOfPeers({})), /SEATA_DISCOVERY_ADDRESS/)
+  t.notRegex(JSON.stringify(podOfPeers({ 'discovery-address': 'seata:7091' })), /SEATA_DISCOVERY_ADDRESS/)
+})

@@ -59,7 +59,7 @@
 - { name: SEATA_ADVERTISE, value: {{ quote $service }} }
 {{- end }}
 
-{{- if and (has $component (list "peer" "gateway")) (not $v.options.discoveryAddress) }}
+{{- if and (has $component (list "peer" "gateway")) (not (regexMatch `(?i)"discovery[-_ ]?address":"[^"]` (toJson $v.options))) }}
 - { name: SEATA_DISCOVERY_ADDRESS, value: "{{ include "seata.name" $root }}.{{ $root.Release.Namespace }}:{{ $v.ports.http }}" }
 {{- end }}
 

@@ -12,6 +12,25 @@
 {{- end }}
 {{- end }}
 
+{{/* The option shutdownWait in seconds, and at least its default. */}}
+{{- define "seata.shutdownWait" -}}
+{{- $most := 13 }}
+{{- $units := dict "" 1 "ms" 0.001 "s" 1 "m" 60 "min" 60 "h" 3600 }}
+{{- /* In JSON, one pattern finds every spelling, and Seata's transport.shutdown.wait with dots or as a block. */}}
+{{- range regexFindAll `shutdown[-_.":{]*wait":[^,}]*` (toJson .Values.options | lower | nospace) -1 }}
+{{- $text := regexReplaceAll `^.*wait":|"|null` . "" }}
+{{- if not (regexMatch `^(\d+(\.0*)?|\d+(\.\d+)?(ms|s|m|min|h)|pt(\d+[hms])+)?$` $text) }}
+{{- fail (printf "options.shutdownWait is %s, but must be a whole number of seconds, or a duration such as 1.5m" $text) }}
+{{- end }}
+{{- $seconds := 0 }}
+{{- range regexFindAll `[\d.]+[a-z]*` $text -1 }}
+{{- $seconds = mulf (regexFind `[\d.]+` .) (get $units (regexFind `[a-z]+` .)) | addf $seconds }}
+{{- end }}
+{{- $most = max $most (ceil $seconds) }}
+{{- end }}
+{{- $most }}
+{{- end }}
+
 {{/* The labels by which pods are selected. Takes the root and a component. */}}
 {{- define "seata.selector" -}}
 app.kubernetes.io/name: fastify-seata

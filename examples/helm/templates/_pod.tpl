@@ -23,8 +23,7 @@ metadata:
 spec:
   enableServiceLinks: false
   automountServiceAccountToken: false
-  {{- $wait := hasKey $v.options "shutdownWait" | ternary $v.options.shutdownWait 13 }}
-  terminationGracePeriodSeconds: {{ $isDeployment | ternary (add 30 $wait) 30 }}
+  terminationGracePeriodSeconds: {{ if $isDeployment }}{{ include "seata.shutdownWait" $root | add 30 }}{{ else }}30{{ end }}
   imagePullSecrets: {{ toJson $v.image.pullSecrets }}
   nodeSelector: {{ toJson $own.nodeSelector }}
   tolerations: {{ toJson $own.tolerations }}
