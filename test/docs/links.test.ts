@@ -34,6 +34,13 @@ test('every link of a page leads to a file and a heading', (t) => {
   for (const page of PAGES) for (const target of linksOf(page)) t.true(exists(target), `${page} links to ${target}`)
 })
 
+test('the pages in the npm package link only to files in it', (t) => {
+  const entries: string[] = [...JSON.parse(read('package.json')).files, 'README.md', 'README.zh-CN.md', 'LICENSE']
+  const isPacked = (path: string) => entries.some((entry) => `${path}/`.startsWith(`${entry}/`))
+  const outside = (page: string) => linksOf(page).filter((target) => !isPacked(target.split('#')[0]!))
+  t.deepEqual([...PAGES, '.github/SECURITY.md'].filter(isPacked).flatMap(outside), [])
+})
+
 test('every page that code and examples name exists', (t) => {
   const files = globSync(['{plugin,gateway,tc-core,test}/**/*.{ts,js}', 'examples/**', '.ci/*'], {
     cwd: ROOT,
