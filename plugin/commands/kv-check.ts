@@ -43,7 +43,7 @@ async function checkStores(urls: readonly string[], out: (line: string) => void)
   return isSafe
 }
 
-/** Prints the results. Resolves with true if every promise is kept. Rejects with SEATA_STORE_OPEN_FAILED. */
+/** Prints the results. Resolves with true if the store is safe. Rejects with SEATA_STORE_OPEN_FAILED. */
 export async function kvCheck(
   url: string,
   out: (line: string) => void,
@@ -52,6 +52,7 @@ export async function kvCheck(
 ): Promise<boolean> {
   const { url: shown, linearizableReads, prefixes } = await new KvCheck(open).about()
   out(`Checks the store ${shown}`)
+  const unsafe = await new KvCheck(open).unsafeSettings()
   let kept = 0
   let failed = 0
   let isClean = true
@@ -73,10 +74,12 @@ export async function kvCheck(
   const words = [linearizableReads ? LINEARIZABLE : STALE, shown.startsWith('memory:') ? MEMORY : BEYOND]
   for (const line of words.join('\n').split('\n')) out(line)
   if (!isClean) out('The keys of this check, {kv-check:…}, could not be deleted: delete them by hand.')
+  for (const setting of unsafe) out(`UNSAFE  ${setting}`)
   if (failed > 0)
     out(`NOT SAFE: ${failed} of ${kept + failed} promises are broken. Do not use this store until that is repaired.`)
+  else if (unsafe.length > 0) out('NOT SAFE: with these settings, the store can lose confirmed writes (store-unsafe).')
   else out(`All ${kept} promises are kept.`)
-  return failed === 0
+  return failed === 0 && unsafe.length === 0
 }
 
 function lanesOf(lanes: number): string {

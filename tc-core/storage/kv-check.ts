@@ -76,6 +76,14 @@ export class KvCheck {
     return { url: storage.url, linearizableReads: storage.linearizableReads, prefixes: prefixesOf(storage) }
   }
 
+  /** The settings that can lose confirmed writes, which a running server reports as the problem `store-unsafe`. */
+  unsafeSettings(): Promise<string[]> {
+    return this.#withStorage(async (storage) => {
+      const members = (await storage.members?.())?.flat() ?? []
+      return members.flatMap(({ name, unsafe = [] }) => unsafe.map((reason) => `${name}: ${reason}`))
+    })
+  }
+
   /** Runs the checks one after the other, each with its own connections. */
   async *conformance(): AsyncGenerator<CheckResult> {
     for (const check of CHECKS) {

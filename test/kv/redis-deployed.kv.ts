@@ -1,6 +1,7 @@
 // Redis as it is deployed: unsafe settings, a cluster that is formed late, and the ways in which nodes announce themselves, with and without TLS.
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
+import { kvCheck } from '../../plugin/commands/kv-check.ts'
 import { systemRuntime } from '../../tc-core/base/runtime.ts'
 import { MemberWatch } from '../../tc-core/cluster/stores/member-watch.ts'
 import { type Storage, StoreUnavailable } from '../../tc-core/storage/common/port.ts'
@@ -83,6 +84,15 @@ test('settings that lose data are reported while they apply', async (t) => {
   await send('ACL SETUSER default -config')
   t.deepEqual(await remedies(plain), all.slice(0, 2))
   await t.throwsAsync(openRedis(`${url}?durable=no`), { message: /durable can only be yes/ })
+})
+
+test('kv-check fails for settings that lose data', async (t) => {
+  const { url, send } = await start(t)
+  await send('CONFIG SET appendfsync everysec')
+  const lines: string[] = []
+  t.false(await kvCheck(url, (line) => lines.push(line), undefined, 1))
+  t.regex(lines.join('\n'), /^UNSAFE .*set appendfsync always.*^NOT SAFE/ms)
+  t.true(await kvCheck(`${url}?durable=yes`, () => {}, undefined, 1))
 })
 
 test('a start waits until the cluster is formed, and finds the shards however they are announced', async (t) => {

@@ -1,5 +1,6 @@
 // The SQL store on real servers: conformance, its table, privileges, TLS, and settings that can lose commits.
 import test, { type ExecutionContext } from 'ava'
+import { kvCheck } from '../../plugin/commands/kv-check.ts'
 import { type Storage, StoreUnavailable } from '../../tc-core/storage/common/port.ts'
 import { KvCheck, openerOf } from '../../tc-core/storage/kv-check.ts'
 import { openStorage } from '../../tc-core/storage/open.ts'
@@ -93,7 +94,8 @@ for (const product of ['PostgreSQL', 'MariaDB', 'MySQL'] as const) {
   })
 
   it('settings that can lose commits are reported while they last', async (t, server) => {
-    const store = await open(t, await server.createDatabase())
+    const url = await server.createDatabase()
+    const store = await open(t, url)
     const unsafe = async () => (await store.members!()!)[0]![0]!.unsafe!.join()
     t.is(await unsafe(), '')
     for (const name of isPostgres
@@ -101,6 +103,9 @@ for (const product of ['PostgreSQL', 'MariaDB', 'MySQL'] as const) {
       : ['innodb_flush_log_at_trx_commit', 'sync_binlog']) {
       await server.set(name, 0)
       await eventually(async () => (await unsafe()).startsWith(name), name)
+      const lines: string[] = []
+      t.false(await kvCheck(url, (line) => lines.push(line), undefined, 1))
+      t.regex(lines.join('\n'), new RegExp(`^UNSAFE .*${name}.*^NOT SAFE`, 'ms'))
       await server.set(name, 1)
       await eventually(async () => (await unsafe()) === '')
     }
