@@ -19,6 +19,8 @@ export interface OtherGateway {
   readonly url: string
   /** The key of the cluster; empty if it has none. */
   readonly key: string
+  /** Its routes do not include the API, so a request would reach the app in which it runs. */
+  readonly lacksApi?: boolean
 }
 
 /** Connections that never registered are not clients. There may be thousands, so other work is done in between. */
@@ -69,7 +71,7 @@ function versionOf(version: number): string {
 }
 
 /**
- * Asks other gateways for their own part of a list. `unavailable`: those that do not answer, or whose version does not have the list.
+ * Asks other gateways for their own part of a list. `unavailable`: those that do not answer, or do not serve the list.
  * `withoutRoute`: only the latter.
  * @param query what makes a gateway answer only for itself
  */
@@ -80,7 +82,10 @@ export async function askGateways<Item>(
   query = 'local=true'
 ): Promise<{ lists: readonly (readonly Item[])[]; unavailable: readonly string[]; withoutRoute: readonly string[] }> {
   const answers = await Promise.allSettled(
-    gateways.map(({ url, key }) => itemsAt<Item>(`${url}${path}?${query}`, key, logRefusal))
+    gateways.map(async ({ url, key, lacksApi }) => {
+      if (lacksApi) throw new Error('it serves no API', { cause: 404 })
+      return itemsAt<Item>(`${url}${path}?${query}`, key, logRefusal)
+    })
   )
   return {
     lists: answers.flatMap((answer) => (answer.status === 'fulfilled' ? [answer.value] : [])),

@@ -47,6 +47,11 @@ export class RoutesAddress {
     return direct === this.control ? '' : direct
   }
 
+  /** Takes the place of `direct` if the routes do not include the API: see `servesApi`. */
+  get withoutApi(): string {
+    return formatAddress({ host: this.#host, port: 0 })
+  }
+
   get urls(): HttpAddress {
     const listens = this.#listens
     if (!listens) return { url: '', localUrl: '' }

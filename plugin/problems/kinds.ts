@@ -116,7 +116,7 @@ const KINDS = {
     title: (subjects) => `${they(subjects, 'is', 'are')} lost`,
     detail: ({ address }) => `dead, frozen or cut off at ${address}`,
     advice:
-      'Its clients may hang, and its RMs get no calls. Restart or replace it, or check the network between it and the nodes.'
+      'Its clients may hang, and its RMs get no calls. Restart or replace it, or check the network between it and the nodes. If you no longer need it, run fastify-seata leave with its name.'
   },
   'split-locks': {
     ...CRITICAL,

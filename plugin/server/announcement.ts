@@ -48,11 +48,8 @@ export async function announcementOf(context: GatewayContext): Promise<Announcem
   }
   const announce = () => {
     if (isStopping || state !== 'serving' || !server.server.listening) return
-    backend.announce(
-      gateway.advertised,
-      worker.control || routesAddress.control,
-      worker.control ? '' : routesAddress.direct
-    )
+    const direct = served.has('api') ? routesAddress.direct : routesAddress.withoutApi
+    backend.announce(gateway.advertised, worker.control || routesAddress.control, worker.control ? '' : direct)
     followReadiness()
     stopLooking ??= every(systemRuntime, LOOK_MS, followReadiness)
   }

@@ -1,7 +1,7 @@
 // Chooses the address at which each other gateway is asked. The advertised one is for clients: it may be that of a load balancer, or work only outside
 // a network of containers. The one that a gateway listens on may be private to its machine. So that is used only once the right gateway has answered there.
 import { askGateways, type OtherGateway } from '../../gateway/operations/clients.ts'
-import type { GatewayAddress } from '../../tc-core/link/contract.ts'
+import { type GatewayAddress, servesApi } from '../../tc-core/link/contract.ts'
 import { type ProcessStatus, STATUS_PATH } from '../admin/api/status-view.ts'
 
 const RETRY_MS = 10_000
@@ -28,8 +28,10 @@ export function otherGateways({ gateways, urlAt, key }: OtherGatewaysOptions): (
   return () => {
     const before = probes
     probes = new Map()
-    return gateways().map(({ name, control, direct }) => {
+    return gateways().map((gateway) => {
+      const { name, control, direct } = gateway
       const at = (address: string) => ({ name, url: urlAt(address), key })
+      if (!servesApi(gateway)) return { ...at(control), lacksApi: true }
       if (!direct) return at(control)
       const probe = before.get(`${direct} ${name}`) ?? { isRight: false, retryAt: 0 }
       probes.set(`${direct} ${name}`, probe)

@@ -111,6 +111,9 @@ export interface GatewayAddress {
   readonly direct?: string
 }
 
+/** A gateway without the API announces the port 0 in `direct`, which nodes of earlier versions also pass on. */
+export const servesApi = ({ direct }: GatewayAddress): boolean => !direct?.endsWith(':0')
+
 /**
  * Where a gateway forwards requests: to the nodes of this product, in the same process or over links, or to Java servers. A fragment is any place that
  * serves its own transactions.

@@ -38,6 +38,7 @@ import { Strangers } from '../cluster/peers/strangers.ts'
 import type { StoreHealth } from '../cluster/stores/store-health.ts'
 import { Stores } from '../cluster/stores/stores.ts'
 import { type HomeMessage, readHomeMessage, writeHomeMessage } from '../core/model/lock-messages.ts'
+import { servesApi } from '../link/contract.ts'
 import type { LinkConnection } from '../link/link-connection.ts'
 import * as f from '../link/link-frames.ts'
 import { type LinkEnd, LinkServer } from '../link/link-server.ts'
@@ -260,6 +261,7 @@ export class ClusterNode {
     })
     this.membership = new Membership({
       ...this.#parts,
+      dismissGateway: (name) => this.#gateways.dismiss(name),
       holds: () => ({
         replicas: this.#replicas.size,
         leads: this.#replicas.ledFragments().map(({ fragment }) => fragment)
@@ -659,7 +661,7 @@ export class ClusterNode {
       members,
       gateways: [...this.#gateways.all].map((gateway) => gateway.name),
       gatewayAddresses: [...this.#gateways.all].flatMap(({ place }) =>
-        [place?.control ?? [], place?.direct ?? []].flat()
+        place && servesApi(place) ? [place.control, place.direct ?? []].flat() : []
       ),
       fragments: this.#replicas.health,
       missingReplicas: this.#replicas.holders.missing,

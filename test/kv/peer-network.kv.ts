@@ -6,6 +6,7 @@ import Fastify from 'fastify'
 import seata, { type SeataOptions } from '../../plugin/index.ts'
 import { Peers } from '../e2e/peers.ts'
 import { createCertificate } from '../plugin/security/tls/certificates.ts'
+import { runCommand } from '../support/command.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually } from '../support/eventually.ts'
 import { longTest } from '../support/long-test.ts'
@@ -88,4 +89,34 @@ longTest('a peer that has never reached its store refuses clients, and is not re
     /takes no clients now: it is starting/
   )
   t.is((await app.inject('/health?probe=ready')).statusCode, 503)
+})
+
+test.serial('the app of a peer without the API gets no requests from other peers', async (t) => {
+  const kv = await redis(t)
+  const asked: unknown[] = []
+  for (const routes of ['none', 'health'] as const)
+    (await peerInApp(t, { kv, routes })).server.on('request', ({ url }) => asked.push(url))
+  const app = await peerInApp(t, { kv })
+  const get = async (path: string) => (await app.inject(`/api/v1/${path}`)).json()
+  await eventually(async () => (await get('cluster')).gateways.length === 3, 'all addresses')
+  t.is((await get('clients')).unavailable.length, 2, 'the list says that it is incomplete')
+  await eventually(async () => (await get('status')).unreachable.length === 0, 'the answers of all nodes')
+  for (const path of ['events', 'traces', 'problems']) await get(path)
+  t.deepEqual(asked, [])
+})
+
+test.serial('leave ends the alert for a killed peer', async (t) => {
+  const peers = new Peers(t, await redis(t), '--peers')
+  await peers.growTo(2)
+  await peers.settled()
+  await peers.end('SIGKILL', peers.all[1]!)
+  const survivor = peers.all[0]!
+  const lost = async () =>
+    (await peers.get('/api/v1/status', survivor)).alerts.find(({ kind }: any) => kind === 'gateway-lost')
+  const leave = (name: string) => runCommand(['leave', name, '--at', survivor.url])
+  await eventually(lost, 'the alert')
+  const [, name] = /peer ([\w.-]+:\w+)/.exec(JSON.stringify(await lost()))!
+  await t.throwsAsync(leave('misspelt'), { message: /misspelt/ })
+  await leave(name!)
+  await eventually(async () => !(await lost()), 'the end of the alert')
 })

@@ -43,7 +43,11 @@ export const CLUSTER = object(
           control: text('host:port for HTTP')
         },
         'A gateway',
-        { direct: text('host:port where its HTTP server listens, if that is not `control`') }
+        {
+          direct: text(
+            'host:port where its HTTP server listens, if that is not `control`. The port is 0 if it serves no API'
+          )
+        }
       ),
       'All gateways, this one first'
     )

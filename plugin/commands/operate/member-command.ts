@@ -13,7 +13,8 @@ const DRAIN_POLL_MS = 500
 const HELP: Readonly<Record<string, string>> = {
   drain:
     'Moves all work from a node to the other nodes, and waits until that is done. You can then remove the node with "leave", or take it back with "promote".',
-  leave: 'Removes a node from the cluster for good. The node must be dead, drained, or a learner.',
+  leave:
+    'Removes a node from the cluster for good. The node must be dead, drained, or a learner. With the name of a lost peer or gateway that you will not replace, it ends the alert.',
   promote: 'Lets a drained node take work again, or lets a learner lead. A learner is a node that only keeps copies.',
   'confirm-upgrade':
     'Turns on the formats and features of a new version. Run it when every process has that version. Afterwards, no process can go back to the earlier one.'

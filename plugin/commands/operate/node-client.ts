@@ -30,15 +30,19 @@ export class NodeClient {
   async #request<Answer>(method: string, path: string, json: object | undefined, what: string, about = '') {
     const at = await this.#find()
     const nodes = await this.#nodes(at, about)
+    let refusal: Error | undefined
     for (const node of nodes) {
       const { ok, status, text } = await this.#send(method, node, path, json)
       if (ok) return JSON.parse(text) as Answer
       const { message, error } = fieldsOf(text)
       // Fastify's own answer, of a node that has not been upgraded yet. Ours has no message.
       const isUnknown = status === 404 && message !== undefined
-      if (!isUnknown) throw new Error(String(message ?? error ?? `${at} answers ${status}`))
+      if (isUnknown) continue
+      refusal = new Error(String(message ?? error ?? `${at} answers ${status}`))
+      // Only the nodes that ran at the time know the name of a lost gateway.
+      if (status !== 404 || !path.endsWith('/leave')) break
     }
-    throw new Error(`${nodes[0]} cannot ${what}: it is not a node of a cluster, or its version is too old`)
+    throw refusal ?? new Error(`${nodes[0]} cannot ${what}: it is not a node of a cluster, or its version is too old`)
   }
 
   /** The URLs of nodes to ask: the given node itself, or those behind the given gateway, without `name` if there are others. */

@@ -2,6 +2,7 @@
 
 import type { ClusterEffect, ClusterState, Role } from '../metadata/cluster-state.ts'
 import { become, leave } from '../metadata/placement.ts'
+import { gatewayOf, isTransient } from '../metadata/transient.ts'
 import { type HumanEvent, withEvent } from '../metadata/with-event.ts'
 import type { NodeParts } from '../peers/node-parts.ts'
 import { NOT_A_MEMBER, notNow, type Refused } from './refused.ts'
@@ -9,6 +10,8 @@ import { NOT_A_MEMBER, notNow, type Refused } from './refused.ts'
 export interface MembershipOptions extends NodeParts {
   /** The number of replicas on this node, and the fragments that it leads. */
   holds(): { readonly replicas: number; readonly leads: readonly number[] }
+  /** Stops reporting a gateway as lost. Returns false if none of this name has gone. */
+  dismissGateway(name: string): boolean
 }
 
 /** The member's new state, or why the command was refused. */
@@ -59,9 +62,9 @@ export class Membership {
     return this.#become(name, 'member', { event: 'promote', by }, () => null)
   }
 
-  /** Removes a node for good: one that is dead, that was drained, or a learner. */
+  /** Removes a node for good: one that is dead, that was drained, or a learner. Also dismisses a lost peer or gateway. */
   async leave(name: string, by = ''): Promise<MemberAnswer> {
-    const { cluster, peers, rules } = this.#options
+    const { cluster, peers, rules, dismissGateway } = this.#options
     if (!cluster.isMember) return NOT_A_MEMBER
     // The member may have joined a moment ago, and this node can tell only of members that it knows whether they are alive.
     await cluster.log.readOn()
@@ -89,9 +92,13 @@ export class Membership {
     )
     // A command that was answered too late is repeated.
     if (refused?.refused === 'unknown' && departure?.unfinished) return notNow(departure.unfinished)
+    const gone = { node: name, role: 'gone', replicas: 0 } as const
+    // A gateway is no member, and a dead peer soon ceases to be one.
+    const mayBeGateway = refused ? refused.refused === 'unknown' : isTransient(name)
+    if (mayBeGateway && (dismissGateway(name) || (isTransient(name) && dismissGateway(gatewayOf(name))))) return gone
     if (refused) return refused
     const unfinished = await departure?.complete()
-    return unfinished ? notNow(unfinished) : { node: name, role: 'gone', replicas: 0 }
+    return unfinished ? notNow(unfinished) : gone
   }
 
   async #become(

@@ -1,15 +1,15 @@
 // The gateways that a node has had. Gateways are no members of the cluster, so only this tells that one is missing.
 import type { Clock } from '../../base/runtime.ts'
-import type { GatewayAddress } from '../../link/contract.ts'
+import { type GatewayAddress, servesApi } from '../../link/contract.ts'
 
 export interface GatewaysSeen {
   /** Their links have ended while they served clients. */
   readonly lost: readonly { readonly name: string; readonly address: string; readonly isPeer?: boolean }[]
-  /** The names of those that have a link, have stopped in order, or were replaced. */
+  /** The names of those that have a link, have stopped in order, or were replaced or dismissed. */
   readonly fine: readonly string[]
 }
 
-/** Nothing tells that a gateway was killed on purpose. Its clients have gone elsewhere by then (ms). */
+/** A gateway may have been killed on purpose. Its clients have gone elsewhere by then (ms). */
 export const LOST_MS = 3_600_000
 export const MAX_DEPARTURES = 200
 
@@ -47,6 +47,13 @@ export class Departures {
     if (replaced) replaced.isLost = false
   }
 
+  /** An operator says that it will not be replaced. Returns false if no gateway of this name has gone. */
+  dismiss(name: string): boolean {
+    const gone = this.#gone.get(name)
+    if (gone) this.#gone.set(name, { ...gone, isLost: false, at: this.#clock.steady() })
+    return gone !== undefined
+  }
+
   seen(linked: readonly string[]): GatewaysSeen {
     const now = this.#clock.steady()
     for (const [name, { isLost, isPeer, at }] of this.#gone) {
@@ -65,6 +72,6 @@ export class Departures {
   }
 }
 
-function addressOf({ direct, control }: GatewayAddress): string {
-  return direct ?? control
+function addressOf(place: GatewayAddress): string {
+  return (servesApi(place) && place.direct) || place.control
 }

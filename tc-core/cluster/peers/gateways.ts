@@ -31,6 +31,10 @@ export class Gateways {
     return this.#departures.seen([...this.all].map(({ name }) => name))
   }
 
+  dismiss(name: string): boolean {
+    return this.#departures.dismiss(name)
+  }
+
   add(connection: LinkConnection, hello: Pick<LinkIdentity, 'name' | 'writer'>): LinkEnd {
     const { logger, up, addressOfPeer, ...owner } = this.#options
     const { name } = hello

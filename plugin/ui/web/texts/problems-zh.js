@@ -9,7 +9,7 @@ export const PROBLEMS_ZH = {
   'no-leader': ['请检查节点 {nodes}。{reason}', '请启动持有这些分片的节点，或查看它们的日志。'],
   'gateway-lost': [
     '它（{address}）已终止、卡死或网络中断。',
-    '它的客户端可能挂起，RM 收不到调用。请重启或替换它，或检查它与节点之间的网络。'
+    '它的客户端可能挂起，RM 收不到调用。请重启或替换它，或检查它与节点之间的网络。如果不再需要它，请用它的名称运行 fastify-seata leave。'
   ],
   'split-locks': [
     '{resources}',

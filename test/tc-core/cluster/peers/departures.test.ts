@@ -25,8 +25,16 @@ test('a gateway that freezes or dies is lost until it is back or replaced, and o
   frozen.machine.resume()
   await start('renamed', 'stopped')
   t.deepEqual(await lost(), ['killed:2'])
-  await start('new')
+  const last = await start('new')
   t.deepEqual(await lost(), [])
+
+  const leave = async () => (await Promise.all([node.membership.leave('new'), cluster.advance(1_000)]))[0]
+  t.like(await leave(), { refused: 'unknown' }, 'a running gateway cannot be dismissed')
+  last.machine.kill()
+  t.deepEqual(await lost(), ['new:2'])
+  t.like(await leave(), { role: 'gone' })
+  t.deepEqual(await lost(), [])
+  t.true(node.gatewaysSeen.fine.includes('new'), 'this overrules the other nodes')
 })
 
 test('departures are limited in number and time', (t) => {
