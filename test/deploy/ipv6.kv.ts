@@ -43,5 +43,5 @@ declare("the chart's cluster works in a private network without IPv4", async (t:
     addresses.map((address: string) => address.replace(/:\d+$/, '')),
     Array(3).fill('[fd00::1]')
   )
-  t.deepEqual(discovered, ['fd00::1', 'fd00::1'])
+  t.deepEqual(discovered, Array(3).fill('fd00::1'), 'both gateways, and the entry for their Service')
 })
