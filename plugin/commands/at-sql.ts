@@ -7,10 +7,10 @@ import { type Format, formatOption, printFindings, scriptOf, withPool } from './
 import type { Command, Context } from './common/command.ts'
 
 const HELP =
-  'Prints the SQL that creates the table undo_log and the triggers for automatic rollback (AT). The command only reads the database.'
+  'Prints the SQL that creates the table "undo_log" and the triggers for automatic rollback (AT). The command only reads the database.'
 
 const CHECK_HELP =
-  'Lists the tables that global transactions can write, and says what the others need. Log in as the service does. The exit code is 1 if a table is not ready.'
+  'Checks which tables are ready for automatic rollback (AT mode), and explains what to fix in the other tables. In the URL, give the database user that your service uses. The exit code is 1 if a table is not ready.'
 
 type Options = MigrationOptions & { remove?: boolean; format?: Format }
 
@@ -19,7 +19,7 @@ export function defineAtSql(command: Command, { terminal }: Context): void {
     .description(HELP)
     .example('at-sql postgres://app@db/shop stock orders')
     .argument('<url>', 'the URL of the database')
-    .argument('[tables...]', 'the tables that get triggers (default: all whose changes can be undone)')
+    .argument('[tables...]', 'the tables that get triggers (default: all tables whose changes can be undone)')
     .option('--remove', 'print the SQL that removes the triggers')
     .option('--adapt-triggers', 'also change your own triggers, so that they do not fire in a rollback')
     .option('--changed-only', 'print only the triggers that are missing or outdated')

@@ -6,14 +6,17 @@ import type { Dialect } from '../client/databases/database.ts'
 import type { Command, Context } from './common/command.ts'
 
 const HELP =
-  'Prints the SQL that creates the table tcc_fence_log. TCC actions and saga steps record their progress there, so that none takes effect twice. For MariaDB, choose mysql.'
+  'Prints the SQL that creates the table "tcc_fence_log". TCC actions and saga steps record their progress in this table, so that a repeated call does not take effect twice. For MariaDB, choose "mysql".'
 
 export function defineFenceSql(command: Command, { terminal }: Context): void {
   command
     .description(HELP)
     .example('fence-sql postgres')
     .argument('<database>', 'postgres or mysql')
-    .option('--all', 'also the tables for afterCommit, keepResult and idempotency keys')
+    .option(
+      '--all',
+      'also print the tables that the Node.js client needs for "afterCommit", "keepResult" and idempotency keys'
+    )
     .action((database: Dialect, { all }: { all?: boolean }) =>
       terminal.print(all ? tablesSql(database).join('\n\n') : fenceSql(database))
     )

@@ -17,12 +17,12 @@ its replicas before it confirms it. A store that replicates later loses acknowle
 const MEMORY = `This store keeps nothing: every transaction is lost when the process ends. It is for tests.`
 
 const HELP =
-  'Tests whether a store behaves as the coordinator needs, and measures how fast it writes. The test uses keys of its own and deletes them afterwards. The exit code is 1 if the store is not safe or cannot be opened.'
+  'Tests whether a store behaves as the coordinator needs, and measures how fast the store writes. The test uses keys of its own and deletes them afterwards. The exit code is 1 if the store is not safe or cannot be opened.'
 
 export function defineKvCheck(command: Command, { env, terminal }: Context): void {
   withStoreOptions(command, HELP)
     .example('kv-check --kv postgres://seata@db/seata')
-    .argument('[urls...]', 'the stores, if you do not name them with the options')
+    .argument('[urls...]', 'the URLs of the stores to test, as an alternative to --kv and --stores')
     .action(async (args: string[], flags: Flags) => {
       if (args.some((arg) => arg.trim() === '')) throw invalid('the URL of a store is empty')
       const urls = args.flatMap(urlsOf).map(storeOf)

@@ -6,7 +6,7 @@ import { type Format, formatOption, isPostgres, printFindings, scriptOf, withPoo
 import type { Command, Context } from './common/command.ts'
 
 const HELP =
-  'Creates and updates the tables and triggers that the client for Node.js needs in the database of a service. Run it after your own migrations. It is safe to run it again.'
+  'Creates and updates the tables and triggers that the client for Node.js needs in the database of a service. Run this command after your own migrations. You can safely run it more than once.'
 
 type Flags = { print?: boolean; format?: Format; adaptTriggers?: boolean }
 
@@ -15,7 +15,7 @@ export function defineMigrate(command: Command, { terminal }: Context): void {
     .description(HELP)
     .example('migrate postgres://app@db/shop')
     .argument('<url>', 'the URL of the database')
-    .argument('[tables...]', 'the tables that get triggers (default: all whose changes can be undone)')
+    .argument('[tables...]', 'the tables that get triggers (default: all tables whose changes can be undone)')
     .option('--print', 'print the SQL, and change nothing')
     .addOption(formatOption().implies({ print: true }))
     .option('--adapt-triggers', 'also change your own triggers, so that they do not fire in a rollback')

@@ -13,9 +13,9 @@ const MIN_PASSWORD = 8
 const MAX_PASSWORD = 2_000
 
 const PASSWORD_HELP =
-  'Asks for a password, and prints its hash as a line for the access file. Without a terminal, it reads the password from the standard input.'
+  'Asks for a password, and prints its hash. Copy the printed line into the access file, which lists who may log in (see the server option --access). In a script, you can pass the password on the standard input.'
 const TOKEN_HELP =
-  'Creates a token with which a program logs in. Give the token in the first line to the program, and put the hash in the second line into the access file.'
+  'Creates a token with which a program logs in. The first line of the output is the token, which you give to that program. The second line is the hash of the token. Copy the hash into the access file, which lists who may log in (see the server option --access).'
 
 type Input = NodeJS.ReadStream
 type Print = (text: string) => void

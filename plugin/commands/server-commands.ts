@@ -19,11 +19,11 @@ const ABOUT: Readonly<Record<Server, readonly [description: string, ...examples:
     'start --host 0.0.0.0 --kv postgres://seata@db/seata'
   ],
   node: [
-    'Runs a node of a cluster. Nodes coordinate transactions and write them to a shared store. Clients reach them through gateways.',
+    'Runs a node of a cluster. Nodes coordinate transactions and write them to a shared store. Clients reach the nodes through gateways.',
     'node --name n1 --link 10.0.0.1:9091 --kv etcd://etcd:2379'
   ],
   gateway: [
-    'Runs a gateway, which accepts clients and passes their requests to the nodes of a cluster or to Java servers. It stores nothing.',
+    "Runs a gateway, which accepts clients and passes their requests to the nodes of a cluster or to Seata's Java servers. A gateway stores nothing.",
     'gateway --host 0.0.0.0 --nodes 10.0.0.1:9091,10.0.0.2:9091'
   ]
 }
@@ -38,7 +38,10 @@ export function defineServer(command: Command, { args, env }: Context): void {
     .description(`${description}\n\n${SOURCES}`)
     .example(...examples)
     .optionsGroup('Common options:')
-    .option('--config <FILE>', "A YAML file with options, or a file of Seata's own server. (SEATA_CONFIG)")
+    .option(
+      '--config <FILE>',
+      "A YAML file with options, or a configuration file of Seata's Java server. (SEATA_CONFIG)"
+    )
   for (const [option, heading] of grouped(optionsFor(name).filter(({ isObsolete }) => !isObsolete)))
     command.optionsGroup(`${heading}:`).option(flagOf(option) + placeholderOf(option), summaryOf(name, option))
   command.optionsGroup('Other options:').option('-h, --help', 'Shows this text.')

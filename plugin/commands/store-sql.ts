@@ -6,7 +6,7 @@ import { invalid } from '../system/invalid.ts'
 import type { Command, Context } from './common/command.ts'
 
 const HELP =
-  "Prints the SQL that creates the table of the store, and grants a user access to it. You need this only if the coordinator's user may not create tables. For MariaDB, choose mysql."
+  'Prints the SQL that creates the coordinator\'s table and grants a database user access to that table. You need this command only if the coordinator\'s database user is not allowed to create tables. For MariaDB, choose "mysql".'
 
 export function defineStoreSql(command: Command, { terminal }: Context): void {
   command

@@ -11,7 +11,7 @@ import { readArguments } from './common/arguments.ts'
 import type { Command, Context } from './common/command.ts'
 
 const HELP =
-  'Sends a test alert, and shows what the receiver answers. The exit code is 1 if the receiver does not accept it.'
+  'Sends a test alert, and shows what the receiver answers. The exit code is 1 if the receiver does not accept the alert.'
 
 /** It accepts all options of `start`, so arguments.ts reads them. */
 export function defineTestAlert(command: Command, context: Context): void {
@@ -21,7 +21,7 @@ export function defineTestAlert(command: Command, context: Context): void {
     .option('--alert-url <URL>', 'the receiver (SEATA_ALERT_URL)')
     .option('--alert-format <NAME>', `one of auto, ${FORMAT_NAMES.join(', ')} (SEATA_ALERT_FORMAT)`)
     .option('--alert-secret <TEXT>', 'the secret that signs the alert (SEATA_ALERT_SECRET)')
-    .option('--config <FILE>', 'take these options from the file of a coordinator (SEATA_CONFIG)')
+    .option('--config <FILE>', "read these options from a coordinator's configuration file (SEATA_CONFIG)")
     .uncheckedAction(() => sendTestAlert(context))
 }
 

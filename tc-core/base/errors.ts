@@ -216,7 +216,7 @@ export const ERRORS = {
   },
   SEATA_STORE_MOVED: {
     effect: 'process stops serving',
-    text: 'the data of this store has moved: %s. Name the store that is in use in the option kv, or go back to this one with fastify-seata accept-loss'
+    text: 'the data of this store has moved: %s. Set the option kv to the new store. To go back to the old store instead, run fastify-seata accept-loss'
   },
   SEATA_ACCEPT_FAILED: { effect: 'command fails', text: 'the loss was not accepted: %s' },
   SEATA_RESCUE_REFUSED: { effect: 'command fails', text: 'nothing was rescued: %s' },

@@ -11,7 +11,9 @@ const commands = new Map<string, Command>()
 for (const [name] of Object.values(COMMANDS).flat()) commands.set(name, await loadCommand(name, CONTEXT))
 
 const code = (text: string) => `\`${text}\``
-const marked = (text: string) => text.replace(/--[a-z-]+|SEATA_\w+/g, code)
+/** Help has no Markdown, so it puts literal values in quotes. */
+const marked = (text: string) =>
+  text.replace(/"([^"]+)"|--[a-z-]+|SEATA_\w+|(?<=^- )[\w.]+/gm, (all, quoted) => code(quoted ?? all))
 const optionsOf = (command: Command) => command.createHelp().visibleOptions(command)
 const rowsOf = (options: Command['options']) =>
   options.map(({ flags, description }) => [code(flags), marked(description)])
@@ -23,7 +25,7 @@ function sectionOf(command: Command): string {
     has(COMMON) ? heading === COMMON : heading !== CONNECTION
   )
   const named = command.registeredArguments.filter(({ description }) => description !== '')
-  const rows = [...named.map((one) => [code(one.name()), one.description]), ...rowsOf(own)]
+  const rows = [...named.map((one) => [code(one.name()), marked(one.description)]), ...rowsOf(own)]
   const subcommands = command.commands.map((one) => [code(`${one.name()} ${one.usage()}`), marked(one.description())])
   // The second paragraph of a server's help only leads to the manual.
   const description = has(COMMON) ? command.description().split('\n')[0]! : command.description()
@@ -34,8 +36,9 @@ function sectionOf(command: Command): string {
     ['```text', ...command.examples, '```'].join('\n'),
     subcommands.length > 0 && tableOf(['command', 'what it does'], subcommands),
     rows.length > 0 && tableOf(['argument or option', 'meaning'], rows),
-    has(COMMON) && 'These are the common options. [Configuration](configuration.md) describes all of them.',
-    has(CONNECTION) && 'It also takes the [connection options](#connection-options).'
+    has(COMMON) &&
+      'The table shows only the most common options. [Configuration](configuration.md) describes every option.',
+    has(CONNECTION) && 'This command also takes the [connection options](#connection-options).'
   ]
     .filter(Boolean)
     .join('\n\n')
@@ -56,7 +59,7 @@ export function commandsPage(): string {
   return `# Commands
 
 The package installs one program, \`fastify-seata\`. This page describes each of its commands, with an example. Add
-\`--help\` to a command to read the same in your terminal.
+\`--help\` to a command to read its description in your terminal.
 
 ${index.join('\n')}
 
@@ -67,8 +70,9 @@ Wherever a command takes the URL of a database, you can also give a JDBC URL, su
 
 ## Connection options
 
-Commands such as \`status\` and \`tx\` send HTTP requests to a running coordinator. These options say where it is, and how
-you log in. You can set the variable in parentheses instead, which hides a secret from other users of the machine.
+Commands such as \`status\` and \`tx\` send HTTP requests to a running coordinator. The following options give the
+coordinator's address and your credentials. Instead of a flag, you can set the environment variable shown in parentheses.
+Use the variables for secrets, because other users of the machine can see command-line flags.
 
 ${tableOf(['option', 'meaning'], rowsOf(connection))}
 

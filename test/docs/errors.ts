@@ -5,31 +5,31 @@ import { V2_0_0 } from '../../tc-core/wire/messages/version.ts'
 
 const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string, remedy: string]>> = {
   SEATA_GLOBAL_NOT_EXIST: [
-    'The transaction has ended, usually by its timeout, or it began at another coordinator.',
-    'Look it up with `tx show XID`. Raise its timeout, or connect all services to the same coordinator.'
+    'The coordinator does not know this transaction. Either the transaction has already ended, usually because it timed out, or it began at another coordinator.',
+    'Look up the transaction with `tx show XID`. If it timed out, raise its timeout. If it began at another coordinator, connect all services to the same coordinator.'
   ],
   SEATA_GLOBAL_NOT_ACTIVE: [
     'A service tried to add a branch after the transaction was decided or had timed out.',
     'Wait for all work before you commit, or raise the timeout.'
   ],
   SEATA_BRANCH_NOT_EXIST: [
-    'A service reported the status of a branch that the transaction does not have, usually because it was already rolled back.',
+    'A service reported the status of a branch that the transaction does not have, usually because the branch was already rolled back.',
     'Check the outcome with `tx show XID`.'
   ],
   SEATA_LOCK_CONFLICT: [
-    'Another transaction holds the global lock of a row. The message names both.',
-    'Retry. If it keeps happening, check whether the holder is stuck, or see [hot rows](guides/operate/hot-rows.md).'
+    'Another transaction holds the global lock of a row. The message shows the row, and the XID of the transaction that holds the lock.',
+    'Retry. If the error keeps occurring, check whether the transaction that holds the lock is stuck. If many transactions compete for the row, see [hot rows](guides/operate/hot-rows.md).'
   ],
   SEATA_LOCK_CONFLICT_FAIL_FAST: [
-    'The transaction that holds the row is rolling back, and a waiting client would block that rollback.',
+    'Another transaction holds the global lock of the row, and is rolling back. Your client must not wait for that lock, because its own database lock on the row would block the rollback.',
     'Roll back, and retry the whole transaction.'
   ],
   SEATA_LOCK_HOME_SILENT: [
-    'The node that manages the locks of some rows did not answer in time.',
-    'Retry. If it lasts, look for a missing node with `fastify-seata status`.'
+    'Some of the row locks are managed by another [fragment](reference/glossary.md) (shard), and the node that leads that fragment did not answer in time.',
+    'Retry. If the error persists, look for a missing node with `fastify-seata status`.'
   ],
   SEATA_APPLICATION_DATA_TOO_LONG: [
-    'The data of a branch, such as the input of a TCC action, is too large.',
+    'The data of a branch, such as the arguments of a TCC action, is too large.',
     'Pass an id instead of the data, or raise `maxApplicationDataBytes`.'
   ],
   SEATA_TOO_MANY_BRANCHES: [
@@ -41,7 +41,7 @@ const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string, remedy: string
     'Change fewer rows in each local transaction, or raise `maxLockKeys`.'
   ],
   SEATA_LOCK_KEY_UNCLEAR: [
-    "A primary key contains a semicolon followed by a colon. Seata's protocol uses both as separators, so the coordinator cannot tell which rows to lock.",
+    "A primary key contains a semicolon followed by a colon. Seata's protocol uses both characters as separators, so the coordinator cannot tell which rows to lock.",
     'Avoid these characters in primary keys that AT transactions change.'
   ],
   SEATA_BRANCH_TOO_LARGE: [
@@ -50,14 +50,14 @@ const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string, remedy: string
   ],
   SEATA_BRANCH_NAME_TOO_LONG: [
     'The resource id, the client id or a table name of a branch is too long.',
-    'Shorten the one that the message names.'
+    'The message says which of these is too long. Shorten that id or name.'
   ],
   SEATA_BRANCH_MEMORY_FULL: [
     'The coordinator has too little memory for another branch.',
     'Retry later. Resolve transactions that do not end, or add [memory](reference/processes.md#memory).'
   ],
   SEATA_BRANCH_UNCERTAIN: [
-    'The gateway lost its connection to a Java server, and does not know whether the branch was registered.',
+    'The gateway lost its connection to the Java server to which it had forwarded the request. So the gateway does not know whether the branch was registered.',
     'The transaction rolls back. Retry it as a whole.'
   ],
   SEATA_BRANCH_TYPE_UNKNOWN: [
@@ -70,18 +70,18 @@ const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string, remedy: string
   ],
   SEATA_TOO_MANY_TRANSACTIONS: [
     'The coordinator has reached its limit of open transactions.',
-    'Look for old ones with `tx list --older-than 10m`, or raise `maxTransactions`.'
+    'Look for old transactions with `tx list --older-than 10m`, or raise `maxTransactions`.'
   ],
   SEATA_RM_BEHIND: [
     'Your services commit or roll back branches more slowly than new transactions begin.',
-    'Retry later. Find the slow service on the page Traces of the console.'
+    'Retry later. Find the slow service on the Traces page of the web console.'
   ],
   SEATA_QUEUE_TOO_LONG: [
-    'You have limited how many transactions of this name run at once, and their queue is too long.',
+    'You have limited how many transactions of this name run at once (option `loadControl`). Too many transactions are already waiting to begin.',
     'Retry later, or make these transactions faster. See [hot rows](guides/operate/hot-rows.md).'
   ],
   SEATA_HOT_ROW: [
-    'Load control is queuing the transactions that want this row, and the queue is too long.',
+    'Many transactions want to change this row, so the coordinator queues them (option `loadControl`). That queue is too long.',
     'Retry later. See [hot rows](guides/operate/hot-rows.md).'
   ],
   SEATA_MEMORY_FULL: [
@@ -94,35 +94,35 @@ const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string, remedy: string
   ],
   SEATA_SHUTTING_DOWN: [
     'This server is stopping.',
-    'Retry at another server. With a [registry](guides/java/registries.md), Java clients switch in time.'
+    'Retry at another server. With a [registry](guides/java/registries.md), Java clients switch to another server before this server stops.'
   ],
   SEATA_NAME_TOO_LONG: [
-    'The application id or the transaction group is too long.',
-    'Shorten it, or raise `maxNameBytes`.'
+    "The client's application id or transaction group (`tx-service-group`) is too long.",
+    'Shorten that name, or raise `maxNameBytes`.'
   ],
   SEATA_OTHER_APPLICATION: [
-    'The option `separateApplications` is on, and the client tried to end a transaction or report a branch of another application.',
-    'Let the application that began the transaction end it.'
+    "The client tried to end another application's transaction, or to report the status of another application's branch. The option `separateApplications` forbids both.",
+    'Commit or roll back a transaction only from the application that began it.'
   ],
   SEATA_SEND_COMMIT_FAILED: [
-    'The transaction is committed, but a service did not answer the call to commit its branch.',
-    'Do not repeat the work, because the coordinator retries the call. Check that service.'
+    'The coordinator has decided to commit, but a service did not answer the call to commit its branch.',
+    'Do not repeat the work, because the coordinator retries the call. Check the service that did not answer.'
   ],
   SEATA_SEND_ROLLBACK_FAILED: [
-    'The transaction is rolled back, but a service did not answer the call to undo its branch.',
-    'Check that service. The coordinator retries the call.'
+    'The coordinator has decided to roll back, but a service did not answer the call to undo its branch.',
+    'Check the service that did not answer. The coordinator retries the call.'
   ],
   SEATA_RM_NOT_CONNECTED: [
     'No instance of the service that must commit or roll back a branch is connected.',
-    'Start that service. The coordinator retries until it connects.'
+    'Start that service. The coordinator retries until the service connects.'
   ],
   SEATA_XID_INVALID: ['The XID in the request is malformed.', 'Pass XIDs between services unchanged.'],
   SEATA_STORE_UNAVAILABLE: [
     'The coordinator cannot reach its store.',
-    'Repair the store. If a commit got this error, [repeat it to learn the outcome](concepts/failover.md#while-the-store-is-away).'
+    'Repair the store. If a commit got this error, [repeat the commit to learn the outcome](concepts/failover.md#while-the-store-is-away).'
   ],
   SEATA_LOCK_STORE_DOWN: [
-    'The cluster has several stores, and the one that keeps the locks of these rows is down.',
+    'The cluster has several stores, and the store that keeps the locks of these rows is down.',
     'Find that store with `fastify-seata cluster`, and bring it back.'
   ],
   SEATA_OVERLOADED: [
@@ -130,24 +130,24 @@ const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string, remedy: string
     'Retry later. Check the latency of the store, or [add capacity](guides/operate/scaling.md).'
   ],
   SEATA_UNAVAILABLE: [
-    'No node took over this transaction in time, because nodes or their store are down.',
-    'Run `fastify-seata status`, and start what is missing. If a commit got this error, repeat it to learn the outcome.'
+    'The transaction belongs to a [fragment](reference/glossary.md) (shard) that has no leader. No node took over that fragment in time, because nodes or their store are down.',
+    'Run `fastify-seata status`, and start what is missing. If a commit got this error, repeat the commit to learn the outcome.'
   ],
   SEATA_UPSTREAM_IS_GATEWAY: [
-    'The option `upstream` of one gateway names another gateway instead of a Java server.',
+    'The option `upstream` of one gateway points to another gateway instead of a Java server.',
     'Put the addresses of the Java servers into that option.'
   ],
   SEATA_CLIENT_REFUSED: [
-    'No access rule admits this client, or its access key is wrong.',
+    "No access rule admits this client, or the client's access key is wrong.",
     "Read the reason in the server's log, and correct the client or [the rules](guides/operate/access.md#rules-for-seata-clients)."
   ],
   SEATA_RESOURCE_REFUSED: [
     'The access rule for this client does not list this database or TCC action.',
-    'Add it to `resources` in that rule.'
+    'Add the resource id from the message to `resources` in that rule.'
   ],
   SEATA_REGISTRATION_TOO_LARGE: [
     'A client connected with a name that is too long, or with too many resource ids.',
-    'Shorten what the message names. See [the limits](reference/configuration.md#limits).'
+    'The message says which value is too long. Shorten that value. See [the limits](reference/configuration.md#limits).'
   ],
   SEATA_BODY_UNREADABLE: [
     'A request is damaged, or is too large after decompression.',
@@ -155,15 +155,15 @@ const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string, remedy: string
   ],
   SEATA_CODEC_UNKNOWN: [
     'The client uses an unsupported serializer, such as Kryo.',
-    'Set its `transport.serialization` to `seata`.'
+    "Set the client's `transport.serialization` to `seata`."
   ],
   SEATA_COMPRESSOR_UNKNOWN: [
     'The client uses an unsupported compressor.',
-    'Set its `transport.compressor` to `none` or `gzip`.'
+    "Set the client's `transport.compressor` to `none` or `gzip`."
   ],
   SEATA_NOT_A_REQUEST: [
     'The client sent a kind of message that a coordinator does not accept.',
-    'Use a [tested client](reference/compatibility.md#tested-clients), or report this to the authors of yours.'
+    'Use a [tested client](reference/compatibility.md#tested-clients), or report this error to the authors of your client.'
   ],
   SEATA_FRAME_INVALID: [
     'The data on the connection is not a valid Seata frame, or the frame is too large.',
@@ -171,19 +171,19 @@ const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string, remedy: string
   ],
   SEATA_NOT_REGISTERED: [
     'A client sent a request before it had registered on this connection.',
-    'Let it reconnect. If this repeats, look in the log for a refused registration.'
+    "Let the client reconnect. If the error repeats, look in the server's log for a refused registration."
   ],
-  SEATA_TRANSPORT_UNKNOWN: ['The client uses gRPC.', 'Set its `transport.protocol` to `seata`.'],
+  SEATA_TRANSPORT_UNKNOWN: ['The client uses gRPC.', "Set the client's `transport.protocol` to `seata`."],
   SEATA_IDLE: [
     'A client has stopped sending heartbeats.',
-    'Check whether it is frozen or cut off, and leave its `transport.heartbeat` on.'
+    "Check whether the client is frozen or has lost its network connection. Keep the client's setting `transport.heartbeat` on."
   ],
   SEATA_TOO_MANY_CLIENTS: [
     'The server has reached its limit of connections.',
     'Raise `maxClients` and `ulimit -n`, or add servers.'
   ],
   SEATA_TOO_MUCH_HELD: [
-    'A client takes too much memory, by leaving requests incomplete or by not reading its answers.',
+    'The gateway is buffering too much data for this client. Either the client sends incomplete requests, or it does not read the answers.',
     'Check that client and its network.'
   ],
   SEATA_XID_TAKEN: ['A newly generated transaction id was already in use.', 'You need not do anything.'],
@@ -193,43 +193,43 @@ const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string, remedy: string
   ],
   SEATA_STORE_OPEN_FAILED: [
     'The process cannot open its store.',
-    'Check the URL, the login and the permissions of the folder. Test them with `fastify-seata kv-check URL`.'
+    "Check the store's URL and credentials. For a local store, check the permissions of its folder. Then test the store with `fastify-seata kv-check URL`."
   ],
   SEATA_STORE_WRONG: [
     'The store is empty, or its id differs from the option `storeId`.',
-    'Correct `kv` or `cluster`. After a restore, set `storeId` to the id that the restore has printed.'
+    'Check the options `kv` and `cluster`. If you have restored a backup, set the option `storeId` to the id that the command `restore` printed.'
   ],
   SEATA_STORE_REFUSED: [
-    'A store does not fit this cluster. For example, it belongs to another cluster, or one of several stores is missing.',
-    'Give this process the same `kv`, `stores` and `join` as the others.'
+    "The configured stores do not match this cluster. For example, a store belongs to another cluster, or one of the cluster's stores is missing.",
+    "Set the options `kv`, `stores` and `join` to the same values as on the cluster's other processes."
   ],
   SEATA_RESTORE_UNFINISHED: [
     'A restore into this store is still running, or was interrupted.',
-    'Wait for it, or run it again.'
+    'Wait for the restore to finish. If it was interrupted, run it again.'
   ],
   SEATA_BACKUP_FAILED: [
     'The command could not read the whole store, or could not write the file.',
-    'Remove the cause that the message gives, and back up to a file that does not exist yet.'
+    'Fix the problem that the message describes, and back up to a file that does not exist yet.'
   ],
   SEATA_BACKUP_DAMAGED: [
     'The file is incomplete or damaged, or is not a backup that this version can read.',
-    'Copy it again, or use another backup.'
+    'Copy the file again, or use another backup.'
   ],
   SEATA_RESTORE_FAILED: [
-    'The command could not write the backup into the store, for example because that already has data.',
+    'The command could not write the backup into the store, for example because the store already contains data.',
     '[Restore](guides/operate/backup.md#restore) into an empty store.'
   ],
   SEATA_STORE_LOST_DATA: [
-    'Records that the store had confirmed are missing.',
+    'Records that the store had confirmed as written are missing.',
     'Follow the steps for [a store that loses data](reference/stores.md#a-store-that-loses-data).'
   ],
   SEATA_STORE_MOVED: [
     'This store was closed, because its data was moved or restored to another store.',
-    'Set `kv` to the new store.'
+    'Set the option `kv` to the new store.'
   ],
   SEATA_ACCEPT_FAILED: [
     'The command `accept-loss` could not make the store usable again.',
-    'Remove the cause that the message gives, or restore a backup.'
+    'Fix the problem that the message describes, or restore a backup.'
   ],
   SEATA_RESCUE_REFUSED: [
     'The command `rescue` cannot safely rebuild etcd from this folder.',
@@ -281,14 +281,21 @@ export function errorsPage(): string {
 
 This page lists the errors of the coordinator. The client for Node.js has [its own list](reference/client.md#errors).
 
-Search this page for the message that you see. Clients receive only the message and Seata's exception code, and not the
-names in the headings. Some of the codes have other numbers before Seata 2.0.
+Search this page for the message that you see. A client receives only the message and Seata's exception code. It does
+not receive the \`SEATA_…\` name that this page uses as a heading. The number after each exception code applies to Seata
+2.0 and later; earlier versions number some codes differently.
 
-For a commit or rollback, Java's client ignores the message, and looks only at the transaction status in the answer. So
-if the coordinator cannot tell the state of a transaction, it answers a commit with the status \`Finished\`, for which
-Java raises \`CommitHeuristic\`. It answers a rollback or a status request with \`UnKnown\`.
-[Java before 1.7 and seata-go](reference/compatibility.md#java-before-17) would overlook such a failure, so they get
-different answers.
+When a commit or rollback fails, the Java client ignores the error message, and reads only the transaction status in the
+answer. So if the coordinator cannot determine the state of a transaction, it reports the failure through that status:
+
+- A commit gets the status \`Finished\`, which makes the Java client raise the error \`CommitHeuristic\`.
+- A rollback or a status request gets the status \`UnKnown\`.
+
+seata-go and Java clients before version 1.7 would not recognize such an answer as a failure. The coordinator therefore
+[answers those clients differently](reference/compatibility.md#java-before-17).
+
+Some messages mention a *fragment*, which is a shard of the transactions, with its own leader. The
+[glossary](reference/glossary.md) explains the other terms.
 
 ${sections.join('\n\n')}
 `

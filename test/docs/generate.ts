@@ -26,6 +26,7 @@ const COMMANDS: readonly Command[] = ['start', 'node', 'gateway']
 
 /** The page says once that numbers are whole. */
 function valuesOf(option: Option): string {
+  if (option.type === 'string' && option.values) return allowedOf(option).replace(/(?<=one of |, )[\w-]+/g, '`$&`')
   return allowedOf(option).replace(/^a whole number(?: of( \w+))?, (-?\d+(?: to \d+)?)/, '$2$1')
 }
 
@@ -56,46 +57,54 @@ function optionTables(): string {
 function configurationPage(): string {
   return `# Configuration
 
-You can set each option in three ways. If you use several, the first in this list wins:
+You can set each option in three ways. If you set an option in more than one way, the first in this list wins:
 
 1. As a flag: \`fastify-seata start --http-port 7092\`.
 2. As an environment variable: \`SEATA_HTTP_PORT=7092\`.
-3. In the file that \`--config\` or \`SEATA_CONFIG\` names: \`httpPort: 7092\`. You can also use
+3. In a configuration file: \`httpPort: 7092\`. Give the file's path in \`--config\` or \`SEATA_CONFIG\`. You can also use
    [the files and variables of Seata's server](reference/seata-settings.md).
 
 In a Fastify app, pass the options to \`app.register(seata, { … })\`. Fastify's own \`prefix\`, \`logLevel\` and
 \`logSerializers\` work there too.
 
-The commands \`start\`, \`node\` and \`gateway\` can share one file, because each ignores the options of the others. If a
-value is invalid or an option is unknown, the process refuses to start, and names the option. The first line of the log
-shows how the process has understood your options.
+The commands \`start\`, \`node\` and \`gateway\` can share one configuration file, because each command ignores the
+options that belong to the other commands.
+
+If a value is invalid or an option is unknown, the process refuses to start, and tells you which option is wrong. After
+a successful start, the first line of the log shows how the process has understood your options.
 
 ## Options
 
-The last column names the commands that take an option; peers use \`start\`. The [glossary](reference/glossary.md)
-explains terms such as *fragment*, which is a shard of the transactions.
+In each table, the last column lists the commands that accept the option. In that column, *plugin* means a Fastify app
+that registers the plugin. The descriptions use these terms from the [glossary](reference/glossary.md):
+
+- A *gateway* holds the connections of clients, and forwards their requests to nodes.
+- A *node* processes transactions, and writes them to the *store*, which is the coordinator's database.
+- A *peer* is one of several identical processes that share a store. You run a peer with the command \`start\`.
+- A *fragment* is a shard of the transactions. The node that processes a fragment's requests is its *leader*.
+- A *transaction group* is the name by which a client chooses its coordinator (\`tx-service-group\`).
 
 ${optionTables()}
 
 ## Limits
 
-The options under [load and limits](#load-and-limits) set the limits that you can change. A client that exceeds one gets
+The options under [load and limits](#load-and-limits) set the limits that you can change. A client that exceeds a limit gets
 [an error](reference/errors.md). The following limits are fixed:
 
 | what | limit |
 | --- | --- |
 | the size of one message from a client | 8 MiB |
-| the primary keys and the application data of one branch, together | 512 KiB |
+| the size of one branch: the primary keys that it locks, plus the data that the client stores with it | 512 KiB |
 | the length of an XID | 64 bytes, which is the most that XA allows |
-| the total length of the resource ids that clients register | 4 MiB for one connection, and 128 MiB for one gateway |
-| partly received requests at one gateway | 256 MiB. Above that, the gateway closes the connections that use the most |
+| the total length of the resource ids (names of databases and TCC actions) that clients register | 4 MiB for one connection, and 128 MiB for one gateway |
+| partly received requests at one gateway | 256 MiB. Above that, the gateway closes the connections that use the most memory |
 | answers that one client has not read yet | At 1 MiB, the gateway stops reading that client's requests. At 64 MiB, it closes the connection |
-| answers that all clients of a gateway have not read yet | 512 MiB. Above that, the gateway closes the connections that use the most |
-| fragments in a cluster | 128 when you create it, and 1,024 as it grows |
+| answers that all clients of a gateway have not read yet | 512 MiB. Above that, the gateway closes the connections that use the most memory |
+| fragments in a cluster | A new cluster can start with at most 128, and can grow to 1,024 |
 | stores in a cluster | 32 |
 | connections from gateways and other nodes to one node | 1,000 |
 | unanswered requests from one gateway to one node | 100,000 |
-| requests that wait at one gateway for a new leader | 64 MiB, in addition to the limit \`maxParked\` on their number |
+| requests that one gateway queues during a failover | 64 MiB in total. The option \`maxParked\` also limits the number of these requests |
 | branches in one fragment that wait for locks from other fragments | 20,000 |
 | data from one gateway that a node has not read yet | 32 MiB. Further requests wait at the gateway |
 
@@ -104,17 +113,21 @@ The options under [load and limits](#load-and-limits) set the limits that you ca
 | kind | accepted forms |
 | --- | --- |
 | option names | \`--http-port\`, \`--httpPort\` or \`--http_port\`. The same spellings work in a file |
-| whole numbers | \`8091\`, \`"8091"\`, \`8_091\` or \`1e6\`. Commas and points are refused, because they are ambiguous |
+| whole numbers | \`8091\`, \`"8091"\`, \`8_091\` or \`1e6\`. Commas and periods, as in \`8,091\` or \`8.091\`, are refused because they are ambiguous |
 | sizes | \`65536\`, \`64KB\`, \`1.5GB\` or \`64Mi\`. As in Spring, a KB has 1,024 bytes |
 | durations | A plain number in the option's unit, or \`250ms\`, \`30s\`, \`5m\`, \`1h\`, \`7d\` or \`PT1M30S\` |
 | booleans | \`true\`, \`yes\`, \`on\` or \`1\`, and their opposites |
 | addresses | IPv6 addresses work with or without brackets. \`--host '*'\` listens on all interfaces |
 | lists | Items separated by commas or spaces, or a YAML list |
 | local stores | \`sqlite:./data\`, \`sqlite://./data\`, just a path such as \`./data\` or \`~/data\`, or \`memory\` |
-| configuration files | YAML, JSON, Java properties or HOCON, in UTF-8 or UTF-16. Separate several files with commas; later ones override earlier ones |
+| configuration files | YAML, JSON, Java properties or HOCON, in UTF-8 or UTF-16. Separate several files with commas; later files override earlier files |
 
-An empty variable counts as not set. The process ignores the variables that Kubernetes sets for a Service named \`seata\`,
-such as \`SEATA_PORT=tcp://…\`. [Secrets](guides/operate/security.md#secrets) have some additional rules.
+These rules apply to environment variables:
+
+- An empty variable counts as not set.
+- If you have a Kubernetes Service named \`seata\`, Kubernetes sets variables such as \`SEATA_PORT=tcp://…\`. The process
+  ignores those variables.
+- Variables that hold [secrets](guides/operate/security.md#secrets) have some additional rules.
 `
 }
 
@@ -162,7 +175,7 @@ function testedClients(): string {
 function clusterSettings(): string {
   const rows = SETTING_NAMES.map((name) => {
     const { initial, min, max, text } = CLUSTER_SETTINGS[name]
-    return [`\`${name}\``, String(initial), `${min} to ${max}`, text]
+    return [`\`${name}\``, String(initial), `${min} to ${max}`, text.replaceAll('"', '`')]
   })
   return tableOf(['setting', 'default', 'allowed', 'meaning'], rows)
 }

@@ -27,62 +27,71 @@ export function seataSettingsPage(): string {
   return `# Settings of Seata's server
 
 If you come from Seata's server, you can keep its configuration. \`fastify-seata start --config application.yml\` reads
-its files unchanged, and translates their settings into [our options](reference/configuration.md). Seata's
+Seata's files unchanged, and translates their settings into [our options](reference/configuration.md). Seata's
 [environment variables](#variables) and [settings in Nacos](#settings-in-nacos) work too.
 
-- For Seata 1.5 and later, name \`application.yml\`, \`application.properties\`, or their folder. Profiles and imports are
-  followed.
-- For earlier versions, name \`registry.conf\`, and also \`file.conf\` unless the first refers to it.
-- If your settings are in \`config.txt\` or in a configuration center other than Nacos, save them as a properties file,
-  and name both files: \`--config application.yml,seataServer.properties\`.
+Which files you pass to \`--config\` depends on your setup:
 
-At startup, the log lists the options that result from your settings, and says why the other settings have no effect. An
+- For Seata 1.5 and later, pass \`application.yml\`, \`application.properties\`, or the folder that contains them.
+  fastify-seata also reads the files of active Spring profiles, and imported files.
+- For earlier versions, pass \`registry.conf\`. If \`registry.conf\` does not refer to \`file.conf\`, pass \`file.conf\` too.
+- If your settings are in \`config.txt\` or in a configuration center other than Nacos, save them as a properties file.
+  Pass that file after your main file: \`--config application.yml,seataServer.properties\`.
+
+At startup, the log lists the options that result from your settings, and explains each setting that has no effect. An
 unknown setting causes a warning, and an invalid value prevents the startup.
 
 ## What to check
 
 - Seata's server listens on all addresses, but fastify-seata only on 127.0.0.1. Add \`--host 0.0.0.0\` if clients are on
   other machines.
-- Servers in db mode become [peers on the same database](guides/java/migration.md#servers-in-db-mode). To use another
-  store, set the option [\`kv\`](reference/stores.md), which overrides \`store.mode\`.
-- Replace servers in raft mode with [peers](guides/operate/peers.md) or [a cluster](guides/operate/cluster.md).
-- Seata's settings for the console's login and for TLS have no effect. The log warns about them until you set up our
-  [logins](guides/operate/access.md) and [TLS](guides/operate/security.md#tls).
+- Servers with \`store.mode: db\` become [peers](guides/java/migration.md#servers-in-db-mode): identical processes that
+  keep their data in your existing database. To use another store, set the option [\`kv\`](reference/stores.md), which
+  overrides \`store.mode\`.
+- Replace servers that have \`store.mode: raft\` with [peers](guides/operate/peers.md) or
+  [a cluster](guides/operate/cluster.md).
+- Seata's settings for the console's login and for TLS have no effect. The log warns about these settings until you
+  set up fastify-seata's own [logins](guides/operate/access.md) and [TLS](guides/operate/security.md#tls).
 
 ## Names and values
 
-- As in Spring, \`max-commit-retry-timeout\`, \`maxCommitRetryTimeout\` and \`MAX_COMMIT_RETRY_TIMEOUT\` name the same
+- As in Spring, \`max-commit-retry-timeout\`, \`maxCommitRetryTimeout\` and \`MAX_COMMIT_RETRY_TIMEOUT\` are the same
   setting. The prefix \`seata.\` is optional, and keys may be nested or joined with dots.
-- A placeholder \`\${NAME:default}\` is replaced by the environment variable or setting \`NAME\`, or else by the default. If
-  it has no value, the process refuses to start. In the name of a profile or an import, it only causes a warning.
-- An empty value unsets a setting that a source of lower precedence has set.
-- You can add our own options to the same file, at the top level or below the key \`seata\`. In an imported file, they
-  must be below \`seata\`. They may use placeholders too, provided that one of the files has settings of Seata's server.
+- A placeholder \`\${NAME:default}\` is replaced by the environment variable or setting \`NAME\`, or else by the default.
+  If a placeholder cannot be resolved, the process refuses to start. The exception is an unresolved placeholder in the
+  name of a profile or an import, which only causes a warning.
+- An empty value clears a setting, even if a source of [lower precedence](#order) gives the setting a value.
+- You can add fastify-seata's own options to a Seata configuration file, either at the top level or below the key
+  \`seata\`. In an imported file, the options must be below \`seata\`.
+- Placeholders also work in fastify-seata's own options, but only if at least one of your files contains Seata settings.
 
 ## Order
 
-If several sources have the same setting, the later one in this list wins:
+If several sources have the same setting, the source that comes later in this list wins:
 
-1. The \`registry.conf\` that the variable \`SEATA_CONFIG_NAME\` names, and a \`file.conf\` that a Spring file refers to.
+1. The \`registry.conf\` given in the variable \`SEATA_CONFIG_NAME\`, and any \`file.conf\` that a Spring configuration file
+   refers to.
 2. The files in \`--config\`, from first to last. For each file, the order is:
-   1. its YAML documents, each followed by the files that it imports with \`spring.config.import\`;
+   1. the YAML documents in the file, each followed by the files that the document imports with \`spring.config.import\`;
    2. the file of each active profile, such as \`application-prod.yml\`;
-   3. the \`file.conf\` or the settings in Nacos that it refers to.
+   3. the \`file.conf\` or the settings in Nacos that the file refers to.
 3. The files in \`SPRING_CONFIG_LOCATION\`, \`SPRING_CONFIG_ADDITIONAL_LOCATION\` and \`SPRING_CONFIG_IMPORT\`.
 4. Seata's environment variables, then \`-D\` options in \`JAVA_OPTS\`, and then \`SPRING_APPLICATION_JSON\`.
-5. Our own options: first those in files, then variables, and then flags.
+5. fastify-seata's own options: first from files, then from environment variables, and then from flags.
 
 These features of Spring Boot's configuration are supported:
 
-- You can choose profiles with \`spring.profiles.active\`, \`include\`, \`group\` and \`default\`, also through placeholders.
-  The active profiles apply to all files.
-- You can make a YAML document conditional with \`on-profile\`, including expressions such as \`prod & !eu\`, with
-  \`on-cloud-platform: kubernetes\`, or with the older \`spring.profiles\`.
-- A location can be a file or a folder, and can use \`*/\`, \`optional:\`, \`file:\`, \`configtree:\` and \`[.yaml]\`.
-  \`classpath:\` stands for the folder of the first file.
+- You can choose profiles with the keys \`active\`, \`include\`, \`group\` and \`default\` below \`spring.profiles\`. Their values
+  may contain placeholders. The active profiles apply to all files.
+- You can make a YAML document conditional in three ways: with \`on-profile\`, with \`on-cloud-platform: kubernetes\`, or
+  with the older key \`spring.profiles\`. \`on-profile\` also accepts expressions such as \`prod & !eu\`.
+- A configuration location, such as the value of \`spring.config.import\`, can be a file or a folder. You can use the
+  wildcard \`*/\`, the extension hint \`[.yaml]\`, and the prefixes \`optional:\`, \`file:\` and \`configtree:\`. The prefix
+  \`classpath:\` stands for the folder of your first configuration file.
 
-The log warns about a location that does not exist or is not supported, such as \`configserver:\`. It also warns if an
-\`application.properties\` or \`config/application.yml\` lies beside your file but is not read.
+The process logs a warning if a location does not exist, or has an unsupported prefix such as \`configserver:\`. The
+process also warns about files that you may have forgotten to pass: an unread \`application.properties\` or
+\`config/application.yml\` next to your configuration file.
 
 ## Variables
 
@@ -100,22 +109,29 @@ SPRING_APPLICATION_JSON={"seata.store.file.dir":"/data"}
 option \`port\`.
 
 Variables such as \`SERVER_PORT\` and \`SPRING_*\` could be meant for another program. So the process reads them only if you
-also give it a file or another variable of Seata's server.
+also pass a Seata configuration file, or set another variable that belongs to Seata's server.
 
 ## Settings in Nacos
 
-With \`config.type: nacos\`, the process reads its settings from a data ID in Nacos, by default \`seata.properties\`. It
-also finds settings that have a data ID each, as Seata's script \`nacos-config.sh\` stores them. It reads them only at
-startup, so restart it after a change.
+If you set \`config.type: nacos\`, the process reads its settings from one data ID (a configuration entry) in Nacos, by
+default \`seata.properties\`. You can also store each setting under its own data ID, as Seata's script \`nacos-config.sh\`
+does. The process reads Nacos only at startup, so restart the process after you change a setting.
 
-If Nacos does not answer within 10 s, refuses the login or has no settings, the process logs a warning and starts
-without them. There is one exception. Without the settings, a new server cannot know whether it should share a store
-with others. So if Nacos fails, and the server has neither the option \`kv\` nor an existing local store, it refuses to
-start with a registry or on an address that other machines can reach.
+If Nacos does not answer within 10 seconds, refuses the login or has no settings, the process normally logs a warning
+and starts without the settings from Nacos.
 
-Like Seata's server, the process takes no ports, registries or \`config.*\` settings from Nacos. Nor does it take the
-store's folder, a node's address or the values of placeholders, because these must not change when Nacos is down. Use
-the options \`kv\` and \`link\` for the first two.
+Starting without those settings is unsafe for a new server, because they might tell the server to share a store with
+other servers. So the server refuses to start if all of the following are true:
+
+- The server could not read from Nacos.
+- You have not set the option \`kv\`, and the server has no local store from an earlier run.
+- The server uses a service registry, or listens on an address that other machines can reach.
+
+The process ignores the following settings in Nacos:
+
+- Ports, registries and \`config.*\` settings. Seata's server does not read these from Nacos either.
+- The store's folder, a node's address, and the values of placeholders, because these must stay the same when Nacos is
+  down. Set the folder with the option \`kv\`, and the node's address with the option \`link\`.
 
 ## Settings with an effect
 

@@ -15,10 +15,10 @@ const MOVED =
 
 export function defineAcceptLoss(command: Command, { env, terminal }: Context): void {
   const about =
-    'The coordinator refuses a store that has lost confirmed data. This command shows what is known to be missing, asks you, and then lets the coordinator use the store again.'
+    'If a store loses data that it had confirmed as written, the coordinator refuses to use that store. This command shows what is known to be missing, asks for confirmation, and then lets the coordinator use the store again.'
   withStoreOptions(command, about, 'default')
     .example('accept-loss --kv postgres://seata@db/seata')
-    .option('--yes', 'do not ask')
+    .option('--yes', 'do not ask for confirmation')
     .action(({ yes, ...flags }: Flags) =>
       withCleanup(async (defer) => {
         const { config } = await optionsOf(flags, env)

@@ -20,17 +20,17 @@ const NOT_FINAL =
 
 export function defineBackup(command: Command, context: Context): void {
   const about =
-    'Copies all data of the coordinator to a new file. The coordinator may keep running. The file name - stands for the standard output.'
+    'Copies all data of the coordinator to a new file. The coordinator may keep running. To write to the standard output, give "-" as the file name.'
   withStoreOptions(command.argument('<file>', 'the name of the file'), about, 'default')
     .example('backup seata.backup --kv postgres://seata@db/seata')
-    .option('--final', 'close the store for good, because you are moving the data to another one')
+    .option('--final', 'also close the store permanently; use this when you move the data to another store')
     .action((path: string, flags: Flags) => withCleanup((defer) => runBackup(path, flags, context, defer)))
 }
 
 export function defineRestore(command: Command, context: Context): void {
   const about =
-    'Writes a backup to an empty store, which may be of another kind than the original. The file name - stands for the standard input.'
-  withStoreOptions(command.argument('<file>', 'the name of the file'), about, 'that in the backup')
+    'Writes a backup to an empty store. You can restore to a different kind of store, for example from SQLite to PostgreSQL. To read from the standard input, give "-" as the file name.'
+  withStoreOptions(command.argument('<file>', 'the name of the file'), about, 'the name in the backup')
     .example('restore seata.backup --kv postgres://seata@db/restored')
     .option('--dry-run', 'only check the file')
     .action((path: string, flags: Flags) => withCleanup((defer) => runRestore(path, flags, context, defer)))

@@ -12,12 +12,12 @@ Those transactions may be forgotten, or rolled back although they were committed
 export function defineRescue(command: Command, { env, terminal }: Context): void {
   command
     .description(
-      'For nodes that run etcd themselves: lets the etcd of one stopped node continue alone, when most other members are lost for good. Writes that only those members had are lost.'
+      "Recovers a cluster whose nodes run etcd themselves, after a majority of the etcd members are permanently lost. Stop a surviving node, and run this command on its data folder. That node's etcd member can then continue alone. Any writes that had not reached this member are lost."
     )
     .example('rescue --kv etcd:/var/lib/seata')
-    .option('--kv <URL>', 'etcd:DIR, as for the node (SEATA_KV)')
-    .option('--config <FILE>', 'the file of the node (SEATA_CONFIG)')
-    .option('--yes', 'do not ask')
+    .option('--kv <URL>', 'the store of the surviving node, in the form "etcd:DIR" (SEATA_KV)')
+    .option('--config <FILE>', 'the configuration file of that node (SEATA_CONFIG)')
+    .option('--yes', 'do not ask for confirmation')
     .action(({ yes, ...flags }: Flags) =>
       withCleanup(async (defer) => {
         const { kv } = (await optionsOf(flags, env)).config

@@ -19,7 +19,7 @@ const CONNECT_TIMEOUT_MS = 10_000
 export function formatOption(): Option {
   return new Option(
     '--format <format>',
-    'SQL for psql or mysql (shell, the default), for a migration tool (driver), or for drizzle-kit'
+    'the format of the SQL: "shell" for the psql or mysql client (the default), "driver" for a migration tool, or "drizzle" for drizzle-kit'
   ).choices(FORMATS)
 }
 

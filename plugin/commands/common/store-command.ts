@@ -10,9 +10,9 @@ export type Flags = Readonly<Record<string, string | true>>
 export function withStoreOptions(command: Command, description: string, cluster?: string): Command {
   command
     .description(description)
-    .option('--kv <URL>', 'the store, written as for start; a JDBC URL works too (SEATA_KV)')
-    .option('--stores <URLS>', 'the further stores of a cluster (SEATA_STORES)')
-    .option('--config <FILE>', 'take these options from the file of a coordinator (SEATA_CONFIG)')
+    .option('--kv <URL>', 'the URL of the store, as you give it to "start", or a JDBC URL (SEATA_KV)')
+    .option('--stores <URLS>', 'the additional stores, if the cluster has several (SEATA_STORES)')
+    .option('--config <FILE>', "read these options from a coordinator's configuration file (SEATA_CONFIG)")
   if (cluster) command.option('--cluster <NAME>', `the name of the cluster (SEATA_CLUSTER). Default: ${cluster}`)
   return command
 }

@@ -30,7 +30,7 @@ const SETTINGS = SETTING_NAMES.map((name) => {
   return `- ${name} (${min} to ${max}, default ${initial}): ${text}`
 })
 
-const HELP = `Shows the nodes, fragments and settings of a cluster. "cluster events" lists who has changed what, and why. "cluster set" changes these settings while the cluster runs:
+const HELP = `Shows the nodes, fragments and settings of a cluster. A fragment is a shard of the transactions, with its own leader. Run "cluster events" to see who has changed the cluster, and why. Run "cluster set" to change the following settings while the cluster runs:
 
 ${SETTINGS.join('\n')}
 - ${LIMIT_PREFIX}NAME: ${LIMIT_TEXT}`

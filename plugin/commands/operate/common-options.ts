@@ -4,7 +4,7 @@ import { allowProxyForPeers } from '../../../gateway/http/peer-fetch.ts'
 import type { Command } from '../common/command.ts'
 import { encryptRequests } from './tls.ts'
 
-export const JSON_OPTION = ['--json', 'print what the HTTP API answers'] as const
+export const JSON_OPTION = ['--json', 'print the JSON response of the HTTP API'] as const
 
 export interface ServerOptions {
   readonly at?: string
@@ -23,9 +23,9 @@ export function withServer(command: Command, env: NodeJS.ProcessEnv): Command {
     .optionsGroup('Connection:')
     .option(
       '--at <HOST:PORT>',
-      'the HTTP address of any coordinator process, or the URL of its routes (SEATA_AT; default 127.0.0.1:7091 or :7191)'
+      'the HTTP address of any coordinator process, or the base URL of its HTTP routes. By default, the command tries ports 7091 and 7191 on 127.0.0.1 (SEATA_AT)'
     )
-    .option('--token <TEXT>', 'your token, if there are logins (SEATA_TOKEN)')
+    .option('--token <TEXT>', 'your access token, if the coordinator requires a login (SEATA_TOKEN)')
     .option('--cluster-key <TEXT>', 'the cluster key, which you can give instead of a token (SEATA_CLUSTER_KEY)')
     .optionsGroup('Options:')
     .hook('preAction', () => {

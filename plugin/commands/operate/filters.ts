@@ -37,16 +37,27 @@ export function ms(text: string): number {
 
 /** Commander names the value of each flag like its field. */
 const FILTERS: Readonly<Partial<Record<Field, Filter>>> = {
-  application: ['--application <TEXT>', 'part of the name of the application'],
-  group: ['--group <TEXT>', 'part of the transaction group'],
-  name: ['--name <TEXT>', 'part of the name of the transaction'],
-  stage: ['--stage <STAGE>', STAGES.join(', ')],
-  status: ['--status <STATUS>', 'the status as Seata names it, for example RollbackFailed'],
-  resource: ['--resource <TEXT>', 'part of the id of a resource'],
-  row: ['--row <KEY>', 'a locked row: its primary key, or TABLE:KEY'],
-  from: ['--from <TIME>', 'begun at this local time or later: 2026-05-31, 2026-05-31T14:00, or 2h ago as 2h', timeOf],
-  to: ['--to <TIME>', 'begun before this time', timeOf],
-  olderThan: ['--older-than <TIME>', 'open or undecided for at least 30s, 10m, 2h …', ms]
+  application: ['--application <TEXT>', 'only transactions whose application name contains this text'],
+  group: ['--group <TEXT>', 'only transactions whose transaction group contains this text'],
+  name: ['--name <TEXT>', 'only transactions whose name contains this text'],
+  stage: ['--stage <STAGE>', `only transactions in this stage: "${STAGES.join('", "')}"`],
+  status: ['--status <STATUS>', 'only transactions with this Seata status, such as "RollbackFailed"'],
+  resource: [
+    '--resource <TEXT>',
+    'only transactions that use a database or TCC action whose resource id contains this text'
+  ],
+  row: ['--row <KEY>', 'only transactions that lock this row, given as a primary key or as "TABLE:KEY"'],
+  from: [
+    '--from <TIME>',
+    'only transactions that began at or after this local time. Write "2026-05-31", "2026-05-31T14:00", or "2h" for two hours ago',
+    timeOf
+  ],
+  to: ['--to <TIME>', 'only transactions that began before this time', timeOf],
+  olderThan: [
+    '--older-than <TIME>',
+    'only transactions that have run for at least this long, such as "30s", "10m" or "2h"',
+    ms
+  ]
 }
 
 export function withFilters(command: Command): Command {

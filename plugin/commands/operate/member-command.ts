@@ -12,12 +12,13 @@ const DRAIN_POLL_MS = 500
 
 const HELP: Readonly<Record<string, string>> = {
   drain:
-    'Moves all work from a node to the other nodes, and waits until that is done. You can then remove the node with "leave", or take it back with "promote".',
+    'Moves all work from a node to the other nodes, and waits until that is done. You can then remove the node with "leave", or put it back to work with "promote".',
   leave:
-    'Removes a node from the cluster for good. The node must be dead, drained, or a learner. With the name of a lost peer or gateway that you will not replace, it ends the alert.',
-  promote: 'Lets a drained node take work again, or lets a learner lead. A learner is a node that only keeps copies.',
+    'Permanently removes a node from the cluster. You can remove a node that is down, a node that you have emptied with "drain", or a learner (a node that only keeps copies of the data).\n\nYou can also use this command when a peer or gateway has failed and you will not replace it. Give the name of the failed process to clear the alert about it.',
+  promote:
+    'Allows a node to process transactions. Use this command for a node that you have emptied with "drain", or for a learner (a node that only keeps copies of the data).',
   'confirm-upgrade':
-    'Turns on the formats and features of a new version. Run it when every process has that version. Afterwards, no process can go back to the earlier one.'
+    'Completes an upgrade by turning on the data formats and features of the new version. Run this command once every process runs the new version. Afterwards, no process can go back to the earlier version.'
 }
 
 export function defineMemberCommand(command: Command, { env, terminal }: Context): void {

@@ -15,7 +15,7 @@ import { streamLines, urlAt } from './requests.ts'
 import { gatewayOfNode, serverOf } from './server-address.ts'
 
 const HELP =
-  'Moves transaction groups between our nodes and Java servers. The command first shows which other groups must move too, because they lock the same rows. New transactions then wait until the open ones have ended. If that takes too long, nothing is moved.'
+  'Moves transaction groups from Seata\'s Java servers to fastify-seata\'s nodes, or back. A transaction group is the name that a client sets in "tx-service-group".\n\nGroups that lock the same rows must move together, so the command first shows which other groups are affected. During the move, new transactions of the moving groups wait until the open transactions have ended. If that takes longer than --within allows, the move is cancelled.'
 
 const MAX_SECONDS = MAX_PATIENCE_MS / 1_000
 const DEFAULT_SECONDS = 10
@@ -32,14 +32,20 @@ export function defineMove(command: Command, { env, terminal }: Context): void {
   command
     .description(HELP)
     .example('move default_tx_group --to nodes --dry-run')
-    .argument('[groups...]', 'the transaction groups, or java:MODE://… for all groups of those Java servers')
-    .option('--to <UPSTREAM>', 'where new transactions will begin: nodes, or java:MODE://… as in the option upstream')
+    .argument(
+      '[groups...]',
+      'the transaction groups, or a URL "java:MODE://…" to move all groups of the Java servers at that URL'
+    )
+    .option(
+      '--to <UPSTREAM>',
+      'the destination: either "nodes", or the URL "java:MODE://…" of Java servers, as written in the gateway\'s option --upstream'
+    )
     .option('--dry-run', 'only show what would be done')
     .option('--within <SECONDS>', `how long new transactions may wait (default ${DEFAULT_SECONDS})`)
-    .option('--when-quiet', 'wait for a moment in which no transaction has been open for longer than a second')
+    .option('--when-quiet', 'delay the move until no transaction has been open for longer than a second')
     .option(
       '--gone <NAME>',
-      'a gateway that has ended for good, although its machine does not answer; can be repeated',
+      'go ahead without this unreachable gateway, which you know has stopped permanently. Repeat the flag for several gateways',
       (name, earlier: string[] = []) => [...earlier, name]
     )
   withServer(withActor(command, env), env).action(async (groups: string[], options: Options) => {

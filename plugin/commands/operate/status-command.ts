@@ -7,7 +7,7 @@ import { callsApi } from './api-command.ts'
 import { problemText, type Report, statusScreen } from './status-views.ts'
 
 const HELP =
-  'Shows the current problems, the state of the processes and the store, the load, and the last events. The exit code is 0 if all is well, 1 if there are problems, and 3 if the coordinator could not be asked.'
+  'Shows the current problems, the state of the processes and the store, the load, and the last events. The exit code is 0 if all is well, 1 if there are problems, and 3 if the command could not get the status from the coordinator.'
 
 /** As for the plugins of Nagios: the state is unknown. */
 const UNKNOWN = 3

@@ -22,12 +22,12 @@ import {
 } from './views.ts'
 
 const HELP =
-  'Lists, shows and repairs transactions. The number at the end of an XID is enough to name one. Each action first shows what it will do, and asks you. If you give filters instead of an XID, it applies to all live transactions that match, up to 1,000.'
+  'Lists, shows and repairs transactions. To select a transaction, give its XID, or just the number at the end of the XID. A command that changes transactions first shows what it will do, and asks for confirmation.\n\nTo change several transactions at once, give filters such as --application instead of an XID. The command then applies to all matching transactions that have not ended, up to a maximum of 1,000.'
 
 const SUBCOMMANDS: Readonly<Record<string, string>> = {
-  list: 'Lists live transactions, the newest first.',
+  list: 'Lists the transactions that have not ended, the newest first.',
   show: 'Shows one transaction with its branches and events.',
-  trace: 'Shows where a transaction spent its time. With --json, it prints the trace as OTLP.',
+  trace: "Shows where a transaction spent its time. Add --json to print the trace in OpenTelemetry's format, OTLP.",
   retry: 'Asks the services again to commit or roll back, even if the coordinator has stopped trying.',
   pause: 'Stops asking the services to commit or roll back.',
   resume: 'Continues a paused transaction.',
@@ -50,20 +50,26 @@ export function defineTx(tx: Command, context: Context): void {
     if (action === 'release')
       command
         .argument('<xid>', XID)
-        .option('--table <TABLE>', 'for release: the table of the row')
-        .option('--key <KEY>', 'for release: its primary key')
-        .option('--resource <ID>', 'for release: its resource, if several have such a row')
+        .option('--table <TABLE>', 'for "release": the table of the row')
+        .option('--key <KEY>', 'for "release": the primary key of the row')
+        .option(
+          '--resource <ID>',
+          'for "release": the resource id of the row\'s database, if several databases have such a row'
+        )
     else withFilters(command).argument('[xid]', `${XID}, unless you give filters`)
     if (action === 'mark')
       command
-        .option('--outcome <OUTCOME>', 'for mark: what the data are now, committed or rolled-back')
-        .option('--branch <ID>', 'for mark: only this branch')
-    withActor(command, context.env, 'why you do this, which others see beside your name')
+        .option(
+          '--outcome <OUTCOME>',
+          'for "mark": the outcome that the repaired data reflects, "committed" or "rolled-back"'
+        )
+        .option('--branch <ID>', 'for "mark": mark only this branch')
+    withActor(command, context.env, 'your reason, which other operators see beside your name')
       .option('--dry-run', 'only show what would be done')
-      .option('--yes', 'do not ask, unless data can become wrong')
+      .option('--yes', 'skip the confirmation, except for actions that can leave data inconsistent')
       .option(
         '--confirm <TEXT>',
-        'confirm an action that can make data wrong: give the XID, or the text that the question asks for'
+        'confirm in advance an action that can leave data inconsistent. Give the XID, or the text that the confirmation prompt tells you to type'
       )
     callsApi(command, context, (call) => act(action, call))
   }
@@ -78,15 +84,17 @@ export function defineTx(tx: Command, context: Context): void {
 
 export function defineLocks(command: Command, context: Context): void {
   command
-    .description('Lists locked rows, the transactions that hold them, and those that were refused them.')
+    .description(
+      'Lists locked rows. For each row, it shows the transaction that holds the lock, and the transactions that failed to get the lock.'
+    )
     .example('locks --table stock', 'locks --hot')
-    .option('--xid <XID>', 'rows of this transaction')
-    .option('--resource <TEXT>', 'part of the id of the resource')
-    .option('--table <TEXT>', 'part of the name of the table')
-    .option('--key <KEY>', 'the whole primary key, without the table')
+    .option('--xid <XID>', 'only rows that this transaction has locked')
+    .option('--resource <TEXT>', 'only rows in databases whose resource id contains this text')
+    .option('--table <TEXT>', 'only rows in tables whose name contains this text')
+    .option('--key <KEY>', 'only rows with exactly this primary key; do not include the table name')
     .option(...LIMIT_OPTION)
     .option('--hot', 'rank the rows and transactions that block others most')
-    .option('--last <TIME>', 'with --hot: how far back (default 5m, at most 1h)')
+    .option('--last <TIME>', 'with --hot: how far to look back (default 5m, at most 1h)')
   callsApi(command, context, (call) => (call.values.hot ? hot(call) : locks(call)))
 }
 

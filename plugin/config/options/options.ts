@@ -66,14 +66,14 @@ const TABLE = [
     // A single colon would separate a port.
     pattern: '^([^\\s/:]+|[^\\s/:]*:[^\\s/:]*:[^\\s/]*)$',
     form: 'an address or host name, without a port',
-    doc: 'Address to listen on. 0.0.0.0 opens the ports to the network.'
+    doc: 'Address to listen on. Set `0.0.0.0` to accept connections from other machines.'
   },
   integer(
     'port',
     8091,
     0,
     65535,
-    'Port for Seata clients. Default: the HTTP port plus 1,000. 0 takes a free port.',
+    'Port for Seata clients. Default: the HTTP port plus 1,000. Set `0` to let the system choose a free port.',
     FRONT
   ),
   {
@@ -82,7 +82,7 @@ const TABLE = [
       7091,
       0,
       65535,
-      'Port for the web console, the HTTP API and health checks. 0 takes a free port.'
+      'Port for the web console, the HTTP API and health checks. Set `0` to let the system choose a free port.'
     ),
     defaults: { node: 7191 },
     commandOnly: true
@@ -93,7 +93,7 @@ const TABLE = [
     holds: 'address',
     pattern: `^(${HOST}:(0|${PORT}))?$`,
     form: 'HOST:PORT',
-    doc: 'Serves the HTTP routes at this separate address, instead of adding them to your app. The port 0 takes a free port.',
+    doc: 'Serves the HTTP routes at this separate address, instead of adding them to your app. If you give the port `0`, the system chooses a free port.',
     of: []
   }),
   text({
@@ -110,7 +110,7 @@ const TABLE = [
     default: '127.0.0.1:9091',
     pattern: `^${HOST}:(0|${PORT})$`,
     form: 'HOST:PORT',
-    doc: 'Address on which a node listens for gateways and other nodes. Default: 127.0.0.1, with the HTTP port plus 1,900.',
+    doc: 'Address on which a node listens for gateways and other nodes. By default, the host is `127.0.0.1`, and the port is `httpPort` plus 1,900.',
     of: ['node']
   },
   text({
@@ -118,20 +118,20 @@ const TABLE = [
     holds: 'addresses',
     pattern: `^(${HOST}:${PORT}(,${HOST}:${PORT})*)?$`,
     form: 'HOST:PORT,HOST:PORT,…',
-    doc: 'Addresses of one or more nodes, as in their option `link`. The gateway learns the other nodes from them. With this option, the plugin runs only a gateway and opens no store.',
+    doc: 'Addresses of the nodes to which this gateway connects. Give the `link` address of at least one node, and the gateway discovers the other nodes. If you set this option in a Fastify app, the plugin runs only a gateway and opens no store.',
     of: ['gateway']
   }),
   text({
     key: 'upstream',
     holds: 'urls',
-    doc: 'Java servers that serve transactions behind this gateway: `java:MODE://HOST:PORT,…` with MODE file, raft, db or redis. See [Java servers](guides/java/migration.md#java-servers-behind-a-gateway).',
+    doc: "Seata's Java servers to which this gateway forwards requests, written as `java:MODE://HOST:PORT,…`. Replace `MODE` with the store mode of those servers: `file`, `raft`, `db` or `redis`. See [Java servers](guides/java/migration.md#java-servers-behind-a-gateway).",
     of: FRONT
   }),
   text({
     key: 'registry',
     holds: 'urls',
     form: 'nacos://HOST:PORT and other URLs',
-    doc: 'Service registries in which the gateway registers as a Seata server does: URLs, separated by spaces. See [registries](guides/java/registries.md).',
+    doc: 'URLs of service registries such as Nacos, separated by spaces. This server registers its address there, so that clients can find it. See [registries](guides/java/registries.md).',
     of: FRONT
   }),
   text({
@@ -139,7 +139,7 @@ const TABLE = [
     holds: 'names',
     pattern: '^([^\\s,]{1,100}(,[^\\s,]{1,100})*)?$',
     form: 'NAME,NAME,…',
-    doc: 'Restricts the group names that clients with `registry.type = "raft"` may ask for. The name `default` is always allowed. Without this option, the server answers for every name.',
+    doc: 'Group names for which this server answers discovery requests. Clients with `registry.type = "raft"` send such requests to learn the addresses of the servers. The name `default` is always allowed. If you do not set this option, every name is allowed.',
     of: FRONT
   }),
   text({
@@ -147,7 +147,7 @@ const TABLE = [
     holds: 'address',
     pattern: `^(${HOST}:${PORT})?$`,
     form: 'HOST:PORT',
-    doc: 'A fixed address of the HTTP port of all servers, such as a Service of Kubernetes. Java clients with discovery ask there when all servers that they know are gone.',
+    doc: 'A fixed address that leads to the HTTP port of any running server, such as a Kubernetes Service. It is for Java clients with `registry.type = "raft"`. If all the servers that such a client knows have gone, the client asks this address for the current list of servers.',
     of: FRONT
   }),
   integer(
@@ -155,7 +155,7 @@ const TABLE = [
     13,
     0,
     3_600,
-    'Seconds for which a server keeps serving after SIGTERM, so that Java and Go clients can switch to another. It applies if they find the servers through a registry or discovery. Ctrl-C does not wait.',
+    'Seconds for which a server keeps serving after SIGTERM, so that Java and Go clients can switch to another server. The server waits only if those clients find their servers through a service registry or with `registry.type = "raft"`. Ctrl-C stops the server without this wait.',
     FRONT,
     'seconds'
   ),
@@ -163,7 +163,7 @@ const TABLE = [
     key: 'traceUrl',
     pattern: '^(https?://.*\\{trace\\}.*)?$',
     form: 'a URL with {trace}',
-    doc: 'URL of a trace in your tracing system, with `{trace}` in place of its id. The web pages link to it.',
+    doc: 'URL template with which the web console links to a trace in your tracing system. Write `{trace}` where the trace id belongs.',
     of: FRONT
   }),
   text({
@@ -171,7 +171,7 @@ const TABLE = [
     holds: 'place',
     pattern: `^(${HOST}:(0|${PORT}))?$`,
     form: 'HOST:PORT of at most 44 characters',
-    doc: 'Address at which clients reach this server, or at which other processes reach this node. It is announced in registries and is part of every XID. The port 0 stands for the port that the process listens on. Default: the address on which it listens, or the first address of the machine if it listens on all.'
+    doc: "Address that this process tells others to connect to. On a server that accepts clients, this address is announced in registries and is part of every XID. On a node, it is the address that gateways and other nodes use. The port `0` stands for the port that the process listens on. Default: the listening address, or the machine's first address if the process listens on all interfaces."
   }),
   {
     key: 'kv',
@@ -187,14 +187,14 @@ const TABLE = [
     key: 'peers',
     type: 'boolean',
     default: false,
-    doc: 'Forms one coordinator with all other processes that have this option and the same store. It is on by default with MySQL and PostgreSQL. See [peers](guides/operate/peers.md).',
+    doc: 'Runs this process as a peer, which forms one coordinator with all other peers on the same store. This option is on by default if the store is MySQL or PostgreSQL. See [peers](guides/operate/peers.md).',
     of: ['start']
   },
   {
     key: 'needsSharedStore',
     type: 'boolean',
     default: false,
-    doc: "Declares that this server is one of several, so that it reports a private store in a local folder as a problem. You rarely set it yourself: it is turned on if Seata's settings have the mode db or redis and you give no `kv`.",
+    doc: 'Declares that this server should share its store with other servers. If the server uses a local folder instead, it raises an alert. You rarely need to set this option. It is turned on automatically if your Seata settings have `store.mode` set to `db` or `redis`, and you have not set the option `kv`.',
     of: ['start']
   },
   text({
@@ -202,7 +202,7 @@ const TABLE = [
     holds: 'address',
     pattern: `^(${HOST}:(?!65535)(0|${PORT}))?$`,
     form: 'HOST:PORT',
-    doc: 'A separate address at which other peers connect to this one. They use this port and the next higher one. Default: they use the port for Seata clients.',
+    doc: 'A separate address on which this peer accepts connections from other peers. The peer uses both the given port and the next higher port. Default: other peers connect to the port for Seata clients.',
     of: ['start']
   }),
   text({
@@ -210,21 +210,21 @@ const TABLE = [
     holds: 'urls',
     pattern: `^(${NETWORK_STORE}( ${NETWORK_STORE})*)?$`,
     form: 'URLs of etcd or Redis-compatible stores or of databases, separated by spaces',
-    doc: 'Additional stores over which the cluster spreads its writes, besides `kv`. Their order does not matter. See [several stores](reference/stores.md#several-stores).',
+    doc: 'Additional stores over which the cluster spreads its writes, besides the store in the option `kv`. The order of the URLs does not matter. See [several stores](reference/stores.md#several-stores).',
     of: ['node']
   }),
   text({
     key: 'storeId',
     pattern: '^([0-9a-f]{4}(-[0-9a-f]{4}){3}(\\.[1-9][0-9]{0,14})?)?$',
     form: 'four groups of four hex digits, such as 3f9a-07c2-e415-b86d, perhaps with a dot and a generation',
-    doc: 'Refuses to start unless the store has this id, which protects against an emptied or wrong store. /health/detail shows the id as `storeId`.'
+    doc: 'The id that you expect the store to have. If the id does not match, the process refuses to start, which protects you from using a wrong or emptied store. To find the id, read the field `storeId` of `GET /health/detail`. After a restore, the id ends with a dot and a number, called the generation.'
   }),
   text({
     key: 'join',
     holds: 'addresses',
     pattern: `^(${HOST}(,${HOST})*)?$`,
     form: 'HOST,HOST,… or HOST:PORT,HOST:PORT,…',
-    doc: 'With the store `etcd:DIR`: the nodes that found the cluster, as hosts or as their `link` addresses. Give every node the same list. Unless you set `host` and `link`, a node listens on its own address from this list. See [stores](reference/stores.md#etcd-started-by-the-nodes).',
+    doc: 'The initial nodes of a cluster whose nodes run etcd themselves (`--kv etcd:DIR`). List each node by its host, or by the address in its option `link`. Give every node the same list. Each node listens on its own address from this list, unless you set the options `host` and `link`. See [stores](reference/stores.md#etcd-started-by-the-nodes).',
     of: ['node']
   }),
   integer(
@@ -232,12 +232,12 @@ const TABLE = [
     0,
     0,
     65_534,
-    'With the store `etcd:DIR`: the port on which etcd serves the nodes. The members of etcd use the next higher port among themselves. With 0, these are the port of `link` plus 1,000 and plus 2,000.',
+    "Client port of etcd, if the nodes run etcd themselves (`--kv etcd:DIR`). The etcd members talk to each other on the next higher port. If the value is `0`, the client port is the node's `link` port plus 1,000, and the members use the `link` port plus 2,000.",
     ['node']
   ),
   text({
     key: 'etcdCertName',
-    doc: 'With the store `etcd:DIR` and `tlsCa`: etcd accepts only certificates with this DNS name or IP address. If it is not set, the nodes choose a name that all their certificates share. With `*`, etcd accepts every certificate that `tlsCa` has signed. See [stores](reference/stores.md#who-may-use-this-etcd).',
+    doc: 'DNS name or IP address that a certificate must contain for etcd to accept it. This applies if the nodes run etcd themselves (`--kv etcd:DIR`) and `tlsCa` is set. If you give no name, the nodes choose a name that all their certificates share. The value `*` accepts every certificate signed by an authority in `tlsCa`. See [stores](reference/stores.md#who-may-use-this-etcd).',
     of: ['node']
   }),
   {
@@ -251,7 +251,7 @@ const TABLE = [
   text({
     key: 'clusterKey',
     holds: 'secret',
-    doc: 'Secret with which all peers, nodes and gateways authenticate each other. Changes over HTTP then need this key or a login. Without it, nodes accept every process, and peers use a key from their store. Prefer the variable, because other users of the machine can see flags.'
+    doc: 'Secret with which all peers, nodes and gateways authenticate each other. If you set a key, HTTP requests that change something need the key or a login. If you set no key, nodes accept connections from any process, while peers use a key that they keep in their store. Pass the secret in an environment variable, because other users of the machine can see command-line flags.'
   }),
   {
     key: 'workers',
@@ -260,42 +260,42 @@ const TABLE = [
     pattern: '^(auto|[1-9][0-9]?)$',
     form: 'auto, or a whole number, 1 to 99',
     commandOnly: true,
-    doc: 'Number of worker processes that share the ports, the store and the work of this command. With auto, it is the number of cores minus one, and at least one. Peers cannot have workers. See [workers](reference/processes.md#workers).'
+    doc: 'Number of worker processes that share the ports, the store and the work of this command. The value `auto` starts one worker fewer than the machine has cores, but at least one. Peers cannot have workers. See [workers](reference/processes.md#workers).'
   },
   {
     key: 'tls',
     type: 'string',
     default: 'optional',
     values: TLS_MODES,
-    doc: 'Whether connections must be encrypted, once `tlsCert` is set. `optional` also accepts plain connections, and `required` refuses them. `verified` also requires a client certificate that `tlsCa` has signed.'
+    doc: 'Whether connections must be encrypted, once `tlsCert` is set. The value `optional` accepts both TLS and unencrypted connections, while `required` accepts only TLS. The value `verified` requires TLS and a client certificate signed by an authority in `tlsCa`.'
   },
   text({
     key: 'tlsClients',
     values: [...TLS_MODES, ''],
     form: `one of ${TLS_MODES.join(', ')}`,
-    doc: 'Overrides `tls` for the connections of Seata clients. Java and Go clients have no TLS, so they need `optional` or a tunnel. Default: the value of `tls`.',
+    doc: 'Overrides the option `tls` for the connections of Seata clients. Java and Go clients do not support TLS, so either set `optional` or connect those clients through a TLS tunnel. Default: the value of `tls`.',
     of: ['start', 'gateway']
   }),
   file(
     'tlsCert',
-    'PEM file with the certificate of this process and its chain. With it, all ports accept TLS. The process reloads the file when it changes.'
+    'PEM file with the certificate chain of this process. If you set this option, all ports accept TLS. The process reloads the file when it changes.'
   ),
   file(
     'tlsKey',
-    'PEM file with the private key of the certificate. Default: the key is read from the file of `tlsCert`.'
+    'PEM file with the private key of the certificate. Default: the key is read from the certificate file, `tlsCert`.'
   ),
   file(
     'tlsCa',
-    'PEM file with the certificate authorities that this process trusts for other processes and for clients. Default: those that Node.js trusts.'
+    'PEM file with the certificate authorities that this process trusts when it verifies clients and other coordinator processes. Default: the authorities that Node.js trusts.'
   ),
   file(
     'access',
-    'YAML or JSON file with [users, tokens and rules for clients](guides/operate/access.md). Without it, everybody who reaches a port may use it. The process reloads the file when it changes.'
+    'YAML or JSON file with [users, tokens and rules for clients](guides/operate/access.md). Without this file, anybody who can connect to the coordinator may use it. The process reloads the file when it changes.'
   ),
   text({
     key: 'participants',
     form: 'the path of a file',
-    doc: 'YAML or JSON file with the names, callback URLs and secrets of services that take part [over plain HTTP](guides/http-participants.md). The process reloads the file when it changes.',
+    doc: 'YAML or JSON file with the names, callback URLs and secrets of services that take part in transactions [over plain HTTP](guides/http-participants.md). The process reloads the file when it changes.',
     of: FRONT
   }),
   {
@@ -304,25 +304,25 @@ const TABLE = [
     default: 'default_tx_group',
     pattern: '^[^\\s:,]{1,128}$',
     form: 'a name without spaces, colons and commas',
-    doc: 'The transaction group of the transactions that services begin over HTTP.',
+    doc: 'The transaction group for transactions that services begin over plain HTTP. Seata clients set their group themselves, with `tx-service-group`.',
     of: FRONT
   },
   file(
     'auditLog',
-    "File in which the process records operators' actions, logins and refused requests, as JSON lines. `-` writes them to the standard output."
+    "File in which the process records operators' actions, logins and refused requests, as JSON lines. The value `-` writes these lines to the standard output."
   ),
   text({
     key: 'allowedHosts',
     holds: 'addresses',
     pattern: `^(${WEB_HOST}(,${WEB_HOST})*)?$`,
     form: 'NAME,NAME:PORT,…',
-    doc: 'Additional host names under which people open the web console, such as that of a proxy. A server without logins refuses requests from web pages under any name that it does not know.'
+    doc: 'Additional host names under which people open the web console, such as the name of a proxy. If you have not set up logins, the server refuses browser requests that use a host name that it does not know.'
   }),
   {
     key: 'checkHost',
     type: 'boolean',
     default: false,
-    doc: 'Refuses every HTTP request whose `Host` is not an IP address, a name of this machine, or listed in `allowedHosts`. This protects against DNS rebinding, and applies to programs as well as browsers.'
+    doc: 'Checks the `Host` header of every HTTP request, to protect against DNS rebinding. The header must be an IP address, a name of this machine, or a name in `allowedHosts`. The server refuses all other requests, whether they come from browsers or from other programs.'
   },
   text({
     key: 'acceptedClusterKey',
@@ -342,24 +342,24 @@ const TABLE = [
     type: 'string',
     default: 'auto',
     values: ['auto', ...FORMAT_NAMES],
-    doc: 'The [format in which alerts are sent](guides/operate/on-call.md#send-alerts). With auto, the process recognizes chat bots by `alertUrl`, and uses json for other receivers.'
+    doc: "The [format in which alerts are sent](guides/operate/on-call.md#send-alerts). With the value `auto`, the process picks a chat bot's format if it recognizes the bot's URL in `alertUrl`, and uses `json` otherwise."
   },
   text({
     key: 'alertSecret',
     holds: 'secret',
-    doc: 'Secret that signs alerts. Prefer the variable, because other users of the machine can see flags.'
+    doc: 'Secret that signs alerts. Pass the secret in an environment variable, because other users of the machine can see command-line flags.'
   }),
   text({
     key: 'consoleUrl',
     pattern: URL_PATTERN,
     form: 'http://… or https://…',
-    doc: 'Address at which people open the web console, such as `https://seata.example.com/ui/`. Alerts and traces link to it. If it is not set, an alert links to the console of the process that sends it, if that has one.'
+    doc: 'Address at which people open the web console, such as `https://seata.example.com/ui/`. Links in alerts and traces use this address. If you do not set it, an alert links to the process that sent the alert, provided that this process serves the console.'
   }),
   {
     key: 'learner',
     type: 'boolean',
     default: false,
-    doc: 'Makes this node keep a copy of every fragment without ever leading one. It becomes an ordinary node when you promote it, or start it without this option.',
+    doc: 'Makes this node a learner, which keeps a copy of all transactions but processes none itself. To turn a learner into an ordinary node, run `fastify-seata promote`, or restart the node without this option.',
     of: ['node']
   },
   {
@@ -368,7 +368,7 @@ const TABLE = [
       1,
       1,
       128,
-      'Number of shards into which a new cluster divides its transactions. An existing cluster ignores this option, and adds fragments by itself.',
+      'Number of fragments with which a new cluster starts. A fragment is a shard of the transactions, with its own leader. An existing cluster ignores this option, and adds fragments by itself.',
       CORE
     ),
     defaults: { node: 8 }
@@ -378,7 +378,7 @@ const TABLE = [
     1,
     1,
     MAX_LOCK_PARTS,
-    'Splits the row locks of every table into this many parts, which different fragments can manage. It applies only to a new cluster. You rarely need it, because the cluster spreads busy tables by itself.',
+    'Number of parts into which a new cluster splits the row locks of each table. Each part can be managed by a different [fragment](reference/glossary.md) (shard), which spreads the load over the nodes. An existing cluster ignores this option. You rarely need it, because the cluster spreads the locks of busy tables automatically.',
     CORE
   ),
   integer(
@@ -386,7 +386,7 @@ const TABLE = [
     3,
     1,
     9,
-    'Number of nodes that hold a copy of each fragment in a new cluster. In an existing cluster, change the [setting of the same name](guides/operate/cluster.md#settings) instead.',
+    'Number of nodes that hold a copy of each [fragment](reference/glossary.md) (shard) in a new cluster. In an existing cluster, change the [cluster setting of the same name](guides/operate/cluster.md#settings) instead.',
     ['node']
   ),
   {
@@ -404,7 +404,7 @@ const TABLE = [
     type: 'string',
     default: 'rows',
     values: ['rows', 'none'],
-    doc: 'How a gateway chooses the fragment for a new transaction. With rows, it prefers the fragment that managed the row locks of earlier transactions with the same name, which saves messages between nodes. With none, it ignores where the locks are.',
+    doc: 'How a gateway chooses the [fragment](reference/glossary.md) (shard) in which a new transaction begins. A transaction needs fewer messages between nodes if its own fragment also manages its row locks. With the value `rows`, the gateway therefore prefers the fragment that managed the locks of earlier transactions with the same name. With the value `none`, the gateway chooses without regard to locks.',
     of: FRONT
   },
   {
@@ -419,14 +419,14 @@ const TABLE = [
     key: 'consoleTraces',
     type: 'boolean',
     default: true,
-    doc: 'Keeps recent spans in memory for the page [Traces](guides/operate/tracing.md) of the console. A gateway does so only if it serves the console.'
+    doc: 'Keeps recent tracing spans in memory, so that the web console can show them on its [Traces page](guides/operate/tracing.md). A gateway keeps spans only if it serves the console.'
   },
   integer(
     'countedNames',
     DEFAULT_NAMES,
     0,
     MAX_NAMES,
-    'Number of transaction names that a process counts separately, for the page [Traces](guides/operate/tracing.md) and for metrics. It counts further names together. 0 turns the counting off.'
+    "Maximum number of transaction names for which a process keeps separate statistics. The statistics appear in the metrics and on the console's [Traces page](guides/operate/tracing.md). Any further names are counted together as `(other)`. The value `0` turns these statistics off."
   ),
   {
     key: 'traceKeep',
@@ -435,21 +435,21 @@ const TABLE = [
     default: 'rollback,timeout,slow',
     pattern: '^(none|(rollback|timeout|slow)(,(rollback|timeout|slow))*)$',
     form: 'none, or some of rollback,timeout,slow',
-    doc: 'Kinds of transactions that are traced even if sampling has left them out. Their trace starts at the moment when they roll back, time out or become slow.'
+    doc: 'Kinds of transactions that are traced even if sampling has left them out. Such a trace starts only at the moment when the transaction rolls back, times out or becomes slow.'
   },
   integer(
     'traceLimit',
     100,
     0,
     MAX,
-    'Maximum number of transactions that each process traces per second. `traceKeep` may add up to the same number again.'
+    'Maximum number of transactions that each process traces per second. Transactions that are traced because of the option `traceKeep` have a separate limit of the same size.'
   ),
   integer(
     'traceSlow',
     10_000,
     1,
     MAX,
-    'Duration in ms from which traceKeep treats a transaction as slow.',
+    'Duration in ms after which a transaction counts as slow for the option `traceKeep`.',
     undefined,
     'ms'
   ),
@@ -467,7 +467,7 @@ const TABLE = [
     DEFAULT_POLICY.maxCommitRetryTimeout,
     -1,
     MAX,
-    'Time in ms, counted from the begin, after which the coordinator stops retrying a commit and leaves it to an operator. With -1, it retries forever.',
+    'Age of a transaction, in ms, at which the coordinator stops retrying its commit. An operator must then resolve the transaction. With the value `-1`, the coordinator retries forever.',
     CORE,
     'ms'
   ),
@@ -476,7 +476,7 @@ const TABLE = [
     DEFAULT_POLICY.maxRollbackRetryTimeout,
     -1,
     MAX,
-    'Time in ms, counted from the begin, after which the coordinator stops retrying a rollback and leaves it to an operator. With -1, it retries forever.',
+    'Age of a transaction, in ms, at which the coordinator stops retrying its rollback. An operator must then resolve the transaction. With the value `-1`, the coordinator retries forever.',
     CORE,
     'ms'
   ),
@@ -491,14 +491,14 @@ const TABLE = [
     key: 'rollbackFailedXa',
     type: 'boolean',
     default: DEFAULT_POLICY.rollbackFailedXa,
-    doc: 'Roll back instead of committing if a Java client from 2.4 to 2.6 has reported a failed XA branch. See [XA](reference/compatibility.md#xa-with-java-24-to-26).',
+    doc: 'Rolls a transaction back instead of committing it, if a Java client of version 2.4 to 2.6 has reported that one of the XA branches failed. See [XA](reference/compatibility.md#xa-with-java-24-to-26).',
     of: CORE
   },
   {
     key: 'separateApplications',
     type: 'boolean',
     default: DEFAULT_POLICY.separateApplications,
-    doc: 'Lets an application commit or roll back only the transactions that it began, and report the status of only its own branches. See [rules for clients](guides/operate/access.md#what-applications-can-do-to-each-other).',
+    doc: "Lets an application commit or roll back only the transactions that it began. An application also cannot report the status of another application's branches. See [rules for clients](guides/operate/access.md#what-applications-can-do-to-each-other).",
     of: CORE
   },
   {
@@ -507,7 +507,7 @@ const TABLE = [
     default: DEFAULT_POLICY.loadControl,
     holds: 'transactions',
     form: 'transaction names with commas between them, each with an optional limit such as =1, * for all, or empty for none',
-    doc: 'Transactions that take turns because they want the same [hot row](guides/operate/hot-rows.md). With `purchase=1`, one transaction named `purchase` runs at a time. For a name without a number, the coordinator searches for a limit once it sees lock conflicts. At a gateway, the option applies only to Java servers.'
+    doc: "Limits how many transactions of a given name run at once, so that they do not compete for the same [hot row](guides/operate/hot-rows.md). For example, `purchase=1` runs one transaction named `purchase` at a time, and queues the others. If you give a name without a number, the coordinator finds a limit by itself once it sees lock conflicts. On a gateway, this option affects only the transactions that the gateway forwards to Seata's Java servers."
   },
   integer(
     'lockWait',
@@ -515,7 +515,7 @@ const TABLE = [
     0,
     // Five times as much must stay below the time for which a fragment waits for a home.
     800,
-    'Lets a branch wait in a queue for a locked row while its holder has had it for less than this many ms. 0: it is refused at once. See [hot rows](guides/operate/hot-rows.md).',
+    'Lets a branch wait for a row lock that another transaction has held for less than this many ms. Once the lock is older than that, the waiting branch gets a lock conflict. With the value `0`, the branch gets the conflict at once. See [waiting for a lock](reference/load-control.md#a-queue-for-the-lock).',
     CORE,
     'ms'
   ),
@@ -524,7 +524,7 @@ const TABLE = [
     DEFAULT_POLICY.xaerNotaRetryTimeout,
     0,
     MAX,
-    'Time in ms for which the coordinator keeps retrying an XA branch that its database does not know (XAER_NOTA). It starts when the timeout of the transaction passes, and is at least as long as that timeout. Afterwards, the coordinator treats the branch as finished.',
+    "Time in ms for which the coordinator keeps retrying an XA branch when the database answers that the branch is unknown (`XAER_NOTA`). This period starts when the transaction's timeout expires. If the transaction's timeout is longer than this value, the period is as long as that timeout. After the period, the coordinator treats the branch as finished.",
     CORE,
     'ms'
   ),
@@ -542,7 +542,7 @@ const TABLE = [
     7,
     1,
     32767,
-    'Age in days at which the coordinator tells services in AT mode to delete leftover undo logs.',
+    'Number of days for which services in AT mode keep leftover undo logs. The coordinator tells the services to delete older undo logs.',
     FRONT,
     'days'
   ),
@@ -560,7 +560,7 @@ const TABLE = [
     DEFAULT_SNAPSHOTS.ms / 1000,
     1,
     86_400,
-    'Maximum number of seconds between two snapshots. A snapshot saves the current state, so that older log records can be deleted from the store.',
+    'Maximum number of seconds between two snapshots. The coordinator appends every change to a log in its store. A snapshot saves the complete current state, so that the older log records can be deleted.',
     CORE,
     'seconds'
   ),
@@ -577,7 +577,7 @@ const TABLE = [
     DEFAULT_SNAPSHOTS.bytes,
     1,
     MAX,
-    'Takes a snapshot when the log has grown by this many bytes since the last one.',
+    'Takes a snapshot when the log in the store has grown by this many bytes since the previous snapshot.',
     CORE,
     'bytes'
   ),
@@ -586,7 +586,7 @@ const TABLE = [
     DEFAULT_HISTORY.days,
     0,
     MAX_DAYS,
-    'Number of days for which you can look up ended transactions, unless `historyBytes` is used up first. 0 turns this history off.',
+    'Number of days for which ended transactions stay in the history, where you can look them up. They are deleted sooner if the history reaches the size limit `historyBytes`. The value `0` turns the history off.',
     CORE,
     'days'
   ),
@@ -595,55 +595,55 @@ const TABLE = [
     DEFAULT_HISTORY.bytes,
     0,
     MAX,
-    'Space in bytes that the history of ended transactions may use in the store. Half of it is reserved for transactions that failed, were rolled back or were slow. 0 turns the history off.',
+    'Space in bytes that the history of ended transactions may use in the store. Half of this space is reserved for transactions that failed, were rolled back or were slow. The value `0` turns the history off.',
     CORE,
     'bytes'
   ),
   limit(
     'maxTransactions',
     CORE,
-    'Maximum number of open transactions in one fragment. New ones then begin in other fragments, or are refused if all are full. In an existing cluster, change the [setting of the same name](guides/operate/cluster.md#settings) instead.'
+    'Maximum number of open transactions in one [fragment](reference/glossary.md) (shard). When a fragment is full, new transactions begin in other fragments. When all fragments are full, new transactions are refused. In an existing cluster, change the [cluster setting of the same name](guides/operate/cluster.md#settings) instead.'
   ),
   limit('maxBranches', CORE, 'Maximum number of branches in one transaction. The coordinator refuses further ones.'),
   limit(
     'maxLockKeys',
     CORE,
-    'Maximum number of rows that one branch may lock. The coordinator refuses a branch with more.'
+    'Maximum number of rows that one branch may lock. The coordinator refuses a branch that exceeds this limit.'
   ),
   limit(
     'maxNameBytes',
     CORE,
-    'Maximum length in bytes of a transaction name, an application id or a transaction group. The coordinator shortens a longer transaction name, and refuses to begin transactions for a longer id or group.',
+    'Maximum length in bytes of a transaction name, an application id or a transaction group. A transaction name that is too long is truncated. A client whose application id or transaction group is too long cannot begin transactions.',
     'bytes'
   ),
   limit(
     'maxApplicationDataBytes',
     CORE,
-    'Maximum size in bytes of the data that a client stores with a branch, such as the input of a TCC action. The coordinator refuses a branch with more.',
+    'Maximum size in bytes of the data that a client stores with a branch, such as the arguments of a TCC action. The coordinator refuses a branch that exceeds this limit.',
     'bytes'
   ),
   limit(
     'maxOutcomes',
     CORE,
-    'Number of ended transactions whose outcome each fragment remembers, so that it can answer a repeated commit or rollback.'
+    'Number of recently ended transactions whose outcome each [fragment](reference/glossary.md) (shard) remembers. The coordinator uses these outcomes to answer a client that repeats a commit or rollback request.'
   ),
   limit('maxClients', FRONT, 'Maximum number of client connections. The server closes further ones.'),
   limit(
     'maxInFlight',
     FRONT,
-    'Maximum number of unanswered requests on one client connection. At this limit, the server stops reading from that connection until it has caught up.'
+    'Maximum number of unanswered requests on one client connection. At this limit, the server stops reading from that connection until some of the requests have been answered.'
   ),
   limit(
     'maxWaiting',
     FRONT,
-    'Number of unanswered requests, over all connections, at which the server refuses new transactions so that open ones can end. Keep it below `maxInFlight`, or a single busy connection is paused before this protection starts.'
+    "Number of unanswered requests, over all connections, at which the server starts to refuse new transactions. This leaves capacity for finishing the open transactions. Keep this value below `maxInFlight`. Otherwise, a single busy connection reaches `maxInFlight` first, and the server pauses all of that connection's requests, including commits."
   ),
   integer(
     'beginRate',
     0,
     0,
     2 ** 31 - 1,
-    'Maximum number of transactions that all clients together may begin per second at this server. It refuses further ones. 0 means no limit. [Rules for clients](guides/operate/access.md#rates) can limit single applications.',
+    'Maximum number of transactions that all clients together may begin per second at this server. The server refuses transactions above this rate. The value `0` means no limit. To limit individual applications, use [rules for clients](guides/operate/access.md#rates).',
     FRONT
   ),
   integer(
@@ -651,13 +651,13 @@ const TABLE = [
     0,
     0,
     2 ** 31 - 1,
-    'With `beginRate`: how many transactions may begin at once after a quiet period. With 0, it equals `beginRate`.',
+    'Burst size for the rate limit `beginRate`: the number of transactions that may begin at once after a quiet period. With the value `0`, the burst size equals `beginRate`.',
     FRONT
   ),
   limit(
     'maxParked',
     FRONT,
-    'Maximum number of requests that may wait for a new leader during a failover or an outage of the store. The server refuses further ones.'
+    'Maximum number of requests that the server queues during a failover or an outage of the store, until a node can process them. The server refuses further requests.'
   )
 ] as const satisfies readonly Option[]
 

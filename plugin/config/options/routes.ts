@@ -13,7 +13,7 @@ export const ROUTES_OPTION = {
   default: 'all',
   pattern: `^(all|none|${GROUP}(,${GROUP})*)$`,
   form: `all, none, or some of ${ROUTE_GROUPS}`,
-  doc: 'The groups of HTTP routes that this process serves. `console` includes `api`. See [the list of groups](guides/node/plugin.md#routes).',
+  doc: 'The groups of HTTP routes that this process serves. The group `console` also turns on the group `api`. See [the list of groups](guides/node/plugin.md#routes).',
   of: ['start', 'gateway']
 } as const satisfies Option
 

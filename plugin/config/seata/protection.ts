@@ -40,18 +40,18 @@ function accessKeyWarning(block: string): Row['warning'] {
 export const PROTECTION_ROWS: readonly Row[] = [
   {
     keys: USERS.map((block) => `${block}.*`),
-    doc: 'users are in the file of the option `access`, which has no passwords, only hashes of them. Without that file nobody has to log in',
+    doc: 'users and their password hashes are listed in the access file, which you set with the option `access`. Without an access file, nobody has to log in',
     warning: loginWarning
   },
   {
     keys: ['console.*', 'mcp.*'],
-    doc: 'users are in the file of the option `access`, which has no passwords, only hashes of them. Without that file nobody has to log in'
+    doc: 'users and their password hashes are listed in the access file, which you set with the option `access`. Without an access file, nobody has to log in'
   },
   {
     keys: ['security.*'],
-    doc: 'logins are signed with the option `clusterKey`. Tokens of the naming server are accepted if its secret is the same'
+    doc: "login tokens are signed with the key in the option `clusterKey`. Tokens from Seata's naming server are accepted if the naming server uses the same key"
   },
-  { keys: ['server.enableCheckAuth'], doc: 'the file of the option `access` says which clients may register' },
+  { keys: ['server.enableCheckAuth'], doc: 'the access file (option `access`) says which clients may register' },
   ...['server.ssl', 'management.server.ssl'].map((block) => ({
     keys: [`${block}.*`],
     doc: 'the options `tlsCert` and `tlsKey` encrypt the ports',
@@ -64,7 +64,7 @@ export const PROTECTION_ROWS: readonly Row[] = [
   },
   ...['registry', 'config'].map((block) => ({
     keys: ['accessKey', 'secretKey', 'ramRoleName', 'slbPattern'].map((key) => `${block}.nacos.${key}`),
-    doc: 'at Nacos only a login with user and password is possible',
+    doc: 'the server can log in to Nacos only with a user name and password',
     warning: accessKeyWarning(block)
   }))
 ]

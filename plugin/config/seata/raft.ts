@@ -95,7 +95,7 @@ export const RAFT_ROWS: readonly Row[] = [
   {
     keys: [...SERVERS, `${GROUPS}.*.serverAddr`],
     options: ['nodes', 'link'],
-    doc: 'these apply if `store.mode` is raft. The command `gateway` uses the list as the addresses of its nodes, and `node` listens on the entry for its own machine. If a host is listed with several ports, only the first is used. The command `start` ignores the list, and warns that it runs alone',
+    doc: 'these settings list the servers if `store.mode` is `raft`. A gateway connects to the listed addresses as its nodes. A node listens on the listed address of its own machine. If a host is listed with several ports, only the first port is used. The command `start` ignores the list, and warns that the process is not part of a cluster',
     values: addresses,
     unused: 'store.mode is not raft',
     warning
@@ -103,7 +103,7 @@ export const RAFT_ROWS: readonly Row[] = [
   {
     keys: ['server.raft.multiRaftEnabled', COUNT],
     options: ['fragments'],
-    doc: 'each Raft group becomes one fragment. If `groupCount` is not set, the listed groups are counted. If it is set, it must match their number',
+    doc: 'each Raft group becomes one [fragment](reference/glossary.md) (a shard of the transactions). If you list groups under `server.raft.groups`, you can omit `groupCount`. If you give both, `groupCount` must equal the number of listed groups',
     values: fragments,
     unused: 'server.raft.multiRaftEnabled is false'
   },
@@ -115,7 +115,7 @@ export const RAFT_ROWS: readonly Row[] = [
   ),
   {
     keys: [`${GROUPS}.*.dataDir`],
-    doc: 'the option `kv` names the store of all groups'
+    doc: 'the option `kv` sets the store for all Raft groups'
   },
   {
     keys: ['server.raft.group', 'server.raft.autoJoin'],
@@ -130,11 +130,11 @@ export const RAFT_ROWS: readonly Row[] = [
       'server.raft.serialization',
       'server.raft.compressor'
     ],
-    doc: 'fastify-seata has its own log format, and batches its writes automatically'
+    doc: 'the coordinator has its own log format, and batches its writes automatically'
   },
   {
     keys: ['server.raft.electionTimeoutMs'],
-    doc: 'there is no election timeout to tune: another node takes over as soon as a leader has ended or stops answering'
+    doc: 'there is no election timeout to tune: another node takes over as soon as a leader exits or stops answering'
   },
   {
     keys: ['server.raft.reporterEnabled', 'server.raft.reporterInitialDelay'],

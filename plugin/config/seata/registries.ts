@@ -120,7 +120,7 @@ export const REGISTRY_ROWS: readonly Row[] = [
   {
     keys: ['registry.type'],
     options: ['registry'],
-    doc: 'each registry becomes a URL, see [registries](guides/java/registries.md). `file` and `raft` need none',
+    doc: 'the settings of each registry are translated into a [registry URL](guides/java/registries.md). The types `file` and `raft` need no URL',
     values: (settings) => {
       const urls = typesOf(settings).flatMap((type) => (KINDS[type] ? urlsOf(type, settings) : []))
       return { registry: urls.length > 0 ? urls.join(' ') : undefined }
@@ -144,7 +144,7 @@ export const REGISTRY_ROWS: readonly Row[] = [
   {
     keys: [`${GROUPS}.*`],
     options: ['registry'],
-    doc: 'the groups of the cluster `registry.seata.cluster` are announced to the NamingServer. Otherwise only clients read them',
+    doc: "the server uses these mappings only if the registry is Seata's naming server. It announces there each transaction group that is mapped to the cluster in `registry.seata.cluster`. With other registries, only clients read the mappings",
     unused: OF_CLIENTS
   },
   {
@@ -154,7 +154,7 @@ export const REGISTRY_ROWS: readonly Row[] = [
       'registry.metadata.*',
       'server.registry.metadata.*'
     ],
-    doc: 'clients get the address that the option `advertise` names, by default the first one of the machine'
+    doc: 'the option `advertise` sets the address that clients are given. The default is the first address of the machine'
   },
   {
     keys: [

@@ -79,7 +79,7 @@ export const STORE_ROWS: readonly Row[] = [
   {
     keys: [...MODES, FOLDER, ...DATABASE_KEYS],
     options: ['kv'],
-    doc: 'with the modes file and raft, `store.file.dir` is the folder of the SQLite store. With the mode db, the servers become [peers on the same database](guides/java/migration.md#servers-in-db-mode). Transactions that are open at the old server have to end there, see [migration](guides/java/migration.md)',
+    doc: 'if the mode is `file` or `raft`, the server keeps its data in SQLite, in the folder `store.file.dir`. If the mode is `db`, the servers become [peers that share your existing database](guides/java/migration.md#servers-in-db-mode). Open transactions are not taken over from the Java server, so [let them finish there](guides/java/migration.md)',
     values,
     unused: STORE,
     warning

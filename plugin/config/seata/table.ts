@@ -85,26 +85,26 @@ export const ROWS: readonly Row[] = [
   {
     keys: ['server.port', 'server.servicePort', 'spring.main.webApplicationType'],
     options: ['port', 'httpPort'],
-    doc: `\`servicePort\` is the port for clients. Up to Seata 2.4 \`server.port\` is the HTTP port, and clients use the one 1,000 above it. From 2.5 on \`server.port\` is the port for clients; then HTTP also has a port of its own, 1,000 below. Such a file is recognized by the port ${CLIENTS} or the application type \`none\``,
+    doc: `\`server.servicePort\` sets the port for clients. The meaning of \`server.port\` depends on the Seata version. Up to 2.4, it is the HTTP port, and the client port is 1,000 higher. From 2.5 on, it is the client port, and fastify-seata's HTTP port is 1,000 lower. fastify-seata assumes the newer meaning if \`server.port\` is ${CLIENTS} or \`webApplicationType\` is \`none\``,
     values: ports
   },
   same(
     'server.address',
     'host',
     undefined,
-    'if it is not set, Seata listens on all addresses, but fastify-seata only on 127.0.0.1'
+    'without this setting, Seata listens on all addresses, but fastify-seata only on 127.0.0.1'
   ),
   same('server.maxCommitRetryTimeout', 'maxCommitRetryTimeout'),
   same('server.maxRollbackRetryTimeout', 'maxRollbackRetryTimeout'),
   same('server.rollbackFailedUnlockEnable', 'rollbackFailedUnlockEnable'),
   {
     keys: ['server.rollbackRetryTimeoutUnlockEnable'],
-    doc: 'rows stay locked when the retries of a rollback time out. The option `rollbackFailedUnlockEnable` frees them, but it also frees the rows of a rollback that a service has refused'
+    doc: 'rows stay locked when the retries of a rollback time out. To unlock such rows, set the option `rollbackFailedUnlockEnable`. Note that this option also unlocks rows when a service refuses a rollback'
   },
   {
     keys: RECOVERY,
     options: ['retryPeriod'],
-    doc: 'there is only one retry period here, which takes the shortest of these values',
+    doc: 'the coordinator has only one retry period, and uses the shortest of these values',
     values: retryPeriod
   },
   same(
@@ -119,7 +119,7 @@ export const ROWS: readonly Row[] = [
   {
     keys: ['server.applicationDataLimit', 'server.applicationDataLimitCheck'],
     options: ['maxApplicationDataBytes'],
-    doc: `if the check is turned off, the limit is ${MAX_BRANCH_BYTES / 1024} KiB, which is the largest size of any branch`,
+    doc: `if \`applicationDataLimitCheck\` is off, the limit is ${MAX_BRANCH_BYTES / 1024} KiB, which is the largest size of any branch`,
     values: applicationData,
     unused: 'server.applicationDataLimitCheck is not true'
   },
@@ -128,7 +128,7 @@ export const ROWS: readonly Row[] = [
     'transport.shutdown.wait',
     'shutdownWait',
     (text) => (text === '3' ? undefined : text),
-    "the value 3, which was Seata's old default, is ignored, because clients need longer to switch servers"
+    "the value `3` (Seata's old default) is ignored, because clients need more than 3 seconds to switch servers"
   ),
   ...STORE_ROWS,
   ...RAFT_ROWS,
@@ -136,7 +136,7 @@ export const ROWS: readonly Row[] = [
   {
     keys: ['SEATA_IP'],
     options: ['advertise'],
-    doc: 'sets the host that appears in XIDs and registries. As in Seata, `127.0.0.1` and `0.0.0.0` are ignored. A node also uses it to find its own entry in `server.raft.serverAddr`',
+    doc: 'sets the host that appears in XIDs and registries. As in Seata, `127.0.0.1` and `0.0.0.0` are ignored. A node also uses this variable to find its own entry in `server.raft.serverAddr`',
     values: advertised,
     unused: `set the option advertise to an address that others can reach, of at most ${MAX_ADVERTISE_LENGTH} characters with its port`
   },
@@ -190,7 +190,7 @@ export const ROWS: readonly Row[] = [
   },
   {
     keys: ['metrics.*'],
-    doc: '`/metrics` of the HTTP port always has the metrics for Prometheus; there is no other port for them'
+    doc: 'the metrics for Prometheus are always served at `/metrics` on the HTTP port, and have no separate port'
   },
   ...PROTECTION_ROWS,
   {
@@ -198,7 +198,7 @@ export const ROWS: readonly Row[] = [
       (key) => `server.ratelimit.${key}`
     ),
     options: ['beginRate', 'beginBurst'],
-    doc: 'if the limit is enabled, `bucketTokenNumPerSecond` sets the rate and `bucketTokenMaxNum` the burst. Without the latter, no limit applies. As in Seata, the bucket starts full, whatever `bucketTokenInitialNum` says',
+    doc: 'these settings apply if `enable` is `true`. `bucketTokenNumPerSecond` sets the rate, and `bucketTokenMaxNum` sets the burst size. If `bucketTokenMaxNum` is not set, no limit applies. As in Seata, the token bucket starts full, whatever `bucketTokenInitialNum` says',
     values: rateLimit,
     unused: 'server.ratelimit.enable is not true'
   },
@@ -216,7 +216,7 @@ export const ROWS: readonly Row[] = [
       'server.enableParallelHandleBranch',
       'server.rocketmqMsgTimeout'
     ],
-    doc: 'timeouts take effect when they are due, phase two continues at once after a restart, and requests always run in parallel'
+    doc: 'there is nothing to tune: timeouts take effect when they are due, phase two continues at once after a restart, and requests always run in parallel'
   },
   {
     keys: ['transport.heartbeat', 'transport.serverChannelMaxIdleTimeSeconds'],
@@ -248,7 +248,7 @@ export const ROWS: readonly Row[] = [
       'transport.writeBufferLowWaterMark',
       'transport.soBackLogSize'
     ],
-    doc: 'there are no thread pools, and buffers adapt themselves'
+    doc: 'there are no thread pools, and buffers are sized automatically'
   },
   {
     keys: [
@@ -285,6 +285,6 @@ export const ROWS: readonly Row[] = [
       'server.http.*',
       'server.shutdown'
     ],
-    doc: 'these are settings of Spring and its web server, which are not used'
+    doc: 'these are settings of Spring and its web server, and fastify-seata uses neither'
   }
 ]

@@ -3,7 +3,7 @@
 import { isTransactionName, ListedNames, MAX_BEGIN_LIMIT, splitNames } from '../../base/transaction-names.ts'
 
 export const LIMIT_PREFIX = 'loadControl.'
-export const LIMIT_TEXT = 'Transactions of this name that may run at once. 0 lifts the limit.'
+export const LIMIT_TEXT = 'Maximum number of transactions called NAME that may run at once. Set 0 to remove the limit.'
 /** Stored instead of a number that the option gives anyway, so that a later change of the option has an effect. */
 export const AS_IN_OPTION = 2 ** 32
 export const MAX_SET_LIMITS = 100

@@ -13,18 +13,23 @@ interface Definition {
 }
 
 export const CLUSTER_SETTINGS = {
-  replicas: { initial: 3, min: 1, max: 9, text: 'Number of nodes that hold a copy of each fragment.' },
+  replicas: {
+    initial: 3,
+    min: 1,
+    max: 9,
+    text: 'Number of nodes that hold a copy of each fragment (a shard of the transactions).'
+  },
   maxTransactions: {
     initial: DEFAULT_LIMITS.maxTransactions,
     min: 1,
     max: MAX_I32,
-    text: 'Maximum number of open transactions in one fragment. New ones then begin in other fragments, or are refused.'
+    text: 'Maximum number of open transactions in one fragment. When a fragment reaches this limit, new transactions begin in other fragments. When all fragments reach it, new transactions are refused.'
   },
   replaceAfter: {
     initial: 60,
     min: 0,
     max: 86_400,
-    text: 'Seconds for which a node may be silent before its replicas move to other nodes. 0 turns this off.'
+    text: "If a node does not answer for this many seconds, the cluster recreates that node's copies of fragments on other nodes. Set 0 to turn this off."
   },
   sampleInterval: {
     initial: 5_000,
@@ -36,7 +41,7 @@ export const CLUSTER_SETTINGS = {
     initial: 80,
     min: 1,
     max: 100,
-    text: 'Percentage of maxTransactions above which a fragment counts as full. New transactions avoid full fragments, and the cluster adds more.'
+    text: 'A fragment counts as full when its open transactions exceed this percentage of the limit "maxTransactions". New transactions avoid full fragments, and the cluster adds more fragments.'
   },
   maxFragments: {
     initial: 64,
@@ -48,19 +53,19 @@ export const CLUSTER_SETTINGS = {
     initial: 600,
     min: 1,
     max: 86_400,
-    text: 'Seconds of low load after which the cluster closes a fragment that it has added, or moves the locks of a busy table back.'
+    text: 'After this many seconds of low load, the cluster undoes the changes that it made for high load. It stops using added fragments for new transactions, and moves row locks back to their original fragment.'
   },
   balanceAbove: {
     initial: 25,
     min: 0,
     max: 1_000,
-    text: 'A node hands a fragment to another leader when its load is this many percent above the average. 0 turns this off.'
+    text: "When the load of a node is this many percent above the average, another node takes over one of the busy node's fragments. Set 0 to turn this off."
   },
   spreadAbove: {
     initial: 70,
     min: 0,
     max: 100,
-    text: 'Percentage of the time that a node may be busy before row locks move from it to quieter nodes. 0 turns this off.'
+    text: 'When a node is busy for more than this percentage of the time, less busy nodes take over some of the row locks that it manages. Set 0 to turn this off.'
   }
 } as const satisfies Readonly<Record<string, Definition>>
 

@@ -39,7 +39,7 @@ test('one line for each reason, and warnings only where the operator has to do s
   t.regex(yaml.warnings[1]!, /^console\.user\.username is not taken over/)
   t.true(
     yaml.infos.some((text) =>
-      text.startsWith('console.user.* has no effect: users are in the file of the option access')
+      text.startsWith('console.user.* has no effect: users and their password hashes are listed in the access file')
     )
   )
   const nacos = readSample('nacos.properties')
