@@ -78,7 +78,7 @@ const KINDS = {
         : `${they(subjects, 'does', 'do')} not answer`,
     detail: ({ where, reason }) => (where ? `${where}: ${reason}` : `${reason}`),
     advice:
-      'Transactions cannot begin or end while the store cannot be used. Unless the reason says otherwise, check the servers of the store, and the network between them and the nodes.'
+      'Transactions cannot begin or end while the store cannot be used. Unless the reason says otherwise, check the servers of the store, and the network between them and the nodes. If the database or its data is gone, restore a backup: see "A lost store" in docs/guides/operate/on-call.md.'
   },
   'no-nodes': {
     ...CRITICAL,
@@ -92,7 +92,8 @@ const KINDS = {
     openMs: 10_000,
     title: (subjects) => `${sentence(list(subjects))} cannot use Java servers`,
     detail: ({ reason }) => `${reason}`,
-    advice: 'Requests for their groups fail. Start these servers, or check the network and the option upstream.'
+    advice:
+      'Requests fail for the transaction groups that these Java servers handle. Start these servers, or check the network and the option upstream.'
   },
   'node-failing': {
     ...CRITICAL,
@@ -100,7 +101,7 @@ const KINDS = {
     needsStore: true,
     title: (subjects) => `${they(subjects, 'does', 'do')} not work`,
     detail: ({ reason }) => `${reason}`,
-    advice: 'Its log has more. Remove the cause, and restart the node if it does not recover.'
+    advice: 'Read the log of the node for details. Fix the cause, and restart the node if it does not recover.'
   },
   'no-leader': {
     ...CRITICAL,
@@ -116,7 +117,7 @@ const KINDS = {
     title: (subjects) => `${they(subjects, 'is', 'are')} lost`,
     detail: ({ address }) => `dead, frozen or cut off at ${address}`,
     advice:
-      'Its clients may hang, and its RMs get no calls. Restart or replace it, or check the network between it and the nodes. If you no longer need it, run fastify-seata leave with its name.'
+      'Its clients may hang, and get no calls to commit or roll back. Restart or replace the process, or check the network between it and the nodes. If you no longer need it, run fastify-seata leave with its name.'
   },
   'split-locks': {
     ...CRITICAL,
@@ -125,7 +126,7 @@ const KINDS = {
     title: (subjects) => `${they(subjects, 'has', 'have')} several resource ids, which share no locks`,
     detail: ({ resources }) => `${resources}`,
     advice:
-      'A rollback can undo committed changes. Give all pools of the database the same resourceId. If one is a copy made from a dump, give the copy a new id: see "One database with two resource ids" in docs/guides/operate/on-call.md.',
+      'A rollback can undo committed changes. Give all pools of the database the same resourceId. If one database is a copy made from a dump, give the copy a new id: see "One database with two resource ids" in docs/guides/operate/on-call.md.',
     page: 'applications'
   },
   transactions: {
@@ -154,7 +155,7 @@ const KINDS = {
     title: (subjects) => `The clock of ${list(subjects)} is ahead`,
     detail: ({ seconds, other }) => `${seconds} s ahead of ${other}`,
     advice:
-      'After a change of leader, transactions time out too early or too late. Synchronize the clocks of the machines. Then restart a process whose clock was set back, because it follows only slowly.'
+      'After a change of leader, transactions time out too early or too late. Synchronize the clocks of the machines. Then restart a process whose clock was set back, because a running process adjusts to an earlier time only slowly.'
   },
   'node-lost': {
     ...WARNING,
@@ -189,7 +190,7 @@ const KINDS = {
     title: (subjects) => `${stores(subjects)} will stop with one more failure`,
     detail: ({ reason }) => `${reason}`,
     advice:
-      'Everything works, but the store has lost members and has none to spare. Stop no other member or node until they are back, or replaced.'
+      'Everything works, but the store has lost members and has none to spare. Stop no other member or node until the lost members are back or replaced.'
   },
   'store-member': {
     ...WARNING,
@@ -212,7 +213,8 @@ const KINDS = {
     openMs: 1_000,
     title: (subjects) => `The disk of ${list(subjects)} is nearly full`,
     detail: ({ folder, free, size }) => `${free} of ${size} are free for ${folder}`,
-    advice: 'On a full disk, no transaction can begin or end. Delete other files, enlarge it, or lower historyBytes.'
+    advice:
+      'On a full disk, no transaction can begin or end. Delete other files, enlarge the disk, or lower historyBytes.'
   },
   'missing-replicas': {
     ...WARNING,
@@ -228,7 +230,7 @@ const KINDS = {
     title: () => 'There is hardly room for more transactions',
     detail: ({ transactions, limit }) => `${transactions} of at most ${limit} transactions`,
     advice:
-      'Soon new transactions are refused. Look for transactions that do not end; otherwise raise maxTransactions or add fragments.',
+      'New transactions will soon be refused. Look for transactions that do not end; otherwise raise maxTransactions or add fragments.',
     page: 'overview'
   },
   overload: {
@@ -236,7 +238,7 @@ const KINDS = {
     openMs: 300_000,
     title: (subjects) => `${they(subjects, 'is', 'are')} at the limit`,
     detail: ({ resource, percent }) => `${resource} ${percent} %`,
-    advice: 'Requests become slow, or are refused. Add processes or workers, or give this one more memory.'
+    advice: 'Requests become slow, or are refused. Add processes or workers, or give this process more memory.'
   },
   blocking: {
     ...WARNING,

@@ -30,7 +30,7 @@ test('people are told when there is hardly room for transactions, and when there
     state: 'open',
     title: 'There is hardly room for more transactions',
     text: [
-      'Soon new transactions are refused. Look for transactions that do not end; otherwise raise maxTransactions or add fragments.',
+      'New transactions will soon be refused. Look for transactions that do not end; otherwise raise maxTransactions or add fragments.',
       'fragment 0: 9 of at most 10 transactions'
     ].join('\n'),
     cluster: 'default',
