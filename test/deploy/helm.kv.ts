@@ -221,6 +221,15 @@ test('a name, patches and further objects are applied, and no password is left i
   t.notRegex(JSON.stringify(objects), /hidden/)
 })
 
+test('with an access file, the Service sends the TM and the RM of a client to the same pod', (t) => {
+  const affinity = (values: object) => render(values).find(({ kind }) => kind === 'Service').spec.sessionAffinity
+  const access = { existingSecret: 'access' }
+  t.is(affinity({}), undefined)
+  t.is(affinity({ access }), 'ClientIP')
+  t.is(affinity({ access: { file: { clients: { keys: { shop: { secret: 's' } } } } } }), 'ClientIP')
+  t.is(affinity({ access, service: { patch: { spec: { sessionAffinity: 'None' } } } }), 'None')
+})
+
 test('the default mode is rendered without a cluster key, as in 0.4', (t) => {
   t.truthy(render({ clusterKey: {} }).find(({ kind }) => kind === 'Secret').data['cluster-key'])
 })

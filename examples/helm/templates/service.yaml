@@ -9,6 +9,10 @@ metadata:
   annotations: {{ toJson .Values.service.annotations }}
 spec:
   type: {{ .Values.service.type }}
+  {{- if or .Values.access.existingSecret .Values.access.file }}
+  # With access keys, a pod admits the RM connection of a client only if it also has the client's TM connection.
+  sessionAffinity: ClientIP
+  {{- end }}
   selector:
     {{- include "seata.selector" (list . $component) | nindent 4 }}
   ports:
