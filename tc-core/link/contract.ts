@@ -114,6 +114,9 @@ export interface GatewayAddress {
 /** A gateway without the API announces the port 0 in `direct`, which nodes of earlier versions also pass on. */
 export const servesApi = ({ direct }: GatewayAddress): boolean => !direct?.endsWith(':0')
 
+/** Prefers the gateway's own address to that of a load balancer. */
+export const httpAddressOf = (place: GatewayAddress): string => (servesApi(place) && place.direct) || place.control
+
 /**
  * Where a gateway forwards requests: to the nodes of this product, in the same process or over links, or to Java servers. A fragment is any place that
  * serves its own transactions.

@@ -105,17 +105,19 @@ test.serial('the app of a peer without the API gets no requests from other peers
   t.deepEqual(asked, [])
 })
 
-test.serial('leave ends the alert for a killed peer', async (t) => {
+test.serial('the alert for a killed peer gives its HTTP address, and leave ends the alert', async (t) => {
   const peers = new Peers(t, await redis(t), '--peers')
   await peers.growTo(2)
   await peers.settled()
-  await peers.end('SIGKILL', peers.all[1]!)
-  const survivor = peers.all[0]!
+  const [survivor, killed] = [peers.all[0]!, peers.all[1]!]
+  await eventually(async () => (await peers.get('/api/v1/cluster', survivor)).gateways.length === 2, 'both addresses')
+  await peers.end('SIGKILL', killed)
   const lost = async () =>
     (await peers.get('/api/v1/status', survivor)).alerts.find(({ kind }: any) => kind === 'gateway-lost')
   const leave = (name: string) => runCommand(['leave', name, '--at', survivor.url])
   await eventually(lost, 'the alert')
   const [, name] = /peer ([\w.-]+:\w+)/.exec(JSON.stringify(await lost()))!
+  t.is(/cut off at ([\d.:]+)/.exec(JSON.stringify(await lost()))?.[1], new URL(killed.url).host)
   await t.throwsAsync(leave('misspelt'), { message: /misspelt/ })
   await leave(name!)
   await eventually(async () => !(await lost()), 'the end of the alert')

@@ -5,7 +5,7 @@ import { short } from '../common/terminal.ts'
 type Branch = ActionPlan['branches'][number]
 
 const FATE: Readonly<Record<Branch['fate'], string>> = {
-  called: 'its RM is called again',
+  called: 'its RM will be called',
   forgotten: 'its RM is never called again',
   kept: 'nothing changes for now'
 }

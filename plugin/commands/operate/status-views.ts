@@ -1,6 +1,7 @@
 // The screen of `fastify-seata status`.
 import { isTransient } from '../../../tc-core/cluster/metadata/transient.ts'
 import { mebibytes } from '../../../tc-core/cluster/stores/store-health.ts'
+import { type GatewayAddress, httpAddressOf } from '../../../tc-core/link/contract.ts'
 import { STAGES, type TransactionSummary } from '../../../tc-core/link/operator.ts'
 import type { Answers } from '../../admin/api/problems-view.ts'
 import type { RecentEvent } from '../../admin/events/event-log.ts'
@@ -23,7 +24,7 @@ export function statusScreen(report: Report, problems: readonly Problem[], now: 
   const unknown = (part: keyof Report) => [`not known: ${plain(errors[part] ?? '')}`]
   const facts: [string, readonly string[]][] = [
     ['nodes', [nodesText(cluster)]],
-    ['gateways', [cluster.gateways.map(({ name }) => plain(name)).join(', ')]],
+    ['gateways', [cluster.gateways.map(gatewayText).join(', ')]],
     ['store', storeText(cluster)],
     ['transactions', report.overview ? [transactionsText(report.overview, now)] : unknown('overview')],
     ['last minute', report.rates ? [ratesText(report.rates)] : unknown('rates')],
@@ -51,6 +52,11 @@ export function problemText({ title, detail, subjects: [first = ''], count, sinc
 
 function nameOf({ xid, name, application }: TransactionSummary): string {
   return `${plain(xid)} (${short(name, 40)} of ${short(application, 30)})`
+}
+
+/** Names are random by default, so only the address tells an operator which process is meant. */
+function gatewayText(gateway: GatewayAddress): string {
+  return plain(`${gateway.name} at ${httpAddressOf(gateway)}`)
 }
 
 function nodesText({ members, fragments }: Report['cluster']): string {

@@ -1,6 +1,6 @@
 // The gateways that a node has had. Gateways are no members of the cluster, so only this tells that one is missing.
 import type { Clock } from '../../base/runtime.ts'
-import { type GatewayAddress, servesApi } from '../../link/contract.ts'
+import { type GatewayAddress, httpAddressOf } from '../../link/contract.ts'
 
 export interface GatewaysSeen {
   /** Their links have ended while they served clients. */
@@ -14,7 +14,10 @@ export const LOST_MS = 3_600_000
 export const MAX_DEPARTURES = 200
 
 interface Departure {
+  /** By this, a successor is recognized. For a peer it is the link, whose port the system usually chooses. */
   readonly address: string
+  /** The address that operators know. */
+  readonly shown: string
   readonly at: number
   readonly isPeer: boolean
   isLost: boolean
@@ -29,10 +32,14 @@ export class Departures {
     this.#clock = clock
   }
 
-  /** @param isLost it has not said that it stops */
-  left(name: string, place: GatewayAddress, isLost: boolean, isPeer = false): void {
+  /**
+   * @param isLost it has not said that it stops
+   * @param announced what it has last told the other gateways
+   */
+  left(name: string, place: GatewayAddress, isLost: boolean, isPeer = false, announced = place): void {
     this.#gone.delete(name)
-    this.#gone.set(name, { address: addressOf(place), isLost, isPeer, at: this.#clock.steady() })
+    const shown = httpAddressOf(announced)
+    this.#gone.set(name, { address: httpAddressOf(place), shown, isLost, isPeer, at: this.#clock.steady() })
     if (this.#gone.size > MAX_DEPARTURES) this.#gone.delete(this.#gone.keys().next().value!)
   }
 
@@ -41,7 +48,7 @@ export class Departures {
     if (this.#gone.delete(place.name)) return
     const gone = [...this.#gone.values()]
     const lost = gone.filter(({ isLost }) => isLost)
-    const isThere = ({ address }: Departure) => address === addressOf(place)
+    const isThere = ({ address }: Departure) => address === httpAddressOf(place)
     // One that was stopped and started again is no further one.
     const replaced = lost.find(isThere) ?? (gone.some(isThere) ? null : lost[0])
     if (replaced) replaced.isLost = false
@@ -64,14 +71,10 @@ export class Departures {
     }
     const gone = [...this.#gone]
     return {
-      lost: gone.flatMap(([name, { address, isLost, isPeer }]) =>
-        isLost ? { name, address, ...(isPeer && { isPeer }) } : []
+      lost: gone.flatMap(([name, { shown, isLost, isPeer }]) =>
+        isLost ? { name, address: shown, ...(isPeer && { isPeer }) } : []
       ),
       fine: [...linked, ...gone.flatMap(([name, { isLost }]) => (isLost ? [] : name))]
     }
   }
-}
-
-function addressOf(place: GatewayAddress): string {
-  return (servesApi(place) && place.direct) || place.control
 }

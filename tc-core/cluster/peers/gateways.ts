@@ -66,7 +66,8 @@ export class Gateways {
       frame: (frame) => gateway.frame(frame),
       closed: () => {
         this.all.delete(gateway)
-        if (servedAt && isOnlyLink()) this.#departures.left(name, servedAt, !isStopping, isPeer)
+        if (servedAt && isOnlyLink())
+          this.#departures.left(name, servedAt, !isStopping, isPeer, gateway.place ?? servedAt)
         gateway.closed()
         this.#sendAddresses()
         logger.info({ gateway: gateway.name }, 'a gateway disconnected')

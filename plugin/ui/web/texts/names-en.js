@@ -138,7 +138,7 @@ export const names = {
   'about.give-up': 'Nobody will repair the data. The transaction is forgotten, and its rows become free.',
   'about.release': 'Others can change this row, although the transaction has not ended.',
 
-  'fate.called': 'Its RM is called again.',
+  'fate.called': 'Its RM will be called.',
   'fate.forgotten': 'Its RM is not called any more.',
   'fate.kept': 'Nothing changes for now.',
   'remains.undo-log': 'A record stays in undo_log.',

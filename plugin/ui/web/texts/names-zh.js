@@ -138,7 +138,7 @@ export const names = {
   'about.give-up': '不再修复数据。事务将被遗忘，相关行将被释放。',
   'about.release': '事务尚未结束，但其他事务可以修改此行。',
 
-  'fate.called': '再次调用其 RM。',
+  'fate.called': '将调用其 RM。',
   'fate.forgotten': '不再调用其 RM。',
   'fate.kept': '暂时不变。',
   'remains.undo-log': 'undo_log 中会遗留一条记录。',

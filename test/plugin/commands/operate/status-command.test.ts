@@ -21,6 +21,7 @@ test('status names a stuck transaction, whose number is enough to look at it and
   const fine = await run('status')
   t.true(fine.startsWith(`No problems at ${host}\n`), fine)
   t.notRegex(fine, /exit|not known/)
+  t.regex(fine, new RegExp(`^gateways +\\S+ at ${host}$`, 'm'))
   const xid = await api.stuck('buy\x1b')
   for (let i = 0; i < 3; i++)
     await api.client.register((await api.client.begin('wait')).xid, RESOURCE, BranchType.AT, 'stock:1')

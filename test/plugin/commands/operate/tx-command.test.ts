@@ -43,6 +43,7 @@ test('a transaction is found, shown and marked as repaired', async (t) => {
   t.regex(row!, new RegExp(`^stock  1    .*  ${xid}`))
 
   const branch = (await api.get(`/transactions/${xid}`)).body.branchList[0].id
+  t.is((await run(['retry', xid, '--dry-run']))[1], `  branch ${branch} (AT, ${RESOURCE}): its RM will be called`)
   const mark = ['mark', xid, '--outcome', 'rolled-back']
   await t.throwsAsync(run(mark, ['no']), { message: 'that is something else: nothing was done' })
   const lines = await run(mark, [xid, 'corrected the stock'])
