@@ -85,8 +85,8 @@ test('every command that a page names exists, and has its flags', async (t) => {
   }
 })
 
-/** Names of JDBC, Seata and certificates that the source does not spell in this way. */
-const FOREIGN = ['requireSSL', 'afterImage', 'serverAuth', 'clientAuth']
+/** Names of JDBC, Seata, stunnel and certificates that the source does not spell in this way. */
+const FOREIGN = ['beforeImage', 'checkIP', 'requireSSL', 'afterImage', 'serverAuth', 'clientAuth']
 
 test('every option, variable, error and field that a page names is known to the code', (t) => {
   const code = product + textOf('examples/**/*.{ts,yaml,java}')

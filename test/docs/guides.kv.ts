@@ -135,8 +135,23 @@ longTest('the guides to production and backup lead to two secured peers, and res
   }
   await t.throwsAsync(createClient(options), { code: 'SEATA_REFUSED' })
   const client = await createClient({ ...options, accessKey: 'shop', secretKey: 'SECRET' })
-  const [save, verify, restore] = commandsOf(backup)
-  const xid = await client.transaction({ timeout: 600_000 }, ({ xid }) => run([save!, verify!]).then(() => xid))
+  const [save, verify, restore, clients, list, show, rollBack, giveUp] = commandsOf(backup)
+  const undone: string[] = []
+  const stock = { fence: false, prepare() {}, commit() {}, rollback: (item: string) => void undone.push(item) } as const
+  const reserve = client.tcc<string>('stock', stock)
+  const backedUp = Promise.withResolvers<void>()
+  const xids = new Map<string, string>()
+  const orders = ['protected', 'forgotten'].map((item) =>
+    client.transaction({ timeout: 600_000 }, async ({ xid }) => {
+      await reserve(item)
+      xids.set(item, xid)
+      await backedUp.promise
+    })
+  )
+  await eventually(() => xids.size === 2, 'both branches')
+  await run([save!, verify!])
+  backedUp.resolve()
+  await Promise.all(orders)
   await client.close()
 
   await Promise.all(guide.servers.splice(0).map((server) => server.stop()))
@@ -145,6 +160,24 @@ longTest('the guides to production and backup lead to two secured peers, and res
   guide.write('seata.yml', config + pinned)
   await t.throwsAsync(guide.run(fromStart[0]!), { message: /the store should have the id/ })
   guide.write('seata.yml', config!.replace(/^kv: .*/, blocksOf(backup, 'yaml')[0]!.replace(/storeId: .*/, pinned)))
+  guide.write('access.yml', access!.replace(/clients:\n.*\n.*\n/, blocksOf(backup, 'yaml')[1]!))
   await run(fromStart)
-  t.regex(await guide.run(`fastify-seata tx show ${xid}`), /status +Begin/)
+  const servers = guide.servers.map(({ host, port }) => `${host}:${port}`)
+  const reconnect = () => createClient({ ...options, servers, accessKey: 'shop', secretKey: 'SECRET' })
+  await t.throwsAsync(reconnect(), { code: 'SEATA_REFUSED' })
+
+  const xid = xids.get('protected')!
+  Object.assign(guide.words, { XID: xid, '--reason': `--yes --confirm ${xid} --reason` })
+  t.regex(await run([clients!, list!, show!, rollBack!]), /No client is connected.*status +Begin/s)
+  await eventually(async () => (await guide.run(`${giveUp} || true`)).includes('Done'), 'the wait of a new leader')
+  await guide.run(`fastify-seata tx rollback ${xids.get('forgotten')} --reason test`)
+
+  guide.write('access.yml', access!)
+  await eventually(async () => {
+    const service = await reconnect().catch(() => null)
+    if (service) t.teardown(() => service.close())
+    return service?.tcc<string>('stock', stock) !== undefined
+  }, 'the former rules')
+  await eventually(async () => (await guide.run(list!)).includes('No transaction'), 'the rollback')
+  t.deepEqual(undone, ['forgotten'])
 })

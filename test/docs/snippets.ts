@@ -56,7 +56,7 @@ export const ELSEWHERE: readonly (readonly [start: RegExp, test: string])[] = [
   [/^docker (build|push)/, 'test/deploy/image.upgrade.ts'],
   [/^kubectl/, 'test/deploy/helm.kv.ts'],
   [/^docker compose/, 'test/docs/compose.test.ts'],
-  [/^(useradd|chown|chmod|cp .*examples\/systemd|systemctl)/, 'test/deploy/systemd.kv.ts']
+  [/^(useradd|chown|chmod|cp .*examples\/systemd|ln -sf|systemctl)/, 'test/deploy/systemd.kv.ts']
 ]
 
 export const isElsewhere = (line: string) => ELSEWHERE.some(([start]) => start.test(line))

@@ -37,8 +37,10 @@ export async function runTunnel(
     'stunnel.conf',
     blocksOf('docs/guides/operate/security.md', 'ini')[0]!
       .replace('127.0.0.1:8091', `127.0.0.1:${port}`)
-      .replace('seata.example.com:8091', coordinator.address)
-      .replace('checkHost = seata.example.com', 'checkIP = 127.0.0.1')
+      // The first peer is down, so the tunnel has to go on to the second.
+      .replace('10.0.0.21:8091', `127.0.0.1:${await freePort()}`)
+      .replace('10.0.0.22:8091', coordinator.address)
+      .replace('checkIP = 10.0.0.22', 'checkIP = 127.0.0.1')
       .replace('/etc/seata/ca.pem', ca)
       .replace('/etc/seata/payments.pem', known!)
   )
