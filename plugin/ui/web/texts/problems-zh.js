@@ -2,7 +2,7 @@
 
 /** @type {Record<import('../../../problems/kinds.ts').Kind, [string, string]>} */
 export const PROBLEMS_ZH = {
-  'store-outage': ['{reason}', '请检查存储服务器，以及它们与节点之间的网络。'],
+  'store-outage': ['{reason}', '请检查存储服务器，以及它们与节点之间的网络。如果数据已丢失，请从备份恢复。'],
   'no-nodes': ['{reason}', '请启动节点，或检查节点与网关之间的网络。'],
   upstream: ['{reason}', '其事务分组的请求会失败。请启动这些服务端，或检查网络和 upstream 选项。'],
   'node-failing': ['{reason}', '详情见该节点的日志。请排除原因；如果没有恢复，请重启节点。'],
