@@ -313,7 +313,7 @@ export const TRANSACTION_FILTER = object({}, 'A transaction has to fit all field
   row: text('A locked row: the whole primary key, or table:key. Also finds ended transactions whose cause names it'),
   from: time('Begun at this time or later', SAFE),
   to: time('Begun before this time', SAFE),
-  olderThan: whole('Open or undecided for at least this long (ms)', SAFE)
+  olderThan: whole('Has lasted at least this long (ms)', SAFE)
 })
 export type TransactionFilter = TypeOf<typeof TRANSACTION_FILTER>
 

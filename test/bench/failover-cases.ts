@@ -240,7 +240,7 @@ export const CASES: Readonly<Record<string, Case>> = {
       await sleep(WATCH_MS)
       const answers = [...said].map(([text, n]) => `${n} × ${text.replace(/fragment \d+/, 'fragment N')}`).slice(0, 3)
       stage.print(
-        `no quorum: every request answered within ${longest.toFixed(0)} ms (parking limit ${PARK_MS} ms): ${answers.join(' | ')}; health red after ${red.toFixed(0)} ms`
+        `no quorum: answers came within ${longest.toFixed(0)} ms (parking limit ${PARK_MS} ms; decisions wait longer): ${answers.join(' | ')}; health red after ${red.toFixed(0)} ms`
       )
       stage.print(
         `  the quorum is back after ${(elected - back).toFixed(0)} ms, health green ${(green - elected).toFixed(0)} ms later; then ${load.failures.length} failed`

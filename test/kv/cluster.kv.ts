@@ -1,16 +1,16 @@
 // A cluster on a real etcd. Its nodes and the members of etcd are killed and paused under load.
 
 import test, { type ExecutionContext } from 'ava'
-import { PARK_MS } from '../../tc-core/link/failover-times.ts'
+import { DECISION_MS, PARK_MS } from '../../tc-core/link/failover-times.ts'
 import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { Cluster } from '../e2e/cluster.ts'
 import { Judge } from '../e2e/judge.ts'
 import { judged } from '../e2e/judged.ts'
 import { Load } from '../e2e/load.ts'
-import { connect } from '../support/app.ts'
 import { eventually } from '../support/eventually.ts'
 import { longTest } from '../support/long-test.ts'
 import { stopwatch } from '../support/measuring.ts'
+import { connect } from '../support/processes.ts'
 import { EtcdServers } from './etcd.ts'
 
 /** Additional time for a busy machine (ms). */
@@ -56,7 +56,7 @@ longTest(
   'without a quorum every request gets a clear error in time and /health fails, until there is a quorum again',
   async (t) => {
     const { etcd, gatewayPort, httpPort } = await started(t)
-    const client = await connect(t, { port: gatewayPort, timeoutMs: 30_000 })
+    const client = await connect(t, { port: gatewayPort, timeoutMs: 120_000 })
     await client.registerTM()
     const { xid } = await client.begin()
     await etcd.kill(0)
@@ -64,8 +64,11 @@ longTest(
     const health = async () => (await fetch(`http://127.0.0.1:${httpPort}/health`)).status
     for (let i = 0; i < 20; i++) {
       const within = stopwatch(t)
-      const answers = await Promise.all([client.begin(), client.status(xid), client.commit(xid)])
+      const commit = client.commit(xid)
+      const others = await Promise.all([client.begin(), client.status(xid)])
       within(PARK_MS + 100 + SLACK_MS)
+      const answers = [...others, await commit]
+      within(DECISION_MS + 100 + SLACK_MS)
       for (const { resultCode, msg } of answers) {
         t.is(resultCode, 0)
         t.regex(msg, /try again later|the store does not answer/)

@@ -37,10 +37,10 @@ test('begins that do not fit are refused, running transactions go on, and later 
     t.is((await client.commit(xids.shift()!)).globalStatus, GlobalStatus.Committed)
     return (await client.begin()).xid !== ''
   }
-  // A garbage collection between the two takes the place back, because it measures anew. That does not happen every time.
+  // A garbage collection measures the heap anew, and may find it above the limit. Then several must end first.
   let fits = false
-  for (let attempt = 0; attempt < 100 && !fits; attempt++) fits = await replaced()
-  t.true(fits, 'where one has ended another fits')
+  for (const half = xids.length / 2; xids.length > half && !fits; ) fits = await replaced()
+  t.true(fits, 'where some have ended another fits')
 
   await first.kill('SIGKILL')
   const again = await connect(t, { port: (await new ServerProcess(t, args, SMALL).ready()).port })
