@@ -1,5 +1,6 @@
 // One worker of a command: a gateway, a node, or both. The primary tells it what to do, and it ends with the primary.
 
+import cluster from 'node:cluster'
 import type { FastifyInstance } from 'fastify'
 import { formatAddress } from '../../tc-core/base/address.ts'
 import { systemRuntime } from '../../tc-core/base/runtime.ts'
@@ -31,6 +32,8 @@ const BALANCE_TIMEOUT_MS = 30_000
 /** Takes an assignment from the primary, and runs until it has ended. */
 export async function runWorker(): Promise<void> {
   if (!process.send) throw invalid('worker is not a command of its own: use the option --workers of another one')
+  // The primary is gone. If its start has failed, it has printed why, and a stack trace would hide that.
+  cluster.worker?.on('error', () => process.exit(1))
   let worker: Worker | undefined
   process.on('message', (message: ToWorker) => {
     if ('start' in message) void (worker = new Worker(message.start)).run()
