@@ -17,7 +17,7 @@ import { SCENARIOS, SETTINGS } from '../interop/rounds.ts'
 import { commandsPage } from './commands.ts'
 import { errorsPage } from './errors.ts'
 import { ROOT, read } from './markdown.ts'
-import { fullTables, gains, hotRow } from './performance.ts'
+import { fullTables, gains, hotRow, measured } from './performance.ts'
 import { pluginOptionsFile } from './plugin-options.ts'
 import { seataSettingsPage } from './seata-settings.ts'
 import { tableOf } from './table.ts'
@@ -200,7 +200,13 @@ export const GENERATED: Readonly<Record<string, (path: string) => string>> = {
   'docs/reference/commands.md': commandsPage,
   'docs/reference/configuration.md': (path) => withLinksFrom(path, configurationPage()),
   'docs/reference/errors.md': (path) => withLinksFrom(path, errorsPage()),
-  'docs/reference/performance.md': (path) => filled(path, { comparison: () => gains('en', true), sale: hotRow }),
+  'docs/reference/performance.md': (path) =>
+    filled(path, {
+      comparison: () => gains('en', true),
+      stock: () => measured('stock'),
+      far: () => measured('far'),
+      sale: hotRow
+    }),
   'docs/reference/seata-settings.md': (path) => withLinksFrom(path, seataSettingsPage()),
   'examples/helm/options.txt': () => OPTIONS.map(({ key }) => `${key}\n`).join(''),
   'plugin/config/plugin-options.ts': pluginOptionsFile,

@@ -33,9 +33,9 @@ function save(folder: string, part: string, commit: string): void {
 test('the README shows AT and the weakest workload, of one commit', (t) => {
   const folder = temporaryDirectory(t)
   save(folder, 'file', 'a')
-  t.deepEqual(gains('en', false, folder).split('\n').slice(4), [
+  t.deepEqual(gains('en', false, folder).split('\n').slice(5), [
     '| file | one AT branch | 100 → 200 | 2.0 × (2.0–4.0) | 3 → 3 | 1.00 → 1.00 | 7 → 7 |',
-    '| file | no branch (our weakest) | 100 → 90 | 0.9 × (0.9–0.9) | 3 → 3 | 1.00 → 1.00 | 7 → 7 |'
+    '| file | only begin and commit (smallest speed-up) | 100 → 90 | 0.9 × (0.9–0.9) | 3 → 3 | 1.00 → 1.00 | 7 → 7 |'
   ])
   save(folder, 'db', 'b')
   t.throws(() => gains('en', false, folder), { message: /different commits/ })

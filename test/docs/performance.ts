@@ -11,18 +11,24 @@ const MODES = ['db', 'raft', 'file']
 
 const TEXTS = {
   en: {
-    intro: (cores: number) => `From a warm Seata 2.0.0 to fastify-seata, on ${cores} cores:`,
+    intro: (cores: number) =>
+      `Each arrow leads from the figure of a warmed-up Seata 2.0.0 to that of fastify-seata, on ${cores} cores. The figures are\nmedians of several rounds. The speed-up is followed by its lowest and highest value in a single round.`,
     head: [
-      "Seata's mode",
-      'transaction',
-      'per second',
-      'ratio (range of the rounds)',
+      "Seata's store mode",
+      'kind of transaction',
+      'transactions per second',
+      'speed-up',
       'p99 latency, ms',
-      'CPU for each, ms',
+      'CPU time per transaction, ms',
       'memory, MB'
     ],
-    workloads: { at: 'one AT branch', tcc: 'one TCC branch', unmerged: 'AT, requests not merged', empty: 'no branch' },
-    weakest: ' (our weakest)'
+    workloads: {
+      at: 'one AT branch',
+      tcc: 'one TCC branch',
+      unmerged: 'one AT branch, client batching off',
+      empty: 'only begin and commit'
+    },
+    weakest: ' (smallest speed-up)'
   },
   zh: {
     intro: (cores: number) => `从充分预热的 Seata 2.0.0 换成 fastify-seata（${cores} 核）：`,
@@ -112,11 +118,18 @@ export function hotRow(): string {
       formatted(commitsPerSecond, 1),
       `${formatted(gaveUpPercent, 1)} %`
     ])
-  // Results of version 0.4 count the start of a sale separately.
-  const from = 'gaveUpAtOnset' in result.sales[0]! ? 'after the first 5 s of the sale' : 'from the first begin'
   const grouped = [...Map.groupBy(rows, ([what, client]) => `${what} ${client}`).values()].flat()
-  const table = tableOf(['sale', 'client', 'coordinator', 'commits per second', 'give up'], grouped)
-  return `${table}\n\nEach row is one run of ${result.sales[0]!.seconds} s, counted ${from}.`
+  const table = tableOf(
+    ['how callers write', 'client', 'coordinator', 'commits per second', 'transactions that fail'],
+    grouped
+  )
+  return `${table}\n\nEach row is one run of ${result.sales[0]!.seconds} s, counted from the first begin.`
+}
+
+/** The table of a benchmark that has only one. */
+export function measured(part: string): string {
+  const { table } = readResult<Record<string, Measured>>(part)!.result[part]!
+  return `${tableOf(table.head, table.rows)}\n\n${table.what}`
 }
 
 const COLUMNS = [
