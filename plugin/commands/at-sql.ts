@@ -10,7 +10,7 @@ const HELP =
   'Prints the SQL that creates the table "undo_log" and the triggers for automatic rollback (AT). The command only reads the database.'
 
 const CHECK_HELP =
-  'Checks which tables are ready for automatic rollback (AT mode), and explains what to fix in the other tables. In the URL, give the database user that your service uses. The exit code is 1 if a table is not ready.'
+  'Checks whether each table is ready for automatic rollback (AT mode). If a table is not ready, the command explains what to fix. In the URL, give the database user that your service uses. The exit code is 1 if a table is not ready.'
 
 type Options = MigrationOptions & { remove?: boolean; format?: Format }
 

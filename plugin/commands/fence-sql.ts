@@ -15,7 +15,7 @@ export function defineFenceSql(command: Command, { terminal }: Context): void {
     .argument('<database>', 'postgres or mysql')
     .option(
       '--all',
-      'also print the tables that the Node.js client needs for "afterCommit", "keepResult" and idempotency keys'
+      'also print the SQL for the tables that the Node.js client needs for "afterCommit", "keepResult" and idempotency keys'
     )
     .action((database: Dialect, { all }: { all?: boolean }) =>
       terminal.print(all ? tablesSql(database).join('\n\n') : fenceSql(database))

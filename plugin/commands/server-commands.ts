@@ -14,7 +14,7 @@ import type { Command, Context } from './common/command.ts'
 
 const ABOUT: Readonly<Record<Server, readonly [description: string, ...examples: string[]]>> = {
   start: [
-    'Runs a complete coordinator in one process. By default it keeps its data in the folder ./data. Processes that you start on the same MySQL or PostgreSQL database work together as peers.',
+    'Runs a complete coordinator in one process. By default it keeps its data in the folder ./data. If you start several processes on the same MySQL or PostgreSQL database, they work together as one coordinator, and are called peers.',
     'start',
     'start --host 0.0.0.0 --kv postgres://seata@db/seata'
   ],

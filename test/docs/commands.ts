@@ -25,7 +25,9 @@ function sectionOf(command: Command): string {
     has(COMMON) ? heading === COMMON : heading !== CONNECTION
   )
   const named = command.registeredArguments.filter(({ description }) => description !== '')
-  const rows = [...named.map((one) => [code(one.name()), marked(one.description)]), ...rowsOf(own)]
+  // The description of an argument is also part of the error for a missing argument, which stays short.
+  const more = command.name() === 'leave' ? ', or of a lost peer or gateway' : ''
+  const rows = [...named.map((one) => [code(one.name()), marked(one.description + more)]), ...rowsOf(own)]
   const subcommands = command.commands.map((one) => [code(`${one.name()} ${one.usage()}`), marked(one.description())])
   // The second paragraph of a server's help only leads to the manual.
   const description = has(COMMON) ? command.description().split('\n')[0]! : command.description()
@@ -63,10 +65,14 @@ The package installs one program, \`fastify-seata\`. This page describes each of
 
 ${index.join('\n')}
 
+The descriptions mention three kinds of coordinator processes. *Peers* are identical processes that share one *store*,
+the coordinator's database. A cluster divides the work instead: *gateways* hold the client connections, and *nodes*
+process the transactions. The [glossary](glossary.md) explains the other terms.
+
 A command exits with 0 if it succeeds, with 1 if it fails, and with 2 if its arguments or options are wrong.
 
 Wherever a command takes the URL of a database, you can also give a JDBC URL, such as
-\`'jdbc:mysql://db:3306/seata?user=seata&password=secret'\`. Put it in quotes, because the shell interprets \`&\`.
+\`'jdbc:mysql://db:3306/seata?user=seata&password=secret'\`. Put the URL in quotes, because the shell interprets \`&\`.
 
 ## Connection options
 

@@ -21,11 +21,11 @@ const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string, remedy: string
     'Retry. If the error keeps occurring, check whether the transaction that holds the lock is stuck. If many transactions compete for the row, see [hot rows](guides/operate/hot-rows.md).'
   ],
   SEATA_LOCK_CONFLICT_FAIL_FAST: [
-    'Another transaction holds the global lock of the row, and is rolling back. Your client must not wait for that lock, because its own database lock on the row would block the rollback.',
+    "Another transaction holds the global lock of the row, and is rolling back. To restore the row, that rollback needs the database's own row lock, which your local transaction holds. Waiting would block both transactions, so your branch fails at once.",
     'Roll back, and retry the whole transaction.'
   ],
   SEATA_LOCK_HOME_SILENT: [
-    'Some of the row locks are managed by another [fragment](reference/glossary.md) (shard), and the node that leads that fragment did not answer in time.',
+    'Row locks are divided among the [fragments](reference/glossary.md) (shards) of a cluster. This branch needs a lock from a fragment whose leader did not answer in time.',
     'Retry. If the error persists, look for a missing node with `fastify-seata status`.'
   ],
   SEATA_APPLICATION_DATA_TOO_LONG: [
@@ -50,14 +50,14 @@ const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string, remedy: string
   ],
   SEATA_BRANCH_NAME_TOO_LONG: [
     'The resource id, the client id or a table name of a branch is too long.',
-    'The message says which of these is too long. Shorten that id or name.'
+    'Shorten the id or table name that the message mentions.'
   ],
   SEATA_BRANCH_MEMORY_FULL: [
     'The coordinator has too little memory for another branch.',
-    'Retry later. Resolve transactions that do not end, or add [memory](reference/processes.md#memory).'
+    'Retry later. Free memory by resolving stuck transactions, or give the coordinator more [memory](reference/processes.md#memory).'
   ],
   SEATA_BRANCH_UNCERTAIN: [
-    'The gateway lost its connection to the Java server to which it had forwarded the request. So the gateway does not know whether the branch was registered.',
+    "A gateway forwarded the request to one of Seata's Java servers, and lost the connection before the answer arrived. So the gateway does not know whether the branch was registered.",
     'The transaction rolls back. Retry it as a whole.'
   ],
   SEATA_BRANCH_TYPE_UNKNOWN: [
@@ -86,7 +86,7 @@ const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string, remedy: string
   ],
   SEATA_MEMORY_FULL: [
     'The coordinator has too little memory for another transaction.',
-    'Retry later. Resolve transactions that do not end, or add [memory](reference/processes.md#memory).'
+    'Retry later. Free memory by resolving stuck transactions, or give the coordinator more [memory](reference/processes.md#memory).'
   ],
   SEATA_RATE_LIMITED: [
     'Clients begin transactions faster than your rate limit allows.',
@@ -94,7 +94,7 @@ const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string, remedy: string
   ],
   SEATA_SHUTTING_DOWN: [
     'This server is stopping.',
-    'Retry at another server. With a [registry](guides/java/registries.md), Java clients switch to another server before this server stops.'
+    'Retry at another server. To avoid this error, let Java clients find their servers through a [service registry](guides/java/registries.md). The clients then switch servers before a server stops.'
   ],
   SEATA_NAME_TOO_LONG: [
     "The client's application id or transaction group (`tx-service-group`) is too long.",
@@ -130,12 +130,12 @@ const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string, remedy: string
     'Retry later. Check the latency of the store, or [add capacity](guides/operate/scaling.md).'
   ],
   SEATA_UNAVAILABLE: [
-    'The transaction belongs to a [fragment](reference/glossary.md) (shard) that has no leader. No node took over that fragment in time, because nodes or their store are down.',
-    'Run `fastify-seata status`, and start what is missing. If a commit got this error, repeat the commit to learn the outcome.'
+    'Each transaction belongs to a [fragment](reference/glossary.md) (shard), whose requests are processed by one node, the leader. This fragment has lost its leader, and no other node took over in time. Either the other nodes or the store are down.',
+    'Run `fastify-seata status`, and restart the nodes or the store that it reports as down. If a commit got this error, repeat the commit to learn the outcome.'
   ],
   SEATA_UPSTREAM_IS_GATEWAY: [
     'The option `upstream` of one gateway points to another gateway instead of a Java server.',
-    'Put the addresses of the Java servers into that option.'
+    'On the gateway that forwards the requests, set `upstream` to the addresses of the Java servers.'
   ],
   SEATA_CLIENT_REFUSED: [
     "No access rule admits this client, or the client's access key is wrong.",
@@ -196,8 +196,8 @@ const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string, remedy: string
     "Check the store's URL and credentials. For a local store, check the permissions of its folder. Then test the store with `fastify-seata kv-check URL`."
   ],
   SEATA_STORE_WRONG: [
-    'The store is empty, or its id differs from the option `storeId`.',
-    'Check the options `kv` and `cluster`. If you have restored a backup, set the option `storeId` to the id that the command `restore` printed.'
+    'The `storeId` option tells the process which store to expect. The store that the process opened has a different id, or is empty.',
+    'Check that the `kv` and `cluster` options point to the right store and cluster. If you have restored a backup, set the option `storeId` to the id that the command `restore` printed.'
   ],
   SEATA_STORE_REFUSED: [
     "The configured stores do not match this cluster. For example, a store belongs to another cluster, or one of the cluster's stores is missing.",
@@ -241,7 +241,7 @@ const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string, remedy: string
   ],
   SEATA_VALUE_TOO_LARGE: [
     'The store refuses a value because of its size.',
-    'Raise the limit of the store, such as `max_allowed_packet` in MySQL.'
+    "Raise the store's size limit, such as `max_allowed_packet` in MySQL."
   ],
   SEATA_SNAPSHOT_CORRUPT: [
     'A snapshot in the store is damaged or incomplete.',
@@ -281,12 +281,13 @@ export function errorsPage(): string {
 
 This page lists the errors of the coordinator. The client for Node.js has [its own list](reference/client.md#errors).
 
-Search this page for the message that you see. A client receives only the message and Seata's exception code. It does
-not receive the \`SEATA_…\` name that this page uses as a heading. The number after each exception code applies to Seata
-2.0 and later; earlier versions number some codes differently.
+Search this page for the message that you see. A client receives only the message and Seata's exception code, not the
+\`SEATA_…\` name that this page uses as a heading. Each entry shows the exception code with its number in parentheses.
+These are the numbers of Seata 2.0 and later; earlier versions number some codes differently.
 
 When a commit or rollback fails, the Java client ignores the error message, and reads only the transaction status in the
-answer. So if the coordinator cannot determine the state of a transaction, it reports the failure through that status:
+answer. The coordinator must therefore report failures through the status. If the coordinator cannot determine the state
+of a transaction, for example during an outage, it answers as follows:
 
 - A commit gets the status \`Finished\`, which makes the Java client raise the error \`CommitHeuristic\`.
 - A rollback or a status request gets the status \`UnKnown\`.

@@ -64,8 +64,8 @@ You can set each option in three ways. If you set an option in more than one way
 3. In a configuration file: \`httpPort: 7092\`. Give the file's path in \`--config\` or \`SEATA_CONFIG\`. You can also use
    [the files and variables of Seata's server](reference/seata-settings.md).
 
-In a Fastify app, pass the options to \`app.register(seata, { … })\`. Fastify's own \`prefix\`, \`logLevel\` and
-\`logSerializers\` work there too.
+In a Fastify app, pass the options to \`app.register(seata, { … })\`. The same object may contain Fastify's standard
+plugin options: \`prefix\`, \`logLevel\` and \`logSerializers\`.
 
 The commands \`start\`, \`node\` and \`gateway\` can share one configuration file, because each command ignores the
 options that belong to the other commands.
@@ -81,6 +81,8 @@ that registers the plugin. The descriptions use these terms from the [glossary](
 - A *gateway* holds the connections of clients, and forwards their requests to nodes.
 - A *node* processes transactions, and writes them to the *store*, which is the coordinator's database.
 - A *peer* is one of several identical processes that share a store. You run a peer with the command \`start\`.
+- A *server* is any fastify-seata process that accepts clients, such as a peer or a gateway. Seata's own coordinator is
+  called the *Java server*.
 - A *fragment* is a shard of the transactions. The node that processes a fragment's requests is its *leader*.
 - A *transaction group* is the name by which a client chooses its coordinator (\`tx-service-group\`).
 
@@ -98,14 +100,14 @@ The options under [load and limits](#load-and-limits) set the limits that you ca
 | the length of an XID | 64 bytes, which is the most that XA allows |
 | the total length of the resource ids (names of databases and TCC actions) that clients register | 4 MiB for one connection, and 128 MiB for one gateway |
 | partly received requests at one gateway | 256 MiB. Above that, the gateway closes the connections that use the most memory |
-| answers that one client has not read yet | At 1 MiB, the gateway stops reading that client's requests. At 64 MiB, it closes the connection |
+| answers that one client has not read yet | At 1 MiB, the gateway stops reading that client's requests. At 64 MiB, the gateway closes the connection |
 | answers that all clients of a gateway have not read yet | 512 MiB. Above that, the gateway closes the connections that use the most memory |
 | fragments in a cluster | A new cluster can start with at most 128, and can grow to 1,024 |
 | stores in a cluster | 32 |
 | connections from gateways and other nodes to one node | 1,000 |
 | unanswered requests from one gateway to one node | 100,000 |
 | requests that one gateway queues during a failover | 64 MiB in total. The option \`maxParked\` also limits the number of these requests |
-| branches in one fragment that wait for locks from other fragments | 20,000 |
+| branches in one fragment that are waiting for another fragment to grant their row locks | 20,000 |
 | data from one gateway that a node has not read yet | 32 MiB. Further requests wait at the gateway |
 
 ## Syntax of values
@@ -125,8 +127,8 @@ The options under [load and limits](#load-and-limits) set the limits that you ca
 These rules apply to environment variables:
 
 - An empty variable counts as not set.
-- If you have a Kubernetes Service named \`seata\`, Kubernetes sets variables such as \`SEATA_PORT=tcp://…\`. The process
-  ignores those variables.
+- If you have a Kubernetes Service named \`seata\`, Kubernetes sets variables such as \`SEATA_PORT=tcp://…\`. These
+  variables look like options of fastify-seata, but the process recognizes and ignores them.
 - Variables that hold [secrets](guides/operate/security.md#secrets) have some additional rules.
 `
 }

@@ -34,9 +34,10 @@ Which files you pass to \`--config\` depends on your setup:
 
 - For Seata 1.5 and later, pass \`application.yml\`, \`application.properties\`, or the folder that contains them.
   fastify-seata also reads the files of active Spring profiles, and imported files.
-- For earlier versions, pass \`registry.conf\`. If \`registry.conf\` does not refer to \`file.conf\`, pass \`file.conf\` too.
-- If your settings are in \`config.txt\` or in a configuration center other than Nacos, save them as a properties file.
-  Pass that file after your main file: \`--config application.yml,seataServer.properties\`.
+- For earlier versions, pass \`registry.conf\`. If \`registry.conf\` does not refer to \`file.conf\`, pass \`file.conf\`
+  too.
+- If your settings are in Seata's \`config.txt\`, or in a configuration center other than Nacos, copy the settings into
+  a properties file. Pass that file after your main file: \`--config application.yml,seataServer.properties\`.
 
 At startup, the log lists the options that result from your settings, and explains each setting that has no effect. An
 unknown setting causes a warning, and an invalid value prevents the startup.
@@ -45,25 +46,26 @@ unknown setting causes a warning, and an invalid value prevents the startup.
 
 - Seata's server listens on all addresses, but fastify-seata only on 127.0.0.1. Add \`--host 0.0.0.0\` if clients are on
   other machines.
-- Servers with \`store.mode: db\` become [peers](guides/java/migration.md#servers-in-db-mode): identical processes that
-  keep their data in your existing database. To use another store, set the option [\`kv\`](reference/stores.md), which
-  overrides \`store.mode\`.
-- Replace servers that have \`store.mode: raft\` with [peers](guides/operate/peers.md) or
-  [a cluster](guides/operate/cluster.md).
-- Seata's settings for the console's login and for TLS have no effect. The log warns about these settings until you
-  set up fastify-seata's own [logins](guides/operate/access.md) and [TLS](guides/operate/security.md#tls).
+- If your configuration has \`store.mode: db\`, the fastify-seata processes that you start with it run as
+  [peers](guides/java/migration.md#servers-in-db-mode): identical processes that keep their data in your existing
+  database. To use another store, set the option [\`kv\`](reference/stores.md), which overrides \`store.mode\`.
+- If your configuration has \`store.mode: raft\`, that setting alone does not make fastify-seata replicate its data.
+  Replace your Java servers with [peers](guides/operate/peers.md) or [a cluster](guides/operate/cluster.md).
+- Seata's settings for the console's login and for TLS have no effect. The log warns about these settings until you set
+  up fastify-seata's own [logins](guides/operate/access.md) and [TLS](guides/operate/security.md#tls).
 
 ## Names and values
 
 - As in Spring, \`max-commit-retry-timeout\`, \`maxCommitRetryTimeout\` and \`MAX_COMMIT_RETRY_TIMEOUT\` are the same
   setting. The prefix \`seata.\` is optional, and keys may be nested or joined with dots.
-- A placeholder \`\${NAME:default}\` is replaced by the environment variable or setting \`NAME\`, or else by the default.
-  If a placeholder cannot be resolved, the process refuses to start. The exception is an unresolved placeholder in the
-  name of a profile or an import, which only causes a warning.
+- A placeholder \`\${NAME:default}\` is replaced by the environment variable or setting \`NAME\`, or else by the
+  default. If a placeholder cannot be resolved, the process refuses to start. The exception is an unresolved placeholder
+  in the name of a profile or an import, which only causes a warning.
 - An empty value clears a setting, even if a source of [lower precedence](#order) gives the setting a value.
 - You can add fastify-seata's own options to a Seata configuration file, either at the top level or below the key
-  \`seata\`. In an imported file, the options must be below \`seata\`.
-- Placeholders also work in fastify-seata's own options, but only if at least one of your files contains Seata settings.
+  \`seata\`. In a file that you import with \`spring.config.import\`, the options must be below \`seata\`.
+- You can also use placeholders in the values of fastify-seata's own options. However, the process replaces placeholders
+  only if at least one of your configuration files contains a setting of Seata's server.
 
 ## Order
 
@@ -81,17 +83,18 @@ If several sources have the same setting, the source that comes later in this li
 
 These features of Spring Boot's configuration are supported:
 
-- You can choose profiles with the keys \`active\`, \`include\`, \`group\` and \`default\` below \`spring.profiles\`. Their values
-  may contain placeholders. The active profiles apply to all files.
-- You can make a YAML document conditional in three ways: with \`on-profile\`, with \`on-cloud-platform: kubernetes\`, or
-  with the older key \`spring.profiles\`. \`on-profile\` also accepts expressions such as \`prod & !eu\`.
-- A configuration location, such as the value of \`spring.config.import\`, can be a file or a folder. You can use the
-  wildcard \`*/\`, the extension hint \`[.yaml]\`, and the prefixes \`optional:\`, \`file:\` and \`configtree:\`. The prefix
-  \`classpath:\` stands for the folder of your first configuration file.
+- You can choose profiles with the keys \`active\`, \`include\`, \`group\` and \`default\` below \`spring.profiles\`.
+  Their values may contain placeholders. The active profiles apply to all files.
+- You can make a YAML document conditional in three ways: with \`on-profile\`, with \`on-cloud-platform: kubernetes\`,
+  or with the older key \`spring.profiles\`. \`on-profile\` also accepts expressions such as \`prod & !eu\`.
+- A configuration location, such as the value of \`spring.config.import\`, can be a file or a folder. As in Spring,
+  \`*/\` matches all subfolders, and the suffix \`[.yaml]\` gives the format of a file without an extension. The
+  prefixes \`optional:\`, \`file:\` and \`configtree:\` work too. The prefix \`classpath:\` stands for the folder of
+  your first configuration file.
 
-The process logs a warning if a location does not exist, or has an unsupported prefix such as \`configserver:\`. The
-process also warns about files that you may have forgotten to pass: an unread \`application.properties\` or
-\`config/application.yml\` next to your configuration file.
+The process logs a warning if a configuration location does not exist, or has an unsupported prefix such as
+\`configserver:\`. The process also warns about files that you may have forgotten to pass: an unread
+\`application.properties\` or \`config/application.yml\` next to your configuration file.
 
 ## Variables
 
@@ -108,8 +111,9 @@ SPRING_APPLICATION_JSON={"seata.store.file.dir":"/data"}
 \`SESSION_STORE_MODE\` sets \`store.session.mode\`, and \`LOCK_STORE_MODE\` sets \`store.lock.mode\`. \`SEATA_PORT\` sets our
 option \`port\`.
 
-Variables such as \`SERVER_PORT\` and \`SPRING_*\` could be meant for another program. So the process reads them only if you
-also pass a Seata configuration file, or set another variable that belongs to Seata's server.
+Variables such as \`SERVER_PORT\` and \`SPRING_*\` could be meant for another program. So fastify-seata reads these
+variables only if it can tell that you are using a Seata configuration. Either pass a Seata configuration file, or set a
+variable that is specific to Seata's server, such as \`SEATA_STORE_FILE_DIR\`.
 
 ## Settings in Nacos
 
@@ -120,8 +124,9 @@ does. The process reads Nacos only at startup, so restart the process after you 
 If Nacos does not answer within 10 seconds, refuses the login or has no settings, the process normally logs a warning
 and starts without the settings from Nacos.
 
-Starting without those settings is unsafe for a new server, because they might tell the server to share a store with
-other servers. So the server refuses to start if all of the following are true:
+For a new fastify-seata server, starting without the settings from Nacos is unsafe. Those settings might specify a
+shared store. Without them, the server would create a local store, and would not see the other servers' transactions and
+locks. So the server refuses to start if all of the following are true:
 
 - The server could not read from Nacos.
 - You have not set the option \`kv\`, and the server has no local store from an earlier run.
@@ -130,8 +135,9 @@ other servers. So the server refuses to start if all of the following are true:
 The process ignores the following settings in Nacos:
 
 - Ports, registries and \`config.*\` settings. Seata's server does not read these from Nacos either.
-- The store's folder, a node's address, and the values of placeholders, because these must stay the same when Nacos is
-  down. Set the folder with the option \`kv\`, and the node's address with the option \`link\`.
+- The folder of a local store, and the address of a cluster node. Both must stay the same even if Nacos is down at
+  startup. Set the folder with the \`kv\` option, and the address with the \`link\` option.
+- Values for the placeholders in your files. A placeholder must have the same value whether or not Nacos answers.
 
 ## Settings with an effect
 

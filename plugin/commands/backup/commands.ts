@@ -23,7 +23,10 @@ export function defineBackup(command: Command, context: Context): void {
     'Copies all data of the coordinator to a new file. The coordinator may keep running. To write to the standard output, give "-" as the file name.'
   withStoreOptions(command.argument('<file>', 'the name of the file'), about, 'default')
     .example('backup seata.backup --kv postgres://seata@db/seata')
-    .option('--final', 'also close the store permanently; use this when you move the data to another store')
+    .option(
+      '--final',
+      'also mark the store as closed, so that no coordinator keeps using it. Use this flag when you move the data to another store'
+    )
     .action((path: string, flags: Flags) => withCleanup((defer) => runBackup(path, flags, context, defer)))
 }
 

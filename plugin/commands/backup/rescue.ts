@@ -12,7 +12,7 @@ Those transactions may be forgotten, or rolled back although they were committed
 export function defineRescue(command: Command, { env, terminal }: Context): void {
   command
     .description(
-      "Recovers a cluster whose nodes run etcd themselves, after a majority of the etcd members are permanently lost. Stop a surviving node, and run this command on its data folder. That node's etcd member can then continue alone. Any writes that had not reached this member are lost."
+      "Recovers a cluster that has permanently lost most of its etcd servers. The command is for clusters whose nodes run etcd themselves, and etcd stops working without a majority of its servers.\n\nStop a surviving node, and run this command on that node's data folder. The node's etcd server can then continue alone. Any writes that had not been replicated to this server are lost."
     )
     .example('rescue --kv etcd:/var/lib/seata')
     .option('--kv <URL>', 'the store of the surviving node, in the form "etcd:DIR" (SEATA_KV)')

@@ -44,7 +44,7 @@ const FILTERS: Readonly<Partial<Record<Field, Filter>>> = {
   status: ['--status <STATUS>', 'only transactions with this Seata status, such as "RollbackFailed"'],
   resource: [
     '--resource <TEXT>',
-    'only transactions that use a database or TCC action whose resource id contains this text'
+    'only transactions with a branch whose resource id (the name of its database or TCC action) contains this text'
   ],
   row: ['--row <KEY>', 'only transactions that lock this row, given as a primary key or as "TABLE:KEY"'],
   from: [

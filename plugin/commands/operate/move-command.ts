@@ -15,7 +15,7 @@ import { streamLines, urlAt } from './requests.ts'
 import { gatewayOfNode, serverOf } from './server-address.ts'
 
 const HELP =
-  'Moves transaction groups from Seata\'s Java servers to fastify-seata\'s nodes, or back. A transaction group is the name that a client sets in "tx-service-group".\n\nGroups that lock the same rows must move together, so the command first shows which other groups are affected. During the move, new transactions of the moving groups wait until the open transactions have ended. If that takes longer than --within allows, the move is cancelled.'
+  "Moves transaction groups from Seata's Java servers to fastify-seata's nodes, or back. During a migration, clients connect to a gateway, which forwards each group's requests either to Java servers or to nodes. A transaction group is the name that a client sets in \"tx-service-group\".\n\nJava servers and nodes do not see each other's locks, so groups that lock the same rows must move together. The command first shows which other groups are affected.\n\nDuring the move, the gateways hold back new transactions of these groups until the open transactions have ended. If the wait exceeds the time in --within, the move is cancelled."
 
 const MAX_SECONDS = MAX_PATIENCE_MS / 1_000
 const DEFAULT_SECONDS = 10
@@ -38,14 +38,14 @@ export function defineMove(command: Command, { env, terminal }: Context): void {
     )
     .option(
       '--to <UPSTREAM>',
-      'the destination: either "nodes", or the URL "java:MODE://…" of Java servers, as written in the gateway\'s option --upstream'
+      'the destination. Write "nodes" for fastify-seata\'s nodes. For Java servers, write their URL "java:MODE://…" as it appears in the gateway\'s --upstream option'
     )
     .option('--dry-run', 'only show what would be done')
     .option('--within <SECONDS>', `how long new transactions may wait (default ${DEFAULT_SECONDS})`)
-    .option('--when-quiet', 'delay the move until no transaction has been open for longer than a second')
+    .option('--when-quiet', 'wait to start the move until all open transactions are less than a second old')
     .option(
       '--gone <NAME>',
-      'go ahead without this unreachable gateway, which you know has stopped permanently. Repeat the flag for several gateways',
+      'the name of an unreachable gateway that the move should not wait for. Use this flag only if that gateway has stopped permanently. Repeat the flag for several gateways',
       (name, earlier: string[] = []) => [...earlier, name]
     )
   withServer(withActor(command, env), env).action(async (groups: string[], options: Options) => {

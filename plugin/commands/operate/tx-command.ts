@@ -33,7 +33,7 @@ const SUBCOMMANDS: Readonly<Record<string, string>> = {
   resume: 'Continues a paused transaction.',
   rollback: 'Rolls back an open transaction.',
   mark: 'Records that you have repaired the data by hand. It needs --outcome.',
-  'give-up': 'Forgets a transaction whose data nobody will repair.',
+  'give-up': 'Ends a transaction and unlocks its rows, without finishing its branches.',
   release: 'Unlocks one row of a transaction. It needs --table and --key.'
 }
 
@@ -54,14 +54,14 @@ export function defineTx(tx: Command, context: Context): void {
         .option('--key <KEY>', 'for "release": the primary key of the row')
         .option(
           '--resource <ID>',
-          'for "release": the resource id of the row\'s database, if several databases have such a row'
+          'for "release": the resource id of the row\'s database. Needed only if the same table name and key are locked in several databases'
         )
     else withFilters(command).argument('[xid]', `${XID}, unless you give filters`)
     if (action === 'mark')
       command
         .option(
           '--outcome <OUTCOME>',
-          'for "mark": the outcome that the repaired data reflects, "committed" or "rolled-back"'
+          'for "mark": the outcome that you have produced by repairing the data, either "committed" or "rolled-back"'
         )
         .option('--branch <ID>', 'for "mark": mark only this branch')
     withActor(command, context.env, 'your reason, which other operators see beside your name')
@@ -69,7 +69,7 @@ export function defineTx(tx: Command, context: Context): void {
       .option('--yes', 'skip the confirmation, except for actions that can leave data inconsistent')
       .option(
         '--confirm <TEXT>',
-        'confirm in advance an action that can leave data inconsistent. Give the XID, or the text that the confirmation prompt tells you to type'
+        'confirm in advance an action that can leave data inconsistent. Such an action normally asks you to type a text, such as the XID. Pass that text here to skip the prompt'
       )
     callsApi(command, context, (call) => act(action, call))
   }

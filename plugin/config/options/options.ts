@@ -93,7 +93,7 @@ const TABLE = [
     holds: 'address',
     pattern: `^(${HOST}:(0|${PORT}))?$`,
     form: 'HOST:PORT',
-    doc: 'Serves the HTTP routes at this separate address, instead of adding them to your app. If you give the port `0`, the system chooses a free port.',
+    doc: 'Serves the HTTP routes at this separate address, instead of adding them to your app. With the port `0`, the system chooses a free port.',
     of: []
   }),
   text({
@@ -118,7 +118,7 @@ const TABLE = [
     holds: 'addresses',
     pattern: `^(${HOST}:${PORT}(,${HOST}:${PORT})*)?$`,
     form: 'HOST:PORT,HOST:PORT,…',
-    doc: 'Addresses of the nodes to which this gateway connects. Give the `link` address of at least one node, and the gateway discovers the other nodes. If you set this option in a Fastify app, the plugin runs only a gateway and opens no store.',
+    doc: "Addresses of the nodes to which this gateway connects. A node's address is the value of its `link` option. One address is enough, because the gateway discovers the other nodes. If you set this option in a Fastify app, the plugin runs only a gateway and opens no store.",
     of: ['gateway']
   }),
   text({
@@ -139,7 +139,7 @@ const TABLE = [
     holds: 'names',
     pattern: '^([^\\s,]{1,100}(,[^\\s,]{1,100})*)?$',
     form: 'NAME,NAME,…',
-    doc: 'Group names for which this server answers discovery requests. Clients with `registry.type = "raft"` send such requests to learn the addresses of the servers. The name `default` is always allowed. If you do not set this option, every name is allowed.',
+    doc: 'Names of the server groups that clients may look up at this server. A client with `registry.type = "raft"` finds its coordinator by asking a server for the addresses in a named group. The name `default` is always allowed. If you do not set this option, every name is allowed.',
     of: FRONT
   }),
   text({
@@ -147,7 +147,7 @@ const TABLE = [
     holds: 'address',
     pattern: `^(${HOST}:${PORT})?$`,
     form: 'HOST:PORT',
-    doc: 'A fixed address that leads to the HTTP port of any running server, such as a Kubernetes Service. It is for Java clients with `registry.type = "raft"`. If all the servers that such a client knows have gone, the client asks this address for the current list of servers.',
+    doc: 'A fixed address that leads to the HTTP port of any running server, such as a Kubernetes Service. Java clients with `registry.type = "raft"` keep a list of servers, and refresh the list by asking one of those servers. If all servers on the list have been replaced, the client asks this fixed address instead.',
     of: FRONT
   }),
   integer(
@@ -171,7 +171,7 @@ const TABLE = [
     holds: 'place',
     pattern: `^(${HOST}:(0|${PORT}))?$`,
     form: 'HOST:PORT of at most 44 characters',
-    doc: "Address that this process tells others to connect to. On a server that accepts clients, this address is announced in registries and is part of every XID. On a node, it is the address that gateways and other nodes use. The port `0` stands for the port that the process listens on. Default: the listening address, or the machine's first address if the process listens on all interfaces."
+    doc: "Address that this process tells others to connect to. A server that accepts clients publishes this address in service registries, and puts it into every XID. A node announces this address to gateways and other nodes. If you write `0` as the port, the process fills in the port that it listens on. Default: the listening address, or the machine's first address if the process listens on all interfaces."
   }),
   {
     key: 'kv',
@@ -187,14 +187,14 @@ const TABLE = [
     key: 'peers',
     type: 'boolean',
     default: false,
-    doc: 'Runs this process as a peer, which forms one coordinator with all other peers on the same store. This option is on by default if the store is MySQL or PostgreSQL. See [peers](guides/operate/peers.md).',
+    doc: 'Runs this process as a peer. All peers that use the same store work together as one coordinator. This option is on by default if the store is MySQL or PostgreSQL. See [peers](guides/operate/peers.md).',
     of: ['start']
   },
   {
     key: 'needsSharedStore',
     type: 'boolean',
     default: false,
-    doc: 'Declares that this server should share its store with other servers. If the server uses a local folder instead, it raises an alert. You rarely need to set this option. It is turned on automatically if your Seata settings have `store.mode` set to `db` or `redis`, and you have not set the option `kv`.',
+    doc: 'Raises an alert if this server keeps its data in a local folder, which other servers cannot share. You rarely need to set this option yourself. It is on automatically if your Seata settings ask for a shared store (`store.mode` is `db` or `redis`) and you have not set the `kv` option.',
     of: ['start']
   },
   text({
@@ -217,7 +217,7 @@ const TABLE = [
     key: 'storeId',
     pattern: '^([0-9a-f]{4}(-[0-9a-f]{4}){3}(\\.[1-9][0-9]{0,14})?)?$',
     form: 'four groups of four hex digits, such as 3f9a-07c2-e415-b86d, perhaps with a dot and a generation',
-    doc: 'The id that you expect the store to have. If the id does not match, the process refuses to start, which protects you from using a wrong or emptied store. To find the id, read the field `storeId` of `GET /health/detail`. After a restore, the id ends with a dot and a number, called the generation.'
+    doc: 'The id that you expect the store to have. If the id does not match, the process refuses to start, which protects you from using a wrong or emptied store. To find the id, read the field `storeId` of `GET /health/detail`. Restoring a backup adds a new suffix, the generation, to the id, so update this option after a restore.'
   }),
   text({
     key: 'join',
@@ -232,12 +232,12 @@ const TABLE = [
     0,
     0,
     65_534,
-    "Client port of etcd, if the nodes run etcd themselves (`--kv etcd:DIR`). The etcd members talk to each other on the next higher port. If the value is `0`, the client port is the node's `link` port plus 1,000, and the members use the `link` port plus 2,000.",
+    "Port on which etcd accepts requests, if the nodes run etcd themselves (`--kv etcd:DIR`). For replication, etcd also uses the next higher port. The value `0` derives both ports from the port in the node's `link` option: that port plus 1,000 for requests, and plus 2,000 for replication.",
     ['node']
   ),
   text({
     key: 'etcdCertName',
-    doc: 'DNS name or IP address that a certificate must contain for etcd to accept it. This applies if the nodes run etcd themselves (`--kv etcd:DIR`) and `tlsCa` is set. If you give no name, the nodes choose a name that all their certificates share. The value `*` accepts every certificate signed by an authority in `tlsCa`. See [stores](reference/stores.md#who-may-use-this-etcd).',
+    doc: "DNS name or IP address that a program's TLS certificate must contain before the program may connect to etcd. This option applies if the nodes run etcd themselves (`--kv etcd:DIR`) and `tlsCa` is set. If you give no name, the nodes choose a name that all their certificates share. The value `*` accepts every certificate signed by an authority in `tlsCa`. See [stores](reference/stores.md#who-may-use-this-etcd).",
     of: ['node']
   }),
   {
@@ -251,7 +251,7 @@ const TABLE = [
   text({
     key: 'clusterKey',
     holds: 'secret',
-    doc: 'Secret with which all peers, nodes and gateways authenticate each other. If you set a key, HTTP requests that change something need the key or a login. If you set no key, nodes accept connections from any process, while peers use a key that they keep in their store. Pass the secret in an environment variable, because other users of the machine can see command-line flags.'
+    doc: 'Secret with which all peers, nodes and gateways authenticate each other. Once you set a key, every HTTP request that changes something must carry the key or come from a logged-in user. If you set no key, nodes accept connections from any process. Peers always authenticate each other: if you set no key, they share one through their store. Pass the secret in an environment variable, because other users of the machine can see command-line flags.'
   }),
   {
     key: 'workers',
@@ -260,20 +260,20 @@ const TABLE = [
     pattern: '^(auto|[1-9][0-9]?)$',
     form: 'auto, or a whole number, 1 to 99',
     commandOnly: true,
-    doc: 'Number of worker processes that share the ports, the store and the work of this command. The value `auto` starts one worker fewer than the machine has cores, but at least one. Peers cannot have workers. See [workers](reference/processes.md#workers).'
+    doc: 'Number of worker processes to start, so that the coordinator can use several CPU cores. The workers share the same ports and store. The value `auto` means the number of cores minus one, but at least one. Peers cannot have workers. See [workers](reference/processes.md#workers).'
   },
   {
     key: 'tls',
     type: 'string',
     default: 'optional',
     values: TLS_MODES,
-    doc: 'Whether connections must be encrypted, once `tlsCert` is set. The value `optional` accepts both TLS and unencrypted connections, while `required` accepts only TLS. The value `verified` requires TLS and a client certificate signed by an authority in `tlsCa`.'
+    doc: 'Whether connections must be encrypted. This option applies once you have set a certificate in `tlsCert`. The value `optional` accepts both TLS and unencrypted connections, while `required` accepts only TLS. The value `verified` requires TLS and a client certificate signed by an authority in `tlsCa`.'
   },
   text({
     key: 'tlsClients',
     values: [...TLS_MODES, ''],
     form: `one of ${TLS_MODES.join(', ')}`,
-    doc: 'Overrides the option `tls` for the connections of Seata clients. Java and Go clients do not support TLS, so either set `optional` or connect those clients through a TLS tunnel. Default: the value of `tls`.',
+    doc: 'Overrides the option `tls` for the connections of Seata clients. Java and Go clients do not support TLS, so either set this option to `optional`, or connect those clients through a TLS tunnel. Default: the value of `tls`.',
     of: ['start', 'gateway']
   }),
   file(
@@ -316,7 +316,7 @@ const TABLE = [
     holds: 'addresses',
     pattern: `^(${WEB_HOST}(,${WEB_HOST})*)?$`,
     form: 'NAME,NAME:PORT,…',
-    doc: 'Additional host names under which people open the web console, such as the name of a proxy. If you have not set up logins, the server refuses browser requests that use a host name that it does not know.'
+    doc: 'Additional host names under which people open the web console, such as the name of a proxy. You need this option if you have not set up logins, because the server then refuses browser requests for unknown host names.'
   }),
   {
     key: 'checkHost',
@@ -347,13 +347,13 @@ const TABLE = [
   text({
     key: 'alertSecret',
     holds: 'secret',
-    doc: 'Secret that signs alerts. Pass the secret in an environment variable, because other users of the machine can see command-line flags.'
+    doc: 'Secret with which the process signs alerts, so that the receiver can verify the sender. Pass the secret in an environment variable, because other users of the machine can see command-line flags.'
   }),
   text({
     key: 'consoleUrl',
     pattern: URL_PATTERN,
     form: 'http://… or https://…',
-    doc: 'Address at which people open the web console, such as `https://seata.example.com/ui/`. Links in alerts and traces use this address. If you do not set it, an alert links to the process that sent the alert, provided that this process serves the console.'
+    doc: 'Address at which people open the web console, such as `https://seata.example.com/ui/`. Links in alerts and traces use this address. If you do not set this option, each process links to its own console, if it has one.'
   }),
   {
     key: 'learner',
@@ -378,7 +378,7 @@ const TABLE = [
     1,
     1,
     MAX_LOCK_PARTS,
-    'Number of parts into which a new cluster splits the row locks of each table. Each part can be managed by a different [fragment](reference/glossary.md) (shard), which spreads the load over the nodes. An existing cluster ignores this option. You rarely need it, because the cluster spreads the locks of busy tables automatically.',
+    'Number of parts into which a new cluster splits the row locks of each table. Each part can be managed by a different [fragment](reference/glossary.md) (shard), which spreads the load over the nodes. An existing cluster ignores this option. You rarely need to set the option, because the cluster spreads the locks of busy tables automatically.',
     CORE
   ),
   integer(
@@ -404,7 +404,7 @@ const TABLE = [
     type: 'string',
     default: 'rows',
     values: ['rows', 'none'],
-    doc: 'How a gateway chooses the [fragment](reference/glossary.md) (shard) in which a new transaction begins. A transaction needs fewer messages between nodes if its own fragment also manages its row locks. With the value `rows`, the gateway therefore prefers the fragment that managed the locks of earlier transactions with the same name. With the value `none`, the gateway chooses without regard to locks.',
+    doc: 'How a gateway chooses the [fragment](reference/glossary.md) (shard) in which a new transaction begins. Each row lock is managed by one fragment, and locking takes fewer messages if the transaction runs in that same fragment. With the value `rows`, the gateway expects transactions with the same name to lock similar rows, and prefers the fragment that managed their earlier locks. With the value `none`, the gateway chooses without regard to locks.',
     of: FRONT
   },
   {
@@ -435,7 +435,7 @@ const TABLE = [
     default: 'rollback,timeout,slow',
     pattern: '^(none|(rollback|timeout|slow)(,(rollback|timeout|slow))*)$',
     form: 'none, or some of rollback,timeout,slow',
-    doc: 'Kinds of transactions that are traced even if sampling has left them out. Such a trace starts only at the moment when the transaction rolls back, times out or becomes slow.'
+    doc: 'Kinds of transactions that are traced in addition to the regular sample. Normally, the coordinator decides at the start of a transaction whether to trace it. These additional traces are incomplete, because recording starts only at the moment when the transaction rolls back, times out or becomes slow.'
   },
   integer(
     'traceLimit',
@@ -491,14 +491,14 @@ const TABLE = [
     key: 'rollbackFailedXa',
     type: 'boolean',
     default: DEFAULT_POLICY.rollbackFailedXa,
-    doc: 'Rolls a transaction back instead of committing it, if a Java client of version 2.4 to 2.6 has reported that one of the XA branches failed. See [XA](reference/compatibility.md#xa-with-java-24-to-26).',
+    doc: 'Turns a commit into a rollback if an XA branch of the transaction has failed in a Java client of version 2.4 to 2.6. These clients can ask for a commit despite such a failure. Without this option, the transaction then commits without the failed branch. See [XA](reference/compatibility.md#xa-with-java-24-to-26).',
     of: CORE
   },
   {
     key: 'separateApplications',
     type: 'boolean',
     default: DEFAULT_POLICY.separateApplications,
-    doc: "Lets an application commit or roll back only the transactions that it began. An application also cannot report the status of another application's branches. See [rules for clients](guides/operate/access.md#what-applications-can-do-to-each-other).",
+    doc: "Lets an application commit or roll back only the transactions that it began. This option also prevents an application from reporting that another application's branch has succeeded or failed. See [rules for clients](guides/operate/access.md#what-applications-can-do-to-each-other).",
     of: CORE
   },
   {
@@ -515,7 +515,7 @@ const TABLE = [
     0,
     // Five times as much must stay below the time for which a fragment waits for a home.
     800,
-    'Lets a branch wait for a row lock that another transaction has held for less than this many ms. Once the lock is older than that, the waiting branch gets a lock conflict. With the value `0`, the branch gets the conflict at once. See [waiting for a lock](reference/load-control.md#a-queue-for-the-lock).',
+    'Maximum time in ms that a branch waits at the coordinator for a row that another transaction has locked. The time counts from when the other transaction took the lock. If the row is still locked after this time, the branch fails with a lock conflict. With the value `0`, the branch fails at once. See [waiting for a lock](reference/load-control.md#a-queue-for-the-lock).',
     CORE,
     'ms'
   ),
@@ -524,7 +524,7 @@ const TABLE = [
     DEFAULT_POLICY.xaerNotaRetryTimeout,
     0,
     MAX,
-    "Time in ms for which the coordinator keeps retrying an XA branch when the database answers that the branch is unknown (`XAER_NOTA`). This period starts when the transaction's timeout expires. If the transaction's timeout is longer than this value, the period is as long as that timeout. After the period, the coordinator treats the branch as finished.",
+    "Time in ms for which the coordinator keeps retrying an XA branch when the database answers that the branch is unknown (`XAER_NOTA`). The time counts from the moment when the transaction's timeout expires. The coordinator retries for this time or for the length of that timeout, whichever is longer. Then the coordinator treats the branch as finished.",
     CORE,
     'ms'
   ),
@@ -542,7 +542,7 @@ const TABLE = [
     7,
     1,
     32767,
-    'Number of days for which services in AT mode keep leftover undo logs. The coordinator tells the services to delete older undo logs.',
+    'Number of days for which services in AT mode keep leftover undo logs. An undo log holds the old values of changed rows, and is normally deleted when its transaction ends. The coordinator regularly tells the services to delete any undo logs that have passed this age.',
     FRONT,
     'days'
   ),

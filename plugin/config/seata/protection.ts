@@ -40,16 +40,16 @@ function accessKeyWarning(block: string): Row['warning'] {
 export const PROTECTION_ROWS: readonly Row[] = [
   {
     keys: USERS.map((block) => `${block}.*`),
-    doc: 'users and their password hashes are listed in the access file, which you set with the option `access`. Without an access file, nobody has to log in',
+    doc: 'users and their password hashes are listed in the access file of fastify-seata, which you set with the option `access`. Without an access file, nobody has to log in',
     warning: loginWarning
   },
   {
     keys: ['console.*', 'mcp.*'],
-    doc: 'users and their password hashes are listed in the access file, which you set with the option `access`. Without an access file, nobody has to log in'
+    doc: 'users and their password hashes are listed in the access file of fastify-seata, which you set with the option `access`. Without an access file, nobody has to log in'
   },
   {
     keys: ['security.*'],
-    doc: "login tokens are signed with the key in the option `clusterKey`. Tokens from Seata's naming server are accepted if the naming server uses the same key"
+    doc: "to sign login tokens, fastify-seata uses its option `clusterKey` instead. It also accepts tokens that Seata's naming server has signed with the same key"
   },
   { keys: ['server.enableCheckAuth'], doc: 'the access file (option `access`) says which clients may register' },
   ...['server.ssl', 'management.server.ssl'].map((block) => ({
@@ -64,7 +64,7 @@ export const PROTECTION_ROWS: readonly Row[] = [
   },
   ...['registry', 'config'].map((block) => ({
     keys: ['accessKey', 'secretKey', 'ramRoleName', 'slbPattern'].map((key) => `${block}.nacos.${key}`),
-    doc: 'the server can log in to Nacos only with a user name and password',
+    doc: 'to log in to Nacos, fastify-seata supports only a user name and password',
     warning: accessKeyWarning(block)
   }))
 ]

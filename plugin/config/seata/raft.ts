@@ -95,7 +95,7 @@ export const RAFT_ROWS: readonly Row[] = [
   {
     keys: [...SERVERS, `${GROUPS}.*.serverAddr`],
     options: ['nodes', 'link'],
-    doc: 'these settings list the servers if `store.mode` is `raft`. A gateway connects to the listed addresses as its nodes. A node listens on the listed address of its own machine. If a host is listed with several ports, only the first port is used. The command `start` ignores the list, and warns that the process is not part of a cluster',
+    doc: 'in Seata, these settings list the servers of a Raft cluster (`store.mode: raft`). fastify-seata reads the list as the addresses of its cluster nodes, and uses the first port of a host that has several. The `gateway` command connects to these addresses, and the `node` command listens on the address of its own machine. The `start` command ignores the list, and logs a warning',
     values: addresses,
     unused: 'store.mode is not raft',
     warning
@@ -103,7 +103,7 @@ export const RAFT_ROWS: readonly Row[] = [
   {
     keys: ['server.raft.multiRaftEnabled', COUNT],
     options: ['fragments'],
-    doc: 'each Raft group becomes one [fragment](reference/glossary.md) (a shard of the transactions). If you list groups under `server.raft.groups`, you can omit `groupCount`. If you give both, `groupCount` must equal the number of listed groups',
+    doc: 'for each Raft group in your Seata configuration, fastify-seata creates one [fragment](reference/glossary.md) (a shard of the transactions). If you list groups under `server.raft.groups`, you can omit `groupCount`. If you set `groupCount` anyway, it must equal the number of listed groups',
     values: fragments,
     unused: 'server.raft.multiRaftEnabled is false'
   },
@@ -119,7 +119,7 @@ export const RAFT_ROWS: readonly Row[] = [
   },
   {
     keys: ['server.raft.group', 'server.raft.autoJoin'],
-    doc: 'clients may ask for any group, and nodes join their cluster by themselves'
+    doc: 'clients may ask fastify-seata for any Raft group name, and nodes join their cluster by themselves'
   },
   {
     keys: [
@@ -134,7 +134,7 @@ export const RAFT_ROWS: readonly Row[] = [
   },
   {
     keys: ['server.raft.electionTimeoutMs'],
-    doc: 'there is no election timeout to tune: another node takes over as soon as a leader exits or stops answering'
+    doc: 'there is no election timeout in fastify-seata: another node takes over as soon as a leader exits or stops answering'
   },
   {
     keys: ['server.raft.reporterEnabled', 'server.raft.reporterInitialDelay'],

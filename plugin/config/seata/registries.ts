@@ -144,7 +144,7 @@ export const REGISTRY_ROWS: readonly Row[] = [
   {
     keys: [`${GROUPS}.*`],
     options: ['registry'],
-    doc: "the server uses these mappings only if the registry is Seata's naming server. It announces there each transaction group that is mapped to the cluster in `registry.seata.cluster`. With other registries, only clients read the mappings",
+    doc: "each of these settings maps a transaction group (a client's `tx-service-group`) to a cluster name. If your registry is Seata's naming server, fastify-seata registers there for every group that is mapped to its own cluster name, `registry.seata.cluster`. With other registries, only clients read the mappings",
     unused: OF_CLIENTS
   },
   {
@@ -171,6 +171,6 @@ export const REGISTRY_ROWS: readonly Row[] = [
       'registry.sofa.*',
       'registry.custom.*'
     ],
-    doc: 'the gateway needs no such setting to register'
+    doc: 'these settings are not needed for fastify-seata to register with a service registry'
   }
 ]

@@ -79,7 +79,7 @@ export const STORE_ROWS: readonly Row[] = [
   {
     keys: [...MODES, FOLDER, ...DATABASE_KEYS],
     options: ['kv'],
-    doc: 'if the mode is `file` or `raft`, the server keeps its data in SQLite, in the folder `store.file.dir`. If the mode is `db`, the servers become [peers that share your existing database](guides/java/migration.md#servers-in-db-mode). Open transactions are not taken over from the Java server, so [let them finish there](guides/java/migration.md)',
+    doc: "if `store.mode` is `file` or `raft`, fastify-seata keeps its data in SQLite, in the folder `store.file.dir`. If `store.mode` is `db`, the fastify-seata processes run as [peers that share your existing database](guides/java/migration.md#servers-in-db-mode). In either case, fastify-seata does not import the open transactions of Seata's Java server, so [let them finish before you switch](guides/java/migration.md)",
     values,
     unused: STORE,
     warning

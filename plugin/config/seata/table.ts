@@ -85,7 +85,7 @@ export const ROWS: readonly Row[] = [
   {
     keys: ['server.port', 'server.servicePort', 'spring.main.webApplicationType'],
     options: ['port', 'httpPort'],
-    doc: `\`server.servicePort\` sets the port for clients. The meaning of \`server.port\` depends on the Seata version. Up to 2.4, it is the HTTP port, and the client port is 1,000 higher. From 2.5 on, it is the client port, and fastify-seata's HTTP port is 1,000 lower. fastify-seata assumes the newer meaning if \`server.port\` is ${CLIENTS} or \`webApplicationType\` is \`none\``,
+    doc: `\`server.servicePort\` sets the port for clients. The meaning of \`server.port\` depends on the Seata version. Up to Seata 2.4, \`server.port\` is the HTTP port, and the client port is 1,000 higher. From 2.5 on, \`server.port\` is the client port, and fastify-seata serves HTTP on a port that is 1,000 lower. Your file does not state its version, so fastify-seata assumes 2.5 or later if \`server.port\` is ${CLIENTS} or \`webApplicationType\` is \`none\``,
     values: ports
   },
   same(
@@ -99,12 +99,12 @@ export const ROWS: readonly Row[] = [
   same('server.rollbackFailedUnlockEnable', 'rollbackFailedUnlockEnable'),
   {
     keys: ['server.rollbackRetryTimeoutUnlockEnable'],
-    doc: 'rows stay locked when the retries of a rollback time out. To unlock such rows, set the option `rollbackFailedUnlockEnable`. Note that this option also unlocks rows when a service refuses a rollback'
+    doc: "when fastify-seata stops retrying a rollback, it keeps the transaction's rows locked, whatever this setting says. To have the rows unlocked, set the option `rollbackFailedUnlockEnable`. That option goes further than Seata's setting: it also unlocks the rows when a service reports that it cannot roll back"
   },
   {
     keys: RECOVERY,
     options: ['retryPeriod'],
-    doc: 'the coordinator has only one retry period, and uses the shortest of these values',
+    doc: "unlike Seata's server, fastify-seata has a single retry period for commits and rollbacks. It uses the shortest of these values",
     values: retryPeriod
   },
   same(
@@ -119,7 +119,7 @@ export const ROWS: readonly Row[] = [
   {
     keys: ['server.applicationDataLimit', 'server.applicationDataLimitCheck'],
     options: ['maxApplicationDataBytes'],
-    doc: `if \`applicationDataLimitCheck\` is off, the limit is ${MAX_BRANCH_BYTES / 1024} KiB, which is the largest size of any branch`,
+    doc: `limits the data that a client stores with a branch. If \`applicationDataLimitCheck\` is off, fastify-seata still applies a limit of ${MAX_BRANCH_BYTES / 1024} KiB, which is the largest size of any branch`,
     values: applicationData,
     unused: 'server.applicationDataLimitCheck is not true'
   },
@@ -128,7 +128,7 @@ export const ROWS: readonly Row[] = [
     'transport.shutdown.wait',
     'shutdownWait',
     (text) => (text === '3' ? undefined : text),
-    "the value `3` (Seata's old default) is ignored, because clients need more than 3 seconds to switch servers"
+    "if the value is `3` (Seata's old default), fastify-seata uses its own default instead, because clients need more than 3 seconds to switch to another server"
   ),
   ...STORE_ROWS,
   ...RAFT_ROWS,
@@ -190,7 +190,7 @@ export const ROWS: readonly Row[] = [
   },
   {
     keys: ['metrics.*'],
-    doc: 'the metrics for Prometheus are always served at `/metrics` on the HTTP port, and have no separate port'
+    doc: 'instead of opening a separate port, fastify-seata always serves its Prometheus metrics at `/metrics` on the HTTP port'
   },
   ...PROTECTION_ROWS,
   {
@@ -216,7 +216,7 @@ export const ROWS: readonly Row[] = [
       'server.enableParallelHandleBranch',
       'server.rocketmqMsgTimeout'
     ],
-    doc: 'there is nothing to tune: timeouts take effect when they are due, phase two continues at once after a restart, and requests always run in parallel'
+    doc: "these settings tune the background tasks and threads of Seata's server. In fastify-seata, each timeout fires when it is due, phase two resumes immediately after a restart, and requests always run in parallel"
   },
   {
     keys: ['transport.heartbeat', 'transport.serverChannelMaxIdleTimeSeconds'],
@@ -228,7 +228,7 @@ export const ROWS: readonly Row[] = [
   },
   {
     keys: ['transport.serialization', 'transport.compressor', 'transport.enableTcServerBatchSendResponse'],
-    doc: "the server answers each client in the format of that client's requests"
+    doc: 'whichever format a client uses for its requests, fastify-seata answers in the same format'
   },
   {
     keys: [
@@ -248,7 +248,7 @@ export const ROWS: readonly Row[] = [
       'transport.writeBufferLowWaterMark',
       'transport.soBackLogSize'
     ],
-    doc: 'there are no thread pools, and buffers are sized automatically'
+    doc: 'there are no thread pools in fastify-seata, and it sizes its buffers automatically'
   },
   {
     keys: [

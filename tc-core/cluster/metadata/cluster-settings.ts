@@ -53,7 +53,7 @@ export const CLUSTER_SETTINGS = {
     initial: 600,
     min: 1,
     max: 86_400,
-    text: 'After this many seconds of low load, the cluster undoes the changes that it made for high load. It stops using added fragments for new transactions, and moves row locks back to their original fragment.'
+    text: 'Seconds of low load after which the cluster scales back down. Under high load, the cluster adds fragments and spreads row locks over more fragments. When it scales down, new transactions no longer begin in the added fragments, and the locks return to their original fragment.'
   },
   balanceAbove: {
     initial: 25,
@@ -65,7 +65,7 @@ export const CLUSTER_SETTINGS = {
     initial: 70,
     min: 0,
     max: 100,
-    text: 'When a node is busy for more than this percentage of the time, less busy nodes take over some of the row locks that it manages. Set 0 to turn this off.'
+    text: 'Each row lock is managed by one node. When a node is busy for more than this percentage of the time, it hands some of its row locks over to less busy nodes. Set 0 to turn this off.'
   }
 } as const satisfies Readonly<Record<string, Definition>>
 
