@@ -8,43 +8,43 @@ export type PluginOptions = {
   port?: Integer
   /** The groups of HTTP routes that this process serves. The group `console` also turns on the group `api`. See the list of groups (docs/guides/node/plugin.md#routes). Allowed: all, none, or some of health,metrics,discovery,api,console,services. Default: `all`. */
   routes?: Choices<'all' | 'none' | 'health' | 'metrics' | 'discovery' | 'api' | 'console' | 'services'>
-  /** Serves the HTTP routes at this separate address, instead of adding them to your app. If you give the port `0`, the system chooses a free port. Allowed: HOST:PORT. */
+  /** Serves the HTTP routes at this separate address, instead of adding them to your app. With the port `0`, the system chooses a free port. Allowed: HOST:PORT. */
   routesAddress?: string
   /** Name of this process. The name of a node must be unique in the cluster and stay the same after a restart. Default: the host name. Allowed: up to 64 letters, digits, dots, dashes and underscores. */
   name?: string
-  /** Addresses of the nodes to which this gateway connects. Give the `link` address of at least one node, and the gateway discovers the other nodes. If you set this option in a Fastify app, the plugin runs only a gateway and opens no store. Allowed: HOST:PORT,HOST:PORT,…. */
+  /** Addresses of the nodes to which this gateway connects. A node's address is the value of its `link` option. One address is enough, because the gateway discovers the other nodes. If you set this option in a Fastify app, the plugin runs only a gateway and opens no store. Allowed: HOST:PORT,HOST:PORT,…. */
   nodes?: List
   /** Seata's Java servers to which this gateway forwards requests, written as `java:MODE://HOST:PORT,…`. Replace `MODE` with the store mode of those servers: `file`, `raft`, `db` or `redis`. See Java servers (docs/guides/java/migration.md#java-servers-behind-a-gateway). */
   upstream?: List
   /** URLs of service registries such as Nacos, separated by spaces. This server registers its address there, so that clients can find it. See registries (docs/guides/java/registries.md). Allowed: nacos://HOST:PORT and other URLs. */
   registry?: List
-  /** Group names for which this server answers discovery requests. Clients with `registry.type = "raft"` send such requests to learn the addresses of the servers. The name `default` is always allowed. If you do not set this option, every name is allowed. Allowed: NAME,NAME,…. */
+  /** Names of the server groups that clients may look up at this server. A client with `registry.type = "raft"` finds its coordinator by asking a server for the addresses in a named group. The name `default` is always allowed. If you do not set this option, every name is allowed. Allowed: NAME,NAME,…. */
   discoveryGroups?: List
-  /** A fixed address that leads to the HTTP port of any running server, such as a Kubernetes Service. It is for Java clients with `registry.type = "raft"`. If all the servers that such a client knows have gone, the client asks this address for the current list of servers. Allowed: HOST:PORT. */
+  /** A fixed address that leads to the HTTP port of any running server, such as a Kubernetes Service. Java clients with `registry.type = "raft"` keep a list of servers, and refresh the list by asking one of those servers. If all servers on the list have been replaced, the client asks this fixed address instead. Allowed: HOST:PORT. */
   discoveryAddress?: string
   /** Seconds for which a server keeps serving after SIGTERM, so that Java and Go clients can switch to another server. The server waits only if those clients find their servers through a service registry or with `registry.type = "raft"`. Ctrl-C stops the server without this wait. Allowed: a whole number of seconds, 0 to 3600. Default: `13`. */
   shutdownWait?: Duration
   /** URL template with which the web console links to a trace in your tracing system. Write `{trace}` where the trace id belongs. Allowed: a URL with {trace}. */
   traceUrl?: string
-  /** Address that this process tells others to connect to. On a server that accepts clients, this address is announced in registries and is part of every XID. On a node, it is the address that gateways and other nodes use. The port `0` stands for the port that the process listens on. Default: the listening address, or the machine's first address if the process listens on all interfaces. Allowed: HOST:PORT of at most 44 characters. */
+  /** Address that this process tells others to connect to. A server that accepts clients publishes this address in service registries, and puts it into every XID. A node announces this address to gateways and other nodes. If you write `0` as the port, the process fills in the port that it listens on. Default: the listening address, or the machine's first address if the process listens on all interfaces. Allowed: HOST:PORT of at most 44 characters. */
   advertise?: string
   /** The store in which the coordinator keeps its data. See stores (docs/reference/stores.md). Allowed: sqlite:DIR, lmdb:DIR, memory:, etcd:DIR, etcd[s]://[USER:PASSWORD@]HOST:PORT[,HOST:PORT…], redis[s]://[USER:PASSWORD@]HOST:PORT[,HOST:PORT…][?reads=linearizable], mysql://USER:PASSWORD@HOST/DATABASE, postgres://USER:PASSWORD@HOST/DATABASE. Default: `sqlite:./data`. */
   kv?: string
-  /** Runs this process as a peer, which forms one coordinator with all other peers on the same store. This option is on by default if the store is MySQL or PostgreSQL. See peers (docs/guides/operate/peers.md). Default: `false`. */
+  /** Runs this process as a peer. All peers that use the same store work together as one coordinator. This option is on by default if the store is MySQL or PostgreSQL. See peers (docs/guides/operate/peers.md). Default: `false`. */
   peers?: Switch
-  /** Declares that this server should share its store with other servers. If the server uses a local folder instead, it raises an alert. You rarely need to set this option. It is turned on automatically if your Seata settings have `store.mode` set to `db` or `redis`, and you have not set the option `kv`. Default: `false`. */
+  /** Raises an alert if this server keeps its data in a local folder, which other servers cannot share. You rarely need to set this option yourself. It is on automatically if your Seata settings ask for a shared store (`store.mode` is `db` or `redis`) and you have not set the `kv` option. Default: `false`. */
   needsSharedStore?: Switch
   /** A separate address on which this peer accepts connections from other peers. The peer uses both the given port and the next higher port. Default: other peers connect to the port for Seata clients. Allowed: HOST:PORT. */
   peerLink?: string
-  /** The id that you expect the store to have. If the id does not match, the process refuses to start, which protects you from using a wrong or emptied store. To find the id, read the field `storeId` of `GET /health/detail`. After a restore, the id ends with a dot and a number, called the generation. Allowed: four groups of four hex digits, such as 3f9a-07c2-e415-b86d, perhaps with a dot and a generation. */
+  /** The id that you expect the store to have. If the id does not match, the process refuses to start, which protects you from using a wrong or emptied store. To find the id, read the field `storeId` of `GET /health/detail`. Restoring a backup adds a new suffix, the generation, to the id, so update this option after a restore. Allowed: four groups of four hex digits, such as 3f9a-07c2-e415-b86d, perhaps with a dot and a generation. */
   storeId?: string
   /** Name of the cluster. Coordinators with different names keep separate data, even in the same store. Allowed: up to 64 letters, digits, dots, dashes and underscores. Default: `default`. */
   cluster?: string
-  /** Secret with which all peers, nodes and gateways authenticate each other. If you set a key, HTTP requests that change something need the key or a login. If you set no key, nodes accept connections from any process, while peers use a key that they keep in their store. Pass the secret in an environment variable, because other users of the machine can see command-line flags. */
+  /** Secret with which all peers, nodes and gateways authenticate each other. Once you set a key, every HTTP request that changes something must carry the key or come from a logged-in user. If you set no key, nodes accept connections from any process. Peers always authenticate each other: if you set no key, they share one through their store. Pass the secret in an environment variable, because other users of the machine can see command-line flags. */
   clusterKey?: string
-  /** Whether connections must be encrypted, once `tlsCert` is set. The value `optional` accepts both TLS and unencrypted connections, while `required` accepts only TLS. The value `verified` requires TLS and a client certificate signed by an authority in `tlsCa`. Default: `optional`. */
+  /** Whether connections must be encrypted. This option applies once you have set a certificate in `tlsCert`. The value `optional` accepts both TLS and unencrypted connections, while `required` accepts only TLS. The value `verified` requires TLS and a client certificate signed by an authority in `tlsCa`. Default: `optional`. */
   tls?: Choice<'optional' | 'required' | 'verified'>
-  /** Overrides the option `tls` for the connections of Seata clients. Java and Go clients do not support TLS, so either set `optional` or connect those clients through a TLS tunnel. Default: the value of `tls`. */
+  /** Overrides the option `tls` for the connections of Seata clients. Java and Go clients do not support TLS, so either set this option to `optional`, or connect those clients through a TLS tunnel. Default: the value of `tls`. */
   tlsClients?: Choice<'optional' | 'required' | 'verified' | ''>
   /** PEM file with the certificate chain of this process. If you set this option, all ports accept TLS. The process reloads the file when it changes. Allowed: the path of a file. */
   tlsCert?: string
@@ -60,7 +60,7 @@ export type PluginOptions = {
   participantsGroup?: string
   /** File in which the process records operators' actions, logins and refused requests, as JSON lines. The value `-` writes these lines to the standard output. Allowed: the path of a file. */
   auditLog?: string
-  /** Additional host names under which people open the web console, such as the name of a proxy. If you have not set up logins, the server refuses browser requests that use a host name that it does not know. Allowed: NAME,NAME:PORT,…. */
+  /** Additional host names under which people open the web console, such as the name of a proxy. You need this option if you have not set up logins, because the server then refuses browser requests for unknown host names. Allowed: NAME,NAME:PORT,…. */
   allowedHosts?: List
   /** Checks the `Host` header of every HTTP request, to protect against DNS rebinding. The header must be an IP address, a name of this machine, or a name in `allowedHosts`. The server refuses all other requests, whether they come from browsers or from other programs. Default: `false`. */
   checkHost?: Switch
@@ -70,23 +70,23 @@ export type PluginOptions = {
   alertUrl?: string
   /** The format in which alerts are sent (docs/guides/operate/on-call.md#send-alerts). With the value `auto`, the process picks a chat bot's format if it recognizes the bot's URL in `alertUrl`, and uses `json` otherwise. Default: `auto`. */
   alertFormat?: Choice<'auto' | 'json' | 'dingtalk' | 'wecom' | 'feishu' | 'slack' | 'alertmanager'>
-  /** Secret that signs alerts. Pass the secret in an environment variable, because other users of the machine can see command-line flags. */
+  /** Secret with which the process signs alerts, so that the receiver can verify the sender. Pass the secret in an environment variable, because other users of the machine can see command-line flags. */
   alertSecret?: string
-  /** Address at which people open the web console, such as `https://seata.example.com/ui/`. Links in alerts and traces use this address. If you do not set it, an alert links to the process that sent the alert, provided that this process serves the console. Allowed: http://… or https://…. */
+  /** Address at which people open the web console, such as `https://seata.example.com/ui/`. Links in alerts and traces use this address. If you do not set this option, each process links to its own console, if it has one. Allowed: http://… or https://…. */
   consoleUrl?: string
   /** Number of fragments with which a new cluster starts. A fragment is a shard of the transactions, with its own leader. An existing cluster ignores this option, and adds fragments by itself. Allowed: a whole number, 1 to 128. Default: `1`. */
   fragments?: Integer
-  /** Number of parts into which a new cluster splits the row locks of each table. Each part can be managed by a different fragment (docs/reference/glossary.md) (shard), which spreads the load over the nodes. An existing cluster ignores this option. You rarely need it, because the cluster spreads the locks of busy tables automatically. Allowed: a whole number, 1 to 1024. Default: `1`. */
+  /** Number of parts into which a new cluster splits the row locks of each table. Each part can be managed by a different fragment (docs/reference/glossary.md) (shard), which spreads the load over the nodes. An existing cluster ignores this option. You rarely need to set the option, because the cluster spreads the locks of busy tables automatically. Allowed: a whole number, 1 to 1024. Default: `1`. */
   lockParts?: Integer
   /** @deprecated No effect. */
   shardingStrategy?: string
-  /** How a gateway chooses the fragment (docs/reference/glossary.md) (shard) in which a new transaction begins. A transaction needs fewer messages between nodes if its own fragment also manages its row locks. With the value `rows`, the gateway therefore prefers the fragment that managed the locks of earlier transactions with the same name. With the value `none`, the gateway chooses without regard to locks. Default: `rows`. */
+  /** How a gateway chooses the fragment (docs/reference/glossary.md) (shard) in which a new transaction begins. Each row lock is managed by one fragment, and locking takes fewer messages if the transaction runs in that same fragment. With the value `rows`, the gateway expects transactions with the same name to lock similar rows, and prefers the fragment that managed their earlier locks. With the value `none`, the gateway chooses without regard to locks. Default: `rows`. */
   beginAffinity?: Choice<'rows' | 'none'>
   /** Keeps recent tracing spans in memory, so that the web console can show them on its Traces page (docs/guides/operate/tracing.md). A gateway keeps spans only if it serves the console. Default: `true`. */
   consoleTraces?: Switch
   /** Maximum number of transaction names for which a process keeps separate statistics. The statistics appear in the metrics and on the console's Traces page (docs/guides/operate/tracing.md). Any further names are counted together as `(other)`. The value `0` turns these statistics off. Allowed: a whole number, 0 to 250. Default: `100`. */
   countedNames?: Integer
-  /** Kinds of transactions that are traced even if sampling has left them out. Such a trace starts only at the moment when the transaction rolls back, times out or becomes slow. Allowed: none, or some of rollback,timeout,slow. Default: `rollback,timeout,slow`. */
+  /** Kinds of transactions that are traced in addition to the regular sample. Normally, the coordinator decides at the start of a transaction whether to trace it. These additional traces are incomplete, because recording starts only at the moment when the transaction rolls back, times out or becomes slow. Allowed: none, or some of rollback,timeout,slow. Default: `rollback,timeout,slow`. */
   traceKeep?: Choices<'none' | 'rollback' | 'timeout' | 'slow'>
   /** Maximum number of transactions that each process traces per second. Transactions that are traced because of the option `traceKeep` have a separate limit of the same size. Allowed: a whole number, 0 or more. Default: `100`. */
   traceLimit?: Integer
@@ -100,19 +100,19 @@ export type PluginOptions = {
   maxRollbackRetryTimeout?: Duration
   /** Releases the row locks of a transaction whose rollback has failed. Other transactions may then build on data that should have been undone. Default: `false`. */
   rollbackFailedUnlockEnable?: Switch
-  /** Rolls a transaction back instead of committing it, if a Java client of version 2.4 to 2.6 has reported that one of the XA branches failed. See XA (docs/reference/compatibility.md#xa-with-java-24-to-26). Default: `false`. */
+  /** Turns a commit into a rollback if an XA branch of the transaction has failed in a Java client of version 2.4 to 2.6. These clients can ask for a commit despite such a failure. Without this option, the transaction then commits without the failed branch. See XA (docs/reference/compatibility.md#xa-with-java-24-to-26). Default: `false`. */
   rollbackFailedXa?: Switch
-  /** Lets an application commit or roll back only the transactions that it began. An application also cannot report the status of another application's branches. See rules for clients (docs/guides/operate/access.md#what-applications-can-do-to-each-other). Default: `false`. */
+  /** Lets an application commit or roll back only the transactions that it began. This option also prevents an application from reporting that another application's branch has succeeded or failed. See rules for clients (docs/guides/operate/access.md#what-applications-can-do-to-each-other). Default: `false`. */
   separateApplications?: Switch
   /** Limits how many transactions of a given name run at once, so that they do not compete for the same hot row (docs/guides/operate/hot-rows.md). For example, `purchase=1` runs one transaction named `purchase` at a time, and queues the others. If you give a name without a number, the coordinator finds a limit by itself once it sees lock conflicts. On a gateway, this option affects only the transactions that the gateway forwards to Seata's Java servers. Allowed: transaction names with commas between them, each with an optional limit such as =1, * for all, or empty for none. */
   loadControl?: List
-  /** Lets a branch wait for a row lock that another transaction has held for less than this many ms. Once the lock is older than that, the waiting branch gets a lock conflict. With the value `0`, the branch gets the conflict at once. See waiting for a lock (docs/reference/load-control.md#a-queue-for-the-lock). Allowed: a whole number of ms, 0 to 800. Default: `0`. */
+  /** Maximum time in ms that a branch waits at the coordinator for a row that another transaction has locked. The time counts from when the other transaction took the lock. If the row is still locked after this time, the branch fails with a lock conflict. With the value `0`, the branch fails at once. See waiting for a lock (docs/reference/load-control.md#a-queue-for-the-lock). Allowed: a whole number of ms, 0 to 800. Default: `0`. */
   lockWait?: Duration
-  /** Time in ms for which the coordinator keeps retrying an XA branch when the database answers that the branch is unknown (`XAER_NOTA`). This period starts when the transaction's timeout expires. If the transaction's timeout is longer than this value, the period is as long as that timeout. After the period, the coordinator treats the branch as finished. Allowed: a whole number of ms, 0 or more. Default: `60000`. */
+  /** Time in ms for which the coordinator keeps retrying an XA branch when the database answers that the branch is unknown (`XAER_NOTA`). The time counts from the moment when the transaction's timeout expires. The coordinator retries for this time or for the length of that timeout, whichever is longer. Then the coordinator treats the branch as finished. Allowed: a whole number of ms, 0 or more. Default: `60000`. */
   xaerNotaRetryTimeout?: Duration
   /** Time in ms that the coordinator waits for a service to commit or roll back a branch. Allowed: a whole number of ms, 100 or more. Default: `15000`. */
   rpcTcRequestTimeout?: Duration
-  /** Number of days for which services in AT mode keep leftover undo logs. The coordinator tells the services to delete older undo logs. Allowed: a whole number of days, 1 to 32767. Default: `7`. */
+  /** Number of days for which services in AT mode keep leftover undo logs. An undo log holds the old values of changed rows, and is normally deleted when its transaction ends. The coordinator regularly tells the services to delete any undo logs that have passed this age. Allowed: a whole number of days, 1 to 32767. Default: `7`. */
   undoLogSaveDays?: Duration
   /** Interval in ms at which the coordinator tells services in AT mode to delete old undo logs. Allowed: a whole number of ms, 1000 to 2147483647. Default: `86400000`. */
   undoLogDeletePeriod?: Duration
