@@ -8,12 +8,16 @@ import { GlobalBegin, GlobalCommit, GlobalRollback, readBody } from '../../tc-co
 import { isJava16 } from './misread-answers.ts'
 import type { Pending } from './pending.ts'
 
-const KEPT_DEADLINES = 20_000
+const KEPT_XIDS = 20_000
+/** The size of the column in Seata's tables. */
+const LONGEST_KEPT_XID = 128
 const WATCHED: readonly number[] = [GlobalBegin.code, GlobalCommit.code, GlobalRollback.code]
 
 export class LateRollbacks {
   /** By XID (steady ms). They stay after a rollback, because the client may repeat it. */
-  readonly #deadlines = new RecentMap<string, number>(KEPT_DEADLINES)
+  readonly #deadlines = new RecentMap<string, number>(KEPT_XIDS)
+  /** A rollback that follows a commit was not sent in its place. */
+  readonly #askedToCommit = new RecentMap<string, true>(KEPT_XIDS)
   readonly #madeAt = new WeakMap<Pending, number>()
 
   /** Sees each request when it is read, and again whenever it is routed anew. */
@@ -29,8 +33,10 @@ export class LateRollbacks {
     const { type, bytes, start, end, dialect } = pending
     const { xid = '', timeout = 0 } = fieldsIn(new Reader(bytes, start, end), dialect)
     if (type === GlobalBegin.code) this.#begun(pending, fieldsIn(new Reader(answer), dialect).xid, timeout)
-    else if (type === GlobalCommit.code) this.#deadlines.delete(xid)
-    else if (pending.arrivedAt >= (this.#deadlines.get(xid) ?? -Infinity))
+    else if (type === GlobalCommit.code) {
+      this.#deadlines.delete(xid)
+      if (xid.length <= LONGEST_KEPT_XID) this.#askedToCommit.set(xid, true)
+    } else if (!this.#askedToCommit.get(xid) && pending.arrivedAt >= (this.#deadlines.get(xid) ?? -Infinity))
       return Buffer.concat([answer.subarray(0, -1), Buffer.of(GlobalStatus.TimeoutRollbacking)])
     return answer
   }
