@@ -67,7 +67,7 @@ ${index.join('\n')}
 
 The descriptions mention three kinds of coordinator processes. *Peers* are identical processes that share one *store*,
 the coordinator's database. A cluster divides the work instead: *gateways* hold the client connections, and *nodes*
-process the transactions. The [glossary](glossary.md) explains the other terms.
+process the transactions. The [glossary](./glossary.md) explains the other terms.
 
 A command exits with 0 if it succeeds, with 1 if it fails, and with 2 if its arguments or options are wrong.
 

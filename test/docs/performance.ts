@@ -95,9 +95,8 @@ export function gains(language: keyof typeof TEXTS, all = false, folder = RESULT
       change(CPU, 2),
       change('resident MB')
     ])
-  return all
-    ? `${tableOf(head, rows)}\n\n${place(parts[0]!)}`
-    : `${intro(parts[0]!.machine.cores)}\n\n${tableOf(head, rows)}`
+  const table = `${intro(parts[0]!.machine.cores)}\n\n${tableOf(head, rows)}`
+  return all ? `${table}\n\n${place(parts[0]!)}` : table
 }
 
 const readSales = () => readResult<{ warmUps: WorkloadResult['warmUps']; sales: SaleResult[] }>('hot-row')!
