@@ -515,7 +515,7 @@ const TABLE = [
     0,
     // Five times as much must stay below the time for which a fragment waits for a home.
     800,
-    'Maximum time in ms that a branch waits at the coordinator for a row that another transaction has locked. The time counts from when the other transaction took the lock. If the row is still locked after this time, the branch fails with a lock conflict. With the value `0`, the branch fails at once. See [waiting for a lock](reference/load-control.md#a-queue-for-the-lock).',
+    'Lets a branch wait at the coordinator for a row that another transaction has locked. Once the other transaction has held the lock for this many ms, the waiting branch fails with a lock conflict. If the lock passes to an earlier waiter, the time starts again, but a branch waits for at most five times this value in total. With the value `0`, the branch fails at once. See [waiting for a lock](reference/load-control.md#a-queue-for-the-lock).',
     CORE,
     'ms'
   ),
