@@ -33,7 +33,9 @@ Seata's files unchanged, and translates their settings into [our options](refere
 Which files you pass to \`--config\` depends on your setup:
 
 - For Seata 1.5 and later, pass \`application.yml\`, \`application.properties\`, or the folder that contains them.
-  fastify-seata also reads the files of active Spring profiles, and imported files.
+  Like Seata's server, fastify-seata also reads the files listed in \`spring.config.import\`, and the file of each
+  active Spring *profile*. A profile is a named variant of the configuration, such as \`prod\` in
+  \`application-prod.yml\`.
 - For earlier versions, pass \`registry.conf\`. If \`registry.conf\` does not refer to \`file.conf\`, pass \`file.conf\`
   too.
 - If your settings are in Seata's \`config.txt\`, or in a configuration center other than Nacos, copy the settings into
@@ -58,9 +60,11 @@ unknown setting causes a warning, and an invalid value prevents the startup.
 
 - As in Spring, \`max-commit-retry-timeout\`, \`maxCommitRetryTimeout\` and \`MAX_COMMIT_RETRY_TIMEOUT\` are the same
   setting. The prefix \`seata.\` is optional, and keys may be nested or joined with dots.
-- A placeholder \`\${NAME:default}\` is replaced by the environment variable or setting \`NAME\`, or else by the
-  default. If a placeholder cannot be resolved, the process refuses to start. The exception is an unresolved placeholder
-  in the name of a profile or an import, which only causes a warning.
+- A value can contain a placeholder, such as \`\${DB_HOST:localhost}\`. The process replaces this placeholder with the
+  environment variable or setting \`DB_HOST\`, or with the default \`localhost\` if \`DB_HOST\` is not set.
+- If a placeholder has neither a value nor a default, the process normally refuses to start. The process only logs a
+  warning if the placeholder is in a Spring setting that selects further files to read, such as
+  \`spring.profiles.active\` or \`spring.config.import\`.
 - An empty value clears a setting, even if a source of [lower precedence](#order) gives the setting a value.
 - You can add fastify-seata's own options to a Seata configuration file, either at the top level or below the key
   \`seata\`. In a file that you import with \`spring.config.import\`, the options must be below \`seata\`.
@@ -83,10 +87,13 @@ If several sources have the same setting, the source that comes later in this li
 
 These features of Spring Boot's configuration are supported:
 
-- You can choose profiles with the keys \`active\`, \`include\`, \`group\` and \`default\` below \`spring.profiles\`.
-  Their values may contain placeholders. The active profiles apply to all files.
-- You can make a YAML document conditional in three ways: with \`on-profile\`, with \`on-cloud-platform: kubernetes\`,
-  or with the older key \`spring.profiles\`. \`on-profile\` also accepts expressions such as \`prod & !eu\`.
+- A *profile* is a named variant of the configuration, such as \`prod\`. You can activate profiles with the keys
+  \`active\`, \`include\`, \`group\` and \`default\` below \`spring.profiles\`. The values of these keys may contain
+  placeholders. A profile that you activate in one file is active for all files.
+- A YAML file can contain several *documents*, separated by \`---\`. To apply a document only when certain profiles are
+  active, set \`on-profile\` to a profile's name, or to an expression such as \`prod & !eu\`. The older key
+  \`spring.profiles\` also restricts a document to a profile. To apply a document only in Kubernetes, set
+  \`on-cloud-platform: kubernetes\`.
 - A configuration location, such as the value of \`spring.config.import\`, can be a file or a folder. As in Spring,
   \`*/\` matches all subfolders, and the suffix \`[.yaml]\` gives the format of a file without an extension. The
   prefixes \`optional:\`, \`file:\` and \`configtree:\` work too. The prefix \`classpath:\` stands for the folder of
@@ -137,7 +144,8 @@ The process ignores the following settings in Nacos:
 - Ports, registries and \`config.*\` settings. Seata's server does not read these from Nacos either.
 - The folder of a local store, and the address of a cluster node. Both must stay the same even if Nacos is down at
   startup. Set the folder with the \`kv\` option, and the address with the \`link\` option.
-- Values for the placeholders in your files. A placeholder must have the same value whether or not Nacos answers.
+- Values for placeholders. If one of your files contains \`\${DB_HOST}\`, the process does not look for \`DB_HOST\` in
+  Nacos, so the file means the same even when Nacos is down.
 
 ## Settings with an effect
 

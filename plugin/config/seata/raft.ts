@@ -95,7 +95,7 @@ export const RAFT_ROWS: readonly Row[] = [
   {
     keys: [...SERVERS, `${GROUPS}.*.serverAddr`],
     options: ['nodes', 'link'],
-    doc: 'in Seata, these settings list the servers of a Raft cluster (`store.mode: raft`). fastify-seata reads the list as the addresses of its cluster nodes, and uses the first port of a host that has several. The `gateway` command connects to these addresses, and the `node` command listens on the address of its own machine. The `start` command ignores the list, and logs a warning',
+    doc: 'in Seata, these settings list the servers of a Raft cluster (`store.mode: raft`). fastify-seata reads the list as the addresses of its cluster nodes. If several Raft groups list the same host with different ports, fastify-seata uses the first port. The `gateway` command connects to these addresses, and the `node` command listens on the address of its own machine. The `start` command ignores the list, and logs a warning',
     values: addresses,
     unused: 'store.mode is not raft',
     warning

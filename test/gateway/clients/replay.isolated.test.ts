@@ -42,7 +42,7 @@ function conflict(msg: unknown): string {
 const ACCEPTED: readonly Accepted[] = [
   { row: 'a repeated commit or rollback of a transaction that has ended', ...pair('globalStatus', FINISHED, ...ENDED) },
   {
-    row: 'a commit of an unknown transaction, Java before 1.7',
+    row: 'a Java client before 1.7 commits a transaction that the coordinator does not know',
     in: /java-1\.[46]\.\d\/tm/,
     ...pair('8 type', 8, 16)
   },
@@ -60,7 +60,7 @@ const ACCEPTED: readonly Accepted[] = [
   { row: 'answers in bzip2 and lz4', in: /compressor-bzip2/, ...pair('compressor', 4, 0) },
   { row: 'requests to an RM of a server with `transport.compressor`', in: /server-zstd/, ...pair('compressor', 7, 0) },
   {
-    row: 'lock conflict while the holder rolls back (fail fast), clients 1.5 to 1.8',
+    row: 'a Java client 1.5 to 1.8 asks for a row that is locked by a transaction that is rolling back',
     in: /java-1\.[68]\.\d\/failfast/,
     ...pair('transactionExceptionCode', 20, 19)
   },
@@ -70,18 +70,18 @@ const ACCEPTED: readonly Accepted[] = [
     ...pair('form', 'BatchResult', 'MergeResult')
   },
   {
-    row: 'a batch that contains a status request, clients from 2.3 on',
+    row: 'a Java client 2.3 or later sends a batch of requests that includes a status request',
     in: /batch-tm-on|merged/,
     ...pair('form', 'alone', 'MergeResult')
   },
   {
     // The captured RM could not read these requests and did not answer. This test waits less, so it sends them more often.
-    row: 'requests to an RM that registered in protobuf',
+    row: 'the coordinator sends requests to an RM that uses the protobuf serializer',
     in: /serialization-protobuf/,
     holds: (d) => (d.what === 'codec' && d.java === 1) || /^request .* was not expected$/.test(d.what)
   },
   {
-    row: 'a BranchReport without application data',
+    row: 'an RM reports the status of a branch, without resending the data that it stored with the branch',
     in: /at-report-success/,
     ...pair('applicationData', '', '{"autoCommit":false}')
   },
@@ -115,7 +115,7 @@ const ACCEPTED: readonly Accepted[] = [
     holds: (d) => d.what === 'the connection is closed' && d.java === false
   },
   {
-    row: 'a server that does not lead (`NotRaftLeader`)',
+    row: 'a request reaches a server that is not the leader',
     in: /raft-follower/,
     holds: (d) => NOT_LEADER.some(([field, java]) => d.what.endsWith(field) && d.java === java)
   },
