@@ -10,7 +10,7 @@ const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string, remedy: string
   ],
   SEATA_GLOBAL_NOT_ACTIVE: [
     'A service tried to add a branch after the transaction was decided or had timed out.',
-    'Wait for all work before you commit, or raise the timeout.'
+    'Commit only after all calls to other services have returned. If the transaction timed out, raise its timeout.'
   ],
   SEATA_BRANCH_NOT_EXIST: [
     'A service reported the status of a branch that the transaction does not have, usually because the branch was already rolled back.',
@@ -41,7 +41,7 @@ const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string, remedy: string
     'Change fewer rows in each local transaction, or raise `maxLockKeys`.'
   ],
   SEATA_LOCK_KEY_UNCLEAR: [
-    "A primary key contains a semicolon followed by a colon. Seata's protocol uses both characters as separators, so the coordinator cannot tell which rows to lock.",
+    "A changed row has a primary key such as `A;12:30`, with a semicolon and later a colon. Seata's protocol lists the rows to lock as `TABLE:KEY;TABLE:KEY`, so the coordinator cannot tell whether `12` is a table name or part of the key.",
     'Avoid these characters in primary keys that AT transactions change.'
   ],
   SEATA_BRANCH_TOO_LARGE: [
@@ -94,7 +94,7 @@ const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string, remedy: string
   ],
   SEATA_SHUTTING_DOWN: [
     'This server is stopping.',
-    'Retry at another server. To avoid this error, let Java clients find their servers through a [service registry](guides/java/registries.md). The clients then switch servers before a server stops.'
+    'Retry at another server. To avoid this error, let Java clients find their servers through a [service registry](guides/java/registries.md). A stopping server leaves the registry first, so the clients have time to switch.'
   ],
   SEATA_NAME_TOO_LONG: [
     "The client's application id or transaction group (`tx-service-group`) is too long.",
@@ -130,7 +130,7 @@ const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string, remedy: string
     'Retry later. Check the latency of the store, or [add capacity](guides/operate/scaling.md).'
   ],
   SEATA_UNAVAILABLE: [
-    'Each transaction belongs to a [fragment](reference/glossary.md) (shard), whose requests are processed by one node, the leader. This fragment has lost its leader, and no other node took over in time. Either the other nodes or the store are down.',
+    'Each transaction belongs to a [fragment](reference/glossary.md) (shard), whose requests are processed by one node, the leader. The fragment in the message has lost its leader. No other node took over in time, because the other nodes or the store are down.',
     'Run `fastify-seata status`, and restart the nodes or the store that it reports as down. If a commit got this error, repeat the commit to learn the outcome.'
   ],
   SEATA_UPSTREAM_IS_GATEWAY: [
@@ -146,7 +146,7 @@ const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string, remedy: string
     'Add the resource id from the message to `resources` in that rule.'
   ],
   SEATA_REGISTRATION_TOO_LARGE: [
-    'A client connected with a name that is too long, or with too many resource ids.',
+    'A client connected with an application id or transaction group that is too long. Or its resource ids (the names of its databases and TCC actions) exceed a size limit.',
     'The message says which value is too long. Shorten that value. See [the limits](reference/configuration.md#limits).'
   ],
   SEATA_BODY_UNREADABLE: [
@@ -286,8 +286,8 @@ Search this page for the message that you see. A client receives only the messag
 These are the numbers of Seata 2.0 and later; earlier versions number some codes differently.
 
 When a commit or rollback fails, the Java client ignores the error message, and reads only the transaction status in the
-answer. The coordinator must therefore report failures through the status. If the coordinator cannot determine the state
-of a transaction, for example during an outage, it answers as follows:
+answer. So when the coordinator cannot determine the state of a transaction, for example during an outage, it
+answers with a status that tells the Java client that the outcome is unknown:
 
 - A commit gets the status \`Finished\`, which makes the Java client raise the error \`CommitHeuristic\`.
 - A rollback or a status request gets the status \`UnKnown\`.

@@ -90,8 +90,8 @@ ${optionTables()}
 
 ## Limits
 
-The options under [load and limits](#load-and-limits) set the limits that you can change. A client that exceeds a limit gets
-[an error](reference/errors.md). The following limits are fixed:
+You can change the limits listed under [load and limits](#load-and-limits), but the limits in the following table are
+fixed. A client that exceeds a limit gets [an error](reference/errors.md).
 
 | what | limit |
 | --- | --- |

@@ -15,7 +15,7 @@ import { streamLines, urlAt } from './requests.ts'
 import { gatewayOfNode, serverOf } from './server-address.ts'
 
 const HELP =
-  "Moves transaction groups from Seata's Java servers to fastify-seata's nodes, or back. During a migration, clients connect to a gateway, which forwards each group's requests either to Java servers or to nodes. A transaction group is the name that a client sets in \"tx-service-group\".\n\nJava servers and nodes do not see each other's locks, so groups that lock the same rows must move together. The command first shows which other groups are affected.\n\nDuring the move, the gateways hold back new transactions of these groups until the open transactions have ended. If the wait exceeds the time in --within, the move is cancelled."
+  "Moves transaction groups from Seata's Java servers to fastify-seata's nodes, or back. During a migration, clients connect to a gateway, which forwards each group's requests either to Java servers or to nodes. A transaction group is the name that a client sets in \"tx-service-group\".\n\nJava servers and nodes do not see each other's locks, so groups that lock the same rows must move together. The command first shows which other groups are affected.\n\nDuring the move, the gateways hold back new transactions of these groups until the open transactions have ended. If that takes longer than --within allows, the gateways cancel the move, and the groups stay where they were."
 
 const MAX_SECONDS = MAX_PATIENCE_MS / 1_000
 const DEFAULT_SECONDS = 10

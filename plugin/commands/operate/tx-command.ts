@@ -69,7 +69,7 @@ export function defineTx(tx: Command, context: Context): void {
       .option('--yes', 'skip the confirmation, except for actions that can leave data inconsistent')
       .option(
         '--confirm <TEXT>',
-        'confirm in advance an action that can leave data inconsistent. Such an action normally asks you to type a text, such as the XID. Pass that text here to skip the prompt'
+        'your answer to the confirmation prompt, for use in scripts. Before an action that can leave data inconsistent, the command asks you to type a phrase, such as the XID. Pass that phrase here to skip the prompt'
       )
     callsApi(command, context, (call) => act(action, call))
   }

@@ -139,7 +139,7 @@ const TABLE = [
     holds: 'names',
     pattern: '^([^\\s,]{1,100}(,[^\\s,]{1,100})*)?$',
     form: 'NAME,NAME,…',
-    doc: 'Names of the server groups that clients may look up at this server. A client with `registry.type = "raft"` finds its coordinator by asking a server for the addresses in a named group. The name `default` is always allowed. If you do not set this option, every name is allowed.',
+    doc: 'Names of the server groups that clients may look up at this server. A Java client with `registry.type = "raft"` asks for the servers of the group that is set in its `service.vgroupMapping`. Without this option, the server returns the same addresses for any name, even a misspelled one. With this option, the server refuses all names except `default` and those that you list.',
     of: FRONT
   }),
   text({
@@ -217,14 +217,14 @@ const TABLE = [
     key: 'storeId',
     pattern: '^([0-9a-f]{4}(-[0-9a-f]{4}){3}(\\.[1-9][0-9]{0,14})?)?$',
     form: 'four groups of four hex digits, such as 3f9a-07c2-e415-b86d, perhaps with a dot and a generation',
-    doc: 'The id that you expect the store to have. If the id does not match, the process refuses to start, which protects you from using a wrong or emptied store. To find the id, read the field `storeId` of `GET /health/detail`. Restoring a backup adds a new suffix, the generation, to the id, so update this option after a restore.'
+    doc: 'The id that you expect the store to have. If the id does not match, the process refuses to start, which protects you from using a wrong or emptied store. To find the id, read the field `storeId` of `GET /health/detail`. Update this option after you restore a backup, because each restore gives the id a new suffix, called the generation.'
   }),
   text({
     key: 'join',
     holds: 'addresses',
     pattern: `^(${HOST}(,${HOST})*)?$`,
     form: 'HOST,HOST,… or HOST:PORT,HOST:PORT,…',
-    doc: 'The initial nodes of a cluster whose nodes run etcd themselves (`--kv etcd:DIR`). List each node by its host, or by the address in its option `link`. Give every node the same list. Each node listens on its own address from this list, unless you set the options `host` and `link`. See [stores](reference/stores.md#etcd-started-by-the-nodes).',
+    doc: 'The initial nodes of a cluster whose nodes run etcd themselves (`--kv etcd:DIR`). List each node as `HOST` or `HOST:PORT`, where the port is the one in its `link` option. Give every node the same list. A node finds its own address in the list and listens on that address, unless you set other addresses in `host` and `link`. See [stores](reference/stores.md#etcd-started-by-the-nodes).',
     of: ['node']
   }),
   integer(
@@ -251,7 +251,7 @@ const TABLE = [
   text({
     key: 'clusterKey',
     holds: 'secret',
-    doc: 'Secret with which all peers, nodes and gateways authenticate each other. Once you set a key, every HTTP request that changes something must carry the key or come from a logged-in user. If you set no key, nodes accept connections from any process. Peers always authenticate each other: if you set no key, they share one through their store. Pass the secret in an environment variable, because other users of the machine can see command-line flags.'
+    doc: 'Secret with which all peers, nodes and gateways authenticate each other. Once you set a key, every HTTP request that changes something must carry the key or come from a logged-in user. If you set no key, the nodes of a cluster accept connections from any process, whereas peers authenticate each other with a key that they keep in their store. Pass the secret in an environment variable, because other users of the machine can see command-line flags.'
   }),
   {
     key: 'workers',
@@ -404,7 +404,7 @@ const TABLE = [
     type: 'string',
     default: 'rows',
     values: ['rows', 'none'],
-    doc: 'How a gateway chooses the [fragment](reference/glossary.md) (shard) in which a new transaction begins. Each row lock is managed by one fragment, and locking takes fewer messages if the transaction runs in that same fragment. With the value `rows`, the gateway expects transactions with the same name to lock similar rows, and prefers the fragment that managed their earlier locks. With the value `none`, the gateway chooses without regard to locks.',
+    doc: 'How a gateway chooses the [fragment](reference/glossary.md) (shard) in which a new transaction begins. Each row lock is managed by one fragment, and a transaction in that same fragment gets the lock with fewer messages. Suppose earlier transactions named `purchase` got their locks from fragment 3. With the value `rows`, the gateway then prefers fragment 3 for the next `purchase`. With the value `none`, the gateway chooses without regard to locks.',
     of: FRONT
   },
   {
@@ -435,7 +435,7 @@ const TABLE = [
     default: 'rollback,timeout,slow',
     pattern: '^(none|(rollback|timeout|slow)(,(rollback|timeout|slow))*)$',
     form: 'none, or some of rollback,timeout,slow',
-    doc: 'Kinds of transactions that are traced in addition to the regular sample. Normally, the coordinator decides at the start of a transaction whether to trace it. These additional traces are incomplete, because recording starts only at the moment when the transaction rolls back, times out or becomes slow.'
+    doc: 'Kinds of transactions that are traced in addition to the regular sample. The coordinator chooses that sample when transactions begin. If you export spans, it also traces a transaction outside the sample that rolls back (`rollback`), times out (`timeout`), or runs for longer than `traceSlow` (`slow`). Such a trace is incomplete, because recording starts only at that moment.'
   },
   integer(
     'traceLimit',
@@ -458,7 +458,7 @@ const TABLE = [
     DEFAULT_POLICY.retryPeriod,
     10,
     MAX,
-    'Delay in ms before phase two of a transaction is retried.',
+    'Delay in ms before the coordinator retries a failed call to commit or roll back a branch.',
     CORE,
     'ms'
   ),
@@ -524,7 +524,7 @@ const TABLE = [
     DEFAULT_POLICY.xaerNotaRetryTimeout,
     0,
     MAX,
-    "Time in ms for which the coordinator keeps retrying an XA branch when the database answers that the branch is unknown (`XAER_NOTA`). The time counts from the moment when the transaction's timeout expires. The coordinator retries for this time or for the length of that timeout, whichever is longer. Then the coordinator treats the branch as finished.",
+    "Time in ms for which the coordinator keeps retrying an XA branch when the database answers that the branch is unknown (`XAER_NOTA`). The time counts from the moment when the transaction's timeout expires. For example, with the default value and a timeout of 10 s, the coordinator retries until the transaction is 70 s old, and then treats the branch as finished. If the transaction's timeout is longer than this option's value, the coordinator retries until the transaction's age is twice the timeout.",
     CORE,
     'ms'
   ),
@@ -613,7 +613,7 @@ const TABLE = [
   limit(
     'maxNameBytes',
     CORE,
-    'Maximum length in bytes of a transaction name, an application id or a transaction group. A transaction name that is too long is truncated. A client whose application id or transaction group is too long cannot begin transactions.',
+    'Maximum length in bytes of a transaction name, an application id or a transaction group. The coordinator truncates a longer transaction name. A client whose application id or transaction group is too long cannot begin transactions.',
     'bytes'
   ),
   limit(

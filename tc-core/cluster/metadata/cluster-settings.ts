@@ -53,7 +53,7 @@ export const CLUSTER_SETTINGS = {
     initial: 600,
     min: 1,
     max: 86_400,
-    text: 'Seconds of low load after which the cluster scales back down. Under high load, the cluster adds fragments and spreads row locks over more fragments. When it scales down, new transactions no longer begin in the added fragments, and the locks return to their original fragment.'
+    text: 'Under high load, the cluster adds fragments and spreads row locks over more fragments. After this many seconds of low load, the cluster scales back down: new transactions no longer begin in the added fragments, and the locks return to their original fragment.'
   },
   balanceAbove: {
     initial: 25,
