@@ -69,11 +69,23 @@ export class Launcher extends Scope {
       (verdict) => this.#resultOfRollback(verdict, cause),
       // No commit was sent, so without an answer the outcome is still certain.
       (err: unknown) => {
-        log.warn({ xid, err }, 'a rollback got no answer: the coordinator rolls the transaction back at its timeout')
+        log.warn({ xid, err }, "a rollback got no answer: the client retries it until the transaction's timeout")
+        void this.#retryRollback(cause)
         return this.#rollingBack(cause)
       }
     )
     return this.#awaitRollback(result, cause)
+  }
+
+  /** The caller does not wait for this. Without it, a lost request would leave the rows locked until the timeout. */
+  async #retryRollback(cause: unknown): Promise<void> {
+    const { requests, log } = this.shared
+    const { xid } = this
+    try {
+      await this.#resultOfRollback(await requests.retryRollback(xid, this.timeLeft, traceparentOf(this.span)), cause)
+    } catch (err) {
+      log.warn({ xid, err }, 'a rollback got no answer: the coordinator rolls the transaction back at its timeout')
+    }
   }
 
   async #awaitRollback(result: Promise<Decision>, cause: unknown): Promise<Decision> {

@@ -113,6 +113,11 @@ export class Requests implements TransactionRequests {
     return this.#ask(GlobalRollback.code, xid, this.#rollback, traceparent)
   }
 
+  /** Like `rollback`, but makes new attempts for `patience` ms. */
+  retryRollback(xid: string, patience: number, traceparent: string): Promise<Verdict> {
+    return this.#ask(GlobalRollback.code, xid, { ...this.#rollback, patience }, traceparent)
+  }
+
   status(xid: string): Promise<Verdict> {
     return this.#ask(GlobalStatus.code, xid, this.#status, ofCaller())
   }

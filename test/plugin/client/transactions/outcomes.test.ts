@@ -114,6 +114,28 @@ test('a rollback without an answer is still a rollback', async (t) => {
   t.true(client.lines.some(({ text }) => text.startsWith('a rollback got no answer')))
 })
 
+test('a rollback that is lost behind a load balancer is sent again, and its caller does not wait', async (t) => {
+  const { api, server, clock } = await scripted(t)
+  server.script.GlobalRollback = inTurn('silence', {})
+  clock.timer(6_000, () => server.crash())
+  await t.throwsAsync(clock.run(api.transaction({ timeout: 600_000 }, broken)), { is: BROKEN })
+  await clock.advance(100_000)
+  t.deepEqual(server.names, ['GlobalBegin', 'GlobalRollback'])
+  server.isUp = true
+  await clock.advance(10_000)
+  t.deepEqual(server.names, ['GlobalBegin', 'GlobalRollback', 'GlobalRollback'])
+})
+
+test('the retries of a rollback count toward maxRequests, and end at the timeout', async (t) => {
+  const { api, server, clock, client } = await scripted(t, { maxRequests: 1 })
+  server.script.GlobalRollback = () => failed('FailedStore')
+  await t.throwsAsync(clock.run(api.transaction({ timeout: 20_000 }, broken)), { is: BROKEN })
+  await t.throwsAsync(clock.run(api.transaction({}, nothing)), { message: /maxRequests/ })
+  await clock.advance(16_000)
+  t.regex(client.lines.at(-1)!.text, /rolls the transaction back at its timeout/)
+  t.is(await clock.run(api.transaction({}, nothing)), 'result')
+})
+
 test('at the timeout it is rolled back, the signal is aborted, and the caller does not wait for the work', async (t) => {
   const { api, server, clock } = await scripted(t)
   let signal!: AbortSignal
