@@ -18,7 +18,7 @@ export type PluginOptions = {
   upstream?: List
   /** URLs of service registries such as Nacos, separated by spaces. This server registers its address there, so that clients can find it. See registries (docs/guides/java/registries.md). Allowed: nacos://HOST:PORT and other URLs. */
   registry?: List
-  /** Names of the server groups that clients may look up at this server. A client with `registry.type = "raft"` finds its coordinator by asking a server for the addresses in a named group. The name `default` is always allowed. If you do not set this option, every name is allowed. Allowed: NAME,NAME,…. */
+  /** Names of the server groups that clients may look up at this server. A Java client with `registry.type = "raft"` asks for the servers of the group that is set in its `service.vgroupMapping`. Without this option, the server returns the same addresses for any name, even a misspelled one. With this option, the server refuses all names except `default` and those that you list. Allowed: NAME,NAME,…. */
   discoveryGroups?: List
   /** A fixed address that leads to the HTTP port of any running server, such as a Kubernetes Service. Java clients with `registry.type = "raft"` keep a list of servers, and refresh the list by asking one of those servers. If all servers on the list have been replaced, the client asks this fixed address instead. Allowed: HOST:PORT. */
   discoveryAddress?: string
@@ -36,11 +36,11 @@ export type PluginOptions = {
   needsSharedStore?: Switch
   /** A separate address on which this peer accepts connections from other peers. The peer uses both the given port and the next higher port. Default: other peers connect to the port for Seata clients. Allowed: HOST:PORT. */
   peerLink?: string
-  /** The id that you expect the store to have. If the id does not match, the process refuses to start, which protects you from using a wrong or emptied store. To find the id, read the field `storeId` of `GET /health/detail`. Restoring a backup adds a new suffix, the generation, to the id, so update this option after a restore. Allowed: four groups of four hex digits, such as 3f9a-07c2-e415-b86d, perhaps with a dot and a generation. */
+  /** The id that you expect the store to have. If the id does not match, the process refuses to start, which protects you from using a wrong or emptied store. To find the id, read the field `storeId` of `GET /health/detail`. Update this option after you restore a backup, because each restore gives the id a new suffix, called the generation. Allowed: four groups of four hex digits, such as 3f9a-07c2-e415-b86d, perhaps with a dot and a generation. */
   storeId?: string
   /** Name of the cluster. Coordinators with different names keep separate data, even in the same store. Allowed: up to 64 letters, digits, dots, dashes and underscores. Default: `default`. */
   cluster?: string
-  /** Secret with which all peers, nodes and gateways authenticate each other. Once you set a key, every HTTP request that changes something must carry the key or come from a logged-in user. If you set no key, nodes accept connections from any process. Peers always authenticate each other: if you set no key, they share one through their store. Pass the secret in an environment variable, because other users of the machine can see command-line flags. */
+  /** Secret with which all peers, nodes and gateways authenticate each other. Once you set a key, every HTTP request that changes something must carry the key or come from a logged-in user. If you set no key, the nodes of a cluster accept connections from any process, whereas peers authenticate each other with a key that they keep in their store. Pass the secret in an environment variable, because other users of the machine can see command-line flags. */
   clusterKey?: string
   /** Whether connections must be encrypted. This option applies once you have set a certificate in `tlsCert`. The value `optional` accepts both TLS and unencrypted connections, while `required` accepts only TLS. The value `verified` requires TLS and a client certificate signed by an authority in `tlsCa`. Default: `optional`. */
   tls?: Choice<'optional' | 'required' | 'verified'>
@@ -80,19 +80,19 @@ export type PluginOptions = {
   lockParts?: Integer
   /** @deprecated No effect. */
   shardingStrategy?: string
-  /** How a gateway chooses the fragment (docs/reference/glossary.md) (shard) in which a new transaction begins. Each row lock is managed by one fragment, and locking takes fewer messages if the transaction runs in that same fragment. With the value `rows`, the gateway expects transactions with the same name to lock similar rows, and prefers the fragment that managed their earlier locks. With the value `none`, the gateway chooses without regard to locks. Default: `rows`. */
+  /** How a gateway chooses the fragment (docs/reference/glossary.md) (shard) in which a new transaction begins. Each row lock is managed by one fragment, and a transaction in that same fragment gets the lock with fewer messages. Suppose earlier transactions named `purchase` got their locks from fragment 3. With the value `rows`, the gateway then prefers fragment 3 for the next `purchase`. With the value `none`, the gateway chooses without regard to locks. Default: `rows`. */
   beginAffinity?: Choice<'rows' | 'none'>
   /** Keeps recent tracing spans in memory, so that the web console can show them on its Traces page (docs/guides/operate/tracing.md). A gateway keeps spans only if it serves the console. Default: `true`. */
   consoleTraces?: Switch
   /** Maximum number of transaction names for which a process keeps separate statistics. The statistics appear in the metrics and on the console's Traces page (docs/guides/operate/tracing.md). Any further names are counted together as `(other)`. The value `0` turns these statistics off. Allowed: a whole number, 0 to 250. Default: `100`. */
   countedNames?: Integer
-  /** Kinds of transactions that are traced in addition to the regular sample. Normally, the coordinator decides at the start of a transaction whether to trace it. These additional traces are incomplete, because recording starts only at the moment when the transaction rolls back, times out or becomes slow. Allowed: none, or some of rollback,timeout,slow. Default: `rollback,timeout,slow`. */
+  /** Kinds of transactions that are traced in addition to the regular sample. The coordinator chooses that sample when transactions begin. If you export spans, it also traces a transaction outside the sample that rolls back (`rollback`), times out (`timeout`), or runs for longer than `traceSlow` (`slow`). Such a trace is incomplete, because recording starts only at that moment. Allowed: none, or some of rollback,timeout,slow. Default: `rollback,timeout,slow`. */
   traceKeep?: Choices<'none' | 'rollback' | 'timeout' | 'slow'>
   /** Maximum number of transactions that each process traces per second. Transactions that are traced because of the option `traceKeep` have a separate limit of the same size. Allowed: a whole number, 0 or more. Default: `100`. */
   traceLimit?: Integer
   /** Duration in ms after which a transaction counts as slow for the option `traceKeep`. Allowed: a whole number of ms, 1 or more. Default: `10000`. */
   traceSlow?: Duration
-  /** Delay in ms before phase two of a transaction is retried. Allowed: a whole number of ms, 10 or more. Default: `1000`. */
+  /** Delay in ms before the coordinator retries a failed call to commit or roll back a branch. Allowed: a whole number of ms, 10 or more. Default: `1000`. */
   retryPeriod?: Duration
   /** Age of a transaction, in ms, at which the coordinator stops retrying its commit. An operator must then resolve the transaction. With the value `-1`, the coordinator retries forever. Allowed: a whole number of ms, -1 or more. Default: `-1`. */
   maxCommitRetryTimeout?: Duration
@@ -106,9 +106,9 @@ export type PluginOptions = {
   separateApplications?: Switch
   /** Limits how many transactions of a given name run at once, so that they do not compete for the same hot row (docs/guides/operate/hot-rows.md). For example, `purchase=1` runs one transaction named `purchase` at a time, and queues the others. If you give a name without a number, the coordinator finds a limit by itself once it sees lock conflicts. On a gateway, this option affects only the transactions that the gateway forwards to Seata's Java servers. Allowed: transaction names with commas between them, each with an optional limit such as =1, * for all, or empty for none. */
   loadControl?: List
-  /** Maximum time in ms that a branch waits at the coordinator for a row that another transaction has locked. The time counts from when the other transaction took the lock. If the row is still locked after this time, the branch fails with a lock conflict. With the value `0`, the branch fails at once. See waiting for a lock (docs/reference/load-control.md#a-queue-for-the-lock). Allowed: a whole number of ms, 0 to 800. Default: `0`. */
+  /** Lets a branch wait at the coordinator for a row that another transaction has locked. Once the other transaction has held the lock for this many ms, the waiting branch fails with a lock conflict. If the lock passes to an earlier waiter, the time starts again, but a branch waits for at most five times this value in total. With the value `0`, the branch fails at once. See waiting for a lock (docs/reference/load-control.md#a-queue-for-the-lock). Allowed: a whole number of ms, 0 to 800. Default: `0`. */
   lockWait?: Duration
-  /** Time in ms for which the coordinator keeps retrying an XA branch when the database answers that the branch is unknown (`XAER_NOTA`). The time counts from the moment when the transaction's timeout expires. The coordinator retries for this time or for the length of that timeout, whichever is longer. Then the coordinator treats the branch as finished. Allowed: a whole number of ms, 0 or more. Default: `60000`. */
+  /** Time in ms for which the coordinator keeps retrying an XA branch when the database answers that the branch is unknown (`XAER_NOTA`). The time counts from the moment when the transaction's timeout expires. For example, with the default value and a timeout of 10 s, the coordinator retries until the transaction is 70 s old, and then treats the branch as finished. If the transaction's timeout is longer than this option's value, the coordinator retries until the transaction's age is twice the timeout. Allowed: a whole number of ms, 0 or more. Default: `60000`. */
   xaerNotaRetryTimeout?: Duration
   /** Time in ms that the coordinator waits for a service to commit or roll back a branch. Allowed: a whole number of ms, 100 or more. Default: `15000`. */
   rpcTcRequestTimeout?: Duration
@@ -132,7 +132,7 @@ export type PluginOptions = {
   maxBranches?: Integer
   /** Maximum number of rows that one branch may lock. The coordinator refuses a branch that exceeds this limit. Allowed: a whole number, 1 to 2147483647. Default: `50000`. */
   maxLockKeys?: Integer
-  /** Maximum length in bytes of a transaction name, an application id or a transaction group. A transaction name that is too long is truncated. A client whose application id or transaction group is too long cannot begin transactions. Allowed: a whole number of bytes, 1 to 2147483647. Default: `512`. */
+  /** Maximum length in bytes of a transaction name, an application id or a transaction group. The coordinator truncates a longer transaction name. A client whose application id or transaction group is too long cannot begin transactions. Allowed: a whole number of bytes, 1 to 2147483647. Default: `512`. */
   maxNameBytes?: Size
   /** Maximum size in bytes of the data that a client stores with a branch, such as the arguments of a TCC action. The coordinator refuses a branch that exceeds this limit. Allowed: a whole number of bytes, 1 to 2147483647. Default: `64000`. */
   maxApplicationDataBytes?: Size
