@@ -12,7 +12,7 @@ const MODES = ['db', 'raft', 'file']
 const TEXTS = {
   en: {
     intro: (cores: number) =>
-      `Each arrow leads from the figure of a warmed-up Seata 2.0.0 to that of fastify-seata, on ${cores} cores. The figures are\nmedians of several rounds. The speed-up is followed by its lowest and highest value in a single round.`,
+      `The table shows Seata 2.0.0 (after warm-up) to the left of each arrow, and fastify-seata to the right. Each figure is\nthe median of several benchmark rounds on ${cores} cores. The range in parentheses shows how the speed-up varied across rounds.`,
     head: [
       "Seata's store mode",
       'kind of transaction',
