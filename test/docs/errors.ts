@@ -77,7 +77,7 @@ const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string, remedy: string
     'Retry later. Find the slow service on the Traces page of the web console.'
   ],
   SEATA_QUEUE_TOO_LONG: [
-    'You have limited how many transactions of this name run at once (option `loadControl`). Too many transactions are already waiting to begin.',
+    'The message shows a transaction name in brackets. The option `loadControl` limits how many transactions with that name run at once, and too many are already waiting to begin.',
     'Retry later, or make these transactions faster. See [hot rows](guides/operate/hot-rows.md).'
   ],
   SEATA_HOT_ROW: [
@@ -106,7 +106,7 @@ const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string, remedy: string
   ],
   SEATA_SEND_COMMIT_FAILED: [
     'The coordinator has decided to commit, but a service did not answer the call to commit its branch.',
-    'Do not repeat the work, because the coordinator retries the call. Check the service that did not answer.'
+    'Do not run the transaction again: the coordinator keeps trying to commit the branch. Check the service that did not answer.'
   ],
   SEATA_SEND_ROLLBACK_FAILED: [
     'The coordinator has decided to roll back, but a service did not answer the call to undo its branch.',
