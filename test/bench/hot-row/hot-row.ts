@@ -27,11 +27,11 @@ const LOCAL = {
   autoCommit: false,
   isStuck: false
 }
-const SEARCH = { ...LOCAL, name: SEARCHED, what: 'local transactions, listed without a number' }
+const SEARCH = { ...LOCAL, name: SEARCHED, what: 'local transactions, automatic limit' }
 export const SALES = {
   local: LOCAL,
   search: SEARCH,
-  auto: { ...LOCAL, what: 'statements that commit by themselves', autoCommit: true },
+  auto: { ...LOCAL, what: 'autocommit statements', autoCommit: true },
   work: { ...LOCAL, what: 'local transactions after 100 ms of work', workMs: 100 },
   none: { ...SEARCH, what: 'no conflicts', hotPercent: 0 },
   few: { ...SEARCH, what: '5 % want the row', hotPercent: 5 },
