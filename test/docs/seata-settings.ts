@@ -51,8 +51,8 @@ unknown setting causes a warning, and an invalid value prevents the startup.
 - If your configuration has \`store.mode: db\`, the fastify-seata processes that you start with it run as
   [peers](guides/java/migration.md#servers-in-db-mode): identical processes that keep their data in your existing
   database. To use another store, set the option [\`kv\`](reference/stores.md), which overrides \`store.mode\`.
-- If your configuration has \`store.mode: raft\`, that setting alone does not make fastify-seata replicate its data.
-  Replace your Java servers with [peers](guides/operate/peers.md) or [a cluster](guides/operate/cluster.md).
+- With \`store.mode: raft\`, Seata's servers replicate their data, but \`fastify-seata start\` stores it only locally.
+  To keep high availability, run [peers](guides/operate/peers.md) or [a cluster](guides/operate/cluster.md).
 - Seata's settings for the console's login and for TLS have no effect. The log warns about these settings until you set
   up fastify-seata's own [logins](guides/operate/access.md) and [TLS](guides/operate/security.md#tls).
 
@@ -62,9 +62,9 @@ unknown setting causes a warning, and an invalid value prevents the startup.
   setting. The prefix \`seata.\` is optional, and keys may be nested or joined with dots.
 - A value can contain a placeholder, such as \`\${DB_HOST:localhost}\`. The process replaces this placeholder with the
   environment variable or setting \`DB_HOST\`, or with the default \`localhost\` if \`DB_HOST\` is not set.
-- If a placeholder has neither a value nor a default, the process normally refuses to start. The process only logs a
-  warning if the placeholder is in a Spring setting that selects further files to read, such as
-  \`spring.profiles.active\` or \`spring.config.import\`.
+- If a placeholder has neither a value nor a default, the process refuses to start. The exceptions are Spring
+  settings that select further files to read, such as \`spring.profiles.active\` and \`spring.config.import\`. For these
+  settings, the process logs a warning and starts anyway.
 - An empty value clears a setting, even if a source of [lower precedence](#order) gives the setting a value.
 - You can add fastify-seata's own options to a Seata configuration file, either at the top level or below the key
   \`seata\`. In a file that you import with \`spring.config.import\`, the options must be below \`seata\`.
@@ -131,9 +131,9 @@ does. The process reads Nacos only at startup, so restart the process after you 
 If Nacos does not answer within 10 seconds, refuses the login or has no settings, the process normally logs a warning
 and starts without the settings from Nacos.
 
-For a new fastify-seata server, starting without the settings from Nacos is unsafe. Those settings might specify a
-shared store. Without them, the server would create a local store, and would not see the other servers' transactions and
-locks. So the server refuses to start if all of the following are true:
+However, the settings in Nacos might specify a store that all your servers share. A server that starts for the first
+time without those settings would create a local store instead, and would not see the other servers' transactions
+and locks. To prevent this, the server refuses to start if all of the following are true:
 
 - The server could not read from Nacos.
 - You have not set the option \`kv\`, and the server has no local store from an earlier run.
@@ -142,8 +142,9 @@ locks. So the server refuses to start if all of the following are true:
 The process ignores the following settings in Nacos:
 
 - Ports, registries and \`config.*\` settings. Seata's server does not read these from Nacos either.
-- The folder of a local store, and the address of a cluster node. Both must stay the same even if Nacos is down at
-  startup. Set the folder with the \`kv\` option, and the address with the \`link\` option.
+- The folder of a local store (\`store.file.dir\`), and a cluster node's own address (in \`server.raft.serverAddr\`). If
+  these came from Nacos, a process that started while Nacos was down could use the wrong folder or address. Set the
+  folder with the \`kv\` option, and the address with the \`link\` option.
 - Values for placeholders. If one of your files contains \`\${DB_HOST}\`, the process does not look for \`DB_HOST\` in
   Nacos, so the file means the same even when Nacos is down.
 

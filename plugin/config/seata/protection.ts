@@ -49,7 +49,7 @@ export const PROTECTION_ROWS: readonly Row[] = [
   },
   {
     keys: ['security.*'],
-    doc: "to sign login tokens, fastify-seata uses its option `clusterKey` instead. It also accepts tokens that Seata's naming server has signed with the same key"
+    doc: "login tokens are signed with the option `clusterKey`, not with `security.secretKey`. To have fastify-seata also accept tokens from Seata's naming server, set that server's `seata.security.secretKey` to the value of `clusterKey`"
   },
   { keys: ['server.enableCheckAuth'], doc: 'the access file (option `access`) says which clients may register' },
   ...['server.ssl', 'management.server.ssl'].map((block) => ({

@@ -119,7 +119,7 @@ export const RAFT_ROWS: readonly Row[] = [
   },
   {
     keys: ['server.raft.group', 'server.raft.autoJoin'],
-    doc: 'clients may ask fastify-seata for any Raft group name, and nodes join their cluster by themselves'
+    doc: 'no Raft group name is needed: by default, clients get the same server addresses whichever group they look up. Nodes join their cluster automatically'
   },
   {
     keys: [

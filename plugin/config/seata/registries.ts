@@ -144,7 +144,7 @@ export const REGISTRY_ROWS: readonly Row[] = [
   {
     keys: [`${GROUPS}.*`],
     options: ['registry'],
-    doc: "each of these settings maps a transaction group (a client's `tx-service-group`) to a cluster name. If your registry is Seata's naming server, fastify-seata registers there for every group that is mapped to its own cluster name, `registry.seata.cluster`. With other registries, only clients read the mappings",
+    doc: "each of these settings maps a transaction group (a client's `tx-service-group`) to a cluster name. If your registry is Seata's naming server, fastify-seata finds the groups that you have mapped to the cluster named in `registry.seata.cluster`, and registers itself as a server for those groups. With other registries, only clients read the mappings",
     unused: OF_CLIENTS
   },
   {
