@@ -101,7 +101,7 @@ fixed. A client that exceeds a limit gets [an error](reference/errors.md).
 | the total length of the resource ids (names of databases and TCC actions) that clients register | 4 MiB for one connection, and 128 MiB for one gateway |
 | partly received requests at one gateway | 256 MiB. Above that, the gateway closes the connections that use the most memory |
 | answers that one client has not read yet | At 1 MiB, the gateway stops reading that client's requests. At 64 MiB, the gateway closes the connection |
-| answers that all clients of a gateway have not read yet | 512 MiB. Above that, the gateway closes the connections that use the most memory |
+| the total size of unread answers, across all clients of one gateway | 512 MiB. Above that, the gateway closes the connections that use the most memory |
 | fragments in a cluster | A new cluster can start with at most 128, and can grow to 1,024 |
 | stores in a cluster | 32 |
 | connections from gateways and other nodes to one node | 1,000 |

@@ -12,7 +12,7 @@ Those transactions may be forgotten, or rolled back although they were committed
 export function defineRescue(command: Command, { env, terminal }: Context): void {
   command
     .description(
-      "Recovers a cluster whose nodes run etcd themselves, after most of its etcd servers are permanently lost. Without a majority of its servers, etcd stops working.\n\nStop a surviving node, and run this command on that node's data folder. The node's etcd server can then continue alone. Any writes that had not been replicated to this server are lost."
+      "Recovers a cluster that has stopped working because it has permanently lost a majority of its etcd servers. Use this command only if the etcd servers are started by the fastify-seata nodes.\n\nStop a surviving node, and run this command on that node's data folder. The node's etcd server can then continue alone. Any writes that had not been replicated to this server are lost."
     )
     .example('rescue --kv etcd:/var/lib/seata')
     .option('--kv <URL>', 'the store of the surviving node, in the form "etcd:DIR" (SEATA_KV)')

@@ -14,7 +14,7 @@ const HELP: Readonly<Record<string, string>> = {
   drain:
     'Moves all work from a node to the other nodes, and waits until that is done. You can then remove the node with "leave", or put it back to work with "promote".',
   leave:
-    'Permanently removes a node from the cluster. You can remove a node that is down, a node that you have emptied with "drain", or a learner (a node that only keeps copies of the data).\n\nThe command also accepts the name of a lost peer or gateway. When such a process fails, the coordinator raises an alert. If the process will not come back, run "leave" with its name to clear the alert.',
+    'Permanently removes a node from the cluster. You can remove a node that is down, a node that you have emptied with "drain", or a learner (a node that only keeps copies of the data).\n\nWhen a peer or gateway fails, the coordinator reports it as lost and raises an alert. If that process will not come back, run "leave" with its name to clear the alert.',
   promote:
     'Allows a node to process transactions. Use this command for a node that you have emptied with "drain", or for a learner (a node that only keeps copies of the data).',
   'confirm-upgrade':

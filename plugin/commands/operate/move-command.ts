@@ -34,7 +34,7 @@ export function defineMove(command: Command, { env, terminal }: Context): void {
     .example('move default_tx_group --to nodes --dry-run')
     .argument(
       '[groups...]',
-      'the transaction groups, or a URL "java:MODE://…" to move all groups of the Java servers at that URL'
+      'the transaction groups to move. To move all groups off a set of Java servers, give the URL of those servers instead, as it appears in the gateway option --upstream'
     )
     .option(
       '--to <UPSTREAM>',

@@ -61,7 +61,7 @@ export function defineTx(tx: Command, context: Context): void {
       command
         .option(
           '--outcome <OUTCOME>',
-          'for "mark": the outcome that you have produced by repairing the data, either "committed" or "rolled-back"'
+          'for "mark": the outcome to record. Give "committed" if you have completed the changes by hand, or "rolled-back" if you have undone them'
         )
         .option('--branch <ID>', 'for "mark": mark only this branch')
     withActor(command, context.env, 'your reason, which other operators see beside your name')

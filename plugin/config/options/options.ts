@@ -139,7 +139,7 @@ const TABLE = [
     holds: 'names',
     pattern: '^([^\\s,]{1,100}(,[^\\s,]{1,100})*)?$',
     form: 'NAME,NAME,…',
-    doc: 'Names of the server groups that clients may look up at this server. A Java client with `registry.type = "raft"` asks for the servers of the group that is set in its `service.vgroupMapping`. Without this option, the server returns the same addresses for any name, even a misspelled one. With this option, the server refuses all names except `default` and those that you list.',
+    doc: 'Group names that this server accepts when Java clients ask it for the addresses of the servers. A client with `registry.type = "raft"` sends such a request, with the group name from its `service.vgroupMapping` setting. Without this option, the server returns the same addresses for any name, even a misspelled one. With this option, the server refuses all names except `default` and those that you list.',
     of: FRONT
   }),
   text({
@@ -147,7 +147,7 @@ const TABLE = [
     holds: 'address',
     pattern: `^(${HOST}:${PORT})?$`,
     form: 'HOST:PORT',
-    doc: 'A fixed address that leads to the HTTP port of any running server, such as a Kubernetes Service. Java clients with `registry.type = "raft"` keep a list of servers, and refresh the list by asking one of those servers. If all servers on the list have been replaced, the client asks this fixed address instead.',
+    doc: 'A permanent address, such as a Kubernetes Service, that forwards to the HTTP ports of your servers. A Java client with `registry.type = "raft"` refreshes its list of servers by asking a server on that list, which fails if all their addresses have changed. The server adds this permanent address to the list, so that the client can still find the new servers.',
     of: FRONT
   }),
   integer(
@@ -171,7 +171,7 @@ const TABLE = [
     holds: 'place',
     pattern: `^(${HOST}:(0|${PORT}))?$`,
     form: 'HOST:PORT of at most 44 characters',
-    doc: "Address that this process tells others to connect to. A server that accepts clients publishes this address in service registries, and puts it into every XID. A node announces this address to gateways and other nodes. If you write `0` as the port, the process fills in the port that it listens on. Default: the listening address, or the machine's first address if the process listens on all interfaces."
+    doc: "Address at which clients and other coordinator processes can reach this process. A server that accepts clients publishes this address in service registries, and puts it into every XID. A node announces this address to gateways and other nodes. If you write `0` as the port, the process fills in the port that it listens on. Default: the listening address, or the machine's first non-loopback IP address if the process listens on all interfaces."
   }),
   {
     key: 'kv',
@@ -224,7 +224,7 @@ const TABLE = [
     holds: 'addresses',
     pattern: `^(${HOST}(,${HOST})*)?$`,
     form: 'HOST,HOST,… or HOST:PORT,HOST:PORT,…',
-    doc: 'The initial nodes of a cluster whose nodes run etcd themselves (`--kv etcd:DIR`). List each node as `HOST` or `HOST:PORT`, where the port is the one in its `link` option. Give every node the same list. A node finds its own address in the list and listens on that address, unless you set other addresses in `host` and `link`. See [stores](reference/stores.md#etcd-started-by-the-nodes).',
+    doc: 'Addresses of the nodes with which you first create the cluster. This option applies only with `--kv etcd:DIR`, which makes the nodes start their own etcd servers. List each node as `HOST` or `HOST:PORT`, where the port is the one in its `link` option. Give every node the same list. A node finds its own address in the list and listens on that address, unless you set other addresses in `host` and `link`. See [stores](reference/stores.md#etcd-started-by-the-nodes).',
     of: ['node']
   }),
   integer(
@@ -232,12 +232,12 @@ const TABLE = [
     0,
     0,
     65_534,
-    "Port on which etcd accepts requests, if the nodes run etcd themselves (`--kv etcd:DIR`). For replication, etcd also uses the next higher port. The value `0` derives both ports from the port in the node's `link` option: that port plus 1,000 for requests, and plus 2,000 for replication.",
+    "Port on which etcd accepts requests, if the nodes run etcd themselves (`--kv etcd:DIR`). If you choose a port, keep the next three ports free too: etcd uses them for replication and for [additional etcd groups](reference/stores.md#etcd-started-by-the-nodes). If you leave the value at `0`, etcd instead uses the node's `link` port plus 1,000 for requests, and that `link` port plus 2,000 for replication.",
     ['node']
   ),
   text({
     key: 'etcdCertName',
-    doc: "DNS name or IP address that a program's TLS certificate must contain before the program may connect to etcd. This option applies if the nodes run etcd themselves (`--kv etcd:DIR`) and `tlsCa` is set. If you give no name, the nodes choose a name that all their certificates share. The value `*` accepts every certificate signed by an authority in `tlsCa`. See [stores](reference/stores.md#who-may-use-this-etcd).",
+    doc: "Makes etcd accept a connection only if the caller's TLS certificate contains this DNS name or IP address. This option applies if the nodes run etcd themselves (`--kv etcd:DIR`) and `tlsCa` is set. If you give no name, the nodes choose a name that all their certificates share. The value `*` accepts every certificate signed by an authority in `tlsCa`. See [stores](reference/stores.md#who-may-use-this-etcd).",
     of: ['node']
   }),
   {
@@ -251,7 +251,7 @@ const TABLE = [
   text({
     key: 'clusterKey',
     holds: 'secret',
-    doc: 'Secret with which all peers, nodes and gateways authenticate each other. Once you set a key, every HTTP request that changes something must carry the key or come from a logged-in user. If you set no key, the nodes of a cluster accept connections from any process, whereas peers authenticate each other with a key that they keep in their store. Pass the secret in an environment variable, because other users of the machine can see command-line flags.'
+    doc: 'Secret with which all peers, nodes and gateways authenticate each other. Once you set a key, every HTTP request that changes something must carry the key or come from a logged-in user. If you set no key, the nodes of a cluster accept connections from any process. Peers authenticate each other even without this option, using a key that they keep in their store. Pass the secret in an environment variable, because other users of the machine can see command-line flags.'
   }),
   {
     key: 'workers',
@@ -316,7 +316,7 @@ const TABLE = [
     holds: 'addresses',
     pattern: `^(${WEB_HOST}(,${WEB_HOST})*)?$`,
     form: 'NAME,NAME:PORT,…',
-    doc: 'Additional host names under which people open the web console, such as the name of a proxy. You need this option if you have not set up logins, because the server then refuses browser requests for unknown host names.'
+    doc: 'Additional host names at which people open the web console, such as the name of a proxy. If you have not set up logins, the server refuses requests from web pages whose host name it does not recognize. It already recognizes `localhost`, the name of its machine, and the names in `advertise` and `consoleUrl`.'
   }),
   {
     key: 'checkHost',
@@ -404,7 +404,7 @@ const TABLE = [
     type: 'string',
     default: 'rows',
     values: ['rows', 'none'],
-    doc: 'How a gateway chooses the [fragment](reference/glossary.md) (shard) in which a new transaction begins. Each row lock is managed by one fragment, and a transaction in that same fragment gets the lock with fewer messages. Suppose earlier transactions named `purchase` got their locks from fragment 3. With the value `rows`, the gateway then prefers fragment 3 for the next `purchase`. With the value `none`, the gateway chooses without regard to locks.',
+    doc: 'How a gateway chooses the [fragment](reference/glossary.md) (shard) in which a new transaction begins. Locking a row takes fewer messages if the transaction runs in the fragment that manages the lock. Suppose earlier transactions named `purchase` got their locks from fragment 3. With the value `rows`, the gateway then prefers fragment 3 for the next `purchase`. With the value `none`, the gateway chooses without regard to locks.',
     of: FRONT
   },
   {
@@ -435,7 +435,7 @@ const TABLE = [
     default: 'rollback,timeout,slow',
     pattern: '^(none|(rollback|timeout|slow)(,(rollback|timeout|slow))*)$',
     form: 'none, or some of rollback,timeout,slow',
-    doc: 'Kinds of transactions that are traced in addition to the regular sample. The coordinator chooses that sample when transactions begin. If you export spans, it also traces a transaction outside the sample that rolls back (`rollback`), times out (`timeout`), or runs for longer than `traceSlow` (`slow`). Such a trace is incomplete, because recording starts only at that moment.'
+    doc: 'Events that make the coordinator trace a transaction that [sampling](guides/operate/tracing.md#sampling) had skipped. You can list `rollback` (the transaction rolls back), `timeout` (it times out) and `slow` (it runs for longer than `traceSlow`). Such a trace is incomplete, because recording starts only when the event occurs. This option applies only if you export spans to a tracing system.'
   },
   integer(
     'traceLimit',
@@ -515,7 +515,7 @@ const TABLE = [
     0,
     // Five times as much must stay below the time for which a fragment waits for a home.
     800,
-    'Lets a branch wait at the coordinator for a row that another transaction has locked. Once the other transaction has held the lock for this many ms, the waiting branch fails with a lock conflict. If the lock passes to an earlier waiter, the time starts again, but a branch waits for at most five times this value in total. With the value `0`, the branch fails at once. See [waiting for a lock](reference/load-control.md#a-queue-for-the-lock).',
+    'Lets a branch wait at the coordinator for a row that another transaction has locked. Once the other transaction has held the lock for this many ms, the waiting branch fails with a lock conflict. If several branches wait for the row, they get the lock in turn, and this time limit applies to each new holder. A branch also fails once its total wait reaches five times this value. With the value `0`, the branch fails at once. See [waiting for a lock](reference/load-control.md#a-queue-for-the-lock).',
     CORE,
     'ms'
   ),
@@ -524,7 +524,7 @@ const TABLE = [
     DEFAULT_POLICY.xaerNotaRetryTimeout,
     0,
     MAX,
-    "Time in ms for which the coordinator keeps retrying an XA branch when the database answers that the branch is unknown (`XAER_NOTA`). The time counts from the moment when the transaction's timeout expires. For example, with the default value and a timeout of 10 s, the coordinator retries until the transaction is 70 s old, and then treats the branch as finished. If the transaction's timeout is longer than this option's value, the coordinator retries until the transaction's age is twice the timeout.",
+    "Grace period in ms for an XA branch that its database reports as unknown (`XAER_NOTA`). The coordinator retries the commit or rollback until the transaction's age exceeds its timeout plus the grace period, and then treats the branch as finished. The grace period is this value or the transaction's timeout, whichever is longer. With the default value, retries end at an age of 70 s if the timeout is 10 s, and at 180 s if the timeout is 90 s.",
     CORE,
     'ms'
   ),

@@ -53,7 +53,7 @@ export const CLUSTER_SETTINGS = {
     initial: 600,
     min: 1,
     max: 86_400,
-    text: 'Under high load, the cluster adds fragments and spreads row locks over more fragments. After this many seconds of low load, the cluster scales back down: new transactions no longer begin in the added fragments, and the locks return to their original fragment.'
+    text: 'Seconds of low load after which the cluster scales back down. New transactions then no longer begin in the fragments that were added under high load. If the cluster had moved the row locks of a busy table to other fragments, it also moves those locks back.'
   },
   balanceAbove: {
     initial: 25,
