@@ -18,15 +18,15 @@ export type PluginOptions = {
   upstream?: List
   /** URLs of service registries such as Nacos, separated by spaces. This server registers its address there, so that clients can find it. See registries (docs/guides/java/registries.md). Allowed: nacos://HOST:PORT and other URLs. */
   registry?: List
-  /** Names of the server groups that clients may look up at this server. A Java client with `registry.type = "raft"` asks for the servers of the group that is set in its `service.vgroupMapping`. Without this option, the server returns the same addresses for any name, even a misspelled one. With this option, the server refuses all names except `default` and those that you list. Allowed: NAME,NAME,…. */
+  /** Group names that this server accepts when Java clients ask it for the addresses of the servers. A client with `registry.type = "raft"` sends such a request, with the group name from its `service.vgroupMapping` setting. Without this option, the server returns the same addresses for any name, even a misspelled one. With this option, the server refuses all names except `default` and those that you list. Allowed: NAME,NAME,…. */
   discoveryGroups?: List
-  /** A fixed address that leads to the HTTP port of any running server, such as a Kubernetes Service. Java clients with `registry.type = "raft"` keep a list of servers, and refresh the list by asking one of those servers. If all servers on the list have been replaced, the client asks this fixed address instead. Allowed: HOST:PORT. */
+  /** A permanent address, such as a Kubernetes Service, that forwards to the HTTP ports of your servers. A Java client with `registry.type = "raft"` refreshes its list of servers by asking a server on that list, which fails if all their addresses have changed. The server adds this permanent address to the list, so that the client can still find the new servers. Allowed: HOST:PORT. */
   discoveryAddress?: string
   /** Seconds for which a server keeps serving after SIGTERM, so that Java and Go clients can switch to another server. The server waits only if those clients find their servers through a service registry or with `registry.type = "raft"`. Ctrl-C stops the server without this wait. Allowed: a whole number of seconds, 0 to 3600. Default: `13`. */
   shutdownWait?: Duration
   /** URL template with which the web console links to a trace in your tracing system. Write `{trace}` where the trace id belongs. Allowed: a URL with {trace}. */
   traceUrl?: string
-  /** Address that this process tells others to connect to. A server that accepts clients publishes this address in service registries, and puts it into every XID. A node announces this address to gateways and other nodes. If you write `0` as the port, the process fills in the port that it listens on. Default: the listening address, or the machine's first address if the process listens on all interfaces. Allowed: HOST:PORT of at most 44 characters. */
+  /** Address at which clients and other coordinator processes can reach this process. A server that accepts clients publishes this address in service registries, and puts it into every XID. A node announces this address to gateways and other nodes. If you write `0` as the port, the process fills in the port that it listens on. Default: the listening address, or the machine's first non-loopback IP address if the process listens on all interfaces. Allowed: HOST:PORT of at most 44 characters. */
   advertise?: string
   /** The store in which the coordinator keeps its data. See stores (docs/reference/stores.md). Allowed: sqlite:DIR, lmdb:DIR, memory:, etcd:DIR, etcd[s]://[USER:PASSWORD@]HOST:PORT[,HOST:PORT…], redis[s]://[USER:PASSWORD@]HOST:PORT[,HOST:PORT…][?reads=linearizable], mysql://USER:PASSWORD@HOST/DATABASE, postgres://USER:PASSWORD@HOST/DATABASE. Default: `sqlite:./data`. */
   kv?: string
@@ -40,7 +40,7 @@ export type PluginOptions = {
   storeId?: string
   /** Name of the cluster. Coordinators with different names keep separate data, even in the same store. Allowed: up to 64 letters, digits, dots, dashes and underscores. Default: `default`. */
   cluster?: string
-  /** Secret with which all peers, nodes and gateways authenticate each other. Once you set a key, every HTTP request that changes something must carry the key or come from a logged-in user. If you set no key, the nodes of a cluster accept connections from any process, whereas peers authenticate each other with a key that they keep in their store. Pass the secret in an environment variable, because other users of the machine can see command-line flags. */
+  /** Secret with which all peers, nodes and gateways authenticate each other. Once you set a key, every HTTP request that changes something must carry the key or come from a logged-in user. If you set no key, the nodes of a cluster accept connections from any process. Peers authenticate each other even without this option, using a key that they keep in their store. Pass the secret in an environment variable, because other users of the machine can see command-line flags. */
   clusterKey?: string
   /** Whether connections must be encrypted. This option applies once you have set a certificate in `tlsCert`. The value `optional` accepts both TLS and unencrypted connections, while `required` accepts only TLS. The value `verified` requires TLS and a client certificate signed by an authority in `tlsCa`. Default: `optional`. */
   tls?: Choice<'optional' | 'required' | 'verified'>
@@ -60,7 +60,7 @@ export type PluginOptions = {
   participantsGroup?: string
   /** File in which the process records operators' actions, logins and refused requests, as JSON lines. The value `-` writes these lines to the standard output. Allowed: the path of a file. */
   auditLog?: string
-  /** Additional host names under which people open the web console, such as the name of a proxy. You need this option if you have not set up logins, because the server then refuses browser requests for unknown host names. Allowed: NAME,NAME:PORT,…. */
+  /** Additional host names at which people open the web console, such as the name of a proxy. If you have not set up logins, the server refuses requests from web pages whose host name it does not recognize. It already recognizes `localhost`, the name of its machine, and the names in `advertise` and `consoleUrl`. Allowed: NAME,NAME:PORT,…. */
   allowedHosts?: List
   /** Checks the `Host` header of every HTTP request, to protect against DNS rebinding. The header must be an IP address, a name of this machine, or a name in `allowedHosts`. The server refuses all other requests, whether they come from browsers or from other programs. Default: `false`. */
   checkHost?: Switch
@@ -80,13 +80,13 @@ export type PluginOptions = {
   lockParts?: Integer
   /** @deprecated No effect. */
   shardingStrategy?: string
-  /** How a gateway chooses the fragment (docs/reference/glossary.md) (shard) in which a new transaction begins. Each row lock is managed by one fragment, and a transaction in that same fragment gets the lock with fewer messages. Suppose earlier transactions named `purchase` got their locks from fragment 3. With the value `rows`, the gateway then prefers fragment 3 for the next `purchase`. With the value `none`, the gateway chooses without regard to locks. Default: `rows`. */
+  /** How a gateway chooses the fragment (docs/reference/glossary.md) (shard) in which a new transaction begins. Locking a row takes fewer messages if the transaction runs in the fragment that manages the lock. Suppose earlier transactions named `purchase` got their locks from fragment 3. With the value `rows`, the gateway then prefers fragment 3 for the next `purchase`. With the value `none`, the gateway chooses without regard to locks. Default: `rows`. */
   beginAffinity?: Choice<'rows' | 'none'>
   /** Keeps recent tracing spans in memory, so that the web console can show them on its Traces page (docs/guides/operate/tracing.md). A gateway keeps spans only if it serves the console. Default: `true`. */
   consoleTraces?: Switch
   /** Maximum number of transaction names for which a process keeps separate statistics. The statistics appear in the metrics and on the console's Traces page (docs/guides/operate/tracing.md). Any further names are counted together as `(other)`. The value `0` turns these statistics off. Allowed: a whole number, 0 to 250. Default: `100`. */
   countedNames?: Integer
-  /** Kinds of transactions that are traced in addition to the regular sample. The coordinator chooses that sample when transactions begin. If you export spans, it also traces a transaction outside the sample that rolls back (`rollback`), times out (`timeout`), or runs for longer than `traceSlow` (`slow`). Such a trace is incomplete, because recording starts only at that moment. Allowed: none, or some of rollback,timeout,slow. Default: `rollback,timeout,slow`. */
+  /** Events that make the coordinator trace a transaction that sampling (docs/guides/operate/tracing.md#sampling) had skipped. You can list `rollback` (the transaction rolls back), `timeout` (it times out) and `slow` (it runs for longer than `traceSlow`). Such a trace is incomplete, because recording starts only when the event occurs. This option applies only if you export spans to a tracing system. Allowed: none, or some of rollback,timeout,slow. Default: `rollback,timeout,slow`. */
   traceKeep?: Choices<'none' | 'rollback' | 'timeout' | 'slow'>
   /** Maximum number of transactions that each process traces per second. Transactions that are traced because of the option `traceKeep` have a separate limit of the same size. Allowed: a whole number, 0 or more. Default: `100`. */
   traceLimit?: Integer
@@ -106,9 +106,9 @@ export type PluginOptions = {
   separateApplications?: Switch
   /** Limits how many transactions of a given name run at once, so that they do not compete for the same hot row (docs/guides/operate/hot-rows.md). For example, `purchase=1` runs one transaction named `purchase` at a time, and queues the others. If you give a name without a number, the coordinator finds a limit by itself once it sees lock conflicts. On a gateway, this option affects only the transactions that the gateway forwards to Seata's Java servers. Allowed: transaction names with commas between them, each with an optional limit such as =1, * for all, or empty for none. */
   loadControl?: List
-  /** Lets a branch wait at the coordinator for a row that another transaction has locked. Once the other transaction has held the lock for this many ms, the waiting branch fails with a lock conflict. If the lock passes to an earlier waiter, the time starts again, but a branch waits for at most five times this value in total. With the value `0`, the branch fails at once. See waiting for a lock (docs/reference/load-control.md#a-queue-for-the-lock). Allowed: a whole number of ms, 0 to 800. Default: `0`. */
+  /** Lets a branch wait at the coordinator for a row that another transaction has locked. Once the other transaction has held the lock for this many ms, the waiting branch fails with a lock conflict. If several branches wait for the row, they get the lock in turn, and this time limit applies to each new holder. A branch also fails once its total wait reaches five times this value. With the value `0`, the branch fails at once. See waiting for a lock (docs/reference/load-control.md#a-queue-for-the-lock). Allowed: a whole number of ms, 0 to 800. Default: `0`. */
   lockWait?: Duration
-  /** Time in ms for which the coordinator keeps retrying an XA branch when the database answers that the branch is unknown (`XAER_NOTA`). The time counts from the moment when the transaction's timeout expires. For example, with the default value and a timeout of 10 s, the coordinator retries until the transaction is 70 s old, and then treats the branch as finished. If the transaction's timeout is longer than this option's value, the coordinator retries until the transaction's age is twice the timeout. Allowed: a whole number of ms, 0 or more. Default: `60000`. */
+  /** Grace period in ms for an XA branch that its database reports as unknown (`XAER_NOTA`). The coordinator retries the commit or rollback until the transaction's age exceeds its timeout plus the grace period, and then treats the branch as finished. The grace period is this value or the transaction's timeout, whichever is longer. With the default value, retries end at an age of 70 s if the timeout is 10 s, and at 180 s if the timeout is 90 s. Allowed: a whole number of ms, 0 or more. Default: `60000`. */
   xaerNotaRetryTimeout?: Duration
   /** Time in ms that the coordinator waits for a service to commit or roll back a branch. Allowed: a whole number of ms, 100 or more. Default: `15000`. */
   rpcTcRequestTimeout?: Duration
