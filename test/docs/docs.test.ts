@@ -80,7 +80,7 @@ test('every command that a page names exists, and has its flags', async (t) => {
   const flags = new Set((await Promise.all(names.map(helpOf))).join().match(/--[\w-]+/g))
   const ofBenchmarks: string[] = textOf('test/bench/*.ts').match(/--[\w-]+/g)!
   for (const page of forUsers.filter((page) => page.startsWith('docs/'))) {
-    for (const flag of spansOf(page).flatMap((span) => /^--[a-z-]+(?= |$)/.exec(span) ?? []))
+    for (const flag of spansOf(page).flatMap((span) => /^--[a-z][a-z-]*(?= |$)/.exec(span) ?? []))
       t.true(flags.has(flag) || (page.includes('performance') && ofBenchmarks.includes(flag)), `${page} names ${flag}`)
   }
 })
