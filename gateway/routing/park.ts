@@ -1,5 +1,6 @@
 // Keeps requests while no node serves their fragment, within limits. They go on when it is served, and fail when their time is up.
 
+import { hash } from 'node:crypto'
 import type { Clock } from '../../tc-core/base/runtime.ts'
 import type { Upstream } from '../../tc-core/link/contract.ts'
 import { PARK_MS } from '../../tc-core/link/failover-times.ts'
@@ -25,6 +26,8 @@ export class Park {
   readonly #options: ParkOptions
   readonly #outages = new Outages(PARK_MS)
   readonly #byFragment = new Map<number, Pending[]>()
+  /** The rollbacks that nobody waits for. Each is kept once, so that one client's retries leave room for others. */
+  readonly #unattended = new Set<string>()
   #bytes = 0
   #size = 0
   /** The number of all fragments. */
@@ -41,12 +44,20 @@ export class Park {
     return this.#size
   }
 
-  /** Returns false if there is no room. A request may take at most half of what is left, so large requests are refused before small ones. */
+  /**
+   * Returns false if there is no room, or the same unattended rollback is here already. A request may take at most half
+   * of what is left, so large requests are refused before small ones.
+   */
   add(pending: Pending): boolean {
     const bytes = pending.end - pending.start
     // Half of the room stays free for clients that still wait.
     const share = pending.isUnattended ? 0.5 : 1
     if (this.#size >= share * this.#options.max || 2 * bytes > share * MAX_PARKED_BYTES - this.#bytes) return false
+    if (pending.isUnattended) {
+      const key = keyOf(pending)
+      if (this.#unattended.has(key)) return false
+      this.#unattended.add(key)
+    }
     pending.keep()
     let waiting = this.#byFragment.get(pending.fragment)
     if (!waiting) this.#byFragment.set(pending.fragment, (waiting = []))
@@ -133,6 +144,14 @@ export class Park {
 
   #forget(gone: readonly Pending[]): void {
     this.#size -= gone.length
-    for (const pending of gone) this.#bytes -= pending.end - pending.start
+    for (const pending of gone) {
+      this.#bytes -= pending.end - pending.start
+      if (pending.isUnattended) this.#unattended.delete(keyOf(pending))
+    }
   }
+}
+
+/** A hash, because a client may make the request as large as a frame. */
+function keyOf({ client, bytes, start, end }: Pending): string {
+  return hash('sha256', bytes.subarray(start, end)) + client.applicationId
 }

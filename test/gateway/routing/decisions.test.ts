@@ -82,13 +82,26 @@ for (const end of ['is told that they have failed', 'is gone'])
 
 test('rollbacks that nobody waits for take half of the room, for an hour', async (t) => {
   const { gateway, c, pass, parked } = await outage(t, { maxParked: 4 })
-  for (let id = 0; id < 4; id++) c.send(rollback, { id })
+  for (let id = 0; id < 4; id++) c.send({ ...rollback, xid: xid + id }, { id })
   await parked(4)
   t.regex((await c.request(commit, { id: 4 })).msg, /too many requests/)
   await pass(DECISION_MS + 100)
   t.is(gateway.parked, 2)
   await pass(UNATTENDED_MS)
   t.is(gateway.parked, 0)
+})
+
+test('the retries of a rollback take the room of one, in each outage', async (t) => {
+  const { gateway, c, executed, serve, pass, parked } = await outage(t)
+  for (const outages of [1, 2]) {
+    serve(false)
+    for (const [id, end] of ['1', '1', '1', '2'].entries()) c.send({ ...rollback, xid: xid + end }, { id })
+    await parked(4)
+    await pass(DECISION_MS + 100)
+    t.is(gateway.parked, 2)
+    serve(true)
+    t.is(executed.length, 2 * outages)
+  }
 })
 
 test('Java before 1.7 gets a failed commit as a result that it cannot use, also in a merged request', async (t) => {
