@@ -204,17 +204,20 @@ export class TccAction implements Resource {
 
   /** Resolves with whether the coordinator has confirmed it. */
   async #report(attempt: Attempt, progress: Progress): Promise<boolean> {
-    const { resources, log } = this.#parts
+    const { fence, resources, log } = this.#parts
     const { branch } = attempt
     attempt.progress = { ...attempt.progress, ...progress }
     const applicationData = withProgress(branch.applicationData, attempt.progress)
     if (!applicationData) return false
+    // Without a fence, only this report keeps phase two from committing the branch.
+    const isVital = progress.failed && !fence
     try {
       const status = progress.failed ? BranchStatus.Registered : BranchStatus.PhaseOne_Done
-      await resources.report({ ...branch, applicationData }, status)
+      await resources.report({ ...branch, applicationData }, status, isVital)
       return true
     } catch (err) {
-      log.debug({ err, xid: branch.xid, action: this.id }, 'the progress of a branch could not be reported')
+      const level = isVital && hasCode(err, 'SEATA_UNAVAILABLE') ? 'warn' : 'debug'
+      log[level]({ err, xid: branch.xid, action: this.id }, 'the progress of a branch could not be reported')
       return false
     }
   }

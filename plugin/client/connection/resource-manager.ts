@@ -13,7 +13,7 @@ import type { Request, Result } from './connection.ts'
 import { PhaseTwo } from './phase-two.ts'
 import type { Branch, NewBranch, Resource, Resources } from './resource.ts'
 import { rmRole } from './roles.ts'
-import { type Cluster, type Network, type Policy, Servers } from './servers.ts'
+import { type Cluster, isOfStore, type Network, type Policy, Servers } from './servers.ts'
 
 /** The length of the column `resource_id` in the database of Java's server. */
 const RESOURCE_ID = /^[^,\0]{1,256}$/
@@ -45,6 +45,7 @@ export class ResourceManager implements Resources {
   readonly #traceparent: () => string
   readonly #once: Policy<Result>
   readonly #repeated: Policy<Result>
+  readonly #vital: Policy<Result>
   #cluster: Cluster | undefined
   #isRegistrationDue = false
   #isSealed = false
@@ -58,6 +59,8 @@ export class ResourceManager implements Resources {
     this.#traceparent = traceparent
     this.#once = { patience: settings.connectTimeout, isRepeatable: false, isNewWork: true, isFinal: () => true }
     this.#repeated = { ...this.#once, isRepeatable: true, isNewWork: false }
+    const isFinal = ({ exception }: Result) => !isOfStore(exception)
+    this.#vital = { ...this.#repeated, patience: settings.commitTimeout, isFinal }
   }
 
   get hasResources(): boolean {
@@ -101,10 +104,11 @@ export class ResourceManager implements Resources {
     return branchId
   }
 
-  async report({ xid, branchId, branchType, resourceId, applicationData }: Branch, status: number): Promise<void> {
+  async report(branch: Branch, status: number, isVital = false): Promise<void> {
+    const { xid, branchId, branchType, resourceId, applicationData } = branch
     const type = BranchReport.code
     const request = { type, xid, branchId, branchStatus: status, resourceId, applicationData, branchType }
-    await this.#request(request, this.#repeated)
+    await this.#request(request, isVital ? this.#vital : this.#repeated)
   }
 
   async isLockable(branch: NewBranch): Promise<boolean> {

@@ -46,8 +46,11 @@ export interface Resources {
    * rollback-only. Other codes: SEATA_TRANSACTION_ENDED, SEATA_LOCK_CONFLICT, SEATA_UNAVAILABLE, SEATA_REFUSED, SEATA_CLIENT_CLOSED.
    */
   register(branch: NewBranch, traceparent?: string): Promise<bigint>
-  /** @param status see BranchStatus. Non-empty application data replaces that of the registration. */
-  report(branch: Branch, status: number): Promise<void>
+  /**
+   * @param status see BranchStatus. Non-empty application data replaces that of the registration.
+   * @param isVital the report is retried like a commit, also while the coordinator's store fails
+   */
+  report(branch: Branch, status: number, isVital?: boolean): Promise<void>
   /** Whether no other transaction holds one of the rows. */
   isLockable(branch: NewBranch): Promise<boolean>
 }

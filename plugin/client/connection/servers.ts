@@ -259,6 +259,10 @@ export class Servers implements ServerOwner {
   }
 }
 
+export function isOfStore(exception: Result['exception']): boolean {
+  return exception === 'FailedStore' || exception === 'FailedWriteSession' || exception === 'NotRaftLeader'
+}
+
 export function isShuttingDown({ exception, msg }: Result): boolean {
   return exception === 'BeginFailed' && msg.includes('shutting down')
 }

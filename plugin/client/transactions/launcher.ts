@@ -69,7 +69,7 @@ export class Launcher extends Scope {
       (verdict) => this.#resultOfRollback(verdict, cause),
       // No commit was sent, so without an answer the outcome is still certain.
       (err: unknown) => {
-        log.warn({ xid, err }, "a rollback got no answer: the client retries it until the transaction's timeout")
+        if (this.timeLeft > 0) log.warn({ xid, err }, 'a rollback got no answer: the client keeps trying')
         void this.#retryRollback(cause)
         return this.#rollingBack(cause)
       }

@@ -14,7 +14,7 @@ import { SeataError } from '../common/errors.ts'
 import { activeSpan, traceparentOf } from '../common/tracing.ts'
 import { isXid } from '../common/xid.ts'
 import type { Result } from '../connection/connection.ts'
-import { isShuttingDown, type Policy, type Servers } from '../connection/servers.ts'
+import { isOfStore, isShuttingDown, type Policy, type Servers } from '../connection/servers.ts'
 import type { TransactionRequests, Verdict } from './transaction.ts'
 
 type Begun = Result & MessageOf<typeof GlobalBeginResult>
@@ -59,10 +59,6 @@ const PROVEN: ReadonlySet<number> = new Set([
 function isReliable({ exception, globalStatus }: Ended): boolean {
   if (exception === undefined) return globalStatus !== Status.UnKnown
   return PROVEN.has(globalStatus) && !isOfStore(exception)
-}
-
-function isOfStore(exception: Result['exception']): boolean {
-  return exception === 'FailedStore' || exception === 'FailedWriteSession' || exception === 'NotRaftLeader'
 }
 
 /** Not all branches have been asked yet, so one may still refuse. */

@@ -276,3 +276,21 @@ test('the caller waits for a rollback only until a second after the timeout', as
   t.like(error, { code: 'SEATA_ROLLED_BACK', isPending: true, cause: { code: 'SEATA_TIMEOUT' } })
   t.true(Math.abs(clock.steady() - start - 1_700) < 50)
 })
+
+test('a joined action without a fence reports its failure through an outage of the store', async (t) => {
+  const { api, server, clock, client } = await scripted(t)
+  const action = api.tcc('stock', { fence: false, prepare: broken, commit: nothing, rollback: nothing })
+  const fails = () => t.throwsAsync(clock.run(api.join(`${server.address}:1`, () => action())), { is: BROKEN })
+  const stored: string[] = []
+  let backAt = clock.steady() + 20_000
+  server.script.BranchReport = ({ applicationData }) => {
+    if (clock.steady() < backAt) return failed('FailedStore')
+    stored.push(applicationData)
+    return {}
+  }
+  await fails()
+  t.regex(stored.join(), /failed/)
+  backAt += 60_000
+  await fails()
+  t.like(client.lines.at(-1), { level: 'warn', text: 'the progress of a branch could not be reported' })
+})
