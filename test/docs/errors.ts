@@ -37,7 +37,7 @@ const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string, remedy: string
     'Group statements into fewer local transactions, or raise `maxBranches`.'
   ],
   SEATA_TOO_MANY_LOCK_KEYS: [
-    'One branch has changed too many rows.',
+    'One branch has changed too many rows. The *lock key* in the message is the list of all rows that the branch asks to lock.',
     'Change fewer rows in each local transaction, or raise `maxLockKeys`.'
   ],
   SEATA_LOCK_KEY_UNCLEAR: [
@@ -77,7 +77,7 @@ const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string, remedy: string
     'Retry later. Find the slow service on the Traces page of the web console.'
   ],
   SEATA_QUEUE_TOO_LONG: [
-    'The message shows a transaction name in brackets. The option `loadControl` limits how many transactions with that name run at once, and too many are already waiting to begin.',
+    'Too many transactions with the same name are waiting to begin, because the option `loadControl` limits how many of them run at once. The message shows the name in brackets.',
     'Retry later, or make these transactions faster. See [hot rows](guides/operate/hot-rows.md).'
   ],
   SEATA_HOT_ROW: [
@@ -134,8 +134,8 @@ const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string, remedy: string
     'Run `fastify-seata status`, and restart the nodes or the store that it reports as down. If a commit got this error, repeat the commit to learn the outcome.'
   ],
   SEATA_UPSTREAM_IS_GATEWAY: [
-    'The option `upstream` of one gateway points to another gateway instead of a Java server.',
-    'On the gateway that forwards the requests, set `upstream` to the addresses of the Java servers.'
+    'Gateway A forwards requests to gateway B, because its option `upstream` lists B as if B were a Java server. B refuses the requests with this message, in which "there" means gateway A.',
+    'On gateway A, set `upstream` to the addresses of the Java servers.'
   ],
   SEATA_CLIENT_REFUSED: [
     "No access rule admits this client, or the client's access key is wrong.",
@@ -183,7 +183,7 @@ const ADVICE: Readonly<Record<ErrorCode, readonly [cause: string, remedy: string
     'Raise `maxClients` and `ulimit -n`, or add servers.'
   ],
   SEATA_TOO_MUCH_HELD: [
-    'The gateway is buffering too much data for this client. Either the client sends incomplete requests, or it does not read the answers.',
+    'The gateway is buffering too much data, and this client has the largest share. Either the client sends incomplete requests, or it does not read the answers. The message gives four values, in this order: the bytes buffered for all clients, the kind of data (`unfinished requests` or `unread answers`), the limit, and the bytes buffered for this client.',
     'Check that client and its network.'
   ],
   SEATA_XID_TAKEN: ['A newly generated transaction id was already in use.', 'You need not do anything.'],
@@ -285,15 +285,15 @@ Search this page for the message that you see. A client receives only the messag
 \`SEATA_…\` name that this page uses as a heading. Each entry shows the exception code with its number in parentheses.
 These are the numbers of Seata 2.0 and later; earlier versions number some codes differently.
 
-When a commit or rollback fails, the Java client ignores the error message, and reads only the transaction status in the
-answer. So when the coordinator cannot determine the state of a transaction, for example during an outage, it
-answers with a status that tells the Java client that the outcome is unknown:
+Commits and rollbacks are a special case. Their answers also contain the transaction's status, and the Java client reads
+only that status. Sometimes the coordinator cannot determine the state of a transaction, for example during an outage.
+It then sends one of these statuses, which the Java client reads as "outcome unknown":
 
 - A commit gets the status \`Finished\`, which makes the Java client raise the error \`CommitHeuristic\`.
 - A rollback or a status request gets the status \`UnKnown\`.
 
-seata-go and Java clients before version 1.7 would not recognize such an answer as a failure. The coordinator therefore
-[answers those clients differently](reference/compatibility.md#java-before-17).
+Neither Java clients before version 1.7 nor the Go client (seata-go) would recognize such an answer as a failure. The
+coordinator therefore [answers those clients differently](reference/compatibility.md#java-before-17).
 
 Some messages mention a *fragment*, which is a shard of the transactions, with its own leader. The
 [glossary](reference/glossary.md) explains the other terms.

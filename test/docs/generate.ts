@@ -26,6 +26,8 @@ const COMMANDS: readonly Command[] = ['start', 'node', 'gateway']
 
 /** The page says once that numbers are whole. */
 function valuesOf(option: Option): string {
+  if (option.key === 'loadControl')
+    return 'a comma-separated list of `NAME` or `NAME=LIMIT`. The name `*` matches all transactions. An empty value turns load control off'
   if (option.type === 'string' && option.values) return allowedOf(option).replace(/(?<=one of |, )[\w-]+/g, '`$&`')
   return allowedOf(option).replace(/^a whole number(?: of( \w+))?, (-?\d+(?: to \d+)?)/, '$2$1')
 }
@@ -39,7 +41,7 @@ function optionRow(option: Option): string[] {
   return [
     `\`${option.key}\``,
     option.doc,
-    standard.join('; '),
+    option.key === 'peers' ? '`true` if the store is MySQL or PostgreSQL, otherwise `false`' : standard.join('; '),
     valuesOf(option),
     isEverywhere ? 'all' : where.join(', ')
   ]
@@ -64,8 +66,9 @@ You can set each option in three ways. If you set an option in more than one way
 3. In a configuration file: \`httpPort: 7092\`. Give the file's path in \`--config\` or \`SEATA_CONFIG\`. You can also use
    [the files and variables of Seata's server](reference/seata-settings.md).
 
-In a Fastify app, pass the options to \`app.register(seata, { … })\`. The same object may contain Fastify's standard
-plugin options: \`prefix\`, \`logLevel\` and \`logSerializers\`.
+To run the coordinator in a Fastify app, pass the options to \`app.register(coordinator, { … })\`, where \`coordinator\` is
+the default export of \`fastify-seata\`. The same object may contain Fastify's standard plugin options:
+\`prefix\`, \`logLevel\` and \`logSerializers\`.
 
 The commands \`start\`, \`node\` and \`gateway\` can share one configuration file, because each command ignores the
 options that belong to the other commands.

@@ -106,12 +106,20 @@ const CLIENTS = { java: 'Java', node: 'Node.js' }
 const saleText = (sale: SaleResult['without']) =>
   sale ? `${formatted(sale.commitsPerSecond, 1)}/s, ${formatted(sale.gaveUpPercent, 1)} %` : ''
 
+/** The manual's wording for the names in the saved results. */
+const WRITES: Readonly<Record<string, string>> = {
+  'local transactions, as with `@Transactional`': 'between `BEGIN` and `COMMIT`',
+  'local transactions, automatic limit': 'between `BEGIN` and `COMMIT`, automatic limit',
+  'local transactions after 100 ms of work':
+    'between `BEGIN` and `COMMIT`, after a 100 ms pause in the global transaction'
+}
+
 export function hotRow(): string {
   const { sides, result } = readSales()
   const rows = result.sales
     .filter(({ without }) => !without)
     .map(({ what, client, side, commitsPerSecond, gaveUpPercent }) => [
-      what,
+      WRITES[what] ?? what,
       CLIENTS[client],
       sides.find(({ name }) => name === side)!.what,
       formatted(commitsPerSecond, 1),

@@ -95,9 +95,9 @@ These features of Spring Boot's configuration are supported:
   \`spring.profiles\` also restricts a document to a profile. To apply a document only in Kubernetes, set
   \`on-cloud-platform: kubernetes\`.
 - A configuration location, such as the value of \`spring.config.import\`, can be a file or a folder. As in Spring,
-  \`*/\` matches all subfolders, and the suffix \`[.yaml]\` gives the format of a file without an extension. The
-  prefixes \`optional:\`, \`file:\` and \`configtree:\` work too. The prefix \`classpath:\` stands for the folder of
-  your first configuration file.
+  \`config/*/\` reads every subfolder of \`config\`, and \`settings[.yaml]\` reads the file \`settings\` as YAML. You can
+  use the prefixes \`file:\`, \`optional:\` (the location may be missing) and \`configtree:\` (a folder with one file per
+  setting). The prefix \`classpath:\` stands for the folder of your first configuration file.
 
 The process logs a warning if a configuration location does not exist, or has an unsupported prefix such as
 \`configserver:\`. The process also warns about files that you may have forgotten to pass: an unread

@@ -147,7 +147,7 @@ const TABLE = [
     holds: 'address',
     pattern: `^(${HOST}:${PORT})?$`,
     form: 'HOST:PORT',
-    doc: 'A permanent address, such as a Kubernetes Service, that forwards to the HTTP ports of your servers. A Java client with `registry.type = "raft"` refreshes its list of servers by asking a server on that list, which fails if all their addresses have changed. The server adds this permanent address to the list, so that the client can still find the new servers.',
+    doc: 'A permanent address, such as a Kubernetes Service, that forwards to the HTTP ports of your servers. A Java client with `registry.type = "raft"` gets new server addresses from a server that it already knows. If all servers change their addresses, the client has nobody to ask. With this option, each server also tells clients the permanent address, so that they can always ask there.',
     of: FRONT
   }),
   integer(
@@ -224,7 +224,7 @@ const TABLE = [
     holds: 'addresses',
     pattern: `^(${HOST}(,${HOST})*)?$`,
     form: 'HOST,HOST,… or HOST:PORT,HOST:PORT,…',
-    doc: 'Addresses of the nodes with which you first create the cluster. This option applies only with `--kv etcd:DIR`, which makes the nodes start their own etcd servers. List each node as `HOST` or `HOST:PORT`, where the port is the one in its `link` option. Give every node the same list. A node finds its own address in the list and listens on that address, unless you set other addresses in `host` and `link`. See [stores](reference/stores.md#etcd-started-by-the-nodes).',
+    doc: 'Addresses of the initial nodes of the cluster, as `HOST` or `HOST:PORT`. `PORT` is the port on which that node accepts gateways and other nodes. Give every node the same list. By default, each node listens on its own address from the list; set `host` and `link` to override this. The list applies only with `--kv etcd:DIR`, where the nodes run etcd themselves. See [stores](reference/stores.md#etcd-started-by-the-nodes).',
     of: ['node']
   }),
   integer(
@@ -251,7 +251,7 @@ const TABLE = [
   text({
     key: 'clusterKey',
     holds: 'secret',
-    doc: 'Secret with which all peers, nodes and gateways authenticate each other. Once you set a key, every HTTP request that changes something must carry the key or come from a logged-in user. If you set no key, the nodes of a cluster accept connections from any process. Peers authenticate each other even without this option, using a key that they keep in their store. Pass the secret in an environment variable, because other users of the machine can see command-line flags.'
+    doc: 'Secret with which all peers, nodes and gateways authenticate each other. Once you set a key, every HTTP request that changes something must carry the key or come from a logged-in user. Without a key, the behavior depends on the deployment. In a cluster, the nodes accept connections from any process. In a deployment of peers, the peers still authenticate each other, with a key that they keep in their store. Pass the secret in an environment variable, because other users of the machine can see command-line flags.'
   }),
   {
     key: 'workers',
@@ -507,7 +507,7 @@ const TABLE = [
     default: DEFAULT_POLICY.loadControl,
     holds: 'transactions',
     form: 'transaction names with commas between them, each with an optional limit such as =1, * for all, or empty for none',
-    doc: "Limits how many transactions of a given name run at once, so that they do not compete for the same [hot row](guides/operate/hot-rows.md). For example, `purchase=1` runs one transaction named `purchase` at a time, and queues the others. If you give a name without a number, the coordinator finds a limit by itself once it sees lock conflicts. On a gateway, this option affects only the transactions that the gateway forwards to Seata's Java servers."
+    doc: "Limits how many transactions of a given name run at once, so that they do not compete for the same [hot row](guides/operate/hot-rows.md). For example, `purchase=1` runs one transaction named `purchase` at a time, and queues the others. If you give a name without a number, the coordinator finds a limit by itself once it sees lock conflicts. In a cluster, set this option on the nodes. Set it on a gateway only to limit the transactions that the gateway forwards to Seata's Java servers."
   },
   integer(
     'lockWait',
@@ -515,7 +515,7 @@ const TABLE = [
     0,
     // Five times as much must stay below the time for which a fragment waits for a home.
     800,
-    'Lets a branch wait at the coordinator for a row that another transaction has locked. Once the other transaction has held the lock for this many ms, the waiting branch fails with a lock conflict. If several branches wait for the row, they get the lock in turn, and this time limit applies to each new holder. A branch also fails once its total wait reaches five times this value. With the value `0`, the branch fails at once. See [waiting for a lock](reference/load-control.md#a-queue-for-the-lock).',
+    'Lets a branch wait at the coordinator for a row that another transaction has locked. Waiting branches get the lock in turn. A waiting branch fails with a lock conflict in two cases: the current holder has had the lock for `lockWait` ms, or the branch has waited five times that long in total. With the value `0`, the branch fails at once. See [waiting for a lock](reference/load-control.md#a-queue-for-the-lock).',
     CORE,
     'ms'
   ),
@@ -524,7 +524,7 @@ const TABLE = [
     DEFAULT_POLICY.xaerNotaRetryTimeout,
     0,
     MAX,
-    "Grace period in ms for an XA branch that its database reports as unknown (`XAER_NOTA`). The coordinator retries the commit or rollback until the transaction's age exceeds its timeout plus the grace period, and then treats the branch as finished. The grace period is this value or the transaction's timeout, whichever is longer. With the default value, retries end at an age of 70 s if the timeout is 10 s, and at 180 s if the timeout is 90 s.",
+    "How long the coordinator retries the commit or rollback of an XA branch that its database reports as unknown (`XAER_NOTA`). After the timeout of the transaction has passed, retries continue for this many ms, or for the length of the timeout if that is longer. The branch then counts as finished. By default, a transaction with a 10 s timeout is retried until it is 70 s old (10 + 60), and one with a 90 s timeout until it is 180 s old (90 + 90).",
     CORE,
     'ms'
   ),

@@ -95,7 +95,7 @@ export const RAFT_ROWS: readonly Row[] = [
   {
     keys: [...SERVERS, `${GROUPS}.*.serverAddr`],
     options: ['nodes', 'link'],
-    doc: 'in Seata, these settings list the servers of a Raft cluster (`store.mode: raft`). fastify-seata reads the list as the addresses of its cluster nodes. If several Raft groups list the same host with different ports, fastify-seata uses the first port. The `gateway` command connects to these addresses, and the `node` command listens on the address of its own machine. The `start` command ignores the list, and logs a warning',
+    doc: 'in Seata, these settings list the servers of a Raft cluster (`store.mode: raft`). fastify-seata reads the list as the addresses of its nodes. A gateway connects to these addresses. Each node finds its own machine in the list, and listens on that address. The `start` command ignores the list, and logs a warning. If several Raft groups list the same host with different ports, fastify-seata uses the first port',
     values: addresses,
     unused: 'store.mode is not raft',
     warning
@@ -119,7 +119,7 @@ export const RAFT_ROWS: readonly Row[] = [
   },
   {
     keys: ['server.raft.group', 'server.raft.autoJoin'],
-    doc: 'no Raft group name is needed: by default, clients get the same server addresses whichever group they look up. Nodes join their cluster automatically'
+    doc: 'you need no Raft group name. Clients with `registry.type: raft` send a group name when they ask for the addresses of the servers, but every name gets the same addresses. To accept only certain names, set the option `discoveryGroups`. Nodes join their cluster automatically'
   },
   {
     keys: [

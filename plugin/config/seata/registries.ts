@@ -148,13 +148,12 @@ export const REGISTRY_ROWS: readonly Row[] = [
     unused: OF_CLIENTS
   },
   {
-    keys: [
-      'registry.preferredNetworks',
-      'registry.ignoredInterfaces',
-      'registry.metadata.*',
-      'server.registry.metadata.*'
-    ],
-    doc: 'the option `advertise` sets the address that clients are given. The default is the first address of the machine'
+    keys: ['registry.preferredNetworks', 'registry.ignoredInterfaces'],
+    doc: 'to choose the address that clients are given, set the option `advertise` instead. By default, a server that listens on all interfaces gives them the first non-loopback IP address of its machine'
+  },
+  {
+    keys: ['registry.metadata.*', 'server.registry.metadata.*'],
+    doc: 'a server does not publish custom metadata in registries'
   },
   {
     keys: [

@@ -41,7 +41,7 @@ export const CLUSTER_SETTINGS = {
     initial: 80,
     min: 1,
     max: 100,
-    text: 'A fragment counts as full when its open transactions exceed this percentage of the limit "maxTransactions". New transactions avoid full fragments, and the cluster adds more fragments.'
+    text: 'A soft limit on the open transactions in a fragment, as a percentage of "maxTransactions". When a fragment is above this soft limit, new transactions begin in other fragments if possible. When the average of the fragments stays above it, the cluster adds fragments.'
   },
   maxFragments: {
     initial: 64,
