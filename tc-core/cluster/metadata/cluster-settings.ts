@@ -53,7 +53,7 @@ export const CLUSTER_SETTINGS = {
     initial: 600,
     min: 1,
     max: 86_400,
-    text: 'Seconds of low load after which the cluster scales back down. New transactions then no longer begin in the fragments that were added under high load. If the cluster had moved the row locks of a busy table to other fragments, it also moves those locks back.'
+    text: 'Under high load, the cluster adds fragments, and may move the row locks of a busy table to other fragments. After this many seconds of low load, it stops beginning transactions in the added fragments, and moves the locks back.'
   },
   balanceAbove: {
     initial: 25,
