@@ -10,7 +10,10 @@ export type Flags = Readonly<Record<string, string | true>>
 export function withStoreOptions(command: Command, description: string, cluster?: string): Command {
   command
     .description(description)
-    .option('--kv <URL>', 'the URL of the store (SEATA_KV). Use the same URL as for "fastify-seata start", or a JDBC URL')
+    .option(
+      '--kv <URL>',
+      'the URL of the store (SEATA_KV). Use the same URL as for "fastify-seata start", or a JDBC URL'
+    )
     .option('--stores <URLS>', 'the additional stores, if the cluster has several (SEATA_STORES)')
     .option('--config <FILE>', "read these options from a coordinator's configuration file (SEATA_CONFIG)")
   if (cluster) command.option('--cluster <NAME>', `the name of the cluster (SEATA_CLUSTER). Default: ${cluster}`)

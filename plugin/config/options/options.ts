@@ -524,7 +524,7 @@ const TABLE = [
     DEFAULT_POLICY.xaerNotaRetryTimeout,
     0,
     MAX,
-    "How long the coordinator retries the commit or rollback of an XA branch that its database reports as unknown (`XAER_NOTA`). After the timeout of the transaction has passed, retries continue for this many ms, or for the length of the timeout if that is longer. The branch then counts as finished. By default, a transaction with a 10 s timeout is retried until it is 70 s old (10 + 60), and one with a 90 s timeout until it is 180 s old (90 + 90).",
+    'How long the coordinator retries the commit or rollback of an XA branch that its database reports as unknown (`XAER_NOTA`). After the timeout of the transaction has passed, retries continue for this many ms, or for the length of the timeout if that is longer. The branch then counts as finished. By default, a transaction with a 10 s timeout is retried until it is 70 s old (10 + 60), and one with a 90 s timeout until it is 180 s old (90 + 90).',
     CORE,
     'ms'
   ),
