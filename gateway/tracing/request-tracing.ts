@@ -22,6 +22,8 @@ import { ServerTracing } from './server-tracing.ts'
 /** Transactions whose begin is remembered with the client's trace: at least so many, at most twice as many. */
 const REMEMBERED = 10_000
 
+type XidsBy = 'gateway' | 'server' | 'unknown'
+
 export class GatewayTracing {
   readonly tracing: Tracing
   /** The traceparent of each begin, by XID. Later requests that carry no traceparent join the same trace. */
@@ -44,23 +46,29 @@ export class GatewayTracing {
     return this.tracing.names && this.#upstream.javaServers ? this.#servers.counts : null
   }
 
-  #xidsBy(fragment: number): 'gateway' | 'server' | 'unknown' {
+  #xidsBy(fragment: number): XidsBy {
     return this.#upstream.javaServers?.xidsBy(fragment) ?? 'gateway'
   }
 
   /** Whether the XID for this begin says that it is traced. The client's decision counts if we follow clients, otherwise it is sampled. */
   isTraced({ traceparent, fragment, arrivedAt: since }: Pending): boolean {
     if (!this.tracing.enabled || this.#xidsBy(fragment) !== 'gateway') return false
-    const client = this.tracing.followsClients ? parseTraceparent(traceparent) : null
+    const client = traceparent !== '' && this.tracing.followsClients ? parseTraceparent(traceparent) : null
     return client ? isSampled(client) : this.tracing.sample(since)
   }
 
   /** The request is about to be sent to its fragment, under this XID. Called again when it is dispatched again. */
   dispatched(pending: Pending, xid: string, isBegin: boolean): void {
-    const { spans, traceparent } = pending
     pending.xid = xid
     this.tracing.requests.add(pending.arrivedAt)
     const xidsBy = this.#xidsBy(pending.fragment)
+    // Nearly all requests at a high load.
+    if (xidsBy === 'gateway' && pending.spans === null && pending.traceparent === '' && !isTraced(xid)) return
+    this.#trace(pending, xid, isBegin, xidsBy)
+  }
+
+  #trace(pending: Pending, xid: string, isBegin: boolean, xidsBy: XidsBy): void {
+    const { spans, traceparent } = pending
     // The request is dispatched again when it is known.
     if (xidsBy === 'unknown') return
     if (spans instanceof RequestTrace && !isBegin) return spans.routed(pending.fragment, traceTime())
@@ -70,8 +78,6 @@ export class GatewayTracing {
       return
     }
     if (!this.tracing.enabled) return
-    // Nearly all requests at a high load.
-    if (spans === null && traceparent === '' && !isTraced(xid)) return
     const client = parseTraceparent(traceparent)
     if (isBegin && client) this.#origins.set(xid, traceparent)
     const origin = traceparent || (isBegin ? '' : (this.#origins.get(xid) ?? ''))

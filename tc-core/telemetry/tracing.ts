@@ -43,6 +43,7 @@ export interface TracingOptions {
    * that are traced for a reason in `keep`.
    */
   readonly perSecond?: number
+  /** Applies only with a provider. */
   readonly keep?: readonly Keep[]
   /** Duration from begin to end above which a transaction is slow (ms). */
   readonly slowMs?: number
@@ -153,7 +154,7 @@ export class Tracing {
     this.#sampledLimit = new RateLimit(perSecond)
     this.#keptLimit = new RateLimit(perSecond)
     this.#sharedLimit = new SharedLimit(this.#perSecond, this.exports)
-    this.#keep = new Set(keep)
+    this.#keep = new Set(this.exports ? keep : [])
     this.slowMs = this.#keep.has('slow') ? slowMs : Number.POSITIVE_INFINITY
     this.#ids = ids
   }

@@ -3,7 +3,7 @@
 
 import type { SpanContext } from '@opentelemetry/api'
 import { formatTraceparent, parseTraceparent } from '../../base/traceparent.ts'
-import { SessionEnded, StatusChanged } from '../../core/model/effects.ts'
+import { type Effect, SessionEnded, StatusChanged } from '../../core/model/effects.ts'
 import type { Session } from '../../core/model/global-session.ts'
 import type { Input } from '../../core/model/inputs.ts'
 import { type HomeMessage, homeMessages, LockRows } from '../../core/model/lock-messages.ts'
@@ -79,6 +79,7 @@ interface Options {
 }
 
 export class LeaderTracing {
+  readonly exports: boolean
   readonly #o: Options
   readonly #since = traceTime()
   readonly #rmCalls = new Map<number, OpenCall>()
@@ -97,10 +98,7 @@ export class LeaderTracing {
 
   constructor(options: Options) {
     this.#o = options
-  }
-
-  get exports(): boolean {
-    return this.#o.tracing.exports
+    this.exports = options.tracing.exports
   }
 
   /** A trace that the metric of an append can name. */
@@ -158,6 +156,12 @@ export class LeaderTracing {
   /** Records the spans of a step. Returns what has to be followed through the log. */
   stepped(input: Input, out: Outputs, start: number, now: number): readonly StepTrace[] {
     if (this.#rmCalls.size > 0) this.#expireRmCalls(now)
+    // Nearly all steps at a high load end here. Only exported traces can begin in the middle of a transaction.
+    if (start === 0 && !this.exports && !changesTraced(out.effects)) return NO_STEPS
+    return this.#record(input, out, start, now)
+  }
+
+  #record(input: Input, out: Outputs, start: number, now: number): readonly StepTrace[] {
     if (start > 0 && out.replies[0]?.message === XID_TAKEN) return NO_STEPS
     let steps = NO_STEPS
     const cause = start > 0 && this.#causeOf(input)
@@ -355,8 +359,11 @@ export class LeaderTracing {
 
   /** Begins the span of a phase-two call. Returns the traceparent for the RM; empty when not traced. `now` is on the core's clock. */
   startRmCall(call: BranchCall, now: number): string {
+    return isTraced(call.xid) || (this.exports && call.kind !== 'commit') ? this.#startRmCall(call, now) : ''
+  }
+
+  #startRmCall(call: BranchCall, now: number): string {
     const { tracing, state } = this.#o
-    if ((call.kind === 'commit' || !tracing.exports) && !isTraced(call.xid)) return ''
     const session = state.sessions.get(call.xid)
     const context = session && this.#contextOf(session, session.status, now)
     if (!context) return ''
@@ -401,6 +408,11 @@ export class LeaderTracing {
     this.#rmCalls.clear()
     this.#notes.clear()
   }
+}
+
+function changesTraced(effects: readonly Effect[]): boolean {
+  for (let i = 0; i < effects.length; i++) if (isTraced(effects[i]!.xid)) return true
+  return false
 }
 
 /** Why a transaction was rolled back. */
