@@ -139,7 +139,7 @@ const TABLE = [
     holds: 'names',
     pattern: '^([^\\s,]{1,100}(,[^\\s,]{1,100})*)?$',
     form: 'NAME,NAME,…',
-    doc: 'Group names that this server accepts when Java clients ask it for the addresses of the servers. A client with `registry.type = "raft"` sends such a request, with the group name from its `service.vgroupMapping` setting. Without this option, the server returns the same addresses for any name, even a misspelled one. With this option, the server refuses all names except `default` and those that you list.',
+    doc: 'Makes the server refuse discovery requests for unknown names, which reveals misconfigured clients. A Java client with `registry.type = "raft"` asks for the addresses of the servers under the name in its `service.vgroupMapping` setting. By default, the server answers for any name. With this option, it answers only for `default` and the names that you list.',
     of: FRONT
   }),
   text({
@@ -224,7 +224,7 @@ const TABLE = [
     holds: 'addresses',
     pattern: `^(${HOST}(,${HOST})*)?$`,
     form: 'HOST,HOST,… or HOST:PORT,HOST:PORT,…',
-    doc: 'Addresses of the initial nodes of the cluster, as `HOST` or `HOST:PORT`. `PORT` is the port on which that node accepts gateways and other nodes. Give every node the same list. By default, each node listens on its own address from the list; set `host` and `link` to override this. The list applies only with `--kv etcd:DIR`, where the nodes run etcd themselves. See [stores](reference/stores.md#etcd-started-by-the-nodes).',
+    doc: 'Addresses of the nodes with which you create a cluster on `--kv etcd:DIR`, in which the nodes run etcd themselves. Give every node the same list. Each node finds its own machine in the list and listens on that address, unless you set `host` and `link`. If you change the port in `link` from 9091, write the addresses as `HOST:PORT` with that port. See [stores](reference/stores.md#etcd-started-by-the-nodes).',
     of: ['node']
   }),
   integer(
@@ -232,7 +232,7 @@ const TABLE = [
     0,
     0,
     65_534,
-    "Port on which etcd accepts requests, if the nodes run etcd themselves (`--kv etcd:DIR`). If you choose a port, keep the next three ports free too: etcd uses them for replication and for [additional etcd groups](reference/stores.md#etcd-started-by-the-nodes). If you leave the value at `0`, etcd instead uses the node's `link` port plus 1,000 for requests, and that `link` port plus 2,000 for replication.",
+    "First of four consecutive ports for etcd, if [the nodes run etcd themselves](reference/stores.md#etcd-started-by-the-nodes) (`--kv etcd:DIR`). With the value `0`, the node derives etcd's ports from its own `link` port: for 9091, they are 10091, 11091, 12091 and 13091.",
     ['node']
   ),
   text({
@@ -515,7 +515,7 @@ const TABLE = [
     0,
     // Five times as much must stay below the time for which a fragment waits for a home.
     800,
-    'Lets a branch wait at the coordinator for a row that another transaction has locked. Waiting branches get the lock in turn. A waiting branch fails with a lock conflict in two cases: the current holder has had the lock for `lockWait` ms, or the branch has waited five times that long in total. With the value `0`, the branch fails at once. See [waiting for a lock](reference/load-control.md#a-queue-for-the-lock).',
+    'Lets a branch wait at the coordinator for a row that another transaction has locked. Waiting branches get the lock in turn. With the value `200`, for example, a branch gives up if one transaction keeps the lock for 200 ms, or after 1,000 ms (five times the value) in the queue. With the value `0`, the branch gets a lock conflict at once. See [waiting for a lock](reference/load-control.md#a-queue-for-the-lock).',
     CORE,
     'ms'
   ),
@@ -524,7 +524,7 @@ const TABLE = [
     DEFAULT_POLICY.xaerNotaRetryTimeout,
     0,
     MAX,
-    'How long the coordinator retries the commit or rollback of an XA branch that its database reports as unknown (`XAER_NOTA`). After the timeout of the transaction has passed, retries continue for this many ms, or for the length of the timeout if that is longer. The branch then counts as finished. By default, a transaction with a 10 s timeout is retried until it is 70 s old (10 + 60), and one with a 90 s timeout until it is 180 s old (90 + 90).',
+    'If a database reports an XA branch as unknown (`XAER_NOTA`), the coordinator keeps retrying the commit or rollback for this many ms after the timeout of the transaction. Then it treats the branch as finished. A transaction whose timeout is longer than this value is retried until it is twice as old as its timeout.',
     CORE,
     'ms'
   ),

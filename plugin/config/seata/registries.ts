@@ -144,7 +144,7 @@ export const REGISTRY_ROWS: readonly Row[] = [
   {
     keys: [`${GROUPS}.*`],
     options: ['registry'],
-    doc: "each of these settings maps a transaction group (a client's `tx-service-group`) to a cluster name. If your registry is Seata's naming server, fastify-seata finds the groups that you have mapped to the cluster named in `registry.seata.cluster`, and registers itself as a server for those groups. With other registries, only clients read the mappings",
+    doc: "matters only if your registry is Seata's naming server. Suppose `registry.seata.cluster` is `east`, and you set `service.vgroupMapping.orders: east`. fastify-seata then registers as the coordinator for clients whose transaction group (`tx-service-group`) is `orders`",
     unused: OF_CLIENTS
   },
   {
