@@ -1,5 +1,5 @@
 // One round: the load program against one server, and what the server's processes spent over the measured window.
-import { spawn } from 'node:child_process'
+import { type ChildProcess, spawn } from 'node:child_process'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { type Counters, difference, readCounters } from './counters.ts'
@@ -15,6 +15,8 @@ export interface RoundOptions {
   readonly rate: number | null
   readonly warmup: number
   readonly seconds: number
+  /** Gets the load program when it starts. */
+  readonly onSpawn?: (load: ChildProcess) => void
 }
 
 export interface Round extends LoadResult, Counters {
@@ -79,6 +81,7 @@ export async function runRound(
   const child = spawn(process.execPath, [...COLLECTOR, ...loadArguments(server, o)], {
     stdio: ['ignore', 'pipe', 'inherit']
   })
+  o.onSpawn?.(child)
   const kill = () => child.kill('SIGKILL')
   process.once('exit', kill)
   const samples: Promise<Sample>[] = []
