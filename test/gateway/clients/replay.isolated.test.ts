@@ -46,26 +46,29 @@ const ACCEPTED: readonly Accepted[] = [
     in: /java-1\.[46]\.\d\/tm/,
     ...pair('8 type', 8, 16)
   },
-  { row: 'a timeout', ...pair('globalStatus', BEGIN, FINISHED) },
+  { row: 'a transaction times out', ...pair('globalStatus', BEGIN, FINISHED) },
   {
-    row: 'the status soon after a commit or a timeout',
+    row: "a client asks for a transaction's status soon after its commit or timeout",
     ...pair('globalStatus', TIMEOUT_ROLLBACKING, TIMEOUT_ROLLBACKED, FINISHED)
   },
-  { row: 'the status soon after a commit or a timeout', ...pair('globalStatus', ASYNC_COMMITTING, FINISHED) },
   {
-    row: 'the text of a lock conflict',
+    row: "a client asks for a transaction's status soon after its commit or timeout",
+    ...pair('globalStatus', ASYNC_COMMITTING, FINISHED)
+  },
+  {
+    row: 'a branch gets a lock conflict',
     holds: (d) => d.what === '12 msg' && conflict(d.java).startsWith(LOCKED) && conflict(d.java) === conflict(d.ours)
   },
-  { row: 'answers in bzip2 and lz4', in: /compressor-lz4/, ...pair('compressor', 5, 0) },
-  { row: 'answers in bzip2 and lz4', in: /compressor-bzip2/, ...pair('compressor', 4, 0) },
-  { row: 'requests to an RM of a server with `transport.compressor`', in: /server-zstd/, ...pair('compressor', 7, 0) },
+  { row: 'a client compresses its requests with bzip2 or lz4', in: /compressor-lz4/, ...pair('compressor', 5, 0) },
+  { row: 'a client compresses its requests with bzip2 or lz4', in: /compressor-bzip2/, ...pair('compressor', 4, 0) },
+  { row: "the server's setting `transport.compressor` is set", in: /server-zstd/, ...pair('compressor', 7, 0) },
   {
     row: 'a Java client 1.5 to 1.8 asks for a row that is locked by a transaction that is rolling back',
     in: /java-1\.[68]\.\d\/failfast/,
     ...pair('transactionExceptionCode', 20, 19)
   },
   {
-    row: '`transport.enableTcServerBatchSendResponse`',
+    row: "the server's setting `transport.enableTcServerBatchSendResponse` is on",
     in: /server-batch-response/,
     ...pair('form', 'BatchResult', 'MergeResult')
   },
@@ -86,12 +89,12 @@ const ACCEPTED: readonly Accepted[] = [
     ...pair('applicationData', '', '{"autoCommit":false}')
   },
   {
-    row: 'v2 frames',
+    row: 'a client uses version 2 of the frame format',
     in: /register-v2|version-changes/,
     ...pair('version', 1, 2)
   },
   {
-    row: 'an invalid XID',
+    row: 'a client sends an invalid XID',
     in: /status-bad-xid/,
     ...pair(
       'msg',
@@ -100,17 +103,17 @@ const ACCEPTED: readonly Accepted[] = [
     )
   },
   {
-    row: 'unreadable bodies, unknown types, serializers and compressors',
+    row: 'a message is unreadable, or has an unknown type, serializer or compressor',
     in: /empty-body|short-body|unknown-|merged-|unregister-rm|split-two|v0-ping-then-v1|stale-lengths-then-frames/,
     holds: (d) => d.java === undefined && d.ours !== undefined
   },
   {
-    row: 'a batch of requests before the client has registered',
+    row: 'a client sends a batch of requests before it has identified itself as a TM or RM',
     in: /merged-unregistered/,
     holds: (d) => d.java === false && d.ours === true
   },
   {
-    row: 'invalid frames',
+    row: 'a client sends an invalid frame',
     in: /bad-magic|garbage|too-long|zero-lengths|stale-lengths/,
     holds: (d) => d.what === 'the connection is closed' && d.java === false
   },
