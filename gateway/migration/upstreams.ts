@@ -11,7 +11,8 @@ import type {
   Downstream,
   JavaServerRouting,
   LinkRequest,
-  Upstream
+  Upstream,
+  XidsBy
 } from '../../tc-core/link/contract.ts'
 import { type GroupRecord, NODES } from '../../tc-core/link/group-state.ts'
 import { findTransaction, NO_XID } from '../../tc-core/link/own-requests.ts'
@@ -297,7 +298,7 @@ export class Upstreams implements Upstream {
     return answer === 'found' ? name : Promise.reject(answer)
   }
 
-  xidsBy(fragment: number): 'gateway' | 'server' | 'unknown' {
+  xidsBy(fragment: number): XidsBy {
     if (fragment === NOT_FOUND_YET) return 'unknown'
     return this.#at(fragment) ? 'server' : 'gateway'
   }

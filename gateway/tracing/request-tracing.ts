@@ -4,7 +4,7 @@ import type { SpanContext } from '@opentelemetry/api'
 import { RecentMap } from '../../tc-core/base/collections.ts'
 import { unixTurn } from '../../tc-core/base/runtime.ts'
 import { isSampled, parseTraceparent } from '../../tc-core/base/traceparent.ts'
-import type { BranchCall, CallDone, Upstream } from '../../tc-core/link/contract.ts'
+import type { BranchCall, CallDone, Upstream, XidsBy } from '../../tc-core/link/contract.ts'
 import { shownMessage, shownResource } from '../../tc-core/link/shown-resource.ts'
 import { SLOW_MS } from '../../tc-core/telemetry/sampling.ts'
 import { Attribute } from '../../tc-core/telemetry/span-names.ts'
@@ -21,8 +21,6 @@ import { ServerTracing } from './server-tracing.ts'
 
 /** Transactions whose begin is remembered with the client's trace: at least so many, at most twice as many. */
 const REMEMBERED = 10_000
-
-type XidsBy = 'gateway' | 'server' | 'unknown'
 
 export class GatewayTracing {
   readonly tracing: Tracing
@@ -53,7 +51,7 @@ export class GatewayTracing {
   /** Whether the XID for this begin says that it is traced. The client's decision counts if we follow clients, otherwise it is sampled. */
   isTraced({ traceparent, fragment, arrivedAt: since }: Pending): boolean {
     if (!this.tracing.enabled || this.#xidsBy(fragment) !== 'gateway') return false
-    const client = traceparent !== '' && this.tracing.followsClients ? parseTraceparent(traceparent) : null
+    const client = this.tracing.followsClients ? parseTraceparent(traceparent) : null
     return client ? isSampled(client) : this.tracing.sample(since)
   }
 
@@ -62,7 +60,7 @@ export class GatewayTracing {
     pending.xid = xid
     this.tracing.requests.add(pending.arrivedAt)
     const xidsBy = this.#xidsBy(pending.fragment)
-    // Nearly all requests at a high load.
+    // Nearly all requests at a high load end here. The rest is a separate method, so that V8 can inline this one.
     if (xidsBy === 'gateway' && pending.spans === null && pending.traceparent === '' && !isTraced(xid)) return
     this.#trace(pending, xid, isBegin, xidsBy)
   }

@@ -161,6 +161,9 @@ export interface BeginPlacement {
   takes(fragment: number, waiting: number): boolean
 }
 
+/** Who chooses the XIDs of new transactions. */
+export type XidsBy = 'gateway' | 'server' | 'unknown'
+
 /** What a gateway has to ask if some fragments are Java servers. */
 export interface JavaServerRouting {
   /** The fragment that serves a transaction of this client. Undefined if the XID names it, see wire/xid.ts. */
@@ -169,7 +172,7 @@ export interface JavaServerRouting {
    * Who creates the XIDs of a fragment's transactions: the gateway, which proposes one with the begin, or the server, whose answer contains it.
    * `unknown`: it is still to be found out where the transaction is served.
    */
-  xidsBy(fragment: number): 'gateway' | 'server' | 'unknown'
+  xidsBy(fragment: number): XidsBy
   /** A name for people, if the fragment has another one than its number. */
   nameOf(fragment: number): string | undefined
 }

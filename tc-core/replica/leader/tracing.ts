@@ -115,7 +115,6 @@ export class LeaderTracing {
 
   #isWanted(status: number): boolean {
     const { tracing } = this.#o
-    if (!tracing.exports) return false
     return (tracing.keeps('rollback') && ROLLBACKS.has(status)) || (tracing.keeps('timeout') && TIMEOUTS.has(status))
   }
 
@@ -161,6 +160,7 @@ export class LeaderTracing {
     return this.#record(input, out, start, now)
   }
 
+  /** Separate from `stepped`, so that V8 can inline the checks there. */
   #record(input: Input, out: Outputs, start: number, now: number): readonly StepTrace[] {
     if (start > 0 && out.replies[0]?.message === XID_TAKEN) return NO_STEPS
     let steps = NO_STEPS
