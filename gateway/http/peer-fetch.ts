@@ -6,6 +6,7 @@ import type { buildConnector } from 'undici'
 import { formatAddress } from '../../tc-core/base/address.ts'
 import { type HttpAnswer, type HttpRequest, httpRequest } from '../../tc-core/base/http-client.ts'
 import { isInNoProxy, proxyVariables } from '../../tc-core/base/proxy.ts'
+import { UNTRACED_HEADERS, untraced } from '../../tc-core/base/untraced.ts'
 import { type Fetch, fetchOver } from './outside-fetch.ts'
 
 export type Connect = buildConnector.connector
@@ -51,7 +52,10 @@ export function requestPeer(url: string, request: HttpRequest): Promise<HttpAnsw
 }
 
 /** For answers that are read as a stream. It has no limits: all others use {@link requestPeer}. */
-export const peerFetch: Fetch = async (url, init) => {
+export const peerFetch: Fetch = (url, init) =>
+  untraced(() => send(url, { ...init, headers: { ...UNTRACED_HEADERS, ...init?.headers } }))
+
+const send: Fetch = async (url, init) => {
   const connect = connects.at(-1)
   const mayUseProxy = isCommand && !THIS_MACHINE.test(url) && !isInNoProxy(new URL(url))
   if (!connect && (mayUseProxy || !proxyVariables())) return fetch(url, init)

@@ -3,6 +3,7 @@
 import { connect } from 'node:net'
 import { parseAddress } from '../../tc-core/base/address.ts'
 import { type Opened, openTcp, whenReady } from '../../tc-core/base/open-socket.ts'
+import { untraced } from '../../tc-core/base/untraced.ts'
 import { type Contact, NO, type Target, tunnelRequest, YES } from './protocol.ts'
 
 /** The head start of each address (ms). All must get their turn within the time that a link has to connect. */
@@ -79,7 +80,7 @@ function isRefusal({ code }: NodeJS.ErrnoException): boolean {
 }
 
 function knock(address: string, request: Buffer, then: Opened): () => void {
-  const socket = connect(parseAddress(address)!)
+  const socket = untraced(() => connect(parseAddress(address)!))
   socket.write(request)
   socket.once('data', (answer: Buffer) => {
     if (answer.length === 1 && answer[0] === YES) socket.emit('accepted')

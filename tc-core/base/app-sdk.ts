@@ -1,13 +1,19 @@
 // Whether the process has an OpenTelemetry SDK, and whether our spans reach it.
-import type { TraceAPI } from '@opentelemetry/api'
+import type { ContextManager, TraceAPI } from '@opentelemetry/api'
 import type { Logger } from './logger.ts'
 
 /** All copies of the API 1.x share the SDK under this global key. */
 const KEY = Symbol.for('opentelemetry.js.api.1')
-const registered = (): { version: string; trace?: object } | undefined => Reflect.get(globalThis, KEY)
+const registered = (): { version: string; trace?: object; context?: ContextManager } | undefined =>
+  Reflect.get(globalThis, KEY)
 
 export function hasTracerProvider(): boolean {
   return registered()?.trace !== undefined
+}
+
+/** That of the SDK. Unlike the API, it needs no modules to be loaded. */
+export function contextManager(): ContextManager | undefined {
+  return registered()?.context
 }
 
 let checked: object | undefined

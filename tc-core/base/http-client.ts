@@ -2,6 +2,7 @@
 import http, { type Agent, type IncomingMessage } from 'node:http'
 import https from 'node:https'
 import { proxyFor, throughProxy } from './proxy.ts'
+import { untraced } from './untraced.ts'
 
 /** Far above the largest real answers, which are lists of transactions, and below the maximum length of a string. */
 const MAX_ANSWER_BYTES = 256 * 1024 * 1024
@@ -52,12 +53,13 @@ export async function httpRequest(
   const { method = 'GET', json, timeoutMs, maxBytes = MAX_ANSWER_BYTES } = request
   const timeout = AbortSignal.timeout(timeoutMs)
   try {
-    const { status, headers, body } = await transport(url, {
+    const init = {
       method,
       headers: { ...(json !== undefined && { 'content-type': 'application/json' }), ...request.headers },
       body: json === undefined ? (request.body ?? null) : JSON.stringify(json),
       signal: request.signal ? AbortSignal.any([request.signal, timeout]) : timeout
-    })
+    }
+    const { status, headers, body } = await untraced(() => transport(url, init))
     const chunks: Uint8Array[] = []
     let size = 0
     try {

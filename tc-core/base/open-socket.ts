@@ -1,6 +1,7 @@
 // Opens a socket in steps that can be stacked: TCP, a tunnel, TLS.
 import { connect, type Socket } from 'node:net'
 import type { Address } from './address.ts'
+import { untraced } from './untraced.ts'
 
 /** Whoever gets the socket handles its errors. `host` is the one that was dialled, if it is not that of the address. */
 export type Opened = (
@@ -13,7 +14,8 @@ export type OpenSocket = (address: Address, then: Opened) => () => void
 /** How long a step may take (ms). */
 const STEP_MS = 4_000
 
-export const openTcp: OpenSocket = ({ host, port }, then) => whenReady(connect({ host, port }), 'connect', then)
+export const openTcp: OpenSocket = ({ host, port }, then) =>
+  untraced(() => whenReady(connect({ host, port }), 'connect', then))
 
 /** Calls `then` when `event` comes, or the connection has failed. Returns a function that gives up. */
 export function whenReady(socket: Socket, event: string, then: Opened): () => void {

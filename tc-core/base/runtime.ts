@@ -3,6 +3,7 @@ import { randomBytes, randomInt } from 'node:crypto'
 import { type AddressInfo, connect, createServer } from 'node:net'
 import { performance } from 'node:perf_hooks'
 import type { Address } from './address.ts'
+import { untraced } from './untraced.ts'
 import { WallClock } from './wall-clock.ts'
 
 export interface Clock {
@@ -105,7 +106,7 @@ export const systemRuntime: Runtime = {
   defer: (then) => void setImmediate(then),
   id: () => randomBytes(8).readBigInt64BE(),
   below: (n) => randomInt(n),
-  connect: (address) => connect({ ...address, noDelay: true }),
+  connect: (address) => untraced(() => connect({ ...address, noDelay: true })),
   server(accept, max = 0) {
     const server = createServer({ noDelay: true }, accept)
     if (max > 0) server.maxConnections = max

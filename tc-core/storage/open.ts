@@ -3,6 +3,7 @@
 import { SeataError } from '../base/errors.ts'
 import { withoutLogin } from '../base/secrets.ts'
 import { placeOf, STORE_FORMS, type StoreName, storeKindOf } from '../base/store-kinds.ts'
+import { untraced, withUntracedMethods } from '../base/untraced.ts'
 import type { Storage } from './common/port.ts'
 
 /** Only the engine in use is loaded: LMDB has a native library, and each client costs 0.2 s and 30 MB. */
@@ -26,6 +27,7 @@ export async function openStorage(url: string, signal?: AbortSignal): Promise<St
   // The store of another process of this machine. It is only for our own processes, so it is not in the table.
   if (url.startsWith('shared:')) return (await import('./shared/client.ts')).openShared(placeOf(url))
   const kind = storeKindOf(url)
-  if (kind && (kind.place === 'nothing' || placeOf(url) !== '')) return ENGINES[kind.name](url, signal)
+  if (kind && (kind.place === 'nothing' || placeOf(url) !== ''))
+    return withUntracedMethods(await untraced(() => ENGINES[kind.name](url, signal)), 'lane')
   throw new SeataError('SEATA_STORE_OPEN_FAILED', [withoutLogin(url), `a store is one of ${STORE_FORMS}`])
 }

@@ -3,6 +3,7 @@
 import type { Logger } from '../../../tc-core/base/logger.ts'
 import { systemRuntime } from '../../../tc-core/base/runtime.ts'
 import { backoff, pause } from '../../../tc-core/base/timing.ts'
+import { untraced } from '../../../tc-core/base/untraced.ts'
 import { KINDS } from './kinds.ts'
 import {
   type Entry,
@@ -52,7 +53,7 @@ export class Registration {
   }
 
   start(entry: Entry): void {
-    this.#running = this.#run(entry)
+    this.#running = untraced(() => this.#run(entry))
   }
 
   async #run(entry: Entry): Promise<void> {
@@ -100,7 +101,7 @@ export class Registration {
     this.#registered = false
     try {
       // Also if the last attempt failed: the registry may have executed it.
-      await this.#registry?.remove()
+      await untraced(() => this.#registry?.remove())
       if (wasRegistered) this.#logger.info({ registry: this.#url.shown }, 'left a service registry')
     } catch (error) {
       if (!wasRegistered) return

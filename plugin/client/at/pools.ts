@@ -2,6 +2,7 @@
 
 import type { EventEmitter } from 'node:events'
 import type { Logger } from '../../../tc-core/base/logger.ts'
+import { untraced } from '../../../tc-core/base/untraced.ts'
 import { invalidOption } from '../common/errors.ts'
 import type { Resources } from '../connection/resource.ts'
 import type { Databases } from '../databases/databases.ts'
@@ -105,7 +106,7 @@ export class AtPools {
 
   /** Looks for changes of the schemas, and deletes old undo logs. */
   maintain(): Promise<void> {
-    return (this.#maintaining ??= this.#maintain().finally(() => (this.#maintaining = undefined)))
+    return (this.#maintaining ??= untraced(() => this.#maintain()).finally(() => (this.#maintaining = undefined)))
   }
 
   async #maintain(): Promise<void> {

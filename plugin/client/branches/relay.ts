@@ -3,6 +3,7 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import { type Logger, RateLimited } from '../../../tc-core/base/logger.ts'
 import { systemRuntime } from '../../../tc-core/base/runtime.ts'
 import { backoff, withDeadline } from '../../../tc-core/base/timing.ts'
+import { untraced } from '../../../tc-core/base/untraced.ts'
 import { NeedsOperator } from '../common/errors.ts'
 import { Running } from '../common/running.ts'
 import type { MessageContext } from './definitions.ts'
@@ -69,7 +70,7 @@ export class Relay {
   }
 
   async #lease(room: number): Promise<void> {
-    const messages = await this.#outbox.lease(room, this.#options.timeout + LEASE_MARGIN_MS)
+    const messages = await untraced(() => this.#outbox.lease(room, this.#options.timeout + LEASE_MARGIN_MS))
     this.#isDue ||= messages.length === room
     for (const message of messages) {
       this.#sending.set(message, message)
@@ -98,9 +99,9 @@ export class Relay {
       const pause = err instanceof NeedsOperator ? undefined : backoff(attempts, FIRST_PAUSE_MS, MAX_PAUSE_MS)
       if (pause === undefined) log.error({ err, key, action: name }, 'a message needs an operator')
       else this.#warn({ err, key, attempts }, 'a message could not be sent, and will be retried')
-      return this.#outbox.markFailed(message, String((err as Error)?.message || err), pause)
+      return untraced(() => this.#outbox.markFailed(message, String((err as Error)?.message || err), pause))
     }
-    await this.#outbox.markSent(message, retention)
+    await untraced(() => this.#outbox.markSent(message, retention))
   }
 
   #warn(fields: object, text: string): void {

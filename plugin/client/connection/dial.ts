@@ -3,6 +3,7 @@ import { isIP } from 'node:net'
 import { type ConnectionOptions, connect } from 'node:tls'
 import type { Address } from '../../../tc-core/base/address.ts'
 import type { ByteStream, Runtime } from '../../../tc-core/base/runtime.ts'
+import { untraced } from '../../../tc-core/base/untraced.ts'
 
 export interface Stream extends ByteStream {
   readonly localAddress?: string | undefined
@@ -21,5 +22,7 @@ export function dialPlain(runtime: Pick<Runtime, 'connect'>): Dial {
 
 export function dialTls(options: ConnectionOptions): Dial {
   return ({ host, port }, connected) =>
-    connect({ ...(!isIP(host) && { servername: host }), ...options, host, port }, connected).setNoDelay()
+    untraced(() =>
+      connect({ ...(!isIP(host) && { servername: host }), ...options, host, port }, connected).setNoDelay()
+    )
 }

@@ -1,6 +1,7 @@
 // The fences of one client, one for each pool: finds them, and deletes old rows.
 
 import type { Logger } from '../../../../tc-core/base/logger.ts'
+import { untraced } from '../../../../tc-core/base/untraced.ts'
 import type { Databases } from '../../databases/databases.ts'
 import { Fence } from './fence.ts'
 
@@ -31,7 +32,7 @@ export class Fences {
   keepClean(action: string, clean: () => Promise<boolean>): void {
     this.#cleaned.push({ action, clean })
     this.#timer ??= setInterval(() => {
-      this.#cleaning ??= this.#clean().finally(() => (this.#cleaning = undefined))
+      this.#cleaning ??= untraced(() => this.#clean()).finally(() => (this.#cleaning = undefined))
     }, CLEAN_INTERVAL_MS).unref()
   }
 
