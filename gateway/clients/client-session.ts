@@ -11,8 +11,8 @@ import { Codec, MessageType } from '../../tc-core/wire/messages/codes.ts'
 import { ResourceList } from '../../tc-core/wire/resource-list.ts'
 import { fromSeata, newContext } from '../../tc-core/wire/serializers/serializer.ts'
 import type { Traffic } from './metrics.ts'
-import { misreadingOf } from './misread-answers.ts'
-import { Silence } from './silence.ts'
+import { FINISHED, followsOwnRollback } from './misread-answers.ts'
+import { type Workarounds, workaroundsFor } from './workarounds.ts'
 
 /** The listener, as a session sees it. */
 export interface SessionOwner {
@@ -69,7 +69,6 @@ export class ClientSession {
   receivedAt: number
   /** When the last bytes arrived, with fractions (ms); 0 before the first ones. */
   receivedAtExact = 0
-  readonly silence: Silence
   /** When a response header arrived without any of its body (ms); 0 if there is none. */
   headerOnlySince = 0
   #inFlight = 0
@@ -86,6 +85,7 @@ export class ClientSession {
   /** Dialect and serializer of the registration. Calls to the client use the same. */
   dialect: Dialect = { version: 1, shortMsg: false }
   codec: number = Codec.Seata
+  workarounds: Workarounds = workaroundsFor(0, this.dialect, false)
   /** How the client speaks protobuf, if it does. */
   readonly protobuf = newContext()
   /** Answers are held back, to leave together with the end of the connection. A client that waits for an answer sends no new request here. */
@@ -114,7 +114,6 @@ export class ClientSession {
     this.ip = (stream.remoteAddress ?? '').replace(/^::ffff:/, '')
     this.port = stream.remotePort ?? 0
     this.connectedAt = this.receivedAt = owner.now()
-    this.silence = new Silence(this.connectedAt)
     this.#reader = new FrameReader(
       (frame) => owner.frame(this, frame),
       (id) => owner.headerWithoutBody(this, id)
@@ -182,19 +181,10 @@ export class ClientSession {
     return this.client?.clientId ?? ''
   }
 
-  /** seata-go is the only client with this dialect. See go-client.ts. */
-  get isGo(): boolean {
-    return this.dialect.shortMsg
-  }
-
-  /** seata-go sends no answer if the commit or rollback of a branch fails. */
-  get answersFailures(): boolean {
-    return !this.isGo
-  }
-
-  /** Seata's RocketMQ producers ask as RMs, and discard their message for Finished. TMs ask until they get Finished; that of seata-go never asks. */
-  get wantsCommitted(): boolean {
-    return !this.isTm || this.isGo
+  /** To be called when the client has shown who it is. */
+  speaks(dialect: Dialect, isTm: boolean): void {
+    this.dialect = dialect
+    this.workarounds = workaroundsFor(this.client!.version, dialect, isTm)
   }
 
   warn(kind: string, text: string): void {
@@ -218,7 +208,6 @@ export class ClientSession {
     if (this.receivedAtExact === 0 && this.#owner.handOver(this, chunk)) return
     this.receivedAt = this.#owner.now()
     this.receivedAtExact = exactNow()
-    this.silence.heard(this.receivedAt)
     // A large frame costs little until it is complete.
     const turn = this.#inFlight < MANY_IN_FLIGHT ? TURN_BYTES : TURN_BYTES / 4
     const isMuch = chunk.length > turn && this.held < TURN_BYTES
@@ -277,8 +266,9 @@ export class ClientSession {
 
   /** The answer in a form that this client cannot take for a commit that did not happen. Null: it must get none. */
   unmistakable(answer: Buffer): Buffer | null {
-    const misreading = misreadingOf(answer, this.client?.version ?? 0, this.isGo)
-    if (!misreading) return answer
+    const { misreading, commitsAfterRollback } = this.workarounds
+    if (commitsAfterRollback && followsOwnRollback(answer)) return FINISHED
+    if (!misreading?.misreads(answer)) return answer
     const told = misreading.instead(answer)
     const what = `a commit of ${misreading.clients} has failed or has an unknown outcome`
     const how = told ? 'an answer that raises a ClassCastException' : 'no answer'
@@ -340,8 +330,7 @@ export class ClientSession {
     this.stream.resume()
   }
 
-  /** @param resets seata-go 2 connects again after a reset, but never after an orderly close */
-  destroy(resets = this.isGo): void {
+  destroy(resets = this.workarounds.needsReset): void {
     this.closed = true
     if (resets && this.stream.resetAndDestroy && !('encrypted' in this.stream)) this.stream.resetAndDestroy()
     else this.stream.destroy()
@@ -387,7 +376,7 @@ export class ClientSession {
     if (this.#ignoresInput) return
     this.#ignoresInput = true
     this.flush()
-    if (this.isGo) this.#owner.timer(BEFORE_RESET_MS, () => this.closed || this.destroy())
+    if (this.workarounds.needsReset) this.#owner.timer(BEFORE_RESET_MS, () => this.closed || this.destroy())
     else this.stream.end()
     this.#adjustReading()
   }

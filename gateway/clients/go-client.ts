@@ -1,5 +1,5 @@
 // What seata-go needs that other clients do not. It sends each message over any of its connections, and registers its
-// resources only once in its life. See also misread-answers.ts.
+// resources only once in its life. See also workarounds.ts.
 import { Reader } from '../../tc-core/base/bytes.ts'
 import type { Dialect } from '../../tc-core/base/fields.ts'
 import { MAX_ALL_RESOURCES_BYTES, MAX_RESOURCES_BYTES, MAX_TEXT_BYTES } from '../../tc-core/base/limits.ts'

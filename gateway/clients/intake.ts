@@ -106,7 +106,8 @@ export class Intake {
       case undefined:
         return this.#error(session, frame, dialect, type, 'SEATA_NOT_A_REQUEST', type)
       default:
-        if (!session.isTm && revealsGo(session.client!.version, type)) session.dialect = { version, shortMsg: true }
+        if (!session.isTm && revealsGo(session.client!.version, type))
+          session.speaks({ version, shortMsg: true }, false)
         if (session.overfull) return this.#error(session, frame, dialect, type, 'SEATA_OVERLOADED', session.inFlight)
         // This check comes as early as possible: refusing must cost almost nothing, or transactions that have begun make no progress.
         if (treatment === 'begin') {

@@ -3,7 +3,6 @@ import { Reader, Writer } from '../../tc-core/base/bytes.ts'
 import { envelopeEnd, skipFields } from '../../tc-core/base/schema.ts'
 import type { Header } from '../../tc-core/wire/frame.ts'
 import { GlobalStatus, MergeResult, plain, UnknownType } from '../../tc-core/wire/messages/index.ts'
-import { V2_3_0 } from '../../tc-core/wire/messages/version.ts'
 import type { ClientSession } from './client-session.ts'
 import type { Body, Envelope } from './pending.ts'
 import { treatmentOf } from './treatment.ts'
@@ -58,7 +57,7 @@ export class MergedAnswers implements Envelope {
     this.#ids = ids
     this.#left = parts.length
     const isSeparate =
-      session.client!.version >= V2_3_0 &&
+      !session.workarounds.needsJointAnswers &&
       ids.length === parts.length &&
       parts.every((part) => part.type !== GlobalStatus.code)
     this.#bodies = isSeparate ? null : new Array(parts.length)

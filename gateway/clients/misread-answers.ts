@@ -1,41 +1,48 @@
 // The answers that a client would take for a successful commit although there was none, and what it gets instead.
-// Java from 1.7 on needs no row: it raises an error for every status that `answerToCommit` and `failedResult` choose.
-// test/java/misread-answers.java.ts checks the table against the real clients.
-import { GlobalStatus, isCommitDecided, ResultCode } from '../../tc-core/wire/messages/codes.ts'
+// Java from 1.7 on needs nothing: it raises an error for every status that `answerToCommit` and `failedResult` choose.
+// test/java/misread-answers.java.ts checks this against the real clients.
+import { GlobalStatus, isCommitDecided, OWN_ROLLBACK, ResultCode } from '../../tc-core/wire/messages/codes.ts'
 import { GlobalCommitResult, GlobalRollbackResult, GlobalStatusResult } from '../../tc-core/wire/messages/index.ts'
-import { V1_6_0, V1_7_0 } from '../../tc-core/wire/messages/version.ts'
 
-interface Misreading {
+export interface Misreading {
   readonly clients: string
-  applies(version: number, isGo: boolean): boolean
   misreads(answer: Buffer): boolean
   /** Null: no answer. In both cases the client asks again, and gives its caller an error in the end. */
   instead(answer: Buffer): Buffer | null
 }
 
-const MISREADINGS: readonly Misreading[] = [
-  { clients: 'seata-go', applies: (_, isGo) => isGo, misreads: isFailedCommit, instead: () => null },
-  { clients: 'Java up to 1.5', applies: (version) => version < V1_6_0, misreads: isFailedCommit, instead: asStatus },
-  {
-    clients: 'Java 1.6',
-    applies: isJava16,
-    misreads: (answer) =>
-      (isFailedCommit(answer) && !NOTICED_BY_1_6.includes(statusIn(answer))) || isLateRollback(answer),
-    instead: asStatus
-  }
-]
+export const BY_GO: Misreading = { clients: 'seata-go', misreads: isFailedCommit, instead: () => null }
+export const BY_JAVA_1_5: Misreading = { clients: 'Java up to 1.5', misreads: isFailedCommit, instead: asStatus }
+export const BY_JAVA_1_6: Misreading = {
+  clients: 'Java 1.6',
+  misreads: (answer) =>
+    (isFailedCommit(answer) && !NOTICED_BY_1_6.includes(statusIn(answer))) || isLateRollback(answer),
+  instead: asStatus
+}
 
 const NOTICED_BY_1_6: readonly number[] = [GlobalStatus.TimeoutRollbacking, GlobalStatus.TimeoutRollbacked]
 const TIMED_OUT = [...NOTICED_BY_1_6, GlobalStatus.TimeoutRollbackRetrying, GlobalStatus.TimeoutRollbackFailed]
 
-/** Undefined if the client understands the answer. */
-export function misreadingOf(answer: Buffer, version: number, isGo: boolean): Misreading | undefined {
-  for (const row of MISREADINGS) if (row.applies(version, isGo)) return row.misreads(answer) ? row : undefined
-  return undefined
+/** Where a successful result has its exception code. */
+const EXCEPTION_AT = 3
+
+/** What Seata's server answers to a commit after a rollback. */
+export const FINISHED = Buffer.of(0, GlobalCommitResult.code, ResultCode.Success, 0, GlobalStatus.Finished)
+
+/** Whether a commit has failed because of a rollback that the same client has asked for. */
+export function followsOwnRollback(answer: Buffer): boolean {
+  return isRefusedCommit(answer) && answer[EXCEPTION_AT] === OWN_ROLLBACK
 }
 
-export function isJava16(version: number): boolean {
-  return version >= V1_6_0 && version < V1_7_0
+export function markOwnRollback(answer: Buffer, isOwn: boolean): Buffer {
+  if (!isRefusedCommit(answer)) return answer
+  const copy = Buffer.from(answer)
+  copy[EXCEPTION_AT] = isOwn ? OWN_ROLLBACK : 0
+  return copy
+}
+
+function isRefusedCommit(answer: Buffer): boolean {
+  return answer[2] === ResultCode.Success && isFailedCommit(answer)
 }
 
 function statusIn(answer: Buffer): number {

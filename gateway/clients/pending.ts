@@ -4,6 +4,8 @@ import type { BeginWait, Client, LinkRequest, Refusal } from '../../tc-core/link
 import { type Failure, failureIn } from '../../tc-core/wire/failure.ts'
 import type { Header } from '../../tc-core/wire/frame.ts'
 import type { ClientSession } from './client-session.ts'
+import { isDecision } from './treatment.ts'
+import { DECISION, ORDINARY, UNATTENDED, type WaitPolicy } from './wait-policy.ts'
 
 /** What a request tells its trace on its way. Times are Unix ms, by default now. */
 export interface RequestSteps {
@@ -48,8 +50,6 @@ export interface PendingOwner {
   refused(pending: Pending, reason: Refusal): void
   /** A full fragment has refused the begin. Returns false if no other one is asked. */
   beginElsewhere(pending: Pending): boolean
-  /** The leader's store has not confirmed the request in time. Returns false if it is not sent again. */
-  waitForStore(pending: Pending): boolean
   /** The end of a request that no client waits for. */
   dropped(pending: Pending): void
   /** Returns the answer as the client must get it. */
@@ -88,8 +88,7 @@ export class Pending implements LinkRequest {
   /** Since when it waits for a leader (ms). The time that a leader spent on ending the transaction does not count. */
   waitingSince: number
   kept = false
-  /** A rollback that goes on although its client is gone, or was told that it has failed. */
-  isUnattended = false
+  policy: WaitPolicy
   /** The fragments that were too full for this begin. */
   refusedBy: readonly number[] = NONE
   /** The fragment that the XID names, if the gateway does not know it and asks another one; otherwise -1. */
@@ -129,6 +128,7 @@ export class Pending implements LinkRequest {
     this.id = header.id
     this.traceparent = header.traceparent ?? ''
     this.type = type
+    this.policy = isDecision(type) ? DECISION : ORDINARY
     this.bytes = body.bytes
     this.start = body.start
     this.end = body.end
@@ -142,6 +142,10 @@ export class Pending implements LinkRequest {
   /** Computed on demand: most requests never need it. */
   get idempotencyKey(): bigint {
     return this.#owner.idempotencyKeyOf(this.number)
+  }
+
+  get isUnattended(): boolean {
+    return this.policy === UNATTENDED
   }
 
   get isAbandoned(): boolean {
@@ -176,7 +180,10 @@ export class Pending implements LinkRequest {
     if (this.hasMoved) return this.refuse('moved')
     const failure = failureIn(body, this.dialect, this.client.version)
     if (failure?.code === 'SEATA_TOO_MANY_TRANSACTIONS' && this.#owner.beginElsewhere(this)) return
-    if (failure?.code === 'SEATA_STORE_UNAVAILABLE' && this.#owner.waitForStore(this)) return
+    if (failure?.code === 'SEATA_STORE_UNAVAILABLE' && this.policy.persists) {
+      this.isRetry = true
+      return this.refuse('unavailable')
+    }
     if (this.isUnattended) return this.#owner.dropped(this)
     this.session.answered()
     this.spans?.end(failure && { type: failure.exception, message: failure.message }, body)

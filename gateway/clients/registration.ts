@@ -72,7 +72,7 @@ export function takeRegistration(
     identify(session, message as ClientIdentity, frame, frame.messageType === MessageType.OneWay)
     if (before && before !== session.client) registry.renamed(session, before)
     // After a lost connection, this is all that seata-go registers.
-    if (session.isGo && !session.isTm && !session.isRm)
+    if (session.workarounds.registersOnce && !session.isTm && !session.isRm)
       registry.rmServes(session, [earlierResourcesOf(session.clientId)])
     session.isTm = true
     return accepted(type)
@@ -85,7 +85,8 @@ export function takeRegistration(
   }
   // The first registration identifies the connection. A later RegisterRM only adds resources, as on the Java server.
   if (!session.client) identify(session, message as ClientIdentity, frame, false)
-  if (session.isGo && !session.isRm) registry.rmDrops(session, [earlierResourcesOf(session.clientId)])
+  if (session.workarounds.registersOnce && !session.isRm)
+    registry.rmDrops(session, [earlierResourcesOf(session.clientId)])
   session.isRm = true
   registry.rmServes(session, list)
   return accepted(type)
@@ -103,7 +104,8 @@ function identify(
   const client = { applicationId, transactionServiceGroup, clientId, version: parseVersion(version) }
   // A client that registers again with the same data keeps its object, because links number clients by object.
   if (!isSame(session.client, client)) session.client = client
-  session.dialect = { version: frame.version, shortMsg: shortMsg || session.dialect.shortMsg }
+  const dialect = { version: frame.version, shortMsg: shortMsg || session.dialect.shortMsg }
+  session.speaks(dialect, message.type === RegisterTM.code)
   session.codec = frame.codec
 }
 

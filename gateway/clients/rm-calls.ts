@@ -18,7 +18,6 @@ import {
   UndoLogDelete,
   writeBody
 } from '../../tc-core/wire/messages/index.ts'
-import { V0_7_1 } from '../../tc-core/wire/messages/version.ts'
 import type { ClientSession } from './client-session.ts'
 
 /**
@@ -173,17 +172,17 @@ export class RmCalls {
       if (waiting.dueAt <= now) {
         waiting.dueAt = Number.POSITIVE_INFINITY
         this.#owner.called(waiting.call, 'no-answer')
-        if (!waiting.session.answersFailures) this.#end(id, 'no-answer')
+        if (waiting.session.workarounds.hidesFailures) this.#end(id, 'no-answer')
       }
       if (waiting.until <= now) this.#end(id, 'no-answer')
     }
     if (now >= this.#byBranchUntil) this.#byBranch.clear()
   }
 
-  /** Tells one RM of each resource to delete undo logs older than `saveDays` days. Clients before 0.7.1 do not support it. */
+  /** Tells one RM of each resource to delete undo logs older than `saveDays` days. */
   deleteUndoLogs(saveDays: number): void {
     for (const [resourceId, sessions] of this.rms.resources()) {
-      const session = [...sessions].find((s) => !s.stuck && s.client!.version >= V0_7_1 && s.dialect.version !== 0)
+      const session = [...sessions].find((s) => !s.stuck && s.workarounds.deletesUndoLogs)
       const message = { type: UndoLogDelete.code, branchType: 0, resourceId, saveDays }
       if (session) this.#send(session, message, MessageType.OneWay, this.#newId())
     }

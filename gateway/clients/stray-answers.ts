@@ -47,7 +47,6 @@ export function forwardStrayAnswer(
     exists: (fragment) => target.exists(fragment),
     refused: (pending, reason) => target.refused(pending, reason),
     beginElsewhere: () => false,
-    waitForStore: () => false,
     dropped: () => {},
     answered: () => {}
   }

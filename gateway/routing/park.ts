@@ -5,7 +5,6 @@ import type { Clock } from '../../tc-core/base/runtime.ts'
 import type { Upstream } from '../../tc-core/link/contract.ts'
 import { PARK_MS } from '../../tc-core/link/failover-times.ts'
 import type { Pending } from '../clients/pending.ts'
-import { isDecision } from '../clients/treatment.ts'
 import { Outages } from './outages.ts'
 import { deadlineOf } from './retry-policy.ts'
 
@@ -50,9 +49,8 @@ export class Park {
    */
   add(pending: Pending): boolean {
     const bytes = pending.end - pending.start
-    // Half of the room stays free for clients that still wait.
-    const share = pending.isUnattended ? 0.5 : 1
-    if (this.#size >= share * this.#options.max || 2 * bytes > share * MAX_PARKED_BYTES - this.#bytes) return false
+    const { room } = pending.policy
+    if (this.#size >= room * this.#options.max || 2 * bytes > room * MAX_PARKED_BYTES - this.#bytes) return false
     if (pending.isUnattended) {
       const key = keyOf(pending)
       if (this.#unattended.has(key)) return false
@@ -112,11 +110,11 @@ export class Park {
 
   /**
    * During a long outage, requests fail at once, unless a node is starting again. A retry always gets its full time: the lost leader may have
-   * executed it, so its client needs the real answer. So does a decision, which its client would not repeat.
+   * executed it, so its client needs the real answer.
    */
   #isTimeUp(pending: Pending, now: number, isStarting: boolean): boolean {
     if (now > deadlineOf(pending)) return true
-    return !pending.isRetry && !isStarting && !isDecision(pending.type) && this.#outages.isLong(pending.fragment, now)
+    return !pending.isRetry && !isStarting && !pending.policy.persists && this.#outages.isLong(pending.fragment, now)
   }
 
   hasLongOutage(fragment: number, now: number): boolean {

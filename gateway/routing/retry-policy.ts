@@ -1,14 +1,13 @@
 // Decides what happens to a request that its upstream has not answered.
 
 import type { Refusal } from '../../tc-core/link/contract.ts'
-import { DECISION_MS, PARK_MS } from '../../tc-core/link/failover-times.ts'
+import { PARK_MS } from '../../tc-core/link/failover-times.ts'
 import type { Pending } from '../clients/pending.ts'
-import { endsTransaction, isDecision } from '../clients/treatment.ts'
+import { endsTransaction } from '../clients/treatment.ts'
+import { QUEUED_BEGIN } from '../clients/wait-policy.ts'
 
 /** A client that ends a transaction does not wait longer for the answer (ms). */
 const END_MS = 60_000
-/** How long a rollback is tried that no client waits for (ms). Afterwards, the timeout of its transaction ends it. */
-export const UNATTENDED_MS = 3_600_000
 
 /**
  * `route`: find its fragment again. `propose`: send the begin again with another XID. `wait`: until the fragment has a leader. `give-up`: it has waited
@@ -33,15 +32,13 @@ export function afterRefusal(pending: Pending, reason: Exclude<Refusal, 'uncerta
 }
 
 /** Until when a request waits for a leader and its store (ms). */
-export function deadlineOf({ type, arrivedAt, waitingSince, isUnattended, listedAt }: Pending): number {
-  if (isUnattended) return arrivedAt + UNATTENDED_MS
-  // A listed begin may have waited long for its turn when its leader is lost.
-  return Math.max(waitingSince + PARK_MS, isDecision(type) || listedAt >= 0 ? arrivedAt + DECISION_MS : 0)
+export function deadlineOf({ arrivedAt, waitingSince, policy }: Pending): number {
+  return Math.max(waitingSince + PARK_MS, arrivedAt + policy.patience)
 }
 
 /** For a request that is sent again: how much of its time at a leader is used up (ms). */
 export function waitedOf(pending: Pending): number {
-  const { sentAt, arrivedAt, listedAt } = pending
-  if (listedAt >= 0) return Math.min(DECISION_MS, sentAt - arrivedAt)
+  const { sentAt, arrivedAt, policy } = pending
+  if (policy === QUEUED_BEGIN) return Math.min(policy.patience, sentAt - arrivedAt)
   return Math.max(0, Math.min(PARK_MS, sentAt + PARK_MS - deadlineOf(pending)))
 }

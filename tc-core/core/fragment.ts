@@ -29,6 +29,7 @@ import type { Context } from './step/context.ts'
 import { isUnfinished } from './step/direction.ts'
 import { awaitUpgrade, recall } from './step/logged-notes.ts'
 import type { Outputs } from './step/outputs.ts'
+import { OwnRollbacks } from './step/own-rollbacks.ts'
 import { PackedTimer } from './step/packed-timer.ts'
 import { Progress } from './step/progress.ts'
 import { Rounds } from './step/rounds.ts'
@@ -63,6 +64,7 @@ export class Fragment implements Context {
   readonly rounds = new Rounds()
   readonly unlocking = new Progress()
   readonly conflicts = new Conflicts()
+  readonly ownRollbacks = new OwnRollbacks()
   readonly attemptQuota = new AttemptQuota()
   readonly queues = new RowQueues(this)
   readonly #sweep = new Sweep(this)

@@ -1,6 +1,5 @@
 // The table of answers that clients misread, against the real clients: with and without it.
 import test from 'ava'
-import { misreadingOf } from '../../gateway/clients/misread-answers.ts'
 import { failedResult } from '../../tc-core/wire/failed-result.ts'
 import { GlobalStatus, statusName } from '../../tc-core/wire/messages/codes.ts'
 import { GlobalBegin, GlobalCommit, GlobalRollback } from '../../tc-core/wire/messages/index.ts'
@@ -21,14 +20,14 @@ for (const version of ['1.4.2', '1.5.2', '1.6.0', '1.6.1', '1.7.0', '2.0.0', '2.
     const java = new Dialogue('java', program('file', `127.0.0.1:${port}`))
     t.teardown(() => java.child.kill('SIGKILL'))
     let answer: Buffer
-    const call = (times: string, result: { globalStatus?: number }, isBeginDelayed = false) => {
+    const call = (times: string, result: { globalStatus?: number }, beginDelay = 0) => {
       const ms = Number(times.split(' ')[1])
-      if (isBeginDelayed) clock.skip(ms)
+      clock.skip(beginDelay)
       upstream.on = (request) => {
         const type = request.bytes.readUInt16BE(request.start)
         answer =
           type === GlobalBegin.code ? begun(request.proposed) : bodyOf({ resultCode: 1, ...result, type: type + 1 })
-        if (type === GlobalBegin.code && !isBeginDelayed) clock.skip(ms)
+        if (type === GlobalBegin.code) clock.skip(ms - beginDelay)
         request.answer(answer)
       }
       return java.ask(times)
@@ -50,11 +49,11 @@ for (const version of ['1.4.2', '1.5.2', '1.6.0', '1.6.1', '1.7.0', '2.0.0', '2.
       { globalStatus: Finished, ...failed }
     ])
       t.is(await call(TOO_LATE, result), 'error', `late ${statusName(result.globalStatus)}`)
-    t.is(await call('1500 1600', { globalStatus: Rollbacked }, true), 'error', 'the begin was delayed on its way')
+    t.is(await call('1500 1600', { globalStatus: Rollbacked }, 500), 'error', 'the begin was delayed on its way')
     for (const session of gateway.sessions) session.unmistakable = (same) => same
     for (const [times, result] of cases) {
       const isMisread = (await call(times, result)) === 'success'
-      const isListed = misreadingOf(answer!, parseVersion(version), false) !== undefined
+      const isListed = [...gateway.sessions].some(({ workarounds }) => workarounds.misreading?.misreads(answer))
       t.is(isListed, isMisread, `${times} ${statusName(result.globalStatus)}`)
     }
   })

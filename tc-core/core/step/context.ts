@@ -14,6 +14,7 @@ import type { State } from '../state/state.ts'
 import type { AttemptQuota } from './attempt-quota.ts'
 import type { Calls } from './calls.ts'
 import type { Conflicts } from './conflicts.ts'
+import type { OwnRollbacks } from './own-rollbacks.ts'
 import type { Progress } from './progress.ts'
 import type { Rounds } from './rounds.ts'
 import type { RowQueues } from './row-queues.ts'
@@ -32,6 +33,7 @@ export interface Context {
   readonly conflicts: Conflicts
   readonly attemptQuota: AttemptQuota
   readonly queues: RowQueues
+  readonly ownRollbacks: OwnRollbacks
   /** The term in which this replica leads. */
   readonly term: number
   /** When it began to lead (Unix ms). */

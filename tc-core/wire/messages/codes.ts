@@ -136,6 +136,12 @@ export function answerToCommit(status: number): number {
   }
 }
 
+/**
+ * As the exception code of a successful result, which clients ignore, this tells a gateway that the sender of a commit
+ * has itself asked for the rollback.
+ */
+export const OWN_ROLLBACK = EXCEPTIONS.indexOf('GlobalTransactionNotActive')
+
 /** Whether the transaction is committed, even if phase two has not ended. */
 export function isCommitDecided(status: number): boolean {
   return COMMIT_DECIDED.has(status)

@@ -2,6 +2,7 @@
 import test from 'ava'
 import type { ClientSession } from '../../../gateway/clients/client-session.ts'
 import { RmCalls } from '../../../gateway/clients/rm-calls.ts'
+import { workaroundsFor } from '../../../gateway/clients/workarounds.ts'
 import { Reader, Writer } from '../../../tc-core/base/bytes.ts'
 import { type BranchCall, type CallOutcome, MAX_MESSAGE_BYTES } from '../../../tc-core/link/contract.ts'
 import type { Header } from '../../../tc-core/wire/frame.ts'
@@ -27,7 +28,7 @@ function session(application: string, ip: string, port: number, version = '2.0.0
     sent,
     closed: false,
     stuck: false,
-    answersFailures: true,
+    workarounds: workaroundsFor(parseVersion(version), { version: frame, shortMsg: false }, false),
     clientId: `${application}:${ip}:${port}`,
     get usable() {
       return !fake.closed && !fake.stuck

@@ -1,6 +1,6 @@
 // Commits and rollbacks during an outage: Seata's clients never repeat one that has failed.
 import test, { type ExecutionContext } from 'ava'
-import { UNATTENDED_MS } from '../../../gateway/routing/retry-policy.ts'
+import { UNATTENDED } from '../../../gateway/clients/wait-policy.ts'
 import type { Limits } from '../../../tc-core/base/limits.ts'
 import { DECISION_MS, PARK_MS } from '../../../tc-core/link/failover-times.ts'
 import { failedResult } from '../../../tc-core/wire/failed-result.ts'
@@ -87,7 +87,7 @@ test('rollbacks that nobody waits for take half of the room, for an hour', async
   t.regex((await c.request(commit, { id: 4 })).msg, /too many requests/)
   await pass(DECISION_MS + 100)
   t.is(gateway.parked, 2)
-  await pass(UNATTENDED_MS)
+  await pass(UNATTENDED.patience)
   t.is(gateway.parked, 0)
 })
 

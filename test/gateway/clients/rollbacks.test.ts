@@ -1,8 +1,9 @@
-// The rollback that Java 1.6 sends in place of a commit, when only its own clock has passed the timeout.
+// Java before 1.7 gets an error for the rollbacks of which its application may not know, and for no others.
 import test, { type ExecutionContext } from 'ava'
 import { GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
 import * as m from '../../../tc-core/wire/messages/index.ts'
 import { transactionId } from '../../../tc-core/wire/xid.ts'
+import { connect, startApp } from '../../support/app.ts'
 import { begin, begun, bodyOf, start } from '../fake-upstream.ts'
 
 const TIMEOUT_MS = 8_000
@@ -24,22 +25,14 @@ async function behindQueue(t: ExecutionContext, version: string, queueMs = QUEUE
     (await c.request({ ...begin, timeout }, { id: id++ })).xid
   const raises = async (xid: string) =>
     (await c.request({ type: m.GlobalRollback.code, xid }, { id: id++ })).type === m.GlobalStatusResult.code
-  const chatter = async () => {
-    for (let i = 0; i < 3; i++) {
-      clock.skip(300)
-      await raises('other:8091:1')
-    }
-  }
-  return { clock, open, raises, chatter }
+  return { clock, open, raises }
 }
 
 test('the wait of a begin counts, for each repetition of the rollback, and only for Java 1.6', async (t) => {
   for (const [version, isMisread] of Object.entries({ '1.5.2': false, '1.6.1': true, '1.7.0': false })) {
-    const { clock, open, raises, chatter } = await behindQueue(t, version)
-    await chatter()
+    const { clock, open, raises } = await behindQueue(t, version)
     t.false(await raises(await open()), 'in time')
     const patient = await open(60_000)
-    await chatter()
     const late = await open()
     clock.skip(TIMEOUT_MS - QUEUE_MS - 100)
     t.deepEqual([await raises(late), await raises(late), await raises(patient)], [isMisread, isMisread, false], version)
@@ -47,16 +40,29 @@ test('the wait of a begin counts, for each repetition of the rollback, and only 
   }
 })
 
-test('a begin may be as old as the silence before it, or as an attempt to connect', async (t) => {
-  const { clock, open, raises, chatter } = await behindQueue(t, '1.6.1', 0)
-  t.true(await raises(await open()), 'just connected')
-  await chatter()
-  t.false(await raises(await open()), 'steady input')
+test('the margin is half a second, also on a new or idle connection', async (t) => {
+  const { clock, open, raises } = await behindQueue(t, '1.6.1', 0)
+  t.false(await raises(await open()), 'just connected')
   clock.skip(TIMEOUT_MS)
-  const [first, second, patient] = [await open(), await open(), await open(60_000)]
-  await chatter()
-  t.deepEqual([await raises(first), await raises(second), await raises(patient)], [true, true, false])
+  const [first, second] = [await open(), await open()]
+  clock.skip(TIMEOUT_MS - 501)
+  t.false(await raises(first))
+  clock.skip(1)
+  t.true(await raises(second))
+  t.false(await raises(first), 'its application knows of the rollback')
 })
+
+for (const version of ['1.4.2', '1.6.1'])
+  test(`the commit of Java ${version} gets Finished only after its own rollback`, async (t) => {
+    const { app } = await startApp(t)
+    const [own, other] = await Promise.all([1, 2].map(() => connect(t, { port: app.seata.address!.port, version })))
+    await Promise.all([own!.registerTM(), other!.registerTM()])
+    const [first, second] = [await own!.begin('order', 600_000), await own!.begin('order', 600_000)]
+    await Promise.all([own!.rollback(first.xid), other!.rollback(second.xid)])
+    t.like(await own!.commit(first.xid), { type: m.GlobalCommitResult.code, globalStatus: GlobalStatus.Finished })
+    const { code: type } = version === '1.4.2' ? m.GlobalStatusResult : m.GlobalCommitResult
+    t.like(await own!.commit(second.xid), { type, globalStatus: GlobalStatus.TimeoutRollbacked })
+  })
 
 test('the rollback of a transaction that began at another gateway may be late, however new its XID is', async (t) => {
   const { clock, raises } = await behindQueue(t, '1.6.1')

@@ -1,0 +1,51 @@
+// Applies the workarounds of a connection to its requests, and to the answers that depend on earlier requests.
+import { Writer } from '../../tc-core/base/bytes.ts'
+import { TELL_COMMITTED } from '../../tc-core/wire/messages/codes.ts'
+import { BranchRegister, GlobalStatus, writeBody } from '../../tc-core/wire/messages/index.ts'
+import { unregisteredResource } from './go-client.ts'
+import type { Pending } from './pending.ts'
+import type { RmRegistry } from './registration.ts'
+import type { RmCalls } from './rm-calls.ts'
+import { Rollbacks } from './rollbacks.ts'
+
+type Owner = Pick<RmRegistry, 'rmServes'> & { readonly phaseTwo: RmCalls }
+
+export class Corrections {
+  readonly #owner: Owner
+  readonly #rollbacks = new Rollbacks()
+  readonly #scratch = new Writer(256)
+
+  constructor(owner: Owner) {
+    this.#owner = owner
+  }
+
+  begin(pending: Pending): void {
+    // Its timeout is read when it is answered.
+    if (pending.session.workarounds.rollsBackLate) pending.keep()
+  }
+
+  /** Throws if the body is unreadable. */
+  request(pending: Pending, xid: string): void {
+    const { registersOnce, wantsCommitted } = pending.session.workarounds
+    if (pending.type === BranchRegister.code && registersOnce) this.#adoptResource(pending)
+    if (pending.type === GlobalStatus.code && wantsCommitted) this.#askForCommitted(pending, xid)
+  }
+
+  answer(pending: Pending, answer: Buffer): Buffer {
+    return pending.session.workarounds.commitsAfterRollback ? this.#rollbacks.corrected(pending, answer) : answer
+  }
+
+  /** Whoever registers a branch can also end it. */
+  #adoptResource(pending: Pending): void {
+    const { session } = pending
+    const parts = unregisteredResource(pending, session.resources, this.#owner.phaseTwo.rms.bytes)
+    if (parts.length > 0 && !session.closed) this.#owner.rmServes(session, parts)
+  }
+
+  #askForCommitted(pending: Pending, xid: string): void {
+    const request = { type: GlobalStatus.code, xid, extraData: TELL_COMMITTED }
+    this.#scratch.pos = 0
+    writeBody(this.#scratch, request, pending.dialect)
+    pending.replaceBody(this.#scratch.written)
+  }
+}

@@ -1,0 +1,78 @@
+// Tells whether the application behind a Java client before 1.7 knows of a rollback. If it does not, misread-answers.ts
+// makes the client throw.
+// - A method may roll back by itself and return a value. The client then still commits, which must not throw.
+// - Past its timeout, Java 1.6 sends a rollback in place of the commit, and reports a success. Its clock starts before
+//   ours. So each of its rollbacks gets the status of a timeout, unless it is known to be in time.
+import { Reader } from '../../tc-core/base/bytes.ts'
+import { RecentMap } from '../../tc-core/base/collections.ts'
+import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
+import { GlobalBegin, GlobalCommit, GlobalRollback, readBody } from '../../tc-core/wire/messages/index.ts'
+import { markOwnRollback } from './misread-answers.ts'
+import type { Pending } from './pending.ts'
+
+const KEPT_XIDS = 20_000
+/** The size of the column in Seata's tables. */
+const LONGEST_KEPT_XID = 128
+/** How long a begin may have been on its way, while the client's clock was already running (ms). */
+const MARGIN_MS = 500
+
+export class Rollbacks {
+  /** By XID: until when a rollback cannot stand for a commit (steady ms). */
+  readonly #deadlines = new RecentMap<string, number>(KEPT_XIDS)
+  /** A rollback that follows a commit was not sent in its place. */
+  readonly #askedToCommit = new RecentMap<string, true>(KEPT_XIDS)
+  /** By XID: the id of the client that has last rolled back on purpose. */
+  readonly #rolledBackBy = new RecentMap<string, string>(KEPT_XIDS)
+
+  /** Sees each answer, and returns the one for the client. */
+  corrected(pending: Pending, answer: Buffer): Buffer {
+    if (pending.type === GlobalCommit.code) return this.#commit(pending, answer)
+    if (pending.type === GlobalRollback.code) return this.#rollback(pending, answer)
+    if (pending.type === GlobalBegin.code && pending.session.workarounds.rollsBackLate) this.#begun(pending, answer)
+    return answer
+  }
+
+  #begun(pending: Pending, answer: Buffer): void {
+    const { xid } = fieldsIn(new Reader(answer), pending)
+    if (xid) this.#deadlines.set(xid, pending.arrivedAt + (requestOf(pending).timeout ?? 0) - MARGIN_MS)
+  }
+
+  #commit(pending: Pending, answer: Buffer): Buffer {
+    const { xid = '' } = requestOf(pending)
+    if (pending.session.workarounds.rollsBackLate && xid.length <= LONGEST_KEPT_XID) {
+      this.#deadlines.delete(xid)
+      this.#askedToCommit.set(xid, true)
+    }
+    const by = this.#rolledBackBy.get(xid)
+    // If the rollback has passed through another gateway, the leader's mark decides.
+    return by === undefined ? answer : markOwnRollback(answer, by === pending.client.clientId)
+  }
+
+  #rollback(pending: Pending, answer: Buffer): Buffer {
+    const { xid = '' } = requestOf(pending)
+    if (this.#mayStandForCommit(pending, xid))
+      return Buffer.concat([answer.subarray(0, -1), Buffer.of(GlobalStatus.TimeoutRollbacking)])
+    if (xid.length <= LONGEST_KEPT_XID) this.#rolledBackBy.set(xid, pending.client.clientId)
+    return answer
+  }
+
+  #mayStandForCommit({ session, client, arrivedAt }: Pending, xid: string): boolean {
+    if (!session.workarounds.rollsBackLate || this.#askedToCommit.get(xid)) return false
+    return this.#rolledBackBy.get(xid) !== client.clientId && arrivedAt >= (this.#deadlines.get(xid) ?? -Infinity)
+  }
+}
+
+type Fields = { type?: number; xid?: string; timeout?: number }
+
+function requestOf(pending: Pending): Fields {
+  return fieldsIn(new Reader(pending.bytes, pending.start, pending.end), pending)
+}
+
+function fieldsIn(body: Reader, { dialect }: Pending): Fields {
+  try {
+    return readBody(body, dialect)
+  } catch {
+    // The answer already says that the body is unreadable.
+    return {}
+  }
+}

@@ -1,0 +1,44 @@
+// What Seata's clients need because of their flaws and their age. It is chosen when a connection tells who it is, so
+// that no other part of the gateway compares versions.
+import type { Dialect } from '../../tc-core/base/fields.ts'
+import { V0_7_1, V1_6_0, V1_7_0, V2_3_0 } from '../../tc-core/wire/messages/version.ts'
+import { BY_GO, BY_JAVA_1_5, BY_JAVA_1_6, type Misreading } from './misread-answers.ts'
+
+export interface Workarounds {
+  /** Null if it understands all answers to commits and rollbacks. */
+  readonly misreading: Misreading | null
+  /** It commits even after its own rollback, and applications rely on getting no error. See rollbacks.ts. */
+  readonly commitsAfterRollback: boolean
+  /** Past the timeout, it sends a rollback in place of the commit, and reports a success. See rollbacks.ts. */
+  readonly rollsBackLate: boolean
+  /** It registers its resources once in its life, over any one of its connections. See go-client.ts. */
+  readonly registersOnce: boolean
+  /** It connects again after a reset, but never after an orderly close. */
+  readonly needsReset: boolean
+  /** It sends no answer if the commit or rollback of a branch fails. */
+  readonly hidesFailures: boolean
+  /** RocketMQ producers ask for a status as RMs, and discard their message for Finished. Java's TMs wait for that. */
+  readonly wantsCommitted: boolean
+  /** It takes the answers of a merged request only all at once. */
+  readonly needsJointAnswers: boolean
+  readonly deletesUndoLogs: boolean
+}
+
+/** @param version 0 if the client has not said it */
+export function workaroundsFor(version: number, dialect: Dialect, isTm: boolean): Workarounds {
+  // seata-go is the only client with this dialect.
+  const isGo = dialect.shortMsg
+  const isOldJava = !isGo && version < V1_7_0
+  const isJava16 = isOldJava && version >= V1_6_0
+  return {
+    misreading: isGo ? BY_GO : isJava16 ? BY_JAVA_1_6 : isOldJava ? BY_JAVA_1_5 : null,
+    commitsAfterRollback: isOldJava,
+    rollsBackLate: isJava16,
+    registersOnce: isGo,
+    needsReset: isGo,
+    hidesFailures: isGo,
+    wantsCommitted: isGo || !isTm,
+    needsJointAnswers: version < V2_3_0,
+    deletesUndoLogs: version >= V0_7_1 && dialect.version !== 0
+  }
+}
