@@ -2,6 +2,7 @@
 //
 // In a cluster one member is responsible for each address, and only that member tells the others. Requests of the API v1 are always forwarded to it,
 // so that API is preferred. Requests of the API v3 are not forwarded up to Nacos 3.2.1, so they are sent to every server.
+import { type Address, parseAddress } from '../../../tc-core/base/address.ts'
 import { type Answer, accepted, type HttpServers, jsonOf, type Request } from './http.ts'
 import { lacksApi, nacosServers } from './nacos-api.ts'
 import { type Entry, NotListed, type Registry, type RegistryUrl } from './registry.ts'
@@ -48,6 +49,16 @@ export function openNacos(url: RegistryUrl, entry: Entry): Registry {
     },
     remove: () => onAll((channel) => channel.remove())
   }
+}
+
+/** The servers that Nacos gives to clients now. Rejects if it cannot be reached. */
+export async function listedInNacos(url: RegistryUrl): Promise<Address[]> {
+  const nobody = { host: '', port: 0 }
+  const { v1, v3 } = apisOf(url, { transaction: nobody, control: nobody })
+  const servers = nacosServers(url)
+  const answer = await servers.send(v1.list)
+  const instances = instancesIn(lacksApi(answer) ? await servers.send(v3.list) : answer) ?? []
+  return instances.flatMap(({ ip, port, healthy }) => (healthy && parseAddress(`${ip}:${port}`)) || [])
 }
 
 function apisOf({ options }: RegistryUrl, { transaction }: Entry): Readonly<Record<'v1' | 'v3', Api>> {

@@ -34,6 +34,8 @@ export interface Connection {
   set(key: string, value: Buffer): Promise<unknown>
   delete(keys: readonly string[]): Promise<unknown>
   settings(): Promise<Settings>
+  /** Any statement, for what lies beside the store. */
+  query(sql: string): Promise<readonly Record<string, unknown>[]>
   /** Says goodbye, so that the server logs no aborted connection. */
   end(): Promise<void>
 }

@@ -114,6 +114,7 @@ function connectionOf(client: Client): Connection {
         settings.rpl_semi_sync_master_enabled === 'ON' && (await show('STATUS', ['Rpl_semi_sync_master_status']))
       return { unsafe: unsafeIn({ ...settings, ...status }), hasStandby: status !== false }
     },
+    query,
     end: () => client.end()
   }
 }

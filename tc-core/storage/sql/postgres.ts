@@ -37,7 +37,7 @@ export async function postgres(): Promise<Dialect> {
   const table = { name: '' }
   return {
     port: 5432,
-    async connect(socket, server, { user, password, database, options, tlsMode, tlsFiles }, isEncrypted) {
+    async connect(socket, server, { user, password, database, options, searchPath, tlsMode, tlsFiles }, isEncrypted) {
       const ssl = isEncrypted && {
         ...readTlsFiles(tlsFiles),
         host: server.host,
@@ -53,7 +53,7 @@ export async function postgres(): Promise<Dialect> {
         stream: () => socket
       })
       await client.on('error', () => {}).connect()
-      return connectionOf(client, table)
+      return connectionOf(client, table, searchPath)
     },
     kindOf(error) {
       const { code = '', message } = error as DatabaseError
@@ -67,7 +67,7 @@ export async function postgres(): Promise<Dialect> {
 /** All values arrive as text, whatever parsers the app has given to the driver that it shares with us. */
 const TYPES = { getTypeParser: () => (text: string) => text }
 
-function connectionOf(client: Client, table: { name: string }): Connection {
+function connectionOf(client: Client, table: { name: string }, searchPath: string): Connection {
   let isUnconfirmed = false
   // A commit whose wait for the standby is cancelled succeeds with a warning. Its text depends on the language, and the routine does not.
   client.on('notice', ({ routine }) => (isUnconfirmed ||= routine === 'SyncRepWaitForLSN'))
@@ -78,7 +78,8 @@ function connectionOf(client: Client, table: { name: string }): Connection {
   }
   return {
     async prepare() {
-      if ((await query(FIND)).length === 0) await query(CREATE)
+      const path = searchPath && `SELECT set_config('search_path', ${client.escapeLiteral(searchPath)}, true);`
+      if ((await query(FIND)).length === 0) await query(path + CREATE)
       const [found, other] = await query(FIND)
       if (!found) throw new Error(`the new table ${TABLE} cannot be read yet`)
       if (other)
@@ -123,6 +124,7 @@ function connectionOf(client: Client, table: { name: string }): Connection {
       ]
       return { unsafe, hasStandby: standbys !== '' }
     },
+    query,
     end: () => client.end()
   }
 }

@@ -24,6 +24,8 @@ export interface SqlAddress {
   readonly tlsFiles: TlsFiles
   /** PostgreSQL's parameter of that name, by which some providers find the server. */
   readonly options: string
+  /** JDBC's `currentSchema`: where a user who may not create schemas gets the table. */
+  readonly searchPath: string
   readonly linearizableReads: boolean
 }
 
@@ -92,6 +94,7 @@ export function parseSqlUrl(url: string, defaultPort: number, env = process.env)
     tlsMode: mode !== 'disable' && first('sslaccept') === 'strict' ? 'verify-full' : mode,
     tlsFiles: tlsFilesIn(files),
     options: first('options') ?? '',
+    searchPath: first('currentschema') ?? '',
     linearizableReads: reads === 'linearizable'
   }
 }
