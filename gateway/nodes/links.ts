@@ -12,7 +12,8 @@ import type {
   GatewayAddress,
   LinkRequest,
   OwnNode,
-  Upstream
+  Upstream,
+  WeightedFragments
 } from '../../tc-core/link/contract.ts'
 import type { LinkIdentity } from '../../tc-core/link/link-attempt.ts'
 import * as f from '../../tc-core/link/link-frames.ts'
@@ -296,18 +297,18 @@ export class Links implements Upstream, NodeLinkOwner {
     this.#updateOpenFragments()
   }
 
-  get closest(): readonly number[] {
+  get closest(): WeightedFragments {
     return this.#open.closest
   }
 
-  get closestHomes(): readonly number[] {
+  get closestHomes(): WeightedFragments {
     const homes = this.#layout.tables
       .map(finalHomes)
       .filter(({ length }) => length > 1)
       .flat()
-    const shared = this.closest.filter((fragment) => homes.includes(fragment))
+    const shared = this.closest.filter(([fragment]) => homes.includes(fragment))
     // Its other nodes would get nothing.
-    const nodesOf = (some: readonly number[]) => new Set(some.map((fragment) => this.#leaders.of(fragment))).size
+    const nodesOf = (some: WeightedFragments) => new Set(some.map(([fragment]) => this.#leaders.of(fragment))).size
     return nodesOf(shared) === nodesOf(this.closest) ? shared : []
   }
 

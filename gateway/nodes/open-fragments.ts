@@ -1,5 +1,6 @@
 // Which fragments of a cluster take new transactions.
 import type { Clock } from '../../tc-core/base/runtime.ts'
+import type { WeightedFragments } from '../../tc-core/link/contract.ts'
 import type { FragmentLoad } from '../../tc-core/link/link-frames.ts'
 import { withRoom } from '../../tc-core/link/room.ts'
 import { type ClusterView, totalOf } from './cluster-view.ts'
@@ -16,7 +17,7 @@ export interface OpenFragments {
   /** Those that have room; all of them if none has. */
   readonly roomy: readonly number[]
   /** Those of them that the gateway's own nodes lead: see BeginPlacement. */
-  readonly closest: readonly number[]
+  readonly closest: WeightedFragments
 }
 
 /**
@@ -72,9 +73,10 @@ export function openFragments(
     return load !== undefined && load.transactions * 100 > load.maxTransactions * growAbove
   })
   const byNode = Map.groupBy(roomy, (fragment) => leaderOf(fragment)!.node)
-  const ofNodes = own([...byNode.keys()]).flatMap((node) => (byNode.has(node) ? [byNode.get(node)!] : []))
-  // A node has the same share however many fragments it leads, and they take turns.
-  const turns = Array.from({ length: Math.max(0, ...ofNodes.map(({ length }) => length)) }, (_, turn) => turn)
-  const closest = turns.flatMap((turn) => ofNodes.map((some) => some[turn % some.length]!))
+  // A node has the same share however many fragments it leads.
+  const closest = [...Map.groupBy(own([...byNode.keys()]), String)].flatMap(([node, pieces]) => {
+    const fragments = byNode.get(node) ?? []
+    return fragments.map((fragment) => [fragment, pieces.length / fragments.length] as const)
+  })
   return { all: led, roomy, closest }
 }

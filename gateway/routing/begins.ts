@@ -1,4 +1,4 @@
-// Decides in which fragment a transaction begins: near the rows that it will probably lock, and otherwise in batches at the gateway's own nodes.
+// Decides in which fragment a transaction begins: near the rows that it will probably lock, and otherwise where the hash ring says.
 import type { Reader } from '../../tc-core/base/bytes.ts'
 import type { Dialect } from '../../tc-core/base/fields.ts'
 import { readFields, schema } from '../../tc-core/base/schema.ts'
@@ -27,8 +27,6 @@ export const NO_FRAGMENT = -1
 /** A batch of begins goes to one fragment. It ends after this many begins or after this time. */
 const BATCH_SIZE = 512
 const BATCH_MS = 100
-/** Attempts to draw an open fragment from the ring. After that, any open fragment is taken. */
-const DRAWS = 32
 /** A fragment that has refused a begin because it is full gets no more for this time (ms), unless all others have refused one as well. */
 const FULL_MS = 100
 /** A begin is tried in at most this many fragments: more attempts only add load to a full cluster. */
@@ -48,14 +46,12 @@ class Batch {
   fragment = NO_FRAGMENT
   left = 0
   until = 0
-  /** Counts the batches, so that the closest fragments take turns. */
-  turn = 0
 }
 
 export class Begins {
   /** One for the transactions of spread tables, and one for all others. */
   readonly #batches = { spread: new Batch(), other: new Batch() }
-  #drawn = 0
+  #batchCount = 0
   /** Fragments that were full, and until when they get no begins (ms). */
   readonly #full = new Map<number, number>()
   /** By kind of transaction: the fragment that guards the first rows that one of this kind locked, or SPREAD. */
@@ -69,7 +65,7 @@ export class Begins {
    * A transaction that locks rows in its own fragment needs one log record there and asks no other fragment. A begin does not say which rows will be
    * locked, so we assume that transactions of the same application and name lock rows of the same fragment.
    * All other begins go in batches: those that arrive together go to one fragment and share a log record. So do the next requests of their
-   * transactions, which arrive together as well.
+   * transactions, which arrive together as well. The ring chooses that fragment, by the batch's number and its first application.
    */
   pickFragment(pending: Pending, context: BeginContext): number {
     const { homes } = context
@@ -82,21 +78,12 @@ export class Begins {
     const batch = this.#batches[isSpread ? 'spread' : 'other']
     const now = pending.arrivedAt
     if (batch.left === 0 || now >= batch.until || !open.includes(batch.fragment)) {
-      batch.fragment = closestOf(open, context, isSpread, batch.turn++) ?? this.#draw(now, open, context.ring)
+      batch.fragment = onRing(`${pending.client.applicationId}:${this.#batchCount++}`, open, context, isSpread)
       batch.left = BATCH_SIZE
       batch.until = now + BATCH_MS
     }
     batch.left--
     return batch.fragment
-  }
-
-  /** Returns the first open fragment that the ring names for a series of new keys. */
-  #draw(now: number, open: readonly number[], ring: Ring): number {
-    for (let n = 0; n < DRAWS; n++) {
-      const fragment = ring.fragmentOf(`${now}:${this.#drawn++}`)
-      if (open.includes(fragment)) return fragment
-    }
-    return open[this.#drawn % open.length] ?? NO_FRAGMENT
   }
 
   /**
@@ -153,20 +140,23 @@ export class Begins {
 }
 
 /**
- * Few large messages between a gateway and its own nodes cost least. A transaction of a spread table shares log records with the locks of others, if it
- * begins at one of the homes. Undefined if the gateway has no nodes of its own, or the next one is too busy.
+ * Few large messages between a gateway and its own nodes cost least, so other nodes are skipped unless the own one is
+ * too busy. A transaction of a spread table shares log records with the locks of others, if it begins at one of the homes.
  */
-function closestOf(
-  open: readonly number[],
-  { upstream: { placement }, waiting }: BeginContext,
-  isSpread: boolean,
-  turn: number
-): number | undefined {
-  if (!placement) return undefined
-  const homes = isSpread ? placement.closestHomes : []
-  const closest = (homes.length > 0 ? homes : placement.closest).filter((fragment) => open.includes(fragment))
-  const fragment = closest[turn % closest.length]
-  return fragment !== undefined && placement.takes(fragment, waiting) ? fragment : undefined
+function onRing(key: string, open: readonly number[], context: BeginContext, isSpread: boolean): number {
+  const {
+    ring,
+    upstream: { placement },
+    waiting
+  } = context
+  const homes = isSpread ? placement?.closestHomes : undefined
+  const shares = new Map((homes?.length ? homes : placement?.closest)?.filter(([fragment]) => open.includes(fragment)))
+  if (shares.size > 0) {
+    const largest = Math.max(...shares.values())
+    const close = ring.fragmentOf(key, (fragment) => (shares.get(fragment) ?? 0) / largest)
+    if (placement!.takes(close, waiting)) return close
+  }
+  return ring.fragmentOf(key, (fragment) => Number(open.includes(fragment)))
 }
 
 const { xid: _, ...fields } = BranchRegister.fields

@@ -2,6 +2,8 @@
 import { type HashRing, hashRing } from '../../tc-core/link/lock-homes.ts'
 
 const VIRTUAL_NODES = 256
+/** A point is skipped by the lowest bits of its hash, which say nothing of its place. */
+const SHARE_STEPS = 256
 
 export class Ring {
   readonly fragments: readonly number[]
@@ -15,10 +17,22 @@ export class Ring {
     this.#ring = names.length > 1 ? new (hashRing())(names, 'md5', { 'vnode count': VIRTUAL_NODES }) : null
   }
 
-  /** Always the same for the same key and fragments; -1 if there are none. */
-  fragmentOf(key: string): number {
-    // Not `ring.get`, which also keeps the key in a cache. The cache is a plain object, so the key `__proto__` of a client would change the prototype of
-    // all objects.
-    return this.#ring ? this.#byName.get(this.#ring.range(key, 1, false)[0]!)! : (this.fragments[0] ?? -1)
+  /**
+   * The fragment of the first point after the key that is not skipped; -1 if there is none. Skipping a fragment moves
+   * only its own keys.
+   * @param shareOf how many of a fragment's points count, from 0 to 1
+   */
+  fragmentOf(key: string, shareOf: (fragment: number) => number = () => 1): number {
+    if (!this.#ring) return this.fragments.find((fragment) => shareOf(fragment) > 0) ?? -1
+    // Not `ring.get`, which also keeps the key in a cache. The cache is a plain object, so the key `__proto__` of a
+    // client would change the prototype of all objects.
+    const points = this.#ring.ring
+    const first = this.#ring.find(this.#ring.hashValue(key))
+    for (let n = 0; n < points.length; n++) {
+      const { server, value } = points[(first + n) % points.length]!
+      const fragment = this.#byName.get(server)!
+      if (value % SHARE_STEPS < shareOf(fragment) * SHARE_STEPS) return fragment
+    }
+    return -1
   }
 }

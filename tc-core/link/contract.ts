@@ -148,12 +148,15 @@ export interface Upstream {
   downstream: Downstream | null
 }
 
+/** A fragment with twice the weight gets twice as many begins. */
+export type WeightedFragments = readonly (readonly [fragment: number, weight: number])[]
+
 /** Where a gateway of a cluster best begins transactions. */
 export interface BeginPlacement {
-  /** The open fragments in which this gateway prefers to begin, in turn. One that is listed twice gets twice as many. */
-  readonly closest: readonly number[]
+  /** The open fragments in which this gateway prefers to begin. */
+  readonly closest: WeightedFragments
   /** Those of them that guard rows of spread tables. */
-  readonly closestHomes: readonly number[]
+  readonly closestHomes: WeightedFragments
   /**
    * Whether the next transaction that would best begin in this fragment does: fewer do while its leader is much busier than others.
    * @param waiting requests that wait for an answer

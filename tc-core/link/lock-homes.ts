@@ -8,6 +8,11 @@ import { lazy } from '../base/lazy.ts'
 export interface HashRing {
   get(key: string): string
   range(key: string, count: number, unique: boolean): string[]
+  /** The points, sorted by their value. */
+  readonly ring: readonly { readonly value: number; readonly server: string }[]
+  hashValue(key: string): number
+  /** The index of the point that follows a hash. */
+  find(hash: number): number
 }
 
 /** Not loaded while there is only one fragment. */

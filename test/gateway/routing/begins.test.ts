@@ -2,6 +2,8 @@
 
 import test from 'ava'
 import type { Pending } from '../../../gateway/clients/pending.ts'
+import { openFragments } from '../../../gateway/nodes/open-fragments.ts'
+import { ownNodes } from '../../../gateway/nodes/own-nodes.ts'
 import { type BeginContext, Begins } from '../../../gateway/routing/begins.ts'
 import { Ring } from '../../../gateway/routing/ring.ts'
 import { Reader, Writer } from '../../../tc-core/base/bytes.ts'
@@ -63,7 +65,9 @@ function learned(table = 't5'): Script {
   return s
 }
 
-const closeTo = (closest: number[], takes = true) => ({ placement: { closest, closestHomes: [], takes: () => takes } })
+const closeTo = (closest: number[], takes = true) => ({
+  placement: { closest: closest.map((fragment) => [fragment, 1] as const), closestHomes: [], takes: () => takes }
+})
 
 test('a transaction begins where the rows are guarded that an earlier one of the same name and application locked first', (t) => {
   const s = learned()
@@ -102,6 +106,7 @@ test('a busy leader still gets the transactions that lock its rows', (t) => {
 
 test('other transactions begin in this process, unless it is too busy or has no open fragment', (t) => {
   const s = learned()
+  s.begins.endBatch()
   t.deepEqual(s.places('sell()', { upstream: closeTo([2, 6]) }), [2, 6])
   t.deepEqual(s.places('buy()', { upstream: closeTo([2, 6]) }), [5])
   t.deepEqual(s.places('sell()', { upstream: closeTo([2, 6], false) }), ALL)
@@ -149,4 +154,39 @@ test('limit: remembered kinds and followed transactions; the oldest is forgotten
   t.deepEqual(s.places('kind 256'), [1])
   t.deepEqual(s.places('kind 1'), [1])
   t.deepEqual(s.places('kind 0'), ALL)
+})
+
+/** The fragments of the first batches of a gateway. */
+function batches(more: Partial<BeginContext>): number[] {
+  const s = new Script()
+  return Array.from({ length: 3_000 }, () => {
+    s.begins.endBatch()
+    return s.begin('sell()', more).fragment
+  })
+}
+
+test('a further fragment takes its share of the begins, and no other begin moves', (t) => {
+  const grown = [...ALL, 8]
+  const before = batches({ upstream: closeTo(ALL) })
+  const after = batches({ upstream: closeTo(grown), open: grown, ring: new Ring(grown) })
+  const moved = after.filter((fragment, i) => fragment !== before[i])
+  t.deepEqual([...new Set(moved)], [8])
+  t.true(Math.abs(moved.length / after.length - 1 / 9) < 0.02, `${moved.length}`)
+})
+
+test('a fragment that is closed or at another node is skipped, and only its begins move', (t) => {
+  const before = batches({})
+  for (const more of [{ open: ALL.slice(1) }, { upstream: closeTo(ALL.slice(1)) }])
+    t.true(batches(more).every((fragment, i) => (before[i] === 0 ? fragment > 0 : fragment === before[i])))
+})
+
+test('two gateways give three nodes the same share, however many fragments each leads', (t) => {
+  const nodeOf = (fragment: number) => 'aaaaabbc'[fragment]!
+  const view = { born: '', version: 0, fragments: 8, lockParts: 0, members: [] }
+  const leaderOf = (fragment: number) => ({ node: nodeOf(fragment), loads: new Map() })
+  const all = ['g1', 'g2'].flatMap((name, _, gateways) => {
+    const { closest } = openFragments(view, 8, leaderOf, (nodes) => ownNodes(name, gateways, nodes))
+    return batches({ upstream: { placement: { closest, closestHomes: [], takes: () => true } } })
+  })
+  for (const { length } of Map.groupBy(all, nodeOf).values()) t.true(Math.abs(length - 2_000) < 150, `${length}`)
 })
