@@ -12,6 +12,7 @@ import { namesXid } from '../wire/xid.ts'
 import { type Row, reachOf } from './catalog.ts'
 import type { EndedList } from './ended.ts'
 import { fits } from './fits.ts'
+import { sample } from './sample.ts'
 import { type Found, search } from './search.ts'
 import { linesIn } from './segment.ts'
 import { Segments } from './segments.ts'
@@ -204,10 +205,12 @@ export class Recorder {
     limit,
     after,
     timelines,
-    withTimeouts
+    withTimeouts,
+    sampledSegments
   }: Omit<Extract<FragmentRequest, { ask: 'history' }>, 'ask'>): Promise<Found<ReturnType<typeof summaryIn>>> {
     const most = Math.max(1, Math.min(limit, MAX_ITEMS))
     const wanted = { ...filter, withTimeouts }
+    if (sampledSegments) return this.#sample(wanted, most, sampledSegments)
     if (timelines) return this.#search(wanted, most, after, timelineIn, TIMELINE_BYTES)
     return this.#search(wanted, most, after, summaryIn)
   }
@@ -225,23 +228,15 @@ export class Recorder {
     return items[0] ?? null
   }
 
-  /** One search after the other, because each one may need much memory. */
-  async #search<T extends Cursor>(
+  #search<T extends Cursor>(
     filter: TransactionFilter,
     limit: number,
     after: Cursor | undefined,
     view: (detail: TransactionDetail) => T,
     maxBytes = Number.POSITIVE_INFINITY
   ): Promise<Found<T>> {
-    const { clock, log } = this.#options
-    const until = clock.steady() + SEARCH_MS
-    if (this.#searches >= MAX_SEARCHES) throw new Error(BUSY)
-    this.#searches++
-    const before = this.#searching
-    const found = before.then(async () => {
-      if (clock.steady() >= until) throw new Error(BUSY)
-      await Promise.race([this.#find(), log.sleep(until - clock.steady())])
-      if (log.abandoned()) throw new Abandoned()
+    const { clock } = this.#options
+    return this.#inTurn(async (until) => {
       const recent = await this.#recent(filter, limit, after, until)
       // Without the catalog, an empty result would prove nothing.
       if (recent.length === 0 && !this.#isKnown && !this.#isOff) throw new Error(SLOW)
@@ -257,6 +252,35 @@ export class Recorder {
         // Segments may have been merged and deleted meanwhile. Then a newer one has their transactions.
         if (isAgain || !isGone || rows === this.#segments.catalog.rows) return result
       }
+    })
+  }
+
+  #sample(filter: TransactionFilter, limit: number, segments: number): Promise<Found<ReturnType<typeof timelineIn>>> {
+    const { clock, ended, fragment } = this.#options
+    const { from = 0, to = Number.POSITIVE_INFINITY } = filter
+    return this.#inTurn(async (until) => {
+      const unwritten = [...ended]
+        .filter(({ session: { beginTime } }) => beginTime >= from && beginTime < to)
+        .map((one) => async () => this.#writer.describe(one))
+      const read = (some: readonly Row[]) => this.#read(some, until)
+      const source = { rows: this.#segments.catalog.rows, read, unwritten, fragment }
+      const drawn = await sample({ ...source, filter, limit, segments, until, clock, view: timelineIn })
+      return { ...drawn, more: false, next: null }
+    })
+  }
+
+  /** One search after the other, because each one may need much memory. */
+  async #inTurn<T>(work: (until: number) => Promise<T>): Promise<T> {
+    const { clock, log } = this.#options
+    const until = clock.steady() + SEARCH_MS
+    if (this.#searches >= MAX_SEARCHES) throw new Error(BUSY)
+    this.#searches++
+    const before = this.#searching
+    const found = before.then(async () => {
+      if (clock.steady() >= until) throw new Error(BUSY)
+      await Promise.race([this.#find(), log.sleep(until - clock.steady())])
+      if (log.abandoned()) throw new Abandoned()
+      return work(until)
     })
     this.#searching = found.then(
       () => {},

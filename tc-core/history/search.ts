@@ -104,7 +104,7 @@ export function timesOf({ xid, beginTime }: { readonly xid: string; readonly beg
 }
 
 /** The segments that may have what is searched, those with the newest transactions first. */
-function relevant({ filter, after, rows }: Pick<SearchOptions<unknown>, 'filter' | 'after' | 'rows'>): Row[] {
+export function relevant({ filter, after, rows }: Pick<SearchOptions<unknown>, 'filter' | 'after' | 'rows'>): Row[] {
   const time = filter.xid === undefined ? 0 : timeOf(filter.xid)
   const from = filter.from ?? 0
   const to = Math.min(filter.to ?? Number.POSITIVE_INFINITY, after?.begun ?? Number.POSITIVE_INFINITY)

@@ -353,6 +353,8 @@ export type FragmentRequest =
       readonly timelines?: boolean
       /** The status Rollbacked also finds TimeoutRollbacked. Since 0.5. */
       readonly withTimeouts?: boolean
+      /** A sample of the whole period instead of its newest transactions, from so many segments. Since 0.6. */
+      readonly sampledSegments?: number
     }
   | ({ readonly ask: 'counts' } & CountQuery)
   | { readonly ask: 'plan'; readonly action: Action }
@@ -366,7 +368,8 @@ export interface FragmentAnswers {
   readonly locks: { readonly items: readonly LockDetail[]; readonly matches: number }
   readonly conflicts: ConflictReport
   /** `more`: there may be further ones after the last item. */
-  readonly history: { readonly items: readonly TransactionSummary[]; readonly more: boolean }
+  /** `total`: about how many transactions a sample stands for. */
+  readonly history: { readonly items: readonly TransactionSummary[]; readonly more: boolean; readonly total?: number }
   /** Null for what is turned off. `reach`: since when the history has ordinary and unusual transactions (Unix ms). */
   readonly counts: { readonly counts: CountReport | null; readonly reach: readonly [number, number] | null }
   readonly plan: ActionPlan

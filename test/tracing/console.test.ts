@@ -3,7 +3,7 @@
 import { mock } from 'node:test'
 import test from 'ava'
 import { Tracing } from '../../tc-core/telemetry/tracing.ts'
-import { BranchStatus } from '../../tc-core/wire/messages/codes.ts'
+import { BranchStatus, BranchType } from '../../tc-core/wire/messages/codes.ts'
 import { BranchRegister } from '../../tc-core/wire/messages/index.ts'
 import { isTraced } from '../../tc-core/wire/xid.ts'
 import { runCommand } from '../support/command.ts'
@@ -153,4 +153,23 @@ test.serial('a blocker has its name, however briefly it held the row', async (t)
   await api.ended((await shop.conflict('buy', 'stock:7')).holder)
   const ranking = await (await fetch(`http://127.0.0.1:${port}/api/v1/conflicts`)).json()
   t.like(ranking, { holders: [{ transaction: { name: 'repricing' } }] })
+})
+
+test.serial('the map covers the whole period, and not only its latest transactions', async (t) => {
+  const { shop, api } = await startShop(t)
+  for (const [action, length] of [
+    ['addPoints', 50],
+    ['sendMail', 150]
+  ] as const) {
+    const order = async () => {
+      const xid = await shop.begin('order')
+      await shop.rm.register(xid, action, BranchType.TCC)
+      await shop.tm.commit(xid)
+    }
+    await Promise.all(Array.from({ length }, order))
+  }
+  const { examined, map } = await api.dashboard()
+  t.is(examined, 100)
+  const [early, late] = map.map(({ calls }) => calls).sort((a, b) => a - b)
+  t.is(Math.round(late! / early!), 3)
 })

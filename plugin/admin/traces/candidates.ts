@@ -3,6 +3,7 @@
 import { page } from '../../../gateway/operations/merge.ts'
 import { type Counted, fitsNames } from '../../../tc-core/counts/report.ts'
 import { MINUTE_MS, type Outcome, REST, type Tally } from '../../../tc-core/counts/tally.ts'
+import { mergeSamples, type Sample } from '../../../tc-core/history/sample.ts'
 import type { Cursor, Timeline, TransactionFilter } from '../../../tc-core/link/operator.ts'
 import { durationOf, MAX_NAME, newHead, shortened, type TraceHead } from '../../../tc-core/telemetry/trace-head.ts'
 import { parseCursor } from '../api/cursor.ts'
@@ -14,6 +15,8 @@ import { outcomeOf, stateOf } from './waterfall.ts'
 
 /** Of each search. */
 const LIMIT = 100
+/** Of the history, for the sample of all fragments together. */
+const SAMPLED_SEGMENTS = 12
 /** Lists of live transactions begin with the newest, so older ones need searches of their own (ms). */
 const AGES = [0, 1_000, 30_000]
 
@@ -24,8 +27,8 @@ export interface Candidate {
 
 export interface Candidates {
   readonly all: readonly Candidate[]
-  /** The latest that ended, whether or not they stand out. */
-  readonly latest: readonly Candidate[]
+  /** A sample of those that ended in the whole period, whether or not they stand out. */
+  readonly typical: readonly Candidate[]
   /** Rollbacks, and where the search for them has ended; null if it is complete. */
   readonly rolledBack: readonly Candidate[]
   readonly searchedTo: Cursor | null
@@ -83,18 +86,37 @@ export async function candidatesOf(
     )
   const [ended, rolledBack] = [newest.items.map(recorded), rollbacks.items.map(recorded)]
   const unrecorded = sampled.filter(isUnrecorded)
+  const drawn = newest.next ? await sampleOf(sources, filter, counts, gaps) : null
+  const spread = drawn?.items.length ? drawn.items.map(recorded) : ended
+  const typical = fitting(
+    unrecorded.filter(({ head }) => !head.isOutline),
+    spread
+  ).sort((a, b) => b.head.start - a.head.start)
   return {
-    all: fitting(open, examples(true), sampled, live.map(recorded), examples(false), ended, rolledBack),
-    latest: fitting(
-      unrecorded.filter(({ head }) => !head.isOutline),
-      ended
-    )
-      .sort((a, b) => b.head.start - a.head.start)
-      .slice(0, LIMIT),
+    all: fitting(open, examples(true), sampled, live.map(recorded), examples(false), spread, ended, rolledBack),
+    typical: mergeSamples([{ items: typical }], LIMIT).items,
     rolledBack: fitting(examples(true), unrecorded, rolledBack).filter(({ head }) => stateOf(head) === 'rolled-back'),
     searchedTo: ['rolled-back', 'failed', undefined].includes(filter.outcome) ? rollbacks.next : null,
     unavailable
   }
+}
+
+async function sampleOf(
+  { leaders }: Sources,
+  filter: TraceFilter,
+  counts: Counts,
+  gaps: Gaps
+): Promise<Sample<Timeline>> {
+  const { from = 0, ...wanted } = searchOf(filter, counts)
+  // Before this time, the history has only notable transactions left, which are not typical.
+  const kept = counts.history?.ordinary ?? 0
+  const isRollback = filter.outcome === 'rolled-back' || filter.outcome === 'failed'
+  const part = isRollback ? { from, status: 'Rollbacked' } : { from: kept < counts.to ? Math.max(from, kept) : from }
+  const busy = counts.reports.filter(({ names }) => names.length > 0).length
+  const sampledSegments = Math.max(2, Math.ceil(SAMPLED_SEGMENTS / Math.max(1, busy)))
+  const request = { filter: { ...wanted, ...part }, limit: LIMIT, sampledSegments }
+  const found = await gaps.of(leaders.askAll({ ask: 'history', timelines: true, withTimeouts: true, ...request }))
+  return mergeSamples(found?.answers ?? [], LIMIT)
 }
 
 /** Counts shorten long names. */

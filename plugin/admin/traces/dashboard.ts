@@ -33,7 +33,7 @@ export async function dashboardOf(
   const counts = await countsOf(sources, filter, now, gaps)
   const figures = figuresOf(counts, now)
   const found = await candidatesOf(sources, filter, counts, now, gaps)
-  const { all, latest } = found
+  const { all, typical } = found
   const { skip = 0 } = filter
   const byDuration = all.toSorted((a, b) => durationOf(b.head) - durationOf(a.head))
   const newest = (state: TraceSummary['state']) =>
@@ -62,7 +62,7 @@ export async function dashboardOf(
     stuck: shown(stuck),
     refused: shown(refused),
     failed: shown(newestFirst([...stuck, ...refused, ...rolledBack]).slice(0, PAGE)),
-    ...(await timeIn(latest.flatMap(({ head }) => traces.get(head.xid) ?? []))),
+    ...(await timeIn(typical.flatMap(({ head }) => traces.get(head.xid) ?? []))),
     unavailable,
     reasons: [...gaps.reasons]
   }
@@ -85,9 +85,9 @@ function pointsOf(byDuration: readonly Candidate[]): TraceSummary[] {
   return [...points].slice(0, MAX_POINTS).map(({ head }) => summaryOf(head))
 }
 
-/** The whole traces of the listed and the latest transactions, as far as anybody has them. */
+/** The whole traces of the listed and the typical transactions, as far as anybody has them. */
 async function tracesOf({ gather, operations }: Sources, listed: readonly Candidate[], found: Candidates, now: number) {
-  const wanted = new Map([...found.latest, ...listed].map((one) => [one.head.xid, one]))
+  const wanted = new Map([...found.typical, ...listed].map((one) => [one.head.xid, one]))
   const ranks = Array.from(wanted.values(), ({ head }) => head.rank).join()
   const gathered = await gather({ ranks }, found.unavailable)
   const unknown = listed.filter(({ head, record }) => !record?.events && !head.isRefused)

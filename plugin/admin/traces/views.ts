@@ -165,7 +165,7 @@ export const DASHBOARD = object(
     traces: whole('Transactions that were found for the lists'),
     sampled: flag('Always false, because all transactions are counted'),
     sample: whole('The same as `total.count`'),
-    examined: whole('The latest transactions of the period, which are behind `shares` and `map`'),
+    examined: whole('The size of the sample of the whole period, which is behind `shares` and `map`'),
     total: object(figures, 'All transactions'),
     names: list(
       object(

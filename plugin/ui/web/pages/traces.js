@@ -18,15 +18,28 @@ import { t, visible } from '../texts/text.js'
 const RANGES = [300_000, 900_000, 3_600_000, 21_600_000, 86_400_000, 604_800_000]
 const MINUTE_MS = 60_000
 const USUAL_RANGE = 900_000
+const REFRESH_MS = 10_000
+const MAX_REFRESH_MS = 300_000
 const OUTCOMES = /** @type {const} */ (['committed', 'rolled-back', 'stuck', 'refused', 'finished', 'open'])
 
 /** Nothing moves away under the pointer. */
 const isPointing = () => document.querySelector('.scatter:hover, .traces:hover') !== null
 
+/**
+ * A longer period costs the leaders more, and changes less.
+ * @param {URLSearchParams} query
+ */
+function refreshMs(query) {
+  const end = Number(query.get('to') ?? Math.ceil(Date.now() / MINUTE_MS) * MINUTE_MS)
+  const period = query.has('from') ? end - Number(query.get('from')) : Number(query.get('range'))
+  // Whole steps, because each change restarts the timer.
+  return Math.min(REFRESH_MS * Math.max(1, Math.floor(period / USUAL_RANGE) || 1), MAX_REFRESH_MS)
+}
+
 export function TracesPage() {
   const { query } = route.value
   const live = /** @type {import('../server/live.js').Live<Dashboard>} */ (
-    useData(`api/v1/traces?${query}`, { every: 10_000, hold: isPointing })
+    useData(`api/v1/traces?${query}`, { every: refreshMs(query), hold: isPointing })
   )
   const { data, busy } = live
   const isEmpty = data?.traces === 0 && data.total.count === 0 && data.next === null
@@ -96,7 +109,7 @@ function Panel({ title, note, pages, children }) {
 
 /** @param {{ of: Dashboard, query: URLSearchParams }} props */
 function Panels({ of, query }) {
-  const basis = t('traces.latest', { count: of.examined, number: count(of.examined) })
+  const basis = t('traces.basis', { count: of.examined, number: count(of.examined) })
   const columns = figureColumns()
   /** @type {(from: number, to: number) => void} */
   const zoom = (from, to) =>
