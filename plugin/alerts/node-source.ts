@@ -21,6 +21,8 @@ export interface NodeSourceOptions extends Watched {
   readonly node: Pick<ClusterNode, 'health' | 'status' | 'notices' | 'gatewaysSeen' | 'linkTrouble'>
   /** Whether this node can send alerts. A node that cannot becomes the reporter only if no node can. */
   readonly sends: boolean
+  /** What else only this node knows. */
+  readonly facts?: () => Facts
   /** Only for tests. Default: START_MS. */
   readonly startMs?: number
 }
@@ -52,7 +54,7 @@ export class NodeSource implements AlertSource {
   }
 
   observe() {
-    const { node, store, transactions, resources, databases } = this.#options
+    const { node, store, transactions, resources, databases, facts } = this.#options
     // Both take milliseconds if there are many fragments.
     const { health, status } = node
     const { name, trouble, fragments: replicas } = health
@@ -62,7 +64,7 @@ export class NodeSource implements AlertSource {
     const clocks = [...heard].map(([other, { at = 0 }]) => ({ name: other, aheadMs: at - unixNow() }))
     this.#own = {
       findings: [
-        ...findProblems({ ...stores, nodes, clocks, loads: [{ name, ...resources.load }] }),
+        ...findProblems({ ...stores, nodes, clocks, loads: [{ name, ...resources.load }], ...facts?.() }),
         ...transactions.findings
       ],
       gateways: node.gatewaysSeen,

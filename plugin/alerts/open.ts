@@ -4,7 +4,6 @@ import type { FastifyInstance } from 'fastify'
 import type { Logger } from '../../tc-core/base/logger.ts'
 import type { DatabaseUses } from '../../tc-core/replica/common/database-uses.ts'
 import type { StoreAnswers } from '../../tc-core/replica/common/store-answers.ts'
-import type { Family } from '../../tc-core/telemetry/metrics.ts'
 import type { Backend } from '../backend/backend-port.ts'
 import type { Change } from '../backend/change.ts'
 import type { LedFragments } from '../backend/led-overviews.ts'
@@ -12,6 +11,7 @@ import type { Config } from '../config/config.ts'
 import { folderOf } from '../config/options/values.ts'
 import type { Shutdown } from '../system/shutdown.ts'
 import { type AlertSource, Alerts } from './alerts.ts'
+import { type CertificateContext, watchCertificate } from './certificate.ts'
 import type { GatewaySourceOptions } from './gateway-source.ts'
 import type { NodeSourceOptions } from './node-source.ts'
 import type { OpenAlerts } from './open-alerts.ts'
@@ -21,12 +21,10 @@ import { logStuck } from './stuck-log.ts'
 import { transactionGauges } from './transaction-gauges.ts'
 import { TroubledTransactions } from './transactions.ts'
 
-interface AlertsContext {
-  readonly name: string
+interface AlertsContext extends CertificateContext {
   readonly config: Config
   readonly logger: Logger
   readonly led: LedFragments
-  readonly families: Family[]
   readonly shutdown: Shutdown
   readonly eventLog: { add(change: Change): void }
   readonly openAlerts: OpenAlerts
@@ -36,6 +34,8 @@ interface NodeContext extends AlertsContext {
   readonly node: NodeSourceOptions['node']
   readonly storeAnswers: StoreAnswers
   readonly databases: DatabaseUses
+  /** A gateway in the same process reports what they share. */
+  readonly hasGateway: boolean
 }
 
 interface GatewayContext extends AlertsContext {
@@ -58,6 +58,7 @@ export async function nodeAlerts(_scope: FastifyInstance, context: NodeContext):
     store,
     databases,
     resources: watchResources(context, () => node.health.stores),
+    ...(!context.hasGateway && { facts: watchCertificate(context) }),
     sends: config.alertUrl !== ''
   })
   await startAlerts(context, source, () => '')
@@ -68,7 +69,9 @@ export async function gatewayAlerts(_scope: FastifyInstance, context: GatewayCon
   const { local, nodes } = backend
   const resources = watchResources(context, () => local?.health.stores ?? [])
   const unsharedFolder = context.config.needsSharedStore ? folderOf(context.config.kv) : null
+  const certificate = watchCertificate(context)
   const facts = () => ({
+    ...certificate(),
     unsharedFolder,
     loads: [{ name, ...resources.load }],
     upstreams: { gateway: name, troubles: backend.upstreamTroubles?.() ?? [] }

@@ -17,7 +17,7 @@ its replicas before it confirms it. A store that replicates later loses acknowle
 const MEMORY = `This store keeps nothing: every transaction is lost when the process ends. It is for tests.`
 
 const HELP =
-  'Tests whether a store behaves as the coordinator needs, and measures how fast the store writes. The test uses keys of its own and deletes them afterwards. The exit code is 1 if the store is not safe or cannot be opened.'
+  'Tests whether a store behaves as the coordinator needs, and measures how fast the store writes. The test uses keys of its own and deletes them afterwards. The exit code is 1 if the store is not safe or cannot be checked.'
 
 export function defineKvCheck(command: Command, { env, terminal }: Context): void {
   withStoreOptions(command, HELP)
@@ -55,14 +55,17 @@ export async function kvCheck(
   const unsafe = await new KvCheck(open).unsafeSettings()
   let kept = 0
   let failed = 0
+  let undecided = 0
   let isClean = true
   for (const [shard, prefix] of prefixes) {
     if (prefixes.size > 1) out(`The shard at ${shard}:`)
     const check = new KvCheck(open, prefix)
-    for await (const { name, why, ms, error } of check.conformance()) {
+    for await (const { name, why, ms, error, isUndecided } of check.conformance()) {
       if (error === null) kept++
+      else if (isUndecided) undecided++
       else failed++
       if (error === null) out(`ok      ${name} (${ms.toFixed()} ms)`)
+      else if (isUndecided) out(`UNKNOWN ${name}: ${error}.`)
       else out(`FAILED  ${name}: ${error}. Reason for this check: ${why}.`)
     }
     for (const lanes of LANES) {
@@ -75,11 +78,14 @@ export async function kvCheck(
   for (const line of words.join('\n').split('\n')) out(line)
   if (!isClean) out('The keys of this check, {kv-check:…}, could not be deleted: delete them by hand.')
   for (const setting of unsafe) out(`UNSAFE  ${setting}`)
+  const all = kept + failed + undecided
   if (failed > 0)
-    out(`NOT SAFE: ${failed} of ${kept + failed} promises are broken. Do not use this store until that is repaired.`)
+    out(`NOT SAFE: ${failed} of ${all} promises are broken. Do not use this store until that is repaired.`)
   else if (unsafe.length > 0) out('NOT SAFE: with these settings, the store can lose confirmed writes (store-unsafe).')
+  else if (undecided > 0)
+    out(`Could not check ${undecided} of ${all} promises, because the store failed or was too slow. Try again.`)
   else out(`All ${kept} promises are kept.`)
-  return failed === 0 && unsafe.length === 0
+  return kept === all && unsafe.length === 0
 }
 
 function lanesOf(lanes: number): string {

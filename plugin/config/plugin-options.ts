@@ -88,7 +88,7 @@ export type PluginOptions = {
   countedNames?: Integer
   /** Events that make the coordinator trace a transaction that sampling (docs/guides/operate/tracing.md#sampling) had skipped. You can list `rollback` (the transaction rolls back), `timeout` (it times out) and `slow` (it runs for longer than `traceSlow`). Such a trace is incomplete, because recording starts only when the event occurs. This option applies only if you export spans to a tracing system. Allowed: none, or some of rollback,timeout,slow. Default: `rollback,timeout,slow`. */
   traceKeep?: Choices<'none' | 'rollback' | 'timeout' | 'slow'>
-  /** Maximum number of transactions that each process traces per second. Transactions that are traced because of the option `traceKeep` have a separate limit of the same size. Allowed: a whole number, 0 or more. Default: `100`. */
+  /** Maximum number of transactions that each process chooses to trace per second. It does not limit transactions whose client sends a sampled `traceparent`. Transactions that are traced because of the option `traceKeep` have a separate limit of the same size. Allowed: a whole number, 0 or more. Default: `100`. */
   traceLimit?: Integer
   /** Duration in ms after which a transaction counts as slow for the option `traceKeep`. Allowed: a whole number of ms, 1 or more. Default: `10000`. */
   traceSlow?: Duration

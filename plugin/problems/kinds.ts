@@ -182,6 +182,15 @@ const KINDS = {
     advice:
       'Transactions and locks can be forgotten without a trace. Change the setting, also in the configuration file.'
   },
+  'store-login': {
+    ...WARNING,
+    openMs: 0,
+    needsStore: true,
+    title: (subjects) => `${they(subjects, 'refuses', 'refuse')} new logins`,
+    detail: ({ member, reason }) => `member ${member}: ${reason}`,
+    advice:
+      'Transactions stop when the open connections break. Correct the user and password in the URL of the store, and restart the processes one at a time.'
+  },
   'store-at-risk': {
     ...WARNING,
     // Members are asked every two seconds, and an election takes as long.
@@ -215,6 +224,13 @@ const KINDS = {
     detail: ({ folder, free, size }) => `${free} of ${size} are free for ${folder}`,
     advice:
       'On a full disk, no transaction can begin or end. Delete other files, enlarge the disk, or lower historyBytes.'
+  },
+  certificate: {
+    ...WARNING,
+    openMs: 0,
+    title: (subjects) => `The certificate of ${list(subjects)} must be renewed`,
+    detail: ({ expires }) => `it is valid until ${expires}`,
+    advice: 'After that time, new TLS connections fail. Replace the files of the certificate; no restart is needed.'
   },
   'missing-replicas': {
     ...WARNING,

@@ -179,6 +179,7 @@ export async function openNode(
     node,
     health,
     led,
+    hasGateway: wiring !== undefined,
     storeAnswers: metrics.storeAnswers,
     databases: metrics.databases
   }

@@ -169,7 +169,7 @@ export const ERRORS = {
     'rows of xid = %s cannot be locked: fragment %s guards them, and its store is down'
   ),
   SEATA_OVERLOADED: transaction('FailedStore', 'too many requests are waiting (%s), try again later'),
-  SEATA_UNAVAILABLE: transaction('FailedStore', 'no leader serves fragment %s, try again later'),
+  SEATA_UNAVAILABLE: transaction('FailedStore', 'no leader serves %s, try again later'),
   SEATA_UPSTREAM_IS_GATEWAY: runtime(
     'this is a gateway in front of Java servers, and another gateway takes it for one: correct the option upstream there'
   ),

@@ -1,6 +1,8 @@
 // The conformance suite: what a store must guarantee so that the log is safe on it. It runs for every engine, and users can run it for their own
 // store.
-import { type Lane, type Storage, ValueMissing, ValueTooLarge } from './common/port.ts'
+
+import { SeataError } from '../base/errors.ts'
+import { type Lane, type Storage, StorageError, ValueMissing, ValueTooLarge } from './common/port.ts'
 
 /** Size of the largest value written here. Some engines accept far larger ones, which would only take time. */
 const LARGE_BYTES = 2 * 1024 * 1024
@@ -11,6 +13,12 @@ export interface Check {
   readonly why: string
   /** Throws if the check fails. `open` opens another connection to the same data; `key` makes unique keys. */
   run(open: () => Promise<Storage>, key: (name: string) => string): Promise<void>
+}
+
+/** The store gave no answer, which is different from a wrong one. */
+export function isOutage(error: unknown): boolean {
+  if (error instanceof ValueMissing || error instanceof ValueTooLarge) return false
+  return error instanceof StorageError || (error instanceof SeataError && error.code === 'SEATA_STORE_OPEN_FAILED')
 }
 
 function expect(condition: boolean, what: string): void {
@@ -70,7 +78,7 @@ export const CHECKS: readonly Check[] = [
       const write = (name: string, earlier: string, ...prefix: number[]) =>
         lane!
           .setIfAbsent(key(name), bytes('later'), { key: key(earlier), prefix: Buffer.from(prefix) })
-          .catch((error: unknown) => error)
+          .catch((error: unknown) => (isOutage(error) ? Promise.reject(error) : error))
       expect((await write('later', 'earlier', 7, 255)) === true, 'the write was refused')
       expect((await write('later', 'earlier', 7)) === false, 'the write was accepted twice')
       const others = [

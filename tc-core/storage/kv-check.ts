@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto'
 import { systemRuntime } from '../base/runtime.ts'
 import { withDeadline } from '../base/timing.ts'
 import { type Lane, type Storage, StorageError } from './common/port.ts'
-import { CHECKS } from './conformance.ts'
+import { CHECKS, isOutage } from './conformance.ts'
 import { openStorage } from './open.ts'
 
 export interface CheckResult {
@@ -13,6 +13,8 @@ export interface CheckResult {
   readonly ms: number
   /** Null: the check passed. */
   readonly error: string | null
+  /** The store failed or was too slow, so the error says nothing about the promise. */
+  readonly isUndecided: boolean
 }
 
 export interface Rate {
@@ -94,8 +96,8 @@ export class KvCheck {
         opened.push(storage)
         return storage
       }
-      const error = await failureOf(check.run(open, (name) => this.#key(name)))
-      yield { name: check.name, why: check.why, ms: performance.now() - began, error }
+      const failure = await failureOf(check.run(open, (name) => this.#key(name)))
+      yield { name: check.name, why: check.why, ms: performance.now() - began, ...failure }
       for (const storage of opened) await storage.then((s) => s.close()).catch(() => {})
     }
   }
@@ -144,14 +146,14 @@ export class KvCheck {
   }
 }
 
-async function failureOf(check: Promise<void>): Promise<string | null> {
+async function failureOf(check: Promise<void>): Promise<Pick<CheckResult, 'error' | 'isUndecided'>> {
   try {
     await withDeadline(systemRuntime, CHECK_MS, check, () => {
-      throw new Error(`it did not end within ${CHECK_MS / 1000} s`)
+      throw new StorageError(`the check did not end within ${CHECK_MS / 1000} s`)
     })
-    return null
+    return { error: null, isUndecided: false }
   } catch (error) {
     const prefix = error instanceof StorageError ? 'the store failed: ' : ''
-    return prefix + (error as Error).message
+    return { error: prefix + (error as Error).message, isUndecided: isOutage(error) }
   }
 }

@@ -188,7 +188,7 @@ withDisk('on a full disk all requests fail and /health reports the reason, until
       else refused = answer.msg
     }
   }
-  t.regex(refused, /TransactionException\[(the store does not answer|no leader serves fragment)/)
+  t.regex(refused, /TransactionException\[(the store does not answer|no leader serves)/)
   const sick = await health()
   t.is(sick.status, 503)
   t.regex(await sick.text(), /not_ok.*fragment 0: /)

@@ -12,7 +12,7 @@ const SEEDS = runs(1, 5)
 const PACE_MS = runs(20, 2)
 const QUICK_MS = 100
 const CLEAR =
-  /^TransactionException\[(no leader serves fragment (\d+|any), try again later|the store does not answer: .+)\]$/
+  /^TransactionException\[(no leader serves (fragment \d+|any fragment), try again later|the store does not answer: .+)\]$/
 
 test('without a quorum every request but a decision gets a clear error at most 100 ms after its parking limit, and with a quorum all fragments serve again', async (t) => {
   const all: number[] = []

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import test from 'ava'
 import { GatewayMetrics, registeredFamily, routeFamily } from '../../gateway/clients/metrics.ts'
 import { problemFamily } from '../../plugin/alerts/alerts.ts'
+import { certificateGauge } from '../../plugin/alerts/certificate.ts'
 import { transactionGauges } from '../../plugin/alerts/transaction-gauges.ts'
 import type { Automation } from '../../tc-core/cluster/automation/automation.ts'
 import { clusterFamilies } from '../../tc-core/node/cluster-metrics.ts'
@@ -34,6 +35,7 @@ test('the docs name every metric, and no others', (t) => {
     registeredFamily(() => []),
     ...clusterFamilies('n', () => ({}) as ClusterNodeHealth, {} as Automation),
     ...transactionGauges('n', () => [], zero),
+    certificateGauge(() => ''),
     problemFamily(() => [])
   ]
   t.true(families.length > 20)

@@ -38,7 +38,11 @@ const COMMON = [
 const EXEMPLAR = { exemplar: true }
 const SATURATION = [0.7, 0.9] as const
 
-const problems = names('Open problems', [`max by (kind) (${of('seata_open_problems')}) > 0`, 'kind'], 'none')
+const problems = names(
+  'Open problems',
+  [`max by (kind) (${of('seata_open_problems')}) > 0`, 'kind'],
+  of('seata_open_problems')
+)
 const stuck = (state: string) => sum(of('seata_stuck_transactions', `state="${state}"`))
 const requests = (labels = '') => rate(of('seata_gateway_requests_total', labels))
 const LATENCY = of('seata_gateway_request_duration_seconds_bucket')

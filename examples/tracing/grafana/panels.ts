@@ -57,11 +57,14 @@ export function stat(title: string, unit: string, expr: string, limits?: Limits)
   }
 }
 
-/** The names of the series that exist now, in red; or `none`. */
-export function names(title: string, query: Query, none: string): Panel {
+/** The names of the series that exist now, in red; or `none`. While `source` has no series, nothing is known. */
+export function names(title: string, query: Query, source: string): Panel {
   const panel = stat(title, 'none', '', [null, 1])
   const options = { ...(panel.options as object), textMode: 'name' }
-  const expr = `${query[0]} or on () label_replace(vector(0), "${query[1]}", "${none}", "", "")`
+  const named = (series: string, name: string) => `label_replace(${series}, "${query[1]}", "${name}", "", "")`
+  const expr = [query[0], named(`0 * count(${source})`, 'none'), named('vector(1)', 'no process answers')].join(
+    ' or on () '
+  )
   return { ...panel, targets: targets([[expr, `{{${query[1]}}}`]], { instant: true }), options }
 }
 

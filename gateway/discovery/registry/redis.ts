@@ -59,7 +59,11 @@ export function openRedis(url: RegistryUrl, { transaction }: Entry): Registry {
     async keep() {
       const isNew = !connection?.up
       if (!connection?.up) connection = await connect()
-      await connection.send(['SET', keyOf(ownAddress), OWNER, 'EX', LIFE_S])
+      await connection.send(['SET', keyOf(ownAddress), OWNER, 'EX', LIFE_S]).catch((error: Error) => {
+        // After a failover, the old server stays connected, and the name leads to the new one.
+        connection?.drop(error.message)
+        throw error
+      })
       const isAdded = (await onHash('HSET', ownAddress, OWNER)) === 1
       if (isNew || isAdded) await tell('register')
       await sweep(connection)

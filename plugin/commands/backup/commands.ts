@@ -87,8 +87,8 @@ async function runRestore(name: string, { dryRun, ...flags }: Flags, context: Co
   const next = isManagedEtcd(config.kv)
     ? 'Start one node with this folder, and the others with empty ones'
     : 'Start the coordinator, or the nodes and gateways'
-  print(TRIAL)
-  if (!backup.summary.isFinal) print(NOT_FINAL)
+  // After a final backup, this copy is the only one that may serve.
+  if (!backup.summary.isFinal) for (const line of [TRIAL, NOT_FINAL]) print(line)
   print(`With --store-id ${id}, a process refuses every other copy of this data.`)
   print(`Restored to ${given.kv}. ${next}${cluster === 'default' ? '' : `, with --cluster ${cluster}`}.`)
 }

@@ -442,7 +442,7 @@ const TABLE = [
     100,
     0,
     MAX,
-    'Maximum number of transactions that each process traces per second. Transactions that are traced because of the option `traceKeep` have a separate limit of the same size.'
+    'Maximum number of transactions that each process chooses to trace per second. It does not limit transactions whose client sends a sampled `traceparent`. Transactions that are traced because of the option `traceKeep` have a separate limit of the same size.'
   ),
   integer(
     'traceSlow',

@@ -12,7 +12,10 @@ const MEMBER = object(
     quotaBytes: orNull(whole('The size at which it refuses writes; null if there is none, or it does not tell'))
   },
   'A server of the store',
-  { unsafe: list(text('A setting and its remedy'), 'Settings with which it can lose confirmed writes') }
+  {
+    unsafe: list(text('A setting and its remedy'), 'Settings with which it can lose confirmed writes'),
+    refusedLogin: text('Why it refuses new logins. Open connections may still work')
+  }
 )
 
 export const STORE = object(

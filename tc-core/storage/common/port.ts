@@ -39,6 +39,8 @@ export interface StoreMember {
   readonly quotaBytes: number | null
   /** It needs no majority of its shard, unlike the member of a Raft group. */
   readonly servesAlone?: boolean
+  /** Why it refuses new logins. Open connections may still work. */
+  readonly refusedLogin?: string
   /** Its settings that can lose confirmed writes, each with its remedy: `it has no append-only file: set appendonly yes`. */
   readonly unsafe?: readonly string[]
 }

@@ -30,6 +30,8 @@ export class Channel {
   readonly #tuning: RedisTuning
   readonly #isShard: boolean
   #connection: Wire | null = null
+  /** Its server has sent us away. A hosted store keeps such a server running after its name has gone to a new one. */
+  #isOutdated = false
   /** In call order: refused and to be repeated, in flight, not sent yet. */
   #refused: Call[] = []
   readonly #inFlight: Call[] = []
@@ -85,7 +87,7 @@ export class Channel {
   #pump(): void {
     if (this.#suspended || this.#refused.length > 0 || this.#queue.length === 0) return
     const connection = this.#connection
-    if (!connection?.up || connection.node !== this.#leader.node) {
+    if (!connection?.up || this.#isOutdated || connection.node !== this.#leader.node) {
       if (this.#inFlight.length === 0) this.#connecting = this.#connectToLeader()
       return
     }
@@ -114,9 +116,11 @@ export class Channel {
 
   #failed(call: Call, node: string, error: Error): void {
     const redirect = this.#isShard && error instanceof NodeError ? Redirect.of(error.message, node) : null
+    if (redirect?.kind === 'MOVED') this.#isOutdated = true
     if (redirect) return this.#succeeded(call, redirect)
     this.#inFlight.shift()
     const verdict = error instanceof NodeError ? interpretError(error.message, node) : null
+    if (verdict?.done === 'no') this.#isOutdated = true
     if (verdict?.done === 'no' && verdict.leader) this.#leader.redirect(node, verdict.leader, error.message)
     else this.#leader.tryNext(node, error.message)
     if (call.read || verdict?.done === 'no') this.#refused.push(call)
@@ -135,6 +139,7 @@ export class Channel {
     const { node } = this.#leader
     this.#connection?.drop('another node leads')
     this.#connection = null
+    this.#isOutdated = false
     try {
       this.#connection = await this.#connect(node)
     } catch (error) {

@@ -121,6 +121,13 @@ export class Connection {
     }
   }
 
+  /** Rejects with CredentialsRefused if the node wants a login that we have not given. */
+  async ping(): Promise<void> {
+    await this.send(['PING']).catch((error: Error) => {
+      throw /^NO(?:AUTH|PERM)/.test(error.message) ? new CredentialsRefused(error.message) : error
+    })
+  }
+
   /** For commands that not all engines have, and not all users may call: a refusal gives null. */
   sendOptional(args: readonly string[]): Promise<Reply> {
     return this.send(args).catch((error) => (error instanceof NodeError ? null : Promise.reject(error)))

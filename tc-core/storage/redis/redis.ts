@@ -19,26 +19,23 @@ import { ShardedLane } from './sharded-lane.ts'
 import { Shards } from './shards.ts'
 import { rangesIn, SLOTS, type SlotRange } from './slots.ts'
 import { RedisSurvey } from './survey.ts'
-import { REDIS_TUNING, type RedisTuning } from './tuning.ts'
+import { REDIS_TUNING, type RedisTuning, TLS_TUNING } from './tuning.ts'
 import { parseRedisUrl, type RedisAddress, splitNode } from './url.ts'
 
 /**
  * Rejects with SEATA_STORE_OPEN_FAILED if the URL is invalid, if no node answers until `signal` or for `openMs`, or if a node refuses the
  * credentials.
  */
-export async function openRedis(
-  url: string,
-  tuning: RedisTuning = REDIS_TUNING,
-  signal?: AbortSignal
-): Promise<Storage> {
+export async function openRedis(url: string, given?: RedisTuning, signal?: AbortSignal): Promise<Storage> {
   const address = parseRedisUrl(url)
+  const tuning = given ?? (address.tls ? TLS_TUNING : REDIS_TUNING)
   const { first, ranges, isCluster } = await findLeader(address, tuning, signal)
   if (isCluster) return sharded(address, ranges!, tuning)
   const single = address.nodes.length === 1 && ranges === null && address.reads === null
   const leader = new Leader(address.nodes, ranges?.[0]?.nodes[0] ?? first, !single)
   const connect = (node: string) => Connection.open(node, address, tuning)
   const channels = Array.from({ length: address.connections }, () => new Channel(leader, connect, tuning))
-  const survey = new RedisSurvey(connect, address)
+  const survey = new RedisSurvey(connect, address, false)
   return {
     url: address.url,
     linearizableReads: single || address.reads === 'linearizable',
@@ -58,7 +55,7 @@ function sharded(address: RedisAddress, ranges: readonly SlotRange[], tuning: Re
   const connect = (node: string): Promise<Connection> =>
     Connection.open(node, { ...address, aliases: [shards.hostnameOf(node) ?? [], given].flat() }, tuning)
   const shards = new Shards(ranges, { seeds: address.nodes, connections: address.connections, tuning, connect })
-  const survey = new RedisSurvey(connect, address)
+  const survey = new RedisSurvey(connect, address, true)
   const leads = (node: string) => shards.nodes.some(([leader]) => leader === node)
   return {
     url: address.url,
@@ -112,9 +109,7 @@ async function findLeader(address: RedisAddress, tuning: RedisTuning, signal: Ab
 async function probeNode(node: string, address: RedisAddress, tuning: RedisTuning): Promise<Found> {
   const connection = await Connection.open(node, address, tuning)
   try {
-    await connection.send(['PING']).catch((error: Error) => {
-      throw /^NO(?:AUTH|PERM)/.test(error.message) ? new CredentialsRefused(error.message) : error
-    })
+    await connection.ping()
     const slots = await connection.send(['CLUSTER', 'SLOTS']).catch((error) => {
       if (error instanceof NodeError) return MAY_HAVE_COPIES.test(error.message) ? REFUSED : null
       throw error

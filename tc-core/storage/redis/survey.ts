@@ -1,10 +1,12 @@
 // Asks every node of a Redis-compatible store whether it lives, how much memory it uses, and whether it is safe. The protocol has no common way to ask for the lag.
 
 import type { StoreMember } from '../common/port.ts'
-import type { Connection } from './connection.ts'
+import { type Connection, CredentialsRefused } from './connection.ts'
 import { unsafeSettings } from './unsafe.ts'
 import type { RedisAddress } from './url.ts'
 
+/** Only a new connection shows that the password has changed, or that a name leads to another server. */
+export const ROUNDS_PER_CONNECTION = 5
 const SILENT = { role: 'unknown', lag: null, usedBytes: null, quotaBytes: null } as const
 
 export class RedisSurvey {
@@ -13,15 +15,22 @@ export class RedisSurvey {
   readonly #address: RedisAddress
   /** Each refusal would add to the server's log of denied commands. */
   readonly #withoutConfig = new WeakSet<Connection>()
+  /** Why the login that should have replaced a connection was refused. */
+  readonly #refusals = new WeakMap<Connection, string>()
+  readonly #isCluster: boolean
+  #rounds = 0
   #isClosed = false
 
-  constructor(connect: (node: string) => Promise<Connection>, address: RedisAddress) {
+  /** @param isCluster INFO does not tell, because RedisRaft reports `cluster_enabled:1` too */
+  constructor(connect: (node: string) => Promise<Connection>, address: RedisAddress, isCluster: boolean) {
+    this.#isCluster = isCluster
     this.#address = address
     this.#connect = connect
   }
 
   /** @param shards the nodes of each shard */
   members(shards: readonly (readonly string[])[], leads: (node: string) => boolean): Promise<StoreMember[][]> {
+    this.#rounds++
     for (const node of this.#connections.keys()) if (!shards.flat().includes(node)) this.#drop(node)
     return Promise.all(
       shards.map(async (nodes) => {
@@ -40,7 +49,7 @@ export class RedisSurvey {
       const info = String(await connection.sendOptional(['INFO']))
       const bytes = (field: string) => Number(new RegExp(`^${field}:(\\d+)`, 'm').exec(info)?.[1]) || null
       const config = /^aof_enabled:/m.test(info) ? await this.#configOf(connection) : null
-      const isShard = /^cluster_enabled:1/m.test(info)
+      const refusedLogin = this.#refusals.get(connection)
       const member: StoreMember = {
         ...about,
         role: leads ? 'leader' : 'follower',
@@ -48,13 +57,15 @@ export class RedisSurvey {
         usedBytes: bytes('used_memory'),
         quotaBytes: bytes('maxmemory'),
         unsafe: unsafeSettings(info, config, this.#address.isDurable),
-        ...(isShard && { servesAlone: true })
+        ...(refusedLogin && { refusedLogin }),
+        ...(this.#isCluster && { servesAlone: true })
       }
-      const nodes = isShard && leads ? await connection.sendOptional(['CLUSTER', 'NODES']) : ''
+      const nodes = this.#isCluster && leads ? await connection.sendOptional(['CLUSTER', 'NODES']) : ''
       return [member, ...failedReplicasIn(String(nodes))]
     } catch (error) {
       this.#drop(node)
-      return [{ ...about, ...SILENT, trouble: (error as Error).message }]
+      const trouble = (error as Error).message
+      return [{ ...about, ...SILENT, trouble, ...(error instanceof CredentialsRefused && { refusedLogin: trouble }) }]
     }
   }
 
@@ -67,8 +78,18 @@ export class RedisSurvey {
 
   async #connectionTo(node: string): Promise<Connection> {
     const known = this.#connections.get(node)
-    if (known?.up) return known
-    const connection = await this.#connect(node)
+    if (known?.up && this.#rounds % ROUNDS_PER_CONNECTION !== 0) return known
+    let connection: Connection | undefined
+    try {
+      connection = await this.#connect(node)
+      await connection.ping()
+    } catch (error) {
+      connection?.drop('closed')
+      if (!known?.up) throw error
+      if (error instanceof CredentialsRefused) this.#refusals.set(known, error.message)
+      return known
+    }
+    if (known?.up && this.#withoutConfig.has(known)) this.#withoutConfig.add(connection)
     this.#drop(node)
     this.#connections.set(node, connection)
     if (this.#isClosed) this.close()

@@ -36,3 +36,6 @@ export const REDIS_TUNING: RedisTuning = {
   maxCalls: 1024,
   maxCallBytes: 64 * 1024 * 1024
 }
+
+/** All connections of a process shake hands at once, which takes long on a small share of a core. */
+export const TLS_TUNING: RedisTuning = { ...REDIS_TUNING, connectMs: 2000 }

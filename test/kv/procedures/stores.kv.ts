@@ -105,7 +105,7 @@ longTest('a final backup stops a process that was left running, and the move can
   await says(httpPort, /has moved/)
   await forgotten.kill('SIGKILL')
   for (const more of [[], ['--workers', '2']]) t.regex(await refusal(t, start(old, ...more)), /has moved/)
-  await runCommand(['restore', `${folder}/second`, ...next])
+  t.notRegex((await runCommand(['restore', `${folder}/second`, ...next])).join(), /delete this copy/)
   await work.end((await start(next).ready()).port)
   await runCommand(['accept-loss', ...old, '--yes'])
   await work.end((await start(old).ready()).port)

@@ -117,6 +117,8 @@ export const names = {
   'alert.node-lost': 'A node is lost',
   'alert.store-unshared': 'The store is not shared',
   'alert.store-unsafe': 'The store can lose data',
+  'alert.store-login': 'The store refuses new logins',
+  'alert.certificate': 'A certificate must be renewed',
   'alert.disk-space': 'A disk is nearly full',
   'alert.overload': 'A process is at its limit',
   'alert.blocking': 'A transaction blocks others',

@@ -118,6 +118,8 @@ export const names = {
   'alert.node-lost': '节点没有响应',
   'alert.store-unshared': '存储未与其他服务器共享',
   'alert.store-unsafe': '存储可能丢失已确认的数据',
+  'alert.store-login': '存储拒绝新的登录',
+  'alert.certificate': '证书需要续期',
   'alert.disk-space': '磁盘空间即将用尽',
   'alert.overload': '进程已达到上限',
   'alert.blocking': '有事务正在阻塞其他事务',

@@ -36,6 +36,11 @@ export const PROBLEMS_ZH = {
     '成员 {member} 已使用 {used}，配额为 {quota}。',
     '请压缩并整理 etcd、调高配额、调低 historyBytes，或添加存储。'
   ],
+  'store-login': [
+    '成员 {member}：{reason}',
+    '现有连接一旦断开，事务就会停止。请更正存储 URL 中的用户名和密码，然后逐个重启进程。'
+  ],
+  certificate: ['有效期至 {expires}', '过期后，新的 TLS 连接会失败。请替换证书文件，无需重启。'],
   'disk-space': [
     '{folder} 所在磁盘共 {size}，剩余 {free}。',
     '磁盘写满后，事务无法开始或结束。请删除其他文件、扩容，或调低 historyBytes。'
