@@ -1,71 +1,67 @@
-// Kills the leader of the store and then a node while transactions run, and shows the trace of one transaction.
-import { setTimeout as sleep } from 'node:timers/promises'
+// Kills a node and then the store's leader while customers order, and shows the trace of an order that had to wait.
 import { BranchType, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { SeataClient } from '../../test/client/client.ts'
-import { Load } from '../automation/load.ts'
+import { Customers, order } from './customers.ts'
 import type { Program, Programs } from './programs.ts'
 import type { Store } from './stores.ts'
 
 /** So many commits show that the cluster works. */
-const COMMITS = 100
+const COMMITS = 20
 /** The bits above these in a transaction id are the number of its fragment. */
 const FRAGMENT_BITS = 53n
 
+/** `port` is the Seata port of one gateway, and `http` the address of its console. */
 export async function showFailover(
   programs: Programs,
   store: Store,
-  ports: readonly number[],
-  http: string
+  { urls, port, http }: { urls: readonly string[]; port: number; http: string }
 ): Promise<void> {
-  const load = new Load()
-  const report = async () => {
-    const goal = load.done + COMMITS
-    await programs.until('further commits', () => load.done >= goal)
-    console.log(`  ${load.done} committed and ${load.failed} failed so far; the slowest took ${load.takeLongest()} ms`)
-  }
-  const kill = async (program: Program, role: string) => {
-    console.log(`killing ${program.name}, ${role}`)
-    await program.stop('SIGKILL')
-    await programs.until(`the restart of ${program.name}`, () => program.pid)
-    await report()
-  }
-
-  const first = await connect(ports[0]!)
+  const first = await connect(port)
   const open = await begin(first)
   first.close()
-  console.log(`starting the load, and leaving the transaction ${open} open`)
-  await load.start(ports)
+  console.log(`starting to order, and leaving the transaction ${open} open`)
+  const load = new Customers(urls)
+  const report = async () => {
+    await programs.until('the restart', () => programs.all.every(({ pid }) => pid))
+    const goal = load.done + COMMITS
+    await programs.until('further commits', () => load.done >= goal)
+    console.log(`  ${load.done} committed and ${load.failed} failed so far; the slowest took ${load.slowestMs} ms`)
+    load.slowestMs = 0
+  }
+  const kill = (program: Program, role: string) => {
+    console.log(`killing ${program.name}, ${role}`)
+    return program.stop('SIGKILL')
+  }
+
+  await report()
+  const leader = await programs.until('a leader of the transaction', () => leaderOf(open, http))
+  await kill(programs.all.find(({ name }) => name === leader)!, 'the node that leads the open transaction')
   await report()
   if (store.leader) await kill(await programs.until('a leader of the store', store.leader), "the store's leader")
   else console.log('the store is yours, so its leader is not killed')
-  const leader = await programs.until('a leader of the transaction', () => leaderOf(open, http))
-  await kill(programs.all.find(({ name }) => name === leader)!, 'the node that leads the open transaction')
+  const { xid, traceId } = await order(urls[0]!)
+  await report()
   await load.finish()
-  const client = await connect(ports[0]!)
+  const client = await connect(port)
   await commit(client, open)
-  console.log('the open transaction has survived, and is committed')
-
-  // Only so many transactions are traced in each second, and the load may have used them up.
-  await sleep(1_000)
-  // The killed node had its spans in memory, so a new transaction has the more complete trace.
-  const traced = await begin(client)
-  await commit(client, traced)
   client.close()
-  console.log(`see the trace of a transaction through gateway, node and store:
-  http://${http}/ui/#/traces/${traced}
-  npx node plugin/cli.ts tx trace ${traced} --at ${http}`)
+  console.log(`the open transaction has survived, and is committed
+see the trace of the first order after the last kill:
+  http://${http}/ui/#/traces/${xid}
+  npx node plugin/cli.ts tx trace ${xid} --at ${http}`)
+  if (traceId) console.log(`  in your tracing backend, the trace ${traceId}`)
 }
 
 async function connect(port: number): Promise<SeataClient> {
   const client = await SeataClient.connect({ port, applicationId: 'example', timeoutMs: 60_000 })
   await client.registerTM()
-  await client.registerRM('stock')
+  await client.registerRM('wallet')
   return client
 }
 
 async function begin(client: SeataClient): Promise<string> {
-  const { xid } = await client.begin('order', 600_000)
-  await client.register(xid, 'stock', BranchType.TCC)
+  const { xid } = await client.begin('deposit', 600_000)
+  await client.register(xid, 'wallet', BranchType.TCC)
   return xid
 }
 

@@ -3,12 +3,7 @@ import test from 'ava'
 import type { Machine } from '../bench/proc.ts'
 import { writeResult } from '../bench/results.ts'
 import { temporaryDirectory } from '../support/directory.ts'
-import { read } from './markdown.ts'
 import { gains } from './performance.ts'
-
-test('docs/reference/performance.md has at most 150 lines', (t) => {
-  t.true(read('docs/reference/performance.md').split('\n').length <= 150)
-})
 
 const roundsOf = (server: string, rates: number[]) =>
   rates.map((txPerSecond, round) => ({

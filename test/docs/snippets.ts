@@ -28,6 +28,7 @@ export const TESTS_OF: Readonly<Record<string, readonly string[]>> = {
   'docs/reference/processes.md': [GUIDES],
   'docs/guides/node/plugin.md': ['test/docs/plugin-page.process.ts'],
   'docs/guides/operate/production.md': [WITH_STORES],
+  'docs/tutorials/gateway.md': ['test/docs/gateway.kv.ts'],
   'docs/tutorials/java.md': [FIRST_MINUTE],
   'docs/guides/java/registries.md': [WITH_STORES],
   'docs/guides/operate/security.md': ['test/java/security.java.ts', 'test/interop/tunnel.ts'],

@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
+import test from 'ava'
 import { BranchType, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { runCommand } from '../support/command.ts'
 import { eventually, PATIENCE_MS } from '../support/eventually.ts'
@@ -13,7 +14,8 @@ import { buildRaftkv, RaftkvServers } from './raftkv-servers.ts'
 const EXAMPLE = join(import.meta.dirname, '../../examples/cluster/run.ts')
 
 for (const kind of ['etcd', 'raft', 'a URL']) {
-  longTest(`on ${kind}, the example survives its kills, shows a trace, and stops everything`, async (t) => {
+  const declare = kind === 'raft' ? test : longTest
+  declare(`on ${kind}, the example survives its kills, shows a trace, and stops everything`, async (t) => {
     const own = kind === 'a URL' ? await RaftkvServers.start(t, buildRaftkv(t)) : null
     const kv = kind === 'etcd' ? [] : ['--kv', own?.url ?? kind]
     const run = spawn(process.execPath, [EXAMPLE, ...kv, '--failover', '--free-ports'], {
@@ -31,14 +33,14 @@ for (const kind of ['etcd', 'raft', 'a URL']) {
     t.regex(out, /killing (n\d).*\1 is started again.*has survived/s)
 
     const trace = (await runCommand(/tx trace .*/.exec(out)![0].split(' '))).join('\n')
-    for (const hop of [/ g1 /, / n\d /, /log\.append/]) t.regex(trace, hop)
+    for (const hop of [/TC\/GlobalBegin/, /BranchCommit stock/, / n\d /, /log\.append/]) t.regex(trace, hop)
 
     const [a, b] = await Promise.all(
       [...out.matchAll(/Seata on \S+:(\d+)/g)].map(([, port]) => connect(t, { port: Number(port) }))
     )
-    await Promise.all([a!.registerTM(), b!.registerTM(), a!.registerRM('stock')])
+    await Promise.all([a!.registerTM(), b!.registerTM(), a!.registerRM('wallet')])
     const { xid } = await a!.begin()
-    t.is((await a!.register(xid, 'stock', BranchType.TCC)).resultCode, 1)
+    t.is((await a!.register(xid, 'wallet', BranchType.TCC)).resultCode, 1)
     t.is((await b!.commit(xid)).globalStatus, GlobalStatus.Committed)
     for (const client of [a, b]) client!.close()
 
