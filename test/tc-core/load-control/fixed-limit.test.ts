@@ -113,7 +113,7 @@ test('the begins of names without a number go to one fragment too', async (t) =>
       }
     return fragments.size
   }
-  t.deepEqual([await fragmentsOf('buy', 'refund(int)'), await fragmentsOf('other')], [1, 2])
+  t.deepEqual([await fragmentsOf('buy', 'refund(int)'), await fragmentsOf(...'abcd')], [1, 2])
 })
 
 test('an operator sets and lifts a limit during a sale', async (t) => {
