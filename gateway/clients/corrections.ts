@@ -8,11 +8,11 @@ import type { RmRegistry } from './registration.ts'
 import type { RmCalls } from './rm-calls.ts'
 import { Rollbacks } from './rollbacks.ts'
 
-type Owner = Pick<RmRegistry, 'rmServes'> & { readonly phaseTwo: RmCalls }
+type Owner = Pick<RmRegistry, 'rmServes'> & { readonly phaseTwo: RmCalls; readonly hasJavaServers: boolean }
 
 export class Corrections {
   readonly #owner: Owner
-  readonly #rollbacks = new Rollbacks()
+  readonly #rollbacks = new Rollbacks(() => this.#owner.hasJavaServers)
   readonly #scratch = new Writer(256)
 
   constructor(owner: Owner) {

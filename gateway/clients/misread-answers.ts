@@ -41,7 +41,7 @@ export function markOwnRollback(answer: Buffer, isOwn: boolean): Buffer {
   return copy
 }
 
-function isRefusedCommit(answer: Buffer): boolean {
+export function isRefusedCommit(answer: Buffer): boolean {
   return answer[2] === ResultCode.Success && isFailedCommit(answer)
 }
 

@@ -7,7 +7,7 @@ import { Reader } from '../../tc-core/base/bytes.ts'
 import { RecentMap } from '../../tc-core/base/collections.ts'
 import { GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { GlobalBegin, GlobalCommit, GlobalRollback, readBody } from '../../tc-core/wire/messages/index.ts'
-import { markOwnRollback } from './misread-answers.ts'
+import { FINISHED, followsOwnRollback, isRefusedCommit, markOwnRollback } from './misread-answers.ts'
 import type { Pending } from './pending.ts'
 
 const KEPT_XIDS = 20_000
@@ -23,6 +23,11 @@ export class Rollbacks {
   readonly #askedToCommit = new RecentMap<string, true>(KEPT_XIDS)
   /** By XID: the id of the client that has last rolled back on purpose. */
   readonly #rolledBackBy = new RecentMap<string, string>(KEPT_XIDS)
+  readonly #hasJavaServers: () => boolean
+
+  constructor(hasJavaServers: () => boolean) {
+    this.#hasJavaServers = hasJavaServers
+  }
 
   /** Sees each answer, and returns the one for the client. */
   corrected(pending: Pending, answer: Buffer): Buffer {
@@ -44,8 +49,11 @@ export class Rollbacks {
       this.#askedToCommit.set(xid, true)
     }
     const by = this.#rolledBackBy.get(xid)
-    // If the rollback has passed through another gateway, the leader's mark decides.
-    return by === undefined ? answer : markOwnRollback(answer, by === pending.client.clientId)
+    if (by !== undefined) return markOwnRollback(answer, by === pending.client.clientId)
+    // The rollback may have passed through another gateway. Our leaders mark that, and Java servers do not. For Finished
+    // without the mark, even Java 1.6 repeats its commit, and so can reach that gateway.
+    const isUnclear = this.#hasJavaServers() && isRefusedCommit(answer) && !followsOwnRollback(answer)
+    return isUnclear && pending.session.workarounds.rollsBackLate ? FINISHED : answer
   }
 
   #rollback(pending: Pending, answer: Buffer): Buffer {

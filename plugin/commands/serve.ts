@@ -11,8 +11,10 @@ import { warnOfIgnored } from '../config/ignored-options.ts'
 import { consoleOf } from '../config/node-config.ts'
 import type { Command } from '../config/options/options.ts'
 import { workersOf } from '../config/options/workers.ts'
+import { weakTlsWarnings } from '../config/weak-tls.ts'
 import { addressOf, createApp, leadToConsole, listen } from '../server/http.ts'
 import { startNode } from '../server/node-command.ts'
+import { guardDatabase, guardFolder, refuseLoneNode } from '../shared-state/rule.ts'
 import { keepYoungSmall } from '../system/heap.ts'
 import { invalid } from '../system/invalid.ts'
 import { logTo } from '../system/log-stream.ts'
@@ -21,22 +23,26 @@ import { startSdk } from '../telemetry/telemetry.ts'
 import { type Arguments, loadArguments } from './common/arguments.ts'
 
 export async function serve(command: Command, args: readonly string[], loaded: Arguments): Promise<void> {
-  const { config, given, unknownVariables, notes } = loaded
+  const { config, given, unknownVariables, notes, sharing } = loaded
   const app = createApp(config.logLevel, logTo(process.stderr))
   app.log.info({ command, version: VERSION, ...given }, 'starts with these options, all others have their defaults')
   for (const name of unknownVariables) app.log.warn(`the variable ${name} is not an option and is ignored`)
   for (const { level, text, keys } of notes) app.log[level]({ keys }, text)
+  for (const text of weakTlsWarnings(config)) app.log.warn(text)
+  if (command === 'node') refuseLoneNode(config, sharing)
+  app.addHook('onClose', await guardFolder(config, sharing, app.log, (error) => giveUp(app, error)))
   const stopping = stopOnSignals(app, config)
+  const beforeStore = () => guardDatabase(config, sharing, app.log, stopping)
   const stopSdk = await startSdk(process.env, command, config.name || `${hostname()}:${process.pid}`, VERSION, app.log)
   app.addHook('onClose', stopSdk)
   saveCompiledCode()
   const workers = workersOf(config.workers)
   const running =
     workers > 1
-      ? runWorkers(command, config, workers, app, stopping)
+      ? beforeStore().then(() => runWorkers(command, config, workers, app, stopping))
       : command === 'node'
         ? runNode(config, app, given)
-        : runCoordinator(config, app)
+        : runCoordinator(config, app, beforeStore)
   const line = await running.catch(async (error: unknown) => {
     // A process that is told to stop while it starts has not failed.
     if (stopping.aborted) return
@@ -57,7 +63,7 @@ function saveCompiledCode(): void {
 /**
  * Runs `start` and `gateway`. Both ports are opened before anything else is touched: otherwise another process that has them would lose its store.
  */
-async function runCoordinator(config: Config, app: FastifyInstance): Promise<string> {
+async function runCoordinator(config: Config, app: FastifyInstance, beforeStore: () => Promise<void>): Promise<string> {
   // Loaded here because a node needs no gateway and starts with a third fewer modules without it.
   const { mount } = await import('../server/coordinator.ts')
   const { httpPort, logLevel, workers, ...options } = config
@@ -66,6 +72,7 @@ async function runCoordinator(config: Config, app: FastifyInstance): Promise<str
   saveCompiledCode()
   leadToConsole(app, config)
   await listen(app, config.host, httpPort, coordinator.tls)
+  await beforeStore()
   await coordinator.open()
   await coordinator.start()
   return `Seata on ${formatAddress(app.seata.address!)}, HTTP on ${addressOf(app)}, store ${app.seata.store}`
@@ -128,6 +135,11 @@ function stopOnSignals(app: FastifyInstance, config: Config): AbortSignal {
 /** How long clients are still served after this signal (ms). Ctrl-C does not wait. */
 function waitAfter(signal: NodeJS.Signals | undefined, { shutdownWait = 0 }: Config): number {
   return signal === 'SIGTERM' ? shutdownWait * 1_000 : 0
+}
+
+function giveUp(app: FastifyInstance, { message }: Error): void {
+  app.log.fatal(message)
+  void stop(app, 0).finally(() => process.exit(1))
 }
 
 async function stop(app: FastifyInstance, waitMs: number): Promise<void> {

@@ -6,6 +6,7 @@ import { parseAddress } from '../../tc-core/base/address.ts'
 import { memory } from '../../tc-core/telemetry/memory.ts'
 import { gatewayAlerts } from '../alerts/open.ts'
 import type { Config } from '../config/config.ts'
+import { weakTlsWarnings } from '../config/weak-tls.ts'
 import { announcementOf } from './announcement.ts'
 import { decorate } from './decorator.ts'
 import { deploymentOf } from './deployment.ts'
@@ -64,6 +65,7 @@ export async function mount(
   const takesLong = () => mustLinger() || context.gateway.hasQueued
   decorate(app, { ...context, withdraw }, stopWithApp(app, context.shutdown, takesLong))
   if (!isCommand) {
+    for (const text of weakTlsWarnings(config)) log.warn(text)
     memory.guests++
     context.shutdown.add('store', () => memory.guests--)
   }

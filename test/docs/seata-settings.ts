@@ -41,6 +41,10 @@ Which files you pass to \`--config\` depends on your setup:
 - If your settings are in Seata's \`config.txt\`, or in a configuration center other than Nacos, copy the settings into
   a properties file. Pass that file after your main file: \`--config application.yml,seataServer.properties\`.
 
+Without \`--config\`, \`start\` reads these files where Seata's image has them: in \`/seata-server/resources\` and
+\`/seata-server/config\`. A relative \`store.file.dir\`, such as \`sessionStore\`, is then in the volume \`/app/data\`, unless you
+have mounted that folder in \`/seata-server\`.
+
 At startup, the log lists the options that result from your settings, and explains each setting that has no effect. An
 unknown setting causes a warning, and an invalid value prevents the startup.
 
@@ -51,10 +55,28 @@ unknown setting causes a warning, and an invalid value prevents the startup.
 - If your configuration has \`store.mode: db\`, the fastify-seata processes that you start with it run as
   [peers](guides/java/migration.md#servers-in-db-mode): identical processes that keep their data in your existing
   database. To use another store, set the option [\`kv\`](reference/stores.md), which overrides \`store.mode\`.
-- With \`store.mode: raft\`, Seata's servers replicate their data, but \`fastify-seata start\` stores it only locally.
-  To keep high availability, run [peers](guides/operate/peers.md) or [a cluster](guides/operate/cluster.md).
 - Seata's settings for the console's login and for TLS have no effect. The log warns about these settings until you set
   up fastify-seata's own [logins](guides/operate/access.md) and [TLS](guides/operate/security.md#tls).
+
+## When a server refuses to start
+
+Two coordinators with separate stores would grant the same rows. So a server whose settings ask for shared state, or
+could not be read, takes no clients from other machines unless it shares that state. Setting the option \`kv\` turns all
+of these checks off.
+
+| the server finds | what to do |
+| --- | --- |
+| a running server of Seata on its database, and no running peer | Stop it, or [name it in \`upstream\`](../guides/java/migration.md#the-short-way-from-db-mode) |
+| rows in Seata's \`branch_table\`, at the first start on that database | Let Seata's servers finish these transactions |
+| redis mode, an unsupported database, an encrypted password or a Java key store | Set \`kv\` |
+| raft mode with several servers | Set \`kv\` to a database, or run [nodes](../guides/operate/cluster.md) with \`--kv etcd:DIR\` |
+| a file or a configuration center that it cannot read | Provide those settings, or set \`kv\` |
+
+A server whose folder has held transactions keeps using that folder, and raises the alert \`store-unshared\`. It refuses
+to run beside other servers of the same database.
+
+To notice an idle server of Seata on MySQL, a start locks \`global_table\` until a statement waits for it, for at most two
+seconds. It can miss an idle server that is not in Nacos if it may not lock tables, or logs in as another user.
 
 ## Names and values
 
@@ -129,15 +151,7 @@ default \`seata.properties\`. You can also store each setting under its own data
 does. The process reads Nacos only at startup, so restart the process after you change a setting.
 
 If Nacos does not answer within 10 seconds, refuses the login or has no settings, the process normally logs a warning
-and starts without the settings from Nacos.
-
-However, the settings in Nacos might specify a store that all your servers share. A server that starts for the first
-time without those settings would create a local store instead, and would not see the other servers' transactions
-and locks. To prevent this, the server refuses to start if all of the following are true:
-
-- The server could not read from Nacos.
-- You have not set the option \`kv\`, and the server has no local store from an earlier run.
-- The server uses a service registry, or listens on an address that other machines can reach.
+and starts without the settings from Nacos. But it [may refuse to start](#when-a-server-refuses-to-start).
 
 The process ignores the following settings in Nacos:
 

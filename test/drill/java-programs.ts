@@ -20,7 +20,11 @@ export const SMALL_JVM = [
 /** The arguments of `java`, for a client with this `registry.type` and address. */
 export type JavaProgram = (registry: string, address: string) => string[]
 
-export async function buildProgram(t: TestContext, version: string, main: 'Order' | 'Caller'): Promise<JavaProgram> {
+export async function buildProgram(
+  t: TestContext,
+  version: string,
+  main: 'Order' | 'Caller' | 'Shop'
+): Promise<JavaProgram> {
   const cwd = temporaryDirectory(t)
   const group = groupOf(version)
   cpSync(join(import.meta.dirname, 'java'), cwd, { recursive: true })

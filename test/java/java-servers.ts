@@ -19,15 +19,23 @@ export interface JavaServers extends Peer {
   readonly url: string
 }
 
-/** @param jvm further options */
-export async function startJavaServers(t: ExecutionContext, mode: Mode, jvm: string[] = []): Promise<JavaServers> {
+/**
+ * @param jvm further options
+ * @param servers how many run in db mode
+ */
+export async function startJavaServers(
+  t: ExecutionContext,
+  mode: Mode,
+  jvm: string[] = [],
+  servers = 2
+): Promise<JavaServers> {
   const dir = temporaryDirectory(t)
   const store = mode === 'db' ? await startDatabase(t, dir) : mode === 'redis' ? await startRedis(t) : undefined
   // Without the optimizing compiler, the servers start sooner.
   const options = {
     dir,
     mode,
-    ...(mode === 'db' && { servers: 2 }),
+    ...(mode === 'db' && { servers }),
     logLevel: 'WARN',
     heap: '512m',
     flush: 'async',

@@ -1,5 +1,6 @@
 // Reads a command's options from flags, SEATA_ variables and files. A flag wins over a variable, and a variable over the file.
 
+import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { parseRegistryUrl } from '../../../gateway/discovery/registry/url.ts'
 import { withoutLogin } from '../../../tc-core/base/secrets.ts'
@@ -14,12 +15,14 @@ import {
   variableOf
 } from '../../config/options/options.ts'
 import { warningOf } from '../../config/options/secret-warnings.ts'
-import { folderOf, parseValue, sameName, urlsOf } from '../../config/options/values.ts'
+import { folderOf, holdsStore, parseValue, sameName, urlsOf } from '../../config/options/values.ts'
+import { SEATA_HOME } from '../../config/seata/image.ts'
 import type { Note } from '../../config/seata/row.ts'
-import { refuseUnsharedStore } from '../../config/seata/shared-store.ts'
+import { NO_SHARING, type Sharing } from '../../config/seata/shared-store.ts'
 import { optionsOf, readSources, type Sources, withConfigCenter } from '../../config/seata/sources.ts'
 import { isOfKubernetes, OWN_VARIABLES } from '../../config/seata/variables.ts'
 import { nearest } from '../../config/spelling.ts'
+import { refuseNewFolder } from '../../shared-state/rule.ts'
 import { invalid } from '../../system/invalid.ts'
 
 export interface Arguments {
@@ -30,33 +33,62 @@ export interface Arguments {
   readonly unknownVariables: readonly string[]
   /** What happened to settings of Seata's server in the file, and warnings about secrets. */
   readonly notes: readonly Note[]
+  readonly sharing: Sharing
 }
 
 /** Reads all sources, including the configuration center that Seata's settings may name. Throws SEATA_OPTION_INVALID. */
 export async function loadArguments(
   command: Command,
   args: readonly string[],
-  env: NodeJS.ProcessEnv
+  env: NodeJS.ProcessEnv,
+  home = SEATA_HOME
 ): Promise<Arguments> {
   const flags = readFlags(args, command)
-  return combine(command, flags, env, await withConfigCenter(localSources(flags, env)))
+  const sources = await withConfigCenter(localSources(command, flags, env, home))
+  // A folder that has never held a transaction does not override the settings.
+  const unused = new Set<string>()
+  const isUsed = (folder: string) => holdsStore(folder) && !unused.has(resolve(folder))
+  for (;;) {
+    const loaded = combine(command, flags, env, sources, isUsed)
+    const folder = loaded.config.needsSharedStore && loaded.sharing !== NO_SHARING ? folderOf(loaded.config.kv) : null
+    if (folder === null || !isUsed(folder) || (await hasHeldTransactions(folder, loaded.config))) return loaded
+    unused.add(folder)
+  }
 }
 
-/** The same without the configuration center. */
+/** A damaged store counts as used, so that the commands that repair it find it. */
+async function hasHeldTransactions(folder: string, { kv, cluster }: Config): Promise<boolean> {
+  // It is a store of another kind.
+  if (!holdsStore(folder, kv)) return true
+  const { StoreUse } = await import('../../../tc-core/node/store-use.ts')
+  const store = await StoreUse.open(kv, cluster)
+  return store
+    .hasHeldTransactions()
+    .catch(() => true)
+    .finally(() => store.close())
+}
+
+/** As `loadArguments`, but without the configuration center, and without a look into stores. */
 export function readArguments(command: Command, args: readonly string[], env: NodeJS.ProcessEnv): Arguments {
   const flags = readFlags(args, command)
-  return combine(command, flags, env, localSources(flags, env))
+  return combine(command, flags, env, localSources(command, flags, env, SEATA_HOME), (folder) => holdsStore(folder))
 }
 
-function localSources(flags: ReadonlyMap<string, string>, env: NodeJS.ProcessEnv): Sources {
-  return readSources(flags.get('config') || env.SEATA_CONFIG || '', env)
+function localSources(
+  command: Command,
+  flags: ReadonlyMap<string, string>,
+  env: NodeJS.ProcessEnv,
+  home: string
+): Sources {
+  return readSources(flags.get('config') || env.SEATA_CONFIG || '', env, command === 'start' ? home : undefined)
 }
 
 function combine(
   command: Command,
   flags: ReadonlyMap<string, string>,
   env: NodeJS.ProcessEnv,
-  sources: Sources
+  sources: Sources,
+  isUsed: (folder: string) => boolean
 ): Arguments {
   const options = optionsFor(command)
   const given: Record<string, unknown> = Object.create(null)
@@ -70,7 +102,11 @@ function combine(
     given[option.key] = text
     names.set(option.key, flag === undefined ? variable : flagOf(option))
   }
-  const fromFile = optionsOf(sources, { command, has: (option) => names.has(option) })
+  const fromFile = optionsOf(
+    sources,
+    { command, has: (option) => names.has(option), given: (option) => given[option] },
+    isUsed
+  )
   for (const [key, { value, from }] of fromFile.values) {
     // One file may serve several commands, so options of other commands are ignored.
     if (
@@ -83,8 +119,9 @@ function combine(
   }
   const known = new Set([...OWN_VARIABLES, ...fromFile.variables])
   const config = configure(given, command, (key) => names.get(key) ?? key)
-  refuseUnsharedStore(config, names.get('needsSharedStore') ?? '')
+  refuseNewFolder(config, names.get('needsSharedStore') ?? '', isUsed)
   return {
+    sharing: fromFile.sharing,
     config,
     given: describeGiven(config, names),
     unknownVariables: Object.keys(env).filter(

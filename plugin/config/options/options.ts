@@ -194,7 +194,7 @@ const TABLE = [
     key: 'needsSharedStore',
     type: 'boolean',
     default: false,
-    doc: 'Raises an alert if this server keeps its data in a local folder, which other servers cannot share. You rarely need to set this option yourself. It is on automatically if your Seata settings ask for a shared store (`store.mode` is `db` or `redis`) and you have not set the `kv` option.',
+    doc: 'Raises an alert if this server keeps its data in a local folder, which other servers cannot share. You rarely need to set this option yourself. It is on automatically if your Seata settings ask for a shared store or cannot be read, and you have not set the `kv` option.',
     of: ['start']
   },
   text({

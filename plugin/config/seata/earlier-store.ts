@@ -3,11 +3,12 @@ import { existsSync } from 'node:fs'
 import { dirname, isAbsolute, join, resolve } from 'node:path'
 import { type Entry, readConfigFile } from '../files/config-file.ts'
 import { isSeatas } from './documents.ts'
+import { DEFAULT_FOLDER } from './image.ts'
 import { variantOf } from './locations.ts'
 import { conditionsOf } from './profiles.ts'
 import type { Context } from './reading.ts'
 import { flatten, nameOf, Settings } from './settings.ts'
-import { DEFAULT_FOLDER, folderIn } from './store.ts'
+import { folderIn } from './store.ts'
 import { isOfKubernetes } from './variables.ts'
 
 /** Undefined if that version did not start with these files. */

@@ -1,7 +1,7 @@
 // Finds and reads all files of settings: those of --config, and those that they or variables lead to.
 import { existsSync } from 'node:fs'
 import { basename, dirname, extname, isAbsolute, join, resolve } from 'node:path'
-import { filesIn, isFolder } from './locations.ts'
+import { filesIn, isFolder, isForbidden, whyMissing } from './locations.ts'
 import { profilesOf } from './profiles.ts'
 import { type Context, type FileLayer, Reading } from './reading.ts'
 import type { Note } from './row.ts'
@@ -9,6 +9,7 @@ import type { Settings } from './settings.ts'
 
 /** Below all files of Spring, as in Seata's server. */
 const LOWEST = -1
+const OF_CONF = { origin: 'found', isReferred: true, rank: LOWEST } as const
 
 export interface Files {
   /** Later ones take precedence. */
@@ -22,10 +23,15 @@ export interface Files {
  * @param variables the settings of the environment, which choose profiles and further files
  * @param parsed remembers the content of files for further calls
  */
-export function readFiles(named: readonly string[], variables: Settings, parsed: Context['parsed']): Files {
-  const [first = '.'] = named
+export function readFiles(
+  named: readonly string[],
+  variables: Settings,
+  parsed: Context['parsed'],
+  mounted: Context['mounted']
+): Files {
+  const [first = '.'] = [...named, ...mounted]
   const names = variables.text('spring.config.name')?.split(/[\s,]+/) ?? ['application']
-  const context = { variables, named, names, parsed, classpath: isFolder(first) ? first : dirname(first) }
+  const context = { variables, named, mounted, names, parsed, classpath: isFolder(first) ? first : dirname(first) }
   const profiles = profilesOf(read(new Reading(context, null), context).settings)
   const reading = read(new Reading(context, profiles), context)
   const layers = reading.layers.toSorted((a, b) => a.rank - b.rank)
@@ -34,9 +40,10 @@ export function readFiles(named: readonly string[], variables: Settings, parsed:
   return { layers, notes: [...notes, ...passedOver(layers, context)] }
 }
 
-function read(reading: Reading, { named, names, variables }: Context): Reading {
+function read(reading: Reading, { named, mounted, names, variables }: Context): Reading {
   const found = { origin: 'found', isReferred: true } as const
-  readRegistryConf(reading, variables)
+  readRegistryConf(reading, variables, mounted)
+  readMounted(reading, mounted, names)
   for (const [rank, path] of named.entries()) {
     const inFolder = isFolder(path) ? filesIn(path, names) : []
     if (inFolder.some(existsSync)) reading.files(inFolder, { ...found, rank })
@@ -44,32 +51,51 @@ function read(reading: Reading, { named, names, variables }: Context): Reading {
   }
   for (const key of ['spring.config.location', 'spring.config.additionalLocation', 'spring.config.import'])
     if (variables.find(key)) reading.locations(key, { ...found, rank: named.length })
-  readFileConf(reading)
+  readFileConf(reading, mounted)
   return reading
 }
 
+function readMounted(reading: Reading, folders: readonly string[], names: readonly string[]): void {
+  for (const folder of folders.filter((one) => isForbidden(join(one, 'registry.conf'))))
+    reading.unread(`this user may not read ${folder}, where Seata's image has its settings: change its permissions`)
+  reading.files(
+    folders.flatMap((folder) => filesIn(folder, names)),
+    { ...OF_CONF, rank: 0 }
+  )
+}
+
 /** Seata's images are told their `registry.conf` with variables. Its extension may be left out. */
-function readRegistryConf(reading: Reading, variables: Settings): void {
-  const name = variables.text('SEATA_CONFIG_NAME')?.replace(/^file:/, '')
-  if (name === undefined) return
-  const stem = [name, variables.text('SEATA_ENV')].filter(Boolean).join('-')
-  const path = ['', '.conf', '.properties', '.yml'].map((extension) => stem + extension).find(isFile)
-  if (path) reading.files([path], { origin: 'found', isReferred: true, rank: LOWEST })
-  else reading.notes.push({ level: 'warn', text: `SEATA_CONFIG_NAME refers to ${stem}.conf, which does not exist` })
+function readRegistryConf(reading: Reading, variables: Settings, mounted: readonly string[]): void {
+  const name = variables.text('SEATA_CONFIG_NAME')?.replace(/^(file|classpath):/, '')
+  if (name === undefined && mounted.length === 0) return
+  const stem = [name ?? 'registry', variables.text('SEATA_ENV')].filter(Boolean).join('-')
+  const stems = [...(name ? [stem] : []), ...mounted.map((folder) => resolve(folder, stem))]
+  const path = stems.flatMap((one) => ['', '.conf', '.properties', '.yml'].map((end) => one + end)).find(isFile)
+  if (path) reading.files([path], OF_CONF)
+  else if (name)
+    reading.unread(`SEATA_CONFIG_NAME refers to ${stem.replace(/(\.conf)?$/, '.conf')}, ${whyMissing(stem)}`)
 }
 
 /** `registry.conf` names the file with the other settings. That file ranks with it, but below a file of Spring that names it. */
-function readFileConf(reading: Reading): void {
+function readFileConf(reading: Reading, mounted: readonly string[]): void {
   const { settings } = reading
   const name = settings.find('config.file.name')
-  if (!name || (settings.peek('config.type') ?? 'file').toLowerCase() !== 'file') return
+  const stock = mounted.map((folder) => join(folder, 'file.conf'))
+  if ((!name && stock.length === 0) || (settings.peek('config.type') ?? 'file').toLowerCase() !== 'file') return
+  // The image's own registry.conf names it.
+  if (!name) return reading.files(stock, OF_CONF)
   const written = settings.text('config.file.name')?.replace(/^(file|classpath):/, '') ?? ''
   const isVariable = name.origin === 'variable'
   const path = isVariable || isAbsolute(written) ? written : join(dirname(name.file), written)
   const rank = isVariable || /^seata\./i.test(name.path) ? LOWEST : name.rank
   if (isFile(path))
     reading.files([path], { origin: name.origin === 'named' ? 'named' : 'found', isReferred: true, rank })
-  else reading.notes.push({ level: 'warn', text: `${name.file} refers to the file ${path}, which does not exist` })
+  // Unless another one is mounted, Seata's image has a file.conf for file mode.
+  else if (written === 'file.conf' && stock.length > 0) reading.files(stock, OF_CONF)
+  else {
+    const text = `${name.file} refers to the file ${path}, ${whyMissing(path)}`
+    reading.notes.push({ level: 'warn', text, isUnread: !settings.find('store.mode') })
+  }
 }
 
 function isFile(path: string): boolean {

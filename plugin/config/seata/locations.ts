@@ -56,6 +56,22 @@ function visibleIn(folder: string): string[] {
   return names.sort().map((name) => join(folder, name))
 }
 
+/** Whether this user may not even look for the file. */
+export function isForbidden(path: string): boolean {
+  try {
+    return !statSync(path)
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'EACCES'
+  }
+}
+
+/** The end of a sentence about a file that was not found. */
+export function whyMissing(...paths: readonly string[]): string {
+  return paths.some(isForbidden)
+    ? 'which this user may not read: put it into a folder that is open to this user'
+    : 'which does not exist'
+}
+
 export function isFolder(path: string): boolean {
   try {
     return statSync(path).isDirectory()

@@ -1,8 +1,11 @@
 // Seata's settings of one or several Raft groups. Here the store replicates the log, so a group is a fragment, and its servers are the nodes.
 import { hostname, networkInterfaces } from 'node:os'
+import { storeKindOf } from '../../../tc-core/base/store-kinds.ts'
 import { invalid } from '../../system/invalid.ts'
+import { isManagedEtcd } from '../options/values.ts'
 import { type Reader, type Row, same, type Values, type Warning } from './row.ts'
 import type { Settings } from './settings.ts'
+import type { Sharing } from './shared-store.ts'
 import { modeOf } from './store.ts'
 
 /** The second one is its name in Seata 2.0. */
@@ -59,10 +62,24 @@ function ownOf(list: readonly string[], settings: Settings): string | undefined 
   return own.length === 1 ? own[0] : undefined
 }
 
-function addresses(settings: Settings, { command }: Reader): Values {
-  return { gateway: { nodes: servers(settings).join(',') || undefined }, node: { link: linkOf(settings) }, start: {} }[
-    command
-  ]
+export function raftServersIn(settings: Settings): Sharing {
+  const all = servers(settings)
+  const own = ownOf(all, settings)
+  return { servers: all, otherHosts: own ? all.map(hostOf).filter((host) => host !== hostOf(own)) : [] }
+}
+
+function addresses(settings: Settings, reader: Reader): Values {
+  if (reader.command === 'node') return { link: linkOf(settings), join: joinOf(settings, reader) }
+  return reader.command === 'gateway' ? { nodes: servers(settings).join(',') || undefined } : {}
+}
+
+/** Otherwise each node would create an etcd cluster of its own. */
+function joinOf(settings: Settings, { given }: Reader): string | undefined {
+  const list = servers(settings)
+  if (list.length < 2 || !isManagedEtcd(given?.('kv'))) return undefined
+  // If the links have another port than Seata's servers had, only the hosts count.
+  const port = /:\d+$/.exec(String(given?.('link') ?? linkOf(settings) ?? ''))?.[0]
+  return (port && list.some((server) => server.endsWith(port)) ? list : [...new Set(list.map(hostOf))]).join(',')
 }
 
 /** A node must have the same address when Nacos fails. */
@@ -70,9 +87,9 @@ function linkOf(settings: Settings): string | undefined {
   return ownOf(servers(settings.local), settings)
 }
 
-function problemOf(settings: Settings, { command, has }: Reader): string | undefined {
+function problemOf(settings: Settings, { command, has, given }: Reader): string | undefined {
   const list = servers(settings)
-  if (command === 'start' && list.length > 1) {
+  if (command === 'start' && list.length > 1 && storeKindOf(String(given?.('kv')))?.place !== 'servers') {
     return `lists ${list.length} servers, but this command runs a coordinator that shares nothing with others: for a cluster, run nodes and gateways`
   }
   if (command !== 'node' || list.length === 0) return undefined
@@ -94,8 +111,8 @@ export const RAFT_ROWS: readonly Row[] = [
   same('server.raft.snapshotInterval', 'snapshotInterval'),
   {
     keys: [...SERVERS, `${GROUPS}.*.serverAddr`],
-    options: ['nodes', 'link'],
-    doc: 'in Seata, these settings list the servers of a Raft cluster (`store.mode: raft`). fastify-seata reads the list as the addresses of its nodes. A gateway connects to these addresses. Each node finds its own machine in the list, and listens on that address. The `start` command ignores the list, and logs a warning. If several Raft groups list the same host with different ports, fastify-seata uses the first port',
+    options: ['nodes', 'link', 'join'],
+    doc: 'in Seata, these settings list the servers of a Raft cluster (`store.mode: raft`). fastify-seata reads the list as the addresses of its nodes. A gateway connects to these addresses. Each node finds its own machine in the list, and listens on that address. With `--kv etcd:DIR`, the listed nodes form one cluster. If the list has several servers, the `start` command needs the option `kv`. If several Raft groups list the same host with different ports, fastify-seata uses the first port',
     values: addresses,
     unused: 'store.mode is not raft',
     warning

@@ -4,7 +4,7 @@ import { dirname, extname, resolve } from 'node:path'
 import { invalid } from '../../system/invalid.ts'
 import { type Entry, readConfigFile } from '../files/config-file.ts'
 import { byOptionKey, isSeatas, othersOf, ownOf } from './documents.ts'
-import { EXTENSIONS, isFolder, locationOf, readTree, variantOf } from './locations.ts'
+import { EXTENSIONS, isFolder, isForbidden, locationOf, readTree, variantOf, whyMissing } from './locations.ts'
 import { choosesProfiles, conditionsOf, matches, platformOf } from './profiles.ts'
 import type { Note } from './row.ts'
 import { flatten, type Layer, nameOf, Settings } from './settings.ts'
@@ -25,6 +25,8 @@ export interface Context {
   readonly variables: Settings
   /** Files of `--config`, which are read at their own rank only. */
   readonly named: readonly string[]
+  /** The folders of Seata's image; none if files are named. */
+  readonly mounted: readonly string[]
   readonly classpath: string
   readonly names: readonly string[]
   /** Files are parsed once, because a pipe can be read only once. */
@@ -99,8 +101,9 @@ export class Reading {
         const refers = `${setting.key} in ${setting.file} refers to`
         // The rest of a URL may contain a password.
         const source = /^(optional:)?[^:]+:/.exec(text)?.[0]
-        if (kind === 'other') this.#warn(`${refers} ${source}…, which cannot be read: name a file with those settings`)
-        else if (!isOptional && !paths.some(existsSync)) this.#warn(`${refers} ${text}, which does not exist`)
+        if (kind === 'other') this.unread(`${refers} ${source}…, which cannot be read: name a file with those settings`)
+        else if (paths.some(isForbidden) || (!isOptional && !paths.some(existsSync)))
+          this.unread(`${refers} ${text}, ${whyMissing(...paths)}`)
       }
       return locations.flatMap(({ paths, hint }) =>
         paths.map((path) => ({ path, via: { ...via, hint, isImported: true } }))
@@ -196,6 +199,10 @@ export class Reading {
     const condition = profile === undefined ? `platform ${platform}` : `profile ${profile}`
     this.notes.push({ level: 'info', text: `the part of ${file} for the ${condition} is left out` })
     return false
+  }
+
+  unread(text: string): void {
+    this.notes.push({ level: 'warn', text, isUnread: true })
   }
 
   #warn(text: string): void {

@@ -1,4 +1,5 @@
 // Makes URLs for the option `registry` out of Seata's `registry.*`.
+import { NETWORKS_ROW } from './networks.ts'
 import { OF_CLIENTS, type Row, type Values } from './row.ts'
 import type { Settings } from './settings.ts'
 
@@ -147,10 +148,7 @@ export const REGISTRY_ROWS: readonly Row[] = [
     doc: "matters only if your registry is Seata's naming server. Suppose `registry.seata.cluster` is `east`, and you set `service.vgroupMapping.orders: east`. fastify-seata then registers as the coordinator for clients whose transaction group (`tx-service-group`) is `orders`",
     unused: OF_CLIENTS
   },
-  {
-    keys: ['registry.preferredNetworks', 'registry.ignoredInterfaces'],
-    doc: 'to choose the address that clients are given, set the option `advertise` instead. By default, a server that listens on all interfaces gives them the first non-loopback IP address of its machine'
-  },
+  NETWORKS_ROW,
   {
     keys: ['registry.metadata.*', 'server.registry.metadata.*'],
     doc: 'a server does not publish custom metadata in registries'

@@ -8,6 +8,8 @@ export interface Note {
   readonly text: string
   /** The settings that it is about, as written. */
   readonly keys?: readonly string[]
+  /** It tells of settings that Seata's server would have read, and this one has not. */
+  readonly isUnread?: boolean
 }
 
 /** A setting, and the rest of a sentence that begins with its name. */
@@ -21,7 +23,11 @@ export interface Reader {
   readonly command: Command
   /** Whether one of our options is given in another way, which takes precedence. */
   readonly has: (option: string) => boolean
-  /** The folder that would be used without these settings holds a store. */
+  /** The value of such an option. */
+  readonly given?: (option: string) => unknown
+  /** The folder that these settings name for the store. */
+  readonly folder?: string | undefined
+  /** The folder that would be used without a shared store has held transactions. */
   readonly hasFolderStore?: boolean
 }
 

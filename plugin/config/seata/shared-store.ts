@@ -1,13 +1,27 @@
-// Seata's modes db and redis mean that several servers share their row locks. With a folder each, they would all grant
-// the same rows.
-import { LOOPBACK_HOST } from '../../../tc-core/base/address.ts'
+// What Seata's settings say about the state that its servers share. shared-state/rule.ts acts on it.
 import { withoutJdbc } from '../../../tc-core/base/store-kinds.ts'
-import { invalid } from '../../system/invalid.ts'
-import type { Config } from '../options/options.ts'
-import { folderOf, holdsStore } from '../options/values.ts'
 import type { Settings } from './settings.ts'
 
 export const DATABASE_KEYS = ['store.db.url', 'store.db.user', 'store.db.password', 'store.publicKey']
+export const TABLE_KEYS = ['global', 'branch', 'distributedLock'].map((name) => `store.db.${name}Table`)
+
+/** The database of Seata's db mode. */
+export interface SeataDatabase {
+  readonly kv: string
+  readonly globalTable: string
+  readonly branchTable: string
+  readonly distributedLockTable: string | undefined
+}
+
+/** Where other coordinators with the same settings would be. It is empty if the option `kv` is given. */
+export interface Sharing {
+  readonly database?: SeataDatabase | undefined
+  /** Of Seata's raft mode. */
+  readonly servers: readonly string[]
+  readonly otherHosts: readonly string[]
+}
+
+export const NO_SHARING: Sharing = { servers: [], otherHosts: [] }
 
 /** `key` asks for a shared store. It is either used as `kv`, or there is an obstacle. */
 export type SharedStore = { readonly key: string } & ({ readonly kv: string } | { readonly obstacle: string })
@@ -42,12 +56,12 @@ function databaseIn(settings: Settings): string {
   return withoutJdbc(`jdbc:${scheme}://${login}${rest}`)
 }
 
-/** A trial on one machine may begin a store in a folder. Throws SEATA_OPTION_INVALID for anything more. */
-export function refuseUnsharedStore({ needsSharedStore, kv, host, registry }: Config, why: string): void {
-  const folder = needsSharedStore ? folderOf(kv) : null
-  if (folder === null || holdsStore(folder) || (LOOPBACK_HOST.test(host) && registry === '')) return
-  throw invalid(
-    `${why}. With a store of its own, this server would grant rows that others have locked, so it serves no other machines and enters no registry. ` +
-      'Set --kv to the same store on all servers, with --peers for Redis and etcd. For the only server, set --kv sqlite:./data'
+/** Undefined if the settings name none that can be used. */
+export function seataDatabaseIn(settings: Settings): SeataDatabase | undefined {
+  const shared = sharedStoreIn(settings, false)
+  if (!shared || !('kv' in shared)) return undefined
+  const [globalTable = 'global_table', branchTable = 'branch_table', distributedLockTable] = TABLE_KEYS.map((key) =>
+    settings.textOrWritten(key)
   )
+  return { kv: shared.kv, globalTable, branchTable, distributedLockTable }
 }

@@ -1,14 +1,19 @@
 // Puts the sources of Seata's settings together: files, Nacos and the environment.
 import { existsSync } from 'node:fs'
-import { folderOf, holdsStore } from '../options/values.ts'
+import { OPTIONS } from '../options/options.ts'
+import { parseValue } from '../options/values.ts'
 import { isBlock } from './documents.ts'
 import { earlierFolder } from './earlier-store.ts'
-import { readFiles } from './files.ts'
+import { type Files, readFiles } from './files.ts'
+import { DEFAULT_FOLDER, placeFolder, SEATA_HOME, settingsFolders } from './image.ts'
 import { importSettings } from './import.ts'
+import { raftServersIn } from './raft.ts'
 import type { FileLayer } from './reading.ts'
 import type { Note, Reader } from './row.ts'
 import { Settings } from './settings.ts'
-import { DEFAULT_FOLDER, folderIn, whyUnshared } from './store.ts'
+import { NO_SHARING, type Sharing, seataDatabaseIn } from './shared-store.ts'
+import { folderIn, isInFolder, whyUnshared } from './store.ts'
+import { configWarning } from './table.ts'
 import { ignoredNotes, isOfService, readVariables } from './variables.ts'
 
 const NACOS_FAILED = 'Nacos may name a store that all servers share, but cannot be read'
@@ -17,6 +22,7 @@ export interface Sources {
   /** Null if nothing is a setting of Seata's server. */
   readonly settings: Settings | null
   readonly files: readonly FileLayer[]
+  readonly home?: string | undefined
   /** Where version 0.2 had its store with the same files and variables. */
   readonly earlierFolder?: string
   /** Nacos has failed, so settings may be missing. */
@@ -29,33 +35,41 @@ export interface Options {
   readonly values: ReadonlyMap<string, { readonly value: unknown; readonly from: string }>
   /** The variables that are settings, or that placeholders refer to. */
   readonly variables: readonly string[]
+  readonly sharing: Sharing
   readonly notes: readonly Note[]
 }
 
 /**
  * Reads the files and the environment. Throws SEATA_OPTION_INVALID.
  * @param list the value of --config; may be empty
+ * @param home of Seata's image. Without --config, its files are read
  */
-export function readSources(list: string, env: NodeJS.ProcessEnv): Sources {
+export function readSources(list: string, env: NodeJS.ProcessEnv, home?: string): Sources {
   const named = list === '' ? [] : existsSync(list) ? [list] : list.split(',').map((file) => file.trim())
   const variables = readVariables(env)
   const settings = new Settings(variables.env, (name) => isOfService(name, env), variables.layers)
   const parsed = new Map()
+  const mounted = named.length === 0 && home && existsSync(home) ? settingsFolders(home) : []
   if (!variables.areSeatas && variables.layers.length > 0) {
     // Variables with common names count only beside a file of Seata's server.
     const chooseFiles = settings.only(({ entries }) => /^spring\.(profiles|config\.name)/.test(entries[0]![0]))
-    const { layers, notes } = readFiles(named, chooseFiles, parsed)
-    if (!layers.some(({ isSeatas }) => isSeatas))
+    const { layers, notes } = readFiles(named, chooseFiles, parsed, mounted)
+    if (!areSeatas({ layers, notes }))
       return { settings: null, files: layers, notes: [...notes, ...ignoredNotes(variables)] }
   }
-  const { layers, notes } = readFiles(named, settings, parsed)
-  if (!variables.areSeatas && !layers.some(({ isSeatas }) => isSeatas)) return { settings: null, files: layers, notes }
+  const { layers, notes } = readFiles(named, settings, parsed, mounted)
+  if (!variables.areSeatas && !areSeatas({ layers, notes })) return { settings: null, files: layers, notes }
   return {
     settings: settings.with(layers),
     files: layers,
+    home,
     earlierFolder: earlierFolder(named, env, parsed),
     notes: [...notes, ...variables.notes]
   }
+}
+
+function areSeatas({ layers, notes }: Files): boolean {
+  return layers.some(({ isSeatas }) => isSeatas) || notes.some(({ isUnread }) => isUnread)
 }
 
 /** Adds the settings from Nacos, if others say that they are there. */
@@ -67,8 +81,15 @@ export async function withConfigCenter(sources: Sources): Promise<Sources> {
   return { ...sources, isIncomplete, settings: settings.with(layers), notes: [...sources.notes, ...notes] }
 }
 
-/** Our own options in files take precedence over settings of Seata's server. Throws SEATA_OPTION_INVALID. */
-export function optionsOf(sources: Sources, { command, has }: Reader): Options {
+/**
+ * Our own options in files take precedence over settings of Seata's server. Throws SEATA_OPTION_INVALID.
+ * @param isUsed whether a folder may have held transactions
+ */
+export function optionsOf(
+  sources: Sources,
+  { command, has, given }: Reader,
+  isUsed: (folder: string) => boolean
+): Options {
   const { settings, files, notes } = sources
   const written = new Map(files.flatMap(({ own, file }) => [...own].map(([key, value]) => [key, { value, file }])))
   // Files with nothing but our own options have no placeholders: there a password may contain `${`.
@@ -78,28 +99,51 @@ export function optionsOf(sources: Sources, { command, has }: Reader): Options {
     const resolved = placeholders && isText ? placeholders.resolved(String(value), key, file) : value
     return [key, { value: resolved, from: `${key} in ${file}` }] as const
   })
-  if (!settings) return { values: new Map(own), variables: [], notes }
+  if (!settings) return { values: new Map(own), variables: [], sharing: NO_SHARING, notes }
   const { earlierFolder: earlier } = sources
   const isGiven = (option: string) => has(option) || written.has(option)
   const choosesStore = command === 'start' && !isGiven('kv')
-  const folders = choosesStore ? [folderIn(settings.local) ?? DEFAULT_FOLDER, earlier ?? []].flat() : []
-  const reader = { command, has: isGiven, hasFolderStore: folders.some((folder) => holdsStore(folder)) }
+  // The store must not depend on whether Nacos answers at the start.
+  const { local } = settings
+  const folder =
+    command === 'start' && isInFolder(local) ? placeFolder(folderIn(local), sources.home ?? SEATA_HOME) : undefined
+  const folders = choosesStore ? [folder ?? DEFAULT_FOLDER, earlier ?? []].flat() : []
+  const givenValue = (key: string) =>
+    parseValue(OPTIONS.find((one) => one.key === key)!, given?.(key) ?? new Map(own).get(key)?.value)
+  const reader = { command, has: isGiven, given: givenValue, folder, hasFolderStore: folders.some(isUsed) }
+  const database = choosesStore ? seataDatabaseIn(settings) : undefined
   const imported = importSettings(settings, reader)
   const values = new Map<string, { value: unknown; from: string }>([...imported.values, ...own])
   const warnings = [...settings.unresolved]
+  if (choosesStore && folder && !values.has('kv'))
+    values.set('kv', { value: `sqlite:${folder}`, from: "the volume of Seata's image" })
   const kv = imported.values.get('kv')
-  const wanted = folderOf(kv?.value ?? '') ?? DEFAULT_FOLDER
+  const wanted = folder ?? DEFAULT_FOLDER
   // An upgrade must not put an empty store in the place of one that has transactions.
-  if (choosesStore && earlier !== undefined && holdsStore(earlier) && !holdsStore(wanted)) {
+  if (choosesStore && earlier !== undefined && isUsed(earlier) && !isUsed(wanted)) {
     values.set('kv', { value: `sqlite:${earlier}`, from: 'the folder of version 0.2' })
     const cause = kv ? `${kv.from} leads` : 'the settings lead'
     warnings.push(
       `${cause} to a folder without a store, so the one in ${earlier} is opened: set the option kv to choose`
     )
   }
-  const mayBeShared = sources.isIncomplete && !reader.hasFolderStore
-  const unshared = choosesStore && (mayBeShared ? NACOS_FAILED : whyUnshared(settings, reader))
+  const sharing = isGiven('kv') ? NO_SHARING : { ...raftServersIn(settings), database }
+  const unshared = choosesStore && (whyUnread(sources) ?? whyUnshared(settings, reader) ?? whyRaft(sharing))
   if (unshared && !values.has('needsSharedStore')) values.set('needsSharedStore', { value: true, from: unshared })
   const all = [...notes, ...warnings.map((text): Note => ({ level: 'warn', text })), ...imported.notes]
-  return { values, variables: settings.variables, notes: all }
+  return { values, variables: settings.variables, sharing, notes: all }
+}
+
+/** Why settings that ask for a shared store may be missing. */
+function whyUnread({ settings, isIncomplete, notes }: Sources): string | undefined {
+  // Nothing overrides a variable.
+  if (settings!.find('store.mode')?.origin === 'variable' && isInFolder(settings!)) return undefined
+  if (isIncomplete) return NACOS_FAILED
+  const unread = notes.find(({ isUnread }) => isUnread)?.text ?? configWarning(settings!)?.join(' ')
+  return unread && `${unread}. Those settings may name a store that all servers share`
+}
+
+function whyRaft({ servers }: Sharing): string | undefined {
+  if (servers.length < 2) return undefined
+  return `store.mode is raft with ${servers.length} servers, but only the command node with --kv etcd:DIR replicates a folder`
 }

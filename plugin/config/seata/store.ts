@@ -3,18 +3,17 @@
 import { withoutJdbc } from '../../../tc-core/base/store-kinds.ts'
 import type { Reader, Row, Values, Warning } from './row.ts'
 import type { Settings } from './settings.ts'
-import { DATABASE_KEYS, type SharedStore, sharedStoreIn } from './shared-store.ts'
+import { DATABASE_KEYS, type SharedStore, sharedStoreIn, TABLE_KEYS } from './shared-store.ts'
 
 const STORE = 'transactions are stored where the option `kv` says'
 const MODES = ['store.mode', 'store.session.mode', 'store.lock.mode']
 const FOLDER = 'store.file.dir'
-export const DEFAULT_FOLDER = './data'
 
 export function modeOf(settings: Settings): string {
   return (settings.peek('store.session.mode') ?? settings.peek('store.mode') ?? 'file').toLowerCase()
 }
 
-function isInFolder(settings: Settings): boolean {
+export function isInFolder(settings: Settings): boolean {
   return ['file', 'raft'].includes(modeOf(settings))
 }
 
@@ -43,9 +42,7 @@ function values(settings: Settings, reader: Reader): Values {
     return { kv: shared.kv }
   }
   if (isInFolder(settings)) for (const key of [...MODES, FOLDER]) settings.markRead(key)
-  // The store must not depend on whether Nacos answers at the start.
-  const folder = folderIn(settings.local)
-  return { kv: folder && `sqlite:${folder}` }
+  return { kv: reader.folder && `sqlite:${reader.folder}` }
 }
 
 function warning(settings: Settings, reader: Reader): Warning {
@@ -55,6 +52,11 @@ function warning(settings: Settings, reader: Reader): Warning {
   if (shared) {
     const text = `is ${settings.peek(shared.key)!.toLowerCase()}, but transactions are stored where the option kv says, by default in a folder, because ${shared.obstacle}. ${adviceFor(settings)}`
     return [shared.key, text]
+  }
+  const mode = settings.find('store.mode')?.text ?? ''
+  if (/^(db|redis)$/i.test(mode)) {
+    const why = 'store.session.mode and store.lock.mode choose a folder. Seata before 1.5 ignores those two'
+    return ['store.mode', `is ${mode}, but ${why}: remove them if several servers share their row locks`]
   }
   if (command !== 'start' || settings.find(FOLDER)?.origin !== 'nacos') return undefined
   return [FOLDER, 'is not taken from Nacos, because the store must be the same when Nacos fails: set the option kv']
@@ -72,14 +74,14 @@ function adviceFor(settings: Settings): string {
   const user = encodeURIComponent(settings.peek('store.db.user') ?? 'USER')
   const tls = withoutJdbc(settings.peek('store.db.url')!).match(TLS_PARAMETERS)?.join('&')
   const url = `${jdbc[1]}://${user}:PASSWORD@${jdbc[2]}${tls ? `?${tls}` : ''}`
-  return `To use the same database, start every server with --kv '${url}'. Seata's tables are not touched`
+  return `To use the same database, start every server with --kv '${url}'. Seata's tables are not changed`
 }
 
 export const STORE_ROWS: readonly Row[] = [
   {
-    keys: [...MODES, FOLDER, ...DATABASE_KEYS],
+    keys: [...MODES, FOLDER, ...DATABASE_KEYS, ...TABLE_KEYS],
     options: ['kv'],
-    doc: "if `store.mode` is `file` or `raft`, fastify-seata keeps its data in SQLite, in the folder `store.file.dir`. If `store.mode` is `db`, the fastify-seata processes run as [peers that share your existing database](guides/java/migration.md#servers-in-db-mode). In either case, fastify-seata does not import the open transactions of Seata's Java server, so [let them finish before you switch](guides/java/migration.md)",
+    doc: "if `store.mode` is `file`, or `raft` with one server, fastify-seata keeps its data in SQLite, in the folder `store.file.dir`. If `store.mode` is `db`, the fastify-seata processes run as [peers that share your existing database](guides/java/migration.md#servers-in-db-mode). In either case, fastify-seata does not import the open transactions of Seata's Java server, so [let them finish before you switch](guides/java/migration.md)",
     values,
     unused: STORE,
     warning

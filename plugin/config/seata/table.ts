@@ -55,10 +55,12 @@ function rateLimit(settings: Settings): Values {
   return { beginRate: settings.text('server.ratelimit.bucketTokenNumPerSecond'), beginBurst }
 }
 
-function configWarning(settings: Settings): Warning {
+export function configWarning(settings: Settings): Warning {
   const type = settings.text('config.type') ?? 'file'
   // A second file has the settings from there.
-  if (/^(file|nacos)$/i.test(type) || settings.files.size > 1) return undefined
+  const { origin, file = '' } = settings.find('config.type') ?? {}
+  const files = new Set([...settings.files, ...(origin === 'found' ? [file] : [])])
+  if (/^(file|nacos)$/i.test(type) || files.size > 1) return undefined
   const way = 'save the settings that are there as a file, and name both files: --config FILE,FILE'
   return ['config.type', `is ${type}, from which nothing is read: ${way}`]
 }

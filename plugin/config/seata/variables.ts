@@ -87,7 +87,7 @@ function hasPrefix(path: string): boolean {
 /** Only a setting with an effect counts: one without may be a misspelt variable of ours, or the `STORE_DB_HOST` of a shop. */
 function isSeatas({ path, text }: Found): boolean {
   if (text === '' || path === 'SEATA_ENV' || patternOf(path)?.row.options === undefined) return false
-  if (hasPrefix(path)) return true
+  if (hasPrefix(path) || (path.startsWith('spring.config.') && /\/seata-(server|config)\b/.test(text))) return true
   return nameOf(path) === 'store.mode' ? /^\W*(file|db|redis|raft)\W*$/i.test(text) : isDistinctive(path)
 }
 

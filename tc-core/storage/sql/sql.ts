@@ -9,7 +9,7 @@ import { checkSize, chunked, type Lane, type Storage, type StoreMember, StoreUna
 import { Appends, MAX_BYTES } from './appends.ts'
 import { Channel, refuseReadOnly } from './channel.ts'
 import { ConfirmedKeys, confirmVisible } from './confirmed.ts'
-import { type Dialect, type Settings, SetupError, type Write } from './dialect.ts'
+import { type Connection, type Dialect, type Settings, SetupError, type Write } from './dialect.ts'
 import { Logins } from './logins.ts'
 import { mysql } from './mysql.ts'
 import { postgres } from './postgres.ts'
@@ -48,6 +48,27 @@ export async function openSql(kind: 'mysql' | 'postgres', url: string, signal?: 
   }
 }
 
+/** Uses the database without the store's table, over a connection of its own. Rejects as {@link openSql} does. */
+export async function withConnection<T>(
+  kind: 'mysql' | 'postgres',
+  url: string,
+  work: (connection: Connection) => Promise<T>
+): Promise<T> {
+  let dialect: Dialect | undefined
+  let storage: SqlStorage | undefined
+  try {
+    dialect = await { mysql, postgres }[kind]()
+    storage = new SqlStorage(dialect, parseSqlUrl(url, dialect.port))
+    return await storage.run(work)
+  } catch (error) {
+    const { message, cause } = error as Error & { cause: Error }
+    const outage = storage && !needsPerson(dialect!, cause) ? new StoreUnavailable(message) : undefined
+    throw new SeataError('SEATA_STORE_OPEN_FAILED', [withoutLogin(url), message], outage)
+  } finally {
+    await storage?.close()
+  }
+}
+
 function needsPerson(dialect: Dialect, error: Error): boolean {
   return dialect.kindOf(error) !== null || error instanceof SetupError || error.message.includes('certificate')
 }
@@ -70,6 +91,10 @@ class SqlStorage implements Storage {
     this.linearizableReads = address.linearizableReads
     this.#channels = { appends: channel(), writes: channel(), reads: channel() }
     this.#appends = new Appends(this.#channels.appends)
+  }
+
+  run<T>(work: (connection: Connection) => Promise<T>): Promise<T> {
+    return this.#channels.writes.run(work, PREPARE_MS)
   }
 
   /** Uses each privilege once. Otherwise a missing one for DELETE would show only at the first snapshot. */

@@ -23,7 +23,7 @@ for (const [name, order] of Object.entries(ORDERS)) {
 function readFiles(t: TestContext, order: Omit<Order, 'values'>) {
   const folder = temporaryDirectory(t)
   const { named, env } = prepare({ ...order, values: '' }, folder)
-  return { ...read(['--config', named, '--host', '::'], 'start', env), folder }
+  return { ...read(['--config', named, '--host', '::1'], 'start', env), folder }
 }
 
 test('file.conf counts less than a later named file, and than a file of Spring that names it', (t) => {

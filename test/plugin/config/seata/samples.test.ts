@@ -27,7 +27,7 @@ test('registry.conf brings the file.conf beside it', (t) => {
   const { config, warnings } = readSample('registry.conf')
   t.like(config, { ...COMMON, registry: 'nacos://nacos.example:8848?group=SEATA_GROUP&cluster=blue' })
   t.is(warnings.length, 1, warnings.join('\n'))
-  const alone = readText(t, readFileSync(join(SAMPLES, 'registry.conf')))
+  const alone = readText(t, readFileSync(join(SAMPLES, 'registry.conf')), { args: ['--kv', 'memory:'] })
   t.regex(alone.warnings.join(), /settings refers to the file \S+file\.conf, which does not exist/)
 })
 

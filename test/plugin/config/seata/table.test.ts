@@ -109,7 +109,7 @@ test('every key of the table is accepted, and has an effect or a line in the log
   for (const { keys, options } of ROWS) {
     for (const key of keys.map((one) => one.replace('groups.*', 'groups.g1').replaceAll('*', 'x'))) {
       const { infos, warnings, result } = readText(t, `seata.${key}=${valueFor(key)}`, {
-        env: { SEATA_HOST: '0.0.0.0' },
+        env: { SEATA_HOST: '::1' },
         name: 'a'
       })
       t.deepEqual(

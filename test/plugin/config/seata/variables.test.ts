@@ -56,7 +56,7 @@ test("the variables of Seata's operator make a node and a gateway, and start say
     ...{ 'store.mode': 'raft', 'server.port': '7092', 'server.servicePort': '8093' },
     ...{ 'server.raft.serverAddr': servers, SEATA_IP: 'seata-1.cluster', SEATA_NODES: '' }
   }
-  const start = withEnv(env)
+  const start = read(['--host', '::1'], 'start', env)
   t.like(start.config, { port: 8093, httpPort: 7092, advertise: 'seata-1.cluster:8093' })
   t.regex(start.warnings.join('\n'), /^server\.raft\.serverAddr lists 3 servers, .* run nodes and gateways$/)
   t.is(withEnv(env, 'gateway').config.nodes, servers)

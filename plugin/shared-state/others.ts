@@ -1,0 +1,145 @@
+// Looks for other coordinators that have the same settings: Seata's servers, peers, and servers with a folder.
+import { randomUUID } from 'node:crypto'
+import { connect } from 'node:net'
+import { listedInNacos } from '../../gateway/discovery/registry/nacos.ts'
+import type { RegistryUrl } from '../../gateway/discovery/registry/registry.ts'
+import { parseRegistryUrl } from '../../gateway/discovery/registry/url.ts'
+import { type Address, formatAddress, ownAddresses, parseAddress } from '../../tc-core/base/address.ts'
+import type { Logger } from '../../tc-core/base/logger.ts'
+import { systemRuntime } from '../../tc-core/base/runtime.ts'
+import { withDeadline } from '../../tc-core/base/timing.ts'
+import { whenStoreAnswers } from '../../tc-core/node/open-store.ts'
+import { FOLDER_BEAT_MS, StoreUse } from '../../tc-core/node/store-use.ts'
+import { StorageError, StoreUnavailable } from '../../tc-core/storage/common/port.ts'
+import type { Config } from '../config/config.ts'
+import { urlsOf } from '../config/options/values.ts'
+import type { SeataDatabase } from '../config/seata/shared-store.ts'
+import { withTables } from './seata-tables.ts'
+
+const CONNECT_MS = 1_000
+const NACOS_MS = 10_000
+const PEERS = 'peers use the database of these settings'
+const FOLDER_SERVER = 'another server with these settings has a folder too'
+
+export interface Findings {
+  /** None of our servers has used the database yet, although the table may exist. */
+  readonly isNew: boolean
+  /** Only asked if `java` is set. */
+  readonly hasPeers: boolean
+  readonly hasFolderServer: boolean
+  /** What shows that one of Seata's servers runs. */
+  readonly java: string | undefined
+  /** Some XIDs. */
+  readonly unfinished: readonly string[]
+}
+
+/** Does not create our table. With `upstream`, Seata's servers are meant to run, and are not looked for. */
+export function inspectDatabase(
+  config: Config,
+  database: SeataDatabase,
+  logger: Logger,
+  signal: AbortSignal
+): Promise<Findings> {
+  const inspect = async () => {
+    const replacesJava = config.upstream === ''
+    // Our servers write to the store before they register. So if it is new afterwards, this is none of them.
+    const listed = replacesJava ? await runningServer(config, []) : undefined
+    const hasTable = await withTables(database, (tables) => tables.hasOurs())
+    const store = hasTable ? await StoreUse.open(database.kv, config.cluster) : null
+    try {
+      const isNew = !(await store?.hasCluster())
+      const { java, unfinished } = await withTables(database, async (tables) => ({
+        unfinished: replacesJava ? await tables.unfinished() : [],
+        java: replacesJava ? (isNew && listed) || (await tables.activity(isNew)) : undefined
+      }))
+      const hasPeers = Boolean(java && (await store?.hasLeader()))
+      return { isNew, java, unfinished, hasPeers, hasFolderServer: Boolean(await store?.hasFolderServer()) }
+    } catch (error) {
+      throw error instanceof StorageError ? new Error(error.message, { cause: new StoreUnavailable() }) : error
+    } finally {
+      await store?.close()
+    }
+  }
+  return whenStoreAnswers(inspect, { logger, signal })
+}
+
+/** Undefined also if the database cannot be asked. */
+export function runningJava(database: SeataDatabase): Promise<string | undefined> {
+  return withTables(database, (tables) => tables.activity(false)).catch(() => undefined)
+}
+
+/** Finds one on these hosts or in Nacos. Nacos still lists a killed server for a while, so its port must be open. */
+export async function runningServer(config: Config, hosts: readonly string[]): Promise<string | undefined> {
+  const urls = urlsOf(config.registry).flatMap(parseRegistryUrl)
+  // The deadline also keeps the process alive, which requests to registries do not.
+  const list = (url: RegistryUrl) => withDeadline(systemRuntime, NACOS_MS, listedInNacos(url)).catch(() => [])
+  const lists = await Promise.all(urls.filter(({ kind }) => kind === 'nacos').map(list))
+  const atOurPort = (host: string) => ({ host, port: config.port })
+  const own = [parseAddress(config.advertise) ?? [], ownAddresses(config.host).map(atOurPort)].flat().map(formatAddress)
+  const others = [...lists.flatMap((some) => some ?? []), ...hosts.map(atOurPort)].filter(
+    (one) => !own.includes(formatAddress(one))
+  )
+  const running = others[(await Promise.all(others.map(listens))).indexOf(true)]
+  return running && `another server of this cluster runs at ${formatAddress(running)}`
+}
+
+function listens(address: Address): Promise<boolean> {
+  const socket = connect({ ...address, timeout: CONNECT_MS })
+  return new Promise<boolean>((resolve) => {
+    for (const event of ['connect', 'error', 'timeout']) socket.on(event, () => resolve(event === 'connect'))
+  }).finally(() => socket.destroy())
+}
+
+/** Shows in the database that a server with a folder runs, and looks for others there. The database may be down. */
+export class FolderWatch {
+  readonly #open: () => Promise<StoreUse>
+  readonly #logger: Logger
+  readonly #id = randomUUID()
+  #store: StoreUse | undefined
+  #isStopped = false
+  #hasWarned = false
+
+  constructor(kv: string, cluster: string, logger: Logger) {
+    this.#open = () => StoreUse.open(kv, cluster)
+    this.#logger = logger
+  }
+
+  /** Resolves with another coordinator that runs now. `onOther` is told of a later one. */
+  async start(onOther: (other: string) => void): Promise<string | undefined> {
+    const other = await this.#look()
+    if (other) await this.stop()
+    else void this.#watch(onOther)
+    return other
+  }
+
+  async #watch(onOther: (other: string) => void): Promise<void> {
+    while (!this.#isStopped) {
+      await systemRuntime.sleep(FOLDER_BEAT_MS)
+      const other = !this.#isStopped && (await this.#look())
+      if (other) return onOther(other)
+    }
+  }
+
+  async #look(): Promise<string | undefined> {
+    try {
+      if (!this.#store) {
+        this.#store = await this.#open()
+        if (await this.#store.hasLeader()) return PEERS
+        if (await this.#store.hasFolderServer()) return FOLDER_SERVER
+      }
+      if (!(await this.#store.beatAsFolderServer(this.#id))) return FOLDER_SERVER
+      if (await this.#store.hasLeaderAnswered()) return PEERS
+    } catch (error) {
+      if (!this.#hasWarned) this.#logger.warn({ err: error }, 'cannot look for other servers in the database')
+      this.#hasWarned = true
+      // A database locks an account whose login keeps failing.
+      this.#isStopped ||= !this.#store && !((error as Error).cause instanceof StoreUnavailable)
+    }
+    return undefined
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true
+    await this.#store?.close()
+  }
+}

@@ -1,0 +1,93 @@
+// Applications get the same values, exceptions, hooks and data from two peers as from Seata's servers in db mode.
+import test from 'ava'
+import { buildProgram } from '../drill/java-programs.ts'
+import { eventually } from '../support/eventually.ts'
+import { longTest } from '../support/long-test.ts'
+import { connect, ServerProcess } from '../support/processes.ts'
+import { startGateway, startJavaServers } from './java-servers.ts'
+import { startShop } from './spring-shop.ts'
+
+/** The methods of Shop.java, and how many items each takes in the end. */
+const PATTERNS = {
+  commit: 1,
+  withoutBranches: 0,
+  exception: 0,
+  noRollbackFor: 1,
+  swallowedFailure: 2,
+  manualRollback: 0,
+  manualRollbackAndException: 0,
+  manualCommit: 1,
+  foreignRollback: 0,
+  requiresNew: 1,
+  notSupported: 1,
+  mandatory: 2,
+  lockConflict: 0,
+  timeout: 0,
+  branchAfterTimeout: 0,
+  globalLock: 1,
+  globalLockConflict: 0
+}
+
+const BEGUN = 'beforeBegin, afterBegin'
+const FAILED_COMMIT = `throws TransactionException < ClassCastException [${BEGUN}, beforeCommit, afterCompletion, onCommitFailure]`
+
+/** What applications see with us instead. docs/reference/compatibility.md gives the reason for each. */
+const DIFFERENCES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+  '1.4.2': { foreignRollback: FAILED_COMMIT, timeout: FAILED_COMMIT },
+  '1.6.1': {
+    foreignRollback: `throws TimeoutException [${BEGUN}, beforeCommit, afterCompletion, onTimeoutRollback]`,
+    timeout: `throws TransactionException < ClassCastException [${BEGUN}, afterCompletion]`,
+    branchAfterTimeout: `throws SQLException < RmTransactionException [${BEGUN}, beforeRollback, afterCompletion, onRollbackFailure]`
+  },
+  '2.6.0': {}
+}
+
+/** A repeated commit would hide that the first one has failed at another peer. */
+const ONE_COMMIT = ['-Dclient.tm.commitRetryCount=1']
+
+for (const [version, differences] of Object.entries(DIFFERENCES))
+  (version === '1.4.2' ? test.serial : longTest)(`Java ${version} behaves as with Seata's server`, async (t) => {
+    t.timeout(900_000)
+    const [program, seata] = await Promise.all([buildProgram(t, version, 'Shop'), startJavaServers(t, 'db', [], 1)])
+    const kv = `mysql://seata:seata@127.0.0.1:${seata.storePort}/seata`
+    const startPeer = () => new ServerProcess(t, ['start', '--kv', kv, '--port', '0', '--http-port', '0']).ready()
+
+    async function observe(ports: readonly number[]): Promise<Record<string, string>> {
+      const addresses = ports.map((port) => `${port === seata.port ? seata.host : '127.0.0.1'}:${port}`)
+      const { java, taken } = await startShop(t, program, seata, addresses, ONE_COMMIT)
+      const other = await connect(t, { port: ports[0]! })
+      await other.registerTM()
+      const seen: Record<string, string> = {}
+      for (const [pattern, items] of Object.entries(PATTERNS)) {
+        const before = await taken()
+        seen[pattern] = await java.ask(pattern)
+        if (pattern === 'foreignRollback') {
+          await other.rollback(seen[pattern])
+          seen[pattern] = await java.ask('placed')
+        }
+        t.is((await taken()) - before, items, `${pattern} ${seen[pattern]}`)
+      }
+      // Java 1.4 chooses a server at random for each request.
+      for (let i = 0; i < 20; i++) t.is(await java.ask('manualRollback'), seen.manualRollback!)
+      java.child.kill('SIGKILL')
+      return seen
+    }
+
+    const original = await observe([seata.port])
+    for (const [pattern, ours] of Object.entries(differences)) t.not(original[pattern], ours, pattern)
+    const expected = { ...original, ...differences }
+    const peers = [await startPeer(), await startPeer()]
+    for (const { httpPort } of peers)
+      await eventually(async () => (await fetch(`http://127.0.0.1:${httpPort}/health`)).ok)
+    const [withPeers, withGateway] = [
+      await observe(peers.map(({ port }) => port)),
+      await observe([await startGateway(t, seata.url)])
+    ]
+    t.deepEqual(
+      { withPeers, withGateway },
+      {
+        withPeers: expected,
+        withGateway: { ...expected, ...(version === '1.6.1' && { foreignRollback: FAILED_COMMIT }) }
+      }
+    )
+  })
