@@ -32,7 +32,7 @@ export type PluginOptions = {
   kv?: string
   /** Runs this process as a peer. All peers that use the same store work together as one coordinator. This option is on by default if the store is MySQL or PostgreSQL. See peers (docs/guides/operate/peers.md). Default: `false`. */
   peers?: Switch
-  /** Raises an alert if this server keeps its data in a local folder, which other servers cannot share. You rarely need to set this option yourself. It is on automatically if your Seata settings ask for a shared store (`store.mode` is `db` or `redis`) and you have not set the `kv` option. Default: `false`. */
+  /** Raises an alert if this server keeps its data in a local folder, which other servers cannot share. You rarely need to set this option yourself. It is on automatically if your Seata settings ask for a shared store or cannot be read, and you have not set the `kv` option. Default: `false`. */
   needsSharedStore?: Switch
   /** A separate address on which this peer accepts connections from other peers. The peer uses both the given port and the next higher port. Default: other peers connect to the port for Seata clients. Allowed: HOST:PORT. */
   peerLink?: string
