@@ -17,6 +17,7 @@ interface Held {
 /** A branch that was acknowledged to its RM. */
 interface Known {
   readonly xid: string
+  readonly isXa: boolean
   /** The RM has reported that phase one failed, so phase two is not required. */
   failed: boolean
   /** The coordinator has acknowledged that the branch cannot be committed. */
@@ -111,11 +112,11 @@ export class Judges {
     this.acknowledged(xid, logged.statuses[0]!.since)
   }
 
-  registered(xid: string, branchId: bigint, rows: readonly string[]): void {
+  registered(xid: string, branchId: bigint, rows: readonly string[], isXa = false): void {
     this.count.registered++
     const logged = this.history.transactions.get(xid)
     if (!logged?.branches.has(branchId)) throw new Breach(`${xid}: branch ${branchId} is acknowledged, and in no log`)
-    this.#known.set(branchId, { xid, failed: false, refused: false })
+    this.#known.set(branchId, { xid, isXa, failed: false, refused: false })
     if (this.#undone.has(branchId) || logged.decision === 'commit') return
     if (!logged.branches.get(branchId)!.holds && this.excuses.branch(xid, branchId)) return
     for (const other of this.#held.values()) {
@@ -202,6 +203,7 @@ export class Judges {
     }
     if (kind === 'commit' && this.#known.get(branchId)?.refused)
       throw new Breach(`${xid}: an RM is told to commit branch ${branchId}, which it said cannot be committed`)
+    if (kind === 'commit' && this.#known.get(branchId)?.isXa === false) this.#xaIsCommitted(xid, logged)
     if (kind === 'rollback') {
       this.#undone.add(branchId)
       if (done) this.#held.delete(branchId)
@@ -209,6 +211,15 @@ export class Judges {
     if (!done) return
     if (!this.#called.has(branchId)) this.#called.set(branchId, new Set())
     this.#called.get(branchId)!.add(kind)
+  }
+
+  /** Another branch may announce rows that an XA branch still hides. */
+  #xaIsCommitted(xid: string, { branches }: Logged): void {
+    for (const id of branches.keys()) {
+      const known = this.#known.get(id)
+      if (known?.isXa && !known.failed && !this.#called.has(id) && !this.excuses.branch(xid, id))
+        throw new Breach(`${xid}: a branch commits before its XA branch ${id}`)
+    }
   }
 
   /** A TM gets the outcome of its transaction. */

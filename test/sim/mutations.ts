@@ -74,6 +74,7 @@ export const BREACHES: Readonly<Record<Mutation, RegExp>> = {
   'same-branch': /the register .* was carried out twice/,
   'one-direction': /as if it were committed, and its engine goes back/,
   'sure-commit': /is told to commit branch \d+, which it said cannot be/,
+  'xa-first': /commits before its XA branch/,
   'lead-stays': LOST,
   // With this and the next, other nodes take the wrong log for a fork.
   'claim-checks': FALSE_LOSS,

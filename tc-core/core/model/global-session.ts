@@ -22,6 +22,8 @@ export interface Pass {
   readonly waiting: Request[]
   /** All branches were called at once. */
   parallel: boolean
+  /** The pass is in its first round, which calls only the XA branches. */
+  xaOnly: boolean
   /** Index of the current branch. */
   cursor: number
   /** Calls without an answer. */

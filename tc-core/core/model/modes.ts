@@ -18,6 +18,11 @@ export function needsNoCommit(branch: Branch): boolean {
   return branch.branchType === BranchType.XA && branch.status === BranchStatus.PhaseOne_RDONLY
 }
 
+/** Its changes stay locked and invisible until its phase two. */
+export function isXa({ branchType }: Branch): boolean {
+  return branchType === BranchType.XA
+}
+
 export function isFailedXa({ branchType, status }: Pick<Branch, 'branchType' | 'status'>): boolean {
   return branchType === BranchType.XA && status === BranchStatus.PhaseOne_Failed
 }

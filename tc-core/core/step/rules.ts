@@ -41,6 +41,7 @@ export const REPEAT_RULES = {
 /** Rules by which RMs carry out what was decided, and nothing else. */
 export const PHASE_TWO_RULES = {
   'one-direction': "an RM's late answer counts only where the transaction still goes the way that the RM was told",
+  'xa-first': 'XA branches are called before all others, which may need their rows, announce them, or keep failing',
   'sure-commit': 'a transaction is committed only when no branch says that it cannot be, or what nobody understands'
 } as const
 

@@ -19,6 +19,7 @@ export function newPass({ kind, retrying, waiting }: PassOptions): Pass {
     retrying,
     waiting,
     parallel: false,
+    xaOnly: false,
     cursor: 0,
     outstanding: 0,
     called: false,
