@@ -1,4 +1,4 @@
-// Replicas of 0.4.0 and of this version serve one database that 0.4.0 has prepared, and meet in single branches.
+// Replicas of a release and of this version serve one database that 0.4.0 has prepared, and meet in single branches.
 import { join } from 'node:path'
 import type { ExecutionContext } from 'ava'
 import type { Branch, Resource } from '../../plugin/client/connection/resource.ts'
@@ -14,7 +14,7 @@ const theirs: typeof ours = await import(join(released, 'instance/client.ts'))
 const { atSql, tablesSql } = await import(join(released, 'index.ts'))
 
 /** The test itself chooses which replica gets phase two. */
-async function startReplicas(t: ExecutionContext, database: AtDatabase, pay = async () => {}) {
+async function startReplicas(t: ExecutionContext, database: AtDatabase, pay = async () => {}, release = theirs) {
   const plain = database.pool()
   await database.sql(
     'CREATE TABLE wallet (id INT PRIMARY KEY, balance INT, version INT); INSERT INTO wallet VALUES (1, 100, 1)'
@@ -55,6 +55,7 @@ async function startReplicas(t: ExecutionContext, database: AtDatabase, pay = as
         compensate: (_, { result }) => events.push(`refund ${result}`)
       }),
       open: async (work: () => unknown) => api.join(await transactions.requests.begin('order', 600_000), work),
+      tryRollback: () => declared.get('charge')!.rollback(branches.at(-1)!, ''),
       async finishLast(decision: 'commit' | 'rollback') {
         const branch = branches.pop()!
         t.is(await declared.get(branch.resourceId)![decision](branch, ''), 'done')
@@ -63,7 +64,7 @@ async function startReplicas(t: ExecutionContext, database: AtDatabase, pay = as
     await client.start()
     return replica
   }
-  return { old: await start(theirs), current: await start(ours), events, branches }
+  return { old: await start(release), current: await start(ours), events, branches }
 }
 
 atTest('each version ends the steps, messages and keys of the other, before and after migrate', async (t, database) => {
@@ -110,4 +111,17 @@ atTest('a payment is refunded although 0.4.0 has ignored its lease', async (t, d
     { code: 'SEATA_TRANSACTION_ENDED' }
   )
   t.deepEqual(events, ['refund undefined', 'charge', 'refund receipt'])
+})
+
+atTest('0.5.0 and this version respect the leases of each other', async (t, database) => {
+  const release = await import(join(checkout('0b6f014'), 'plugin/client/instance/client.ts'))
+  const pay = async (): Promise<void> => void t.is(await other.tryRollback(), 'again')
+  const { old, current, events } = await startReplicas(t, database, pay, release)
+  let other = old
+  for (const payer of [current, old]) {
+    await payer.open(() => payer.charge())
+    await other.finishLast('rollback')
+    t.deepEqual(events.splice(0), ['charge', 'refund receipt'])
+    other = current
+  }
 })
