@@ -1,14 +1,17 @@
 // `fastify-seata migrate`: creates and updates the client's tables and triggers in the database of an application.
+import { Option } from 'commander'
 import { checkDatabase } from '../client/at/migration.ts'
+import { databaseOf } from '../client/databases/databases.ts'
 import { OWN_TABLES } from '../client/databases/own-tables.ts'
 import { migrate, migrationSql } from '../client/instance/migrate.ts'
+import { checkXa } from '../client/xa/check.ts'
 import { type Format, formatOption, isPostgres, printFindings, scriptOf, withPool } from './common/app-database.ts'
 import type { Command, Context } from './common/command.ts'
 
 const HELP =
   'Creates and updates the tables and triggers that the client for Node.js needs in the database of a service. Run this command after your own migrations. You can safely run it more than once.'
 
-type Flags = { print?: boolean; format?: Format; adaptTriggers?: boolean }
+type Flags = { mode?: 'at' | 'xa'; print?: boolean; format?: Format; adaptTriggers?: boolean }
 
 export function defineMigrate(command: Command, { terminal }: Context): void {
   command
@@ -16,15 +19,24 @@ export function defineMigrate(command: Command, { terminal }: Context): void {
     .example('migrate postgres://app@db/shop')
     .argument('<url>', 'the URL of the database')
     .argument('[tables...]', 'the tables that get triggers (default: all tables whose changes can be undone)')
+    .addOption(
+      new Option(
+        '--mode <mode>',
+        '"xa" creates no triggers, and checks that the database is fit for XA (default: "at")'
+      ).choices(['at', 'xa'])
+    )
     .option('--print', 'print the SQL, and change nothing')
     .addOption(formatOption().implies({ print: true }))
     .option('--adapt-triggers', 'also change your own triggers, so that they do not fire in a rollback')
-    .action((url: string, names: string[], { print, format, adaptTriggers }: Flags) =>
+    .action((url: string, names: string[], { mode, print, format, adaptTriggers }: Flags) =>
       withPool(url, async (pool) => {
-        const options = { tables: names.length > 0 ? names : undefined, adaptTriggers }
+        const options = { mode, tables: names.length > 0 ? names : undefined, adaptTriggers }
         if (print) return terminal.print(scriptOf(url, await migrationSql(pool, options), format))
         await migrate(pool, options)
-        printFindings(terminal, await checkDatabase(pool))
+        if (mode === 'xa') {
+          for (const warning of await checkXa(databaseOf(pool))) terminal.print(`WARNING    ${warning}`)
+          terminal.print('The database is ready for XA')
+        } else printFindings(terminal, await checkDatabase(pool))
         if (!isPostgres(url)) terminal.print(`Tell your migration tool to ignore: ${OWN_TABLES.join(', ')}`)
       })
     )

@@ -17,6 +17,8 @@ export const TESTS_OF: Readonly<Record<string, readonly string[]>> = {
   'docs/reference/stores.md': [WITH_STORES],
   'docs/guides/java/migration.md': ['test/java/migration.java.ts'],
   'docs/guides/node/at.md': ['test/plugin/client/at/orms/orms.kv.ts'],
+  'docs/guides/node/orms.md': ['test/plugin/client/at/orms/orms.ts'],
+  'docs/guides/node/xa.md': ['test/plugin/client/xa/setup-cases.ts'],
   'docs/guides/node/tcc.md': ['test/plugin/client/branches/page-cases.ts'],
   'docs/tutorials/checkout.md': ['test/plugin/client/shop/shop-cases.ts'],
   'docs/guides/node/messages.md': ['test/plugin/client/branches/checkout-cases.ts'],

@@ -8,7 +8,9 @@ export type DatabaseServer = Pick<SqlServer, 'dialect' | 'port' | 'createDatabas
 const NO_FLUSH = '--innodb-flush-log-at-trx-commit=0'
 
 export function startPostgres(): Promise<DatabaseServer> {
-  return SqlServer.launch('PostgreSQL', { settings: ['-F'] })
+  return SqlServer.launch('PostgreSQL', {
+    settings: ['-F', '--max-prepared-transactions=200', '--max-connections=200']
+  })
 }
 
 export function startMariaDb(): Promise<DatabaseServer> {

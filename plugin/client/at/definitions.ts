@@ -35,11 +35,6 @@ type KeyValue = string | number | bigint
 /** The value of a primary key as the database writes it, or its values by column. */
 export type RowKey = KeyValue | Readonly<Record<string, KeyValue>>
 
-export interface PrismaExtension {
-  readonly name: string
-  readonly query: { $allOperations<A, R>(call: { args: A; query(args: A): PromiseLike<R> }): Promise<R> }
-}
-
 export interface AtApi {
   /** Returns the pool with automatic rollback: its changes in a global transaction are undone with that. The given pool does not take part. */
   at<Pool extends DatabasePool>(pool: Pool, options?: AtOptions): Pool
@@ -54,8 +49,6 @@ export interface AtApi {
    * SEATA_LOCK_CONFLICT after the retries. They are never undone.
    */
   respectLocks<T>(work: () => T | PromiseLike<T>): Promise<T>
-  /** For `prisma.$extends`, after all other extensions. It keeps each query in the global transaction of its caller. */
-  prismaExtension(): PrismaExtension
 }
 
 const MIB = 1024 * 1024

@@ -3,10 +3,10 @@
 import { invalidOption } from '../common/errors.ts'
 import type { Pools } from '../databases/databases.ts'
 import { mysqlPoolOf } from '../databases/mysql.ts'
+import type { Pool } from '../databases/mysql-driver.ts'
 import { plainPoolOf } from '../databases/plain-pool.ts'
 import { isPgPool } from '../databases/postgres.ts'
 import type { MigrationOptions } from './common/engine.ts'
-import type { Pool } from './mysql/driver.ts'
 import { MysqlEngine } from './mysql/engine.ts'
 import { mysqlMigration, mysqlRemoval } from './mysql/migration.ts'
 import { PostgresEngine } from './postgres/engine.ts'
@@ -16,7 +16,7 @@ export function driverOf(given: unknown) {
   const pool = plainPoolOf(given)
   if (typeof pool === 'object' && pool !== null && isPgPool(pool)) {
     return {
-      engine: (pools: Pools) => new PostgresEngine(pool, pools),
+      engine: (pools: Pools) => new PostgresEngine(pools),
       migration: (tables?: readonly string[], options: MigrationOptions = {}) =>
         postgresMigration(pool, tables, options),
       removal: postgresRemoval
@@ -25,7 +25,7 @@ export function driverOf(given: unknown) {
   const inner = typeof pool === 'object' && pool !== null && (mysqlPoolOf(pool) as Pool | undefined)
   if (inner) {
     return {
-      engine: (pools: Pools) => new MysqlEngine(pool, inner, pools),
+      engine: (pools: Pools) => new MysqlEngine(pools),
       migration: (tables?: readonly string[], options: MigrationOptions = {}) => mysqlMigration(inner, tables, options),
       removal: () => mysqlRemoval(inner)
     }

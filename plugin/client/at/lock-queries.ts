@@ -1,43 +1,78 @@
-// Asks the coordinator whether rows are free, and remembers whether it answers.
+// Asks the coordinator whether rows are free. While it is away, plain writers must not use up the pool waiting for it.
+import { setTimeout as sleep } from 'node:timers/promises'
+import { systemRuntime } from '../../../tc-core/base/runtime.ts'
+import { withDeadline } from '../../../tc-core/base/timing.ts'
 import { BranchType } from '../../../tc-core/wire/messages/codes.ts'
 import { hasCode, SeataError } from '../common/errors.ts'
 import type { Resources } from '../connection/resource.ts'
+import type { Held } from './common/connection.ts'
 
-/** A coordinator that takes longer may be away (ms). */
-const SLOW_MS = 500
+/** A coordinator that takes longer counts as away (ms). */
+const SLOW_MS = 2_000
+const PROBE_PAUSE_MS = 100
 
 export class LockQueries {
   readonly #resources: Resources
   readonly #resourceId: string
-  #isInDoubt = false
+  /** The errors of checks that have not waited for the coordinator. */
+  readonly #impatient = new WeakSet<object>()
+  /** How many more callers may wait for it. One that holds rows would make others wait in the database. */
+  readonly #room: Record<Held, number>
+  #isAway = false
 
-  constructor(resources: Resources, resourceId: string) {
+  constructor(resources: Resources, resourceId: string, poolSize: number) {
     this.#resources = resources
     this.#resourceId = resourceId
+    this.#room = { nothing: Infinity, connection: Math.floor(poolSize / 2), rows: 0 }
   }
 
   /** @param xid its own rows count as free. It may be empty */
   async areFree(xid: string, lockKeys: string): Promise<boolean> {
-    const timer = setTimeout(() => (this.#isInDoubt = true), SLOW_MS).unref()
     try {
       const query = { xid, branchType: BranchType.AT, resourceId: this.#resourceId, lockKeys }
       const isLockable = await this.#resources.isLockable(query)
-      this.#isInDoubt = false
+      this.#isAway = false
       return isLockable
     } catch (cause) {
-      this.#isInDoubt = true
       if (!hasCode(cause, 'SEATA_NO_ANSWER')) throw cause
       throw new SeataError('SEATA_UNAVAILABLE', `global locks cannot be checked: ${cause.message}`, {
         xid: xid || undefined,
         cause
       })
-    } finally {
-      clearTimeout(timer)
     }
   }
 
-  /** Lets a writer wait for a missing coordinator before it takes a connection, so that reads go on meanwhile. */
-  async reachable(): Promise<void> {
-    if (this.#isInDoubt) await this.areFree('', 'undo_log:0')
+  /** Like `areFree`, for a writer outside global transactions. It does not wait for a coordinator that is away. */
+  async areFreeNow(xid: string, lockKeys: string): Promise<boolean> {
+    const answer = this.#isAway ? undefined : await withDeadline(systemRuntime, SLOW_MS, this.areFree(xid, lockKeys))
+    if (answer !== undefined) return answer
+    if (!this.#isAway) void this.#watchOutage()
+    const error = new SeataError('SEATA_UNAVAILABLE', 'global locks cannot be checked: no coordinator answers')
+    this.#impatient.add(error)
+    throw error
+  }
+
+  /** Repeats work that `areFreeNow` has failed, if the coordinator returns within the client's timeouts. */
+  async afterOutage<T>(held: Held, work: () => Promise<T>): Promise<T> {
+    try {
+      return await work()
+    } catch (error) {
+      if (!this.#impatient.has(error as object) || this.#room[held] === 0) throw error
+      this.#room[held]--
+      await this.#probe().finally(() => this.#room[held]++)
+      return work()
+    }
+  }
+
+  async #watchOutage(): Promise<void> {
+    this.#isAway = true
+    while (this.#isAway) {
+      await this.#probe().catch((error) => (this.#isAway &&= hasCode(error, 'SEATA_UNAVAILABLE')))
+      await sleep(PROBE_PAUSE_MS, undefined, { ref: false })
+    }
+  }
+
+  #probe(): Promise<unknown> {
+    return this.areFree('', 'undo_log:0')
   }
 }

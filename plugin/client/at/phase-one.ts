@@ -6,6 +6,7 @@ import type { NewBranch, Resources } from '../connection/resource.ts'
 import type { LocalTransactions } from '../databases/local-transactions.ts'
 import { isWriting, kindsOf, mayWriteRows } from '../databases/statements.ts'
 import { isLockCheck, type ManagedTransaction, type Transactions } from '../transactions/transaction.ts'
+import type { Prisma } from '../wrapping/prisma.ts'
 import { encodeChanges, type LoggedChanges, netOf, type Row } from './common/changes.ts'
 import type { Branches, Held } from './common/connection.ts'
 import { type ConstraintLocks, constraintLocksOf, keysAbout, spell } from './common/constraint-locks.ts'
@@ -13,7 +14,6 @@ import { type Captured, cannotUndo, type Table, type UndoRecord } from './common
 import { lockKeysOf } from './common/lock-keys.ts'
 import type { AtSettings, RowKey } from './definitions.ts'
 import { LockQueries } from './lock-queries.ts'
-import type { Prisma } from './prisma.ts'
 import { RowWaits } from './row-waits.ts'
 import type { Schema } from './schema.ts'
 
@@ -47,7 +47,7 @@ export class PhaseOne implements Branches {
   constructor(parts: AtParts) {
     this.#parts = parts
     this.#waits = new RowWaits(parts.settings, parts.poolSize)
-    this.#locks = new LockQueries(parts.resources, parts.resourceId)
+    this.#locks = new LockQueries(parts.resources, parts.resourceId, parts.poolSize)
   }
 
   get locals(): LocalTransactions {
@@ -66,13 +66,10 @@ export class PhaseOne implements Branches {
     return isNeeded ? transactions.standingLockCheck : undefined
   }
 
-  async beforeConnecting(transaction: ManagedTransaction, sql: string): Promise<void> {
-    if (isLockCheck(transaction) && isWriting(sql, this.#parts.schema.dialect)) await this.#locks.reachable()
-  }
-
   /** Changing the rows checks their locks. Which rows a query has read is not known, so its tables must do. */
-  noteLockingRead(transaction: ManagedTransaction, sql: string, { changes, tables }: Captured): void {
+  noteLockingRead(transaction: ManagedTransaction, sql: string, captured: readonly Captured[]): void {
     if (this.#hasWarned || this.#careful.has(transaction)) return
+    const [changes, tables] = [captured.flatMap((one) => one.changes), captured.flatMap((one) => one.tables)]
     const words = sql.toLowerCase().split(/[^\p{L}\w$]+/u)
     const named = tables.filter(({ lockName }) => words.includes(lockName.toLowerCase().split('.').at(-1)!))
     if (named.some(({ name }) => changes.some(({ table, before }) => before && table === name))) return
@@ -89,8 +86,20 @@ export class PhaseOne implements Branches {
   }
 
   async ready(): Promise<void> {
-    this.#parts.prisma.check()
+    this.#parts.prisma.check('SEATA_AT_UNAVAILABLE')
     await this.#parts.schema.installation()
+  }
+
+  async check(transaction: ManagedTransaction, captured: Captured): Promise<void> {
+    const { xid } = transaction
+    for (const table of captured.unrecorded ?? []) await this.#checkWholeTable(table)
+    if (captured.changes.length === 0) return
+    const lockKeys = this.#lockKeysOf(captured)
+    const { checked, held } = await this.#constraintLocksOf(captured)
+    if (isLockCheck(transaction))
+      return this.#checkFinal(lockKeys, joinKeys(lockKeys, checked), 'a row that this change needs')
+    // Only a registration fails fast if the holder is rolling back. If it succeeds, its branch has nothing to undo.
+    if (!(await this.#areFree(xid, joinKeys(lockKeys, checked, held)))) await this.register(transaction, captured, true)
   }
 
   async register(
@@ -100,17 +109,12 @@ export class PhaseOne implements Branches {
   ): Promise<UndoRecord | undefined> {
     const { resourceId, schema, transactions } = this.#parts
     const { xid } = transaction
-    const isFinal = isLockCheck(transaction)
-    if (!isFinal) for (const { name, problem } of captured.tables) if (problem) throw cannotUndo(name, problem)
-    for (const table of captured.unrecorded ?? []) await this.#checkWholeTable(table)
+    if (isLockCheck(transaction)) return void (await this.check(transaction, captured))
+    for (const { name, problem } of captured.tables) if (problem) throw cannotUndo(name, problem)
     if (captured.changes.length === 0) return undefined
     const lockKeys = this.#lockKeysOf(captured)
     const locks = await this.#constraintLocksOf(captured)
     try {
-      if (isFinal) {
-        await this.#check(xid, joinKeys(lockKeys, locks.checked), 'a row that this change needs')
-        return undefined
-      }
       const changes = this.#encode(captured)
       // With `autoCommit: false` the coordinator fails fast if the holder of a row is rolling back, for which it needs our database locks.
       // The console chooses the SQL of its repair guide by `undoLog`.
@@ -140,8 +144,13 @@ export class PhaseOne implements Branches {
   /** Between an ALTER TABLE and its new triggers, a write may have met any row that earlier branches have changed. */
   async #checkWholeTable(table: Table): Promise<void> {
     const lockKeys = this.#lockKeysOf({ changes: await this.#parts.schema.loggedChanges(table.name), tables: [table] })
-    await this.#check('', lockKeys, `a row of ${table.name}, which lacks current triggers`).catch((error) => {
-      this.#waits.note(error, { lockKeys, areFree: () => this.#areFree('', lockKeys) })
+    await this.#checkFinal(lockKeys, lockKeys, `a row of ${table.name}, which lacks current triggers`)
+  }
+
+  /** @param lockKeys name the queue in which the caller may wait */
+  #checkFinal(lockKeys: string, needed: string, what: string): Promise<void> {
+    return this.#check('', needed, what).catch((error) => {
+      this.#waits.note(error, { lockKeys, areFree: () => this.#areFree('', needed) })
       throw error
     })
   }
@@ -173,7 +182,9 @@ export class PhaseOne implements Branches {
   }
 
   #areFree(xid: string, lockKeys: string): Promise<boolean> {
-    return this.#locks.areFree(xid || this.#parts.transactions.servedXid, lockKeys)
+    return xid
+      ? this.#locks.areFree(xid, lockKeys)
+      : this.#locks.areFreeNow(this.#parts.transactions.servedXid, lockKeys)
   }
 
   async #check(xid: string, lockKeys: string, what: string): Promise<void> {
@@ -223,7 +234,7 @@ export class PhaseOne implements Branches {
   }
 
   retry<T>(transaction: ManagedTransaction | undefined, held: Held, work: () => Promise<T>): Promise<T> {
-    return this.#waits.retry(transaction, held, work)
+    return this.#locks.afterOutage(held, () => this.#waits.retry(transaction, held, work))
   }
 
   async waitForRows(name: string, keys: readonly RowKey[]): Promise<void> {

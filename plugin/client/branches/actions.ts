@@ -7,7 +7,7 @@ import type { Database } from '../databases/database.ts'
 import type { Databases } from '../databases/databases.ts'
 import type { Transactions } from '../transactions/transaction.ts'
 import type { Action, ActionOptions, AfterCommit, AfterCommitDefinition, Declarations } from './definitions.ts'
-import { Fences } from './fence/fences.ts'
+import { DEFAULT_RETENTION_MS, Fences } from './fence/fences.ts'
 import { Outbox } from './outbox.ts'
 import { Relay } from './relay.ts'
 import { RequestKeys } from './request-keys.ts'
@@ -22,7 +22,6 @@ const OPTIONS = ['fence', 'effects', 'nested', 'keepResult', 'retention']
 const KEYS_ACTION = 'seata:idempotency'
 const MESSAGE_TIMEOUT_MS = 30_000
 const HOUR_MS = 3_600_000
-const DEFAULT_RETENTION_MS = 7 * 24 * HOUR_MS
 const MAX_RETENTION_MS = 3_650 * 24 * HOUR_MS
 
 export class Actions {

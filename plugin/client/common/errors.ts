@@ -38,7 +38,9 @@ export type SeataErrorCode =
   | 'SEATA_CANNOT_UNDO'
   /** The migration for automatic rollback is missing, or its database cannot be reached. */
   | 'SEATA_AT_UNAVAILABLE'
-  /** A statement would control a local transaction in a way that automatic rollback cannot follow. */
+  /** The database is not set up for XA, or cannot be reached. */
+  | 'SEATA_XA_UNAVAILABLE'
+  /** A statement would control a local transaction in a way that a wrapped pool cannot follow. */
   | 'SEATA_STATEMENT_UNSUPPORTED'
   /** An Idempotency-Key is missing or malformed, belongs to a request that is not finished, or to another request. */
   | 'SEATA_KEY_INVALID'

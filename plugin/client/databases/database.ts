@@ -34,6 +34,8 @@ export interface Connection extends Session {
 export interface Connections {
   readonly dialect: Dialect
   readonly size: number
+  /** A further caller would have to wait. */
+  readonly isExhausted: boolean
   take(): Promise<Connection>
   /** Opens a second pool with the settings of this one. Its logins have a deadline, and it commits each statement. */
   copy(size: number): Connections
@@ -65,6 +67,10 @@ export class Database implements Queries {
     this.size = connections.size
     this.#connections = connections
     this.#slots = slots
+  }
+
+  get isExhausted(): boolean {
+    return this.#connections.isExhausted
   }
 
   withConnection<T>(work: (connection: Connection) => Promise<T>): Promise<T> {

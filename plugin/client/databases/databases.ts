@@ -6,8 +6,9 @@ import { LocalTransactions } from './local-transactions.ts'
 import { MysqlConnections, mysqlPoolOf } from './mysql.ts'
 import { plainPoolOf } from './plain-pool.ts'
 import { isPgPool, PgConnections } from './postgres.ts'
+import { RowHolders } from './row-holders.ts'
 
-/** Three ways to one database. */
+/** The ways to one database. */
 export interface Pools {
   /** The application's pool. Requests may hold all of it while they wait for phase two. */
   readonly app: Database
@@ -15,6 +16,8 @@ export interface Pools {
   readonly own: Database
   /** One connection that never waits for a row of the application, so callers that hold such rows may wait for it. */
   readonly reserve: Database
+  /** For transactions that hold rows in XA branches. Those that wait for these rows may have all of `app`. */
+  readonly spare: Database
 }
 
 const MAX_OWN_CONNECTIONS = 32
@@ -31,6 +34,7 @@ export function databaseOf(given: unknown, option = 'the pool'): Database {
 
 export class Databases {
   readonly locals = new LocalTransactions()
+  readonly holders = new RowHolders()
   readonly #byPool = new Map<unknown, Pools>()
 
   /** The same for a pool and all its wrappers. Connects to nothing yet. */
@@ -38,13 +42,20 @@ export class Databases {
     const app = databaseOf(pool, option)
     const original = mysqlPoolOf(pool as object) ?? plainPoolOf(pool)
     if (!this.#byPool.has(original))
-      this.#byPool.set(original, { app, own: app.copy(ownSize(app.size)), reserve: app.copy(1) })
+      this.#byPool.set(original, {
+        app,
+        own: app.copy(ownSize(app.size)),
+        reserve: app.copy(1),
+        spare: app.copy(app.size)
+      })
     return this.#byPool.get(original)!
   }
 
   /** The pools of the application stay open. */
   async close(): Promise<void> {
-    await Promise.allSettled([...this.#byPool.values()].flatMap(({ own, reserve }) => [own.close(), reserve.close()]))
+    await Promise.allSettled(
+      [...this.#byPool.values()].flatMap(({ own, reserve, spare }) => [own, reserve, spare]).map((one) => one.close())
+    )
   }
 }
 

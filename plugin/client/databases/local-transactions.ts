@@ -24,6 +24,8 @@ export class LocalTransaction {
   /** The last message, and the savepoints that came after it. */
   #message: { readonly name: string; readonly savepoints: Set<string> } | undefined
   #releaseOwner: (() => void) | undefined
+  #stopListening: (() => void) | undefined
+  #timer: NodeJS.Timeout | undefined
 
   constructor(owner: ManagedTransaction, onEnd: () => void) {
     this.owner = owner
@@ -33,6 +35,19 @@ export class LocalTransaction {
   noteMessage(name: string): void {
     this.#message = { name, savepoints: new Set() }
     if (!this.owner.isEnded) this.#releaseOwner ??= this.owner.hold()
+  }
+
+  /** A route may answer before its local COMMIT, which would then come too late. */
+  delayCommit(maxMs: number): void {
+    const { owner } = this
+    if (owner.isEnded || this.#stopListening) return
+    this.#releaseOwner ??= owner.hold()
+    const giveUp = () => {
+      const text = `a local transaction was still open ${maxMs} ms after the work had ended: commit it first`
+      owner.setRollbackOnly(new SeataError('SEATA_LOCAL_TRANSACTION_LOST', text, { xid: owner.xid }))
+      this.#releaseOwner!()
+    }
+    this.#stopListening = owner.onWait(() => (this.#timer = setTimeout(giveUp, maxMs)))
   }
 
   noteStatement(sql: string): void {
@@ -50,6 +65,8 @@ export class LocalTransaction {
   end(isCommitted: boolean): void {
     if (!isCommitted) this.#forbidCommit()
     this.#releaseOwner?.()
+    this.#stopListening?.()
+    clearTimeout(this.#timer)
     this.#onEnd()
   }
 

@@ -4,7 +4,7 @@ import { SeataError } from '../common/errors.ts'
 import { answeredWithin, type Connection, type Connections, LOGIN_TIMEOUT_MS, type Values } from './database.ts'
 import { ownUse, plainPoolOf } from './plain-pool.ts'
 
-interface CallbackConnection extends EventEmitter {
+export interface CallbackConnection extends EventEmitter {
   readonly stream?: { destroy(): void }
   destroy(): void
 }
@@ -23,7 +23,8 @@ interface CallbackPool extends EventEmitter {
     readonly connectionLimit: number
     readonly maxIdle?: number
   }
-  readonly _allConnections?: { toArray(): CallbackConnection[] }
+  readonly _allConnections?: { readonly length: number; toArray(): CallbackConnection[] }
+  readonly _freeConnections?: { readonly length: number }
   promise(): { getConnection(): Promise<PromiseConnection>; end(): Promise<void> }
 }
 
@@ -56,6 +57,11 @@ export class MysqlConnections implements Connections {
     this.#pool = pool
     this.#promises = pool.promise()
     this.size = pool.config.connectionLimit || Number.MAX_SAFE_INTEGER
+  }
+
+  get isExhausted(): boolean {
+    const { _allConnections: all, _freeConnections: free } = this.#pool
+    return !all || !free || all.length - free.length >= this.size
   }
 
   async take(): Promise<Connection> {
@@ -109,7 +115,7 @@ export class MysqlConnections implements Connections {
 }
 
 /** The driver's own `destroy` waits until the server closes its side. */
-function destroy(connection: CallbackConnection): void {
+export function destroy(connection: CallbackConnection): void {
   connection.destroy()
   connection.stream?.destroy()
 }

@@ -11,6 +11,9 @@ interface PgClient extends EventEmitter {
 
 export interface PgPool extends EventEmitter {
   readonly options: { readonly password?: unknown; readonly max?: number; readonly connectionTimeoutMillis?: number }
+  readonly totalCount: number
+  readonly idleCount: number
+  readonly waitingCount: number
   connect(): Promise<PgClient>
   end(): Promise<void>
 }
@@ -31,6 +34,11 @@ export class PgConnections implements Connections {
   constructor(pool: PgPool) {
     this.#pool = pool
     this.size = pool.options.max ?? 10
+  }
+
+  get isExhausted(): boolean {
+    const { totalCount, idleCount, waitingCount } = this.#pool
+    return totalCount - idleCount + waitingCount >= this.size
   }
 
   async take(): Promise<Connection> {

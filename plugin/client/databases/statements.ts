@@ -48,6 +48,12 @@ export function kindsOf(sql: string, dialect: Dialect): Kind[] {
   )
 }
 
+/** Whether a local transaction is open after this text. Undefined if it neither begins nor ends one. */
+export function leavesOpen(sql: string, dialect: Dialect): boolean | undefined {
+  const last = kindsOf(sql, dialect).findLast((kind) => kind !== 'other' && kind !== 'setting')
+  return last && last !== 'unsupported' ? last === 'begin' : undefined
+}
+
 export function isWriting(sql: string, dialect: Dialect): boolean {
   return /(^|[;()])\s*(insert|update|delete|replace|merge|truncate)\s+[^\s(]/i.test(bare(sql, SYNTAX[dialect].skipped))
 }
@@ -64,7 +70,7 @@ const HARMLESS = new Set(
 )
 
 export function isLockingRead(sql: string, dialect: Dialect): boolean {
-  return LOCKING.test(sql) && LOCKING.test(bare(sql, SYNTAX[dialect].skipped))
+  return hasWords(sql, dialect, LOCKING)
 }
 
 export function isDdl(sql: string, dialect: Dialect): boolean {
@@ -88,6 +94,18 @@ export function mayWriteRows(sql: string, dialect: Dialect): boolean {
 export function isPlainRead(sql: string, dialect: Dialect): boolean {
   const [first = '', second] = statementsOf(sql, dialect)
   return /^(select|with)\b/i.test(first) && !second && !isLockingRead(sql, dialect) && !mayWriteRows(sql, dialect)
+}
+
+const TABLE = /\b(?:from|join|into|(?<!(?:for|do|key)\s+)update|table)\s+(?:(?:only|ignore)\s+)?([\p{L}\w$."`]+)/giu
+
+/** The tables that the text names, in lower case and without their schemas. It may list further words. */
+export function tablesIn(sql: string): string[] {
+  return Array.from(sql.matchAll(TABLE), ([, name]) => name!.replace(/.*\.|["`]/g, '').toLowerCase())
+}
+
+/** Whether the pattern matches outside of comments and quotes. */
+export function hasWords(sql: string, dialect: Dialect, pattern: RegExp): boolean {
+  return pattern.test(sql) && pattern.test(bare(sql, SYNTAX[dialect].skipped))
 }
 
 /** The statements in the text, far enough to tell their kinds. */

@@ -20,13 +20,17 @@ import { xidHeaders } from '../outgoing/headers.ts'
 import { Outgoing, type OutgoingApi } from '../outgoing/outgoing.ts'
 import type { Transaction, TransactionOptions, Transactions, Work } from '../transactions/transaction.ts'
 import { TransactionManager } from '../transactions/transaction-manager.ts'
+import type { PrismaExtension } from '../wrapping/prisma.ts'
+import { Wrappers } from '../wrapping/wrappers.ts'
+import type { XaApi } from '../xa/definitions.ts'
+import { XaPools } from '../xa/pools.ts'
 
 /** Options with which the work always gets a transaction. */
 type AlwaysInTransaction = TransactionOptions & {
   readonly propagation?: 'required' | 'requiresNew' | 'mandatory' | undefined
 }
 
-export interface Client extends Declarations, AtApi, OutgoingApi {
+export interface Client extends Declarations, AtApi, XaApi, OutgoingApi {
   /**
    * Runs the work in a transaction. If this call has begun it, it resolves after the commit. It rejects with the error of the work after a rollback,
    * or with a SeataError whose `outcome` says what happened.
@@ -39,6 +43,8 @@ export interface Client extends Declarations, AtApi, OutgoingApi {
   current(): Transaction | undefined
   /** The headers that carry the current transaction to another service; none outside a transaction. Throws if it has ended, and is not committed. */
   headers(): Record<string, string>
+  /** For `prisma.$extends`, after all other extensions. It keeps each query in the global transaction of its caller. */
+  prismaExtension(): PrismaExtension
   /** Refuses new transactions, waits for running ones and for phase two, and disconnects. */
   close(): Promise<void>
 }
@@ -49,6 +55,7 @@ export interface ClientParts {
   readonly resources: Resources
   readonly outgoing: Outgoing
   readonly pools: AtPools
+  readonly xaPools: XaPools
   readonly actions: Actions
   readonly applicationId: string
   readonly log: Logger
@@ -92,7 +99,9 @@ export function openClient(options: ClientOptions, environment: Environment = {}
   const databases = new Databases()
   if (settings.pool !== undefined) databases.of(settings.pool, 'pool')
   const actions = new Actions(transactions, resources, databases, settings)
-  const pools = new AtPools(transactions, resources, databases, log)
+  const wrappers = new Wrappers(transactions, log)
+  const pools = new AtPools(transactions, resources, databases, wrappers, log)
+  const xaPools = new XaPools({ transactions, resources, databases, wrappers, clock: runtime, log })
   const outgoing = new Outgoing(transactions, log, options.propagateTo)
   let discovery: Discovery | undefined
   let closing: Promise<void> | undefined
@@ -118,7 +127,8 @@ export function openClient(options: ClientOptions, environment: Environment = {}
         servers.connected(),
         resources.hasResources && resources.servers.connected(),
         actions.ready(),
-        pools.ready()
+        pools.ready(),
+        xaPools.ready()
       ])
     } catch (error) {
       await close()
@@ -137,11 +147,16 @@ export function openClient(options: ClientOptions, environment: Environment = {}
       return withDeadline(runtime, LAST_ROLLBACKS_MS, drained)
     })
     outgoing.close()
+    wrappers.close()
     discovery?.close()
     servers.close()
     resources.servers.close()
     // A handler that never ends keeps its database connection.
-    await withDeadline(runtime, LAST_ROLLBACKS_MS, Promise.all([actions.close(), pools.close(), databases.close()]))
+    await withDeadline(
+      runtime,
+      LAST_ROLLBACKS_MS,
+      Promise.all([actions.close(), pools.close(), xaPools.close(), databases.close()])
+    )
   }
 
   const close = () => (closing ??= stop())
@@ -149,7 +164,9 @@ export function openClient(options: ClientOptions, environment: Environment = {}
   const api: Client = {
     ...actions.api,
     ...pools.api,
+    ...xaPools.api,
     ...outgoing.api,
+    prismaExtension: () => wrappers.prisma.extension(),
     transaction<T>(options: TransactionOptions, work: Work<T, never>) {
       outgoing.install()
       return transactions.transaction(options, work as Work<T, Transaction | undefined>)
@@ -174,6 +191,7 @@ export function openClient(options: ClientOptions, environment: Environment = {}
     resources,
     outgoing,
     pools,
+    xaPools,
     actions,
     applicationId: settings.applicationId,
     log,

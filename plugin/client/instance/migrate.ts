@@ -1,13 +1,17 @@
 // Creates and updates all that the client needs in a database: its tables, and the triggers on those of the application.
+
 import { atSql } from '../at/migration.ts'
-import { query, queryableOf } from '../at/mysql/driver.ts'
 import { tablesSql } from '../branches/tables.ts'
 import { invalidOption } from '../common/errors.ts'
 import { checkKeys } from '../common/options.ts'
 import type { Connection, DatabasePool } from '../databases/database.ts'
 import { databaseOf } from '../databases/databases.ts'
+import { query, queryableOf } from '../databases/mysql-driver.ts'
+import { checkXa } from '../xa/check.ts'
 
 export interface MigrateOptions {
+  /** With `xa`, no table gets triggers, and `migrate` checks that the database is fit for XA. Default: `at`. */
+  readonly mode?: 'at' | 'xa' | undefined
   /** Those that get triggers. Default: all that can be undone. */
   readonly tables?: readonly string[] | undefined
   /** Also change the application's own triggers, so that they do not fire in a rollback. */
@@ -21,11 +25,14 @@ const TURN_WAIT_SECONDS = 600
 
 /** The statements that `migrate` would send, without semicolons. This only reads the database. */
 export async function migrationSql(pool: DatabasePool, options: MigrateOptions = {}): Promise<string[]> {
-  checkKeys('the options of the migration', options, ['tables', 'adaptTriggers'])
-  const { tables, adaptTriggers = false } = options
+  checkKeys('the options of the migration', options, ['mode', 'tables', 'adaptTriggers'])
+  const { mode = 'at', tables, adaptTriggers = false } = options
+  if (mode !== 'at' && mode !== 'xa') throw invalidOption('mode', 'at or xa')
+  if (mode === 'xa' && (tables || adaptTriggers))
+    throw invalidOption('tables and adaptTriggers', 'left out with the mode xa, which has no triggers')
   if (typeof adaptTriggers !== 'boolean') throw invalidOption('adaptTriggers', 'true or false')
   const own = tablesSql(databaseOf(pool).dialect).map((sql) => sql.replace(/;$/, ''))
-  return [...own, ...(await atSql(pool, tables, { adaptTriggers }))]
+  return mode === 'xa' ? own : [...own, ...(await atSql(pool, tables, { adaptTriggers }))]
 }
 
 /** Call it after the application's own migrations. It may be repeated, also under load and by several processes at once. */
@@ -35,6 +42,7 @@ export async function migrate(pool: DatabasePool, options: MigrateOptions = {}):
   const apply = database.dialect === 'mysql' ? applyToMysql : applyToPostgres
   try {
     await database.withConnection((connection) => apply(connection, () => migrationSql(pool, options)))
+    if (options.mode === 'xa') await checkXa(database)
   } finally {
     await database.close().catch(() => {})
   }

@@ -5,7 +5,7 @@ import type { FastifyError, FastifyReply } from 'fastify'
 import { hasCode, SeataError } from '../common/errors.ts'
 import { ROLLBACK_ONLY_HEADER } from '../outgoing/headers.ts'
 import type { ManagedTransaction, Transactions } from '../transactions/transaction.ts'
-import { inviteRetry } from './busy.ts'
+import { inviteRetry, isTemporary } from './busy.ts'
 import { Checkpoint } from './checkpoint.ts'
 import { type AnswerOptions, readBody, type UpstreamAnswer } from './commit-if.ts'
 import {
@@ -374,7 +374,9 @@ export class Exchange {
 
 /** Proxies and clients repeat a request that got 503, so only a certain rollback has that status. */
 function toHttp(error: Error): HttpError {
-  return withStatus(error, hasCode(error, 'SEATA_ROLLED_BACK') ? 503 : 500)
+  const mayRetry =
+    hasCode(error, 'SEATA_ROLLBACK_ONLY') && (isTemporary(error) || hasCode(error.cause, 'SEATA_ROLLED_BACK'))
+  return withStatus(error, mayRetry || hasCode(error, 'SEATA_ROLLED_BACK') ? 503 : 500)
 }
 
 export function isCallerGone({ raw, request }: FastifyReply): boolean {

@@ -1,6 +1,8 @@
 // Work in a transaction that somebody else decides: another process, or an outer call in this one.
+
 import { SeataError } from '../common/errors.ts'
 import { type Decision, Scope, type Shared } from './scope.ts'
+import type { ManagedTransaction, OpenBranch } from './transaction.ts'
 
 const UNDECIDED: Decision = { outcome: 'unknown' }
 
@@ -65,6 +67,10 @@ export class NestedParticipant extends Participant {
 
   override noteBranch(): void {
     this.#outer.noteBranch()
+  }
+
+  override openBranch<T extends OpenBranch>(key: object, create: (owner: ManagedTransaction) => T): T {
+    return this.#outer.openBranch(key, create)
   }
 
   override endUpTo(outermost: Scope): void {

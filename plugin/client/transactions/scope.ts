@@ -8,7 +8,7 @@ import { type Outcome, SeataError } from '../common/errors.ts'
 import type { Running } from '../common/running.ts'
 import { inSpan } from '../common/tracing.ts'
 import type { Requests } from './requests.ts'
-import type { ManagedTransaction, Work } from './transaction.ts'
+import type { ManagedTransaction, OpenBranch, Work } from './transaction.ts'
 
 /** What the transactions of one client share. */
 export interface Shared {
@@ -47,6 +47,7 @@ export abstract class Scope implements ManagedTransaction {
   #onWait: Set<() => void> | undefined
   #stopWaiting: (() => void) | undefined
   #hasBranches = false
+  #openBranches: Map<object, OpenBranch> | undefined
   /** `setRollbackOnly` was called, as opposed to work that has only failed. */
   #isMarked = false
   #stopListening: (() => void) | undefined
@@ -125,6 +126,13 @@ export abstract class Scope implements ManagedTransaction {
     this.#hasBranches = true
   }
 
+  openBranch<T extends OpenBranch>(key: object, create: (owner: ManagedTransaction) => T): T {
+    this.assertOpen()
+    const branches = (this.#openBranches ??= new Map())
+    if (!branches.has(key)) branches.set(key, create(this))
+    return branches.get(key)
+  }
+
   assertOpen(): void {
     if (!this.isEnded) return
     const details = { xid: this.xid, cause: this.#doom?.cause }
@@ -186,15 +194,26 @@ export abstract class Scope implements ManagedTransaction {
     this.#stopListening?.()
     this.beforeDecision()
     this.#phase = 'ended'
+    const branches = this.#openBranches && [...this.#openBranches.values()]
+    if (branches && !this.#doom) await Promise.all(branches.map((branch) => this.#prepare(branch)))
     const doom = this.#doom
+    if (branches && doom) for (const branch of branches) void branch.abort()
     const deciding = doom ? this.fail(doom.cause) : this.succeed()
     // Listeners may call this object, so they run only when the decision has been stored.
     if (doom) queueMicrotask(() => this.#abort(doom.cause))
     const decision = await deciding
+    if (branches) await Promise.all(branches.map((branch) => branch.settle(decision.outcome)))
     this.outcome = decision.outcome
     if (decision.outcome === 'rolledBack') this.#abort(decision.error)
     this.shared.open.delete(this)
     return decision
+  }
+
+  #prepare(branch: OpenBranch): Promise<void> {
+    return branch.prepare().catch((cause) => {
+      this.#isMarked = true
+      this.#doom ??= { cause }
+    })
   }
 
   /** The last chance to make the transaction rollback-only. */

@@ -29,6 +29,16 @@ export interface Transaction {
 
 export type Work<T, Given = Transaction> = (transaction: Given) => T | PromiseLike<T>
 
+/** A branch that stays open until the work of this process has ended. */
+export interface OpenBranch {
+  /** The work has succeeded. If this rejects, the transaction must not commit. */
+  prepare(): Promise<void>
+  /** The work has failed. Does nothing after `prepare`. Never rejects. */
+  abort(): Promise<void>
+  /** The caller learns the outcome when this resolves. Never rejects. */
+  settle(outcome: Outcome): Promise<void>
+}
+
 /** The first call of `commit`, `complete` or `rollback` decides. A timeout or the signal of the options calls `rollback`. */
 export interface ManagedTransaction extends Transaction {
   /** It is being decided, or has been. A participant's share has ended when its work has, and all that is tracked. */
@@ -52,6 +62,8 @@ export interface ManagedTransaction extends Transaction {
   onWait(listener: () => void): () => void
   /** The work may have added a branch that a commit would make final, here or in a callee. */
   noteBranch(): void
+  /** The one branch with this key, which nested transactions share. `create` gets the outermost transaction. */
+  openBranch<T extends OpenBranch>(key: object, create: (owner: ManagedTransaction) => T): T
   /** The calling code waits for the decision. So the nested transactions in which it runs end now. */
   endNestedCallers(): void
   /** Makes the commit wait until the returned function is called. Throws like `assertOpen`. */

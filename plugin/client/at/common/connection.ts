@@ -3,10 +3,20 @@
 import { hasCode, SeataError } from '../../common/errors.ts'
 import type { Dialect } from '../../databases/database.ts'
 import type { LocalTransaction, LocalTransactions } from '../../databases/local-transactions.ts'
-import { isDdl, isLockingRead, isPlainRead, isWriting, type Kind, kindsOf } from '../../databases/statements.ts'
+import {
+  isDdl,
+  isLockingRead,
+  isPlainRead,
+  isWriting,
+  type Kind,
+  kindsOf,
+  leavesOpen,
+  mayWriteRows
+} from '../../databases/statements.ts'
 import { isLockCheck, type ManagedTransaction } from '../../transactions/transaction.ts'
+import { type Interceptor, type Mode, type Send, unsupported } from '../../wrapping/mode.ts'
 import { AssignedVersions } from './assigned-versions.ts'
-import type { Capture, Captured, Send, UndoRecord } from './engine.ts'
+import type { Capture, Captured, UndoRecord } from './engine.ts'
 
 /** What a caller keeps while it waits for a row: a connection of the pool, or also locks in the database. */
 export type Held = 'nothing' | 'connection' | 'rows'
@@ -17,24 +27,27 @@ export interface Branches {
   current(): ManagedTransaction | undefined
   /** Outside global transactions: their stand-in, if this statement has to respect their locks. */
   lockCheckFor(sql: string): ManagedTransaction | undefined
-  beforeConnecting(transaction: ManagedTransaction, sql: string): Promise<void>
   /** A local transaction with this locking read is about to commit these changes. */
-  noteLockingRead(transaction: ManagedTransaction, sql: string, captured: Captured): void
+  noteLockingRead(transaction: ManagedTransaction, sql: string, captured: readonly Captured[]): void
   /** The calling code sends this outside of any global transaction. */
   noteOutside(sql: unknown): void
   /** Resolves when the migration is known to be there. */
   ready(): Promise<void>
   /** Locks the rows at the coordinator. Undefined if nothing has changed. @param holdsRows the caller keeps its database locks while it retries */
   register(transaction: ManagedTransaction, captured: Captured, holdsRows: boolean): Promise<UndoRecord | undefined>
+  /** Rejects if another global transaction holds what these changes need. */
+  check(transaction: ManagedTransaction, captured: Captured): Promise<void>
   /** Adds a branch whose rollback needs a person, because a change has stayed without an undo log. Never rejects. */
   reportStayed(transaction: ManagedTransaction, error: SeataError): Promise<void>
   /** Repeats the work after a conflict about a row, as often as the options allow. */
   retry<T>(transaction: ManagedTransaction | undefined, held: Held, work: () => Promise<T>): Promise<T>
 }
 
+const LATE_COMMIT_MS = 10_000
+
 const ignore = () => {}
 
-export class AtConnection {
+class AtConnection implements Interceptor {
   readonly #capture: Capture
   readonly #branches: Branches
   readonly #dialect: Dialect
@@ -42,6 +55,8 @@ export class AtConnection {
   #local: LocalTransaction | 'plain' | undefined
   /** Its first one. */
   #lockingRead: string | undefined
+  /** Final changes after that read, which `take` no longer returns. */
+  #checked: Captured[] = []
   #versions = new AssignedVersions()
   /** A statement takes several steps, and those of the next one must not come between them. */
   #last: Promise<unknown> = Promise.resolve()
@@ -58,12 +73,11 @@ export class AtConnection {
     return this.#local === 'plain' ? undefined : this.#local?.owner
   }
 
-  /** True if the statement has nothing to do with a global transaction. The caller must then send it as it is, and at once. */
   passes(sql: string, isStream = false): boolean {
     if (this.#queued > 0 || this.owner || this.#branches.current()) return false
     if (this.#branches.lockCheckFor(sql) && (!isStream || isWriting(sql, this.#dialect))) return false
     this.#branches.noteOutside(sql)
-    this.#notePlain(kindsOf(sql, this.#dialect))
+    this.#notePlain(sql)
     return true
   }
 
@@ -73,7 +87,8 @@ export class AtConnection {
   }
 
   /** Throws unless a cursor or a stream may be sent now. Its end is not known, so it cannot get a local transaction of its own. */
-  checkStream(sql: string): void {
+  stream(sql: string, start: () => void): Promise<unknown> {
+    if (this.isBehindCommit) return this.run(sql, async () => start())
     const transaction = this.#branches.current() ?? this.owner
     if (this.#queued > 0 || !transaction || transaction !== this.owner || this.#kindOf(sql) !== 'other')
       throw unsupported(
@@ -81,6 +96,7 @@ export class AtConnection {
         transaction
       )
     transaction.assertOpen()
+    return Promise.resolve(start())
   }
 
   /** Runs a statement for the transaction of the calling code. */
@@ -122,12 +138,14 @@ export class AtConnection {
     retries = true
   ): Promise<unknown> {
     return this.#enqueue(() =>
-      this.#step(transaction, sql, send, kind, retries).catch((error) => this.#rethrow(error, transaction))
+      this.#step(transaction, sql, send, kind, retries).catch((error) => this.#rethrow(error, transaction, kind))
     )
   }
 
-  async #rethrow(error: unknown, transaction: ManagedTransaction | undefined): Promise<never> {
+  async #rethrow(error: unknown, transaction: ManagedTransaction | undefined, kind: Kind): Promise<never> {
     if (!transaction || isLockCheck(transaction) || !(error instanceof SeataError)) throw error
+    // Knex ignores the error of a COMMIT, so its caller would report a success.
+    if (kind === 'commit') transaction.setRollbackOnly(error)
     if (error.code === 'SEATA_NEEDS_OPERATOR') await this.#branches.reportStayed(transaction, error)
     throw error.xid
       ? error
@@ -163,7 +181,7 @@ export class AtConnection {
     const owner = this.owner
     const transaction = caller ?? owner ?? this.#branches.lockCheckFor(sql)
     if (!transaction || (!owner && (kind === 'commit' || kind === 'rollback'))) {
-      this.#notePlain(kindsOf(sql, this.#dialect))
+      this.#notePlain(sql)
       return send()
     }
     if (isLockCheck(transaction)) this.#branches.noteOutside(sql)
@@ -183,6 +201,7 @@ export class AtConnection {
     const result = await this.#orRollback(() => this.#capture.begin(isLockCheck(transaction), sql))
     this.#local = this.#branches.locals.begin(transaction)
     this.#versions = new AssignedVersions()
+    this.#checked = []
     return result
   }
 
@@ -195,7 +214,13 @@ export class AtConnection {
     if (typeof this.#local === 'object') this.#local.noteStatement(sql)
     if (isLockingRead(sql, this.#dialect)) this.#lockingRead ??= sql
     this.#versions.note(sql)
-    return this.#capture.send(send, sql)
+    if (!mayWriteRows(sql, this.#dialect)) return this.#capture.send(send, sql)
+    if (!isLockCheck(owner)) (this.#local as LocalTransaction).delayCommit(LATE_COMMIT_MS)
+    // Libraries expect a conflict here, and not at the COMMIT. The database's locks then keep the rows free until that.
+    return this.#capture.sendChecked(send, sql, (captured) => {
+      if (this.#lockingRead && isLockCheck(owner)) this.#checked.push(captured)
+      return this.#branches.retry(owner, 'rows', () => this.#branches.check(owner, captured))
+    })
   }
 
   /** After a conflict the statement is rolled back and repeated, so it holds no row that a rollback of the other transaction would need. */
@@ -208,7 +233,7 @@ export class AtConnection {
       const versions = new AssignedVersions()
       versions.note(sql)
       const captured = versions.mark(await this.#capture.take())
-      if (isLockingRead(sql, this.#dialect)) this.#branches.noteLockingRead(transaction, sql, captured)
+      if (isLockingRead(sql, this.#dialect)) this.#branches.noteLockingRead(transaction, sql, [captured])
       await this.#commit(transaction, await this.#branches.register(transaction, captured, false))
       return result
     })
@@ -223,7 +248,7 @@ export class AtConnection {
       const taken = await this.#capture.take()
       // After a locking read, the application may have compared the version itself.
       const captured = lockingRead ? taken : this.#versions.mark(taken)
-      if (lockingRead) this.#branches.noteLockingRead(transaction, lockingRead, captured)
+      if (lockingRead) this.#branches.noteLockingRead(transaction, lockingRead, [...this.#checked.splice(0), captured])
       const register = () => this.#branches.register(transaction, captured, true)
       const result = await this.#commit(transaction, await this.#branches.retry(transaction, 'rows', register))
       isCommitted = true
@@ -269,32 +294,32 @@ export class AtConnection {
     return kinds.every((kind) => kind === 'other') ? 'other' : 'unsupported'
   }
 
-  #notePlain(kinds: readonly Kind[]): void {
-    const last = kinds.findLast((kind) => kind !== 'other' && kind !== 'setting')
-    if (last === 'begin') this.#local = 'plain'
-    else if (last === 'commit' || last === 'rollback' || last === 'prepare') this.#local = undefined
+  #notePlain(sql: string): void {
+    const isOpen = leavesOpen(sql, this.#dialect)
+    if (isOpen !== undefined) this.#local = isOpen ? 'plain' : undefined
   }
 }
 
-/**
- * Runs a statement of a pool in the transaction of the calling code, or outside if that has been committed meanwhile.
- * Each attempt takes a connection, so none is held while the statement waits for a row.
- */
-export async function trackStatement<T>(
-  branches: Branches,
-  sql: string,
-  run: (transaction?: ManagedTransaction) => Promise<T>
-): Promise<T> {
-  const committing = branches.current()?.committing
-  if (committing) await committing
-  const transaction = branches.current() ?? branches.lockCheckFor(sql)
-  if (!transaction) return run()
-  return transaction.track(async () => {
-    await branches.beforeConnecting(transaction, sql)
-    return branches.retry(transaction, 'nothing', () => run(transaction))
-  })
-}
+export function atMode(branches: Branches, dialect: Dialect, captureOf: (connection: object) => Capture): Mode {
+  const transactionFor = (sql: string) => branches.current() ?? branches.lockCheckFor(sql)
+  return {
+    current: () => branches.current(),
+    transactionFor,
+    intercept: (connection) => new AtConnection(captureOf(connection), branches, dialect),
 
-export function unsupported(message: string, transaction?: { readonly xid: string }): SeataError {
-  return new SeataError('SEATA_STATEMENT_UNSUPPORTED', message, { xid: transaction?.xid })
+    passes(sql) {
+      if (transactionFor(sql)) return false
+      branches.noteOutside(sql)
+      return true
+    },
+
+    // Each attempt takes a connection, so none is held while the statement waits for a row.
+    async statement(sql, run) {
+      const committing = branches.current()?.committing
+      if (committing) await committing
+      const transaction = transactionFor(sql)
+      if (!transaction) return run()
+      return transaction.track(() => branches.retry(transaction, 'nothing', () => run(transaction)))
+    }
+  }
 }

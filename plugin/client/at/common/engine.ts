@@ -3,6 +3,7 @@
 import { SeataError } from '../../common/errors.ts'
 import type { Database, Session } from '../../databases/database.ts'
 import type { Pools } from '../../databases/databases.ts'
+import type { Send } from '../../wrapping/mode.ts'
 import type { Change, Row } from './changes.ts'
 
 export interface Table {
@@ -63,8 +64,7 @@ export interface UndoRecord {
   readonly changes: Buffer
 }
 
-/** Sends a statement of the user as it is. */
-export type Send = () => Promise<unknown>
+export type Check = (captured: Captured) => Promise<void>
 
 /** The local transactions of one connection. Each method resolves with what the user's statement would have. */
 export interface Capture {
@@ -78,6 +78,11 @@ export interface Capture {
   read(send: Send, sql: string): Promise<{ result: unknown } | undefined>
   /** Sends a statement in that transaction, and explains the errors of our triggers. */
   send(send: Send, sql: string): Promise<unknown>
+  /**
+   * The same, but the statement fails like one that the database refuses if `check` rejects its changes.
+   * Final changes that have passed are left out of `take`.
+   */
+  sendChecked(send: Send, sql: string, check: Check): Promise<unknown>
   /** Returns the changes, and removes them from the database. Rejects if the transaction cannot be committed. */
   take(): Promise<Captured>
   commit(record?: UndoRecord): Promise<unknown>
@@ -114,8 +119,8 @@ export interface Restorer {
 }
 
 export interface Engine {
-  /** The one that a Java service would have. */
-  readonly resourceId: string
+  /** @param connection one of the driver */
+  capture(connection: object, limits: Limits): Capture
   readonly pools: Pools
   /** Runs a local transaction with READ COMMITTED, and without a role that the application sets on its connections. */
   transaction<T>(work: (session: Session) => Promise<T>, database?: Database): Promise<T>

@@ -1,6 +1,7 @@
 // The SQL that keeps the application's own triggers from firing in a rollback.
+
+import { type Pool, query, quoted } from '../../databases/mysql-driver.ts'
 import { cannotUndo } from '../common/engine.ts'
-import { type Pool, query, quoted } from './driver.ts'
 import { asText, digestOf, UNDOING } from './objects.ts'
 
 /** Up to the body. Names may contain any word. */

@@ -1,22 +1,24 @@
 // Phase one on a connection of `mysql2`. The local transaction is an XA transaction with one phase, in which the server refuses all implicit commits.
+
 import { randomUUID } from 'node:crypto'
 import { hasCode, SeataError } from '../../common/errors.ts'
+import { errnoOf, type Queryable, query, quoted, type Rows, textLiteral } from '../../databases/mysql-driver.ts'
+import { type Send, unsupported } from '../../wrapping/mode.ts'
 import type { Change } from '../common/changes.ts'
-import { unsupported } from '../common/connection.ts'
 import {
   type Capture,
   type Captured,
+  type Check,
   cannotUndo,
   type Limits,
   notInstalled,
-  type Send,
   type UndoRecord
 } from '../common/engine.ts'
 import { rollbackCameFirst } from '../common/undo-log.ts'
 import { type Catalog, type MysqlTable, pathOf } from './catalog.ts'
-import { errnoOf, type Queryable, query, quoted, type Rows, textLiteral } from './driver.ts'
 import { type Names, namesIn, noNames } from './names.ts'
 import { LOG, REFUSED, STOP_CAPTURE, startCapture, TAKE } from './objects.ts'
+import { imagesBetween } from './recent-images.ts'
 import { checkChanges, checkNames, firstTable } from './refusals.ts'
 import { rowOf } from './values.ts'
 import type { CatalogWatch } from './watch.ts'
@@ -59,6 +61,8 @@ interface Local {
   readonly isFinal: boolean
   /** Those of all its statements. */
   readonly names: Names
+  /** How many of its images need no further check. */
+  checked: number
   /** The error with which the server has rolled it back. */
   lostBy?: unknown
 }
@@ -80,7 +84,7 @@ export class MysqlCapture implements Capture {
     const id = String(BigInt(`0x${randomUUID().replaceAll('-', '').slice(-15)}`))
     const access = /\bread\s+(only|write)\b/i.exec(sql)
     if (access) await this.#run(`SET TRANSACTION ${access[0]}`)
-    this.#local = { id, isFinal, names: noNames() }
+    this.#local = { id, isFinal, names: noNames(), checked: 0 }
     const header = await this.#run(
       `XA START 'seata${id}'`,
       startCapture(id, this.#limits.maxRows, this.#maxBytes)
@@ -129,8 +133,47 @@ export class MysqlCapture implements Capture {
     }
   }
 
+  async sendChecked(send: Send, sql: string, check: Check): Promise<unknown> {
+    const local = this.#alive()
+    await this.#run('SAVEPOINT seata_check').catch(async (error) =>
+      Promise.reject(await this.#explained(error, local.names))
+    )
+    let hasRun = false
+    try {
+      const result = await this.send(send, sql)
+      hasRun = true
+      const [count, catalog] = await Promise.all([this.#countImages(), this.#watch.current()])
+      const images = await imagesBetween(this.#connection, local.id, catalog.database, local.checked, count)
+      await check(finalOf(images, local.isFinal ? local.names : noNames(), catalog))
+      local.checked = count
+      return result
+    } catch (error) {
+      // A procedure that fails keeps its earlier changes, which no check has seen.
+      if (!local.lostBy && (hasRun || local.isFinal)) await this.#undoStatement(local, error)
+      else local.checked = await this.#countImages().catch(() => local.checked)
+      throw error
+    } finally {
+      if (local.isFinal) local.names.targets.clear()
+    }
+  }
+
+  async #undoStatement(local: Local, cause: unknown): Promise<void> {
+    try {
+      await this.#run('ROLLBACK TO seata_check')
+      if (local.isFinal) await this.#run('SET @seata_failed = NULL')
+      local.checked = await this.#countImages()
+    } catch {
+      local.lostBy = cause
+    }
+  }
+
+  async #countImages(): Promise<number> {
+    return Number((await query(this.#connection, 'SELECT @seata_rows'))[0]![0])
+  }
+
   async take(): Promise<Captured> {
-    const { id, names, isFinal } = this.#alive()
+    const { id, names, isFinal, checked } = this.#alive()
+    const isChecked = isFinal && checked > 0 && checked === (await this.#countImages())
     const call = `CALL ${TAKE}(${id}, ${textLiteral(this.#watch.last.database)})`
     const taken = query<Rows[] | object>(this.#connection, call).catch(async (error) => {
       throw await this.#explained(error, names)
@@ -138,7 +181,7 @@ export class MysqlCapture implements Capture {
     // The transaction holds the metadata locks of its tables, so they stay as this catalog describes them.
     const [results, catalog] = await Promise.all([taken, this.#watch.current()])
     const images: Rows = Array.isArray(results) ? results[0] : []
-    if (isFinal) return finalOf(images, names, catalog)
+    if (isFinal) return finalOf(isChecked ? [] : images, names, catalog)
     checkNames(catalog, names)
     const captured = capturedOf(images, catalog)
     checkChanges(catalog, captured.changes)

@@ -1,7 +1,8 @@
 // ON DELETE CASCADE and SET NULL fire no triggers. So in a global transaction, a trigger of ours changes the children before the server would.
 // The parent is locked by then, so nobody can add another child.
+
+import { quoted, textLiteral } from '../../databases/mysql-driver.ts'
 import type { Catalog, ForeignKey, MysqlTable } from './catalog.ts'
-import { quoted, textLiteral } from './driver.ts'
 import { digestOf, REFUSED, WHILE_CASCADING } from './objects.ts'
 
 /** The longest text of SIGNAL. */

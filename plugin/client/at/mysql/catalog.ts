@@ -1,7 +1,8 @@
 // The schema of a database at one moment, and which of its tables can be undone.
+
+import { quoted, type Rows } from '../../databases/mysql-driver.ts'
 import { OWN_TABLES } from '../../databases/own-tables.ts'
 import { ADAPT_TRIGGERS, type Constraints, NO_KEY, type Table } from '../common/engine.ts'
-import { quoted, type Rows } from './driver.ts'
 import { type Names, namesIn, noNames, type Quoting } from './names.ts'
 import {
   asText,

@@ -1,17 +1,14 @@
 // Automatic rollback for MySQL and MariaDB, with the driver `mysql2`.
 
-import { formatAddress } from '../../../../tc-core/base/address.ts'
 import type { Session } from '../../databases/database.ts'
 import type { Pools } from '../../databases/databases.ts'
+import { query, queryableOf } from '../../databases/mysql-driver.ts'
 import { OWN_TABLES } from '../../databases/own-tables.ts'
-import type { Branches } from '../common/connection.ts'
 import { type Engine, type Installation, type Limits, notInstalled, type Restorer } from '../common/engine.ts'
-import { MysqlCapture } from './capture.ts'
+import { type CapturedConnection, MysqlCapture } from './capture.ts'
 import { problemOfDeletes } from './cascades.ts'
 import { type Catalog, constraintsOf } from './catalog.ts'
-import { type Pool, query, queryableOf } from './driver.ts'
 
-import { poolMembers } from './pool.ts'
 import { END_UNDO, MysqlRestorer } from './restorer.ts'
 import { CatalogWatch } from './watch.ts'
 
@@ -25,26 +22,18 @@ function warningsOf({ tables, unsafeTriggers }: Catalog): string[] {
 }
 
 export class MysqlEngine implements Engine {
-  readonly resourceId: string
   readonly pools: Pools
   /** Those whose settings a rollback has changed. */
   readonly #restoring = new WeakSet<Session>()
-  readonly #given: object
-  readonly #pool: Pool
   readonly #watch: CatalogWatch
 
-  /** @param given `pool`, or its form with promises */
-  constructor(given: object, pool: Pool, pools: Pools) {
-    this.#given = given
-    this.#pool = pool
+  constructor(pools: Pools) {
     this.pools = pools
     this.#watch = new CatalogWatch(pools.reserve)
-    const { host, port, database: name = '' } = pool.config.connectionConfig
-    this.resourceId = `jdbc:mysql://${formatAddress({ host, port })}/${name}`
   }
 
-  membersOfPool(branches: Branches, limits: Limits): Record<string, unknown> {
-    return poolMembers(this.#given, this.#pool, branches, (one) => new MysqlCapture(one, this.#watch, limits))
+  capture(connection: object, limits: Limits): MysqlCapture {
+    return new MysqlCapture(connection as CapturedConnection, this.#watch, limits)
   }
 
   async inspect(): Promise<Installation> {

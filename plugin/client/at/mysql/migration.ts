@@ -1,12 +1,12 @@
 // The SQL that prepares a MySQL or MariaDB database for automatic rollback, and the SQL that removes that again.
 
 import { invalidOption } from '../../common/errors.ts'
+import { type Pool, query, quoted } from '../../databases/mysql-driver.ts'
 import { OWN_TABLES } from '../../databases/own-tables.ts'
 import { cannotUndo, type MigrationOptions } from '../common/engine.ts'
 import { adaptTrigger } from './adapt-triggers.ts'
 import { cascadesLast, cascadeTriggerOf } from './cascades.ts'
 import { type Catalog, catalogOf, type MysqlTable } from './catalog.ts'
-import { type Pool, query, quoted } from './driver.ts'
 import {
   CATALOG_QUERIES,
   dropTrigger,

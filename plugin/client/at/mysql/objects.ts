@@ -1,8 +1,8 @@
 // The tables, procedures and triggers that record row changes in MySQL and MariaDB.
 import { createHash } from 'node:crypto'
+import { quoted } from '../../databases/mysql-driver.ts'
 import { UNDO_CONTEXT } from '../common/changes.ts'
 import { UndoStatus } from '../common/undo-log.ts'
-import { quoted } from './driver.ts'
 import { type Column, imageSql } from './values.ts'
 
 /** Raised with each incompatible change of these objects. It is part of their names, because MySQL cannot replace a procedure or trigger without a gap. */

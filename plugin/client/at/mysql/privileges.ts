@@ -1,6 +1,7 @@
 // Finds the tables on which the user of the pool could make a change, but not its undo: for example an insert without the DELETE privilege.
+
+import { errnoOf, type Queryable, query, quoted } from '../../databases/mysql-driver.ts'
 import type { Catalog } from './catalog.ts'
-import { errnoOf, type Queryable, query, quoted } from './driver.ts'
 
 const DENIED = [1142, 1143]
 const FULL_GRANT = /^GRANT (?:ALL PRIVILEGES|SELECT, INSERT, UPDATE, DELETE\b.*?) ON (\S+)\.\* TO /

@@ -1,9 +1,9 @@
 // Undoes row changes in MySQL and MariaDB, in reverse order. The result counts only if the rows read as they did before, and no other has changed.
 import { hasCode } from '../../common/errors.ts'
+import { errnoOf, type Queryable, query, quoted, type Rows, textLiteral } from '../../databases/mysql-driver.ts'
 import { type Change, idOf, isSameRow, type KeyOf, type NetChange, netOf, type Row } from '../common/changes.ts'
 import { cannotUndo, type Restorer } from '../common/engine.ts'
 import { type Catalog, columnsNamed, type KeySide, type MysqlTable, pathOf } from './catalog.ts'
-import { errnoOf, type Queryable, query, quoted, type Rows, textLiteral } from './driver.ts'
 import { START_UNDO, UNDOING } from './objects.ts'
 import { batchesOf, matching, undoStatements } from './undo-statements.ts'
 import { imageSql, rowOf } from './values.ts'

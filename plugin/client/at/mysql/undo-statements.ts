@@ -1,7 +1,8 @@
 // The SQL that restores the rows of one table in MySQL and MariaDB.
+
+import { quoted } from '../../databases/mysql-driver.ts'
 import { type Change, isSameRow, type Row } from '../common/changes.ts'
 import { columnsNamed, type MysqlTable } from './catalog.ts'
-import { quoted } from './driver.ts'
 import { type Column, literalOf } from './values.ts'
 
 const MAX_BATCH_ROWS = 200

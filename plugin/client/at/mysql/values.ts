@@ -1,7 +1,7 @@
 // How values of each column type get into an image and back. An image does not depend on the time zone or character set of any session.
 import { isAscii, isUtf8 } from 'node:buffer'
+import { quoted, textLiteral } from '../../databases/mysql-driver.ts'
 import type { Row } from '../common/changes.ts'
-import { quoted, textLiteral } from './driver.ts'
 
 export interface Column {
   readonly name: string

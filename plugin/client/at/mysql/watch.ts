@@ -1,8 +1,8 @@
 // Keeps the catalog current. Triggers name their columns, so each local commit has to know that no migration has outdated them.
 import { answeredWithin, type Database } from '../../databases/database.ts'
+import { errnoOf, type Queryable, query, queryableOf, type Rows } from '../../databases/mysql-driver.ts'
 import { notInstalled } from '../common/engine.ts'
 import { type Catalog, catalogOf } from './catalog.ts'
-import { errnoOf, type Queryable, query, queryableOf, type Rows } from './driver.ts'
 import { DESCRIBE, NEW_ID, REACHABLE, UNIQUE_INDEXES, VERSION } from './objects.ts'
 import { deniedTables } from './privileges.ts'
 

@@ -1,12 +1,24 @@
 // Phase one on a connection of `pg`. Our statements travel together with BEGIN and COMMIT, so a local transaction costs one more round trip.
+
 import { SeataError } from '../../common/errors.ts'
 import type { FoundTable } from '../../databases/own-tables.ts'
 import { statementsOf } from '../../databases/statements.ts'
+import type { Send } from '../../wrapping/mode.ts'
 import { UNDO_CONTEXT } from '../common/changes.ts'
-import { type Capture, type Captured, cannotUndo, type Limits, type Send, type UndoRecord } from '../common/engine.ts'
+import { type Capture, type Captured, type Check, cannotUndo, type Limits, type UndoRecord } from '../common/engine.ts'
 import { rollbackCameFirst, UndoStatus } from '../common/undo-log.ts'
-import { changesOf, codeOf, explain, type Image, type PgClient, type PgTable, select, tableOf } from './images.ts'
-import { startCapture } from './objects.ts'
+import {
+  AS_TEXT,
+  changesOf,
+  codeOf,
+  explain,
+  type Image,
+  type PgClient,
+  type PgTable,
+  select,
+  tableOf
+} from './images.ts'
+import { REFUSED, startCapture } from './objects.ts'
 import { tryUndo } from './trial.ts'
 
 export interface CapturedClient extends PgClient {
@@ -33,9 +45,21 @@ const DDL = /^(create(?! (or replace |global |local )?temp)|alter|drop|grant|rev
 const COMMIT_READ = `SELECT 1 / (coalesce(json_array_length(seata.take() -> 'tables'), 0) = 0)::int; COMMIT`
 const DIVISION_BY_ZERO = '22012'
 /** Like `seata.take`, without its search for changes that were not recorded. */
-const TAKE_RECORDED = `SET CONSTRAINTS ALL IMMEDIATE; SELECT json_build_object('images', images, 'tables', ARRAY(
+const withTables = (images: string) => `SELECT json_build_object('images', images, 'tables', ARRAY(
     SELECT seata.describe(id) FROM (SELECT DISTINCT (image ->> 0)::oid FROM json_array_elements(images) image) AS written (id)))
-  FROM seata.take_images() AS images`
+  FROM ${images} AS found (images)`
+const TAKE_RECORDED = `SET CONSTRAINTS ALL IMMEDIATE; ${withTables('seata.take_images()')}`
+const TAKE_RECENT = `${withTables('seata.take_images()')}; SET LOCAL seata.last_image = ''`
+/** Reads the images since the last check, and leaves them for the undo log. The savepoint restores the settings. */
+const READ_RECENT = `SAVEPOINT seata_check; SET LOCAL enable_seqscan = off; SET LOCAL jit = off; ${withTables(`(
+    WITH RECURSIVE recent (place, age, image) AS (
+      SELECT nullif(current_setting('seata.last_image'), '')::tid, 0, NULL::text[]
+      UNION ALL SELECT previous, age + 1, ARRAY[relation::text, statement::text, old_row, new_row]
+      FROM recent JOIN seata.images ON images.ctid = place
+      WHERE place::text IS DISTINCT FROM current_setting('seata.last_checked', true))
+    SELECT coalesce(json_agg(image ORDER BY age), '[]') FROM recent WHERE age > 0)`)};
+  ROLLBACK TO seata_check; RELEASE seata_check; SELECT set_config('seata.last_checked', current_setting('seata.last_image'), true)`
+const FAIL = `DO $$ BEGIN RAISE 'the last statement has failed its check of global locks' USING ERRCODE = '${REFUSED}'; END $$`
 
 export class PgCapture implements Capture {
   readonly #client: CapturedClient
@@ -75,6 +99,20 @@ export class PgCapture implements Capture {
   send(send: Send, sql: string): Promise<unknown> {
     this.#hasSentDdl ||= statementsOf(sql, 'postgres').some((statement) => DDL.test(statement))
     return send().catch(explain)
+  }
+
+  async sendChecked(send: Send, sql: string, check: Check): Promise<unknown> {
+    const result = await this.send(send, sql)
+    const text = this.#isFinal ? TAKE_RECENT : READ_RECENT
+    const results = [await this.#client.query({ text, rowMode: 'array', types: AS_TEXT })].flat()
+    try {
+      const { tables, images } = JSON.parse(results.find(({ rows }) => rows.length > 0)!.rows[0]![0]!)
+      await check(recordedIn(tables, images))
+      return result
+    } catch (error) {
+      await this.#client.query(FAIL).catch(() => {})
+      throw error
+    }
   }
 
   async take(): Promise<Captured> {

@@ -1,11 +1,8 @@
 // Automatic rollback for PostgreSQL and the driver `pg`.
 
-import { formatAddress } from '../../../../tc-core/base/address.ts'
 import type { Session } from '../../databases/database.ts'
 import type { Pools } from '../../databases/databases.ts'
 import { type FoundTable, findOwnTable } from '../../databases/own-tables.ts'
-import type { PgPool } from '../../databases/postgres.ts'
-import type { Branches } from '../common/connection.ts'
 import {
   ADAPT_TRIGGERS,
   type Constraints,
@@ -15,12 +12,12 @@ import {
   notInstalled,
   type Restorer
 } from '../common/engine.ts'
+import { type CapturedClient, PgCapture } from './capture.ts'
 import { CONSTRAINTS } from './constraints.ts'
 import { TRIGGER } from './describe.ts'
 import { type PgClient, type PgTable, select, selectJson, tableOf } from './images.ts'
 import { TABLES } from './migration.ts'
 import { NEW_ID, VERSION } from './objects.ts'
-import { type Pool, poolMembers } from './pool.ts'
 import { PgRestorer } from './restorer.ts'
 
 /** Whether row-level security limits a role that may read the table $1 directly. */
@@ -45,24 +42,17 @@ const LOCK_TIMEOUT_MS = 10_000
 const UNDO_TIMEOUT_MS = 600_000
 
 export class PostgresEngine implements Engine {
-  readonly resourceId: string
   readonly pools: Pools
-  readonly #pool: PgPool
   #undoLog: FoundTable | undefined
   #mayTurnOffTriggers = false
 
-  constructor(pool: PgPool, pools: Pools) {
-    this.#pool = pool
+  constructor(pools: Pools) {
     this.pools = pools
-    // A client that is not connected knows the address, whether it is in a URL, the options or the environment.
-    const { Client } = pool as unknown as { Client: new (options: object) => Record<string, string> }
-    const { host = '', port, database } = new Client(pool.options)
-    this.resourceId = `jdbc:postgresql://${formatAddress({ host, port: Number(port) })}/${database}`
   }
 
-  membersOfPool(branches: Branches, limits: Limits): Record<string, unknown> {
+  capture(client: object, limits: Limits): PgCapture {
     const judge = (tables: readonly PgTable[]) => this.#judge(tables)
-    return poolMembers(this.#pool as unknown as Pool, branches, { limits, undoLog: () => this.#undoLog!, judge })
+    return new PgCapture(client as CapturedClient, { limits, undoLog: () => this.#undoLog!, judge })
   }
 
   transaction<T>(work: (session: Session) => Promise<T>, database = this.pools.own): Promise<T> {

@@ -46,7 +46,7 @@ export type Image = readonly [relation: string, statement: string, before: strin
 /** With more than six decimal places, Java writes small numbers with an exponent. */
 const JAVA_KEY_TYPE = /^(smallint|integer|bigint|numeric\(\d+,[0-6]\)|text|character varying(\(\d+\))?|uuid)$/
 /** The application may have replaced the driver's parsers. */
-const AS_TEXT = { getTypeParser: () => String }
+export const AS_TEXT = { getTypeParser: () => String }
 
 /** Resolves with the rows of the last statement. */
 export async function select(client: PgClient, text: string, values?: readonly string[]): Promise<PgResult['rows']> {

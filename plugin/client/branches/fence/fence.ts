@@ -1,11 +1,14 @@
 // The fence: a row for each branch, written in the local transaction of its handlers. It makes repeated, early and late calls harmless.
+
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { NeedsOperator, SeataError } from '../../common/errors.ts'
 import { Slots } from '../../common/slots.ts'
 import type { Branch, PhaseTwoResult } from '../../connection/resource.ts'
 import { type Database, type Session, WAIT_TIMEOUT_MS } from '../../databases/database.ts'
 import type { Pools } from '../../databases/databases.ts'
+import { explainConflict, limitLockWaits } from '../../databases/lock-waits.ts'
 import { findOwnTable, isDuplicateKey, isMissingTable } from '../../databases/own-tables.ts'
+import type { RowHolders } from '../../databases/row-holders.ts'
 import { type Handler, runHandler } from './handler-client.ts'
 import { Lease } from './lease.ts'
 import { CLEAN_BATCH, type Statements, statementsOf } from './statements.ts'
@@ -21,12 +24,14 @@ const inPhaseOne = new AsyncLocalStorage<true>()
 
 export class Fence {
   readonly #pools: Pools
+  readonly #holders: RowHolders
   readonly #phaseOneSlots: Slots
   readonly #phaseTwoSlots: Slots
   #sql: Statements
 
   /** Handlers never get all connections of a pool: they may query it themselves, and others need it meanwhile. */
-  constructor(pools: Pools) {
+  constructor(pools: Pools, holders: RowHolders) {
+    this.#holders = holders
     this.#pools = pools
     this.#phaseOneSlots = new Slots(Math.max(1, Math.floor(pools.app.size * 0.8)))
     this.#phaseTwoSlots = new Slots(pools.own.size - 1, WAIT_TIMEOUT_MS)
@@ -58,7 +63,7 @@ export class Fence {
 
   /** Runs the handler, unless the rollback came first. If it fails, neither its work nor the row remains. */
   prepare<T>(branch: FencedBranch, handler: Handler<T>): Promise<T> {
-    return this.#phaseOne(async (session) => {
+    return this.#phaseOne(branch, async (session) => {
       await this.#insert(session, this.#sql.insert, branch, Tried)
       return inPhaseOne.run(true, () => this.#run(session, handler))
     })
@@ -177,7 +182,20 @@ export class Fence {
   }
 
   /** An action that a handler calls must not wait for the slot of that handler. */
-  #phaseOne<T>(work: (session: Session) => Promise<T>, isNested = inPhaseOne.getStore() === true): Promise<T> {
+  #phaseOne<T>(
+    { xid }: FencedBranch,
+    work: (session: Session) => Promise<T>,
+    isNested = inPhaseOne.getStore() === true
+  ): Promise<T> {
+    const lockTimeout = this.#holders.lockTimeoutOf(xid)
+    // The handler may want a row of its own transaction, and the database cannot see that deadlock.
+    if (lockTimeout !== undefined)
+      return this.#pools.spare
+        .transaction(async (session) => {
+          await session.query(limitLockWaits(this.database.dialect, lockTimeout))
+          return work(session)
+        })
+        .catch((error) => Promise.reject(explainConflict(error)))
     const run = () => this.#pools.app.transaction(work)
     return isNested ? run() : this.#phaseOneSlots.run(run)
   }
@@ -195,7 +213,7 @@ export class Fence {
       from,
       to,
       sample,
-      transaction: (work) => (to === Tried ? this.#phaseOne(work, isNested) : this.#phaseTwo(work)),
+      transaction: (work) => (to === Tried ? this.#phaseOne(branch, work, isNested) : this.#phaseTwo(work)),
       overtaken: () => (to === Tried ? tooLate(branch) : new Error('another process has changed the row in the fence'))
     })
   }

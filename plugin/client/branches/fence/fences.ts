@@ -6,6 +6,7 @@ import type { Databases } from '../../databases/databases.ts'
 import { Fence } from './fence.ts'
 
 export const CLEAN_INTERVAL_MS = 60_000
+export const DEFAULT_RETENTION_MS = 7 * 24 * 3_600_000
 
 export class Fences {
   readonly #log: Logger
@@ -24,7 +25,7 @@ export class Fences {
   /** Connects to nothing yet. */
   of(pool: unknown, option?: string): Fence {
     const pools = this.#databases.of(pool, option)
-    if (!this.#byPool.has(pools)) this.#byPool.set(pools, new Fence(pools))
+    if (!this.#byPool.has(pools)) this.#byPool.set(pools, new Fence(pools, this.#databases.holders))
     return this.#byPool.get(pools)!
   }
 

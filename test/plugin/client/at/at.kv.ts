@@ -15,5 +15,9 @@ import './migrate-cases.ts'
 import './repair-cases.ts'
 import './split-locks-cases.ts'
 import './crashes/cases.ts'
+import './refused-commit-cases.ts'
+import { BUSY_HOUR, busyHour } from '../shop/shop-cases.ts'
+import { atTest, longAtTest } from './harness.ts'
 
-import '../shop/shop-cases.ts'
+atTest(BUSY_HOUR, (t, database) => busyHour(t, database, 'at'), 'postgres')
+longAtTest(BUSY_HOUR, (t, database) => busyHour(t, database, 'at'), 'mysql')

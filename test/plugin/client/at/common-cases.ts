@@ -240,7 +240,7 @@ atTest('work after a rollback throws, and a statement that nobody awaits is wait
     { code: 'SEATA_TRANSACTION_ENDED' }
   )
   await service.onConnection(async (connection) => {
-    await service.commit(async () => {
+    await service.rollBack(async () => {
       await connection.query('BEGIN')
       await connection.query(TAKE)
     })

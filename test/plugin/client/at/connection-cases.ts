@@ -100,7 +100,7 @@ atTest('a lease keeps other processes from a running handler, until it is no lon
   await prepare(database)
   const databases = new Databases()
   t.teardown(() => databases.close())
-  const [fence, other] = [1, 2].map(() => new Fence(databases.of(database.pool()))) as [Fence, Fence]
+  const [fence, other] = [1, 2].map(() => new Fence(databases.of(database.pool()), databases.holders)) as [Fence, Fence]
   const branch = { xid: 'a:1:1', branchId: 1n, resourceId: 'charge' }
   const never = () => t.fail()
   const answers = async () => [

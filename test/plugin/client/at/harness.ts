@@ -17,7 +17,6 @@ interface Driver {
   start(): Promise<DatabaseServer>
   /** With promises. */
   pool(url: string, size: number): any
-  connect(pool: any): Promise<any>
   /** Every table of the test, in a text that shows each byte of each value. */
   dump(url: string): Promise<string>
 }
@@ -28,7 +27,6 @@ const DRIVERS: Driver[] = [
     dialect: 'postgres',
     start: startPostgres,
     pool: (connectionString, max) => new pg.Pool({ connectionString, max }),
-    connect: (pool) => pool.connect(),
     async dump(url) {
       const tables = await runSql(
         url,
@@ -52,7 +50,6 @@ function mysqlDriver(name: string, start: Driver['start']): Driver {
     dialect: 'mysql',
     start,
     pool: (uri, connectionLimit) => mysql.createPool({ uri, connectionLimit }),
-    connect: (pool) => pool.getConnection(),
     async dump(uri) {
       const connection = await mysql.createConnection({ uri, rowsAsArray: true, dateStrings: true, jsonStrings: true })
       const rowsOf = async (sql: string) => (await connection.execute<any[]>(sql))[0]
@@ -112,11 +109,11 @@ test.after.always(async () => {
   await Promise.allSettled([...servers.values()].map(async (server) => (await server).stop()))
 })
 
-/** Declares the test once for each database, for those of one dialect, or for MariaDB alone. Each gets an empty database. */
+/** Declares the test once for each database, for those of one dialect, or for one product. Each gets an empty database. */
 export function atTest(
   title: string,
   run: (t: ExecutionContext, database: AtDatabase) => Promise<void>,
-  only?: Dialect | 'MariaDB',
+  only?: Dialect | 'MariaDB' | 'MySQL',
   declare: typeof longTest = test.serial
 ) {
   for (const driver of DRIVERS.filter(({ dialect, name }) => [undefined, dialect, name].includes(only))) {
@@ -157,20 +154,20 @@ function databaseOf(t: ExecutionContext, driver: Driver, url: string, { app, por
       const client = await startClient(t, port)
       const wrapped = client.api.at(plain, options)
       await client.pools.ready()
-      return serviceOf(client, driver, wrapped, plain)
+      return serviceOf(client, wrapped, plain)
     }
   }
 }
 
 const ROLL_BACK = new Error('roll back')
 
-function serviceOf(client: TestClient, driver: Driver, pool: any, plain: any): Service {
+export function serviceOf(client: TestClient, pool: any, plain: any): Service {
   return {
     ...client,
     pool,
     plain,
     async onConnection(work) {
-      const connection = await driver.connect(pool)
+      const connection = await (pool.connect?.() ?? pool.getConnection())
       return work(connection).finally(() => connection.release())
     },
     commit: (work) => client.api.transaction({}, async () => void (await work())),

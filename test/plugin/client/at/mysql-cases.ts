@@ -319,7 +319,7 @@ mysqlTest('after a deadlock, the rest of the local transaction is refused', asyn
     await other.query('BEGIN')
     await other.query(`INSERT INTO stock (amount) VALUES ${Array(50).fill('(0)')}`)
     await other.query('UPDATE stock SET amount = 5 WHERE id = 2')
-    await commit(() =>
+    const committing = commit(() =>
       onConnection(async (connection) => {
         await connection.beginTransaction()
         await connection.query(TAKE)
@@ -330,6 +330,7 @@ mysqlTest('after a deadlock, the rest of the local transaction is refused', asyn
         await connection.query('SELECT * FROM stock')
       })
     )
+    await t.throwsAsync(committing, { code: 'SEATA_ROLLED_BACK' })
     t.is(await database.dump(), before)
   }
 })

@@ -1,8 +1,8 @@
 // SQL at the edge of a transaction: during its commit, on the original pool, and in streams that outlive its work.
 import { once } from 'node:events'
 import type { Readable } from 'node:stream'
-import { MAX_READ_AHEAD_BYTES } from '../../../../plugin/client/at/mysql/row-flow.ts'
 import { fenceSql } from '../../../../plugin/client/index.ts'
+import { MAX_READ_AHEAD_BYTES } from '../../../../plugin/client/wrapping/row-flow.ts'
 import { atTest } from './harness.ts'
 
 const AUDIT = 'CREATE TABLE audit (id INT PRIMARY KEY)'

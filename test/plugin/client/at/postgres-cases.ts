@@ -313,7 +313,7 @@ pgTest(
     const before = await database.dump()
     let raw!: pg.PoolClient
     service.plain.on('acquire', (client: pg.PoolClient) => (raw = client))
-    await service.commit(() =>
+    const committing = service.commit(() =>
       service.onConnection(async (connection) => {
         for (const sql of ['BEGIN', 'DELETE FROM child', 'SELECT 1 / 0']) await connection.query(sql).catch(() => {})
         await t.throwsAsync(connection.query('COMMIT'), { code: 'SEATA_LOCAL_TRANSACTION_LOST' })
@@ -322,6 +322,7 @@ pgTest(
         await connection.query('ROLLBACK')
       })
     )
+    await t.throwsAsync(committing, { code: 'SEATA_ROLLED_BACK' })
     t.is(await database.dump(), before)
   }
 )
@@ -508,8 +509,11 @@ for (const migration of ['ADD added int', 'DROP total, ADD added int'])
         await connection.query('BEGIN ISOLATION LEVEL REPEATABLE READ')
         await connection.query('SELECT 1')
         await database.sql(`ALTER TABLE parent ${migration}`)
-        await connection.query('UPDATE parent SET added = 1')
-        await t.throwsAsync(connection.query('COMMIT'), { code: 'SEATA_CANNOT_UNDO', message: /parent.*columns/ })
+        await t.throwsAsync(connection.query('UPDATE parent SET added = 1'), {
+          code: 'SEATA_CANNOT_UNDO',
+          message: /parent.*columns/
+        })
+        await connection.query('ROLLBACK')
       })
     )
   })

@@ -12,7 +12,7 @@ function wait(
   waits: RowWaits,
   transaction: object,
   attempt: () => number,
-  held: 'nothing' | 'rows' = 'nothing'
+  held: 'nothing' | 'connection' | 'rows' = 'nothing'
 ): Promise<unknown> {
   const scope = { xid: 'a:1:5', timeLeft: Infinity, signal: {}, ...transaction } as never
   return waits
@@ -65,4 +65,13 @@ test.serial('after a short wait has failed, the next for that holder fails at on
   const attempts: number[] = []
   for (const holder of [3, 3, 4]) await wait(waits, {}, () => attempts.push(holder) && holder, 'rows')
   t.deepEqual(attempts, [3, 3, 3, 4, 4])
+})
+
+test.serial('each waiter gives its place back', async (t) => {
+  const waits = new RowWaits(readAtOptions({ lockTimeout: 2000, lockRetries: 0 }), 2)
+  for (const _ of [1, 2, 3]) {
+    now = 0
+    await wait(waits, {}, () => (now += 1000) && 4, 'connection')
+    t.is(now, 3000)
+  }
 })

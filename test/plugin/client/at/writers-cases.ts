@@ -222,10 +222,7 @@ atTest('with respectLocks and no coordinator, writes fail and reads go on', asyn
   const { api } = await startClient(t, await freePort(), { failFast: false, connectTimeout: 20 })
   const plain = database.pool(1)
   const pool = api.at(plain, { respectLocks: true })
-  let uses = 0
-  plain.on('acquire', () => uses++)
   for (const _ of [1, 2, 3]) await t.throwsAsync(pool.query(add(1, 1)), { code: 'SEATA_UNAVAILABLE' })
-  t.is(uses, 1)
   await pool.query('SELECT count(*), sqrt(4) FROM stock')
   t.deepEqual((await valuesOf(database, 'stock'))[0], [1, 10])
 })

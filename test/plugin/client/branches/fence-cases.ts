@@ -25,7 +25,7 @@ const ENDED = { code: 'SEATA_TRANSACTION_ENDED' }
 function fenceOf(t: ExecutionContext, database: TestDatabase, pool = database.pool()) {
   const databases = new Databases()
   t.teardown(() => databases.close())
-  return new Fence(databases.of(pool))
+  return new Fence(databases.of(pool), databases.holders)
 }
 
 /** A handler that writes, and then waits until the test lets it go on. */

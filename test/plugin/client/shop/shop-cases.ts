@@ -12,7 +12,8 @@ import { temporaryDirectory } from '../../../support/directory.ts'
 import { eventually, realSleep } from '../../../support/eventually.ts'
 import { NodeProgram } from '../../../support/processes.ts'
 import { random } from '../../../tc-core/core/random.ts'
-import { type AtDatabase, atTest, longAtTest } from '../at/harness.ts'
+import type { AtDatabase } from '../at/harness.ts'
+import { PREPARED } from '../xa/harness.ts'
 import { startBalancer, startProvider } from './surroundings.ts'
 
 const PAGE = 'docs/tutorials/checkout.md'
@@ -21,7 +22,11 @@ const ITEMS = ['tea', ...Array.from({ length: 24 }, (_, i) => `item${i}`)]
 const STOCK = 10_000
 const SERVICES = ['stock', 'orders'] as const
 
-async function busyHour(t: ExecutionContext, { url, sql, dialect }: AtDatabase): Promise<void> {
+export async function busyHour(
+  t: ExecutionContext,
+  { url, sql, dialect }: AtDatabase,
+  mode: 'at' | 'xa'
+): Promise<void> {
   const urls = { orders: url, stock: `${url}_stock` }
   const [stockTable, ordersTable] = blocksOf(PAGE, 'sql')[0]!.split('\n')
   await sql(`CREATE DATABASE ${urls.stock.split('/').at(-1)}`)
@@ -35,8 +40,8 @@ async function busyHour(t: ExecutionContext, { url, sql, dialect }: AtDatabase):
   const unexpected: string[] = []
   let repeats = 0
   /** Repeats a request only if the answer asks for that. */
-  async function post(address: string, body: object, own: object = {}): Promise<any> {
-    for (;;) {
+  async function post(address: string, body: object, own: object = {}, isObsolete = () => false): Promise<any> {
+    while (!isObsolete()) {
       const response = await fetch(address, {
         method: 'POST',
         body: JSON.stringify(body),
@@ -51,14 +56,19 @@ async function busyHour(t: ExecutionContext, { url, sql, dialect }: AtDatabase):
   }
   const webhooks: Promise<unknown>[] = []
   const provider = await startProvider(t, (id) =>
-    webhooks.push(post(`${balancers.orders.origin}/webhook`, { id, receipt: id }))
+    webhooks.push(post(`${balancers.orders.origin}/webhook`, { id, receipt: id }, {}, () => provider.refunded.has(id)))
   )
 
   const cwd = temporaryDirectory(t)
   symlinkSync(join(ROOT, 'node_modules'), join(cwd, 'node_modules'))
   writeFileSync(join(cwd, 'package.json'), '{ "type": "module" }')
-  for (const code of blocksOf(PAGE, 'js').slice(0, dialect === 'mysql' ? undefined : -1))
-    writeFileSync(join(cwd, /\w+\.js/.exec(code)![0]), code)
+  // On a busy machine, the page's timeout would decide the result.
+  const files = blocksOf(PAGE, 'js').map((code) => code.replace('timeout: 20_000', 'timeout: 600_000'))
+  for (const code of files.slice(0, dialect === 'mysql' ? undefined : -1))
+    writeFileSync(
+      join(cwd, /\w+\.js/.exec(code)![0]),
+      mode === 'xa' ? code : code.replace('xa(pool)', 'at(pool, { respectLocks: true })')
+    )
   writeFileSync(join(cwd, 'providers.js'), provider.module)
   const commands = commandsOf(PAGE).map((line) =>
     line
@@ -66,12 +76,17 @@ async function busyHour(t: ExecutionContext, { url, sql, dialect }: AtDatabase):
       .replaceAll('$ORDERS_DATABASE', urls.orders)
       .replace('http://127.0.0.1:3001', balancers.stock.origin)
       .replace('127.0.0.1:3000', balancers.orders.origin)
+      .replace('--mode xa', `--mode ${mode}`)
       .replace(/PORT=\d+/, 'PORT=0')
   )
 
   async function migrate(): Promise<void> {
     for (const line of commands.filter((line) => line.startsWith('npx ')))
-      t.true((await runCommand(line.split(' ').slice(2))).includes('1 of 1 tables are ready'))
+      t.true(
+        (await runCommand(line.split(' ').slice(2))).includes(
+          mode === 'xa' ? blocksOf(PAGE, 'text')[0]!.trim() : '1 of 1 tables are ready'
+        )
+      )
   }
   const programs: NodeProgram[] = []
   /** Resolves with a function that stops the replica. */
@@ -135,7 +150,9 @@ async function busyHour(t: ExecutionContext, { url, sql, dialect }: AtDatabase):
   t.deepEqual(unexpected, [])
   for (const one of Object.values(urls))
     await eventually(
-      async () => (await runSql(one, 'SELECT xid FROM undo_log WHERE log_status = 0')).length === 0,
+      async () =>
+        (await runSql(one, mode === 'xa' ? PREPARED[dialect] : 'SELECT xid FROM undo_log WHERE log_status = 0'))
+          .length === 0,
       'phase two'
     )
   await eventually(() => provider.mails.size >= confirmed.length, 'the mails')
@@ -159,6 +176,4 @@ async function busyHour(t: ExecutionContext, { url, sql, dialect }: AtDatabase):
   )
 }
 
-const TITLE = '50 buyers use the checkout of the manual while all its replicas are replaced'
-atTest(TITLE, busyHour, 'postgres')
-longAtTest(TITLE, busyHour, 'mysql')
+export const BUSY_HOUR = '50 buyers use the checkout of the manual while all its replicas are replaced'

@@ -17,12 +17,14 @@ async function serve(t: TestContext, listener: RequestListener): Promise<string>
 export async function startProvider(t: TestContext, onCharge: (order: string) => void) {
   /** By idempotency key. A refund that comes too early does nothing. */
   const charges = new Map<string, { id: string; price: number }>()
+  const [orders, refunded] = [new Map<string, string>(), new Set<unknown>()]
   const mails = new Map<string, string>()
   async function answer(incoming: IncomingMessage): Promise<boolean> {
     const { key, id, price, card } = (await json(incoming)) as any
-    if (incoming.url === '/refund') return charges.delete(key)
+    if (incoming.url === '/refund') return refunded.add(orders.get(key)) && charges.delete(key)
     if (incoming.url === '/mail') return Boolean(mails.set(key, id))
     const [kind, ms = 0] = card.split(' ')
+    orders.set(key, id)
     onCharge(id)
     await realSleep(Number(ms))
     return kind === 'valid' && Boolean(charges.set(key, { id, price }))
@@ -31,7 +33,7 @@ export async function startProvider(t: TestContext, onCharge: (order: string) =>
   const module = `const post = async (path, body) => (await fetch('${origin}' + path, { method: 'POST', body: JSON.stringify(body) })).json()
     export const payments = { charge: (payment, key) => post('/charge', { ...payment, key }), refundIfCharged: (key) => post('/refund', { key }) }
     export const mailer = { send: (id, key) => post('/mail', { id, key }) }`
-  return { charges, mails, module }
+  return { charges, mails, refunded, module }
 }
 
 /** It repeats nothing. `sent` counts the requests for each replica. */

@@ -1,7 +1,7 @@
 // Automatic rollback under real ORMs, and the walk-through of docs/guides/node/at.md. The first run installs the ORMs from the npm registry.
 
 import { exec } from 'node:child_process'
-import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import type { ExecutionContext } from 'ava'
@@ -15,7 +15,7 @@ import { NodeProgram } from '../../../../support/processes.ts'
 import { IS_LONG } from '../../../../support/runs.ts'
 import { install } from '../../libraries/install.ts'
 import { type AtDatabase, atTest, longAtTest } from '../harness.ts'
-import { asDocumented, ORMS, type Orm, PAGE, requireIn } from './orms.ts'
+import { asDocumented, manualTransaction, ORMS, type Orm, requireIn } from './orms.ts'
 import { WALLETS } from './wallets.ts'
 
 const ROOT = join(import.meta.dirname, '../../../../..')
@@ -106,7 +106,7 @@ for (const name of IS_LONG ? Object.keys(ORMS) : ['Drizzle']) {
   )
 }
 
-for (const name of IS_LONG ? Object.keys(ORMS) : ['Drizzle']) {
+for (const name of IS_LONG ? Object.keys(ORMS) : ['Drizzle', 'Knex']) {
   atTest(
     `${name}: a locked row is answered with 503`,
     async (t, database) => {
@@ -121,13 +121,23 @@ for (const name of IS_LONG ? Object.keys(ORMS) : ['Drizzle']) {
       )
       for (const transaction of [true, false]) {
         app.get(`/alone/${transaction}`, { config: { transaction } }, async () => orm.insert(orm.db, 1))
+        app.get(`/manual/${transaction}`, { config: { transaction } }, () =>
+          manualTransaction(orm, async (db) => orm.insert(db, 1))
+        )
         app.get(`/local/${transaction}`, { config: { transaction } }, async () =>
           orm.transaction(async (db) => orm.insert(db, 1))
         )
       }
       await holder.rollBack(async () => {
         await holder.pool.query('DELETE FROM entry')
-        for (const url of ['/alone/true', '/alone/false', '/local/true', '/local/false']) {
+        for (const url of [
+          '/alone/true',
+          '/alone/false',
+          '/local/true',
+          '/local/false',
+          '/manual/true',
+          '/manual/false'
+        ]) {
           const { statusCode, headers, body } = await app.inject(url)
           t.deepEqual([statusCode, headers['retry-after']], [503, '1'], `${url} ${body}`)
         }
@@ -183,7 +193,9 @@ async function walkThrough(t: ExecutionContext, database: AtDatabase): Promise<v
   writeFileSync(join(cwd, 'node_modules/.bin/fastify-seata'), command, { mode: 0o755 })
   writeFileSync(join(cwd, 'package.json'), '{ "type": "module" }')
 
-  const section = /^## From a Drizzle app.*?(?=^## )/ms.exec(PAGE)![0]
+  const section = /^## From a Drizzle app.*?(?=^## )/ms.exec(
+    readFileSync(join(ROOT, 'docs/guides/node/at.md'), 'utf8')
+  )![0]
   const commands = commandsOf('docs/guides/node/at.md')
   const env = { ...process.env, DATABASE_URL: database.url, PORT: '0', npm_config_offline: 'true' }
   const shell = async (line: string) => (await promisify(exec)(line, { cwd, env })).stdout
@@ -216,7 +228,7 @@ atTest("Fastify's own plugin for the database takes part", async (t, database) =
   await app.register(client, { applicationId: 'shop', servers: [`127.0.0.1:${database.port}`] })
   if (dialect === 'mysql') await app.register(plugin, { promise: true, connectionString: url })
   const pool = dialect === 'postgres' && app.seata.at(new pg.Pool({ connectionString: url }))
-  await asDocumented("Fastify's", dialect, { app, pool, fastifyPostgres: plugin })
+  await asDocumented("Fastify's", dialect, { app, pool, wrap: app.seata.at, fastifyPostgres: plugin })
   app.get('/:status', { config: { transaction: true } }, async ({ params: { status } }: any, reply: any) => {
     await (app.pg ?? app.mysql).query(`INSERT INTO entry VALUES (${status})`)
     const second = `INSERT INTO entry VALUES (-${status})`

@@ -1,4 +1,4 @@
-// Each ORM, set up with the code that docs/guides/node/at.md shows, and its ways to insert rows.
+// Each ORM, set up with the code that docs/guides/node/orms.md shows, and its ways to insert rows.
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
@@ -9,13 +9,15 @@ import type { Dialect } from '../../../../../plugin/client/databases/database.ts
 import { blocksOf } from '../../../../docs/markdown.ts'
 import { install, installPrisma } from '../../libraries/install.ts'
 
-export const PAGE = readFileSync(new URL('../../../../../docs/guides/node/at.md', import.meta.url), 'utf8')
+const PAGE = readFileSync(new URL('../../../../../docs/guides/node/orms.md', import.meta.url), 'utf8')
 
 export interface Orm {
   readonly db: any
   /** Returns the query without awaiting it. @param db the ORM, or one of its transactions */
   insert(db: any, id: number): PromiseLike<unknown>
   transaction(work: (db: any) => Promise<unknown>): Promise<unknown>
+  /** Begins a transaction that the caller ends. */
+  begin?(): Promise<{ db: any; commit(): Promise<unknown>; rollback(): Promise<unknown> }>
   /** A transaction of queries that were made beforehand. */
   batch?(queries: unknown[]): Promise<unknown>
 }
@@ -24,12 +26,30 @@ export interface Orm {
 export function asDocumented(name: string, dialect: Dialect, variables: object): any {
   const row = PAGE.split('\n').find((line) => line.startsWith(`| ${name} `))!
   const code = /`(.*)`/.exec(row.split('|')[dialect === 'postgres' ? 2 : 3]!)![1]
-  return new Function('variables', `${blocksOf('docs/guides/node/at.md', 'ts')[0]}\nwith (variables) return ${code}`)({
-    pg,
-    mysql,
-    promisify,
-    ...variables
-  })
+  return new Function('variables', `${blocksOf('docs/guides/node/orms.md', 'ts')[0]}\nwith (variables) return ${code}`)(
+    {
+      pg,
+      mysql,
+      promisify,
+      ...variables
+    }
+  )
+}
+
+const byHand = (db: any) => ({ db, commit: () => db.commit(), rollback: () => db.rollback() })
+
+/** As the ORM's manual shows it. Drizzle and Prisma only have the form with a callback. */
+export async function manualTransaction(orm: Orm, work: (db: any) => Promise<unknown>): Promise<unknown> {
+  if (!orm.begin) return orm.transaction(work)
+  const { db, commit, rollback } = await orm.begin()
+  try {
+    await work(db)
+    await commit()
+    return 'committed'
+  } catch (error) {
+    await rollback()
+    throw error
+  }
 }
 
 export const requireIn = (folder: string) => createRequire(join(folder, 'package.json'))
@@ -50,6 +70,10 @@ export const ORMS: Record<string, (pool: unknown, dialect: Dialect, seata?: unkn
     return {
       db,
       insert: (db, id) => db.insertInto('entry').values({ id }).execute(),
+      async begin() {
+        const one = await db.startTransaction().execute()
+        return { db: one, commit: () => one.commit().execute(), rollback: () => one.rollback().execute() }
+      },
       transaction: (work) => db.transaction().setIsolationLevel('read committed').execute(work)
     }
   },
@@ -59,6 +83,7 @@ export const ORMS: Record<string, (pool: unknown, dialect: Dialect, seata?: unkn
     return {
       db,
       insert: (db, id) => db('entry').insert({ id }),
+      begin: () => db.transaction().then(byHand),
       transaction: (work) => db.transaction(work, { isolationLevel: 'read committed' })
     }
   },
@@ -72,6 +97,16 @@ export const ORMS: Record<string, (pool: unknown, dialect: Dialect, seata?: unkn
       db: source.manager,
       // `save` reads first, and has a transaction of its own.
       insert: (db, id) => db[id % 2 ? 'save' : 'insert']('entry', { id }),
+      async begin() {
+        const runner = source.createQueryRunner()
+        await runner.startTransaction()
+        const release = () => runner.release()
+        return {
+          db: runner.manager,
+          commit: () => runner.commitTransaction().then(release),
+          rollback: () => runner.rollbackTransaction().finally(release)
+        }
+      },
       transaction: (work) => source.transaction('READ COMMITTED', work)
     }
   },
@@ -110,6 +145,7 @@ export const ORMS: Record<string, (pool: unknown, dialect: Dialect, seata?: unkn
     return {
       db: em.fork(),
       insert: (db, id) => db.insert(entry, { id }),
+      begin: (fork = em.fork()) => fork.begin().then(() => byHand(fork)),
       transaction: (work) => em.fork().transactional(work)
     }
   },
@@ -126,6 +162,7 @@ export const ORMS: Record<string, (pool: unknown, dialect: Dialect, seata?: unkn
     return {
       db: undefined,
       insert: (transaction, id) => entry.create({ id }, { transaction }),
+      begin: () => sequelize.transaction().then(byHand),
       transaction: (work) => sequelize.transaction(work)
     }
   },

@@ -1,9 +1,13 @@
 // Prisma collects the queries of one tick, and sends them all in the context of the first. They would join the transaction of another request.
 import type { EventEmitter } from 'node:events'
 import { setImmediate } from 'node:timers/promises'
-import { SeataError } from '../common/errors.ts'
+import { SeataError, type SeataErrorCode } from '../common/errors.ts'
 import type { Transactions } from '../transactions/transaction.ts'
-import type { PrismaExtension } from './definitions.ts'
+
+export interface PrismaExtension {
+  readonly name: string
+  readonly query: { $allOperations<A, R>(call: { args: A; query(args: A): PromiseLike<R> }): Promise<R> }
+}
 
 export class Prisma {
   readonly #transactions: Transactions
@@ -33,10 +37,10 @@ export class Prisma {
     }
   }
 
-  check(): void {
+  check(code: SeataErrorCode): void {
     if (this.#isSeen && !this.#isExtended)
       throw new SeataError(
-        'SEATA_AT_UNAVAILABLE',
+        code,
         'Prisma would mix the queries of concurrent transactions: use prisma.$extends(seata.prismaExtension())'
       )
   }

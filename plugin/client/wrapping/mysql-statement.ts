@@ -1,9 +1,9 @@
 // One call of `query` or `execute` inside a global transaction. Its caller learns the result only after the local commit, if the statement has its own.
 import type { EventEmitter } from 'node:events'
-import { inCallerContext } from '../../databases/wrap.ts'
-import type { ManagedTransaction } from '../../transactions/transaction.ts'
-import { unsupported } from '../common/connection.ts'
-import type { Callback } from './driver.ts'
+import type { Callback } from '../databases/mysql-driver.ts'
+import { inCallerContext } from '../databases/wrap.ts'
+import type { ManagedTransaction } from '../transactions/transaction.ts'
+import { unsupported } from './mode.ts'
 import { type PausableConnection, RowFlow } from './row-flow.ts'
 
 /** What `query` and `execute` return. Without a callback, it emits the rows. */
@@ -57,6 +57,10 @@ export class Statement {
     command.stream = (options) => (this.#stream = stream.call(command, options))
     this.#callback = inCallerContext(callback)
     this.#emit = inCallerContext(command.emit.bind(command))
+  }
+
+  get isStream(): boolean {
+    return !this.#callback
   }
 
   /** Resolves with the arguments of the callback after the error, or with the headers that are still to be emitted. */

@@ -1,8 +1,8 @@
 // Backpressure for the streamed rows of a statement. Their reader may wait for the decision, as a response does, while that waits for the statement.
 import type { EventEmitter } from 'node:events'
-import { SeataError } from '../../common/errors.ts'
-import type { ManagedTransaction } from '../../transactions/transaction.ts'
-import { unsupported } from '../common/connection.ts'
+import { SeataError } from '../common/errors.ts'
+import type { ManagedTransaction } from '../transactions/transaction.ts'
+import { unsupported } from './mode.ts'
 
 /** How much is read ahead of a reader that has paused. */
 export const MAX_READ_AHEAD_BYTES = 16 * 1024 * 1024

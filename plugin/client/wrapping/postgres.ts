@@ -1,9 +1,8 @@
 // A pool of `pg` whose statements take part in the global transaction of the code that sends them.
 import type { EventEmitter } from 'node:events'
-import { ownUse } from '../../databases/plain-pool.ts'
-import { deliver, inCallerContext, withMembers } from '../../databases/wrap.ts'
-import { AtConnection, type Branches, trackStatement, unsupported } from '../common/connection.ts'
-import { type CapturedClient, type CaptureOptions, PgCapture } from './capture.ts'
+import { ownUse } from '../databases/plain-pool.ts'
+import { deliver, inCallerContext, withMembers } from '../databases/wrap.ts'
+import { type Interceptor, type Mode, unsupported } from './mode.ts'
 
 interface Config {
   readonly text?: string
@@ -17,7 +16,7 @@ interface Config {
 type Arguments = [config: string | Config, values?: unknown, callback?: unknown]
 type Connected = (error: unknown, client?: Client, release?: (error?: unknown) => void) => void
 
-interface Client extends CapturedClient, EventEmitter {
+interface Client extends EventEmitter {
   readonly connection: unknown
   query(...args: Arguments): Promise<never>
   release(error?: unknown): void
@@ -28,26 +27,35 @@ export interface Pool {
   query(...args: Arguments): Promise<unknown>
 }
 
+interface Wrapped {
+  readonly client: Client
+  readonly interceptor: Interceptor
+  readonly wrapper: Client
+}
+
 const ignore = () => {}
 
 /** @returns the members that replace those of the pool */
-export function poolMembers(pool: Pool, branches: Branches, options: CaptureOptions) {
+export function pgMembers(pool: Pool, mode: Mode): Record<string, unknown> {
   // The wrapper of a client stays the same, because ORMs recognize their connections by it.
-  const known = new WeakMap<Client, { connection: AtConnection; wrapper: Client }>()
+  const known = new WeakMap<Client, Wrapped>()
 
-  function wrapped(client: Client) {
-    let entry = known.get(client)
-    if (!entry) {
-      const connection = new AtConnection(new PgCapture(client, options), branches, 'postgres')
-      entry = { connection, wrapper: withMembers(client, clientMembers(client, connection)) }
-      known.set(client, entry)
-    }
-    return entry
+  function wrapped(client: Client): Wrapped {
+    if (!known.has(client)) known.set(client, wrap(client, mode.intercept(client)))
+    return known.get(client)!
   }
+
+  const borrow = () => mode.borrow?.()?.then(({ connection, interceptor }) => wrap(connection as Client, interceptor))
+  const take = () => borrow() ?? ownUse(() => pool.connect()).then(wrapped)
 
   return {
     connect(callback?: Connected) {
-      if (!callback) return ownUse(() => pool.connect()).then((client) => wrapped(client).wrapper)
+      if (!callback) return take().then(({ wrapper }) => wrapper)
+      const borrowed = borrow()
+      if (borrowed)
+        return deliver(borrowed, (error: unknown, one?: Wrapped) =>
+          callback(error ?? undefined, one?.wrapper, one?.wrapper.release ?? ignore)
+        )
       const connected: Connected = (error, client, release) => {
         const wrapper = client && wrapped(client).wrapper
         callback(error, wrapper, wrapper?.release ?? release)
@@ -56,19 +64,14 @@ export function poolMembers(pool: Pool, branches: Branches, options: CaptureOpti
     },
 
     query(...args: Arguments) {
-      const text = String((args[0] as Config)?.text ?? args[0])
-      if (!branches.current() && !branches.lockCheckFor(text)) {
-        branches.noteOutside(text)
-        return pool.query(...withBoundCallback(args))
-      }
+      if (mode.passes(String((args[0] as Config)?.text ?? args[0]))) return pool.query(...withBoundCallback(args))
       const { sql, callback, send, isStream } = queryOf(args)
-      const result = trackStatement(branches, sql, async (transaction) => {
+      const result = mode.statement(sql, async (transaction) => {
         if (isStream) throw unsupported('a cursor or a stream needs a client of its own', transaction)
-        const client = await ownUse(() => pool.connect())
-        const { connection, wrapper } = wrapped(client)
+        const { client, interceptor, wrapper } = await take()
         // Without a listener, a connection that breaks ends the process. The statement reports the error.
         client.on('error', ignore)
-        return connection.runOnce(transaction, sql, send(client)).finally(() => {
+        return interceptor.runOnce(transaction, sql, send(client)).finally(() => {
           wrapper.release()
           client.off('error', ignore)
         })
@@ -78,28 +81,31 @@ export function poolMembers(pool: Pool, branches: Branches, options: CaptureOpti
   }
 }
 
-function clientMembers(client: Client, connection: AtConnection) {
+function wrap(client: Client, interceptor: Interceptor): Wrapped {
+  return { client, interceptor, wrapper: withMembers(client, clientMembers(client, interceptor)) }
+}
+
+function clientMembers(client: Client, interceptor: Interceptor) {
   return {
     query(...args: Arguments) {
       const { sql, callback, send, isStream } = queryOf(args)
-      if (connection.passes(sql, isStream)) return client.query(...withBoundCallback(args))
-      if (!isStream) return deliver(connection.run(sql, send(client)), callback)
-      const bound = withBoundCallback(args)
-      if (!connection.isBehindCommit) {
-        connection.checkStream(sql)
-        return client.query(...bound)
+      if (interceptor.passes(sql, isStream)) return client.query(...withBoundCallback(args))
+      if (!isStream) return deliver(interceptor.run(sql, send(client)), callback)
+      const [stream, bound] = [args[0] as Config, withBoundCallback(args)]
+      let isStarted = false
+      const start = () => {
+        isStarted = true
+        void client.query(...bound)
       }
-      const stream = args[0] as Config
-      connection
-        .run(sql, async () => void client.query(...bound))
-        .catch((error) => stream.handleError?.(error, client.connection))
+      // The driver reports the errors of a stream that it has.
+      interceptor.stream(sql, start).catch((error) => isStarted || stream.handleError?.(error, client.connection))
       return stream
     },
 
     // The pool gives the client a new function for each use.
     get release() {
       const { release } = client
-      return (error?: unknown) => connection.release((mustClose) => release(error || mustClose), Boolean(error))
+      return (error?: unknown) => interceptor.release((mustClose) => release(error || mustClose), Boolean(error))
     }
   }
 }

@@ -1,7 +1,7 @@
-// The part of `mysql2` that automatic rollback uses, and how it sends its own statements. The driver is never imported.
+// The part of `mysql2` that wrapped pools use, and how they send their own statements. The driver is never imported.
 
 import type { EventEmitter } from 'node:events'
-import type { Session } from '../../databases/database.ts'
+import type { Session } from './database.ts'
 
 export type Callback = (error: unknown, ...results: unknown[]) => void
 

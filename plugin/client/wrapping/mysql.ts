@@ -1,13 +1,9 @@
 // A pool of `mysql2` whose statements take part in the global transaction of the code that sends them.
-import { READ_ONLY } from '../../databases/mysql.ts'
-
-import { ownUse, PLAIN_POOL } from '../../databases/plain-pool.ts'
-import { inCallerContext, withMembers } from '../../databases/wrap.ts'
-import { AtConnection, type Branches, trackStatement, unsupported } from '../common/connection.ts'
-import type { Capture } from '../common/engine.ts'
-import type { CapturedConnection } from './capture.ts'
-import type { Callback, ConnectionConfig, Pool } from './driver.ts'
-import type { PausableConnection } from './row-flow.ts'
+import { READ_ONLY } from '../databases/mysql.ts'
+import type { Callback, ConnectionConfig, Pool } from '../databases/mysql-driver.ts'
+import { ownUse, PLAIN_POOL } from '../databases/plain-pool.ts'
+import { deliver, inCallerContext, withMembers } from '../databases/wrap.ts'
+import { type Interceptor, type Mode, unsupported } from './mode.ts'
 import {
   type Arguments,
   type Command,
@@ -16,7 +12,8 @@ import {
   type Start,
   Statement,
   withCallback
-} from './statement.ts'
+} from './mysql-statement.ts'
+import type { PausableConnection } from './row-flow.ts'
 
 type Method = 'query' | 'execute'
 type Sender = Record<Method, (...args: Arguments) => Command>
@@ -38,18 +35,20 @@ interface Prepared {
   execute(values?: unknown, callback?: unknown): Command
 }
 
-type CaptureOf = (connection: CapturedConnection) => Capture
-
 /** @returns the members that replace those of `given`, which is `pool` or its form with promises */
-export function poolMembers(given: object, pool: Pool, branches: Branches, captureOf: CaptureOf) {
+export function mysqlMembers(given: object, pool: Pool, mode: Mode): Record<string, unknown> {
   // The wrapper of a connection stays the same, because ORMs recognize their connections by it.
   const known = new WeakMap<Connection, WrappedConnection>()
 
   function getConnection(callback: (error: unknown, connection?: WrappedConnection) => void): void {
+    const borrowed = mode
+      .borrow?.()
+      ?.then((one) => new BorrowedConnection(one.connection as Connection, pool, mode, one.interceptor))
+    if (borrowed) return void deliver(borrowed, callback)
     const connected: Callback = (error, result) => {
       const connection = result as Connection
       if (error) return callback(error)
-      if (!known.has(connection)) known.set(connection, new WrappedConnection(connection, pool, branches, captureOf))
+      if (!known.has(connection)) known.set(connection, new WrappedConnection(connection, pool, mode))
       callback(null, known.get(connection))
     }
     ownUse(() => pool.getConnection(connected))
@@ -57,13 +56,9 @@ export function poolMembers(given: object, pool: Pool, branches: Branches, captu
 
   function send(method: Method, args: Arguments): Command {
     const text = String((args[0] as Command)?.sql ?? args[0])
-    const transaction = branches.current() ?? branches.lockCheckFor(text)
-    if (!transaction) {
-      branches.noteOutside(text)
-      return callPlainly((...args) => (pool as unknown as Sender)[method](...args), args)
-    }
-    const statement = new Statement(commandOf(pool, args), callbackOf(args), transaction)
-    const outcome = trackStatement(branches, text, async (transaction) => {
+    if (mode.passes(text)) return callPlainly((...args) => (pool as unknown as Sender)[method](...args), args)
+    const statement = new Statement(commandOf(pool, args), callbackOf(args), mode.transactionFor(text))
+    const outcome = mode.statement(text, async (transaction) => {
       const wrapped = await new Promise<WrappedConnection>((resolve, reject) =>
         getConnection((error, wrapped) => (error ? reject(error) : resolve(wrapped!)))
       )
@@ -71,7 +66,12 @@ export function poolMembers(given: object, pool: Pool, branches: Branches, captu
       try {
         const start: Start = (callback) => connection[method](...withCallback(args, callback))
         const sql = sqlOf(connection, method, args)
-        return await wrapped.at.runOnce(transaction, sql, () => statement.send(connection, start))
+        return await wrapped.interceptor.runOnce(
+          transaction,
+          sql,
+          () => statement.send(connection, start),
+          statement.isStream
+        )
       } catch (error) {
         if (READ_ONLY.includes((error as { errno: number }).errno)) connection.destroy()
         throw error
@@ -103,17 +103,15 @@ export function poolMembers(given: object, pool: Pool, branches: Branches, captu
 class WrappedConnection {
   readonly connection: Connection
   readonly wrapper: Connection
-  at: AtConnection
+  interceptor: Interceptor
   readonly #pool: Pool
-  readonly #branches: Branches
-  readonly #capture: Capture
+  readonly #mode: Mode
 
-  constructor(connection: Connection, pool: Pool, branches: Branches, captureOf: CaptureOf) {
+  constructor(connection: Connection, pool: Pool, mode: Mode, interceptor = mode.intercept(connection)) {
     this.connection = connection
     this.#pool = pool
-    this.#branches = branches
-    this.#capture = captureOf(connection as unknown as CapturedConnection)
-    this.at = new AtConnection(this.#capture, branches, 'mysql')
+    this.#mode = mode
+    this.interceptor = interceptor
     const send = (method: Method, ...args: Arguments) =>
       this.#send(sqlOf(connection, method, args), args, (...args) => connection[method](...args))
     this.wrapper = withMembers(connection, {
@@ -128,26 +126,30 @@ class WrappedConnection {
       promise: (promiseClass?: unknown) => connection.promise.call(this.wrapper, promiseClass),
       release: () => this.release(),
       [Symbol.dispose]: () => this.release(),
-      end: (callback: unknown) => this.release(() => connection.end(inCallerContext(callback))),
-      destroy: () => this.at.release(() => connection.destroy(), true)
+      end: (callback: unknown) => this.end(inCallerContext(callback)),
+      destroy: () => this.interceptor.release(() => connection.destroy(), true)
     })
   }
 
+  end(callback: unknown): void {
+    this.release(() => this.connection.end(callback))
+  }
+
   release(release = () => this.connection.release()): void {
-    this.at.release((mustClose) => {
+    this.interceptor.release((mustClose) => {
       if (mustClose) this.connection.destroy()
       // The pool then ends a local transaction without a statement.
-      if (this.#pool.config.resetOnRelease) this.at = new AtConnection(this.#capture, this.#branches, 'mysql')
+      if (this.#pool.config.resetOnRelease) this.interceptor = this.#mode.intercept(this.connection)
       release()
     })
   }
 
   #send(sql: string, args: Arguments, call: (...args: Arguments) => Command): Command {
-    if (this.at.passes(sql)) return callPlainly(call, args)
-    const transaction = this.#branches.current() ?? this.at.owner
+    if (this.interceptor.passes(sql)) return callPlainly(call, args)
+    const transaction = this.#mode.current() ?? this.interceptor.owner
     const statement = new Statement(commandOf(this.#pool, args), callbackOf(args), transaction)
     const start: Start = (callback) => call(...withCallback(args, callback))
-    const outcome = this.at.run(sql, () => statement.send(this.connection, start))
+    const outcome = this.interceptor.run(sql, () => statement.send(this.connection, start), statement.isStream)
     return statement.report(outcome)
   }
 
@@ -163,11 +165,19 @@ class WrappedConnection {
 
   /** Both methods roll the local transaction back, and clear the variables that our triggers read. */
   #reset(method: 'changeUser' | 'reset', args: unknown[]): unknown {
-    if (this.at.passes('ROLLBACK')) return this.connection[method](...args.map(inCallerContext))
-    const error = unsupported(`${method} cannot be used in a global transaction`, this.#branches.current())
+    if (this.interceptor.passes('ROLLBACK')) return this.connection[method](...args.map(inCallerContext))
+    const error = unsupported(`${method} cannot be used in a global transaction`, this.#mode.current())
     const callback = args.find((one) => typeof one === 'function')
     if (!callback) throw error
     return process.nextTick(callback, error)
+  }
+}
+
+/** Others may still use it, so it must not be closed. */
+class BorrowedConnection extends WrappedConnection {
+  override end(callback: unknown): void {
+    this.release()
+    void deliver(Promise.resolve(), callback)
   }
 }
 

@@ -1,0 +1,44 @@
+// Limits the waits for the database's own locks, and explains their errors. These keep their class and code, by which
+// applications recognize them.
+import type { Dialect } from './database.ts'
+
+const LOCK_TIMEOUTS: readonly unknown[] = ['55P03', 'ER_LOCK_WAIT_TIMEOUT', 'ER_LOCK_NOWAIT']
+/** Serialization failures and deadlocks. */
+const COLLISIONS: readonly unknown[] = ['40001', '40P01', 'ER_LOCK_DEADLOCK']
+
+const LIKELY_CAUSES =
+  'Likely causes are a slow transaction, a deadlock across databases, or a second call or a step that needs rows which its own transaction has locked'
+/** The mark is in the message, because Prisma keeps only that. */
+const MARK = ' (a conflict in a global transaction)'
+
+/** For the transaction on PostgreSQL, and for the session on MySQL. A shorter limit of the application stays. */
+export function limitLockWaits(dialect: Dialect, ms: number): string {
+  if (dialect === 'postgres') {
+    const current = "nullif(extract(epoch FROM current_setting('lock_timeout')::interval) * 1000, 0)"
+    return `SELECT set_config('lock_timeout', least(${current}, ${ms})::int::text, true)`
+  }
+  const limit = (name: string) => `${name} = CAST(LEAST(@@${name}, ${Math.ceil(ms / 1000)}) AS UNSIGNED)`
+  return `SET ${limit('innodb_lock_wait_timeout')}, ${limit('lock_wait_timeout')}`
+}
+
+export function codeOf(error: unknown): unknown {
+  return (error as { code?: unknown } | undefined)?.code
+}
+
+export function isLockTimeout(error: unknown): boolean {
+  return LOCK_TIMEOUTS.includes(codeOf(error))
+}
+
+/** Returns the same error. */
+export function explainConflict(error: unknown): unknown {
+  if (!(error instanceof Error) || isConflict(error)) return error
+  if (isLockTimeout(error)) error.message += `${MARK}. ${LIKELY_CAUSES}`
+  else if (COLLISIONS.includes(codeOf(error))) error.message += MARK
+  return error
+}
+
+/** Whether it is such an error, or a copy of one. Its request may be repeated. */
+export function isConflict(error: object): boolean {
+  const { code, message, originalCode = code, originalMessage = message } = error as Record<string, unknown>
+  return [...LOCK_TIMEOUTS, ...COLLISIONS].includes(originalCode) && String(originalMessage).includes(MARK)
+}

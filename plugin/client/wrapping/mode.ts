@@ -1,0 +1,46 @@
+// What a wrapped pool asks of its mode, AT or XA, whatever its driver.
+import { SeataError } from '../common/errors.ts'
+import type { ManagedTransaction } from '../transactions/transaction.ts'
+
+/** Sends a statement of the user as it is. */
+export type Send = () => Promise<unknown>
+
+/** Gets the statements of one connection before the driver does. */
+export interface Interceptor {
+  /** The global transaction of the open local one. */
+  readonly owner: ManagedTransaction | undefined
+  /** True if the statement concerns no global transaction. The caller must then send it as it is, and at once. */
+  passes(sql: string, isStream?: boolean): boolean
+  /** Runs a statement for the transaction of the calling code. A stream ends only when the application has read it. */
+  run(sql: string, send: Send, isStream?: boolean): Promise<unknown>
+  /** The same for a statement of the pool, inside `Mode.statement`. */
+  runOnce(transaction: ManagedTransaction | undefined, sql: string, send: Send, isStream?: boolean): Promise<unknown>
+  /** The same for a cursor of pg, which does not tell its end. */
+  stream(sql: string, start: () => void): Promise<unknown>
+  /** Calls `release` when the connection may go back to its pool. For a borrowed one, the mode does that itself. */
+  release(release: (mustClose: boolean) => void, isClosing?: boolean): void
+}
+
+export interface Borrowed {
+  /** Of the driver. */
+  readonly connection: object
+  readonly interceptor: Interceptor
+}
+
+export interface Mode {
+  current(): ManagedTransaction | undefined
+  /** The transaction that waits for this statement of the pool. */
+  transactionFor(sql: string): ManagedTransaction | undefined
+  /** True if the statement goes to the original pool. */
+  passes(sql: string): boolean
+  /** Runs any other statement of the pool: in the current transaction, or outside if that commits meanwhile. */
+  statement<T>(sql: string, run: (transaction?: ManagedTransaction) => Promise<T>): Promise<T>
+  /** @param connection one that the original pool has handed out */
+  intercept(connection: object): Interceptor
+  /** A connection for the calling code. Undefined if it must take one from the original pool. */
+  borrow?(): Promise<Borrowed> | undefined
+}
+
+export function unsupported(message: string, transaction?: { readonly xid: string }): SeataError {
+  return new SeataError('SEATA_STATEMENT_UNSUPPORTED', message, { xid: transaction?.xid })
+}

@@ -1,0 +1,236 @@
+// The work of one request in one database. It becomes a branch with its first write, lock or local transaction.
+import type { Clock } from '../../../tc-core/base/runtime.ts'
+import { type Outcome, SeataError } from '../common/errors.ts'
+import type { Branch } from '../connection/resource.ts'
+import { answeredWithin, WAIT_TIMEOUT_MS } from '../databases/database.ts'
+import { explainConflict } from '../databases/lock-waits.ts'
+import { isDuplicateKey } from '../databases/own-tables.ts'
+import { hasWords, isPlainRead } from '../databases/statements.ts'
+import type { ManagedTransaction, OpenBranch } from '../transactions/transaction.ts'
+import { type Send, unsupported } from '../wrapping/mode.ts'
+import { type Begun, type Engine, isStronger, type Level, type Link } from './engine.ts'
+import { Savepoints } from './savepoints.ts'
+import type { SharedConnection } from './shared-connection.ts'
+import { Turns } from './turns.ts'
+
+/** What a branch needs from its resource. */
+export interface Home {
+  readonly engine: Engine
+  readonly clock: Clock
+  readonly lockTimeout: number
+  register(branch: XaBranch): Promise<Branch>
+  /** These two never reject. */
+  reportPrepared(registered: Branch): Promise<void>
+  settle(registered: Branch, outcome: Outcome): Promise<void>
+}
+
+/** A local transaction of the application. */
+export class Local {
+  /** Undefined for the default. */
+  level: Level | undefined
+
+  get protectsReads(): boolean {
+    return this.level !== undefined && isStronger(this.level, 'READ COMMITTED')
+  }
+}
+
+/** Deferred constraints are checked only then, so it can take long. */
+const PREPARE_TIMEOUT_MS = 60_000
+
+export class XaBranch implements OpenBranch {
+  readonly transaction: ManagedTransaction
+  readonly lockTimeout: number
+  /** The database may have prepared it, so only a decision ends it. */
+  mayBePrepared = false
+  readonly #home: Home
+  readonly #turns: Turns
+  #connection: SharedConnection | undefined
+  #letGo: (() => void) | undefined
+  #link: Link | undefined
+  #registered: Branch | undefined
+  #open: { readonly begun: Begun; readonly savepoints: Savepoints } | undefined
+  /** Why it takes no more statements. */
+  #failure: SeataError | undefined
+  #interrupt: ((error: unknown) => void) | undefined
+  #ending: Promise<void> | undefined
+
+  constructor(transaction: ManagedTransaction, home: Home) {
+    this.transaction = transaction
+    this.#home = home
+    // The error that names the cause must come before the transaction's timeout.
+    this.lockTimeout = Math.max(1, Math.ceil(Math.min(home.lockTimeout, transaction.timeLeft / 2)))
+    this.#turns = new Turns(home.engine.dialect, home.clock, this.lockTimeout)
+  }
+
+  /** Until it has begun, it has one only while the application uses it. */
+  get connection(): SharedConnection | undefined {
+    return this.#connection?.users ? this.#connection : undefined
+  }
+
+  adopt(connection: SharedConnection): SharedConnection {
+    if (connection.owner === this) return connection
+    if (this.connection || connection.owner || connection.users > 1)
+      throw unsupported(
+        'a request has one connection to each database: take this one inside its global transaction',
+        this.transaction
+      )
+    connection.owner = this
+    return (this.#connection = connection)
+  }
+
+  beginLocal(local: Local): Promise<void> {
+    this.#assertAlive()
+    return this.#turns.begin(local)
+  }
+
+  async endLocal(local: Local, isCommit: boolean): Promise<void> {
+    try {
+      await this.#inTurn(local, '', async () => this.#open?.savepoints.end(local, isCommit))
+    } catch (error) {
+      // Knex ignores the error of a COMMIT. A ROLLBACK has succeeded, because the whole branch is undone now.
+      this.lose(error)
+      if (isCommit) throw error
+    } finally {
+      this.#turns.end(local)
+    }
+  }
+
+  async run(local: Local | undefined, sql: string, send: Send, isStream: boolean): Promise<unknown> {
+    const running = this.#inTurn(local, sql, () => this.#statement(local, sql, send), isStream)
+    // The reader of a stream may wait for the decision, which waits for the stream. An empty turn limits that wait.
+    const limitWait = () => void this.#inTurn(local, '', async () => {}).catch((error) => this.lose(error))
+    return isStream ? running.finally(this.transaction.onWait(limitWait)) : running
+  }
+
+  async #inTurn(local: Local | undefined, sql: string, work: Send, isStream = false): Promise<unknown> {
+    this.#assertAlive()
+    const run = async () => {
+      this.#link = await this.#connection!.link
+      this.#assertAlive()
+      return new Promise((resolve, reject) => {
+        this.#interrupt = reject
+        work()
+          .finally(() => (this.#interrupt = undefined))
+          .then(resolve, reject)
+      })
+    }
+    try {
+      return await this.#turns.run(local, sql, run, isStream)
+    } finally {
+      // Frees the rows now, although the request may go on for long.
+      if (this.#failure) void this.abort()
+    }
+  }
+
+  async #statement(local: Local | undefined, sql: string, send: Send): Promise<unknown> {
+    const { engine } = this.#home
+    const { dialect } = engine
+    if (!this.#open && !local && isPlainRead(sql, dialect) && !hasWords(sql, dialect, /\binto\b/i)) return send()
+    const { begun, savepoints } = (this.#open ??= await this.#begin(local?.level).catch(this.#fail))
+    // MySQL's default protects no plain read on a plain database either.
+    if (local && (dialect === 'postgres' || begun.defaultLevel === 'SERIALIZABLE')) local.level ??= begun.defaultLevel
+    const refusal = begun.refusalOf(sql, local?.level)
+    if (refusal) throw unsupported(refusal, this.transaction)
+    try {
+      return await (local ? savepoints.within(local, sql, send) : savepoints.alone(sql, send))
+    } catch (error) {
+      explainConflict(error)
+      throw engine.isFatal(error) ? this.#fail(error) : error
+    }
+  }
+
+  async #begin(level: Level | undefined): Promise<{ begun: Begun; savepoints: Savepoints }> {
+    const { engine } = this.#home
+    const link = this.#link!
+    this.#letGo = this.#connection!.use()
+    this.#registered = await this.#home.register(this)
+    this.#assertAlive()
+    const begun = await engine.begin(link, this.#registered, level, this.lockTimeout).catch((error) => {
+      link.destroy()
+      throw isDuplicateKey(error) ? this.#ended() : error
+    })
+    return { begun, savepoints: new Savepoints(link, engine.dialect, this.#fail) }
+  }
+
+  /** The work cannot be committed as a whole, whatever the application does with the error. */
+  lose(cause: unknown): void {
+    this.#markLost(cause)
+    void this.abort()
+  }
+
+  /** The same for the running statement, whose caller must get this error. */
+  readonly #fail = (cause: unknown): never => {
+    this.#markLost(cause)
+    throw cause
+  }
+
+  #markLost(cause: unknown): void {
+    if (this.#failure) return
+    const text = `the branch of this request is rolled back: ${(cause as Error)?.message}`
+    this.#failure = new SeataError('SEATA_LOCAL_TRANSACTION_LOST', text, { xid: this.transaction.xid, cause })
+    this.transaction.setRollbackOnly(cause)
+  }
+
+  #ended(): SeataError {
+    const { xid } = this.transaction
+    return new SeataError('SEATA_TRANSACTION_ENDED', `the transaction ${xid} has ended`, { xid })
+  }
+
+  #assertAlive(): void {
+    if (this.#failure) throw this.#failure
+    if (this.#ending) throw this.#ended()
+  }
+
+  prepare(): Promise<void> {
+    if (this.#failure) return Promise.reject(this.#failure)
+    return (this.#ending ??= this.#prepare())
+  }
+
+  async #prepare(): Promise<void> {
+    if (!this.#open) return this.#leaveConnection()
+    const link = this.#link!
+    this.mayBePrepared = true
+    this.transaction.noteBranch()
+    try {
+      await answeredWithin(PREPARE_TIMEOUT_MS, link, this.#open.begun.prepare())
+    } catch (error) {
+      await this.#rollback()
+      throw explainConflict(error)
+    } finally {
+      this.#leaveConnection()
+    }
+    if (!this.transaction.isLauncher) await this.#home.reportPrepared(this.#registered!)
+  }
+
+  abort(): Promise<void> {
+    return (this.#ending ??= this.#abort()).catch(() => {})
+  }
+
+  async #abort(): Promise<void> {
+    const failure = (this.#failure ??= this.#ended())
+    // A launcher that tolerates this failed call must not commit the call's other branches without this one.
+    if (this.#open) this.transaction.setRollbackOnly(failure)
+    this.#turns.rejectWaiting(failure)
+    // Closing the connection is the only way to end a statement through any proxy.
+    if (this.#interrupt) {
+      this.#interrupt(failure)
+      this.#link!.destroy()
+    } else if (this.#open) await this.#rollback()
+    this.#leaveConnection()
+  }
+
+  #rollback(): Promise<unknown> {
+    const link = this.#link!
+    return answeredWithin(WAIT_TIMEOUT_MS, link, this.#open!.begun.rollback()).catch(link.destroy)
+  }
+
+  #leaveConnection(): void {
+    if (this.#connection?.owner === this) this.#connection.owner = undefined
+    this.#letGo?.()
+  }
+
+  async settle(outcome: Outcome): Promise<void> {
+    await this.#ending?.catch(() => {})
+    if (this.mayBePrepared) await this.#home.settle(this.#registered!, outcome)
+  }
+}

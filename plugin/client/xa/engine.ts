@@ -1,0 +1,111 @@
+// What XA needs from a kind of database.
+import { FenceStatus } from '../branches/fence/table.ts'
+import { SeataError } from '../common/errors.ts'
+import { isXid } from '../common/xid.ts'
+import type { Branch } from '../connection/resource.ts'
+import type { Dialect, Session } from '../databases/database.ts'
+import { isMissingTable } from '../databases/own-tables.ts'
+
+export type BranchKey = Pick<Branch, 'xid' | 'branchId'>
+export type Direction = 'commit' | 'rollback'
+
+/** From the weakest to the strongest. */
+export const LEVELS = ['READ UNCOMMITTED', 'READ COMMITTED', 'REPEATABLE READ', 'SERIALIZABLE'] as const
+export type Level = (typeof LEVELS)[number]
+
+/** The format of Seata's XA ids. */
+export const FORMAT = 9752
+/** An XA id has room for 128 bytes, of which the branch id takes 20. */
+export const MAX_XID_LENGTH = 108
+/** In the column `action_name` of the fence. */
+export const FENCE_ACTION = 'seata:xa'
+
+/** A connection, for the client's own statements. */
+export interface Link {
+  /** The driver's object. */
+  readonly connection: object
+  /** Stops at the first failure. Resolves with the rows of the last statement, as texts. */
+  send(...statements: string[]): Promise<(string | null)[][]>
+  destroy(): void
+}
+
+/** The database's transaction for a branch. */
+export interface Begun {
+  /** The level of statements that ask for none. */
+  readonly defaultLevel: Level
+  /** Why the statement cannot run in this transaction. @param level of its local transaction, if it has one */
+  refusalOf(sql: string, level: Level | undefined): string | undefined
+  prepare(): Promise<unknown>
+  rollback(): Promise<unknown>
+}
+
+export interface Engine {
+  readonly dialect: Dialect
+  /** @param connection of the driver, with callbacks or promises */
+  link(connection: object): Link
+  /** To be called first. Rejects if the database is not fit, and resolves with warnings. Each names its remedy. */
+  check(session: Session): Promise<string[]>
+  /** Also inserts the branch's row into the fence. That row is visible if and only if the branch has committed. */
+  begin(link: Link, key: BranchKey, level: Level | undefined, lockTimeout: number): Promise<Begun>
+  /** Whether the branch can never commit after this error of a statement. */
+  isFatal(error: unknown): boolean
+  /** What the driver would return for BEGIN, COMMIT or ROLLBACK. */
+  resultOf(command: string): unknown
+  finishSql(key: BranchKey, direction: Direction): string
+  /** Whether that statement has found no prepared branch. */
+  isUnknown(error: unknown): boolean
+  /** Keeps the branch from beginning. Resolves with the status of its row, or times out on it if the branch is open. */
+  fence(link: Link, key: BranchKey): Promise<number>
+  /** Those of all Seata clients. Undefined if the user may not list them. */
+  listPrepared(link: Link): Promise<BranchKey[] | undefined>
+}
+
+export function levelIn(text: string): Level | undefined {
+  const words = text.toUpperCase().replaceAll('-', ' ')
+  return LEVELS.find((level) => words.includes(level))
+}
+
+export function isStronger(level: Level, other: Level): boolean {
+  return LEVELS.indexOf(level) > LEVELS.indexOf(other)
+}
+
+export function nameOf({ xid, branchId }: BranchKey): string {
+  return `${xid}-${branchId}`
+}
+
+/** The reverse of `nameOf`. Empty for a name that no Seata client has made. */
+export function keysIn(name: string): BranchKey[] {
+  const [, xid, branchId] = /^(.*)-(\d{1,19})$/.exec(name) ?? []
+  return isXid(xid) ? [{ xid, branchId: BigInt(branchId!) }] : []
+}
+
+/** These have no parameters, so that they can share a round trip. A valid XID needs no escaping. */
+export function fenceStatements(table: string, { xid, branchId }: BranchKey) {
+  const insert = (status: number) =>
+    `INSERT INTO ${table} (xid, branch_id, action_name, status, gmt_create, gmt_modified)
+     VALUES ('${xid}', ${branchId}, '${FENCE_ACTION}', ${status}, LOCALTIMESTAMP(3), LOCALTIMESTAMP(3))`
+  return {
+    begin: insert(FenceStatus.Committed),
+    suspend: insert(FenceStatus.Suspended),
+    status: `SELECT status FROM ${table} WHERE xid = '${xid}' AND branch_id = ${branchId}`
+  }
+}
+
+export function unavailable(text: string, cause?: unknown): SeataError {
+  return new SeataError('SEATA_XA_UNAVAILABLE', text, { cause })
+}
+
+/** Tries each privilege that branches and their clean-up need. */
+export async function checkFence(link: Link, table: string): Promise<void> {
+  const trials = [
+    `INSERT INTO ${table} SELECT * FROM ${table}`,
+    `UPDATE ${table} SET status = status`,
+    `DELETE FROM ${table}`
+  ]
+  await link.send(...trials.map((sql) => `${sql} WHERE 1 = 0`)).catch((cause) => {
+    const remedy = isMissingTable(cause)
+      ? 'run "fastify-seata migrate URL --mode xa"'
+      : 'connect to the primary, and grant the user SELECT, INSERT, UPDATE and DELETE on it'
+    throw unavailable(`the table ${table} cannot be written (${cause.message}): ${remedy}`, cause)
+  })
+}

@@ -1,0 +1,111 @@
+// Gives all code of a request the one connection of its branch.
+import type { EventEmitter } from 'node:events'
+import { withDeadline } from '../../../tc-core/base/timing.ts'
+import { SeataError } from '../common/errors.ts'
+import { type Database, WAIT_TIMEOUT_MS } from '../databases/database.ts'
+import type { LocalTransactions } from '../databases/local-transactions.ts'
+import { isWriting } from '../databases/statements.ts'
+import type { ManagedTransaction, Transactions } from '../transactions/transaction.ts'
+import type { Borrowed, Mode } from '../wrapping/mode.ts'
+import { XaBranch } from './branch.ts'
+import { type Branches, XaConnection } from './connection.ts'
+import type { Engine } from './engine.ts'
+import type { XaParts, XaResource } from './resource.ts'
+import { SharedConnection } from './shared-connection.ts'
+
+export class XaMode implements Mode, Branches {
+  readonly engine: Engine
+  readonly transactions: Transactions
+  readonly locals: LocalTransactions
+  readonly #resource: XaResource
+  readonly #parts: XaParts
+
+  constructor(resource: XaResource, parts: XaParts) {
+    this.engine = resource.engine
+    this.transactions = parts.transactions
+    this.locals = parts.databases.locals
+    this.#resource = resource
+    this.#parts = parts
+  }
+
+  current(): ManagedTransaction | undefined {
+    return this.transactions.current()
+  }
+
+  transactionFor(): ManagedTransaction | undefined {
+    return this.current()
+  }
+
+  passes(sql: string): boolean {
+    if (this.current() || this.#needsSpare(this.transactions.servedXid)) return false
+    this.noteOutside(sql)
+    return true
+  }
+
+  noteOutside(sql: string): void {
+    const { onWrite } = this.transactions
+    if (onWrite && isWriting(sql, this.engine.dialect)) onWrite()
+  }
+
+  async statement<T>(_sql: string, run: (transaction?: ManagedTransaction) => Promise<T>): Promise<T> {
+    const committing = this.current()?.committing
+    if (committing) await committing
+    const transaction = this.current()
+    return transaction ? transaction.track(() => run(transaction)) : run()
+  }
+
+  intercept(connection: object): XaConnection {
+    return new XaConnection(this.engine.link(connection), this)
+  }
+
+  branchOf(transaction: ManagedTransaction): XaBranch {
+    this.#parts.wrappers.prisma.check('SEATA_XA_UNAVAILABLE')
+    return transaction.openBranch(this, (owner) => new XaBranch(owner, this.#resource))
+  }
+
+  borrow(): Promise<Borrowed> | undefined {
+    const transaction = this.current()
+    if (transaction && !transaction.isEnded)
+      return transaction.track(() => {
+        const branch = this.branchOf(transaction)
+        return this.#lend(branch.connection ?? branch.adopt(this.#take(this.#poolFor(branch.transaction))))
+      })
+    // A step that runs outside of its transaction.
+    if (this.#needsSpare(this.transactions.servedXid)) return this.#lend(this.#take(this.#resource.pools.spare))
+  }
+
+  #needsSpare(xid: string): boolean {
+    return this.#parts.databases.holders.lockTimeoutOf(xid) !== undefined && this.#resource.pools.app.isExhausted
+  }
+
+  #poolFor({ xid, isLauncher }: ManagedTransaction): Database | Promise<Database> {
+    const { app, spare } = this.#resource.pools
+    if (this.#needsSpare(xid)) return spare
+    if (isLauncher || !app.isExhausted) return app
+    // An earlier call may have gone to another replica.
+    return this.#resource.listPrepared().then((keys) => (keys?.some((key) => key.xid === xid) ? spare : app))
+  }
+
+  #take(pool: Database | Promise<Database>): SharedConnection {
+    return new SharedConnection(async (use) => {
+      // Without a pause, so that nobody else takes the last free connection first.
+      const database = pool instanceof Promise ? await pool : pool
+      await database.withConnection(({ client }) => use(this.engine.link(client as object)))
+    })
+  }
+
+  async #lend(shared: SharedConnection): Promise<Borrowed> {
+    const letGo = shared.use()
+    try {
+      const link = await withDeadline(this.#parts.clock, WAIT_TIMEOUT_MS, shared.link, () => {
+        const text = `no connection to the database became free within ${WAIT_TIMEOUT_MS} ms: the pool is too small, or its users wait for a row`
+        throw new SeataError('SEATA_LOCK_CONFLICT', text, { xid: this.current()?.xid })
+      })
+      // Each of its users may listen for its errors.
+      const connection = (link.connection as EventEmitter).setMaxListeners(0)
+      return { connection, interceptor: new XaConnection(link, this, shared) }
+    } finally {
+      letGo()
+    }
+  }
+}

@@ -1,0 +1,177 @@
+// XA on MySQL. A prepared branch is detached from its connection, so any process can finish it.
+import { FENCE_TABLE } from '../branches/fence/table.ts'
+import type { Session } from '../databases/database.ts'
+import { limitLockWaits } from '../databases/lock-waits.ts'
+import { type CallbackConnection, destroy } from '../databases/mysql.ts'
+import { errnoOf, type Queryable, query, type Rows } from '../databases/mysql-driver.ts'
+import { isDdl, isWriting, tablesIn } from '../databases/statements.ts'
+import { unsupported } from '../wrapping/mode.ts'
+import {
+  type Begun,
+  type BranchKey,
+  checkFence,
+  type Direction,
+  type Engine,
+  FORMAT,
+  fenceStatements,
+  isStronger,
+  keysIn,
+  type Level,
+  type Link,
+  levelIn,
+  unavailable
+} from './engine.ts'
+
+/** Before it, a crash could lose a prepared branch, or leave it out of the binary log. */
+const OLDEST_VERSION = '8.0.30'
+/** Of each of the two parts of an XA id. */
+const PART_LENGTH = 64
+const DEADLOCK = 1213
+const NO_SUCH_XA = 1397
+/** XA RECOVER answers with the second if the privilege is missing. */
+const DENIED = [1227, 1401]
+
+export class MysqlEngine implements Engine {
+  readonly dialect = 'mysql'
+  /** The tables whose storage engine has no transactions. */
+  #unsafeTables: ReadonlySet<unknown> = new Set()
+
+  link(given: object): Link {
+    const connection = ('promise' in given ? given : Reflect.get(given, 'connection')) as Queryable & CallbackConnection
+    // The driver never ends the statements of a connection that it was told to close.
+    const running = new Set<(error: Error) => void>()
+    const send = (sql: string) =>
+      new Promise<Rows>((resolve, reject) => {
+        running.add(reject)
+        void query(connection, sql)
+          .then(resolve, reject)
+          .then(() => running.delete(reject))
+      })
+    return {
+      connection,
+      async send(...statements) {
+        let rows: Rows = []
+        for (const sql of statements) rows = await send(sql)
+        return rows
+      },
+      destroy() {
+        destroy(connection)
+        for (const reject of running) reject(new Error('the connection was closed'))
+      }
+    }
+  }
+
+  async check(session: Session): Promise<string[]> {
+    const link = this.link(session.client as object)
+    checkVersion((await link.send('SELECT VERSION()'))[0]![0]!)
+    const [[detaches, flushesLog, flushesBinlog] = []] = await link.send(
+      'SELECT @@xa_detach_on_prepare, @@innodb_flush_log_at_trx_commit, NOT @@log_bin OR @@sync_binlog = 1'
+    )
+    if (detaches !== '1') throw unavailable('XA needs a setting of MySQL: run SET PERSIST xa_detach_on_prepare = ON')
+    await checkFence(link, FENCE_TABLE)
+    const unsafe = await link.send(
+      "SELECT LOWER(table_name) FROM information_schema.tables WHERE table_schema = DATABASE() AND engine <> 'InnoDB'"
+    )
+    this.#unsafeTables = new Set(unsafe.flat())
+    const warnings: string[] = []
+    if (flushesLog !== '1' || flushesBinlog !== '1')
+      warnings.push(
+        'a crash can lose prepared branches, like any commit: set innodb_flush_log_at_trx_commit and sync_binlog to 1'
+      )
+    if (!(await this.listPrepared(link)))
+      warnings.push('old prepared branches cannot be reported: run GRANT XA_RECOVER_ADMIN ON *.* TO the user')
+    return warnings
+  }
+
+  async begin(link: Link, key: BranchKey, asked: Level | undefined, lockTimeout: number): Promise<Begun> {
+    const id = idOf(key)
+    const [[setting, autocommit, rowWait, tableWait] = []] = await link.send(
+      'SELECT @@transaction_isolation, @@autocommit, @@innodb_lock_wait_timeout, @@lock_wait_timeout'
+    )
+    if (autocommit !== '1') throw unsupported('XA needs connections with autocommit = 1', key)
+    const defaultLevel = levelIn(setting!)!
+    // With REPEATABLE READ, all local transactions of the request would share the first one's snapshot. One that locks
+    // an account and then sums its entries would miss some. The reads of SERIALIZABLE are both current and repeatable.
+    const repeats = [defaultLevel, asked].some((level) => level && isStronger(level, 'READ COMMITTED'))
+    const actual = repeats ? 'SERIALIZABLE' : 'READ COMMITTED'
+    await link.send(
+      limitLockWaits('mysql', lockTimeout),
+      `SET TRANSACTION ISOLATION LEVEL ${actual}`,
+      `XA START ${id}`,
+      fenceStatements(FENCE_TABLE, key).begin
+    )
+    const end = async (verb: string) => {
+      await link.send(`XA ${verb} ${id}`)
+      await link.send(`SET innodb_lock_wait_timeout = ${rowWait}, lock_wait_timeout = ${tableWait}`).catch(link.destroy)
+    }
+    return {
+      defaultLevel,
+      refusalOf: (sql, level = defaultLevel) => this.#refusalOf(sql, actual, level),
+      prepare: () => link.send(`XA END ${id}`).then(() => end('PREPARE')),
+      // XA END fails after a deadlock.
+      rollback: () =>
+        link
+          .send(`XA END ${id}`)
+          .catch(() => {})
+          .then(() => end('ROLLBACK'))
+    }
+  }
+
+  #refusalOf(sql: string, actual: Level, asked: Level): string | undefined {
+    if (isStronger(asked, actual))
+      return `the isolation level ${asked} cannot be honored, because this request has begun its branch with ${actual}: begin the strictest local transaction before its first write`
+    if (isDdl(sql, 'mysql')) return 'MySQL cannot prepare DDL or TRUNCATE: do that work in seata.afterCommit'
+    const table =
+      this.#unsafeTables.size > 0 &&
+      isWriting(sql, 'mysql') &&
+      tablesIn(sql).find((name) => this.#unsafeTables.has(name))
+    if (table) return `the table ${table} has no transactions: convert it to InnoDB, or write it in seata.afterCommit`
+  }
+
+  isFatal(error: unknown): boolean {
+    return errnoOf(error) === DEADLOCK
+  }
+
+  resultOf(): unknown {
+    return [
+      { fieldCount: 0, affectedRows: 0, insertId: 0, info: '', serverStatus: 2, warningStatus: 0, changedRows: 0 }
+    ]
+  }
+
+  finishSql(key: BranchKey, direction: Direction): string {
+    return `XA ${direction.toUpperCase()} ${idOf(key)}`
+  }
+
+  isUnknown(error: unknown): boolean {
+    return errnoOf(error) === NO_SUCH_XA
+  }
+
+  async fence(link: Link, key: BranchKey): Promise<number> {
+    const { suspend, status } = fenceStatements(FENCE_TABLE, key)
+    const read = `${status} FOR UPDATE NOWAIT`
+    return Number((await link.send(read, `${suspend} ON DUPLICATE KEY UPDATE status = status`, read))[0]![0])
+  }
+
+  async listPrepared(link: Link): Promise<BranchKey[] | undefined> {
+    const rows = await link.send('XA RECOVER').catch((error) => {
+      if (!DENIED.includes(errnoOf(error))) throw error
+    })
+    return rows?.flatMap(([format, , , name]) => (format === String(FORMAT) ? keysIn(name!) : []))
+  }
+}
+
+export function checkVersion(version: string): void {
+  if (/mariadb/i.test(version))
+    throw unavailable(
+      'MariaDB can confirm the commit of an XA branch without committing it: use AT mode, with seata.at(pool)'
+    )
+  if (version.localeCompare(OLDEST_VERSION, 'en', { numeric: true }) < 0)
+    throw unavailable(
+      `XA is not crash-safe in MySQL ${version}: upgrade to ${OLDEST_VERSION} or later, or use AT mode, with seata.at(pool)`
+    )
+}
+
+/** That of Java's client. An XID that would be too long for it continues in the second part. */
+function idOf({ xid, branchId }: BranchKey): string {
+  return `'${xid.slice(0, PART_LENGTH)}', '${xid.slice(PART_LENGTH)}-${branchId}', ${FORMAT}`
+}

@@ -1,0 +1,156 @@
+// XA on PostgreSQL, with prepared transactions. It keeps no state in the session, so it works behind PgBouncer.
+import { FENCE_TABLE } from '../branches/fence/table.ts'
+import type { Session } from '../databases/database.ts'
+import { codeOf, limitLockWaits } from '../databases/lock-waits.ts'
+import { findOwnTable } from '../databases/own-tables.ts'
+import { hasWords } from '../databases/statements.ts'
+import { unsupported } from '../wrapping/mode.ts'
+import {
+  type Begun,
+  type BranchKey,
+  checkFence,
+  type Direction,
+  type Engine,
+  FORMAT,
+  fenceStatements,
+  isStronger,
+  keysIn,
+  type Level,
+  type Link,
+  levelIn,
+  unavailable
+} from './engine.ts'
+
+type Result = { readonly rows: (string | null)[][] }
+
+interface Client {
+  query(query: object): Promise<Result | Result[]>
+  end(): Promise<void>
+}
+
+/** The application may have replaced the driver's parsers. */
+const AS_TEXT = { getTypeParser: () => String }
+/** Without it, a statement whose connection we have closed runs on, and keeps the locks of its branch. */
+const NOTICE_CLOSE = 'SET LOCAL client_connection_check_interval = 1000'
+const FEATURE_NOT_SUPPORTED = '0A000'
+const SERIALIZATION_FAILURE = '40001'
+const UNDEFINED_OBJECT = '42704'
+const OUT_OF_MEMORY = '53200'
+
+export class PostgresEngine implements Engine {
+  readonly dialect = 'postgres'
+  #table = FENCE_TABLE
+  /** That of the connections for phase two. Only the role that has prepared a transaction may finish it. */
+  #role = ''
+  #settings: string[] | undefined
+
+  link(connection: object): Link {
+    const client = connection as Client
+    return {
+      connection,
+      send: async (...statements) =>
+        [await client.query({ text: statements.join('; '), rowMode: 'array', types: AS_TEXT })].flat().at(-1)!.rows,
+      destroy: () => void client.end().catch(() => {})
+    }
+  }
+
+  async check(session: Session): Promise<string[]> {
+    const link = this.link(session.client as object)
+    const [[prepared, connections, role] = []] = await link.send(
+      "SELECT current_setting('max_prepared_transactions'), current_setting('max_connections'), quote_ident(current_user)"
+    )
+    if (Number(prepared) === 0)
+      throw unavailable(
+        `XA needs prepared transactions: run ALTER SYSTEM SET max_prepared_transactions = ${connections} on PostgreSQL and its replicas, and restart them`
+      )
+    this.#role = role!
+    this.#table = (await findOwnTable(session, FENCE_TABLE, 'current_user'))?.usable ?? FENCE_TABLE
+    await checkFence(link, this.#table)
+    // Servers on Windows refuse it.
+    this.#settings ??= await link.send(NOTICE_CLOSE, 'SELECT 1').then(
+      () => [NOTICE_CLOSE],
+      () => []
+    )
+    return []
+  }
+
+  async begin(link: Link, key: BranchKey, asked: Level | undefined, lockTimeout: number): Promise<Begun> {
+    const [[, setting] = []] = await link.send(
+      asked ? `BEGIN ISOLATION LEVEL ${asked}` : 'BEGIN',
+      ...this.#settings!,
+      fenceStatements(this.#table, key).begin,
+      `${limitLockWaits('postgres', lockTimeout)}, current_setting('default_transaction_isolation')`
+    )
+    const defaultLevel = levelIn(setting!)!
+    return {
+      defaultLevel,
+      refusalOf: (sql, level) => refusalOf(sql, asked ?? defaultLevel, level, defaultLevel),
+      // PREPARE alone reports no error if the transaction has failed or ended. SAVEPOINT does. Deferred triggers must
+      // run before the role changes.
+      prepare: () =>
+        link
+          .send(
+            'SAVEPOINT seata_prepare',
+            'SET CONSTRAINTS ALL IMMEDIATE',
+            `SET LOCAL ROLE ${this.#role}`,
+            `PREPARE TRANSACTION '${gidOf(key)}'`
+          )
+          .catch((error) => explainPrepare(error, key)),
+      rollback: () => link.send('ROLLBACK')
+    }
+  }
+
+  /** A retry would have the same snapshot, and fail for ever. */
+  isFatal(error: unknown): boolean {
+    return codeOf(error) === SERIALIZATION_FAILURE
+  }
+
+  resultOf(command: string): unknown {
+    return { command, rowCount: null, oid: null, rows: [], fields: [] }
+  }
+
+  finishSql(key: BranchKey, direction: Direction): string {
+    return `${direction.toUpperCase()} PREPARED '${gidOf(key)}'`
+  }
+
+  isUnknown(error: unknown): boolean {
+    return codeOf(error) === UNDEFINED_OBJECT
+  }
+
+  async fence(link: Link, key: BranchKey): Promise<number> {
+    const { suspend, status } = fenceStatements(this.#table, key)
+    return Number((await link.send('SET LOCAL lock_timeout = 50', `${suspend} ON CONFLICT DO NOTHING`, status))[0]![0])
+  }
+
+  async listPrepared(link: Link): Promise<BranchKey[]> {
+    const rows = await link.send('SELECT gid FROM pg_prepared_xacts WHERE database = current_database()')
+    return rows.flatMap(([gid]) => {
+      const [format, ...parts] = gid!.split('_')
+      return format === String(FORMAT) ? keysIn(parts.map((part) => Buffer.from(part, 'base64')).join('')) : []
+    })
+  }
+}
+
+/** As Java's driver spells it. */
+function gidOf({ xid, branchId }: BranchKey): string {
+  return `${FORMAT}_${btoa(xid)}_${btoa(`-${branchId}`)}`
+}
+
+/**
+ * A level with a snapshot is not simply stronger than READ COMMITTED, where code can take a lock and then read what
+ * the last holder has committed. A single statement cannot rely on that.
+ */
+function refusalOf(sql: string, actual: Level, ofLocal: Level | undefined, defaultLevel: Level): string | undefined {
+  const hasSnapshot = (level: Level) => isStronger(level, 'READ COMMITTED')
+  const asked = ofLocal ?? defaultLevel
+  if (hasSnapshot(asked) ? isStronger(asked, actual) : ofLocal && hasSnapshot(actual))
+    return `the isolation level ${asked} cannot be honored, because this request has begun its branch with ${actual}: give all its local transactions the same level, and begin one before its first write`
+  if (hasSnapshot(actual) && hasWords(sql, 'postgres', /(^|;|\*\/)\s*lock\s/im))
+    return `LOCK TABLE would come after the snapshot of ${actual}, and protect no read: use READ COMMITTED`
+}
+
+function explainPrepare(error: Error, key: BranchKey): never {
+  if (codeOf(error) === OUT_OF_MEMORY) throw unavailable(`${error.message}: raise max_prepared_transactions`, error)
+  if (codeOf(error) !== FEATURE_NOT_SUPPORTED) throw error
+  throw unsupported(`${error.message}: do that work in seata.afterCommit`, key)
+}

@@ -1,0 +1,103 @@
+// Lets single statements and local transactions fail inside a branch, as they could on a plain database.
+import { SeataError } from '../common/errors.ts'
+import type { Dialect } from '../databases/database.ts'
+import { isPlainRead } from '../databases/statements.ts'
+import type { Send } from '../wrapping/mode.ts'
+import type { Link } from './engine.ts'
+
+interface Local {
+  readonly savepoint: string
+  /** How many changes had been made before each of its savepoints, ours and the application's. */
+  readonly marks: Map<string, number>
+}
+
+const SAVEPOINT_STATEMENT = /(?:^|;|\*\/)\s*(savepoint|rollback(?:\s+\w+)?\s+to(?:\s+savepoint)?)\s+["`]?([^\s;"`]+)/gim
+
+export class Savepoints {
+  readonly #link: Link
+  readonly #dialect: Dialect
+  readonly #lose: (error: unknown) => never
+  readonly #locals = new Map<object, Local>()
+  /** The sender of each change since the oldest open local transaction began. */
+  readonly #changes: (object | undefined)[] = []
+  #count = 0
+  /** The release of the newest savepoint, which travels with the next statement of ours. */
+  #unsent: string[] = []
+
+  /** @param lose called when the branch no longer holds what the application was told */
+  constructor(link: Link, dialect: Dialect, lose: (error: unknown) => never) {
+    this.#link = link
+    this.#dialect = dialect
+    this.#lose = lose
+  }
+
+  /** For a statement outside of local transactions. Only PostgreSQL would let its failure end the whole branch. */
+  async alone(sql: string, send: Send): Promise<unknown> {
+    const savepoint = this.#dialect === 'postgres' && (await this.#set())
+    try {
+      const result = await send()
+      if (this.#locals.size > 0 && !isPlainRead(sql, this.#dialect)) this.#changes.push(undefined)
+      return result
+    } catch (error) {
+      if (savepoint) await this.#link.send(`ROLLBACK TO SAVEPOINT ${savepoint}`).catch(() => this.#lose(error))
+      throw error
+    } finally {
+      if (savepoint) this.#unsent = [`RELEASE SAVEPOINT ${savepoint}`]
+    }
+  }
+
+  async within(sender: object, sql: string, send: Send): Promise<unknown> {
+    if (!this.#locals.has(sender)) {
+      const savepoint = await this.#set()
+      this.#locals.set(sender, { savepoint, marks: new Map([[savepoint, this.#changes.length]]) })
+    }
+    // Later, it would also release the savepoints that the application sets meanwhile.
+    if (this.#unsent.length > 0) await this.#send()
+    const { marks } = this.#locals.get(sender)!
+    for (const [, verb, name] of sql.matchAll(SAVEPOINT_STATEMENT)) {
+      if (/^savepoint/i.test(verb!)) marks.set(name!.toLowerCase(), this.#changes.length)
+      else this.#checkUndo(sender, marks.get(name!.toLowerCase()) ?? 0)
+    }
+    if (!isPlainRead(sql, this.#dialect)) this.#changes.push(sender)
+    return send()
+  }
+
+  async end(sender: object, isCommit: boolean): Promise<void> {
+    const local = this.#locals.get(sender)
+    if (!local) return
+    const { savepoint, marks } = local
+    const isNewest = [...this.#locals.keys()].at(-1) === sender
+    const mark = marks.get(savepoint)!
+    this.#locals.delete(sender)
+    // Both fail on PostgreSQL if the application has ignored an error.
+    const release = isNewest ? `RELEASE SAVEPOINT ${savepoint}` : 'SELECT 1'
+    const isOthers = this.#changes.length > mark && !this.#changes.includes(sender, mark)
+    if (isCommit || isOthers) await this.#send(release)
+    else {
+      this.#checkUndo(sender, mark)
+      this.#changes.length = Math.min(mark, this.#changes.length)
+      await this.#send(`ROLLBACK TO SAVEPOINT ${savepoint}`, release)
+    }
+    if (this.#locals.size === 0) this.#changes.length = 0
+  }
+
+  #checkUndo(sender: object, mark: number): void {
+    if (this.#changes.slice(mark).every((one) => one === sender)) return
+    const text =
+      'a local rollback would also undo what the request has written beside that local transaction: write before or after it'
+    this.#lose(new SeataError('SEATA_LOCAL_TRANSACTION_LOST', text))
+  }
+
+  async #set(): Promise<string> {
+    const savepoint = `seata_${++this.#count}`
+    await this.#send(`SAVEPOINT ${savepoint}`)
+    return savepoint
+  }
+
+  #send(...statements: string[]): Promise<unknown> {
+    return this.#link.send(...this.#unsent.splice(0), ...statements).catch((cause) => {
+      const text = `the branch cannot go on after a failure in a local transaction: ${cause.message}`
+      return this.#lose(new SeataError('SEATA_LOCAL_TRANSACTION_LOST', text, { cause }))
+    })
+  }
+}

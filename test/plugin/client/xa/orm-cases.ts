@@ -1,0 +1,75 @@
+// XA under real ORMs, in the routes of an app.
+import type { ExecutionContext } from 'ava'
+import Fastify from 'fastify'
+import client from '../../../../plugin/client/index.ts'
+import { PATIENCE_MS } from '../../../support/eventually.ts'
+import { IS_LONG } from '../../../support/runs.ts'
+import { manualTransaction, ORMS } from '../at/orms/orms.ts'
+import { add, BROKEN, type XaDatabase, xaTest } from './harness.ts'
+
+async function startShop(t: ExecutionContext, { pool, port, dialect }: XaDatabase, name: string, lockTimeout: number) {
+  const [plain, app] = [pool(2), Fastify({ pluginTimeout: 0 })]
+  t.teardown(() => app.close())
+  await app.register(client, { applicationId: 'shop', servers: [`127.0.0.1:${port}`] })
+  return { app, orm: await ORMS[name]!(app.seata.xa(plain.pool ?? plain, { lockTimeout }), dialect, app.seata) }
+}
+
+const config = { transaction: { timeout: 600_000 } }
+
+for (const name of IS_LONG ? Object.keys(ORMS) : ['Drizzle', 'Knex']) {
+  const only = name === 'Prisma' ? 'postgres' : undefined
+
+  xaTest(
+    `${name}: its transactions work in parallel, by hand, nested, and beside plain queries`,
+    async (t, database) => {
+      const { app, orm } = await startShop(t, database, name, PATIENCE_MS)
+      const { db, insert, transaction } = orm
+      app.get('/:n', { config }, async ({ params }: any, reply) => {
+        const id = params.n * 100
+        await Promise.all([
+          transaction(async (one) => insert(one, id)),
+          t.throwsAsync(
+            transaction(async (one) => insert(one, id + 50).then(() => Promise.reject(BROKEN))),
+            { is: BROKEN }
+          ),
+          insert(db, id + 2),
+          manualTransaction(orm, async (one) => insert(one, id + 4))
+        ])
+        await t.throwsAsync(async () => insert(db, id))
+        await transaction(async (one) => [
+          await insert(one, id + 6),
+          await insert(db, id + 8),
+          await transaction(async (inner) => insert(inner, id + 10))
+        ])
+        return reply.code(params.n % 2 ? 422 : 200).send()
+      })
+      const answers = await Promise.all([0, 1, 2, 3].map((n) => app.inject(`/${n}`)))
+      t.deepEqual(
+        answers.map(({ statusCode, body }) => body || statusCode),
+        [200, 422, 200, 422]
+      )
+      t.deepEqual(
+        await database.entries(),
+        [0, 200].flatMap((id) => [0, 2, 4, 6, 8, 10].map((i) => id + i))
+      )
+    },
+    only
+  )
+
+  xaTest(
+    `${name}: a lock timeout is answered with 503`,
+    async (t, database) => {
+      const [holder, { app, orm }] = [await database.service(), await startShop(t, database, name, 100)]
+      app.get('/alone', { config }, async () => orm.insert(orm.db, 2))
+      app.get('/manual', { config }, () => manualTransaction(orm, async (one) => orm.insert(one, 2)))
+      await holder.rollBack(async () => {
+        await holder.pool.query(add(2))
+        for (const url of ['/alone', '/manual']) {
+          const { statusCode, headers, body } = await app.inject(url)
+          t.deepEqual([statusCode, headers['retry-after']], [503, '1'], body)
+        }
+      })
+    },
+    only
+  )
+}

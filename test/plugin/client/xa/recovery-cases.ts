@@ -1,0 +1,94 @@
+// Phase two of XA branches at the wrong time, in another process, or never.
+import { SCANS_PER_REPORT } from '../../../../plugin/client/xa/recovery.ts'
+import { startApp } from '../../../support/app.ts'
+import { eventually } from '../../../support/eventually.ts'
+import { declareResource } from '../../../support/node-client.ts'
+import { add, BROKEN, xaTest } from './harness.ts'
+
+xaTest(
+  'another replica finishes a branch, repeatedly, and never reports the other outcome',
+  async (t, { service, entries }) => {
+    const [{ api, pool, begin, branches }, { resource }] = [await service(), await service()]
+    for (const [id, decision, other] of [
+      [1, 'commit', 'rollback'],
+      [2, 'rollback', 'commit']
+    ] as const) {
+      await api.join(await begin(), () => pool.query(add(id)))
+      const branch = { ...branches.at(-1)!, applicationData: '{"required":true}' }
+      for (const _ of [1, 2]) t.is(await resource[decision](branch, ''), 'done')
+      t.is(await resource[other](branch, ''), 'needsOperator')
+    }
+    t.deepEqual(await entries(), [1])
+  }
+)
+
+xaTest('a prepared branch that has vanished fails the commit, but a failed call does not', async (t, { service }) => {
+  const { api, pool, begin, branches, resource, transactions } = await service()
+  const [lost, tolerant] = [await begin(), await begin()]
+  await api.join(lost, () => pool.query(add(1)))
+  await resource.rollback(branches[0]!, '')
+  t.like(await transactions.requests.commit(lost), { needsOperator: true })
+  await t.throwsAsync(api.join(tolerant, () => pool.query(add(1)).then(() => Promise.reject(BROKEN))))
+  t.like(await transactions.requests.commit(tolerant), { outcome: 'committed', settled: true })
+})
+
+xaTest('a rollback that overtakes the begin or the prepare wins', async (t, { service, entries }) => {
+  const [{ api, pool, begin, branches, resources, transactions }, other] = [await service(), await service()]
+  const xid = await begin()
+  const overtaken = api.join(xid, async () => {
+    await pool.query(add(1))
+    for (const decision of ['commit', 'rollback'] as const)
+      t.is(await other.resource[decision](branches[0]!, ''), 'again')
+    await transactions.requests.rollback(xid)
+  })
+  await t.throwsAsync(overtaken, { code: 'SEATA_ROLLBACK_ONLY' })
+  const { register } = resources
+  resources.register = (branch) => register(branch).finally(() => other.resource.rollback(branches[1]!, ''))
+  await t.throwsAsync(
+    api.join(await begin(), () => pool.query(add(2))),
+    { code: 'SEATA_TRANSACTION_ENDED' }
+  )
+  t.deepEqual(await entries(), [])
+})
+
+xaTest('a launcher must not commit the steps of a failed call without its SQL', async (t, { service }) => {
+  const { api, pool, begin, transactions } = await service()
+  const step = api.step('charge', { fence: false, run() {}, compensate() {} })
+  const call = (await transactions.open({}, await begin()))!
+  await call.run(() => pool.query(add(1)).then(() => step()))
+  await call.rollback(BROKEN)
+  t.true(call.forbidsCommit)
+})
+
+xaTest(
+  'a branch that no coordinator knows is left alone, and reported with SQL that works',
+  async (t, { service, sql, entries, prepared }) => {
+    const first = await service()
+    const xid = await first.begin()
+    await first.api.join(xid, () => first.pool.query(add(1)))
+    await first.close()
+    const { xaPools, lines } = await service({ port: (await startApp(t)).port })
+    for (let i = 0; i <= SCANS_PER_REPORT; i++) await xaPools.scan()
+    t.is(await prepared(), 1)
+    const [, named, commit] = /tx show ([\w.:]+).*?either (.*?) or /.exec(JSON.stringify(lines))!
+    await sql(commit!)
+    t.deepEqual([named, await entries()], [xid, [1]])
+  }
+)
+
+xaTest(
+  'an XA branch that keeps failing holds up neither the others nor a later refund',
+  async (t, { service, prepared }) => {
+    const [first, second] = [await service(), await service({ resourceId: 'second' })]
+    const refund = declareResource(first, 'refund')
+    const xid = await first.begin()
+    for (const [id, { api, pool }] of [first, second].entries()) await api.join(xid, () => pool.query(add(id)))
+    await first.api.join(xid, () => refund.register())
+    const { rollback } = second.resource
+    second.resource.rollback = async () => 'again'
+    await first.transactions.requests.rollback(xid)
+    await eventually(() => refund.calls.length > 0, 'the refund')
+    t.is(await prepared(), 1)
+    second.resource.rollback = rollback
+  }
+)

@@ -1,0 +1,140 @@
+// Requests that want the rows of XA branches.
+import { eventually } from '../../../support/eventually.ts'
+import { declareResource } from '../../../support/node-client.ts'
+import { add, BROKEN, take, xaTest } from './harness.ts'
+
+xaTest('a second call or a step that needs a row of its own transaction is told so', async (t, { service, stock }) => {
+  const { api, pool, plain, begin, transactions, commit } = await service({ lockTimeout: 1000 })
+  const expected = { message: /deadlock across databases, or a second call/ }
+  const xid = await begin()
+  const call = () => api.join(xid, () => pool.query(take(1)))
+  await call()
+  await t.throwsAsync(call(), expected)
+  await transactions.requests.commit(xid)
+  const step = api.step('take', { fence: plain, run: (_, { client }: any) => client.query(take(2)), compensate() {} })
+  await t.throwsAsync(
+    commit(() => pool.query(take(2)).then(() => step())),
+    expected
+  )
+  t.deepEqual(await stock(), [9, 10])
+})
+
+xaTest('a deadlock that the database cannot see ends with an error', async (t, { service }) => {
+  const { api, pool, begin, transactions } = await service({ lockTimeout: 1000 })
+  const xids = [await begin(), await begin()]
+  for (const [i, xid] of xids.entries()) await api.join(xid, () => pool.query(take(1 + i)))
+  await Promise.all(
+    xids.map((xid, i) =>
+      t.throwsAsync(
+        api.join(xid, () => pool.query(take(2 - i))),
+        { message: /deadlock across/ }
+      )
+    )
+  )
+  for (const xid of xids) await transactions.requests.rollback(xid)
+})
+
+xaTest('of two requests that collide and ignore the error, only one commits', async (t, { service, stock }) => {
+  const { commit, local } = await service()
+  const reads = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+  const sell = (i: number) => async (one: any) => {
+    await one.query('SELECT * FROM stock')
+    reads[i]!.resolve()
+    await reads[1 - i]!.promise
+    await one.query(take(1))
+  }
+  const results = await Promise.allSettled(
+    [0, 1].map((i) => commit(() => local(sell(i), 'SERIALIZABLE').catch(() => {})))
+  )
+  t.deepEqual(
+    [results.map(({ status }) => status).sort(), await stock()],
+    [
+      ['fulfilled', 'rejected'],
+      [9, 10]
+    ]
+  )
+})
+
+xaTest(
+  'waiters that fill the pool do not hold up the holder of their row',
+  async (t, { service, blocked, entries, stock }) => {
+    const { api, pool, plain, commit, transactions, actions } = await service({ size: 3 })
+    const fenced = api.step('fenced', {
+      fence: plain,
+      run: (_, { client }: any) => client.query(add(1)),
+      compensate() {}
+    })
+    const outside = api.step('outside', {
+      fence: plain,
+      effects: 'external',
+      nested: 'outside',
+      run: () => pool.query(add(2)),
+      compensate() {}
+    })
+    const announce = api.afterCommit('announce', { outbox: plain, run() {} })
+    const keys = actions.requestKeys(plain)
+    let waiters: unknown
+    await commit(async () => {
+      await pool.query(take(1))
+      const want = () => pool.query(take(1))
+      waiters = transactions.outside(() => Promise.all([want(), commit(want), commit(want), commit(want)]))
+      await blocked(2)
+      await Promise.all([fenced(), outside(), announce(), keys.claim({ id: 'a', fingerprint: 'f', retention: 1 })])
+      await pool.query(add(3))
+    })
+    await waiters
+    t.deepEqual(
+      [await entries(), await stock()],
+      [
+        [1, 2, 3],
+        [5, 10]
+      ]
+    )
+  }
+)
+
+xaTest('nor its second call, which goes to another replica', async (t, { service, blocked, stock }) => {
+  const [first, second] = [await service(), await service({ size: 1 })]
+  const xid = await first.begin()
+  await first.api.join(xid, () => first.pool.query(take(1)))
+  const waiter = second.pool.query(take(1))
+  await blocked()
+  await second.api.join(xid, () => second.pool.query(take(2)))
+  await first.transactions.requests.commit(xid)
+  await waiter
+  t.deepEqual(await stock(), [8, 9])
+})
+
+xaTest('a rollback ends a statement that waits, and frees its connection', async (t, { service, blocked, stock }) => {
+  const [holder, { pool, commit, rollBack }] = [await service(), await service({ size: 1 })]
+  await holder.commit(async () => {
+    await holder.pool.query(take(1))
+    let waiting: unknown
+    await rollBack(() => {
+      waiting = t.throwsAsync(pool.query(take(1)), { code: 'SEATA_TRANSACTION_ENDED' })
+      return blocked()
+    })
+    await waiting
+    await commit(() => pool.query(take(2)))
+  })
+  t.deepEqual(await stock(), [9, 9])
+})
+
+for (const decision of ['commit', 'rollback'] as const)
+  xaTest(
+    `steps whose ${decision} keeps failing hold no rows, and stay unfinished`,
+    async (t, { service, prepared, stock }) => {
+      const [launcher, callee] = [await service(), await service()]
+      let isDown = true
+      const provider = declareResource(launcher, 'provider', () => (isDown ? Promise.reject(BROKEN) : 'done'))
+      const { requests } = launcher.transactions
+      const xid = await launcher.begin()
+      await launcher.api.join(xid, () => provider.register())
+      await callee.api.join(xid, () => callee.pool.query(take(1)))
+      await launcher.api.join(xid, () => provider.register())
+      t.like(await requests[decision](xid), { settled: false })
+      t.deepEqual([await prepared(), await stock()], [0, [decision === 'commit' ? 9 : 10, 10]])
+      isDown = false
+      await eventually(async () => (await requests.status(xid)).outcome === 'unknown', 'the end')
+    }
+  )

@@ -1,0 +1,13 @@
+// XA on real databases. One file runs these tests, so that each database server starts once.
+import './setup-cases.ts'
+import './local-cases.ts'
+import './wait-cases.ts'
+import './recovery-cases.ts'
+import './orm-cases.ts'
+import './bank-cases.ts'
+import { longTest } from '../../../support/long-test.ts'
+import { atTest } from '../at/harness.ts'
+import { BUSY_HOUR, busyHour } from '../shop/shop-cases.ts'
+
+atTest(BUSY_HOUR, (t, database) => busyHour(t, database, 'xa'), 'postgres')
+atTest(BUSY_HOUR, (t, database) => busyHour(t, database, 'xa'), 'MySQL', longTest)
