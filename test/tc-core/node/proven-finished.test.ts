@@ -34,6 +34,8 @@ async function beginInAddedFragment(cluster: VirtualCluster) {
   for (let n = 0; n < 100; n++) {
     const xid = await client.begin()
     if (fragmentOf(xid) === 1) return xid
+    // The next batch has another key on the ring.
+    await cluster.advance(100)
   }
   throw new Error('no transaction begins in the added fragment')
 }
