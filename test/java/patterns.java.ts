@@ -30,8 +30,10 @@ const PATTERNS = {
 
 const BEGUN = 'beforeBegin, afterBegin'
 const FAILED_COMMIT = `throws TransactionException < ClassCastException [${BEGUN}, beforeCommit, afterCompletion, onCommitFailure]`
+const UNDONE = `throws TmTransactionException [${BEGUN}, beforeCommit, afterCompletion]`
+const BEING_UNDONE = `throws TmTransactionException [${BEGUN}, beforeCommit, afterCompletion, onRollbacking]`
 
-/** What applications see with us instead. docs/reference/compatibility.md gives the reason for each. */
+/** What applications see with peers instead. docs/reference/compatibility.md gives the reason for each. */
 const DIFFERENCES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   '1.4.2': { foreignRollback: FAILED_COMMIT, timeout: FAILED_COMMIT },
   '1.6.1': {
@@ -39,7 +41,18 @@ const DIFFERENCES: Readonly<Record<string, Readonly<Record<string, string>>>> = 
     timeout: `throws TransactionException < ClassCastException [${BEGUN}, afterCompletion]`,
     branchAfterTimeout: `throws SQLException < RmTransactionException [${BEGUN}, beforeRollback, afterCompletion, onRollbackFailure]`
   },
-  '2.6.0': {}
+  '2.6.0': {
+    foreignRollback: UNDONE,
+    manualRollback: UNDONE,
+    manualRollbackAndException: `throws IllegalStateException [${BEGUN}, beforeRollback, afterRollback, afterCompletion]`
+  }
+}
+
+/** The same with a gateway in front of Seata's server. */
+const AT_GATEWAY: typeof DIFFERENCES = {
+  ...DIFFERENCES,
+  '1.6.1': { ...DIFFERENCES['1.6.1'], foreignRollback: FAILED_COMMIT },
+  '2.6.0': { foreignRollback: BEING_UNDONE, manualRollback: BEING_UNDONE }
 }
 
 /** A repeated commit would hide that the first one has failed at another peer. */
@@ -73,21 +86,19 @@ for (const [version, differences] of Object.entries(DIFFERENCES))
       return seen
     }
 
-    const original = await observe([seata.port])
+    async function observePeers(): Promise<Record<string, string>> {
+      const peers = await Promise.all([startPeer(), startPeer()])
+      for (const { httpPort } of peers)
+        await eventually(async () => (await fetch(`http://127.0.0.1:${httpPort}/health`)).ok)
+      return observe(peers.map(({ port }) => port))
+    }
+
+    const [original, withPeers, withGateway] = await Promise.all([
+      observe([seata.port]),
+      observePeers(),
+      startGateway(t, seata.url).then((port) => observe([port]))
+    ])
     for (const [pattern, ours] of Object.entries(differences)) t.not(original[pattern], ours, pattern)
-    const expected = { ...original, ...differences }
-    const peers = [await startPeer(), await startPeer()]
-    for (const { httpPort } of peers)
-      await eventually(async () => (await fetch(`http://127.0.0.1:${httpPort}/health`)).ok)
-    const [withPeers, withGateway] = [
-      await observe(peers.map(({ port }) => port)),
-      await observe([await startGateway(t, seata.url)])
-    ]
-    t.deepEqual(
-      { withPeers, withGateway },
-      {
-        withPeers: expected,
-        withGateway: { ...expected, ...(version === '1.6.1' && { foreignRollback: FAILED_COMMIT }) }
-      }
-    )
+    t.deepEqual(withPeers, { ...original, ...differences })
+    t.deepEqual(withGateway, { ...original, ...AT_GATEWAY[version] })
   })
