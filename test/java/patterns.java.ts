@@ -68,6 +68,8 @@ for (const [version, differences] of Object.entries(DIFFERENCES))
     async function observe(ports: readonly number[]): Promise<Record<string, string>> {
       const addresses = ports.map((port) => `${port === seata.port ? seata.host : '127.0.0.1'}:${port}`)
       const { java, taken } = await startShop(t, program, seata, addresses, ONE_COMMIT)
+      // On a busy machine, the first call of a new JVM can run into the client's fixed timeouts.
+      await java.ask('exception')
       const other = await connect(t, { port: ports[0]! })
       await other.registerTM()
       const seen: Record<string, string> = {}
@@ -78,7 +80,7 @@ for (const [version, differences] of Object.entries(DIFFERENCES))
           await other.rollback(seen[pattern])
           seen[pattern] = await java.ask('placed')
         }
-        t.is((await taken()) - before, items, `${pattern} ${seen[pattern]}`)
+        t.is((await taken()) - before, items, `${addresses} ${pattern} ${seen[pattern]}`)
       }
       // Java 1.4 chooses a server at random for each request.
       for (let i = 0; i < 20; i++) t.is(await java.ask('manualRollback'), seen.manualRollback!)
