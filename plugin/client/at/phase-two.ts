@@ -5,7 +5,7 @@ import type { Logger } from '../../../tc-core/base/logger.ts'
 import { BranchType } from '../../../tc-core/wire/messages/codes.ts'
 import { hasCode, SeataError } from '../common/errors.ts'
 import type { Branch, PhaseTwoResult, Resource } from '../connection/resource.ts'
-import type { Session } from '../databases/database.ts'
+import { type Session, unflushed } from '../databases/database.ts'
 import { isMissingTable } from '../databases/own-tables.ts'
 import { AMBIGUOUS_COLUMN } from './common/assigned-versions.ts'
 import { decodeChanges, encodeChanges, UNDO_CONTEXT } from './common/changes.ts'
@@ -144,7 +144,10 @@ export class PhaseTwo implements Resource {
   }
 
   #delete(branches: readonly LoggedBranch[]): Promise<void> {
-    return this.#parts.schema.withLog((undoLog, session) => undoLog.delete(session, branches))
+    // If a crash brings the log of an ended transaction back, `deleteOld` finds it.
+    return this.#parts.schema.withLog((undoLog, session) =>
+      undoLog.delete(session, branches, unflushed(this.#parts.schema.dialect))
+    )
   }
 }
 

@@ -58,7 +58,7 @@ export class Actions {
       return this.#declare(name, definition, {
         prepare: bound(definition, 'run'),
         commit() {},
-        repeatableCommit: async () => {},
+        repeatableCommit: () => undefined,
         rollback: bound(definition, 'compensate')
       })
     },
@@ -82,7 +82,7 @@ export class Actions {
       {
         check: () => checkTable(database, 'outbox'),
         prepare() {},
-        commit: (input, { key }) => outbox.add(key, input).then(() => relay.wake()),
+        commit: (input, { key }) => relay.add(key, input),
         rollback() {}
       }
     )

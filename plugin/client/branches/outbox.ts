@@ -1,5 +1,7 @@
 // The stored messages of one `afterCommit`. A process leases a message by moving its due time, so another takes it over after a crash.
+
 import type { Database } from '../databases/database.ts'
+import { isDuplicateKey } from '../databases/own-tables.ts'
 import type { PendingMessage } from './definitions.ts'
 import { asciiJson, sqlFor } from './tables.ts'
 
@@ -25,13 +27,22 @@ export class Outbox {
     this.#owner = [application, name]
   }
 
-  /** A repeated commit adds nothing, because sent messages are kept for a while. */
-  async add(key: string, input: unknown): Promise<void> {
-    const { table, now, ifAbsent } = this.#sql
-    await this.#database.query(
-      `INSERT INTO ${table} (application, name, id, input, created, due) VALUES (?, ?, ?, ?, ${now}, ${now}) ${ifAbsent}`,
-      [...this.#owner, key, asciiJson(JSON.stringify({ input }))]
-    )
+  /**
+   * A repeated commit adds nothing, because sent messages are kept for a while.
+   * @param lease in ms. With one, it resolves with the new message, which the caller must send
+   */
+  async add(key: string, input: unknown, lease = 0): Promise<Message | undefined> {
+    const { table, now } = this.#sql
+    const attempts = lease > 0 ? 1 : 0
+    try {
+      await this.#database.query(
+        `INSERT INTO ${table} (application, name, id, input, created, due, attempts) VALUES (?, ?, ?, ?, ${now}, ${now} + ?, ?)`,
+        [...this.#owner, key, asciiJson(JSON.stringify({ input })), lease, attempts]
+      )
+      return lease > 0 ? { key, input, attempts } : undefined
+    } catch (error) {
+      if (!isDuplicateKey(error)) throw error
+    }
   }
 
   /** Of several processes that find a message, only one can raise its count of attempts. */

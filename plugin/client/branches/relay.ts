@@ -27,7 +27,7 @@ export interface RelayOptions {
 export class Relay {
   readonly #outbox: Outbox
   readonly #options: RelayOptions
-  readonly #sending = new Running<Message>()
+  readonly #sending = new Running<object>()
   readonly #warnings = new RateLimited()
   /** Handlers must not run in the transaction of whoever has woken the relay. */
   readonly #outside = AsyncLocalStorage.snapshot()
@@ -42,6 +42,23 @@ export class Relay {
 
   start(): void {
     this.#timer ??= setInterval(() => this.wake(), POLL_MS).unref()
+  }
+
+  /** Stores a message. Unless older ones are due, this process leases it in the same statement. */
+  async add(key: string, input: unknown): Promise<void> {
+    const hasRoom = this.#timer && !this.#isDue && !this.#leasing && this.#sending.size < MAX_SENDING
+    if (!hasRoom) return this.#outbox.add(key, input).then(() => this.wake())
+    const adding = this.#outbox.add(key, input, this.#options.timeout + LEASE_MARGIN_MS)
+    this.#outside(() =>
+      this.#track(
+        key,
+        adding.then(
+          (message) => message && this.#send(message),
+          () => {}
+        )
+      )
+    )
+    await adding
   }
 
   wake(): void {
@@ -72,17 +89,17 @@ export class Relay {
   async #lease(room: number): Promise<void> {
     const messages = await untraced(() => this.#outbox.lease(room, this.#options.timeout + LEASE_MARGIN_MS))
     this.#isDue ||= messages.length === room
-    for (const message of messages) {
-      this.#sending.set(message, message)
-      this.#send(message)
-        .catch((err) =>
-          this.#warn({ err, key: message.key }, 'an attempt could not be recorded, so its message will be sent again')
-        )
-        .finally(() => {
-          this.#sending.delete(message)
-          this.#leaseIfDue()
-        })
-    }
+    for (const message of messages) this.#track(message.key, this.#send(message))
+  }
+
+  #track(key: string, attempt: Promise<void>): void {
+    this.#sending.set(attempt, attempt)
+    attempt
+      .catch((err) => this.#warn({ err, key }, 'an attempt could not be recorded, so its message will be sent again'))
+      .finally(() => {
+        this.#sending.delete(attempt)
+        this.#leaseIfDue()
+      })
   }
 
   async #send(message: Message): Promise<void> {

@@ -5,7 +5,7 @@ import { hasCode, NeedsOperator } from '../common/errors.ts'
 import type { Nested } from '../common/options.ts'
 import { Running } from '../common/running.ts'
 import type { Branch, PhaseTwoResult, Resource, Resources } from '../connection/resource.ts'
-import type { Queries } from '../databases/database.ts'
+import type { Queries, Statement } from '../databases/database.ts'
 import type { ManagedTransaction, Transactions } from '../transactions/transaction.ts'
 import type { BranchContext, PrepareContext } from './definitions.ts'
 import type { Fence } from './fence/fence.ts'
@@ -16,8 +16,10 @@ export interface Handlers {
   prepare(input: unknown, context: PrepareContext<unknown>, session?: Queries): unknown
   commit(input: unknown, context: BranchContext<unknown>, session?: Queries): unknown
   rollback(input: unknown, context: BranchContext<unknown>, session?: Queries): unknown
-  /** Does the work of `commit` in a way that may be repeated, and so needs no local transaction. */
-  repeatableCommit?(input: unknown, context: BranchContext<unknown>): Promise<unknown>
+  /** The work of `commit`, if any, as a statement that may be repeated, and so needs no local transaction. */
+  repeatableCommit?(input: unknown, context: BranchContext<unknown>): Statement | undefined
+  /** `rollback` may be repeated, and may run without a prepare. So nobody needs to know whether the fence had a row. */
+  readonly hasRepeatableRollback?: boolean
   /** Called at least once after the branch has ended. */
   cleanUp?(key: string): Promise<unknown>
   /** Rejects if a table of the handlers is missing. */
@@ -135,7 +137,7 @@ export class TccAction implements Resource {
         if (attempt.transaction.signal.aborted) attempt.transaction.assertOpen()
       })
     const result = await fence.prepare(attempt.branch, run)
-    await reportRow()
+    if (!this.#parts.handlers.hasRepeatableRollback) await reportRow()
     return result
   }
 
@@ -265,8 +267,8 @@ export class TccAction implements Resource {
     const commit = this.#handler('commit', branch)
     if (!fence) return commit().then(() => 'done')
     if (handlers.repeatableCommit) {
-      await handlers.repeatableCommit(inputOf(branch), contextOf(branch, undefined))
-      if (await fence.markCommitted(branch)) return 'done'
+      const work = handlers.repeatableCommit(inputOf(branch), contextOf(branch, undefined))
+      if (await fence.markCommitted(branch, work)) return 'done'
     } else if (isExternal && (await fence.finishExternal(branch, 'commit', commit))) return 'done'
     const result = await fence.commit(branch, commit)
     return result === 'unprepared' ? fence.cancel(branch, this.#handler('rollback', branch), fenced) : result
@@ -279,9 +281,11 @@ export class TccAction implements Resource {
       await this.#attempts.get(keyOf(branch))?.ended.promise
       if (await fence.finishExternal(branch, 'rollback', rollback)) return 'done'
     }
-    return fence
-      ? fence.rollback(branch, rollback, progressOf(branch.applicationData).fenced)
-      : rollback().then(() => 'done')
+    if (!fence) return rollback().then(() => 'done')
+    const result = await fence.rollback(branch, rollback, progressOf(branch.applicationData).fenced)
+    // The fence skips the handler if somebody has deleted its row.
+    if (result === 'done' && this.#parts.handlers.hasRepeatableRollback) await rollback(undefined, fence.database)
+    return result
   }
 
   #handler(name: 'commit' | 'rollback', branch: Branch): (client?: unknown, session?: Queries) => Promise<unknown> {

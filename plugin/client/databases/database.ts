@@ -9,6 +9,11 @@ export type Dialect = 'postgres' | 'mysql'
 
 export type Values = readonly (string | number)[]
 
+export interface Statement {
+  readonly sql: string
+  readonly values: Values
+}
+
 /** Parameters are written as `?`. */
 export interface Queries {
   /** Resolves with the rows as arrays. */
@@ -46,6 +51,11 @@ export interface Connections {
 export const LOGIN_TIMEOUT_MS = 10_000
 /** For a free connection among the client's own, and for a single statement on the client's tables (ms). */
 export const WAIT_TIMEOUT_MS = 30_000
+
+/** Ends a statement whose loss in a crash does no harm, so that its commit need not wait for the disk. */
+export function unflushed(dialect: Dialect): string {
+  return dialect === 'postgres' ? "RETURNING set_config('synchronous_commit', 'off', true)" : ''
+}
 
 /** Gives up the connection if the work takes longer than `ms`. */
 export function answeredWithin<T>(ms: number, connection: Pick<Connection, 'destroy'>, work: Promise<T>): Promise<T> {

@@ -130,9 +130,9 @@ export class UndoLog {
     )
   }
 
-  async delete(session: Session, branches: readonly LoggedBranch[]): Promise<void> {
+  async delete(session: Session, branches: readonly LoggedBranch[], ending = ''): Promise<void> {
     const rows = branches.map(() => `(xid = ? AND branch_id = ${this.#id})`).join(' OR ')
-    await session.query(`DELETE FROM ${this.#table} WHERE ${rows}`, branches.flatMap(keyOf))
+    await session.query(`DELETE FROM ${this.#table} WHERE ${rows} ${ending}`, branches.flatMap(keyOf))
   }
 
   /** Some of our rows that are older than `age` ms, in the order of their XIDs, from behind `after`. */

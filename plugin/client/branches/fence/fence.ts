@@ -4,7 +4,7 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import { NeedsOperator, SeataError } from '../../common/errors.ts'
 import { Slots } from '../../common/slots.ts'
 import type { Branch, PhaseTwoResult } from '../../connection/resource.ts'
-import { type Database, type Session, WAIT_TIMEOUT_MS } from '../../databases/database.ts'
+import { type Database, type Session, type Statement, WAIT_TIMEOUT_MS } from '../../databases/database.ts'
 import type { Pools } from '../../databases/databases.ts'
 import { explainConflict, limitLockWaits } from '../../databases/lock-waits.ts'
 import { findOwnTable, isDuplicateKey, isMissingTable } from '../../databases/own-tables.ts'
@@ -98,12 +98,17 @@ export class Fence {
     return leased !== undefined
   }
 
-  /** Commits a branch that needs no handler. False if the row is not in the usual state. */
-  async markCommitted(branch: FencedBranch): Promise<boolean> {
-    return (
-      (await this.database.change(this.#sql.update, [Committed, ...keyOf(branch), Tried]).catch(explainMissingTable)) >
-      0
-    )
+  /**
+   * Commits a branch that needs no handler. False if the row is not in the usual state.
+   * @param work runs in any case. On PostgreSQL, both share one flush
+   */
+  async markCommitted(branch: FencedBranch, work?: Statement): Promise<boolean> {
+    const { database } = this
+    const joined = database.dialect === 'postgres' ? work : undefined
+    if (work && !joined) await database.change(work.sql, work.values)
+    const sql = joined ? `WITH work AS (${joined.sql}) ${this.#sql.update}` : this.#sql.update
+    const values = [...(joined?.values ?? []), Committed, ...keyOf(branch), Tried]
+    return (await database.change(sql, values).catch(explainMissingTable)) > 0
   }
 
   /**

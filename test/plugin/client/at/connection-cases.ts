@@ -248,6 +248,6 @@ atTest('no periodic work starts again while its last round waits for the databas
 })
 
 atTest('the round trips of a checkout', async (t, { url, dialect }) => {
-  const [step, message, key] = [5, 4, dialect === 'mysql' ? 12 : 8]
+  const [step, message, key] = [5, 2, dialect === 'mysql' ? 12 : 7]
   t.like(await countRoundTrips(t, url), { select: 3, step, message, key, plainSelect: 1 })
 })

@@ -504,18 +504,16 @@ for (const migration of ['ADD added int', 'DROP total, ADD added int'])
   pgTest(`a transaction whose snapshot is older than "${migration}" is refused`, async (t, database) => {
     await database.migrate(FAMILY)
     const service = await database.service()
-    await service.commit(() =>
+    const committing = service.commit(() =>
       service.onConnection(async (connection) => {
         await connection.query('BEGIN ISOLATION LEVEL REPEATABLE READ')
         await connection.query('SELECT 1')
         await database.sql(`ALTER TABLE parent ${migration}`)
-        await t.throwsAsync(connection.query('UPDATE parent SET added = 1'), {
-          code: 'SEATA_CANNOT_UNDO',
-          message: /parent.*columns/
-        })
-        await connection.query('ROLLBACK')
+        await connection.query('UPDATE parent SET added = 1')
+        await t.throwsAsync(connection.query('COMMIT'), { code: 'SEATA_CANNOT_UNDO', message: /parent.*columns/ })
       })
     )
+    await t.throwsAsync(committing, { code: 'SEATA_ROLLED_BACK' })
   })
 
 pgTest('the migration is repeated without waiting for a transaction that writes', async (t, database) => {
